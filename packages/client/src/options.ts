@@ -21,9 +21,11 @@ export interface ClientOptions {
    */
   readonly sessionTimeoutMs?: number
   /**
-   * Timeout of one connection attempt, from the DNS lookup to the end of the handshake. For a single server the default is the
-   * session timeout. With several servers it starts at one second and doubles with each round, up to the session timeout divided
-   * by the number of servers.
+   * Timeout of one connection attempt, from the DNS lookup to the server's answer. If it is set, nothing outlasts its attempt.
+   *
+   * By default, a single server gets the session timeout. With several, the client moves on after one second, and doubles that with
+   * each round, up to the session timeout divided by the number of servers. A slow TCP or TLS handshake continues meanwhile for up
+   * to that maximum, and a slow lookup without limit. The client uses the first connection that opens.
    */
   readonly connectTimeoutMs?: number
   /** Whether the client may use a read-only server (one that has lost its quorum) until it finds a server that accepts writes. */

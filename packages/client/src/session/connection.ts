@@ -146,6 +146,11 @@ export class Connection implements TransportHandler {
     return this.#phase !== 'closed'
   }
 
+  /** Whether the connect request is still to be sent. */
+  get isOpening(): boolean {
+    return this.#phase === 'opening'
+  }
+
   /** Whether no server has answered the handshake yet. */
   get isUnanswered(): boolean {
     return this.#hasNoAnswer
@@ -165,9 +170,10 @@ export class Connection implements TransportHandler {
     })
   }
 
-  open(target: TransportTarget): void {
+  /** Connects to `target`, unless the caller has a socket that reports to this connection. */
+  open(target: TransportTarget, socket?: TransportConnection): void {
     this.target = target
-    this.#transport = this.#context.runtime.transport.connect(target, this)
+    this.#transport = socket ?? this.#context.runtime.transport.connect(target, this)
   }
 
   /** Closes the connection and passes `error` to the owner. */

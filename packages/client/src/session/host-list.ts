@@ -140,6 +140,6 @@ interface Move {
   readonly newProbability: number
 }
 
-function isSame(a: HostPort, b: HostPort): boolean {
+export function isSame(a: HostPort, b: HostPort): boolean {
   return a.port === b.port && a.host === b.host
 }

@@ -3,10 +3,15 @@
 // A server closes the connection of a client that has seen a newer zxid, so that the client tries another server. After a
 // rollback every server does so, and the client would search forever. So a client that has tried all servers opens a second
 // session with zxid 0 and sends a sync. The sync updates a server that is merely lagging, so its reply carries the ensemble's
-// newest zxid. A deposed leader cannot answer, because a new session needs a quorum.
+// newest zxid.
+//
+// That is no proof if the reply is from an earlier epoch than the client has seen, because a local session needs no transaction. A
+// leader reports the first zxid of its epoch at once, but its followers reach the epoch only with a transaction. And a deposed leader
+// may still answer a sync. So the probe then commits an empty transaction, after which an idle follower also accepts the client.
 
+import { formatHost } from '../connect-string.ts'
 import { sync } from '../operations/read-operations.ts'
-import { closeSession } from '../operations/session-operations.ts'
+import { closeSession, fenceWrite } from '../operations/session-operations.ts'
 import type { AuthCredentials } from '../options.ts'
 import type { TransportTarget } from '../transport/transport.ts'
 import { AuthList } from './auth-list.ts'
@@ -21,22 +26,80 @@ const BYTES_MAX = 1024 * 1024
 /** Timeout of the probe's connection and session. Normally the probe closes the session itself. */
 const TIMEOUT_MS = 4_000
 
-/** `zxid` is null if this server does not provide it. */
+const PAUSE_MS_MIN = 1000
+
+/** A server's refusal of the client. */
+interface Refusal {
+  readonly target: TransportTarget
+  readonly seenZxid: bigint
+  /** How long the TCP and TLS handshakes took. */
+  readonly handshakeMs: number
+}
+
+/** Runs the probes of one client, one at a time. */
+export class RollbackDetector {
+  readonly #settings: SessionSettings
+  readonly #auth: AuthList
+  #probe: RollbackProbe | null = null
+  /** Only once a server has demanded it, because a login is one more step that can fail. */
+  #logsIn = false
+  /** A probe that cannot log in leaves its session behind, so the pauses double, up to the session timeout. */
+  #pauseMs = 0
+  #nextProbeMs = Number.NEGATIVE_INFINITY
+
+  constructor(settings: SessionSettings, auth: AuthList) {
+    this.#settings = settings
+    this.#auth = auth
+  }
+
+  get canProbe(): boolean {
+    return this.#probe === null && this.#settings.runtime.clock.monotonicMs() >= this.#nextProbeMs
+  }
+
+  /** Calls `done` with the ensemble's newest zxid, or with null if the server does not provide it. */
+  probe(refusal: Refusal, done: (zxid: bigint | null) => void): void {
+    const { logger, runtime, sessionTimeoutMs } = this.#settings
+    const credentials = this.#logsIn ? this.#auth.credentials : null
+    this.#probe = new RollbackProbe(this.#settings, credentials, refusal, (zxid, isLoginRequired, loginFailure) => {
+      this.#logsIn ||= isLoginRequired
+      this.#probe = null
+      if (loginFailure !== null) {
+        logger.error(
+          `${formatHost(refusal.target)} refuses the session, and the login to find out why failed; check the credentials: ${loginFailure.message}`,
+        )
+        this.#pauseMs = Math.min(2 * this.#pauseMs || PAUSE_MS_MIN, sessionTimeoutMs)
+        this.#nextProbeMs = runtime.clock.monotonicMs() + this.#pauseMs
+      }
+      done(zxid)
+    })
+  }
+
+  /** Cancels a running probe without calling back. */
+  stop(): void {
+    this.#probe?.stop()
+    this.#probe = null
+    this.#pauseMs = 0
+  }
+}
+
 type Done = (zxid: bigint | null, isLoginRequired: boolean, loginFailure: Error | null) => void
 
 /** Asks one server for the ensemble's newest zxid. */
-export class RollbackProbe implements ConnectionOwner {
+class RollbackProbe implements ConnectionOwner {
+  readonly #seenEpoch: bigint
   readonly #connection: Connection
   readonly #lastZxid = new LastZxid()
   readonly #auth: AuthList
   readonly #login: SaslLogin | null
-  #stage: 'connecting' | 'logging in' | 'asking' = 'connecting'
+  #stage: 'connecting' | 'logging in' | 'asking' | 'answered' = 'connecting'
   #isLoginRequired = false
   #done: Done | null
 
   /** With `credentials`, the probe logs in as its client does. */
-  constructor(settings: SessionSettings, credentials: readonly AuthCredentials[] | null, target: TransportTarget, done: Done) {
+  constructor(settings: SessionSettings, credentials: readonly AuthCredentials[] | null, refusal: Refusal, done: Done) {
+    const { target, seenZxid, handshakeMs } = refusal
     const { runtime, sasl } = settings
+    this.#seenEpoch = seenZxid >> 32n
     this.#done = done
     this.#auth = new AuthList(credentials ?? [])
     this.#login =
@@ -57,7 +120,7 @@ export class RollbackProbe implements ConnectionOwner {
       password: NO_PASSWORD,
       acceptsReadOnly: false,
     })
-    this.#connection.limit(timeoutMs)
+    this.#connection.limit(Math.max(timeoutMs, 3 * handshakeMs))
     this.#connection.open(target)
   }
 
@@ -79,12 +142,19 @@ export class RollbackProbe implements ConnectionOwner {
     this.#lastZxid.reset()
     this.#stage = 'asking'
     this.#auth.present(connection, () => {})
-    // An error reply carries a zxid, too, so both outcomes are handled alike.
-    const answered = (): void => {
+    const ended = (): void => connection.close(new Error('the probe has finished'))
+    const leave = (): void => {
       if (connection.isOpen) connection.send(ownRequest(closeSession, undefined, ended, ended))
     }
-    const ended = (): void => connection.close(new Error('the probe has finished'))
-    connection.send(new Request(sync, null, '/', undefined, null, answered, answered) as unknown as AnyRequest)
+    const answered = (): void => {
+      this.#stage = 'answered'
+      leave()
+    }
+    const commit = (): void => {
+      if (connection.isOpen) connection.send(ownRequest(fenceWrite, undefined, answered, leave))
+    }
+    const synced = (): void => (this.#lastZxid.value >> 32n < this.#seenEpoch ? commit() : answered())
+    connection.send(new Request(sync, null, '/', undefined, null, synced, commit) as unknown as AnyRequest)
   }
 
   onClosed(connection: Connection, error: Error): void {
@@ -93,7 +163,7 @@ export class RollbackProbe implements ConnectionOwner {
     const done = this.#done
     this.#done = null
     connection.abandonPending('CONNECTION_LOSS', error)
-    const zxid = this.#stage === 'asking' && value > 0n ? value : null
+    const zxid = this.#stage === 'answered' && value > 0n ? value : null
     done?.(zxid, this.#isLoginRequired, this.#stage === 'logging in' ? error : null)
   }
 

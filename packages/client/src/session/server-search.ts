@@ -1,13 +1,19 @@
 // Chooses the server and address for each connection attempt, the delay before it, and its timeout. The session (`session.ts`)
 // gets the result of each attempt and decides whether to continue.
+//
+// There is one attempt at a time, and only it may send a connect request: a second request could move the session away from the
+// connection that the client has chosen. A late lookup (`pending-dials.ts`) starts a handshake in the background. A socket that
+// opens late gets an extra attempt, which interrupts the current one unless that has sent its request. The interrupted attempt
+// resumes afterwards, so that late failures do not raise the rate of new handshakes.
 
 import { type ConnectString, formatHost, type HostPort } from '../connect-string.ts'
 import { ZooKeeperError } from '../errors.ts'
-import type { Random, Resolver, TimerHandle } from '../runtime/runtime.ts'
+import type { ClientRuntime, Random, Resolver, TimerHandle } from '../runtime/runtime.ts'
 import type { TransportTarget } from '../transport/transport.ts'
 import type { Connection } from './connection.ts'
 import { Dialer } from './dialer.ts'
-import { HostList } from './host-list.ts'
+import { HostList, isSame } from './host-list.ts'
+import { SharedLookup, SharedSocket } from './pending-dials.ts'
 import { ReadOnlyProbe } from './read-only-probe.ts'
 import type { SessionSettings } from './session-settings.ts'
 
@@ -27,15 +33,42 @@ function placeholderOf(service: string): HostPort {
   return { host: `dns-srv://${service}`, port: 0 }
 }
 
+type AddressLookup = SharedLookup<[targets: TransportTarget[], error: Error | null]>
+
+/** The progress of an attempt to reach one server. */
+interface Attempt {
+  readonly server: HostPort
+  /** Null during the lookup. */
+  socket: SharedSocket | null
+  /** The untried addresses. */
+  addresses: TransportTarget[]
+  addressCount: number
+  /** When the wait for the lookup or the current address ends. */
+  endMs: number
+}
+
+function attemptAt(server: HostPort): Attempt {
+  return { server, socket: null, addresses: [], addressCount: 1, endMs: Number.NEGATIVE_INFINITY }
+}
+
+/** Continues an attempt with these addresses. */
+function restOf({ server, addressCount }: Attempt, addresses: TransportTarget[]): Attempt {
+  return { ...attemptAt(server), addresses, addressCount }
+}
+
 export class ServerSearch {
+  /** How long the TCP and TLS handshakes of the newest connection took. */
+  handshakeMs = 0
   readonly #user: ServerUser
   readonly #settings: SessionSettings
   readonly #dialer: Dialer
   readonly #hosts: HostList
-  /** The untried addresses of the current server. */
-  #addresses: TransportTarget[] = []
-  /** The number of addresses of the current server. */
-  #addressCount = 1
+  #current: Attempt | null = null
+  /** Late results and interrupted attempts. They go before the next server of the list. */
+  #deferred: Attempt[] = []
+  /** At most one is pending for each address of a server. */
+  #sockets: SharedSocket[] = []
+  #lookups: { readonly server: HostPort; readonly lookup: AddressLookup }[] = []
   /** Set if the server list comes from SRV records. They are looked up before each round of attempts. */
   #service: ServiceLookup | null = null
   /** Whether the last attempt was an SRV lookup. If so, the next one tries a known server even if the lookup failed. */
@@ -53,7 +86,7 @@ export class ServerSearch {
     this.#settings = settings
     this.#sessionTimeoutMs = settings.sessionTimeoutMs
     this.#dialer = new Dialer(runtime, settings.tls)
-    if (service !== null) this.#service = new ServiceLookup(service, runtime.resolver)
+    if (service !== null) this.#service = new ServiceLookup(service, runtime)
     this.#hosts = new HostList(service === null ? hosts : [placeholderOf(service)], runtime.random)
   }
 
@@ -78,14 +111,16 @@ export class ServerSearch {
 
   /** Tries another address of a server that did not answer. Returns false if there is none. */
   tryNextAddress(failed: Connection): boolean {
-    const address = failed.isUnanswered ? this.#addresses.shift() : undefined
-    if (address === undefined) return false
-    this.#newConnection(failed.server).open(address)
+    const attempt = this.#current
+    if (attempt === null || !failed.isUnanswered || attempt.addresses.length === 0) return false
+    this.#deferred.unshift(restOf(attempt, attempt.addresses))
+    this.#attempt()
     return true
   }
 
   /** Tries the next server, after a pause that grows with the number of failures. */
   goOn(wasEstablished: boolean): void {
+    if (this.#deferred.some((attempt) => this.#canResume(attempt))) return this.goOnAfter(0)
     const { runtime, sessionTimeoutMs } = this.#settings
     this.goOnAfter(attemptPauseMs(this.#hosts.roundsFailed, wasEstablished, sessionTimeoutMs, runtime.random))
   }
@@ -100,6 +135,8 @@ export class ServerSearch {
   granted(sessionTimeoutMs: number): void {
     this.#deadlineMs = null
     this.#sessionTimeoutMs = sessionTimeoutMs
+    this.#service?.shared.cancel()
+    this.#keepDials([])
   }
 
   /** Resets the backoff. Called after the login, so that failing logins are retried with pauses. */
@@ -124,6 +161,7 @@ export class ServerSearch {
   stop(): void {
     this.#pause?.cancel()
     this.#service = null
+    this.#keepDials([])
   }
 
   /** Looks for a writable server while the client is connected to a read-only one. */
@@ -137,7 +175,7 @@ export class ServerSearch {
 
   /** Replaces the server list, and leaves the current server if load balancing requires it. */
   update({ hosts, service }: Servers): void {
-    const lookup = service === null ? null : new ServiceLookup(service, this.#settings.runtime.resolver)
+    const lookup = service === null ? null : new ServiceLookup(service, this.#settings.runtime)
     this.#service = lookup
     if (lookup === null) return this.#replaceServers(hosts)
     lookup.find((error, servers) => {
@@ -150,55 +188,172 @@ export class ServerSearch {
   #replaceServers(hosts: readonly HostPort[]): void {
     const { connection } = this.#user
     const mustMove = this.#hosts.update(hosts, connection?.server ?? null)
-    this.#addresses = []
+    if (this.#current !== null) this.#current.addresses = []
+    this.#keepDials(hosts)
     if (mustMove) connection?.close(new Error('the list of servers has changed'))
   }
 
+  /** Cancels the pending lookups and sockets of all other servers. */
+  #keepDials(hosts: readonly HostPort[]): void {
+    const isKept = (server: HostPort): boolean => hosts.some((host) => isSame(host, server))
+    for (const socket of this.#sockets) if (socket.isPending && !isKept(socket.target)) socket.discard()
+    for (const { server, lookup } of this.#lookups) if (!isKept(server)) lookup.cancel()
+    this.#sockets = this.#sockets.filter(({ isPending }) => isPending)
+    this.#lookups = this.#lookups.filter(({ server }) => isKept(server))
+    this.#deferred = this.#deferred.filter(({ server }) => isKept(server))
+  }
+
   #attempt(): void {
+    this.#pause?.cancel()
     this.#pause = null
-    this.#addresses = []
-    this.#addressCount = 1
+    if (this.#resume()) return
     const service = this.#service
     const isListKnown = service === null || !this.#hosts.holds([placeholderOf(service.name)])
     this.#wasLookup = service !== null && (!isListKnown || (this.#hosts.isRoundOver && !this.#wasLookup))
-    if (service === null || !this.#wasLookup) return this.#dial(this.#hosts.next())
+    if (service === null || !this.#wasLookup) return this.#dial(attemptAt(this.#hosts.next()))
     // A connection that is never opened represents the lookup, so that the lookup times out and fails like any other attempt.
-    const question = this.#newConnection(isListKnown ? placeholderOf(service.name) : this.#hosts.next())
-    service.find((error, servers) => {
-      if (!question.isOpen) return
+    const question = this.#begin(attemptAt(isListKnown ? placeholderOf(service.name) : this.#hosts.next()))
+    this.#join(service.shared, (error, servers) => {
       if (error !== null) return question.close(error)
+      if (!question.isOpen) {
+        if (!this.#usesLateResults || this.#service !== service || this.#hosts.holds(servers)) return
+        this.#wasLookup = true
+        return this.#replaceServers(servers)
+      }
       if (!this.#hosts.holds(servers)) this.#hosts.update(servers, null)
-      this.#dial(this.#hosts.next())
-      // The session ignores this close, because `#dial` has already replaced its connection.
-      question.close(new Error('the SRV lookup has finished'))
+      this.#keepDials(servers)
+      this.#dial(attemptAt(this.#hosts.next()))
     })
   }
 
-  #dial(server: HostPort): void {
+  /** Continues a deferred attempt, preferably one with an open socket. Returns false if there is none. */
+  #resume(): boolean {
+    const attempts = this.#deferred.filter((attempt) => this.#canResume(attempt))
+    const attempt = attempts.find(({ socket }) => socket?.isReady) ?? attempts[0]
+    this.#deferred = attempts.filter((other) => other !== attempt)
+    if (attempt === undefined) return false
+    const leftMs = this.#leftMs(attempt)
+    if (leftMs <= 0) this.#open(attempt, this.#begin(attempt), attempt.addresses.shift() as TransportTarget)
+    else if (attempt.socket === null) this.#dial(attempt, leftMs)
+    else this.#open(attempt, this.#begin(attempt, leftMs), attempt.socket.target)
+    return true
+  }
+
+  #canResume(attempt: Attempt): boolean {
+    return attempt.addresses.length > 0 || this.#leftMs(attempt) > 0
+  }
+
+  /** The time that a deferred attempt has left for its lookup or socket. */
+  #leftMs(attempt: Attempt): number {
+    if (attempt.socket?.isReady === true) return this.#limitMs(attempt)
+    const { isPending } = attempt.socket ?? this.#lookupOf(attempt.server)
+    return isPending ? attempt.endMs - this.#nowMs : 0
+  }
+
+  #useLate(attempt: Attempt): void {
+    const { connection } = this.#user
+    this.#deferred.unshift(attempt)
+    if (connection?.isOpening === false) return
+    if (connection !== null && this.#current !== null) this.#deferred.push(this.#current)
+    this.#attempt()
+  }
+
+  #dial(attempt: Attempt, limitMs?: number): void {
+    const { server } = attempt
     this.#settings.logger.debug('connecting', { server: formatHost(server) })
-    const connection = this.#newConnection(server)
-    this.#dialer.resolve(server, ([first, ...others], error) => {
-      if (!connection.isOpen) return
-      this.#addresses = others
-      this.#addressCount = others.length + 1
-      if (others.length > 0) connection.limit(this.#limitMs())
-      if (first === undefined) connection.fail(error?.message ?? 'the name has no address', error)
-      else connection.open(first)
+    const connection = this.#begin(attempt, limitMs)
+    this.#join(this.#lookupOf(server), (addresses, error) => {
+      const [first, ...others] = addresses
+      if (first === undefined) return connection.fail(error?.message ?? 'the name has no address', error)
+      attempt.addressCount = addresses.length
+      if (!connection.isOpen) {
+        if (!this.#usesLateResults) return
+        // An outstanding request will probably succeed, which would waste the handshake.
+        const waits = this.#user.connection?.isOpening === false
+        this.#deferred.push(restOf(attempt, waits ? addresses : others))
+        if (!waits) this.#socketTo(first, attempt).openInBackground()
+        return
+      }
+      attempt.addresses = others
+      if (others.length > 0) this.#limit(attempt, connection)
+      this.#open(attempt, connection, first)
     })
   }
 
-  #newConnection(server: HostPort): Connection {
-    const connection = this.#user.newConnection(server)
-    connection.limit(this.#limitMs())
+  #lookupOf(server: HostPort): AddressLookup {
+    const known = this.#lookups.find((entry) => isSame(entry.server, server))
+    if (known !== undefined) return known.lookup
+    const lookup: AddressLookup = new SharedLookup(this.#settings.runtime.clock, (done) => this.#dialer.resolve(server, done))
+    this.#lookups.push({ server, lookup })
+    return lookup
+  }
+
+  #join<Result extends unknown[]>(lookup: SharedLookup<Result>, done: (...result: Result) => void): void {
+    if (!this.#usesLateResults) lookup.cancel()
+    lookup.join(this.#sessionTimeoutMs, done)
+  }
+
+  #socketTo(target: TransportTarget, attempt: Attempt): SharedSocket {
+    this.#sockets = this.#sockets.filter(({ isPending }) => isPending)
+    const known = this.#sockets.find((socket) => socket.leadsTo(target))
+    if (known !== undefined) return known
+    const onLateOpen = (): void => this.#useLate({ ...restOf(attempt, []), socket })
+    const socket = new SharedSocket(this.#settings.runtime, target, this.#usesLateResults ? this.#shareMs : 0, onLateOpen)
+    this.#sockets.push(socket)
+    return socket
+  }
+
+  #open(attempt: Attempt, connection: Connection, target: TransportTarget): void {
+    const socket = this.#socketTo(target, attempt)
+    attempt.socket = socket
+    connection.open(target, socket)
+    socket.attach({
+      handler: connection,
+      onHandshake: (durationMs) => {
+        this.handshakeMs = durationMs
+        const answerMs = answerTimeoutMs(this.#limitMs(attempt), this.#shareMs, durationMs)
+        const isShort = attempt.endMs - this.#nowMs < answerMs - ATTEMPT_MS_MIN
+        if (isShort && this.#usesLateResults) this.#limit(attempt, connection, answerMs)
+      },
+      onExpired: () => this.#open(attempt, connection, target),
+    })
+  }
+
+  #begin(attempt: Attempt, limitMs?: number): Connection {
+    const replaced = this.#user.connection
+    const connection = this.#user.newConnection(attempt.server)
+    this.#current = attempt
+    this.#limit(attempt, connection, limitMs)
+    // The session ignores this close, because it has a newer connection.
+    replaced?.close(new Error('another attempt has begun'))
     return connection
   }
 
+  #limit(attempt: Attempt, connection: Connection, limitMs = this.#limitMs(attempt)): void {
+    attempt.endMs = this.#nowMs + limitMs
+    connection.limit(limitMs)
+  }
+
+  get #nowMs(): number {
+    return this.#settings.runtime.clock.monotonicMs()
+  }
+
+  /** An explicit timeout ends the lookup and the handshake with their attempt. */
+  get #usesLateResults(): boolean {
+    return this.#settings.connectTimeoutMs === null
+  }
+
+  /** The time that Apache's Java client gives a server, after the lookup. */
+  get #shareMs(): number {
+    return this.#sessionTimeoutMs / this.#hosts.size
+  }
+
   /** The timeout of one attempt. */
-  #limitMs(): number {
+  #limitMs({ addressCount }: Attempt): number {
     const { connectTimeoutMs } = this.#settings
     if (connectTimeoutMs !== null) return connectTimeoutMs
     return attemptTimeoutMs({
-      addressCount: this.#hosts.size * this.#addressCount,
+      addressCount: this.#hosts.size * addressCount,
       sessionTimeoutMs: this.#sessionTimeoutMs,
       roundsFailed: this.#hosts.roundsBefore,
       deadlineMs: this.#deadlineMs,
@@ -249,14 +404,26 @@ function attemptTimeoutMs({ addressCount, sessionTimeoutMs, roundsFailed, deadli
   return Math.min(shareMs, firstMs * 2 ** Math.min(roundsFailed, 20))
 }
 
+/**
+ * Returns the minimum time for the answer to a connect request, however much of the attempt the lookup and the handshake have used.
+ * A slow handshake predicts a slow answer. Once attempts have grown to `shareMs`, the lookup does not count.
+ */
+function answerTimeoutMs(attemptMs: number, shareMs: number, handshakeMs: number): number {
+  const restMs = shareMs - handshakeMs
+  const predictedMs = handshakeMs < FIRST_ATTEMPT_MS ? 0 : Math.min(2 * handshakeMs, restMs)
+  return Math.max(attemptMs / 2, attemptMs < shareMs ? predictedMs : restMs)
+}
+
 /** Resolves a `dns-srv://name` connect string to its servers. */
 class ServiceLookup {
   readonly name: string
+  readonly shared: SharedLookup<[error: Error | null, servers: readonly HostPort[]]>
   readonly #resolver: Resolver
 
   /** Throws `BAD_ARGUMENTS` if the resolver does not support SRV records. */
-  constructor(name: string, resolver: Resolver) {
+  constructor(name: string, { clock, resolver }: ClientRuntime) {
     this.name = name
+    this.shared = new SharedLookup(clock, (done) => this.find(done))
     this.#resolver = resolver
     if (resolver.resolveService !== undefined) return
     throw new ZooKeeperError('BAD_ARGUMENTS', `dns-srv://${name} cannot be looked up: the runtime has no resolver.resolveService`)

@@ -43,7 +43,7 @@ import {
   type RequestOptions,
   RequestStatus,
 } from './request.ts'
-import { RollbackProbe } from './rollback-probe.ts'
+import { RollbackDetector } from './rollback-probe.ts'
 import { SaslLogin } from './sasl-login.ts'
 import { ServerSearch, type Servers, type ServerUser } from './server-search.ts'
 import { SessionLiveness } from './session-liveness.ts'
@@ -61,7 +61,6 @@ const ROLLBACK_PAUSE_MS = 250
  * but never answers, and the session could expire meanwhile.
  */
 const PROBE_WAIT_MS = 250
-const PROBE_PAUSE_MS_MIN = 1000
 
 /** The time that `close` has left once its signal is aborted. A shutdown often passes the signal that started it. */
 const ABORTED_CLOSE_MS = 250
@@ -84,6 +83,7 @@ export class Session implements ConnectionOwner, ServerUser {
   readonly #logger: Logger
   readonly #search: ServerSearch
   readonly #auth: AuthList
+  readonly #rollback: RollbackDetector
   readonly #login: SaslLogin | null
   readonly #context: ConnectionContext
   readonly #liveness: SessionLiveness
@@ -108,12 +108,6 @@ export class Session implements ConnectionOwner, ServerUser {
   /** The fences of the ready connection. */
   #fence: ReadFence | null = null
   #guards: WriteGuards | null = null
-  #rollbackProbe: RollbackProbe | null = null
-  /** Only once a server has demanded it, because a login is one more step that can fail. */
-  #probeLogsIn = false
-  /** A probe that cannot log in leaves its session behind, so the pauses double, up to the session timeout. */
-  #probePauseMs = 0
-  #nextProbeMs = Number.NEGATIVE_INFINITY
   #renewal: WatchRenewal | null = null
   #isStarted = false
   /** Whether the client is reconnecting silently, without a state change, after an unsupported operation. */
@@ -138,6 +132,7 @@ export class Session implements ConnectionOwner, ServerUser {
     this.watches = new WatchDispatcher(settings.logger, chroot, () => this.#state)
     this.#search = new ServerSearch(servers, this, settings)
     this.#auth = new AuthList(settings.auth)
+    this.#rollback = new RollbackDetector(settings, this.#auth)
     this.#login = settings.sasl === null ? null : new SaslLogin(settings.sasl, settings, (cause) => this.#failAuth(cause))
     this.#waiting = new WaitingRequests(settings.maxPacketBytes)
     this.#connectErrors = new ConnectErrors(settings.logger, settings.runtime.timers)
@@ -378,24 +373,13 @@ export class Session implements ConnectionOwner, ServerUser {
 
   /**
    * Servers refuse clients that have seen a newer zxid. If the whole ensemble is behind the client, the session is over: see
-   * `RollbackProbe`.
+   * `rollback-probe.ts`.
    */
   #probeForRollback(target: TransportTarget): void {
-    const { clock } = this.#runtime
-    if (this.#rollbackProbe !== null || clock.monotonicMs() < this.#nextProbeMs) return this.#search.goOn(false)
+    if (!this.#rollback.canProbe) return this.#search.goOn(false)
     this.#search.goOnAfter(PROBE_WAIT_MS)
-    const credentials = this.#probeLogsIn ? this.#auth.credentials : null
-    this.#rollbackProbe = new RollbackProbe(this.settings, credentials, target, (zxid, isLoginRequired, loginFailure) => {
-      this.#probeLogsIn ||= isLoginRequired
-      this.#rollbackProbe = null
-      if (loginFailure !== null) {
-        this.#logger.error(
-          `${formatHost(target)} refuses the session, and the login to find out why failed; check the credentials: ${loginFailure.message}`,
-        )
-        this.#probePauseMs = Math.min(2 * this.#probePauseMs || PROBE_PAUSE_MS_MIN, this.settings.sessionTimeoutMs)
-        this.#nextProbeMs = clock.monotonicMs() + this.#probePauseMs
-      }
-      const seen = this.lastZxid
+    const seen = this.lastZxid
+    this.#rollback.probe({ target, seenZxid: seen, handshakeMs: this.#search.handshakeMs }, (zxid) => {
       const attempt = this.#connection
       if (zxid === null || zxid >= seen) {
         if (attempt === null) this.#search.goOn(false)
@@ -426,9 +410,7 @@ export class Session implements ConnectionOwner, ServerUser {
 
   onGrant(connection: Connection, grant: SessionGrant): void {
     // The probe's zxid may be older than the replies on this connection.
-    this.#rollbackProbe?.stop()
-    this.#rollbackProbe = null
-    this.#probePauseMs = 0
+    this.#rollback.stop()
     if (grant.timeoutMs <= 0) return this.#refused(connection)
     this.#sessionId = grant.sessionId
     this.#password = grant.password
@@ -572,7 +554,7 @@ export class Session implements ConnectionOwner, ServerUser {
       this.#finalCause = cause
       this.#search.stop()
       this.#connectErrors.end()
-      this.#rollbackProbe?.stop()
+      this.#rollback.stop()
       this.#liveness.end()
       this.#become(state, cause)
       this.#lost.abandon()

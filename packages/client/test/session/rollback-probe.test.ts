@@ -1,15 +1,16 @@
 // Servers whose data was rolled back silently refuse every client that has seen a newer zxid.
 
-import { Op } from '@tskeeper/protocol'
+import { ErrorCode, Op, writeMultiHeader } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
 import type { ClientOptions, ZooKeeper } from '../../src/portable.ts'
 import { type FakeConnection, type FakeServer, nodeBody } from '../fake-server.ts'
 import { VirtualWorld } from '../virtual-world.ts'
 
-/** A client that has seen zxid 50, and a server that restarts at `zxid`. */
+/** A client that has seen `seenZxid`, and a server that restarts at `zxid`. */
 async function afterRestart(
   zxid: bigint,
   options: ClientOptions = {},
+  seenZxid = 50n,
 ): Promise<{ world: VirtualWorld; server: FakeServer; client: ZooKeeper; causes: string[] }> {
   const world = new VirtualWorld()
   const server = world.server('a:2181')
@@ -19,7 +20,7 @@ async function afterRestart(
   await Promise.all([client.connect(), world.run(10)])
   const read = client.get('/a')
   await world.settle()
-  server.last.reply(server.last.request(Op.getData), 50n, nodeBody('x'))
+  server.last.reply(server.last.request(Op.getData), seenZxid, nodeBody('x'))
   await read
   server.zxid = zxid
   server.last.breakOff()
@@ -90,4 +91,50 @@ test.each(['accept', 'stall'] as const)('a slow probe still detects a rollback (
   await world.run(1_000)
   expect([probe.handshake?.lastZxid, client.state, causes.length]).toEqual([0n, 'connected', 1])
   expect(server.attempts.filter(({ isClosed }) => !isClosed)).toHaveLength(1)
+})
+
+test('a rollback is detected although each handshake takes 4.5 s', async () => {
+  const { world, server, client } = await afterRestart(7n)
+  const connect = server.connect.bind(server)
+  server.mode = 'silent'
+  server.connect = (handler) => {
+    const connection = connect(handler) as FakeConnection
+    world.runtime.timers.after(4_500, () => connection.open())
+    return connection
+  }
+  await world.run(10_000)
+  expect(client.state).toBe('expired')
+})
+
+// The probe's session moves no zxid on these servers, like a local session.
+const EPOCH_2 = 0x2_0000_0000n
+
+test.each([
+  ['an idle follower', 'connected', 0x1_0000_0007n, 0x3_0000_0001n],
+  ['an idle follower of the same leader', 'connected', 0x1_0000_0007n, 0x2_0000_0001n],
+  ['a restored ensemble', 'expired', 0x1_0000_0007n, 0x1_0000_0008n],
+  ['an idle follower of a wiped ensemble', 'expired', 0n, 0x1_0000_0001n],
+])('after the probe has committed a transaction on %s, the client is %s', async (_what, state, zxid, committed) => {
+  const { world, server, client } = await afterRestart(zxid, {}, EPOCH_2)
+  await world.run(100)
+  const probe = server.last
+  server.zxid = committed
+  probe.reply(probe.request(Op.multi), committed, (out) => {
+    writeMultiHeader(out, { type: Op.check, done: false, err: 0 })
+    writeMultiHeader(out, { type: -1, done: true, err: -1 })
+  })
+  await world.run(1_000)
+  expect([client.state, probe.isClosed]).toEqual([state, true])
+  // The client still demands the zxid that it has seen, so its reads stay monotonic.
+  if (state === 'connected') expect(server.last.handshake).toMatchObject({ sessionId: 0x1234n, lastZxid: EPOCH_2 })
+})
+
+test.each(['closes', 'refuses'])('a server of an earlier epoch that %s instead of committing proves no rollback', async (how) => {
+  const { world, server, client } = await afterRestart(0x1_0000_0007n, {}, EPOCH_2 + 5n)
+  await world.run(100)
+  const write = server.last.request(Op.multi)
+  if (how === 'closes') server.last.breakOff()
+  else server.last.refuse(write, ErrorCode.THROTTLED_OP)
+  await world.run(1_000)
+  expect(client.state).toBe('suspended')
 })

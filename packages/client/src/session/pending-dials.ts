@@ -1,0 +1,155 @@
+// The lookups and TCP/TLS handshakes that are in progress. They outlive the connection attempt that began them, because a slow
+// server cannot be told from a dead one: the search moves on quickly, and still uses a late result.
+
+import { afterDeadline } from '../runtime/deadline.ts'
+import type { ClientRuntime, Clock, TimerHandle } from '../runtime/runtime.ts'
+import type { TransportConnection, TransportHandler, TransportTarget } from '../transport/transport.ts'
+
+/** A lookup that successive attempts share. Only the newest of them gets the result. */
+export class SharedLookup<Result extends unknown[]> {
+  readonly #clock: Clock
+  readonly #ask: (done: (...result: Result) => void) => void
+  #pending: { askedMs: number; done: (...result: Result) => void } | null = null
+
+  constructor(clock: Clock, ask: (done: (...result: Result) => void) => void) {
+    this.#clock = clock
+    this.#ask = ask
+  }
+
+  get isPending(): boolean {
+    return this.#pending !== null
+  }
+
+  /** Asks again if the pending lookup is `repeatMs` old, because it may never end. The first answer then counts. */
+  join(repeatMs: number, done: (...result: Result) => void): void {
+    const nowMs = this.#clock.monotonicMs()
+    const pending = this.#pending ?? { askedMs: Number.NEGATIVE_INFINITY, done }
+    this.#pending = pending
+    pending.done = done
+    if (nowMs - pending.askedMs < repeatMs) return
+    pending.askedMs = nowMs
+    this.#ask((...result) => {
+      if (this.#pending !== pending) return
+      this.#pending = null
+      pending.done(...result)
+    })
+  }
+
+  cancel(): void {
+    this.#pending = null
+  }
+}
+
+/** The attempt that uses a socket. */
+interface SocketUser {
+  readonly handler: TransportHandler
+  /** The handler is about to get the open socket. */
+  onHandshake(durationMs: number): void
+  /** The handler waits for a handshake of an earlier attempt, whose time is over. */
+  onExpired(): void
+}
+
+/** A socket whose handshake continues after `destroy`, until it is `lifetimeMs` old. Another attempt can take it over. */
+export class SharedSocket implements TransportConnection, TransportHandler {
+  readonly target: TransportTarget
+  readonly #runtime: ClientRuntime
+  readonly #lifetimeMs: number
+  readonly #startedMs: number
+  readonly #onLateOpen: () => void
+  #state: 'opening' | 'open' | 'used' | 'closed' = 'opening'
+  #handshakeMs = 0
+  #transport: TransportConnection | null = null
+  /** Null between attempts. */
+  #user: SocketUser | null = null
+  #expiry: TimerHandle | null = null
+
+  /** `onLateOpen` is called if the socket opens between attempts. */
+  constructor(runtime: ClientRuntime, target: TransportTarget, lifetimeMs: number, onLateOpen: () => void) {
+    this.#onLateOpen = onLateOpen
+    this.target = target
+    this.#runtime = runtime
+    this.#lifetimeMs = lifetimeMs
+    this.#startedMs = runtime.clock.monotonicMs()
+  }
+
+  /** Whether it can still carry a connect request. */
+  get isPending(): boolean {
+    return this.#state === 'opening' || this.isReady
+  }
+
+  /** Whether it is open, and waits for an attempt. */
+  get isReady(): boolean {
+    return this.#state === 'open'
+  }
+
+  leadsTo({ host, address, port }: TransportTarget): boolean {
+    return this.target.host === host && this.target.address === address && this.target.port === port
+  }
+
+  attach(user: SocketUser): void {
+    this.#user = user
+    this.#transport ??= this.#runtime.transport.connect(this.target, this)
+    if (this.isReady) this.#handOver()
+  }
+
+  openInBackground(): void {
+    if (this.#transport !== null) return
+    this.#transport = this.#runtime.transport.connect(this.target, this)
+    this.destroy()
+  }
+
+  /** Closes the socket without telling the handler. */
+  discard(): void {
+    if (this.#state === 'closed') return
+    this.#state = 'closed'
+    this.#user = null
+    this.#expiry?.cancel()
+    this.#transport?.destroy()
+  }
+
+  write(bytes: Uint8Array, length: number): boolean {
+    return this.#transport === null || this.#transport.write(bytes, length)
+  }
+
+  destroy(): void {
+    const leftMs = this.#startedMs + this.#lifetimeMs - this.#runtime.clock.monotonicMs()
+    if (this.#state !== 'opening' || leftMs <= 0) return this.discard()
+    this.#user = null
+    this.#expiry ??= afterDeadline(this.#runtime, leftMs, () => {
+      const user = this.#user
+      this.discard()
+      user?.onExpired()
+    })
+  }
+
+  onOpen(): void {
+    if (this.#state !== 'opening') return
+    this.#state = 'open'
+    this.#handshakeMs = this.#runtime.clock.monotonicMs() - this.#startedMs
+    this.#expiry?.cancel()
+    this.#handOver()
+  }
+
+  #handOver(): void {
+    if (this.#user === null) return this.#onLateOpen()
+    this.#state = 'used'
+    this.#user.onHandshake(this.#handshakeMs)
+    this.#user.handler.onOpen()
+  }
+
+  onData(bytes: Uint8Array, view: DataView, length: number): void {
+    // No ZooKeeper server sends before the connect request.
+    if (this.#user === null) this.discard()
+    else this.#user.handler.onData(bytes, view, length)
+  }
+
+  onDrain(): void {
+    this.#user?.handler.onDrain()
+  }
+
+  onClose(error: Error | null): void {
+    const handler = this.#user?.handler
+    this.discard()
+    handler?.onClose(error)
+  }
+}

@@ -1,0 +1,275 @@
+// The search for a server while lookups and handshakes are slow, and other servers have failed.
+
+import { SeededRandom } from '@tskeeper/protocol/basics'
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
+import { type ClientOptions, type ClientRuntime, type TransportHandler, ZooKeeper } from '../../src/portable.ts'
+import { type FakeConnection, FakeServer } from '../fake-server.ts'
+
+const FAILURES = ['dead', 'paused', 'partitioned', 'not serving'] as const
+
+interface Member {
+  kind: 'healthy' | (typeof FAILURES)[number]
+  lookupMs: number
+  handshakeMs: number
+  answerMs: number
+}
+
+const QUICK: Member = { kind: 'healthy', lookupMs: 0, handshakeMs: 0, answerMs: 0 }
+const TIMEOUT_MS = 30_000
+
+/** A client and members named `m0`, `m1` and so on. The name `all` has all their addresses. Checks the invariants on each step. */
+class Scene {
+  readonly time = new ManualTime()
+  readonly client: ZooKeeper
+  readonly sockets: { name: string; socket: FakeConnection }[] = []
+  readonly lookups: string[] = []
+  readonly #members: Member[]
+  records: string[]
+  serviceLookupMs = 0
+
+  constructor(seed: number, members: Member[], connectString?: string, options: ClientOptions = {}) {
+    const { time } = this
+    const names = members.map((_member, index) => `m${index}`)
+    this.#members = members
+    this.records = names
+    const runtime: ClientRuntime = {
+      clock: time,
+      timers: time,
+      random: new SeededRandom(seed),
+      transport: { connect: ({ address }, handler) => this.#connect(address, handler) },
+      resolver: {
+        resolve: (host, done) => {
+          this.lookups.push(host)
+          time.after(this.#member(host).lookupMs, () => done(null, host === 'all' ? names : [host]))
+        },
+        resolveService: (_name, done) => {
+          const records = this.records.map((host) => ({ host, port: 2181 }))
+          time.after(this.serviceLookupMs, () => done(null, records))
+        },
+      },
+    }
+    this.client = new ZooKeeper(connectString ?? names.join(), { runtime, ...options })
+    this.client.connect().catch(() => undefined)
+  }
+
+  get open(): Scene['sockets'] {
+    return this.sockets.filter(({ socket }) => !socket.isClosed)
+  }
+
+  /** Returns the time until the client is connected, or infinity. */
+  untilConnected(limitMs = 20 * TIMEOUT_MS): number {
+    const startMs = this.time.passedMs
+    do {
+      this.time.settle()
+      if (this.client.state !== 'connected') continue
+      expect(this.open).toHaveLength(1)
+      return this.time.passedMs - startMs
+    } while (this.time.step(startMs + limitMs))
+    return Number.POSITIVE_INFINITY
+  }
+
+  disconnect(): void {
+    for (const { socket } of this.open) socket.breakOff()
+  }
+
+  #member(name: string): Member {
+    return this.#members[name === 'all' ? 0 : Number(name.slice(1))] as Member
+  }
+
+  #connect(name: string, handler: TransportHandler): FakeConnection {
+    if (this.open.some((other) => other.name === name)) throw new Error(`a second socket to ${name}`)
+    const { kind, handshakeMs, answerMs } = this.#member(name)
+    const server = new FakeServer(this.time)
+    server.grant.timeoutMs = TIMEOUT_MS
+    server.mode = kind === 'dead' ? 'refuse' : 'silent'
+    const socket = server.connect(handler) as FakeConnection
+    this.sockets.push({ name, socket })
+    if (kind !== 'partitioned') this.time.after(handshakeMs, () => socket.open())
+    const write = socket.write.bind(socket)
+    socket.isBlocked = true
+    socket.write = (bytes, length) => {
+      if (this.open.some((other) => other.socket.writeCount > 0)) throw new Error('a second connect request is outstanding')
+      socket.write = write
+      if (kind !== 'paused') this.time.after(answerMs, () => (kind === 'healthy' ? socket.unblock() : socket.breakOff()))
+      return write(bytes, length)
+    }
+    return socket
+  }
+}
+
+const seeds = fc.integer({ min: 1, max: 1_000_000 })
+const upTo = (max: number) => fc.oneof(fc.constant(0), fc.noBias(fc.nat(max)))
+const failures = fc.array(fc.constantFrom(...FAILURES), { maxLength: 4 })
+const anyMember = fc.record<Member>({
+  kind: fc.constantFrom('healthy', ...FAILURES),
+  lookupMs: upTo(40_000),
+  handshakeMs: upTo(12_000),
+  answerMs: upTo(3_000),
+})
+const RUNS = { numRuns: 200 }
+
+function alike(count: number, member: Partial<Member>): Member[] {
+  return Array.from({ length: count }, () => ({ ...QUICK, ...member }))
+}
+
+test('a reconnect takes one lookup, handshake and answer, and a second for each unreachable server', () => {
+  const others = fc.array(fc.constantFrom('healthy', 'dead', 'partitioned'), { maxLength: 4 })
+  fc.assert(
+    fc.property(
+      seeds,
+      others,
+      upTo(40_000),
+      upTo(99),
+      upTo(400),
+      fc.boolean(),
+      (seed, kinds, lookupMs, percent, answerMs, isOneName) => {
+        const members = alike(kinds.length + 1, {})
+        const scene = new Scene(seed, members, isOneName ? 'all' : undefined)
+        scene.untilConnected()
+        // One name's addresses are tried at the pace of the round in which its lookup ends.
+        const slow = {
+          lookupMs: isOneName ? lookupMs / 2 : lookupMs,
+          handshakeMs: (percent * TIMEOUT_MS) / 100 / members.length,
+          answerMs,
+        }
+        for (const [index, member] of members.entries()) Object.assign(member, slow, { kind: kinds[index] ?? 'healthy' })
+        scene.disconnect()
+        const failed = kinds.filter((kind) => kind !== 'healthy').length
+        expect(scene.untilConnected()).toBeLessThan(slow.lookupMs + slow.handshakeMs + answerMs + failed * 1_000 + 51)
+      },
+    ),
+    RUNS,
+  )
+})
+
+test('the client connects if one handshake and answer fit the session timeout divided by the servers, whatever the others do', () => {
+  const others = fc.array(anyMember, { maxLength: 4 })
+  fc.assert(
+    fc.property(seeds, others, upTo(40_000), upTo(100), upTo(98), (seed, members, lookupMs, split, percent) => {
+      const totalMs = (percent * TIMEOUT_MS) / 100 / (members.length + 1)
+      const handshakeMs = (totalMs * split) / 100
+      const scene = new Scene(seed, [...members, { kind: 'healthy', lookupMs, handshakeMs, answerMs: totalMs - handshakeMs }])
+      expect(scene.untilConnected()).toBeLessThan(Number.POSITIVE_INFINITY)
+    }),
+    RUNS,
+  )
+})
+
+test('a paused or partitioned server costs one second, and a refusing one nothing', () => {
+  fc.assert(
+    fc.property(seeds, failures, fc.constantFrom('all', undefined), (seed, kinds, connectString) => {
+      const scene = new Scene(seed, [...kinds.map((kind) => ({ ...QUICK, kind })), QUICK], connectString)
+      const tookMs = scene.untilConnected()
+      const tried = scene.sockets.map(({ name }) => kinds[Number(name.slice(1))])
+      expect(tookMs).toBe(1_000 * tried.filter((kind) => kind === 'paused' || kind === 'partitioned').length)
+      expect(tried.length).toBeLessThanOrEqual(kinds.length + 1)
+    }),
+    RUNS,
+  )
+})
+
+test('in a storm, the client begins no more handshakes than if it gave up each with its attempt', () => {
+  const counts = fc.integer({ min: 2, max: 5 })
+  fc.assert(
+    fc.property(
+      seeds,
+      counts,
+      upTo(15_000),
+      upTo(120_000),
+      fc.constantFrom('healthy', 'not serving', 'paused'),
+      (seed, count, handshakeMs, durationMs, kind) => {
+        const scene = new Scene(seed, alike(count, { kind, handshakeMs }))
+        scene.untilConnected(durationMs)
+        let attempts = 0
+        for (let atMs = 0; atMs <= durationMs; ) {
+          const limitMs = Math.min(TIMEOUT_MS / count, 1_000 * 2 ** Math.floor(attempts++ / count))
+          if (kind === 'healthy' && handshakeMs < limitMs) break
+          const shortestPauseMs = attempts < count ? 0 : Math.min(500, 50 * 2 ** Math.floor(attempts / count))
+          atMs += (kind === 'paused' ? limitMs : Math.min(limitMs, handshakeMs)) + shortestPauseMs
+        }
+        expect(scene.sockets.length).toBeLessThanOrEqual(attempts)
+      },
+    ),
+    RUNS,
+  )
+})
+
+test('after close, no socket or timer is left, and late results start nothing', () => {
+  const ensembles = fc.array(anyMember, { minLength: 1, maxLength: 5 })
+  const steps = fc.array(fc.tuple(fc.constantFrom('wait', 'disconnect', 'm0', 'dns-srv://zk'), upTo(15_000)), { maxLength: 5 })
+  fc.assert(
+    fc.property(seeds, ensembles, steps, upTo(6_000), (seed, members, script, serviceLookupMs) => {
+      const scene = new Scene(seed, members)
+      scene.serviceLookupMs = serviceLookupMs
+      for (const [step, durationMs] of script) {
+        if (step === 'disconnect') scene.disconnect()
+        else if (step !== 'wait') scene.client.updateServers(step)
+        scene.time.advance(durationMs)
+        if (step === 'm0') expect(scene.open.filter(({ name }) => name !== step)).toEqual([])
+        if (scene.client.state === 'connected') expect(scene.open).toHaveLength(1)
+      }
+      void scene.client.close()
+      scene.time.settle()
+      expect(scene.open).toEqual([])
+      const begun = scene.sockets.length + scene.lookups.length
+      scene.time.advance(40_000)
+      expect([scene.sockets.length + scene.lookups.length, scene.time.timerCount]).toEqual([begun, 0])
+    }),
+    RUNS,
+  )
+})
+
+test('close cancels the timers of pending handshakes at once', () => {
+  const scene = new Scene(1, alike(3, { kind: 'partitioned' }))
+  scene.time.advance(4_000)
+  expect(scene.open).toHaveLength(3)
+  void scene.client.close()
+  expect([scene.open, scene.time.timerCount]).toEqual([[], 0])
+})
+
+test('each server has one lookup at a time, and only the first answer causes a handshake', () => {
+  const scene = new Scene(1, alike(3, { lookupMs: 20_000 }))
+  expect(scene.untilConnected()).toBe(20_000)
+  scene.time.advance(5_000)
+  expect([scene.lookups.toSorted(), scene.sockets.length]).toEqual([['m0', 'm1', 'm2'], 1])
+})
+
+test.each([
+  ['handshakeMs', TIMEOUT_MS / 3 + 1_000],
+  ['lookupMs', TIMEOUT_MS + 9_000],
+])('a step whose %s is endless is repeated', (step, limitMs) => {
+  const members = alike(3, { [step]: Number.POSITIVE_INFINITY })
+  const scene = new Scene(1, members)
+  scene.time.advance(2_500)
+  for (const member of members) Object.assign(member, QUICK)
+  expect(scene.untilConnected()).toBeLessThan(limitMs - 2_500)
+})
+
+test.each([{ lookupMs: 2_100 }, { handshakeMs: 2_100 }, { lookupMs: 700, handshakeMs: 700, answerMs: 700 }])(
+  'an explicit connectTimeoutMs limits the whole attempt: %o',
+  (slow) => {
+    const scene = new Scene(1, alike(3, slow), undefined, { connectTimeoutMs: 2_000 })
+    expect(scene.untilConnected(60_000)).toBe(Number.POSITIVE_INFINITY)
+    expect(scene.open.length).toBeLessThanOrEqual(1)
+    expect(new Scene(1, alike(3, slow), undefined, { connectTimeoutMs: 2_200 }).untilConnected()).toBe(2_100)
+  },
+)
+
+test('late SRV records replace servers that are gone', () => {
+  const members = alike(3, {})
+  const scene = new Scene(1, members, 'dns-srv://zk')
+  scene.untilConnected()
+  for (const member of members) member.kind = 'partitioned'
+  members.push(QUICK)
+  Object.assign(scene, { records: ['m3'], serviceLookupMs: 5_000 })
+  scene.disconnect()
+  // The lookup begins after a round through the known servers.
+  expect(scene.untilConnected()).toBeLessThan(3_300 + 5_000)
+})
+
+test('after a slow handshake, the client waits longer for the answer', () => {
+  const scene = new Scene(1, alike(3, { handshakeMs: 4_500, answerMs: 4_500 }))
+  expect([scene.untilConnected(), scene.sockets.length]).toEqual([9_000, 3])
+})
