@@ -17,8 +17,11 @@
 // not cover copies or lost logs, so there are none then.
 //
 // With PHASES, a second model shows what a lost promise does: a replaced leader must not commit. Each decision, promise and
-// synchronisation is a step of its own, and a leader need not notice its successor. LOSSES voters get an empty disk, once each. Votes are
-// current, except that a leader's vote as a candidate may be repeated. Copies and handovers are not modelled.
+// synchronisation is a step of its own, and a leader need not notice its successor. LOSSES voters get an empty disk, once each and
+// REPEATS more times. Votes are current, except that a leader's vote as a candidate may be repeated; with ANY_VOTES, a voter may follow any
+// winner. Two winners may choose an equal epoch, and a voter that returns repeats its promise. With LOST_ANSWERS, the first one may not
+// arrive. RIVALS begins with two such winners, because two elections of five voters have too many states.
+// Copies and handovers are not modelled.
 //
 // Without the rule commit-before-sync, these searches find a commit that a later election can undo:
 // - -DPHASES -DN=3. A voter says that it follows a leader before it learns that its promise forbids that. A new disk counts it in
@@ -27,7 +30,7 @@
 //   previous leader.
 // - -DPHASES -DN=3 -DELECTIONS=4 -DNO_BOUND_FOLLOWERS. A replaced winner synchronises the new disk, which then counts as an old one.
 // The two older rules for lost promises are searched without it, because they protect where it does not apply. With NOBODY_REJOINS, a
-// failed assertion shows that the empty disk is still synchronised.
+// failed assertion shows that the empty disk is still synchronised, and with NO_WINNER_ADMITS, that this needs no serving leader.
 //
 // check: -DN=3 -DSTART=2 -DELECTIONS=3 -DWRITES=3
 // check: -DN=3 -DSTART=1 -DELECTIONS=3 -DWRITES=3
@@ -37,8 +40,10 @@
 // check: -DN=3 -DSTART=2 -DELECTIONS=2 -DWRITES=2 -DDAMAGE -DAPACHE_LEADS
 // check: -DPHASES -DN=3 -DELECTIONS=2 -DNO_BOUND_FOLLOWERS -DWITHOUT_COMMIT_BEFORE_SYNC
 // check: -DPHASES -DN=3 -DELECTIONS=4 -DWRITES=2
+// check: -DPHASES -DN=3 -DELECTIONS=3 -DWRITES=2 -DREPEATS=1 -DLOST_ANSWERS -DANY_VOTES
 // check: -DPHASES -DN=4 -DELECTIONS=2
 // check: -DPHASES -DN=5 -DWRITES=2
+// check: -DPHASES -DN=5 -DELECTIONS=0 -DRIVALS -DANY_VOTES
 // rule: new-disk-waits -DN=3 -DSTART=1 -DAPACHE_LEADS
 // rule: new-disk-supports-best -DN=3 -DSTART=1 -DAPACHE_LEADS
 // rule: promises-cover-quorums -DN=3 -DSTART=2
@@ -51,12 +56,20 @@
 // rule: commit-before-sync -DPHASES -DN=3
 // rule: commit-before-sync -DPHASES -DN=5 -DNO_BOUND_FOLLOWERS
 // rule: commit-before-sync -DPHASES -DN=3 -DELECTIONS=4 -DNO_BOUND_FOLLOWERS
+// rule: answers-are-fresh -DPHASES -DN=3 -DELECTIONS=2
+// rule: every-voter-answers -DPHASES -DN=5
+// rule: waiver-needs-evidence -DPHASES -DN=3
+// rule: promises-cover-quorums -DPHASES -DN=3 -DELECTIONS=2 -DANY_VOTES
+// rule: promises-cover-quorums -DPHASES -DN=5 -DELECTIONS=0 -DRIVALS -DANY_VOTES
 
 #ifndef ELECTIONS
 #define ELECTIONS 1
 #endif
 #ifndef LOSSES
 #define LOSSES 1
+#endif
+#ifndef REPEATS
+#define REPEATS 0
 #endif
 #ifndef WRITES
 #define WRITES 1
@@ -306,14 +319,34 @@ mtype phase[N];
 byte stoodWith[N], acks[N], doubtful[N];
 // Of a leader: the empty disks that it may synchronise.
 byte admitted[N];
+// Of an empty disk: the voters that have answered its leader's LEADERINFO since it chose that leader. The code counts fewer: it begins
+// at the disk's FOLLOWERINFO, and goes by the time at which it sent each LEADERINFO.
+byte answered[N];
+// Of a leader, only for the looser rules: all voters that have answered, or those that have repeated a promise at the zxid 0.
+byte noted[N];
+byte losses;
 
 // A winner's votes show its epoch only when that is established.
 #define SHOWN(s) (phase[s] == NEW_LEADER -> stoodWith[s] : RANK(s))
 // PromisedDisks.coversWithout.
+#ifdef WITHOUT_PROMISES_COVER_QUORUMS
+#define IS_COVERED(l) IS_QUORUM(acks[l])
+#else
 #define IS_COVERED(l) (IS_QUORUM(acks[l]) && (acks[l] == ALL || !IS_QUORUM((ALL & ~acks[l]) | doubtful[l])))
+#endif
+// DiskFence.answeredSince and ReachableVoters.haveOthersAnswered.
+#if defined(WITHOUT_ANSWERS_ARE_FRESH)
+#define IS_UNOPPOSED(s, l) ((noted[l] | ONLY(l) | ONLY(s)) == ALL)
+#elif defined(WITHOUT_EVERY_VOTER_ANSWERS)
+#define IS_UNOPPOSED(s, l) IS_QUORUM(answered[s] | ONLY(l))
+#else
+#define IS_UNOPPOSED(s, l) ((answered[s] | ONLY(l) | ONLY(s)) == ALL)
+#endif
 // DiskFence. With an even number of voters the code may waive the rule, so the model always does.
 #if defined(WITHOUT_COMMIT_BEFORE_SYNC) || N % 2 == 0
 #define IS_ADMITTED(s, l) true
+#elif defined(WITHOUT_WAIVER_NEEDS_EVIDENCE)
+#define IS_ADMITTED(s, l) (RANK(s) > 0 || HAS(admitted[l], s) || !IS_QUORUM(ALL & ~(noted[l] | ONLY(s))))
 #else
 #define IS_ADMITTED(s, l) (RANK(s) > 0 || HAS(admitted[l], s))
 #endif
@@ -327,11 +360,11 @@ byte admitted[N];
 inline leave(s) {
   for (i : 0 .. N - 1) {
     if
-    :: i == s || leaderOf[i] == s -> leaderOf[i] = NOBODY; linked = linked & ~ONLY(i); serving = serving & ~ONLY(i)
+    :: i == s || leaderOf[i] == s -> leaderOf[i] = NOBODY; answered[i] = 0; linked = linked & ~ONLY(i); serving = serving & ~ONLY(i)
     :: else
     fi
   }
-  phase[s] = 0; stoodWith[s] = 0; acks[s] = 0; doubtful[s] = 0; admitted[s] = 0
+  phase[s] = 0; stoodWith[s] = 0; acks[s] = 0; doubtful[s] = 0; admitted[s] = 0; noted[s] = 0
 }
 
 // What a new disk hears from all voters: the `best` rank, and those that name `one` as their leader.
@@ -380,7 +413,36 @@ inline follow() {
   // lateSupporters and reconsider, without mayHavePromisedAfter.
   counts = counts || (IS_QUORUM(heard | ONLY(other)) && SHOWN(one) >= best);
 #endif
+#ifdef ANY_VOTES
+  counts = true;
+#endif
   leaderOf[other] = (counts -> one : NOBODY)
+}
+
+// DiskFence.answered.
+inline noteAnswer() {
+#if defined(WITHOUT_ANSWERS_ARE_FRESH)
+  noted[one] = noted[one] | ONLY(other);
+#elif defined(WITHOUT_WAIVER_NEEDS_EVIDENCE)
+  noted[one] = noted[one] | (!counts && txns[other] == 0 -> ONLY(other) : 0);
+#endif
+  for (i : 0 .. N - 1) { answered[i] = answered[i] | (i != other && RANK(i) == 0 && leaderOf[i] == one -> ONLY(other) : 0) }
+}
+
+// Leader.openFence, for the proof that needs no serving leader.
+inline admitUnopposed() {
+#ifdef WITHOUT_COMMIT_BEFORE_SYNC
+  skip
+#else
+  for (i : 0 .. N - 1) {
+    if
+    :: phase[one] != PROMISES && RANK(i) == 0 && leaderOf[i] == one && HAS(linked, i) && IS_UNOPPOSED(i, one) ->
+      admitted[one] = admitted[one] | ONLY(i);
+      doubtful[one] = doubtful[one] & ~ONLY(i)
+    :: else
+    fi
+  }
+#endif
 }
 
 // Leader.promised and checkPromises. After the promises, a leader no longer checks whether a follower is ahead.
@@ -402,6 +464,10 @@ inline promise() {
   :: phase[one] == NEW_LEADER && counts && RANK(other) == 0 -> doubtful[one] = doubtful[one] | ONLY(other)
 #endif
   :: else
+  fi;
+  if
+  :: HAS(linked, other) -> noteAnswer(); admitUnopposed()
+  :: else
   fi
 }
 
@@ -410,7 +476,11 @@ inline synchronise() {
 #ifdef NOBODY_REJOINS
   assert(RANK(other) > 0);
 #endif
+#ifdef NO_WINNER_ADMITS
+  assert(RANK(other) > 0 || phase[one] == LEADING);
+#endif
   adopt(other, one);
+  answered[other] = 0;
   if
   :: phase[one] == NEW_LEADER ->
     acks[one] = acks[one] | ONLY(other);
@@ -444,7 +514,17 @@ inline commit() {
 active proctype ensemble() {
   d_step {
     for (i : 0 .. N - 1) { epoch[i] = 1; accepted[i] = 1 }
-    phase[0] = LEADING; serving = ALL & ~ONLY(0); linked = serving; i = 0
+#ifdef RIVALS
+    for (i : 0 .. N - 1) {
+      if
+      :: i == 0 || i == N - 1 -> accepted[i] = 2; leaderOf[i] = i; phase[i] = PROMISES; stoodWith[i] = RANK(i); acks[i] = ONLY(i)
+      :: else -> leaderOf[i] = NOBODY
+      fi
+    }
+#else
+    phase[0] = LEADING; serving = ALL & ~ONLY(0); linked = serving;
+#endif
+    i = 0
   }
   do
   :: atomic {
@@ -458,7 +538,9 @@ active proctype ensemble() {
         d_step { win(); printf("election of %d by set %d: %d\n", one, present, counts) }
       :: d_step { phase[one] == LEADING -> commit(); printf("%d writes to set %d\n", one, present) }
       :: d_step {
-          one <= LOSSES && !HAS(replaced, one) && SIZE(replaced) < LOSSES -> replaced = replaced | ONLY(one);
+          one <= LOSSES && SIZE(replaced | ONLY(one)) <= LOSSES && losses < LOSSES + REPEATS ->
+          replaced = replaced | ONLY(one);
+          losses++;
           leave(one);
           epoch[one] = 0; accepted[one] = 0; txns[one] = 0;
           printf("%d loses its disk\n", one)
@@ -476,11 +558,21 @@ active proctype ensemble() {
           :: else ->
             hearAll();
             counts = phase[one] == LEADING && HAS(heard & linked, other) && RANK(other) == 0;
-            counts = counts && ((heard & serving) | ONLY(one) | ONLY(other)) == ALL;
+            counts = counts && ((heard & serving) | answered[other] | ONLY(one) | ONLY(other)) == ALL;
             admitted[one] = admitted[one] | (counts -> ONLY(other) : 0)
           fi;
           skip
         }
+#ifdef LOST_ANSWERS
+      :: d_step {
+          leaderOf[one] != NOBODY && accepted[one] < accepted[leaderOf[one]] ->
+          other = leaderOf[one];
+          accepted[one] = accepted[other];
+          admitted[other] = admitted[other] & ~ONLY(one);
+          leave(one);
+          printf("the promise of %d to %d is lost\n", one, other)
+        }
+#endif
       :: d_step { leave(one); printf("%d leaves\n", one) }
       fi;
       i = 0; one = 0; other = 0; present = 0; heard = 0; best = 0; counts = false
