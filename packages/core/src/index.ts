@@ -148,7 +148,7 @@ export { ArchiveLag, judgeLeader, judgeSnapshot, type LeaderVerdict, originOf, t
 export { Broadcast } from './zab/broadcast.ts'
 export { COMMITTED_ENTRIES_MIN, CommittedWindow } from './zab/committed-window.ts'
 export { ConfirmationRounds } from './zab/confirmation-rounds.ts'
-export { DiskFence } from './zab/disk-fence.ts'
+export { DiskFence, EMPTY_DISK_WAIT_MS } from './zab/disk-fence.ts'
 export { Handover } from './zab/handover.ts'
 export { JoinedServers } from './zab/joined-servers.ts'
 export {
@@ -180,6 +180,7 @@ export {
 export { ObserverMaster, type ObserverMasterEffects } from './zab/observer-master.ts'
 export { processReconfig, type ReconfigOutcome } from './zab/process-reconfig.ts'
 export { PromisedDisks } from './zab/promised-disks.ts'
+export { ReachableVoters } from './zab/reachable-voters.ts'
 export {
   epochToSkip,
   isFromLostRange,

@@ -1,6 +1,6 @@
 // A member has heard of a history that is then removed for good. What it remembers must not keep a healthy quorum from electing.
 
-import { FastLeaderElection } from '@tskeeper/core'
+import { FastLeaderElection, Learner } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -208,3 +208,48 @@ test('an emptied member takes the place of a follower whose disk hangs', async (
   await trio.openSession(2)
   expect(epochOf(trio, 2)).toBe(1)
 })
+
+/** Server 3 has the data and no quorum. Server 2 is emptied, and no synchronisation of server 1 will end. Both are down. */
+async function trioWithStuckFollower(): Promise<Trio> {
+  const trio = await trioWithHistory()
+  const logFlushed = Reflect.get(Learner.prototype, 'logFlushed')
+  const spy = vi.spyOn(Learner.prototype, 'logFlushed').mockImplementation(function (this: Learner) {
+    if (this['options'].currentEpoch === 0) logFlushed.call(this)
+  })
+  onTestFinished(() => spy.mockRestore())
+  trio.node(1).killProcess()
+  empty(trio, 2)
+  await trio.until(() => servingIds(trio).length === 0)
+  return trio
+}
+
+test('an emptied member takes the place of a follower that cannot synchronise, although that follower connects first', async () => {
+  const trio = await trioWithStuckFollower()
+  trio.network.delay(serverAddress(2), serverAddress(3), 40)
+  trio.node(2).start()
+  await trio.pass(1000)
+  trio.node(1).start()
+  await trio.pass(2000)
+  expect(servingIds(trio)).toEqual([2, 3])
+})
+
+test.each(['a restart of that follower', 'an approval', 'initLimit'])(
+  "an emptied member that comes during another follower's endless synchronisation waits for %s",
+  async (cause) => {
+    const trio = await trioWithStuckFollower()
+    trio.node(1).start()
+    await trio.pass(1000)
+    trio.node(2).start()
+    await trio.pass(3000)
+    expect(trio.node(3).view?.ensemble?.waitingFor).toMatch(/^server 1, .* or restart .* create the file \/data\/initialize$/)
+
+    if (cause === 'an approval') trio.node(3).disk.disk.writeFile('/data/initialize', new Uint8Array())
+    else if (cause === 'initLimit') await trio.pass(18_000)
+    else {
+      trio.node(1).killProcess()
+      trio.node(1).start()
+    }
+    await trio.pass(4000)
+    expect(servingIds(trio)).toEqual([2, 3])
+  },
+)

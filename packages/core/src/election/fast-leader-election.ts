@@ -179,6 +179,11 @@ export class FastLeaderElection {
     return [...this.peers.ownVotes].filter(([id, vote]) => this.peers.isHeard(id) && isOfNewDisk(vote)).map(([id]) => id)
   }
 
+  /** Voters of this search whose disks were new when they last revealed them. A leader may have synchronised them since. */
+  get likelyNewDiskIds(): readonly number[] {
+    return [...this.peers.newDisks].filter((id) => this.peers.isHeard(id))
+  }
+
   get admission(): Admission {
     return { supportsWinner: this.maySupport(this.outcome), hasHeardAllVoters: this.silentVoters.length === 0 }
   }
@@ -301,6 +306,7 @@ export class FastLeaderElection {
     this.disk.trust()
     this.outcome = { ...this.outcome, peerEpoch: epoch }
     this.lastServed = this.outcome
+    this.peers.newDisks.clear()
   }
 
   /** Ends this object's work. It sends nothing more. */
@@ -354,6 +360,8 @@ export class FastLeaderElection {
     if (zxid === VotedZxid.abstains) return
     const vote = { leader, zxid, peerEpoch }
     this.peers.ownVotes.set(leader, vote)
+    if (isOfNewDisk(vote)) this.peers.newDisks.add(leader)
+    else this.peers.newDisks.delete(leader)
     this.outsiders.claimed(vote, this.servingEpoch, nowMs)
   }
 

@@ -4,6 +4,8 @@ import type { Vote } from './vote.ts'
 export class HeardVoters {
   /** The state of the voters' own disks, which they send when they propose themselves. */
   readonly ownVotes: Map<number, Vote> = new Map()
+  /** Voters whose last own vote showed a new disk. It is kept until this server serves, because a search can miss that vote. */
+  readonly newDisks: Set<number> = new Set()
   /** Voters that this server could not reach since the search began, and that have sent nothing since then. */
   readonly absent: Set<number> = new Set()
   private readonly known = new Set<number>()

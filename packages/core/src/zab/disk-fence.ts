@@ -6,12 +6,20 @@
 // server that committed it. Such a server is ahead, and is refused. If it has promised already, the transaction never commits.
 //
 // A quorum of the committed members is proof enough. A pending reconfiguration neither waives the rule nor delays the new disk.
-// So is an answer of every other voter to a later heartbeat, which needs no disk: none of them can still be that winner.
+//
+// If no commit comes, it is enough that every other voter answers a later heartbeat or LEADERINFO. The other winner has then given up, and
+// its epoch was no later than this leader's. `PromisedDisks.isCovered` has ruled out commits in an equal or earlier one that this leader lacks.
 
 import { EPOCH_ALREADY_ACKED } from '@tskeeper/protocol/server'
 import { PromisedZxid } from '../election/disk-status.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import type { PromisedLineage } from './lineage-marks.ts'
+
+/**
+ * How long a winner delays its epoch for an empty disk that has voted, so that the first promises of the others count as answers.
+ * It covers the wait at the end of an election, and is well below the time after which followers abandon a silent winner.
+ */
+export const EMPTY_DISK_WAIT_MS = 300
 
 /** A moment in the leader's epoch: a confirmation round, and the last proposal. */
 export interface Checkpoint {
@@ -24,10 +32,15 @@ export class DiskFence {
   readonly waiting: Map<number, Checkpoint> = new Map()
   /** Empty disks that need not wait again if their synchronisation breaks off. */
   private readonly empty = new Set<number>()
+  /** Servers whose promises have shown a replaced or incomplete disk. A repeated promise at the zxid 0 may come from an intact one. */
+  private readonly lost = new Set<number>()
+  /** For each server, the `askedAt` of its last accepted answer. An answer outlives its connection. */
+  private readonly answers = new Map<number, number>()
 
   /** A server has connected that has not accepted this leader's epoch, so it may have another disk than before. */
   forget(sid: number): void {
     this.empty.delete(sid)
+    this.lost.delete(sid)
   }
 
   /** Call with each ACKEPOCH. `now` is null for an observer, and in an ensemble without transactions, which is still being set up. */
@@ -36,9 +49,29 @@ export class DiskFence {
     // An incomplete disk with a claim has kept its accepted epoch.
     const isEmpty = currentEpoch <= 0 && (zxid === 0 || zxid === PromisedZxid.uncounted) && claim === undefined
     const hasPassed = currentEpoch === EPOCH_ALREADY_ACKED && this.empty.has(sid)
-    const isReplaced = (isEmpty && !hasPassed) || lineage.isFromElsewhere || relation === 'other'
+    const isForeign = lineage.isFromElsewhere || relation === 'other'
+    const isReplaced = (isEmpty && !hasPassed) || isForeign
+    if (currentEpoch === 0 || isForeign || claim !== undefined) this.lost.add(sid)
     if (isReplaced && !lineage.isNewDiskApproved && now !== null) this.waiting.set(sid, now)
     else this.waiting.delete(sid)
+  }
+
+  /** The leader has accepted an ACKEPOCH, first or repeated. See `LearnerState` for the times. */
+  answered(sid: number, askedAt: number): void {
+    this.answers.set(sid, askedAt)
+  }
+
+  /**
+   * The servers that have answered a LEADERINFO which was sent after a replaced disk connected. This is the only proof that needs no
+   * serving leader. Rule answers-are-fresh: after an earlier answer, even one that arrives late, a voter may have won with the old disk.
+   */
+  answeredSince(greetedAt: number): number[] {
+    return [...this.answers].flatMap(([sid, askedAt]) => (askedAt >= greetedAt ? [sid] : []))
+  }
+
+  /** Rule waiver-needs-evidence. Of the waiting disks and these `others`, those that count for `isFenceWaived`. */
+  lostDisks(others: Iterable<number> = []): number[] {
+    return [...this.waiting.keys(), ...others].filter((sid) => this.lost.has(sid))
   }
 
   /** The synchronisation of a learner begins. */

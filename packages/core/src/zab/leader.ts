@@ -76,6 +76,9 @@ export class Leader<Link extends object> {
   /** The confirmation round of the last heartbeat or `askAll`, which observers answer too. */
   private commonRound = 0
   private anonymousSid = 0
+  private greetingCount = 0
+  /** The voters with empty disks for whose connections the epoch waits. */
+  private expected: readonly number[] = []
   /** The committed configuration at the last heartbeat, and the heartbeats for which members may still be storing it. */
   private storing: { readonly config: QuorumVerifier; beats: number }
 
@@ -146,7 +149,10 @@ export class Leader<Link extends object> {
     const fenced = this.sidsIn('fenced')
     const missing = this.voters.missing(new Set([...this.quorum.acks, ...fenced]))
     if (fenced.length > 0)
-      return `${missing}, since the disk of ${serverNames(fenced)} was replaced, and gets its data only from a serving quorum`
+      return (
+        `${missing}, since the disk of ${serverNames(fenced)} was replaced, and gets its data only when a quorum serves or all other voters have connected after it. ` +
+        'Start absent members, and repair or restart those that cannot finish synchronising'
+      )
     return this.quorum.hasAllQuorums() ? this.disks.explain(missing) : missing
   }
 
@@ -240,6 +246,17 @@ export class Leader<Link extends object> {
   /** The quorum port is bound; the database is loaded and its snapshot written. */
   start(): void {
     this.considerEpoch(this.options.sid, this.options.acceptedEpoch)
+  }
+
+  /** Call before `start`, with the empty disks of the election. If it returns true, call `stopExpecting` after `EMPTY_DISK_WAIT_MS`. */
+  expectEmptyDisks(sids: readonly number[]): boolean {
+    if (this.options.hasTransactions) this.expected = sids
+    return this.expected.length > 0
+  }
+
+  stopExpecting(): void {
+    this.expected = []
+    if (this.state === 'epoch') this.start()
   }
 
   /** The role has ended. No effect follows, not even of the current input, except that links are still closed and counted. */
@@ -468,6 +485,7 @@ export class Leader<Link extends object> {
     if (this.turnsAwaySurvivor(link, sid, adoptedEpoch)) return
     if (epochOf(zxid) < this.proposedEpoch) this.fence.forget(sid)
     learner.sid = sid
+    learner.greetedAt = ++this.greetingCount
     learner.isObserver = isObserver
     learner.phase = 'epoch'
     if (this.state === 'epoch') this.considerEpoch(sid, epochOf(zxid))
@@ -533,7 +551,8 @@ export class Leader<Link extends object> {
   private considerEpoch(sid: number, acceptedEpoch: number): void {
     this.proposedEpoch = Math.max(this.proposedEpoch, acceptedEpoch + 1)
     this.quorum.addAck(sid)
-    if (this.quorum.acks.has(this.options.sid) && this.quorum.hasAllQuorums()) this.decideEpoch()
+    this.expected = this.expected.filter((other) => other !== sid)
+    if (this.expected.length === 0 && this.quorum.acks.has(this.options.sid) && this.quorum.hasAllQuorums()) this.decideEpoch()
   }
 
   private decideEpoch(): void {
@@ -566,6 +585,7 @@ export class Leader<Link extends object> {
 
   private tellEpoch(link: Link, learner: LearnerState): void {
     learner.phase = 'epochAck'
+    learner.askedAt = this.greetingCount
     learner.silentBeats = 0
     this.effects.sendLeaderInfo(link, epochStart(this.proposedEpoch))
   }
@@ -593,10 +613,12 @@ export class Leader<Link extends object> {
       mayWait ? { round: this.round, zxid: lastProposed } : null,
     )
     learner.phase = 'quorum'
+    if (this.state === 'promises' && this.isAhead(sid, currentEpoch, lastZxid))
+      return this.refuseAhead(link, learner, currentEpoch)
+    this.fence.answered(sid, learner.askedAt)
     if (this.state === 'newLeader' && !this.isEpochStored) return
     if (this.state !== 'promises') this.admitLearners()
     else if (currentEpoch === EPOCH_ALREADY_ACKED) this.disks.note(sid, 'repeated')
-    else if (this.isAhead(sid, currentEpoch, lastZxid)) this.refuseAhead(link, learner, currentEpoch)
     else if (lastZxid !== PromisedZxid.uncounted) {
       this.disks.promised(sid, currentEpoch, lineage)
       this.countPromise(sid)
@@ -714,10 +736,12 @@ export class Leader<Link extends object> {
     const synced = this.sidsIn('starting', 'broadcast')
     const isWaived = this.isFenceWaivedWith(synced) || this.isFenceWaivedWith([...synced, ...this.sidsIn('syncing', 'newLeader')])
     for (const [link, learner] of this.learners) {
-      const since = learner.phase === 'fenced' ? fence.waiting.get(learner.sid ?? -1) : undefined
+      const sid = learner.sid ?? -1
+      const since = learner.phase === 'fenced' ? fence.waiting.get(sid) : undefined
       if (since === undefined) continue
-      if (isWaived || this.broadcast?.hasQuorumAfter(since.zxid) || this.voters.haveOthersAnswered(learner.sid, since.round + 1))
-        this.beginSynchronisation(link, learner)
+      const isUnopposed = this.voters.haveOthersAnswered([sid, ...fence.answeredSince(learner.greetedAt)], since.round + 1)
+      if (isUnopposed) this.disks.clearUnbound(sid)
+      if (isWaived || isUnopposed || this.broadcast?.hasQuorumAfter(since.zxid)) this.beginSynchronisation(link, learner)
     }
   }
 
@@ -725,8 +749,8 @@ export class Leader<Link extends object> {
     const { disks, fence } = this
     const present = new Set([this.options.sid, ...synced])
     // An approval and the findings of the election must not excuse a disk that is lost months later.
-    if (this.state === 'leading') return isFenceWaived([this.configs.committed], new Set(fence.waiting.keys()), present)
-    const doubtful = new Set([...fence.waiting.keys(), ...disks.with('new'), ...disks.with('unbound')])
+    if (this.state === 'leading') return isFenceWaived([this.configs.committed], new Set(fence.lostDisks()), present)
+    const doubtful = new Set([...disks.with('new'), ...fence.lostDisks(disks.with('unbound'))])
     return disks.areNewDisksApproved || isFenceWaived(this.voters.verifiers, doubtful, present)
   }
 
@@ -850,7 +874,7 @@ export class Leader<Link extends object> {
     learner.beat(this.commonRound)
     if (learner.phase === 'fenced' && learner.silentBeats === FENCE_REPORT_BEATS)
       this.effects.report(
-        `The disk of server ${learner.sid} was replaced. It gets its data when the other voters have committed a transaction: check that they run and can write`,
+        `The disk of server ${learner.sid} was replaced. It gets its data when the other voters have committed a transaction, or have all answered: check that they run and can write`,
       )
     if (learner.owesPackets && learner.silentBeats > this.silenceLimitBeats(learner)) {
       this.close(link, `it has been silent for ${(learner.silentBeats * this.heartbeatMs).toFixed(0)} ms`)

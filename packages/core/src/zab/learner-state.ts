@@ -8,7 +8,7 @@ import type { LearnerLineage } from './lineage-marks.ts'
  * - `epoch`: it waits until the epoch is decided;
  * - `epochAck`: it must send ACKEPOCH;
  * - `quorum`: it waits until a quorum has sent ACKEPOCH;
- * - `fenced`: its disk was replaced, so it waits until the others have committed a transaction (`disk-fence.ts`);
+ * - `fenced`: its disk was replaced, so it waits for proof that no other winner counts on its old disk (`disk-fence.ts`);
  * - `syncing`: the shell plans and sends the missing transactions;
  * - `newLeader`: live packets are queued after these transactions, and the learner must acknowledge NEWLEADER;
  * - `starting`: it waits until a quorum has acknowledged NEWLEADER;
@@ -31,6 +31,9 @@ export class LearnerState {
   /** Null while `greeting`. Negative for observers without an id. */
   sid: number | null = null
   isObserver = false
+  /** When its FOLLOWERINFO arrived, and when its LEADERINFO was sent. The logical clock is the leader's count of greetings. */
+  greetedAt = 0
+  askedAt = 0
   /** Heartbeats since the last packet from the learner, or since the last progress of its synchronisation. */
   silentBeats = 0
   /** The round of the last heartbeat. The learner's answer, which reports its active sessions, is due at the next one. */

@@ -57,6 +57,11 @@ export class PromisedDisks {
     this.findings.set(finding, (this.findings.get(finding) ?? new Set<number>()).add(sid))
   }
 
+  /** No later leader can count on a promise that this server's disk lacks. */
+  clearUnbound(sid: number): void {
+    this.findings.get('unbound')?.delete(sid)
+  }
+
   with(finding: Finding): ReadonlySet<number> {
     return this.findings.get(finding) ?? new Set()
   }

@@ -95,9 +95,12 @@ export class ReachableVoters<Link extends object> {
     return partner === null ? sids : sids.add(partner)
   }
 
-  /** Whether all voters but `exceptSid` have answered this confirmation round or a later one. */
-  haveOthersAnswered(exceptSid: number | null, round: number): boolean {
-    const sids = new Set([this.sid, exceptSid])
+  /**
+   * Whether all voters but `exceptSids` have answered this confirmation round or a later one. Rule every-voter-answers: a quorum is too
+   * few for the fence, because an answer does not keep a voter from promising to another winner afterwards.
+   */
+  haveOthersAnswered(exceptSids: readonly number[], round: number): boolean {
+    const sids = new Set<number | null>([this.sid, ...exceptSids])
     for (const [, { sid, answeredRound }] of this.learners) if (answeredRound >= round) sids.add(sid)
     return this.verifiers.every(({ voters }) => [...voters].every((sid) => sids.has(sid)))
   }

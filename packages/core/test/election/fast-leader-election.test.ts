@@ -1,5 +1,7 @@
 import { NO_VOTE, PeerState } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
+import { DiskPolicy } from '../../src/election/disk-policy.ts'
+import { INTACT_DISK } from '../../src/election/disk-status.ts'
 import { formatMembership } from '../../src/membership/membership.ts'
 import { majorityOf, makeElection, notify, type Subject, verifierOf } from './recording-effects.ts'
 
@@ -941,4 +943,27 @@ test('a server with a new disk does not wait for a candidate with the zxid of it
   const round = election.round
   for (const id of [1, 2]) election.notification(id, notify(id, { zxid: 4, peerEpoch: 1, electionEpoch: round }), 10)
   expect(effects.take().at(-1)).toBe(`to 2: LOOKING 2 zxid 4 epoch 1 round ${round}`)
+})
+
+test('a new disk that has heard a vote for a former voter supports a lower id with the same history', () => {
+  const own = { leader: 2, zxid: 0, peerEpoch: 0 }
+  const part = { isElectorOnly: false, disk: INTACT_DISK, isApproved: false }
+  const policy = new DiskPolicy(own, own, part, { serverId: 2, hasOracle: false })
+  const vote = { leader: 1, zxid: 0x100000004, peerEpoch: 1 }
+  for (const from of [1, 3]) policy.heard(from, { ...vote, leader: 3, round: 1, version: 2, state: LOOKING }, majorityOf(3))
+
+  expect(policy.maySupport(vote, majorityOf(3))).toBe(false)
+  expect(policy.maySupport(vote, majorityOf(2, 1))).toBe(true)
+  expect(policy.maySupport({ ...vote, zxid: vote.zxid - 1 }, majorityOf(2, 1))).toBe(false)
+})
+
+test('a new disk is remembered for later searches in which its server takes part, until this server serves', () => {
+  const { election } = leadingServer()
+  election.notification(3, notify(3), 300)
+  election.lookForLeader(0x100000004, 1, 400)
+  expect(election.likelyNewDiskIds).toEqual([])
+  election.notification(3, notify(2), 401)
+  expect(election.likelyNewDiskIds).toEqual([3])
+  election.synchronised(2)
+  expect(election.likelyNewDiskIds).toEqual([])
 })

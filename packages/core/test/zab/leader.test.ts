@@ -1356,8 +1356,8 @@ test('an empty disk waits only once, but the next disk of its server waits again
 
 test('a winner establishes its epoch without an empty disk, and then asks for a transaction', () => {
   const bench = new Bench()
-  bench.promiseEmpty(3)
   const two = bench.greet(2)
+  bench.promiseEmpty(3)
   bench.promise(two, 1, zxidOf(1, 5))
   expect(bench.takeSynced()).toEqual(['s2'])
   expect(bench.leader.obstacle).toMatch(/^server 2, since the disk of server 3 was replaced/)
@@ -1439,4 +1439,122 @@ test('if no commit comes, an empty disk joins when every other voter has answere
   bench.beat(1)
   bench.promiseEmpty(5)
   expect([answer(followers), answer(followers.slice(1)), answer(followers)]).toEqual([[], [], ['s5']])
+})
+
+/** A follower connects again, and repeats its promise of epoch 2. */
+function repeatPromise(bench: Bench, sid: number, lastZxid = zxidOf(1, 5)): void {
+  bench.send(bench.greet(sid, 2), Packet.ackEpoch, lastZxid, ackEpochBytes(-1, []))
+}
+
+/** A winner that has the promises of these followers, none of which finishes its synchronisation. */
+function winnerWith(sids: readonly number[], start: Start = {}): Bench {
+  const bench = new Bench(start)
+  for (const link of sids.map((sid) => bench.greet(sid))) bench.promise(link, 1, zxidOf(1, 5))
+  expect(bench.takeSynced()).toHaveLength(sids.length)
+  return bench
+}
+
+test('a late empty disk completes the quorum when a follower that cannot synchronise has connected again', () => {
+  const bench = winnerWith([2])
+  const three = bench.greet(3, 0)
+  bench.promiseEmpty(3, undefined, three)
+  bench.beat(2)
+  expect(bench.take()).toEqual(['s3 leaderInfo 2.0'])
+  expect(bench.leader.obstacle).toMatch(/^server 2, .* restart those that cannot finish synchronising$/)
+
+  repeatPromise(bench, 2)
+  expect(bench.takeSynced()).toEqual(['s2', 's3'])
+  bench.synchronise(three)
+  bench.ack(three, 2, 0)
+  expect(bench.leader.phase).toBe('leading')
+})
+
+test('an answer counts only for the connection of an empty disk that came before its LEADERINFO (rule answers-are-fresh)', () => {
+  const bench = winnerWith([2])
+  bench.promiseEmpty(3)
+  const two = bench.greet(2, 2)
+  bench.promiseEmpty(3)
+  bench.promise(two, -1, zxidOf(1, 5))
+  expect(bench.takeSynced()).toEqual(['s2'])
+})
+
+test.each([
+  ['five voters', { voters: [1, 2, 3, 4, 5] }],
+  ['a proposed list', { lastSeen: makeConfig([1, 2, 3, 4, 5], { version: zxidOf(1, 5) }) }],
+])('the answers of a quorum are too few for an empty disk, with %s (rule every-voter-answers)', (_, start) => {
+  const bench = winnerWith([2, 4], start)
+  bench.promiseEmpty(3)
+  for (const sid of [2, 4]) repeatPromise(bench, sid)
+  expect(bench.takeSynced()).toEqual(['s2', 's4'])
+  repeatPromise(bench, 5)
+  expect(bench.takeSynced()).toEqual(['s5', 's3'])
+})
+
+test('the answer of a voter that is refused as ahead does not count for an empty disk', () => {
+  const bench = new Bench({ voters: [1, 2, 3, 4, 5] })
+  const three = bench.greet(3, 0)
+  const others = [2, 4].map((sid) => bench.greet(sid))
+  bench.promiseEmpty(3, undefined, three)
+  bench.promise(bench.greet(5), 1, zxidOf(1, 6))
+  for (const link of others) bench.promise(link, 1, zxidOf(1, 5))
+  expect(bench.takeSynced()).toEqual(['s2', 's4'])
+})
+
+test('a promise of an equal epoch to another winner lets no empty disk in (rule promises-cover-quorums)', () => {
+  const bench = new Bench()
+  bench.promiseEmpty(3)
+  repeatPromise(bench, 2)
+  bench.beat(1)
+  expect([bench.takeSynced(), bench.leader.phase]).toEqual([[], 'over'])
+})
+
+test('some voters may answer a heartbeat for an empty disk, and the others a LEADERINFO', () => {
+  const bench = new Bench({ voters: [1, 2, 3, 4, 5] })
+  const followers = bench.lead(2, 4)
+  bench.promiseEmpty(3)
+  bench.beat(1)
+  for (const link of followers) bench.send(link, Packet.ping, bench.leader.round)
+  repeatPromise(bench, 5)
+  expect(bench.takeSynced()).toEqual(['s5', 's3'])
+})
+
+test('an intact follower that repeats its promise at the zxid 0 does not waive the fence (rule waiver-needs-evidence)', () => {
+  const winner = new Bench()
+  winner.promise(winner.greet(2), 1, 0)
+  const serving = new Bench()
+  serving.lead(3)
+  for (const bench of [winner, serving]) {
+    repeatPromise(bench, 2, 0)
+    bench.promiseEmpty(3)
+    expect(bench.takeSynced()).not.toContain('s3')
+  }
+})
+
+test('a repeated promise counts for the waiver if the first one showed an empty disk', () => {
+  const bench = new Bench()
+  bench.lead(3)
+  bench.promiseEmpty(2)
+  repeatPromise(bench, 2, 0)
+  bench.promiseEmpty(3)
+  expect(bench.takeSynced()).toEqual(['s2', 's3'])
+})
+
+test('a winner delays its epoch for an empty disk that has voted, so that the first promises let it in', () => {
+  const bench = new Bench()
+  expect(bench.leader.expectEmptyDisks([3])).toBe(true)
+  const two = bench.greet(2)
+  expect(bench.take()).toEqual([])
+  bench.promiseEmpty(3)
+  bench.promise(two, 1, zxidOf(1, 5))
+  bench.leader.stopExpecting()
+  expect(bench.takeSynced()).toEqual(['s2', 's3'])
+})
+
+test('a winner goes on without an empty disk that does not connect, and a new ensemble expects none', () => {
+  const bench = new Bench()
+  bench.leader.expectEmptyDisks([3])
+  bench.greet(2)
+  bench.leader.stopExpecting()
+  expect(bench.take()).toEqual(['persist acceptedEpoch 2', 's2 leaderInfo 2.0'])
+  expect(new Bench({ hasTransactions: false }).leader.expectEmptyDisks([3])).toBe(false)
 })

@@ -1,7 +1,7 @@
 // The end of a schedule. First a quorum becomes healthy while the faults of all other servers stay, and it must commit a write, also
 // quickly after one more short fault. Then all faults end, and every member must serve the same history.
 
-import type { Ensemble, Server } from './ensemble.ts'
+import { type Ensemble, RESTART_MS, type Server } from './ensemble.ts'
 import { isTolerated } from './faults.ts'
 import { contains, Disk, type Transaction } from './history.ts'
 import { check } from './ledger.ts'
@@ -96,6 +96,43 @@ export function healAll(ensemble: Ensemble, storm: Storm): void {
     releaseObservers(ensemble)
   }
   check(false, 'I22', 'all members must serve the same history after the faults')
+}
+
+/**
+ * In a healthy ensemble, so many followers cannot finish synchronising that the quorum needs all other voters. One of these gets an empty
+ * disk, earlier or later. All voters are linked and can store an epoch, so they must commit.
+ */
+export function replaceDiskBesideStuckFollower(ensemble: Ensemble): void {
+  const { random, servers, settings, leader, ledger } = ensemble
+  const { initLimit, tickTimeMs } = settings.config
+  const followers = servers.filter((server) => server !== leader && settings.members.voters.has(server.id))
+  const emptied = random.pick(followers)
+  const stuck = followers.filter((server) => server !== emptied).slice(0, followers.length >> 1)
+  const failure = random.pick(['exits', 'leaves', 'hangs'] as const)
+  if (ledger.isVoid) return
+  ensemble.hasStaleVotes = false
+  for (const server of stuck) {
+    server.crash()
+    server.syncFailure = failure
+  }
+  // They fall behind, so that none of them can lead instead.
+  expectCommit(ensemble, EVENTUALLY_MS)
+  const steps = [() => emptied.mount(new Disk()), () => emptied.start()]
+  for (const server of stuck) steps.splice(random.between(0, steps.length), 0, () => server.start())
+  for (const step of steps) {
+    ensemble.run(random.next() * random.pick([0, 300, 5000, 2 * initLimit * tickTimeMs]))
+    step()
+  }
+  ensemble.tell?.(`STUCK are ${stuck.map(({ id }) => id).join()} (each ${failure}), and ${emptied.id} has an empty disk`)
+  // An exclusion: several stuck followers can keep two winners taking turns, or never answer during one wait of the empty disk.
+  if (stuck.length > 1) {
+    runWithWrites(ensemble, initLimit * tickTimeMs, (write) => contains(ledger.committed, write))
+    for (const server of stuck.slice(1)) server.syncFailure = null
+    return expectCommit(ensemble, EVENTUALLY_MS)
+  }
+  // A hung synchronisation that began before the empty disk connected ends only at `initLimit`, and the disk may miss one election.
+  const hungMs = failure === 'hangs' ? 2 * (initLimit + 1) * tickTimeMs : 0
+  expectCommit(ensemble, 2 * (QUICK_MS + RESTART_MS) + hungMs)
 }
 
 /** Whether the whole disks are no quorum, and none of them has all that the incomplete ones have lost. */

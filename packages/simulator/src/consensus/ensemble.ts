@@ -11,7 +11,7 @@ import { World } from '../world/world.ts'
 import { Disk, EMPTY, type Transaction, Transactions } from './history.ts'
 import { check, Ledger } from './ledger.ts'
 import { type Home, Member } from './member.ts'
-import type { EventName, Path, Shared } from './parts.ts'
+import type { EventName, Path, Shared, SyncFailure } from './parts.ts'
 import { addressOf, type Settings } from './settings.ts'
 import type { Packet } from './wire.ts'
 
@@ -22,6 +22,8 @@ const KILLED = new Error('the process was killed')
 /** More events than this mean that servers answer each other without end. */
 const EVENTS_MAX = 1_000_000
 const PROPOSALS_MAX = 12
+/** The longest time after which a service manager restarts a server. */
+export const RESTART_MS = 3000
 
 /** See `replacement.ts`. */
 export interface RunningReplacement {
@@ -50,10 +52,13 @@ export class Ensemble implements Shared {
   onEvent: (event: EventName, server: Server) => void = () => {}
   /** From now on a leader drops a reconfiguration that has waited for its pause: the healthy servers may be no quorum of it. */
   isQuorumChosen = false
+  /** Whether `mislead` acts. */
+  hasStaleVotes: boolean
 
   constructor(settings: Settings, random: SeededRandom, print: ((line: string) => void) | null = null) {
     this.settings = settings
     this.random = random
+    this.hasStaleVotes = settings.features.has('stale-vote')
     this.world = new World(random.next32())
     this.tell = print && ((text) => print(`${this.world.nowMs.toFixed(1).padStart(9)} ${text}`))
     this.network = new VirtualNetwork(this.world)
@@ -132,7 +137,7 @@ export class Ensemble implements Shared {
         'election',
         'only a voter with a foreign disk may count as an outsider',
       )
-    if (event === 'looks' && this.settings.features.has('stale-vote')) this.mislead(server)
+    if (event === 'looks' && this.hasStaleVotes) this.mislead(server)
     if (event === 'wins') this.checkVotes(server)
     if (event === 'serves' || event === 'establishes') server.servedAtMs = Math.min(server.servedAtMs, this.world.nowMs)
     if (event === 'establishes' || event === 'begins to feed') {
@@ -189,6 +194,7 @@ export class Server implements Home {
   committed: QuorumVerifier
   lastSeen: QuorumVerifier
   diskBusyUntilMs = 0
+  syncFailure: SyncFailure | null = null
   member: Member | null = null
   startedAtMs = 0
   /** When the server first served with its present disk. */
@@ -240,6 +246,12 @@ export class Server implements Home {
     this.machine.kill()
     this.ensemble.network.crashed(this.machine)
     this.disk.crash(this.ensemble.random.between(0, this.disk.unsyncedCount))
+  }
+
+  exit(): never {
+    this.crash()
+    this.ensemble.world.after(this.ensemble.random.below(RESTART_MS), () => this.start())
+    throw KILLED
   }
 
   mount(disk: Disk): void {

@@ -237,7 +237,7 @@ export class Following implements LearnerEffects, WireHost {
   }
 
   writeSnapshot(): void {
-    this.host.afterDisk(() => {
+    this.host.afterHistory(() => {
       this.host.disk.replace(this.host.replica.tree)
       this.host.disk.isEmptied = false
       this.isUnstored = false
@@ -247,7 +247,7 @@ export class Following implements LearnerEffects, WireHost {
   }
 
   flushLog(): void {
-    this.host.afterDisk(() => {
+    this.host.afterHistory(() => {
       this.host.disk.unsyncedCount = 0
       this.learner.logged(this.host.disk.last.zxid)
       this.learner.logFlushed()

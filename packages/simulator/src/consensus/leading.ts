@@ -1,6 +1,7 @@
 // Carries out the effects of `Leader`, `LifeSigns` and `Handover`, as the server's `LeaderRole` does.
 
 import {
+  EMPTY_DISK_WAIT_MS,
   formatMembership,
   Handover,
   Leader,
@@ -132,6 +133,8 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
         if (this.listener === null) return
         if (error === null) {
           this.heartbeats.start()
+          if (this.leader.expectEmptyDisks(host.election.machine.likelyNewDiskIds))
+            host.runtime.timers.after(EMPTY_DISK_WAIT_MS, () => this.leader.stopExpecting())
           this.leader.start()
         } else {
           host.port.failed(error.message)

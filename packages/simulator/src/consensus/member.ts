@@ -22,9 +22,11 @@ import { Following } from './following.ts'
 import { contains, type Disk, type Transaction } from './history.ts'
 import { Leading } from './leading.ts'
 import { check } from './ledger.ts'
-import type { EventName, RoleHost, Shared } from './parts.ts'
+import type { EventName, RoleHost, Shared, SyncFailure } from './parts.ts'
 import { Replica } from './replica.ts'
 import { addressOf, ELECTION_PORT } from './settings.ts'
+
+const HUNG_POLL_MS = 500
 
 /** What outlives the process. */
 export interface Home {
@@ -36,6 +38,9 @@ export interface Home {
   lastSeen: QuorumVerifier
   /** The disk answers nothing until this time. */
   readonly diskBusyUntilMs: number
+  readonly syncFailure: SyncFailure | null
+  /** Kills the process, and starts it again after a while. */
+  exit(): never
   note(event: EventName): void
 }
 
@@ -209,6 +214,17 @@ export class Member implements RoleHost, MemberFacts, MemberEffects {
   afterEpoch(action: () => void): void {
     if (this.shared.settings.features.has('slow-disk')) this.afterDisk(action)
     else action()
+  }
+
+  afterHistory(action: () => void): void {
+    const { role } = this
+    this.afterDisk(() => {
+      const { syncFailure } = this.home
+      if (syncFailure === null) action()
+      else if (syncFailure === 'exits') this.home.exit()
+      else if (syncFailure === 'leaves') this.end('the history cannot be stored')
+      else this.runtime.timers.after(HUNG_POLL_MS, () => this.role === role && this.afterHistory(action))
+    })
   }
 
   /** A sync may cover only a part of the log. */

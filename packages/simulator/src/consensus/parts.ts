@@ -30,6 +30,9 @@ export type EventName = (typeof JOIN_EVENTS)[number] | 'commits' | 'learns of a 
 /** Paths that a series of schedules must reach. */
 export type Path = 'diff' | 'trunc' | 'snap' | 'plan from log' | 'piece from log' | 'old machine learns the list'
 
+/** What a server does if it can store an epoch, but no history. After an exit, a service manager starts it again. */
+export type SyncFailure = 'exits' | 'leaves' | 'hangs'
+
 export interface Shared {
   readonly settings: Settings
   readonly random: SeededRandom
@@ -64,6 +67,8 @@ export interface RoleHost {
   afterDisk(action: () => void): void
   /** Like `afterDisk`, or at once if storing an epoch blocks the process. */
   afterEpoch(action: () => void): void
+  /** Like `afterDisk`, for the history of a synchronisation. A `SyncFailure` takes the place of the action. */
+  afterHistory(action: () => void): void
   syncLog(): void
   /** Ends the role in a later turn. */
   end(reason: string): void

@@ -11,6 +11,7 @@ import {
   LearnerSync,
   PromisedDisks,
   type QuorumVerifier,
+  ReachableVoters,
   Replacements,
 } from '@tskeeper/core'
 import { ElectionLinks } from '@tskeeper/server/internals'
@@ -83,6 +84,30 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
   'hopeless-proposal-waits': always(Broadcast, 'canCommitWith', true),
   'evicted-are-skipped': always(LearnerSync, 'isBehindWindow', false),
   'sync-before-commit': syncBeforeCommit,
+  'fence-needs-serving-leader': always(DiskFence, 'answeredSince', []),
+  'empty-disk-is-not-expected': always(Leader, 'expectEmptyDisks', false),
+  'stale-answers-open-fence': () =>
+    insteadOf(
+      DiskFence,
+      'answered',
+      (own) =>
+        function (this: DiskFence, sid: number): void {
+          own.call(this, sid, Number.POSITIVE_INFINITY)
+        },
+    ),
+  'quorum-opens-fence': () =>
+    insteadOf(
+      ReachableVoters,
+      'haveOthersAnswered',
+      (own) =>
+        function (this: ReachableVoters<object>, sids: readonly number[], round: number): unknown {
+          const answered = new Set([this['sid'], ...sids])
+          // One real answer at least, or three voters would have no fence at all.
+          return (
+            (answered.size > 2 && this.verifiers.every((each) => each.containsQuorum(answered))) || own.call(this, sids, round)
+          )
+        },
+    ),
   'new-disk-supports-anyone': always(DiskPolicy, 'maySupport', true),
   'new-disk-joins-replaced-leader': unfenced(always(DiskPolicy, 'mayHavePromisedAfter', false)),
   'new-disk-never-forgets': always(DiskPolicy, 'forgetsBest', false),

@@ -2,9 +2,9 @@
 // election links, timers and backoffs. `member.ts`, `leading.ts` and `following.ts` take the place of the roles.
 
 import { asError, SeededRandom } from '@tskeeper/protocol/basics'
-import { healAll, healQuorum } from './ending.ts'
+import { healAll, healQuorum, replaceDiskBesideStuckFollower } from './ending.ts'
 import { Ensemble } from './ensemble.ts'
-import { drawSettings } from './settings.ts'
+import { drawFenceSettings, drawSettings } from './settings.ts'
 import { Storm } from './storm.ts'
 
 export interface ScheduleOptions {
@@ -19,9 +19,11 @@ export interface ScheduleOutcome {
   readonly failure: Error | null
 }
 
+/** Every tenth seed aims at replaced disks. */
 export function runSchedule(seed: number, { voterCount, print }: ScheduleOptions = {}): ScheduleOutcome {
   const random = new SeededRandom(seed)
-  const ensemble = new Ensemble(drawSettings(random, voterCount), random, print)
+  const isForFence = seed % 10 === 9 && (voterCount ?? 3) >= 3
+  const ensemble = new Ensemble((isForFence ? drawFenceSettings : drawSettings)(random, voterCount), random, print)
   const { stackTraceLimit } = Error
   // The stacks of refused connections would take much of the time.
   if (print === undefined) Error.stackTraceLimit = 0
@@ -31,6 +33,7 @@ export function runSchedule(seed: number, { voterCount, print }: ScheduleOptions
     storm.run()
     healQuorum(ensemble, storm)
     healAll(ensemble, storm)
+    if (isForFence) replaceDiskBesideStuckFollower(ensemble)
     return { ensemble, failure: null }
   } catch (error) {
     return { ensemble, failure: asError(error) }

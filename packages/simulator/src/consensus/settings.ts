@@ -113,6 +113,16 @@ export function drawSettings(
   }
 }
 
+/** Settings for the rules of `DiskFence`, which need too many features at once for `drawSettings`. */
+export function drawFenceSettings(random: SeededRandom, voterCount: number = random.pick([3, 3, 5])): Settings {
+  const more = (['reset', 'crash', 'pause', 'delay', 'slow-disk', 'copied-disk'] as const).filter(() => random.isLikely(0.3))
+  const faults: FaultName[] = ['lost-disk', 'stale-vote', ...more]
+  const settings = drawSettings(random, voterCount)
+  const { voters, observers } = settings.members
+  const features = new Set<Feature>([...faults, 'shifting-quorums'])
+  return { ...settings, faults, features, members: membersOf([...voters], [...observers]), favouredId: null, writePauseMs: 500 }
+}
+
 function drawGroups(random: SeededRandom, voters: readonly number[]): string[] {
   const groups = random.pick([[voters], [voters.slice(0, 1), voters.slice(1, 2), voters.slice(2)]])
   return [

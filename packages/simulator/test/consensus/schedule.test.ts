@@ -58,13 +58,10 @@ test('a schedule goes on after the only voter has used zxids again with an older
   expect([failure, ensemble.ledger.isVoid]).toEqual([null, true])
 })
 
-test.each([
-  ['voters without weight are ahead', 221807, /the next voters are 1,2,3,7.*FAULT crash of 4.*HEALTHY.*establishes/],
-  ['a new disk has heard a vote for a former voter', 992196, /the next voters are 1,2.*set-aside of 2.*3 wins.*1 establishes/],
-])('an interrupted reconfiguration ends with a leader although %s', (_, seed, story) => {
+test('an interrupted reconfiguration ends with a leader although voters without weight are ahead', () => {
   const lines: string[] = []
-  expect(runSchedule(seed, { print: (line) => lines.push(line) }).failure).toBeNull()
-  expect(lines.join()).toMatch(story)
+  expect(runSchedule(221807, { print: (line) => lines.push(line) }).failure).toBeNull()
+  expect(lines.join()).toMatch(/the next voters are 1,2,3,7.*FAULT crash of 4.*HEALTHY.*establishes/)
 })
 
 test('a seed always gives the same schedule, with or without a transcript', () => {
@@ -101,6 +98,22 @@ test.each([3410, 5562, 6816])(
     }
   },
 )
+
+test.each([
+  ['fence-needs-serving-leader', 3, /^liveness/],
+  ['empty-disk-is-not-expected', 3, /^liveness/],
+  ['stale-answers-open-fence', 3, /^I6/],
+  ['quorum-opens-fence', 5, /^I6/],
+] as const)('the schedules for replaced disks find the bug %s with %i voters', (name, voterCount, message) => {
+  const remove = PLANTED_BUGS[name]?.()
+  let found: number | undefined
+  try {
+    found = seeds(3000).find((seed) => seed % 10 === 9 && message.test(runSchedule(seed, { voterCount }).failure?.message ?? ''))
+  } finally {
+    remove?.()
+  }
+  expect(found && runSchedule(found, { voterCount }).failure).toBeNull()
+})
 
 test.each([123838, 126747])('a member that a replaced leader has refused takes part in later elections (schedule %i)', (seed) => {
   const lines: string[] = []

@@ -236,6 +236,7 @@ export class PeerParts implements MemberFacts {
       newDiskPermission: this.newDiskPermission,
       joinLimitMs: member.pause.joinLimitMs(member.leaderId ?? this.serverId),
       adoptedEpochOf: (id) => election.machine.adoptedEpochOf(id),
+      newDiskIds: () => election.machine.likelyNewDiskIds,
       heardIds: election.heardIds,
       onPortProblem: (problem) => this.leadingPort.failed(problem),
       reportLeaderMissed: () => election.reportLeaderMissed(),

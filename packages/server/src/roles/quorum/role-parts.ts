@@ -34,6 +34,8 @@ export interface RoleParts extends MemberParts {
   readonly joinLimitMs: number
   /** The epoch on a voter's disk when it last looked for a leader; -1 if it is unknown. */
   readonly adoptedEpochOf: (serverId: number) => number
+  /** The voters that took part in the election with empty disks. */
+  readonly newDiskIds: () => readonly number[]
   /** See `ElectionService`. */
   readonly heardIds: ReadonlySet<number>
   /** Called when this server was elected but cannot listen for learners. */

@@ -7,6 +7,7 @@
 
 import {
   closeFirstRoot,
+  EMPTY_DISK_WAIT_MS,
   firstRootOf,
   Leader,
   type LeaderEffects,
@@ -152,9 +153,11 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   get obstacle(): string | null {
     if (this.parts.epochs.isStoring) return 'its disk, which has not stored an epoch yet'
-    return this.phase.name === 'over' && this.parts.replica.log.isSyncing
-      ? 'its disk, which has not finished a sync of the log'
-      : this.leader.obstacle
+    if (this.phase.name === 'over' && this.parts.replica.log.isSyncing)
+      return 'its disk, which has not finished a sync of the log'
+    const { obstacle, phase, awaitsApproval } = this.leader
+    if (phase !== 'newLeader' || !awaitsApproval) return obstacle
+    return `${obstacle}. To go on without them, and risk losing writes, create the file ${this.parts.newDiskPermission.path}`
   }
 
   expireSession(sessionId: bigint, done: () => void): boolean {
@@ -187,6 +190,8 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const disloyalVoters = new DisloyalVoters(runtime.clock, config.quorum.epochWaitMs, joinLimitMs, backoff)
     this.phase = { name: 'gathering', serving: null, disloyalVoters }
     this.heartbeats.start()
+    if (this.leader.expectEmptyDisks(this.parts.newDiskIds()))
+      runtime.timers.after(EMPTY_DISK_WAIT_MS, () => this.leader.stopExpecting())
     this.leader.start()
   }
 
