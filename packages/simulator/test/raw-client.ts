@@ -82,10 +82,10 @@ export interface Request {
 
 function writeRecord(out: ByteWriter, { op, path, data = null, isEphemeral }: Request): void {
   if (op === Op.create) writeCreateRequest(out, { path, data, acl: OPEN_ACL, flags: isEphemeral ? 1 : 0 })
-  if (op === Op.exists || op === Op.sync) out.writeString(path)
+  if (op === Op.exists || op === Op.getData || op === Op.sync) out.writeString(path)
   if (op === Op.reconfig)
     writeReconfigRequest(out, { joiningServers: null, leavingServers: path, newMembers: null, curConfigId: -1 })
-  if (op === Op.exists) out.writeBoolean(false)
+  if (op === Op.exists || op === Op.getData) out.writeBoolean(false)
 }
 
 export const create = (xid: number, path: string): Request => ({ xid, op: Op.create, path })

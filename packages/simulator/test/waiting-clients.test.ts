@@ -1,6 +1,6 @@
 // A client that waits for its server is not silent. Each kind of wait is tried on each kind of server, while all disks stall.
 
-import { hexText } from '@tskeeper/protocol/basics'
+import { hexText, SeededRandom } from '@tskeeper/protocol/basics'
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { silentLogger } from '@tskeeper/server'
 import { describe, expect, test } from 'vitest'
@@ -49,6 +49,7 @@ async function start(mode: string, settings: Settings, isOnlyOwnDisk = false) {
       await pass(200)
       return crowd
     },
+    narrow: (bytesPerMs: number) => network.narrow(serverAddress(id), clientMachine.address, bytesPerMs),
     resume: () => connect(sessionId),
     isExpired: () => log.some((line) => line.startsWith('Expiring') && line.includes(hexText(sessionId))),
     /** The write of `writer` takes this long. */
@@ -189,6 +190,22 @@ describe.each<[string, Settings]>([
     }
     // The crowd's sessions may fill the window for expiries until the stall ends.
     if (mode === 'standalone') await pass(12 * TIMEOUT_MS - LIFE_MS + 100)
+    expect(isExpired()).toBe(true)
+  })
+
+  test.each([1, 2, 3])('a session on a narrow link lasts for as long as its client pings, with the seed %i', async (seed) => {
+    const random = new SeededRandom(seed)
+    const { client, narrow, pass, isExpired } = await start(mode, own)
+    client.send({ ...create(1, '/large'), data: new Uint8Array(100_000 + random.below(400_000)) })
+    await pass(200)
+    narrow(5)
+    client.send(...many(40, (xid) => (random.below(8) === 0 ? create(xid, `/n${xid}`) : { xid, op: Op.getData, path: '/large' })))
+    for (let count = 0; count < 3 * 10; count++) {
+      await pass(TIMEOUT_MS / 3)
+      client.send({ xid: -2, op: Op.ping, path: '' })
+    }
+    expect([isExpired(), client.isClosed]).toEqual([false, false])
+    await pass(LIFE_MS)
     expect(isExpired()).toBe(true)
   })
 

@@ -6,7 +6,7 @@ import { assert, type Session, type SessionTracker } from '@tskeeper/core'
 import { isWriteOp, mayBeKeeperMultiRead, standsFor } from '@tskeeper/protocol/server'
 import type { FairShare } from '../connections/fair-share.ts'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
-import { PauseReason } from '../connections/listener/read-pause.ts'
+import { PauseReason, READ_AHEAD_BYTES } from '../connections/listener/read-pause.ts'
 import type { ReplyFlusher } from '../connections/listener/reply-flusher.ts'
 import { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { RequestQueue } from '../connections/listener/request-queue.ts'
@@ -29,8 +29,6 @@ const OUTPUT_FLUSH_BYTES = 256 * 1024
 const FORCED_REPLY_BYTES_MAX = 48 * 1024 * 1024
 /** A write waits while this many multi parts precede it, so that one client cannot fill the shared write queue. */
 const PARTS_BEFORE_WRITE_MAX = 2048
-/** While a connection has queued output, its socket is still read until this much input is buffered. */
-const HEARD_BYTES_MAX = 64 * 1024
 /** With this many requests in progress, the server counts as busy. */
 const BUSY_REQUESTS_MIN = 64
 
@@ -96,6 +94,7 @@ export class RequestReader {
    */
   recordThreadReads(connection: ClientConnection, { count, receivedBytes, sentBytes = 0, op, xid, zxid }: ServedReads): void {
     this.begin(connection)
+    if (count === 0) return
     const { statistics } = connection
     const { connections } = this.parts.metrics
     statistics.received += count
@@ -117,7 +116,7 @@ export class RequestReader {
     }
     // Handling input counts as hearing the client, which would prolong the wait of a frozen one without a limit.
     const isHeld = ended !== PauseReason.WRITE_BUDGET && connection.pause.has(PauseReason.WRITE_BUDGET)
-    const mayHandle = connection.input.size > 0 && !isHeld && this.mayHandle(connection)
+    const mayHandle = this.missingBytes(connection) <= 0 && !isHeld && this.mayHandle(connection)
     // `begin` must run before the pause reason is removed, because the requests' arrival time depends on it.
     if (mayHandle) this.begin(connection)
     connection.pause.remove(ended)
@@ -164,12 +163,11 @@ export class RequestReader {
     if (!connection.isOpen) return
     const { pause, input, state } = connection
     // A paused socket would hide that the client has given up its connect request.
-    pause.set(PauseReason.CONNECTING, state === ConnectionState.CONNECTING && input.size >= HEARD_BYTES_MAX)
+    pause.set(PauseReason.CONNECTING, state === ConnectionState.CONNECTING && input.size >= READ_AHEAD_BYTES)
     // The queue of a full turn continues a wait, but begins none.
     if (!(pause.holdsRequests || pause.isQueued) || input.size === 0) connection.waitingSinceMs = -1
     else if (pause.holdsRequests && connection.waitingSinceMs < 0) connection.waitingSinceMs = this.times.nowMs
-    // A client must not lose its session while it waits for a slot or receives a long backlog, so its pings are still read.
-    pause.apply(connection.socket, connection.hasQueuedOutput && input.size < HEARD_BYTES_MAX)
+    pause.apply(connection.socket, input.size)
   }
 
   // --- frames ----------------------------------------------------------------------------------
@@ -328,7 +326,9 @@ export class RequestReader {
     const cost = queue.popMark()
     if (queue.isFrameNext()) this.answerDeferred(connection)
     this.limits.writeAnswered(connection, cost)
-    if (pause.has(PauseReason.WRITE_WAITS) && !holdsWrites(queue, this.limits)) this.continue(connection)
+    // Blocked output holds the next write back too, but lets pings in. `drained` then checks that write again.
+    if (pause.has(PauseReason.WRITE_WAITS) && (connection.isBlocked || !holdsWrites(queue, this.limits)))
+      this.continue(connection, PauseReason.WRITE_WAITS)
   }
 
   /**

@@ -76,6 +76,7 @@ export interface Listener {
 
 /** The reads of one connection that its I/O thread has answered since its previous report. */
 export interface ServedReads {
+  /** 0 if the thread has only buffered input, which shows that the client is alive. */
   readonly count: number
   readonly receivedBytes: number
   readonly sentBytes?: number

@@ -2,8 +2,8 @@
 // connection passes the events of its socket to a `ConnectionService`, which handles the requests.
 //
 // The service handles requests in place, in the chunk from the socket. A request that has to wait is copied: `input` keeps bytes that the
-// service has not handled, `queue` keeps reads behind an unfinished write. While `input` holds whole requests the socket is paused. So a
-// slow client costs one chunk, one frame and one buffer of replies.
+// service has not handled, `queue` keeps reads behind an unfinished write. `ReadPause` bounds `input`, so a slow client costs
+// `READ_AHEAD_BYTES`, one chunk, one frame and one buffer of replies.
 
 import type { Identity, Session, Watcher } from '@tskeeper/core'
 import { addressText } from '@tskeeper/protocol/basics'
@@ -154,7 +154,9 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   /** The server owes the client a response or does not read its requests, and the client is not the cause. */
   get isWaitingForServer(): boolean {
     const { pause } = this
-    if (!this.isOpen || this.hasClientLeft || pause.has(PauseReason.REPLIES_UNREAD)) return false
+    if (!this.isOpen || this.hasClientLeft) return false
+    // A client with unread replies must show by its pings that it is alive, unless the server would not read them.
+    if (pause.has(PauseReason.REPLIES_UNREAD)) return pause.blocksInput
     return this.state === ConnectionState.CONNECTING || this.queue.size > 0 || pause.isPaused || pause.isQueued || this.isBlocked
   }
 
@@ -309,11 +311,6 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
     if (!this.isBlocked) this.block(PauseReason.SLOT_OPEN)
     this.sendAhead()
     return slot
-  }
-
-  /** The output has a slot, or a backlog of events that fills several buffers. */
-  get hasQueuedOutput(): boolean {
-    return this.output.hasQueue
   }
 
   /** For a blocked connection: sends the queued output. Returns true if all has been sent, and else records what it waits for. */

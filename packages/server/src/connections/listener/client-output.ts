@@ -89,11 +89,6 @@ export class ClientOutput {
     return isTaken
   }
 
-  /** Slots or full buffers wait in front of `gathered`. */
-  get hasQueue(): boolean {
-    return this.ahead.length > 0
-  }
-
   /** The socket has not yet sent all the bytes that it was given. */
   get isHeldBySocket(): boolean {
     return this.sent !== null || this.isSendingAhead

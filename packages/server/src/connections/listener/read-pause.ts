@@ -35,6 +35,9 @@ export const PauseReason = {
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason]
 export type OutputReason = typeof PauseReason.REPLIES_UNREAD | typeof PauseReason.SLOT_OPEN
 
+/** A connection that cannot get replies is still read until this much input is buffered, because its pings keep its session alive. */
+export const READ_AHEAD_BYTES: number = 64 * 1024
+
 /** While one of these reasons applies, no replies can be sent. */
 const BLOCKS_OUTPUT = PauseReason.REPLIES_UNREAD | PauseReason.SLOT_OPEN
 /**
@@ -61,6 +64,11 @@ export class ReadPause {
     return (this.reasons & BLOCKS_OUTPUT) !== 0
   }
 
+  /** The server reads nothing, not even pings, for a reason other than blocked output. */
+  get blocksInput(): boolean {
+    return (this.reasons & ~BLOCKS_OUTPUT) !== 0
+  }
+
   get holdsRequests(): boolean {
     return (this.reasons & HOLDS_REQUESTS) !== 0
   }
@@ -84,9 +92,9 @@ export class ReadPause {
     this.reasons = (this.reasons & ~BLOCKS_OUTPUT) | reason
   }
 
-  /** Pauses the socket if there is a reason, and resumes it if there is none. With `readsPings`, blocked output is no reason. */
-  apply(socket: NetworkConnection, readsPings = false): void {
-    const isPaused = (readsPings ? this.reasons & ~BLOCKS_OUTPUT : this.reasons) !== 0
+  /** Pauses or resumes the socket. `inputBytes` is the length of the connection's unhandled input. */
+  apply(socket: NetworkConnection, inputBytes: number): void {
+    const isPaused = this.blocksInput || (this.blocksOutput && inputBytes >= READ_AHEAD_BYTES)
     if (isPaused === this.isPaused) return
     this.isPaused = isPaused
     if (isPaused) socket.pause()

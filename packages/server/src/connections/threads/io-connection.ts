@@ -64,8 +64,8 @@ export interface IoConnectionParts {
   readonly hasKeeperExtensions?: boolean
   /** Called after records for the main thread have been added. */
   readonly changed: () => void
-  /** Called when the connection has reads to report. */
-  readonly answered: (connection: IoConnection) => void
+  /** Called when the connection has activity to report. */
+  readonly active: (connection: IoConnection) => void
   readonly closed: (connection: IoConnection) => void
 }
 
@@ -103,6 +103,8 @@ export class IoConnection implements ConnectionHandler {
   private unaccountedCount = 0
   /** The reads that this thread has answered but not yet reported. */
   private readonly reads = new ReadsTally()
+  /** The client has been active, and the main thread does not know it yet. */
+  private isReportDue = false
 
   constructor(id: number, socket: NetworkConnection, parts: IoConnectionParts) {
     this.id = id
@@ -120,12 +122,19 @@ export class IoConnection implements ConnectionHandler {
     if (input.size > 0) {
       input.append(bytes, 0, length)
       this.handleInput(length)
-      return
+    } else {
+      this.begin(length)
+      const end = this.handleFrames(bytes, view, 0, length)
+      if (end < length) input.append(bytes, end, length)
+      this.finish()
     }
-    this.begin(length)
-    const end = this.handleFrames(bytes, view, 0, length)
-    if (end < length) input.append(bytes, end, length)
-    this.finish()
+    // Buffered bytes keep the session alive too: pings behind unread replies, or a long request on a slow link.
+    if (input.size > 0) this.noteActivity()
+  }
+
+  private noteActivity(): void {
+    if (!this.isReportDue) this.parts.active(this)
+    this.isReportDue = true
   }
 
   private handleInput(chunkBytes: number): void {
@@ -200,6 +209,8 @@ export class IoConnection implements ConnectionHandler {
     this.announcedBytes = forwardTo - at
     if (forwardTo > forwardFrom) {
       this.unreadBytes += forwardTo - forwardFrom
+      // Forwarded input shows the activity itself. A later report would only delay a dead client's expiry.
+      this.isReportDue = this.reads.count > 0
       this.reportReads()
       this.send(ToMain.INPUT, bytes, forwardFrom, forwardTo)
     }
@@ -224,14 +235,14 @@ export class IoConnection implements ConnectionHandler {
   /** Returns false if the main thread must answer the request. */
   private answer(): boolean {
     if (!this.permit.isGiven || !isSharedRead(request.op)) return false
-    const { reads, answered, held, share } = this.parts
+    const { reads, held, share } = this.parts
     if (held.bytes > HELD_BYTES_MAX) return false
     const out = this.output.buffer()
     if (!reads.answer(request, out, this.permit)) {
       if (reads.lacksGrant) this.send(ToMain.ASK_GRANT, request.record.bytes, reads.pathStart, reads.pathStart + reads.pathLength)
       return false
     }
-    if (this.reads.count === 0) answered(this)
+    this.noteActivity()
     this.reads.add(request, 4 + request.frameLength, reads.lastReplyBytes, reads.lastZxid)
     share.handled(request.op, request.frameLength)
     if (out.position > GATHERED_BYTES_MAX) {
@@ -251,7 +262,8 @@ export class IoConnection implements ConnectionHandler {
    * right last operation. It is also called before closing, because the main thread ignores later reports.
    */
   reportReads(): void {
-    if (this.reads.count > 0) this.send(ToMain.READS, this.reads.take())
+    if (this.isReportDue) this.send(ToMain.READS, this.reads.take())
+    this.isReportDue = false
   }
 
   private send(kind: number, bytes?: Uint8Array, start?: number, end?: number): void {
@@ -370,8 +382,10 @@ export class IoConnection implements ConnectionHandler {
     const { readPause, socket, state } = this
     readPause.set(PauseReason.REPLIES_UNREAD, this.output.isBlocked)
     readPause.set(PauseReason.INPUT_UNREAD, this.unreadBytes > UNREAD_BYTES_MAX)
-    readPause.set(PauseReason.MEMORY_UNAPPROVED, this.unaccountedCount > 0 && this.parts.held.bytes > HELD_BYTES_MAX)
-    if (state === State.OPEN) readPause.apply(socket)
+    const isUnapproved = this.unaccountedCount > 0 && this.parts.held.bytes > HELD_BYTES_MAX
+    // Blocked output already bounds the input, and a stalled main thread must not keep a slow reader's pings unread.
+    readPause.set(PauseReason.MEMORY_UNAPPROVED, isUnapproved && !this.output.isBlocked)
+    if (state === State.OPEN) readPause.apply(socket, this.input.size)
     else if (state === State.ENDING) readPause.release(socket)
   }
 }

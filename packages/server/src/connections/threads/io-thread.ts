@@ -76,7 +76,7 @@ export class IoThread {
       frameLengthMax: Math.min(parts.frameLengthMax, WORD_MIN - 1),
       hasKeeperExtensions: parts.hasKeeperExtensions === true,
       changed: () => this.postSoon(),
-      answered: (connection) => this.reportSoon(connection),
+      active: (connection) => this.reportSoon(connection),
       closed: (connection) => this.connections.delete(connection.id),
     }
   }
@@ -108,9 +108,10 @@ export class IoThread {
       this.report()
       this.tell(0, ToMain.REPORTED)
     }
-    // `catchUp` may be running inside a read, whose connection must not be reported until the read is counted. Queued pings go first,
-    // or the main thread would expire their sessions.
-    this.parts.timers.soon(() => this.connectionParts.share.afterQueued(report))
+    // The main thread expires the sessions that the report omits, so pings in the sockets and in the queue go first. This turn's poll
+    // may have preceded a pause of the process. Only the next turn's is certain to follow the request.
+    const { timers } = this.parts
+    timers.soon(() => timers.soon(() => this.connectionParts.share.afterQueued(report)))
   }
 
   private catchUp(): void {

@@ -44,7 +44,7 @@ export const ToMain = {
   ENDED: 3,
   CLOSED: 4,
   TAKEN: 5,
-  /** The thread has answered reads: see `ReadsTally`. */
+  /** The thread has answered reads, or has buffered input: see `ReadsTally`. */
   READS: 6,
   /** A TLS handshake has ended. Payload: the client's address, and the error message or null. */
   HANDSHAKE: 7,

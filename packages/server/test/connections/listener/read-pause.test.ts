@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { PauseReason, ReadPause } from '../../../src/connections/listener/read-pause.ts'
+import { PauseReason, READ_AHEAD_BYTES, ReadPause } from '../../../src/connections/listener/read-pause.ts'
 import type { NetworkConnection } from '../../../src/runtime/network.ts'
 
 function recordingSocket(): { readonly calls: string[]; readonly socket: NetworkConnection } {
@@ -11,15 +11,15 @@ function recordingSocket(): { readonly calls: string[]; readonly socket: Network
 test('a socket is paused by the first reason, and resumed when the last one is removed', () => {
   const { calls, socket } = recordingSocket()
   const pause = new ReadPause()
-  pause.apply(socket)
+  pause.apply(socket, 0)
   pause.add(PauseReason.REPLIES_UNREAD)
   pause.add(PauseReason.OUTSTANDING_LIMIT)
-  pause.apply(socket)
+  pause.apply(socket, 0)
   pause.remove(PauseReason.REPLIES_UNREAD)
-  pause.apply(socket)
+  pause.apply(socket, 0)
   expect(calls).toEqual(['pause'])
   pause.remove(PauseReason.OUTSTANDING_LIMIT)
-  pause.apply(socket)
+  pause.apply(socket, 0)
   expect(calls).toEqual(['pause', 'resume'])
 })
 
@@ -29,7 +29,7 @@ test('a reason that is added and removed before apply does not affect the socket
   pause.set(PauseReason.WRITE_WAITS, true)
   expect([pause.has(PauseReason.WRITE_WAITS), pause.holdsRequests]).toEqual([true, true])
   pause.set(PauseReason.WRITE_WAITS, false)
-  pause.apply(socket)
+  pause.apply(socket, 0)
   expect(calls).toEqual([])
 })
 
@@ -37,7 +37,7 @@ test('the socket of a closing connection is resumed despite its pause reasons', 
   const { calls, socket } = recordingSocket()
   const pause = new ReadPause()
   pause.add(PauseReason.REQUEST_LIMIT)
-  pause.apply(socket)
+  pause.apply(socket, 0)
   pause.release(socket)
   pause.release(socket)
   expect(calls).toEqual(['pause', 'resume'])
@@ -49,10 +49,10 @@ test('blocked output has one reason at a time, and does not pause a socket whose
   pause.setOutputReason(PauseReason.REPLIES_UNREAD)
   pause.setOutputReason(PauseReason.SLOT_OPEN)
   expect([pause.has(PauseReason.REPLIES_UNREAD), pause.blocksOutput, pause.holdsRequests]).toEqual([false, true, true])
-  pause.apply(socket, true)
+  pause.apply(socket, READ_AHEAD_BYTES - 1)
   expect(calls).toEqual([])
   pause.add(PauseReason.REQUEST_LIMIT)
-  pause.apply(socket, true)
+  pause.apply(socket, READ_AHEAD_BYTES - 1)
   expect(calls).toEqual(['pause'])
   pause.setOutputReason(0)
   expect([pause.blocksOutput, pause.has(PauseReason.REQUEST_LIMIT)]).toEqual([false, true])

@@ -373,5 +373,34 @@ test('a report for the expiry of sessions includes the requests that are queued'
   client.ask(set(xid + 1))
   stage.turn()
   stage.turn()
+  stage.turn()
   expect(stage.kinds.slice(-3)).toEqual([ToMain.INPUT, ToMain.TOTALS, ToMain.REPORTED])
+})
+
+test.each([
+  ['answers', () => {}, ToMain.READS],
+  ['forwards', (stage: Stage) => stage.lease(0), ToMain.INPUT],
+  ['buffers behind unread output', (stage: Stage) => stage.tell(ToThread.OUTPUT, EVENT), ToMain.READS],
+])('a report waits for the next poll, and includes a ping that the thread then %s', (_, prepare, kind) => {
+  const stage = new Stage()
+  stage.client.isReading = false
+  prepare(stage)
+  stage.messages.push({ kind: 'report' })
+  stage.turn()
+  stage.client.ask(frameOf(-2, Op.ping))
+  stage.turn()
+  stage.turn()
+  expect(stage.kinds.slice(-3)).toEqual([kind, ToMain.TOTALS, ToMain.REPORTED])
+})
+
+test('a slow reader is still read, up to 64 KiB, while the memory guard has not approved its output', () => {
+  const stage = new Stage()
+  const reply = Buffer.alloc(17 * 1024 * 1024)
+  reply.writeInt32BE(reply.length - 4)
+  stage.client.isReading = false
+  stage.tell(ToThread.OUTPUT, reply)
+  stage.turn()
+  expect([stage.kinds.at(-1), stage.client.isPaused]).toEqual([ToMain.HOLDS, false])
+  stage.client.ask(frameOf(1, Op.getData, '/'.padEnd(64 * 1024, 'x')))
+  expect(stage.client.isPaused).toBe(true)
 })
