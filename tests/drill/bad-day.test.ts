@@ -3,6 +3,7 @@
 // TSKEEPER_NODES and TSKEEPER_SESSIONS set its size, and the pattern in TSKEEPER_EVENTS selects mishaps.
 
 import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
@@ -16,6 +17,7 @@ import { checkoutOf, RELEASES } from '../upgrade/releases.ts'
 import { type Day, type Event, MISHAPS, rollBack, SHORT_JOB_MS, setSyncTime, upgrade } from './events.ts'
 import { Mailers } from './mailers.ts'
 import { expectOnlyRetainedFiles, measure, type Usage } from './resources.ts'
+import { explainLoss } from './session-trace.mjs'
 import { pathOf, pem, Site } from './site.ts'
 import { KINDS, LOST_MS_MAX, Workload } from './workload.ts'
 
@@ -24,6 +26,7 @@ const NODE_COUNT = Number(process.env['TSKEEPER_NODES'] ?? 300_000)
 const SESSION_COUNT = Number(process.env['TSKEEPER_SESSIONS'] ?? 2000)
 const SELECTED = new RegExp(process.env['TSKEEPER_EVENTS'] ?? '')
 const CROWDS = ['crowd-1', 'crowd-2', 'crowd-3', 'crowd-4']
+const EXPLAINED_SESSIONS_MAX = 5
 const NODE_BYTES = 100
 const PULSE_CLIENTS = 9
 const PULSE_MS = 100
@@ -43,6 +46,7 @@ const CHECKLIST = {
   ioThreads: TEST_THREADS,
   'acl.inherit': '/app',
   'audit.enable': true,
+  'jvm.pause.monitor': true,
   'admin.forceHttps': true,
   'client.certReload': true,
   sslQuorumReloadCertFiles: true,
@@ -99,6 +103,11 @@ async function longestWriteMs(site: Site, action: () => Promise<void>): Promise<
   return longestMs
 }
 
+function explain({ programs, members }: Site, session: string): string {
+  const logs = Object.fromEntries([...members.keys()].map((id) => [`server-${id}`, programs.output(`server-${id}`)]))
+  return explainLoss(session, readFileSync(join(programs.directory, `${session}.trace`), 'utf8'), logs)
+}
+
 /** Runs an event, checks the promises, and prints the figures. */
 async function survive(day: Day, name: string, event: Event): Promise<Usage> {
   const { site, work } = day
@@ -122,7 +131,9 @@ async function survive(day: Day, name: string, event: Event): Promise<Usage> {
     )
     .toEqual([])
   expect.soft(crowdSaid('lost'), `${name}: lost values`).toEqual([])
-  expect.soft(crowdSaid('expired').length, `${name}: expired sessions`).toBe(lossMs >= startMs ? SESSION_COUNT : 0)
+  const expired = crowdSaid('expired')
+  const reports = expired.slice(0, EXPLAINED_SESSIONS_MAX).map(({ word }) => explain(site, word))
+  expect.soft(expired.length, [`${name}: expired sessions`, ...reports].join('\n')).toBe(lossMs >= startMs ? SESSION_COUNT : 0)
   work.expectOneHolder()
   await Promise.all([site.expectNoAlarm(name, '--security'), site.expectClosed()])
   await expect.soft(site.run('TSKEEPER_AUTH= tskeeper backup stranger.snap')).rejects.toThrow(/permission|authenticat/)

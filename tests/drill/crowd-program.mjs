@@ -1,33 +1,38 @@
 // Many sessions, each with an ephemeral node and a watch on the setting. It prints "saw VALUE" when all have seen a value and have
-// their nodes, "expired ID" for a lost session, and "lost ID" for a lost write. These values of the setting are orders:
+// their nodes, "expired SESSION" for a lost session, whose trace it saves in SESSION.trace, and "lost ID" for a lost write.
+// These values of the setting are orders:
 //
 //   busy...    a tenth of the sessions write and read without a pause, until the next value
 //   churn...   a quarter of the sessions are replaced before the "saw"
 
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { connect, digestMd5, isZooKeeperError, silentLogger } from '@tskeeper/client'
+import { connect, digestMd5, isZooKeeperError, nodeRuntime, silentLogger } from '@tskeeper/client'
 import { MaintainedNode } from '@tskeeper/recipes'
+import { traceSession, watchPauses } from './session-trace.mjs'
 
 const say = (text) => process.stdout.write(`${text} ${Date.now()}\n`)
 const [servers, count] = [process.argv[2], Number(process.argv[3])]
 const [ca, key] = process.argv.slice(4).map((path) => readFileSync(path))
 const options = {
   renewSession: true,
-  // That of Apache's client. Ours begins with a second, in which one process cannot finish hundreds of TLS handshakes.
-  connectTimeoutMs: 10_000,
   logger: silentLogger,
   tls: { ca, certificate: key, key },
   sasl: digestMd5('app', 'secret'),
 }
+const pauses = watchPauses(nodeRuntime())
 const members = []
 let nextId = 0
 
 async function join() {
   const id = nextId++
-  const zk = await connect(servers, options)
+  const { runtime, onState } = traceSession(nodeRuntime(), pauses, (session, trace) => {
+    writeFileSync(`${session}.trace`, trace)
+    say(`expired ${session}`)
+  })
+  const zk = await connect(servers, { ...options, runtime })
   const member = { id, zk, node: new MaintainedNode(zk, `/app/crowd/${process.pid}-${id}`), setting: null }
-  zk.on('state', ({ state }) => state === 'expired' && say(`expired ${id}`))
+  zk.on('state', onState)
   await member.node.ready()
   members.push(member)
   void watch(member)
