@@ -1,4 +1,5 @@
 import { Violation } from '../invariants/violation.ts'
+import type { AvailabilityReport } from '../run/availability.ts'
 import type { Outcome } from '../run/simulation.ts'
 
 /** Summarises a run in a few lines. */
@@ -9,9 +10,18 @@ export function summaryOf(outcome: Outcome): string {
   return (
     `seed ${scenario.seed} ${verdict}\n` +
     outcome.knownLimits.map((limit) => `  known limit: ${limit}\n`).join('') +
+    (outcome.availability === null ? '' : availabilityLines(outcome.availability)) +
     (scenario.features === undefined ? '' : `  features: ${scenario.features.join(',')}\n`) +
     `  ${scenario.voterCount} voters, ${scenario.observerCount} observers, ${scenario.clients.length} clients, ${scenario.faults.length} faults; ` +
     `${virtualMs.toFixed(0)} virtual ms, ${eventCount} events, ${epochCount} epochs, ${committedCount} transactions, ` +
     `${acknowledgedCount} writes acknowledged, hash ${hash}`
+  )
+}
+
+function availabilityLines({ verdictMs, longestGapMs, hadToSurvive, lost }: AvailabilityReport): string {
+  const [serve, refuse, wait, gap] = [verdictMs.serve, verdictMs.refuse, verdictMs.wait, longestGapMs].map(Math.round)
+  return (
+    `  had to serve for ${serve} ms, had to refuse for ${refuse} ms, could wait for ${wait} ms; longest gap ${gap} ms\n` +
+    `  ${hadToSurvive} sessions had to survive; ${lost} others were lost\n`
   )
 }

@@ -330,6 +330,8 @@ export class Invariants implements Probe {
     const had = (voter: string): boolean => this.hasStored(voter, zxid) || this.disks.hadBefore(voter, zxid)
     const ids = voters.flatMap((voter, index) => (had(voter) ? [index + 1] : []))
     if (isQuorum(new Set(ids), voters.length, hierarchy)) return
+    const listed = this.history.votersAt(zxid)
+    if (listed !== null && isQuorum(new Set(ids.filter((id) => listed.includes(id))), listed.length, hierarchy)) return
     throw new Violation(
       'agreement',
       `${server} commits ${hexText(zxid)}, which is on the disks of only ${ids.length} of ${voters.length} voters${hierarchy === null ? '' : `: ${ids.join(' and ')}`}`,

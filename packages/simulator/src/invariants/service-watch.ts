@@ -56,8 +56,6 @@ export class ServiceWatch {
   private explainedMs = 0
   /** Since when each leader has been unable to hear a quorum. */
   private readonly aloneSinceMs = new Map<ServerNode, number>()
-  /** The start of the name server's present outage. */
-  private namelessSinceMs = Number.POSITIVE_INFINITY
 
   constructor(network: VirtualNetwork, nodes: readonly ServerNode[], scenario: Scenario, invariants: Invariants) {
     this.network = network
@@ -94,15 +92,13 @@ export class ServiceWatch {
   }
 
   faultBegun(fault: Fault): void {
-    if ('client' in fault) return
-    if (fault.kind === 'no-name-server') this.namelessSinceMs = this.network.world.nowMs
+    if ('client' in fault || 'holder' in fault) return
     if (!VISIBLE_FAULTS.has(fault.kind)) this.hidden.add(fault)
     this.sinceMs = this.network.world.nowMs
   }
 
   faultEnded(fault: Fault): void {
-    if ('client' in fault) return
-    if (fault.kind === 'no-name-server') this.namelessSinceMs = Number.POSITIVE_INFINITY
+    if ('client' in fault || 'holder' in fault) return
     this.hidden.delete(fault)
     this.aloneSinceMs.clear()
     this.sinceMs = this.network.world.nowMs
@@ -193,7 +189,7 @@ export class ServiceWatch {
     )
       return false
     // A server remembers only the addresses that it has resolved since its start.
-    if (startedMs + RESOLVED_MS > this.namelessSinceMs) return false
+    if (startedMs + RESOLVED_MS > this.network.namelessSinceMs) return false
     return !machine.isHeldUp && !this.network.hasBlockedPort(machine.address)
   }
 

@@ -10,6 +10,7 @@ import type { Fault } from '../scenario/scenario.ts'
 import { LOG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { World } from '../world/world.ts'
+import type { PlanConditions } from './conditions.ts'
 import { type Damage, harmsOf, inflict } from './damage.ts'
 import type { Ensemble } from './ensemble.ts'
 import type { ForeignDisks } from './foreign-disks.ts'
@@ -29,6 +30,7 @@ export interface DiskStepsParts {
   readonly ensemble: Ensemble
   readonly invariants: Invariants
   readonly foreign: ForeignDisks
+  readonly conditions: PlanConditions
   readonly note: (who: string, what: string) => void
 }
 
@@ -92,6 +94,7 @@ export class DiskSteps {
     if (isNew || node.logDirectory === null || !invariants.mayReplace([change]))
       return note(server, 'keeps its files: it is new, or may have the only copy of some data')
     invariants.diskReplaced(change)
+    this.parts.conditions.diskChanged(node, 'damaged')
     for (const harm of harmsOf(fault)) {
       const earlier = disk.clone()
       inflict(disk, harm, (path, before) => {
@@ -191,6 +194,7 @@ export class DiskSteps {
       const { node, origin, disk } = replacement
       node.killProcess()
       this.parts.invariants.diskReplaced(changeOf(replacement))
+      this.parts.conditions.diskChanged(node, origin)
       node.replaceDisk(disk)
       // A new disk cannot show a forgotten `dataLogDir`, and the server would rightly refuse the setting later.
       node.logDirectory ??= LOG_DIRECTORY

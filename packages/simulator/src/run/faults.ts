@@ -9,6 +9,7 @@ import { HEALTHY_PACE } from '../world/machine-disk.ts'
 import { CONFIG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { World } from '../world/world.ts'
+import type { Availability } from './availability.ts'
 import type { Backups } from './backups.ts'
 import type { DiskSteps } from './disk-steps.ts'
 import { ELECTION_PORT, type Ensemble, QUORUM_PORT } from './ensemble.ts'
@@ -24,6 +25,7 @@ export interface FaultParts {
   readonly disks: DiskSteps
   readonly backups: Backups
   readonly service: ServiceWatch
+  readonly availability: Availability
   readonly note: (who: string, what: string) => void
 }
 
@@ -33,6 +35,8 @@ export class Faults {
   private readonly lasting = new Map<Fault, () => void>()
   /** The aimed faults that wait for their events. */
   private readonly armed = new Set<Fault>()
+  /** The server of the last fault that had one. */
+  private lastServer: number | undefined
 
   constructor(parts: FaultParts) {
     this.parts = parts
@@ -57,6 +61,21 @@ export class Faults {
     }
   }
 
+  /** Releases all faults that wait for the reply to an operator. */
+  replied(): void {
+    for (const fault of this.armed) if (fault.aim?.event === 'reply') this.release(fault, null)
+  }
+
+  /** Restarts each server this long after it has exited by itself, as a service manager does. */
+  supervise(restartMs: number): void {
+    for (const node of this.parts.ensemble.nodes) {
+      node.onFailure = () => {
+        const { ending } = node
+        if (!node.isOutsider) this.parts.world.after(restartMs, () => node.ending === ending && this.restart(node))
+      }
+    }
+  }
+
   private release(fault: Fault, subject: ServerNode | null): void {
     if (!this.armed.delete(fault)) return
     if (subject !== null) this.parts.note('fault', `aims at the ${fault.aim?.event} of ${subject.machine.name}`)
@@ -65,14 +84,29 @@ export class Faults {
 
   private targeted(fault: Fault, subject: ServerNode | null): Fault {
     if (fault.target === undefined) return fault
-    // The subject knows its leader before that one serves.
-    const leaderId =
-      subject?.view?.ensemble?.leaderId ?? this.parts.ensemble.nodes.find(({ server }) => server?.mode === 'leader')?.id
-    const id = fault.target === 'subject' ? subject?.id : leaderId
+    const id = this.idOf(fault.target, subject)
     if (id === undefined) return fault
     if ('server' in fault) return { ...fault, server: id }
     if ('servers' in fault) return { ...fault, servers: [id] }
     return 'from' in fault && fault.to !== id ? { ...fault, from: id } : fault
+  }
+
+  private idOf(target: NonNullable<Fault['target']>, subject: ServerNode | null): number | undefined {
+    const withMode = (mode: string): number[] =>
+      this.parts.ensemble.nodes.filter(({ server }) => server?.mode === mode).map(({ id }) => id)
+    switch (target) {
+      case 'subject':
+        return subject?.id
+      case 'leader':
+        // The subject knows its leader before that one serves.
+        return subject?.view?.ensemble?.leaderId ?? withMode('leader')[0]
+      case 'follower':
+        return withMode('follower')[0]
+      case 'other-follower':
+        return withMode('follower').find((id) => id !== this.lastServer)
+      case 'same':
+        return this.lastServer
+    }
   }
 
   /** Ends all faults: starts the servers that are down and repairs the network. */
@@ -128,28 +162,51 @@ export class Faults {
       this.parts.world.fail(new Violation('recovery', `${node.machine.name} exited for a side job: ${node.ending.message}`))
     this.parts.note(node.machine.name, node.ending === null ? 'starts' : `starts again; it ended with ${node.ending.message}`)
     this.parts.disks.beforeStart(node)
-    if (!node.isOutsider || node.restoreConfigFile()) node.start()
+    if (!node.isOutsider || node.restoreConfigFile(this.parts.administrator?.away)) node.start()
     else this.parts.note(node.machine.name, 'stays down: its configuration file cannot be written')
   }
 
   private begin(fault: Fault): void {
     this.parts.note('fault', describe(fault))
-    const { world, service } = this.parts
+    const { world, service, availability } = this.parts
+    if ('server' in fault) this.lastServer = fault.server
     service.faultBegun(fault)
+    const unlimit = this.limitStorage(fault)
     const undo = this.apply(fault)
+    availability.service.check()
     const end = (): void => {
       undo?.()
+      availability.service.check()
+      unlimit?.()
       service.faultEnded(fault)
     }
     if (fault.isLasting === true) this.lasting.set(fault, end)
     else world.after(fault.durationMs, end)
   }
 
+  /** Declares the effects that the state of a machine does not show. */
+  private limitStorage(fault: Fault): (() => void) | null {
+    const { ensemble } = this.parts
+    const { conditions } = this.parts.availability
+    switch (fault.kind) {
+      case 'full-disk':
+        return conditions.limitStorage(ensemble.node(fault.server), fault.spareBytes >= START_BYTES ? 'epoch' : 'nothing')
+      case 'failing-disk':
+      case 'unwritable':
+      case 'forgotten-logs':
+        return conditions.limitStorage(ensemble.node(fault.server), 'nothing')
+      default:
+        return null
+    }
+  }
+
   /** Returns a function that ends the fault; null if it ends by itself. */
   private apply(fault: Fault): (() => void) | null {
-    const { ensemble, network, clients } = this.parts
+    const { ensemble, network, clients, availability } = this.parts
+    if ('holder' in fault) return availability.holders[fault.holder]?.begin(fault, fault.durationMs) ?? null
     switch (fault.kind) {
       case 'crash':
+      case 'power-off':
       case 'kill':
       case 'stop':
       case 'pause':
@@ -163,6 +220,7 @@ export class Faults {
       case 'move-leader':
         ensemble.node(fault.server).moveLeader(fault.to === 0 ? null : fault.to, (outcome) => {
           this.parts.note('operator', outcome instanceof Error ? outcome.message : `has made server ${outcome} the leader`)
+          if (!(outcome instanceof Error)) this.replied()
         })
         return null
       case 'empty-disk':
@@ -181,8 +239,11 @@ export class Faults {
           for (const node of ensemble.nodes) this.parts.world.after(0, () => this.restart(node))
         }
       case 'reconfigure':
-        this.parts.administrator?.sendAway(fault.server, fault.becomesObserver)
-        return () => this.parts.administrator?.bringBack(fault.server)
+        this.parts.administrator?.sendAway([fault.server], fault.becomesObserver)
+        return () => this.parts.administrator?.bringBack([fault.server])
+      case 'shrink':
+        this.parts.administrator?.sendAway(fault.servers, false)
+        return () => this.parts.administrator?.bringBack(fault.servers)
       case 'rolling-restart':
         this.restartOneByOne(fault.durationMs)
         return null
@@ -248,6 +309,10 @@ export class Faults {
       case 'crash':
         node.crash()
         return start
+      case 'power-off':
+        this.parts.network.unplug(node.machine.address)
+        node.crash()
+        return start
       case 'kill':
         node.killProcess()
         return start
@@ -281,7 +346,14 @@ export class Faults {
         return () => this.parts.ensemble.outOfMemory.delete(node.id)
       case 'slow-disk':
         Object.assign(pace, { syncMaxMs: fault.syncMs }, fault.callMs && { callMaxMs: fault.callMs, blocks: true })
+        if (fault.isSteady === true) pace.syncMinMs = fault.syncMs
         return () => Object.assign(pace, HEALTHY_PACE)
+      case 'hung-disk':
+        node.disk.hang(
+          fault.calls,
+          fault.isLasting === true ? this.parts.availability.untilMs : this.parts.world.nowMs + fault.durationMs,
+        )
+        return null
       case 'failing-disk':
         disk.failNext({ operation: fault.operation, code: 'EIO' })
         return () => {
@@ -408,6 +480,8 @@ export class Faults {
 }
 
 const CONGESTION_STEP_MS = 5
+/** Enough for a server to start and store an epoch. */
+const START_BYTES = 64 * 1024
 
 /** Only snapshots that may fail keep the reserve, and only `failing-config` gives this code. */
 const SIDE_JOB_FAILURE = /the reserve for its log|EROFS/

@@ -25,6 +25,7 @@ import { Machine } from '../world/machine.ts'
 import { CLIENT_PORT, DATA_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 import { DEAF_TAP, VirtualNetwork } from '../world/virtual-network.ts'
 import { World } from '../world/world.ts'
+import { Availability, type AvailabilityReport } from './availability.ts'
 import { Backups } from './backups.ts'
 import { putClosedRoot } from './closed-root.ts'
 import { DiskSteps } from './disk-steps.ts'
@@ -61,6 +62,7 @@ export interface Outcome {
   readonly failure: Error | null
   /** The documented limits of the guarantees that the run has met. They are no failure. */
   readonly knownLimits: readonly string[]
+  readonly availability: AvailabilityReport | null
   readonly hash: string
   readonly transcript: readonly string[]
   readonly virtualMs: number
@@ -152,6 +154,7 @@ class Simulation {
   private readonly network: VirtualNetwork
   private readonly service: ServiceWatch
   private readonly files: FilesOracle
+  private readonly availability: Availability
   private readonly lists = new MemberLists()
   private calmSinceMs = 0
   private pastTreeCount = 0
@@ -225,13 +228,16 @@ class Simulation {
     })
     this.administrator = scenario.isReconfigEnabled ? this.makeAdministrator(network, note) : null
     const { ensemble, administrator, invariants } = this
-    this.disks = new DiskSteps({ world, network, ensemble, invariants, foreign, note })
     this.files = new FilesOracle({
       scenario,
       nodes: ensemble.nodes,
       isTampered: (server) => invariants.damage.wasDamaged(server) || invariants.disks.isForeign(server),
       writes: () => promises.lastingAfter(history.lastProposedRestore),
     })
+    const availability = new Availability({ network, ensemble, scenario, promises, note })
+    this.availability = availability
+    const { conditions } = availability
+    this.disks = new DiskSteps({ world, network, ensemble, invariants, foreign, conditions, note })
     this.backups = new Backups({ history, note, onError: onViolation })
     if (scenario.memoryLimits !== undefined) limitMemory(network, ensemble.nodes, scenario.memoryLimits)
     this.placeBurst(network)
@@ -248,6 +254,7 @@ class Simulation {
       disks: this.disks,
       backups: this.backups,
       service,
+      availability,
       note,
     })
     options.onStart?.({ network, nodes: ensemble.nodes, clients: machines, transcript: this.transcript })
@@ -322,7 +329,22 @@ class Simulation {
     network.addMachine(machine)
     const { connectString } = ensemble
     const { scenario } = this
-    return new Administrator({ machine, network, connectString, scenario, note, onError: (error) => world.fail(error) })
+    const onRequest = (voters: readonly number[]): ((server: number) => void) => {
+      const acknowledge = this.availability.conditions.reconfiguring(voters)
+      return (server) => {
+        acknowledge(server)
+        this.faults.replied()
+      }
+    }
+    return new Administrator({
+      machine,
+      network,
+      connectString,
+      scenario,
+      note,
+      onRequest,
+      onError: (error) => world.fail(error),
+    })
   }
 
   async run(options: SimulationOptions): Promise<Error | null> {
@@ -345,6 +367,7 @@ class Simulation {
       scenario: this.scenario,
       failure,
       knownLimits: [...this.service.knownLimits],
+      availability: this.availability.report,
       hash: `${this.transcript.hash}-${this.world.eventCount}`,
       transcript: this.transcript.lines ?? [],
       virtualMs: this.world.nowMs,
@@ -394,7 +417,8 @@ class Simulation {
     if (administrator !== null) world.after(0, () => administrator.start())
     faults.schedule(scenario.faults)
     this.disks.watch()
-    await world.runUntil(scenario.calmMs)
+    if (scenario.settings?.restartMs !== undefined) faults.supervise(scenario.settings.restartMs)
+    await this.availability.run()
     this.files.copyDisks('before the repair')
     const { network, service, transcript } = this
     if (faults.isTroubleLeft) await proveLiveness({ network, service, faults, transcript }, RECOVERY_LIMIT_MS)

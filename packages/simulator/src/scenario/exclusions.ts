@@ -2,6 +2,7 @@
 
 import { CLIENT_FAULTS, DISK_CHANGES, SERVER_FAULTS } from './fault-features.ts'
 import { LOADS } from './load-features.ts'
+import { OUTAGES } from './outage-features.ts'
 import { SETTINGS } from './setting-features.ts'
 
 /** If a seed has features of both lists, it loses those of the second. */
@@ -10,6 +11,7 @@ type Exclusion = readonly [kept: readonly string[], dropped: readonly string[], 
 const DISKS = Object.keys(DISK_CHANGES)
 const FAULTS = [...Object.keys(SERVER_FAULTS), ...DISKS, 'roaming', 'torn-writes', 'churn', 'lasting']
 const STRICT = ['smooth-changes', 'stalls']
+const PAIRS = Object.keys(OUTAGES)
 const LOCKS = ['locks', 'leases', 'elections', 'queue']
 const READ_ONLY = ['read-only', 'read-only-reads', 'stranded']
 const RECONFIGURING = ['reconfigure', 'failing-config']
@@ -23,7 +25,15 @@ export const EXCLUSIONS: readonly Exclusion[] = [
   // Runs that expect more than usual.
   [
     ['burst'],
-    [...Object.keys({ ...SETTINGS, ...CLIENT_FAULTS }), ...FAULTS, ...STRICT, ...loadsBut('burst')],
+    [
+      ...Object.keys({ ...SETTINGS, ...CLIENT_FAULTS }),
+      ...FAULTS,
+      ...STRICT,
+      ...PAIRS,
+      'service',
+      'sessions',
+      ...loadsBut('burst'),
+    ],
     'the limits for waiting during a burst hold for an undisturbed ensemble',
   ],
   [
@@ -74,6 +84,23 @@ export const EXCLUSIONS: readonly Exclusion[] = [
     ],
     'the changes are timed for an ensemble that can replace any leader at once',
   ],
+  [
+    ['oracle', 'slow-failover', 'idle-leader', 'memory', 'short-epochs'],
+    ['service', 'sessions', ...PAIRS],
+    'the bound for service holds with the default failover, and for servers that take every write',
+  ],
+  [
+    [...STRICT, 'standalone', 'growth', 'hierarchy', 'acls', 'request-limits', 'split-watches'],
+    PAIRS,
+    'these pairs reconfigure a plain ensemble, or write large nodes',
+  ],
+  ...PAIRS.map(
+    (name): Exclusion => [
+      [name],
+      [...FAULTS, 'stale-member', 'short-sessions', ...PAIRS.filter((other) => other !== name)],
+      'a run of two failures with default timeouts has no third',
+    ],
+  ),
 
   // Combinations that do not exist.
   [
@@ -102,6 +129,7 @@ export const EXCLUSIONS: readonly Exclusion[] = [
   [RECONFIGURING, ['hierarchy'], 'a member that leaves and returns would belong to no group'],
 
   // Documented limits of the guarantees.
+  [['restore'], ['sessions'], 'a restore ends the sessions whose nodes the backup lacks'],
   [['oracle'], DISKS, 'a server that has been alone has the only copy of its writes'],
   [['initialize'], DISKS, 'with db.autocreate=false, a new disk does not vote even if all voters are present'],
   [['lasting'], ['slow-failover'], 'without the limit for silence, a healthy quorum need not get past a failed member'],

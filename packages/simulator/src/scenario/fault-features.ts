@@ -87,6 +87,7 @@ export const SERVER_FAULTS: Features = {
   'forgotten-logs': atServer(0.02, (d, where) => withLogsApart(d, { ...where, kind: 'forgotten-logs' })),
   'outdated-logs': atServer(0.03, (d, where) => withLogsApart(d, { ...where, kind: 'outdated-logs' })),
   crash: atServer(0.14, (_, where) => ({ ...where, kind: 'crash' })),
+  'power-off': atServer(0.03, (_, where) => ({ ...where, kind: 'power-off' })),
   kill: atServer(0.1, (d, where) => ({ ...where, kind: d.pick(['kill', 'stop']) })),
   'crash-in-write': atServer(0.1, (d, where) => ({ ...where, kind: 'crash-in-write', change: d.below(d.pick([6, 30])) })),
   pause: atServer(0.16, (d, where) => ({ ...where, kind: d.pick(['pause', 'hang']) })),
@@ -118,6 +119,7 @@ export const SERVER_FAULTS: Features = {
     const syncMs = callMs + d.below(100)
     return oneOrAll(d).map((server) => ({ ...when, kind: 'slow-disk', server, syncMs, callMs }))
   }),
+  'hung-disk': atServer(0.03, (d, where) => ({ ...where, kind: 'hung-disk', calls: d.pick(['syncs', 'all']) })),
   'failing-disk': atServer(0.06, (d, where) => ({
     ...where,
     kind: 'failing-disk',
@@ -171,7 +173,7 @@ export const CLIENT_FAULTS: Features = {
 
 /** The kinds of faults that have a state in which they can stay. */
 const LASTING =
-  /^(crash|kill|stop|depose|pause|hang|partition|isolate|cut|lag|reconfigure|unknown-name|slow-.*|.*-port|full-disk)$/
+  /^(crash|power-off|kill|stop|depose|pause|hang|partition|isolate|cut|lag|reconfigure|unknown-name|slow-.*|.*-port|(full|hung)-disk)$/
 
 export const ENDINGS: Features = {
   lasting: [

@@ -6,14 +6,15 @@ import { Draft, type Features } from './draft.ts'
 import { EXCLUSIONS } from './exclusions.ts'
 import { CLIENT_FAULTS, DISK_CHANGES, ENDINGS, SERVER_FAULTS, STRICT_FAULTS } from './fault-features.ts'
 import { LOADS } from './load-features.ts'
+import { ORACLES, OUTAGES } from './outage-features.ts'
 import type { Scenario } from './scenario.ts'
 import { SETTINGS } from './setting-features.ts'
 
 /** In the order in which they add to a scenario: work gathers around the faults of servers, and faults of clients around work. */
 const GROUPS: readonly Features[] = [
   SETTINGS,
-  { ...STRICT_FAULTS, ...SERVER_FAULTS, ...DISK_CHANGES },
-  ENDINGS,
+  { ...STRICT_FAULTS, ...OUTAGES, ...SERVER_FAULTS, ...DISK_CHANGES },
+  { ...ENDINGS, ...ORACLES },
   LOADS,
   CLIENT_FAULTS,
 ]

@@ -25,7 +25,8 @@ export type ServerEvent = (typeof SERVER_EVENTS)[number]
 
 /** A fault waits for the event, but at most for `withinMs`, and strikes `delayMs` later. */
 export interface Aim {
-  readonly event: ServerEvent
+  /** `reply`: an operator's command is acknowledged. */
+  readonly event: ServerEvent | 'reply'
   /** Only this server's event counts. */
   readonly server?: number
   readonly withinMs: number
@@ -36,8 +37,11 @@ interface Timing {
   readonly atMs: number
   readonly durationMs: number
   readonly aim?: Aim
-  /** The server of the event, or the leader of the moment, takes the place of the fault's own server. */
-  readonly target?: 'subject' | 'leader'
+  /**
+   * Replaces the fault's own server: by that of the event, by one with this role at the moment, by that of the preceding fault, or
+   * by a follower other than that.
+   */
+  readonly target?: 'subject' | 'leader' | 'follower' | 'same' | 'other-follower'
   /** The fault outlasts its duration, until a healthy quorum has served in spite of it. */
   readonly isLasting?: boolean
 }
@@ -67,10 +71,28 @@ export interface Harm {
   readonly choice: number
 }
 
+/** A program that holds an ephemeral node. A busy one also reads it all the time. */
+export interface HolderPlan {
+  readonly timeoutMs: number
+  readonly isBusy: boolean
+}
+
+/** An event at one of the scenario's `holders`. */
+export type HolderFault = { readonly holder: number } & (
+  | { readonly kind: 'slow-lookups' | 'slow-handshakes'; readonly extraMs: number }
+  | { readonly kind: 'narrow-downlink'; readonly bytesPerMs: number }
+  /** It reads its node of 1 kB this many times at once. */
+  | { readonly kind: 'read-burst'; readonly count: number }
+  | { readonly kind: 'pause-holder' | 'kill-holder' }
+)
+
 /** A fault that starts at `atMs` and lasts for `durationMs`. */
 export type Fault = Timing &
   (
     | { readonly kind: 'crash' | 'kill' | 'pause' | 'hang' | 'stop'; readonly server: number }
+    | HolderFault
+    /** Like `crash`, but the machine resets no connection and refuses none until it is back. */
+    | { readonly kind: 'power-off'; readonly server: number }
     /** The delay of the server's messages to the others grows by `growth` milliseconds in each millisecond. */
     | { readonly kind: 'congestion'; readonly server: number; readonly growth: number }
     /** The current leader is killed or stopped. */
@@ -85,6 +107,8 @@ export type Fault = Timing &
     | { readonly kind: 'crash-in-write'; readonly server: number; readonly change: number }
     /** The server leaves the ensemble or becomes an observer, and returns when the time is over. */
     | { readonly kind: 'reconfigure'; readonly server: number; readonly becomesObserver: boolean }
+    /** These servers leave in one reconfiguration. The ensemble grows again when the time is over. */
+    | { readonly kind: 'shrink'; readonly servers: readonly number[] }
     /**
      * Drops the messages from these servers to the others, and also in the other direction unless `isOneWay`. Clients are not
      * affected.
@@ -119,8 +143,16 @@ export type Fault = Timing &
      */
     | { readonly kind: 'late-bytes'; readonly client: number; readonly silentMs: number; readonly handshakeCount: number }
     | { readonly kind: 'clock-jump'; readonly server: number; readonly jumpMs: number }
-    /** With `callMs`, the other calls are slow too, and a blocking one pauses the server. */
-    | { readonly kind: 'slow-disk'; readonly server: number; readonly syncMs: number; readonly callMs?: number }
+    /** A sync takes up to `syncMs`, or exactly that if `isSteady`. With `callMs`, the other calls are slow too, and a blocking one pauses the server. */
+    | {
+        readonly kind: 'slow-disk'
+        readonly server: number
+        readonly syncMs: number
+        readonly callMs?: number
+        readonly isSteady?: boolean
+      }
+    /** These calls return only when the fault is over. A blocking one pauses the server until then. */
+    | { readonly kind: 'hung-disk'; readonly server: number; readonly calls: 'syncs' | 'all' }
     | { readonly kind: 'failing-disk'; readonly server: number; readonly operation: 'write' | 'sync' | 'rename' }
     /** This step fails each time, for the configuration files whose names contain `file`. */
     | {
@@ -282,6 +314,8 @@ export interface Settings {
   /** The first client watches the whole tree. In a saved scenario without this field, it follows from the seed. */
   readonly isTreeWatched?: boolean
   readonly syncLimit?: number
+  /** A supervisor restarts a server this long after it has exited by itself. */
+  readonly restartMs?: number
   /** `leader.silenceLimitMs=0`: only `syncLimit` and `initLimit` end a role, so an election may take longer than five seconds. */
   readonly isFailoverSlow?: boolean
   /** Learners and I/O threads report their sessions eight times in this time. */
@@ -362,6 +396,10 @@ export interface Scenario {
   readonly closedRoots?: readonly number[]
   /** The time at which all faults are over. */
   readonly calmMs: number
+  /** The oracle for service judges the run until this long after `calmMs`, while the lasting faults stay. */
+  readonly judgedMs?: number
+  /** The oracle for sessions judges these for as long. */
+  readonly holders?: readonly HolderPlan[]
 }
 
 export function hasOperation({ clients }: Scenario, kind: Operation['kind']): boolean {

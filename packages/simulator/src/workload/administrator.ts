@@ -6,6 +6,7 @@ import type { Scenario } from '../scenario/scenario.ts'
 import { SESSION_TIMEOUT_MS } from '../scenario/traits.ts'
 import type { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
+import { serverAddress } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 
 /** After this time without an answer the change is tried again. */
@@ -18,6 +19,8 @@ export interface AdministratorParts {
   readonly connectString: string
   readonly scenario: Scenario
   readonly note: (who: string, what: string) => void
+  /** Called with the voters of each request. Returns a function that gets the member which has acknowledged it. */
+  readonly onRequest: (voters: readonly number[]) => (server: number) => void
   readonly onError: (error: unknown) => void
 }
 
@@ -30,10 +33,10 @@ function memberLine(id: number, role: 'participant' | 'observer'): string {
 export class Administrator {
   /** Whether every server has its original role, as far as this administrator knows. */
   isDone = true
+  /** The servers that are away or about to return. */
+  away: readonly number[] = []
   private readonly parts: AdministratorParts
   private readonly zk: ZooKeeper
-  /** The server that is away or about to return; null for none. */
-  private away: number | null = null
 
   constructor(parts: AdministratorParts) {
     this.parts = parts
@@ -51,49 +54,54 @@ export class Administrator {
   }
 
   /**
-   * Removes the server or makes it an observer. Tries only once, because other faults may prevent it. Does nothing while another
+   * Removes the servers or makes them observers. Tries only once, because other faults may prevent it. Does nothing while another
    * server is away: two former members that restart with their initial files could form a majority of the members in those files.
    */
-  sendAway(server: number, becomesObserver: boolean): void {
-    if (this.away !== null) return
-    this.away = server
+  sendAway(servers: readonly number[], becomesObserver: boolean): void {
+    if (this.away.length > 0) return
+    this.away = servers
     this.isDone = false
-    this.reconfigure(this.changeTo(server, becomesObserver ? 'observer' : null)).catch((error: unknown) => this.failed(error))
+    this.reconfigure(servers, becomesObserver ? 'observer' : null).catch((error: unknown) => this.failed(error))
   }
 
-  /** Makes the server a voter again if it was away. It tries until it succeeds. */
-  bringBack(server: number): void {
-    if (this.away !== server) return
-    this.reconfigure(this.changeTo(server, 'participant')).then(
+  /** Makes the servers voters again if they were away. It tries until it succeeds. */
+  bringBack(servers: readonly number[]): void {
+    if (this.away.join() !== servers.join()) return
+    this.reconfigure(servers, 'participant').then(
       () => {
-        this.away = null
+        this.away = []
         this.isDone = true
       },
       (error: unknown) => {
         this.failed(error)
-        this.parts.machine.after(RETRY_INTERVAL_MS, () => this.bringBack(server))
+        this.parts.machine.after(RETRY_INTERVAL_MS, () => this.bringBack(servers))
       },
     )
   }
 
   /**
-   * Returns the request that gives the server this role; null if it has it already. The request names the change or all members.
+   * Returns the request that gives the servers this role, or removes them. The request names the change or all members.
    */
-  private changeTo(server: number, role: 'participant' | 'observer' | null): Change {
+  private changeTo(servers: readonly number[], role: 'participant' | 'observer' | null): Change {
     const { voterCount, observerCount, traits } = this.parts.scenario
-    if (!traits.areMembersListed) return role === null ? { leaving: [server] } : { joining: [memberLine(server, role)] }
+    if (!traits.areMembersListed)
+      return role === null ? { leaving: [...servers] } : { joining: servers.map((id) => memberLine(id, role)) }
     const members: string[] = []
     for (let id = 1; id <= voterCount + observerCount; id++) {
       const usual = id > voterCount ? 'observer' : 'participant'
-      const own = id === server ? role : usual
+      const own = servers.includes(id) ? role : usual
       if (own !== null) members.push(memberLine(id, own))
     }
     return { members }
   }
 
-  private async reconfigure(change: Change): Promise<void> {
+  private async reconfigure(servers: readonly number[], role: 'participant' | 'observer' | null): Promise<void> {
+    const change = this.changeTo(servers, role)
+    const voters = Array.from({ length: this.parts.scenario.voterCount }, (_, index) => index + 1)
+    const acknowledge = this.parts.onRequest(voters.filter((id) => role === 'participant' || !servers.includes(id)))
     const { stat } = await this.zk.reconfig({ ...change, deadlineMs: DEADLINE_MS })
     this.parts.note(this.parts.machine.name, `${JSON.stringify(change)}: version ${stat.mzxid.toString(16)}`)
+    acknowledge(voters.find((id) => this.zk.server?.startsWith(`${serverAddress(id)}:`)) ?? 0)
   }
 
   private failed(error: unknown): void {

@@ -24,6 +24,8 @@ export class MachineDisk {
   readonly pace: DiskPace = { ...HEALTHY_PACE }
   /** Called at each blocking call of the server. */
   onBlocking: (method: string, path: string) => void = () => {}
+  /** The world's times before which no sync and no other call returns. */
+  private readonly hungUntilMs = { sync: 0, call: 0 }
   private isInGuard = false
   private readonly machine: Machine
   private readonly random: SeededRandom
@@ -36,9 +38,24 @@ export class MachineDisk {
 
   /** Replaces the disk while the machine has no process. */
   replace(disk: MemoryDisk): void {
-    disk.scheduleSync = (done) => this.delay(this.pace.syncMinMs, this.pace.syncMaxMs, done)
-    disk.scheduleCall = (done) => this.delay(0, this.pace.callMaxMs, done)
+    disk.scheduleSync = (done) => this.delay('sync', this.pace.syncMinMs, this.pace.syncMaxMs, done)
+    disk.scheduleCall = (done) => this.delay('call', 0, this.pace.callMaxMs, done)
     this.disk = disk
+  }
+
+  get isHung(): boolean {
+    return this.hangMs('sync') > 0
+  }
+
+  /** The end must be known beforehand, because it decides when the messages of a blocked turn leave. */
+  hang(calls: 'syncs' | 'all', untilMs: number): void {
+    const { hungUntilMs } = this
+    hungUntilMs.sync = Math.max(hungUntilMs.sync, untilMs)
+    if (calls === 'all') hungUntilMs.call = Math.max(hungUntilMs.call, untilMs)
+  }
+
+  private hangMs(kind: 'sync' | 'call', fromMs: number = this.machine.world.nowMs): number {
+    return Math.max(0, this.hungUntilMs[kind] - fromMs)
   }
 
   /** The disk as the server gets it. The checks use `disk`, which costs no time. */
@@ -85,13 +102,17 @@ export class MachineDisk {
   private block(method: string, path: string): void {
     if (this.isInGuard) return
     this.onBlocking(method, path)
-    if (this.pace.blocks) this.machine.block(/sync/.test(method) ? this.pace.syncMaxMs : this.pace.callMaxMs)
+    const { machine, pace } = this
+    const kind = /sync/.test(method) ? 'sync' : 'call'
+    const hangMs = this.hangMs(kind, Math.max(machine.world.nowMs, machine.blockedUntilMs))
+    if (hangMs > 0) machine.block(hangMs)
+    if (pace.blocks) machine.block(kind === 'sync' ? pace.syncMaxMs : pace.callMaxMs)
   }
 
-  private delay(minMs: number, maxMs: number, done: () => void): void {
+  private delay(kind: 'sync' | 'call', minMs: number, maxMs: number, done: () => void): void {
     const { incarnation, world } = this.machine
     // The disk keeps working while the process is paused. Only the callback is delayed.
-    world.after(minMs + this.random.next() * (maxMs - minMs), () => this.machine.deliver(incarnation, done))
+    world.after(this.hangMs(kind) + minMs + this.random.next() * (maxMs - minMs), () => this.machine.deliver(incarnation, done))
   }
 
   /** The power fails. Each unsynced sector may survive, and so may each unsynced change of a name. */

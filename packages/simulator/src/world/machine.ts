@@ -23,6 +23,8 @@ export class Machine {
   incarnation: Incarnation
   /** The world's time at which the main thread returns from its blocking calls. Nothing that it sends leaves earlier. */
   blockedUntilMs = 0
+  /** Whether a fault has paused the process, as opposed to a blocking call of its own. */
+  isFrozen = false
   private paused: 'process' | 'main-thread' | null = null
   private held: { readonly incarnation: Incarnation; readonly action: () => void }[] = []
 
@@ -58,12 +60,14 @@ export class Machine {
   kill(): void {
     this.incarnation.isAlive = false
     this.paused = null
+    this.isFrozen = false
     this.blockedUntilMs = 0
     this.held = []
   }
 
   pause(what: 'process' | 'main-thread' = 'process'): void {
     if (this.isUp) this.paused = what
+    this.isFrozen = this.isUp
   }
 
   /** The main thread spends this time in a call. The rest of its turn runs at once, but takes effect afterwards. */
@@ -71,7 +75,7 @@ export class Machine {
     const { world } = this
     const untilMs = Math.max(this.blockedUntilMs, world.nowMs) + durationMs
     this.blockedUntilMs = untilMs
-    this.pause('main-thread')
+    if (this.isUp) this.paused = 'main-thread'
     world.after(untilMs - world.nowMs, () => {
       if (this.blockedUntilMs === untilMs) this.resume()
     })
@@ -81,6 +85,7 @@ export class Machine {
   resume(): void {
     if (this.paused === null) return
     this.paused = null
+    this.isFrozen = false
     const held = this.held
     this.held = []
     // Each event gets a turn of its own, so that its promises settle before the next one, as in a process that was never paused.

@@ -61,6 +61,8 @@ export class ServerNode {
   /** The configuration names no other server yet. */
   isAlone = false
   onStart: () => void = () => {}
+  /** Called when the process has exited by itself with an error. */
+  onFailure: () => void = () => {}
   /** Called before each change of the disk. */
   readonly changeListeners: Set<(operation: string, path: string) => void> = new Set()
   /** The `dataLogDir` of a server whose logs are apart; null if its configuration omits the setting. */
@@ -121,8 +123,10 @@ export class ServerNode {
     disk.onChange = (operation, path) => this.changing(operation, path)
   }
 
-  private putConfigFile(): void {
-    const lines = [...this.properties()].map(([key, value]) => `${key}=${value}\n`)
+  private putConfigFile(omitted: readonly number[] = []): void {
+    const properties = this.properties()
+    for (const id of omitted) if (id !== this.id) properties.delete(`server.${id}`)
+    const lines = [...properties].map(([key, value]) => `${key}=${value}\n`)
     this.disk.disk.makeDirectory(CONFIG_DIRECTORY)
     this.disk.disk.syncDirectory('/')
     this.putFile(CONFIG_DIRECTORY, CONFIG_PATH, lines.join(''))
@@ -134,10 +138,10 @@ export class ServerNode {
   }
 
   /**
-   * Restores the original configuration, as an operator does to bring back a server that has left. Returns false if the disk
-   * refuses that now.
+   * Restores the original configuration, as an operator does to bring back a server that has left. It omits the others that are
+   * `away`, with which this one could form a second quorum. Returns false if the disk refuses that now.
    */
-  restoreConfigFile(): boolean {
+  restoreConfigFile(away: readonly number[] = []): boolean {
     const { disk } = this.disk
     // Clear the active process, so that the write counts as the operator's and not as that of a server.
     this.machine.world.active = null
@@ -146,7 +150,7 @@ export class ServerNode {
     this.changesToCrash = -1
     try {
       for (const name of disk.list(CONFIG_DIRECTORY)) disk.remove(`${CONFIG_DIRECTORY}/${name}`)
-      this.putConfigFile()
+      this.putConfigFile(away)
       return true
     } catch (error) {
       if (!(error instanceof Error) || error.name !== 'DiskError') throw error
@@ -181,6 +185,7 @@ export class ServerNode {
   /** Starts the server. It serves some time later if no fault prevents it. */
   start(): void {
     const { machine, options } = this
+    this.network.plugIn(machine.address)
     const incarnation = machine.boot()
     const runtime = machineRuntime(machine, this.network, this.disk.forServer(), options.hasFanOut === true)
     this.ending = null
@@ -223,6 +228,7 @@ export class ServerNode {
   fail(error: Error | null): void {
     this.ending = error
     this.die()
+    if (error !== null) this.onFailure()
   }
 
   /** Stops the process in the normal way. */

@@ -86,6 +86,8 @@ export class VirtualNetwork {
   readonly random: SeededRandom
   /** Called for each new connection; null leaves it unobserved. */
   tap: (server: Machine, serverPort: number, clientPort: number, client: Machine) => ConnectionTap | null = () => null
+  /** The start of the name server's outage; infinite while it works. */
+  namelessSinceMs: number = Number.POSITIVE_INFINITY
   /** The listeners, by "address:port". */
   private readonly bindings = new Map<string, readonly Binding[]>()
   private readonly machines = new Map<string, Machine>()
@@ -99,7 +101,8 @@ export class VirtualNetwork {
   private readonly takenPorts = new Set<string>()
   /** The addresses whose names cannot be resolved. */
   private readonly unknownNames = new Set<string>()
-  private isNameServerAway = false
+  /** The addresses of the machines that are off. */
+  private readonly unplugged = new Set<string>()
   /** The lookups that wait for a name server that hangs; null if it does not hang. */
   private hungLookups: (() => void)[] | null = null
   /** The blocked ports, by "address:port". */
@@ -141,6 +144,15 @@ export class VirtualNetwork {
     for (const stream of this.streams) stream.pump()
   }
 
+  /** Drops all packets from and to this address, until `plugIn`. */
+  unplug(address: string): void {
+    this.unplugged.add(address)
+  }
+
+  plugIn(address: string): void {
+    if (this.unplugged.delete(address)) for (const stream of this.streams) stream.pump()
+  }
+
   mendAll(): void {
     this.cuts.clear()
     this.delays.clear()
@@ -163,10 +175,10 @@ export class VirtualNetwork {
 
   /** Makes lookups fail or hang. Returns a function that ends the fault. */
   stopNameServer(isHanging: boolean): () => void {
-    this.isNameServerAway = true
+    this.namelessSinceMs = Math.min(this.namelessSinceMs, this.world.nowMs)
     if (isHanging) this.hungLookups ??= []
     return () => {
-      this.isNameServerAway = false
+      this.namelessSinceMs = Number.POSITIVE_INFINITY
       for (const answer of this.hungLookups ?? []) this.world.after(0, answer)
       this.hungLookups = null
     }
@@ -181,6 +193,12 @@ export class VirtualNetwork {
 
   hasBlockedPort(address: string): boolean {
     return [...this.blocks.keys()].some((key) => key.startsWith(`${address}:`))
+  }
+
+  /** Whether the machine's name is known, and none of its ports is blocked or taken. */
+  isAddressable(address: string): boolean {
+    const isTaken = [...this.takenPorts].some((key) => key.startsWith(`${address}:`))
+    return !isTaken && !this.hasBlockedPort(address) && !this.unknownNames.has(address)
   }
 
   /** Silently drops all traffic of the existing connections to this port, at one address or at all. */
@@ -213,6 +231,7 @@ export class VirtualNetwork {
   }
 
   isCut(from: string, to: string): boolean {
+    if (this.unplugged.size > 0 && (this.unplugged.has(from) || this.unplugged.has(to))) return true
     return this.cuts.size > 0 && this.cuts.has(`${from}>${to}`)
   }
 
@@ -275,7 +294,7 @@ export class VirtualNetwork {
   }
 
   private isResolved(name: string): boolean {
-    return !this.isNameServerAway && !this.unknownNames.has(name)
+    return this.world.nowMs < this.namelessSinceMs && !this.unknownNames.has(name)
   }
 
   private listen(

@@ -1,0 +1,89 @@
+// What clients may expect of an ensemble, as a pure function of the conditions that the plan has brought about. It knows no kind of
+// fault, and nothing about the servers' roles or state.
+
+import { isQuorum, subsetsOf } from '../invariants/quorum.ts'
+import type { Hierarchy } from '../scenario/traits.ts'
+
+export interface MemberConditions {
+  readonly id: number
+  /** False while the plan keeps its process down or paused. */
+  readonly isRunning: boolean
+  /** Whether it knows the others' addresses, and they can reach its ports. */
+  readonly isAddressable: boolean
+  /** The most that it can surely store. */
+  readonly stores: 'data' | 'epoch' | 'nothing'
+  /** The longest time of a sync with its other file calls; infinite if it cannot sync. */
+  readonly syncMs: number
+  /** `new`: empty, copied or corrupt, and no client has written through it since. `foreign`: from another cluster. */
+  readonly disk: 'own' | 'new' | 'foreign'
+}
+
+export interface VoterList {
+  readonly voters: readonly number[]
+  /** The member that has acknowledged a later list. A quorum with that member does not need this one. */
+  readonly supersededAt?: number
+}
+
+export interface Conditions {
+  readonly members: readonly MemberConditions[]
+  /** The delay that the plan adds between two members; infinite if either direction is cut. */
+  readonly roundTripMs: (one: number, other: number) => number
+  /** Several while clients cannot know the outcome of a reconfiguration. */
+  readonly lists: readonly VoterList[]
+  readonly hierarchy: Hierarchy | null
+  /** The manual's limit for a sync and for a round trip. */
+  readonly tickMs: number
+  /** The manual's number of syncs for the steps that may be under way. */
+  readonly syncCount: number
+  /** The time after which a member that has exited is started again. */
+  readonly restartMs: number
+  readonly transferMs: number
+}
+
+export type Verdict =
+  | { readonly kind: 'serve'; readonly quorums: readonly (readonly number[])[]; readonly limitMs: number }
+  | { readonly kind: 'refuse' | 'wait' }
+
+/** The bound of the guarantees. */
+const FAILOVER_MS = 5000
+/** An election, a synchronisation, a session and a write, with their connections. */
+const ROUND_TRIPS = 12
+
+export function verdictOf(conditions: Conditions): Verdict {
+  const { members, lists } = conditions
+  const syncing = members.filter(({ isRunning, syncMs }) => isRunning && Number.isFinite(syncMs))
+  if (!lists.some((list) => isQuorumIn(list, syncing, conditions))) return { kind: 'refuse' }
+  const voters = members.filter(({ id }) => lists.some((list) => list.voters.includes(id)))
+  const healthy = subsetsOf(voters.filter(({ stores }) => stores === 'data').map(({ id }) => id))
+    .map((ids) => voters.filter(({ id }) => ids.has(id)))
+    .filter((quorum) => lists.every((list) => isQuorumIn(list, quorum, conditions) || isSuperseded(list, quorum)))
+    .map((quorum) => ({ quorum, limitMs: limitMsOf(quorum.every(({ disk }) => disk === 'own') ? quorum : voters, conditions) }))
+    .filter(({ limitMs }) => Number.isFinite(limitMs))
+  if (healthy.length === 0) return { kind: 'wait' }
+  return {
+    kind: 'serve',
+    quorums: healthy.map(({ quorum }) => quorum.map(({ id }) => id)),
+    limitMs: Math.min(...healthy.map(({ limitMs }) => limitMs)),
+  }
+}
+
+/** The time to serve if all these members must take part: a quorum, or every voter if that has a new disk. Infinite if one cannot. */
+function limitMsOf(needed: readonly MemberConditions[], conditions: Conditions): number {
+  const syncMs = Math.max(...needed.map((member) => member.syncMs))
+  const roundTripMs = Math.max(...needed.flatMap((one) => needed.map((other) => conditions.roundTripMs(one.id, other.id))))
+  if (!needed.every(canTakePart) || Math.max(syncMs, roundTripMs) > conditions.tickMs) return Number.POSITIVE_INFINITY
+  const restartMs = needed.every(({ stores }) => stores === 'data') ? 0 : conditions.restartMs
+  return FAILOVER_MS + conditions.transferMs + conditions.syncCount * syncMs + ROUND_TRIPS * roundTripMs + restartMs
+}
+
+function canTakePart({ isRunning, isAddressable, stores, disk }: MemberConditions): boolean {
+  return isRunning && isAddressable && stores !== 'nothing' && disk !== 'foreign'
+}
+
+function isSuperseded({ supersededAt }: VoterList, quorum: readonly MemberConditions[]): boolean {
+  return quorum.some(({ id, disk }) => id === supersededAt && disk === 'own')
+}
+
+function isQuorumIn({ voters }: VoterList, members: readonly MemberConditions[], { hierarchy }: Conditions): boolean {
+  return isQuorum(new Set(voters.filter((voter) => members.some(({ id }) => id === voter))), voters.length, hierarchy)
+}

@@ -1,0 +1,169 @@
+// The oracle for service. A client of each member writes twice a second, and only their acknowledged writes count as service.
+
+import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
+import { epochOf } from '@tskeeper/protocol/basics'
+import { Violation } from '../invariants/violation.ts'
+import { Machine } from '../world/machine.ts'
+import { machineClientRuntime } from '../world/machine-client-runtime.ts'
+import { CLIENT_PORT, serverAddress } from '../world/server-node.ts'
+import type { VirtualNetwork } from '../world/virtual-network.ts'
+import { type Conditions, type Verdict, verdictOf } from './service-rule.ts'
+
+const WRITE_INTERVAL_MS = 500
+const CHECK_INTERVAL_MS = 100
+const SESSION_TIMEOUT_MS = 10_000
+
+export interface AcknowledgedWrite {
+  readonly server: number
+  readonly sentMs: number
+  readonly path: string
+  readonly data: string
+  readonly zxid: number
+}
+
+export interface ServiceReport {
+  /** The virtual time for which each verdict held. */
+  readonly verdictMs: Readonly<Record<Verdict['kind'], number>>
+  readonly lastVerdict: Verdict['kind']
+  /** The longest time without an acknowledged write, whatever the verdict. */
+  readonly longestGapMs: number
+}
+
+export interface ServiceOracleDeps {
+  readonly network: VirtualNetwork
+  readonly conditions: () => Conditions
+  readonly onWritten: (write: AcknowledgedWrite) => void
+  readonly note: (who: string, what: string) => void
+}
+
+export class ServiceOracle {
+  private readonly deps: ServiceOracleDeps
+  private writers: readonly Writer[] = []
+  private readonly verdictMs = { serve: 0, refuse: 0, wait: 0 }
+  private verdict: Verdict = { kind: 'wait' }
+  /** The last change of the verdict or its quorums. */
+  private changedMs = 0
+  private checkedMs = 0
+  private writtenMs: number | null = null
+  private longestGapMs = 0
+  private epoch = 0
+  private disturbedMs = 0
+  /** The highest limit since the last write: a slow sync or message outlasts the fault that has slowed it. */
+  private limitMs = 0
+
+  constructor(deps: ServiceOracleDeps) {
+    this.deps = deps
+  }
+
+  get report(): ServiceReport {
+    return { verdictMs: this.verdictMs, lastVerdict: this.verdict.kind, longestGapMs: this.longestGapMs }
+  }
+
+  /** Since when the verdict has been the same, and writes have succeeded without a gap or a new epoch. */
+  get steadySinceMs(): number {
+    return Math.max(this.changedMs, this.disturbedMs)
+  }
+
+  start(): void {
+    const { network, conditions } = this.deps
+    this.checkedMs = network.world.nowMs
+    this.writers = conditions().members.map(({ id }) => new Writer(network, id, (write) => this.written(write)))
+    this.poll()
+  }
+
+  stop(): void {
+    for (const writer of this.writers) writer.stop()
+    this.writers = []
+  }
+
+  private poll(): void {
+    this.check()
+    if (this.writers.length > 0) this.deps.network.world.after(CHECK_INTERVAL_MS, () => this.poll())
+  }
+
+  /** Also to be called whenever the conditions change, because that may not last until the next poll. */
+  check(): void {
+    if (this.writers.length === 0) return
+    const { world } = this.deps.network
+    const { nowMs } = world
+    const verdict = verdictOf(this.deps.conditions())
+    if (describe(verdict) !== describe(this.verdict)) {
+      this.changedMs = nowMs
+      this.deps.note('service', describe(verdict))
+    }
+    this.verdictMs[this.verdict.kind] += nowMs - this.checkedMs
+    this.verdict = verdict
+    this.checkedMs = nowMs
+    this.longestGapMs = Math.max(this.longestGapMs, nowMs - (this.writtenMs ?? 0))
+    if (nowMs - (this.writtenMs ?? 0) > 2 * WRITE_INTERVAL_MS) this.disturbedMs = nowMs
+    if (verdict.kind !== 'serve') return
+    this.limitMs = Math.max(this.limitMs, verdict.limitMs + WRITE_INTERVAL_MS)
+    if (nowMs - Math.max(this.changedMs, this.writtenMs ?? 0) <= this.limitMs) return
+    const problem = `the ensemble ${describe(verdict)}, but has acknowledged no write for ${Math.round(this.limitMs)} ms`
+    world.fail(new Violation('clients are served', problem))
+  }
+
+  private written(write: AcknowledgedWrite): void {
+    const { world } = this.deps.network
+    this.check()
+    if (this.verdict.kind === 'refuse' && write.sentMs > this.changedMs)
+      world.fail(new Violation('no write without a quorum', `server ${write.server} has acknowledged "${write.data}"`))
+    if (epochOf(write.zxid) !== this.epoch) this.disturbedMs = world.nowMs
+    this.epoch = epochOf(write.zxid)
+    this.writtenMs = world.nowMs
+    this.limitMs = 0
+    this.deps.onWritten(write)
+  }
+}
+
+function describe(verdict: Verdict): string {
+  if (verdict.kind === 'serve') return `must serve with ${verdict.quorums.map((ids) => ids.join('+')).join(' or ')}`
+  return verdict.kind === 'wait' ? 'may wait' : 'must acknowledge no new write'
+}
+
+/** A client that knows only one member. */
+class Writer {
+  private readonly machine: Machine
+  private readonly zk: ZooKeeper
+  private readonly server: number
+  private readonly onWritten: (write: AcknowledgedWrite) => void
+  private count = 0
+
+  constructor(network: VirtualNetwork, server: number, onWritten: (write: AcknowledgedWrite) => void) {
+    this.server = server
+    this.onWritten = onWritten
+    this.machine = new Machine(network.world, `writer ${server}`, `10.0.4.${server}`)
+    network.addMachine(this.machine)
+    this.machine.boot()
+    this.zk = new ZooKeeper(`${serverAddress(server)}:${CLIENT_PORT}`, {
+      runtime: machineClientRuntime(this.machine, network),
+      sessionTimeoutMs: SESSION_TIMEOUT_MS,
+      renewSession: true,
+    })
+    this.zk.connect().catch(() => {})
+    this.loop()
+  }
+
+  stop(): void {
+    this.machine.kill()
+  }
+
+  private loop(): void {
+    const { machine } = this
+    const nextMs = machine.world.nowMs + WRITE_INTERVAL_MS
+    void this.write()
+      .catch((error: unknown) => isZooKeeperError(error) || machine.world.fail(error))
+      .then(() => machine.after(nextMs - machine.world.nowMs, () => this.loop()))
+  }
+
+  private async write(): Promise<void> {
+    const { zk, server, machine } = this
+    const [path, data, sentMs] = [`/writer-${server}`, `#writer-${server}.${++this.count}`, machine.world.nowMs]
+    const { mzxid } = await zk.set(path, data).catch(async (error: unknown) => {
+      if (!isZooKeeperError(error, 'NO_NODE')) throw error
+      await zk.create(path)
+      return zk.set(path, data)
+    })
+    this.onWritten({ server, sentMs, path, data, zxid: Number(mzxid) })
+  }
+}

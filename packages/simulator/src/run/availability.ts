@@ -1,0 +1,63 @@
+// Connects the oracles for service and for sessions to a run.
+
+import type { ClientPromises } from '../invariants/client-promises.ts'
+import { type AcknowledgedWrite, ServiceOracle, type ServiceReport } from '../oracles/service.ts'
+import type { Conditions } from '../oracles/service-rule.ts'
+import { SessionOracle, type SessionReport } from '../oracles/sessions.ts'
+import type { Scenario } from '../scenario/scenario.ts'
+import { SessionHolder } from '../workload/session-holder.ts'
+import type { VirtualNetwork } from '../world/virtual-network.ts'
+import { PlanConditions } from './conditions.ts'
+import type { Ensemble } from './ensemble.ts'
+
+export type AvailabilityReport = ServiceReport & SessionReport
+
+export interface AvailabilityDeps {
+  readonly network: VirtualNetwork
+  readonly ensemble: Ensemble
+  readonly scenario: Scenario
+  readonly promises: ClientPromises
+  readonly note: (who: string, what: string) => void
+}
+
+export class Availability {
+  readonly conditions: PlanConditions
+  readonly service: ServiceOracle
+  readonly holders: readonly SessionHolder[]
+  /** The end of the judged time. Lasting faults stay at least until then. */
+  readonly untilMs: number
+  /** Null unless the oracles have judged the run to that end. */
+  report: AvailabilityReport | null = null
+  private readonly deps: AvailabilityDeps
+
+  constructor(deps: AvailabilityDeps) {
+    const { network, ensemble, scenario, note } = deps
+    this.deps = deps
+    this.untilMs = scenario.calmMs + (scenario.judgedMs ?? 0)
+    this.conditions = new PlanConditions(network, ensemble.nodes, scenario)
+    const onWritten = (write: AcknowledgedWrite): void => {
+      this.conditions.written(write)
+      deps.promises.acknowledged.set(write.data, write.zxid)
+      deps.promises.mustLast(write)
+    }
+    this.service = new ServiceOracle({ network, conditions: () => this.conditions.read(), onWritten, note })
+    const ids = ensemble.nodes.map(({ id }) => id)
+    this.holders = (scenario.holders ?? []).map((plan, index) => new SessionHolder(network, ids, index, plan))
+  }
+
+  /** Runs the world until `untilMs`, with the oracles if the scenario has them. */
+  async run(): Promise<void> {
+    const { network, ensemble, scenario } = this.deps
+    const { world } = network
+    if (scenario.judgedMs === undefined) return void (await world.runUntil(this.untilMs))
+    const { service, holders } = this
+    const conditions = (): Conditions => this.conditions.read()
+    const sessions = new SessionOracle({ network, connectString: ensemble.connectString, holders, service, conditions })
+    const fromMs = scenario.traits.growsAtMs ?? scenario.settings?.initializesAtMs ?? 0
+    world.after(fromMs, () => service.start())
+    if (holders.length > 0) world.after(fromMs, () => sessions.start())
+    await world.runUntil(this.untilMs)
+    service.stop()
+    this.report = { ...service.report, ...sessions.stop() }
+  }
+}

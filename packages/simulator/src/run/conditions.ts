@@ -1,0 +1,134 @@
+// The input of the oracle for service: what the plan has done to machines, disks and links, and what clients have been told.
+
+import type { DiskOrigin } from '../invariants/disk-ledger.ts'
+import type { AcknowledgedWrite } from '../oracles/service.ts'
+import type { Conditions, MemberConditions, VoterList } from '../oracles/service-rule.ts'
+import type { Scenario } from '../scenario/scenario.ts'
+import { type ServerNode, serverAddress } from '../world/server-node.ts'
+import type { VirtualNetwork } from '../world/virtual-network.ts'
+
+/** The figures of "Slow disks" in ensemble.md. A failover follows two pending syncs, and a client then resumes and writes. */
+const SYNCS = { failover: 2 + 4 + 2, clusterId: 4, reconfiguration: 7 + 5, truncation: 24 }
+/** Storing an epoch takes this many file calls for its one sync. */
+const CALLS_PER_SYNC = 8
+/** A server has resolved its peers' names this long after its start. */
+const RESOLVED_MS = 300
+
+export class PlanConditions {
+  private readonly network: VirtualNetwork
+  private readonly nodes: readonly ServerNode[]
+  private readonly scenario: Scenario
+  private readonly storageLimits = new Set<{ readonly server: number; readonly stores: 'epoch' | 'nothing' }>()
+  /** The members that may have exited because they could not store something, with the start of that process. */
+  private readonly mayExit = new Map<number, number>()
+  private readonly diskChanges = new Map<number, { readonly origin: DiskOrigin; readonly atMs: number }>()
+  /** When the last acknowledged write through each member was sent. */
+  private readonly writtenMs = new Map<number, number>()
+  private lists: VoterList[]
+  private reconfiguredMs = 0
+  /** When the last acknowledged write was sent. */
+  private servedMs = -1
+
+  constructor(network: VirtualNetwork, nodes: readonly ServerNode[], scenario: Scenario) {
+    this.network = network
+    this.nodes = nodes
+    this.scenario = scenario
+    this.lists = [{ voters: nodes.slice(0, scenario.voterCount).map(({ id }) => id) }]
+  }
+
+  /** Declares that the server can surely store no more than this. Returns a function that ends the limit. */
+  limitStorage({ id: server }: ServerNode, stores: 'epoch' | 'nothing'): () => void {
+    const limit = { server, stores }
+    this.storageLimits.add(limit)
+    return () => this.storageLimits.delete(limit)
+  }
+
+  diskChanged({ id }: ServerNode, origin: DiskOrigin): void {
+    this.diskChanges.set(id, { origin, atMs: this.network.world.nowMs })
+  }
+
+  /** A client asks for these voters. Returns a function for the acknowledgement, which gets the member that has sent it. */
+  reconfiguring(voters: readonly number[]): (server: number) => void {
+    const list = { voters }
+    this.lists.push(list)
+    return (server) => {
+      const index = this.lists.indexOf(list)
+      // A member that leaves does not store the new list.
+      const supersededAt = voters.includes(server) ? server : 0
+      this.lists = this.lists.map((each, at) => (at < index ? { ...each, supersededAt } : each))
+      this.reconfiguredMs = this.network.world.nowMs
+    }
+  }
+
+  written({ server, sentMs }: AcknowledgedWrite): void {
+    this.writtenMs.set(server, sentMs)
+    this.servedMs = Math.max(this.servedMs, sentMs)
+    // A quorum of the new list has stored it before it has logged a later write.
+    if (sentMs > this.reconfiguredMs) this.lists = this.lists.filter(({ supersededAt }) => supersededAt === undefined)
+  }
+
+  read(): Conditions {
+    const { traits, settings = {} } = this.scenario
+    const { linkBytesPerMs, restartMs = 0 } = settings
+    return {
+      members: this.nodes.map((node) => this.conditionsOf(node)),
+      roundTripMs: (one, other) => (one === other ? 0 : this.delayMs(one, other) + this.delayMs(other, one)),
+      lists: this.lists,
+      hierarchy: traits.hierarchy,
+      tickMs: traits.tickMs,
+      syncCount: this.syncCount(),
+      restartMs,
+      transferMs: linkBytesPerMs === undefined ? 0 : this.largeBytes() / linkBytesPerMs,
+    }
+  }
+
+  private largeBytes(): number {
+    return this.scenario.clients.flat().reduce((sum, operation) => sum + ('bytes' in operation ? operation.bytes : 0), 0)
+  }
+
+  private syncCount(): number {
+    // A running member that has dropped out of service may have proposals that the others lack.
+    const isOut = ({ id, machine }: ServerNode): boolean =>
+      machine.isUp && (this.writtenMs.get(id) ?? 0) < this.servedMs - this.scenario.traits.tickMs
+    return (
+      SYNCS.failover +
+      (this.servedMs < 0 ? SYNCS.clusterId : 0) +
+      (this.lists.length > 1 ? SYNCS.reconfiguration : 0) +
+      (this.nodes.some(isOut) ? SYNCS.truncation : 0)
+    )
+  }
+
+  private delayMs(from: number, to: number): number {
+    const link = [serverAddress(from), serverAddress(to)] as const
+    return this.network.isCut(...link) ? Number.POSITIVE_INFINITY : this.network.extraMs(...link)
+  }
+
+  private conditionsOf(node: ServerNode): MemberConditions {
+    const { id, machine, disk, startedMs } = node
+    const { network } = this
+    const limits = [...this.storageLimits].filter(({ server }) => server === id).map(({ stores }) => stores)
+    if (limits.length > 0) this.mayExit.set(id, startedMs)
+    const stores = limits.includes('nothing') || (machine.isUp && node.isStopping) ? 'nothing' : (limits[0] ?? 'data')
+    return {
+      id,
+      isRunning: machine.isUp ? !machine.isFrozen : this.shouldRun(node, stores),
+      isAddressable: network.isAddressable(machine.address) && startedMs + RESOLVED_MS <= network.namelessSinceMs,
+      stores,
+      syncMs: disk.isHung ? Number.POSITIVE_INFINITY : disk.pace.syncMaxMs + CALLS_PER_SYNC * disk.pace.callMaxMs,
+      disk: this.diskOf(node),
+    }
+  }
+
+  /** A process that has exited by itself counts as running, unless the plan has given it a reason. */
+  private shouldRun({ id, ending, isOutsider, startedMs }: ServerNode, stores: MemberConditions['stores']): boolean {
+    if (ending === null || isOutsider) return false
+    return this.mayExit.get(id) !== startedMs || (stores === 'epoch' && this.scenario.settings?.restartMs !== undefined)
+  }
+
+  private diskOf({ id, startedMs }: ServerNode): MemberConditions['disk'] {
+    const { origin, atMs } = this.diskChanges.get(id) ?? { origin: 'empty', atMs: 0 }
+    // Corruption can stay unnoticed until a start needs the file.
+    if ((this.writtenMs.get(id) ?? -1) >= Math.max(atMs, origin === 'damaged' ? startedMs : 0)) return 'own'
+    return origin === 'foreign' ? 'foreign' : 'new'
+  }
+}

@@ -1,0 +1,132 @@
+// A program that holds an ephemeral node with our client's default options, and the faults on its side of the network.
+
+import { type ClientRuntime, isZooKeeperError, type Transport, ZooKeeper } from '@tskeeper/client'
+import type { HolderFault, HolderPlan } from '../scenario/scenario.ts'
+import { Machine } from '../world/machine.ts'
+import { machineClientRuntime } from '../world/machine-client-runtime.ts'
+import { CLIENT_PORT, serverAddress } from '../world/server-node.ts'
+import type { VirtualNetwork } from '../world/virtual-network.ts'
+
+const NODE_BYTES = 1000
+const READ_INTERVAL_MS = 250
+
+export class SessionHolder {
+  readonly machine: Machine
+  readonly zk: ZooKeeper
+  readonly path: string
+  /** The sum of its pauses, and the longest other delays that the plan has given it so far. */
+  readonly injected = { pauseMs: 0, lookupMs: 0, handshakeMs: 0 }
+  /** Null until the creation of its node is acknowledged. */
+  heldSinceMs: number | null = null
+  killedMs: number | null = null
+  private readonly delays = { lookupMs: 0, handshakeMs: 0 }
+  private readonly network: VirtualNetwork
+  private readonly servers: readonly number[]
+  private readonly plan: HolderPlan
+
+  constructor(network: VirtualNetwork, servers: readonly number[], index: number, plan: HolderPlan) {
+    this.network = network
+    this.servers = servers
+    this.plan = plan
+    this.path = `/holder-${index}`
+    this.machine = new Machine(network.world, `holder ${index}`, `10.0.5.${index + 1}`)
+    network.addMachine(this.machine)
+    this.machine.boot()
+    const hosts = servers.map((id) => `zk${id}:${CLIENT_PORT}`).join()
+    this.zk = new ZooKeeper(hosts, { runtime: this.runtime(), sessionTimeoutMs: plan.timeoutMs })
+  }
+
+  /** The id of the member to which it is connected. */
+  get server(): number | null {
+    const digits = /(\d+):/.exec(this.zk.server ?? '')?.[1]
+    return digits === undefined ? null : Number(digits)
+  }
+
+  start(): void {
+    this.hold().catch((error: unknown) => this.failed(error))
+  }
+
+  /** Returns a function that ends the fault; null if it has no end. */
+  begin(fault: HolderFault, durationMs: number): (() => void) | null {
+    const { machine, network } = this
+    switch (fault.kind) {
+      case 'slow-lookups':
+      case 'slow-handshakes': {
+        const key = fault.kind === 'slow-lookups' ? 'lookupMs' : 'handshakeMs'
+        this.delays[key] = fault.extraMs
+        this.injected[key] = Math.max(this.injected[key], fault.extraMs)
+        return () => (this.delays[key] = 0)
+      }
+      case 'narrow-downlink': {
+        const narrow = (bytesPerMs: number): void => {
+          for (const id of this.servers) network.narrow(serverAddress(id), machine.address, bytesPerMs)
+        }
+        narrow(fault.bytesPerMs)
+        return () => narrow(network.weather.bytesPerMs)
+      }
+      case 'read-burst':
+        machine.after(0, () => {
+          for (let count = 0; count < fault.count; count++) void this.read()
+        })
+        return null
+      case 'pause-holder':
+        this.injected.pauseMs += durationMs
+        machine.pause()
+        return () => machine.resume()
+      case 'kill-holder':
+        this.kill()
+        return null
+    }
+  }
+
+  kill(): void {
+    this.killedMs ??= this.machine.world.nowMs
+    this.machine.kill()
+    this.network.crashed(this.machine)
+  }
+
+  private async hold(): Promise<void> {
+    const { zk, machine } = this
+    await zk.connect()
+    await zk.create(this.path, 'x'.repeat(NODE_BYTES), { mode: 'ephemeral' })
+    this.heldSinceMs = machine.world.nowMs
+    const work = (): void => void this.read().then(() => machine.after(READ_INTERVAL_MS, work))
+    if (this.plan.isBusy) work()
+  }
+
+  private read(): Promise<unknown> {
+    return this.zk.get(this.path).catch((error: unknown) => this.failed(error))
+  }
+
+  private failed(error: unknown): void {
+    if (!isZooKeeperError(error)) this.machine.world.fail(error)
+  }
+
+  private runtime(): ClientRuntime {
+    const { machine, delays } = this
+    const runtime = machineClientRuntime(machine, this.network)
+    const connect: Transport['connect'] = (target, handler) => {
+      let isClosed = false
+      const connection = runtime.transport.connect(target, {
+        onOpen: () => machine.after(delays.handshakeMs, () => isClosed || handler.onOpen()),
+        onData: (bytes, view, length) => handler.onData(bytes, view, length),
+        onDrain: () => handler.onDrain(),
+        onClose: (error) => {
+          isClosed = true
+          handler.onClose(error)
+        },
+      })
+      const destroy = (): void => {
+        isClosed = true
+        connection.destroy()
+      }
+      return { ...connection, destroy }
+    }
+    const addressOf = (host: string): string => serverAddress(Number(host.slice('zk'.length)))
+    return {
+      ...runtime,
+      transport: { connect },
+      resolver: { resolve: (host, done) => void machine.after(delays.lookupMs, () => done(null, [addressOf(host)])) },
+    }
+  }
+}

@@ -1,0 +1,52 @@
+import { expect, test } from 'vitest'
+import { type Conditions, type MemberConditions, verdictOf } from '../../src/oracles/service-rule.ts'
+import { mustSurvive } from '../../src/oracles/sessions.ts'
+
+type Members = Partial<MemberConditions>[]
+const NEVER = Number.POSITIVE_INFINITY
+const HEALTHY = { isRunning: true, isAddressable: true, stores: 'data', syncMs: 0, disk: 'own' } as const
+const DOWN = { isRunning: false }
+
+function verdict(members: Members, more: Partial<Conditions> = {}) {
+  return verdictOf({
+    members: [1, 2, 3].map((id) => ({ id, ...HEALTHY, ...members[id - 1] })),
+    lists: [{ voters: [1, 2, 3] }],
+    ...{ roundTripMs: () => 0, hierarchy: null, tickMs: 2000, syncCount: 8, restartMs: 3000, transferMs: 0 },
+    ...more,
+  })
+}
+
+test.each<[string, Members, object]>([
+  ['one member down', [DOWN], { kind: 'serve', quorums: [[2, 3]], limitMs: 5000 }],
+  ['one down and one hung', [DOWN, { syncMs: NEVER }], { kind: 'refuse' }],
+  ['one down and one full', [DOWN, { stores: 'epoch' }], { kind: 'wait' }],
+  ['a new disk beside an absent voter', [DOWN, { disk: 'new' }], { kind: 'wait' }],
+  ['a new disk beside a full one', [{ stores: 'epoch' }, { disk: 'new' }], { kind: 'serve', limitMs: 8000 }],
+  ['a slow minority', [{ syncMs: 600 }], { kind: 'serve', limitMs: 5000 }],
+  ['a slow majority', [{ syncMs: 600 }, { syncMs: 100 }], { kind: 'serve', limitMs: 5800 }],
+])('the verdict for %s', (_, members, expected) => {
+  expect(verdict(members)).toMatchObject(expected)
+})
+
+test('only members that reach each other form a quorum', () => {
+  const roundTripMs = (one: number, other: number) => (one + other === 5 ? NEVER : 0)
+  expect(verdict([], { roundTripMs }).kind).toBe('serve')
+  expect(verdict([DOWN], { roundTripMs }).kind).toBe('wait')
+})
+
+test('a shrink needs both lists until a member that stays has acknowledged it', () => {
+  const after = (supersededAt: number) => verdict([DOWN, DOWN], { lists: [{ voters: [1, 2, 3], supersededAt }, { voters: [3] }] })
+  expect([after(0).kind, after(3).kind]).toEqual(['wait', 'serve'])
+})
+
+test.each([
+  [{ lookupMs: 9000 }, true],
+  [{ lookupMs: 9000, pauseMs: 600 }, false],
+  [{ lookupMs: 4000, wasServerSilent: true }, true],
+  [{ lookupMs: 4600, wasServerSilent: true }, false],
+  [{ handshakeMs: 4500 }, true],
+  [{ handshakeMs: 5100 }, false],
+])('with %j, a session of 15 s must survive: %s', (delays, expected) => {
+  const none = { gapMs: 500, pauseMs: 0, lookupMs: 0, handshakeMs: 0, roundTripMs: 0, wasServerSilent: false }
+  expect(mustSurvive({ timeoutMs: 15_000, serverCount: 3, ...none, ...delays })).toBe(expected)
+})
