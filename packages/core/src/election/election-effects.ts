@@ -26,7 +26,7 @@ export interface ElectionEffects {
    * its version is new; then the server has called `configure`.
    */
   adoptConfiguration(membership: Membership): boolean
-  /** This server leads, and another voter looks for a leader. */
+  /** Another voter looks for a leader while this server leads, or one with a new disk does while this server pauses. */
   voterLooking(serverId: number): void
   /**
    * Another voter leads in a later epoch, so this server's leader has been replaced. Called on observers and on servers that have

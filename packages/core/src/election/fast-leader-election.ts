@@ -362,6 +362,7 @@ export class FastLeaderElection {
     this.peers.ownVotes.set(leader, vote)
     if (isOfNewDisk(vote)) this.peers.newDisks.add(leader)
     else this.peers.newDisks.delete(leader)
+    if (isOfNewDisk(vote) && this.peerState === PeerState.looking && this.phase === 'idle') this.effects.voterLooking(leader)
     this.outsiders.claimed(vote, this.servingEpoch, nowMs)
   }
 

@@ -29,6 +29,8 @@ import { type PauseRandom, type PauseSettings, SearchPause } from './search-paus
 
 /** Longer than a quorum waits for better votes. */
 const SLOW_VOTE_DELAY_MS = 500
+/** Lets a new disk connect to the winner first. */
+const NEW_DISK_DELAY_MS = 500
 
 export interface MemberOptions {
   readonly serverId: number
@@ -49,7 +51,8 @@ interface Term {
 
 /** After a role, `term` is the one that has ended. */
 type Phase =
-  | { readonly name: 'starting' | 'looking' | 'pausing' | 'stopping'; readonly term?: never }
+  | { readonly name: 'starting' | 'looking' | 'stopping'; readonly term?: never }
+  | { readonly name: 'pausing'; readonly term?: never; readonly isDiskBackoff?: boolean }
   | { readonly name: 'role'; readonly term: Term }
   /** `observedZxid` is the end of an unlogged tree; null if the data is being quarantined. */
   | { readonly name: 'reloading'; readonly term: Term | undefined; readonly observedZxid: number | null }
@@ -156,9 +159,15 @@ export class MemberLifecycle {
     this.effects.looking(mayServeReadOnly(disk))
   }
 
-  private lookAfter(delayMs: number): void {
-    this.enter({ name: 'pausing' })
+  private lookAfter(delayMs: number, isDiskBackoff = false): void {
+    this.enter({ name: 'pausing', isDiskBackoff })
     this.effects.lookAfter(delayMs)
+  }
+
+  /** A new disk may need this voter's answer (`disk-fence.ts`), so it ends the backoff. Two new disks would wake each other forever. */
+  voterLooks(serverId: number): void {
+    if (this.state.name !== 'pausing' || this.state.isDiskBackoff !== true || this.vote.currentEpoch <= 0) return
+    if (this.facts.election.machine.likelyNewDiskIds.includes(serverId)) this.lookAfter(NEW_DISK_DELAY_MS)
   }
 
   /** This server has become able to lead. */
@@ -338,7 +347,7 @@ export class MemberLifecycle {
     }
     const delayMs = Math.max(pause.after(wasObserving), facts.pauseMs, this.votesLate(term) ? SLOW_VOTE_DELAY_MS : 0)
     if (delayMs <= 0) this.look()
-    else this.lookAfter(delayMs)
+    else this.lookAfter(delayMs, !wasObserving && facts.pauseMs > NEW_DISK_DELAY_MS)
   }
 
   /** A follower with a slow disk gives the other followers time to elect one of themselves, if they are a quorum. */

@@ -187,7 +187,7 @@ export class Member implements RoleHost, MemberFacts, MemberEffects {
         this.beginSoon(state, vote.leader)
         this.note(state === PeerState.leading ? 'wins' : 'follows')
       },
-      voterLooking: (id) => this.leading?.voterLooks(id),
+      voterLooking: (id) => (this.leading ?? this.lifecycle).voterLooks(id),
       leaderReplaced: (id) => this.end(`server ${id} leads in a later epoch`),
       adoptConfiguration: (membership) => this.adoptConfiguration(membership),
       leaderMissed: (id, epoch) => this.role?.leaderMissed(id, epoch),
