@@ -104,7 +104,9 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
           const answered = new Set([this['sid'], ...sids])
           // One real answer at least, or three voters would have no fence at all.
           return (
-            (answered.size > 2 && this.verifiers.every((each) => each.containsQuorum(answered))) || own.call(this, sids, round)
+            (answered.size > 2 &&
+              this.verifiers.every(({ voters }) => 2 * [...voters].filter((id) => answered.has(id)).length > voters.size)) ||
+            own.call(this, sids, round)
           )
         },
     ),

@@ -1,6 +1,7 @@
 // All planted bugs, which test the simulator's checks. Each one replaces methods at run time, so the server's code knows nothing
 // of them.
 
+import { AVAILABILITY } from './availability.ts'
 import { BROADCAST } from './broadcast.ts'
 import { CLIENTS } from './clients.ts'
 import { CONFIG_FILES } from './config-files.ts'
@@ -56,4 +57,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...CONFIG_FILES,
   ...DELIVERY,
   ...OVERLOAD,
+  ...AVAILABILITY,
 ]

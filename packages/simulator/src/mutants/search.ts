@@ -140,6 +140,12 @@ export const LEADS: Readonly<Record<string, readonly [seed: number, ...features:
   'state-after-results': [22, 'pipelines'],
   'read-behind-fence-overtaken': [4, 'pipelines'],
   'auth-overtaken': [116, 'pipelines'],
+  'fence-needs-quorum': [362, 'outgrown-disk'],
+  'backoff-ignores-new-disk': [4513, 'outgrown-disk'],
+  'move-suspends-failover': [1466, 'hung-command'],
+  'reply-before-activation': [696, 'shrink'],
+  'replies-hide-pings': [1862, 'slow-readers'],
+  'handshake-ends-with-attempt': [1225, 'slow-reconnects'],
   'removal-takes-later-watch': [7, 'pipelines'],
 }
 

@@ -8,6 +8,8 @@ export interface MemberConditions {
   readonly id: number
   /** False while the plan keeps its process down or paused. */
   readonly isRunning: boolean
+  /** The supervisor's delay, if its process has exited for lack of space. Otherwise 0. */
+  readonly restartMs: number
   /** Whether it knows the others' addresses, and they can reach its ports. */
   readonly isAddressable: boolean
   /** The most that it can surely store. */
@@ -35,8 +37,6 @@ export interface Conditions {
   readonly tickMs: number
   /** The manual's number of syncs for the steps that may be under way. */
   readonly syncCount: number
-  /** The time after which a member that has exited is started again. */
-  readonly restartMs: number
   readonly transferMs: number
 }
 
@@ -72,7 +72,7 @@ function limitMsOf(needed: readonly MemberConditions[], conditions: Conditions):
   const syncMs = Math.max(...needed.map((member) => member.syncMs))
   const roundTripMs = Math.max(...needed.flatMap((one) => needed.map((other) => conditions.roundTripMs(one.id, other.id))))
   if (!needed.every(canTakePart) || Math.max(syncMs, roundTripMs) > conditions.tickMs) return Number.POSITIVE_INFINITY
-  const restartMs = needed.every(({ stores }) => stores === 'data') ? 0 : conditions.restartMs
+  const restartMs = Math.max(...needed.map((member) => member.restartMs))
   return FAILOVER_MS + conditions.transferMs + conditions.syncCount * syncMs + ROUND_TRIPS * roundTripMs + restartMs
 }
 

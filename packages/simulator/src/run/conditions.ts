@@ -69,7 +69,7 @@ export class PlanConditions {
 
   read(): Conditions {
     const { traits, settings = {} } = this.scenario
-    const { linkBytesPerMs, restartMs = 0 } = settings
+    const { linkBytesPerMs } = settings
     return {
       members: this.nodes.map((node) => this.conditionsOf(node)),
       roundTripMs: (one, other) => (one === other ? 0 : this.delayMs(one, other) + this.delayMs(other, one)),
@@ -77,7 +77,6 @@ export class PlanConditions {
       hierarchy: traits.hierarchy,
       tickMs: traits.tickMs,
       syncCount: this.syncCount(),
-      restartMs,
       transferMs: linkBytesPerMs === undefined ? 0 : this.largeBytes() / linkBytesPerMs,
     }
   }
@@ -112,6 +111,7 @@ export class PlanConditions {
     return {
       id,
       isRunning: machine.isUp ? !machine.isFrozen : this.shouldRun(node, stores),
+      restartMs: !machine.isUp && stores === 'epoch' ? (this.scenario.settings?.restartMs ?? 0) : 0,
       isAddressable: network.isAddressable(machine.address) && startedMs + RESOLVED_MS <= network.namelessSinceMs,
       stores,
       syncMs: disk.isHung ? Number.POSITIVE_INFINITY : disk.pace.syncMaxMs + CALLS_PER_SYNC * disk.pace.callMaxMs,

@@ -351,7 +351,7 @@ export class Faults {
       case 'hung-disk':
         node.disk.hang(
           fault.calls,
-          fault.isLasting === true ? this.parts.availability.untilMs : this.parts.world.nowMs + fault.durationMs,
+          fault.isLasting === true ? this.parts.availability.untilMs + 1 : this.parts.world.nowMs + fault.durationMs,
         )
         return null
       case 'failing-disk':

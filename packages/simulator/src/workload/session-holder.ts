@@ -1,9 +1,16 @@
 // A program that holds an ephemeral node with our client's default options, and the faults on its side of the network.
 
-import { type ClientRuntime, isZooKeeperError, type Transport, ZooKeeper } from '@tskeeper/client'
+import {
+  type ClientRuntime,
+  isZooKeeperError,
+  type TransportConnection,
+  type TransportHandler,
+  type TransportTarget,
+  ZooKeeper,
+} from '@tskeeper/client'
 import type { HolderFault, HolderPlan } from '../scenario/scenario.ts'
 import { Machine } from '../world/machine.ts'
-import { machineClientRuntime } from '../world/machine-client-runtime.ts'
+import { machineClientRuntime, VirtualTransport } from '../world/machine-client-runtime.ts'
 import { CLIENT_PORT, serverAddress } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 
@@ -105,28 +112,30 @@ export class SessionHolder {
   private runtime(): ClientRuntime {
     const { machine, delays } = this
     const runtime = machineClientRuntime(machine, this.network)
-    const connect: Transport['connect'] = (target, handler) => {
-      let isClosed = false
-      const connection = runtime.transport.connect(target, {
-        onOpen: () => machine.after(delays.handshakeMs, () => isClosed || handler.onOpen()),
-        onData: (bytes, view, length) => handler.onData(bytes, view, length),
-        onDrain: () => handler.onDrain(),
-        onClose: (error) => {
-          isClosed = true
-          handler.onClose(error)
-        },
-      })
-      const destroy = (): void => {
-        isClosed = true
-        connection.destroy()
-      }
-      return { ...connection, destroy }
-    }
     const addressOf = (host: string): string => serverAddress(Number(host.slice('zk'.length)))
     return {
       ...runtime,
-      transport: { connect },
+      transport: { connect: (target, handler) => this.connect(target, handler) },
       resolver: { resolve: (host, done) => void machine.after(delays.lookupMs, () => done(null, [addressOf(host)])) },
     }
+  }
+
+  private connect(target: TransportTarget, handler: TransportHandler): TransportConnection {
+    const { machine, delays } = this
+    let isClosed = false
+    const connection = new VirtualTransport(machine, this.network).connect(target, {
+      onOpen: () => machine.after(delays.handshakeMs, () => isClosed || handler.onOpen()),
+      onData: (bytes, view, length) => handler.onData(bytes, view, length),
+      onDrain: () => handler.onDrain(),
+      onClose: (error) => {
+        isClosed = true
+        handler.onClose(error)
+      },
+    })
+    const destroy = (): void => {
+      isClosed = true
+      connection.destroy()
+    }
+    return { ...connection, destroy }
   }
 }

@@ -4,14 +4,14 @@ import { mustSurvive } from '../../src/oracles/sessions.ts'
 
 type Members = Partial<MemberConditions>[]
 const NEVER = Number.POSITIVE_INFINITY
-const HEALTHY = { isRunning: true, isAddressable: true, stores: 'data', syncMs: 0, disk: 'own' } as const
+const HEALTHY = { isRunning: true, restartMs: 0, isAddressable: true, stores: 'data', syncMs: 0, disk: 'own' } as const
 const DOWN = { isRunning: false }
 
 function verdict(members: Members, more: Partial<Conditions> = {}) {
   return verdictOf({
     members: [1, 2, 3].map((id) => ({ id, ...HEALTHY, ...members[id - 1] })),
     lists: [{ voters: [1, 2, 3] }],
-    ...{ roundTripMs: () => 0, hierarchy: null, tickMs: 2000, syncCount: 8, restartMs: 3000, transferMs: 0 },
+    ...{ roundTripMs: () => 0, hierarchy: null, tickMs: 2000, syncCount: 8, transferMs: 0 },
     ...more,
   })
 }
@@ -21,7 +21,7 @@ test.each<[string, Members, object]>([
   ['one down and one hung', [DOWN, { syncMs: NEVER }], { kind: 'refuse' }],
   ['one down and one full', [DOWN, { stores: 'epoch' }], { kind: 'wait' }],
   ['a new disk beside an absent voter', [DOWN, { disk: 'new' }], { kind: 'wait' }],
-  ['a new disk beside a full one', [{ stores: 'epoch' }, { disk: 'new' }], { kind: 'serve', limitMs: 8000 }],
+  ['a new disk beside a full one', [{ stores: 'epoch', restartMs: 3000 }, { disk: 'new' }], { kind: 'serve', limitMs: 8000 }],
   ['a slow minority', [{ syncMs: 600 }], { kind: 'serve', limitMs: 5000 }],
   ['a slow majority', [{ syncMs: 600 }, { syncMs: 100 }], { kind: 'serve', limitMs: 5800 }],
 ])('the verdict for %s', (_, members, expected) => {

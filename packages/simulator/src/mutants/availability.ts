@@ -1,0 +1,63 @@
+// Bugs that stop a healthy quorum, or cost a live client its session. Only the oracles find them.
+
+import { DiskFence, type LifeSigns, MemberLifecycle } from '@tskeeper/core'
+import type { NetworkConnection, Runtime } from '@tskeeper/server'
+import { PauseReason, ReadPause } from '@tskeeper/server/internal/connections/listener/read-pause'
+import { ClientSide, LeaderRole } from '@tskeeper/server/internals'
+import { SessionHolder } from '../workload/session-holder.ts'
+import { DATA_DIRECTORY } from '../world/server-node.ts'
+import { type Mutant, mutant } from './mutant.ts'
+
+const nothing = (): (() => void) => () => {}
+
+export const AVAILABILITY: readonly Mutant[] = [
+  mutant(
+    'fence-needs-quorum',
+    'a new disk gets its data only from a leader that serves',
+    DiskFence,
+    'answeredSince',
+    () => () => [],
+  ),
+  mutant(
+    'backoff-ignores-new-disk',
+    'a full follower keeps a new disk waiting for its answer',
+    MemberLifecycle,
+    'voterLooks',
+    nothing,
+  ),
+  mutant(
+    'move-suspends-failover',
+    'a leader forbids failover, and blocks to test its disk',
+    LeaderRole,
+    'moveLeader',
+    (original) =>
+      function (this: { lifeSigns: LifeSigns<object>; parts: { runtime: Runtime } }, ...args: unknown[]) {
+        this.lifeSigns.forbidFailover()
+        this.parts.runtime.disk.syncDirectory(DATA_DIRECTORY)
+        return original.apply(this, args)
+      },
+  ),
+  mutant('reply-before-activation', 'a member answers reconfig before it has stored the list', ClientSide, 'holdReply', nothing),
+  mutant(
+    'replies-hide-pings',
+    'a server reads no ping while replies back up',
+    ReadPause,
+    'apply',
+    (original) =>
+      function (this: ReadPause, socket: NetworkConnection, inputBytes: number) {
+        original.call(this, socket, this.has(PauseReason.REPLIES_UNREAD) ? Number.POSITIVE_INFINITY : inputBytes)
+      },
+  ),
+  // The client's bundle exports none of its internal classes, but it passes its socket to the transport.
+  mutant(
+    'handshake-ends-with-attempt',
+    'a client drops a slow handshake',
+    SessionHolder,
+    'connect',
+    (original) =>
+      function (this: SessionHolder, target: unknown, socket: { destroy?: unknown; discard?: unknown }) {
+        if (socket.discard !== undefined) socket.destroy = socket.discard
+        return original.call(this, target, socket)
+      },
+  ),
+]
