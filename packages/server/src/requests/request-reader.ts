@@ -129,11 +129,16 @@ export class RequestReader {
 
   private begin(connection: ClientConnection): void {
     const { times } = this
-    const { session } = connection
     times.begin(connection.waitingSinceMs)
     // Latency includes the time that a request waited for a busy server, but not the time that it waited for the client.
     const isThrottled = connection.pause.has(PauseReason.REQUEST_LIMIT)
     this.request.arrivedMs = isThrottled ? times.nowMs - times.waitedMs : times.nowMs
+    this.touch(connection)
+  }
+
+  private touch(connection: ClientConnection): void {
+    const { times } = this
+    const { session } = connection
     connection.lastHeardMs = times.nowMs
     if (session === null) return
     this.trackerOf(session).touch(session, times.nowMs)
@@ -369,8 +374,11 @@ export class RequestReader {
     this.limits.drained(connection)
     connection.flush()
     if (connection.queue.size > 0) {
+      const { frameCount } = connection.queue
       this.times.begin(-1)
       this.answerDeferred(connection)
+      // The client takes replies, and its pings may be unread behind a large request. A commit, in contrast, proves nothing about it.
+      if (connection.isOpen && connection.queue.frameCount < frameCount) this.touch(connection)
       connection.flush()
     }
     this.continue(connection)

@@ -76,6 +76,20 @@ describe.each([{}, { ioThreads: 1 }])('with %o', (threads) => {
     expect([isExpired(), client.isClosed]).toEqual([false, false])
   })
 
+  test.each([0, 1])('taking replies keeps a session alive whose pings are unread, with %i writes ahead', async (writeCount) => {
+    const { server, client, pass, isExpired } = await start()
+    client.send(...many(writeCount, WRITE), ...many(20, get('/large')))
+    server.settle()
+    client.send(setDataRequest(3, '/other', new Uint8Array(100_000)))
+    pass(4, () => {
+      client.send(PING)
+      client.handler.onDrain()
+    })
+    expect([isExpired(), client.isClosed]).toEqual([false, false])
+    pass(2)
+    expect(isExpired()).toBe(true)
+  })
+
   test('a client that only reads events expires, even with half a request in the input', async () => {
     const { server, client, pass, isExpired } = await start()
     const writer = server.connect()
