@@ -1,12 +1,16 @@
 // Leader transfers and reconfigurations that meet a hung disk or a crash, with default timeouts.
 
+import { ZooKeeper } from '@tskeeper/client'
 import type { LifeSigns } from '@tskeeper/core'
-import { ErrorCode } from '@tskeeper/protocol/server'
+import { ErrorCode, Xid } from '@tskeeper/protocol/server'
 import { type Runtime, silentLogger } from '@tskeeper/server'
 import { ClientSide, LeaderRole } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
+import { Frames } from '../src/invariants/client-connections.ts'
 import { insteadOf } from '../src/probe/instead-of.ts'
-import { CONFIG_DIRECTORY, DATA_DIRECTORY, type ServerNode } from '../src/world/server-node.ts'
+import { machineClientRuntime } from '../src/world/machine-client-runtime.ts'
+import { CLIENT_PORT, CONFIG_DIRECTORY, DATA_DIRECTORY, type ServerNode, serverAddress } from '../src/world/server-node.ts'
+import { DEAF_TAP } from '../src/world/virtual-network.ts'
 import { World } from '../src/world/world.ts'
 import { create, exists, RawClient, removeMember } from './raw-client.ts'
 import { placeServers } from './virtual-servers.ts'
@@ -40,6 +44,28 @@ async function ensemble(size: number, properties: Record<string, string> = {}) {
     at,
     pass,
     connect,
+    /** A real client with a session of 10 s, and the traffic of its first connection. */
+    async observedClient(rank: number) {
+      const { network, clientMachine } = placed
+      const [requests, replies] = [new Frames(), new Frames()]
+      const wire = { pingCount: 0, replies: [] as { xid: number; zxid: number; atMs: number }[], closedMs: Infinity }
+      network.tap = () => ({
+        ...DEAF_TAP,
+        clientSent: (bytes) => (wire.pingCount += requests.add(bytes).filter((frame) => frame.readInt() === Xid.ping).length),
+        serverSent: (bytes) => {
+          for (const frame of replies.add(bytes))
+            wire.replies.push({ xid: frame.readInt(), zxid: Number(frame.readLong()), atMs: world.nowMs })
+        },
+        clientClosed: () => (wire.closedMs = Math.min(wire.closedMs, world.nowMs)),
+      })
+      const runtime = machineClientRuntime(clientMachine, network)
+      const client = new ZooKeeper(`${serverAddress(at(rank).id)}:${CLIENT_PORT}`, { runtime, sessionTimeoutMs: 10_000 })
+      void client.exists('/')
+      await pass(500)
+      network.tap = () => null
+      const remove = (leaving: number) => void client.reconfig({ leaving: [at(leaving).id] }).catch(() => {})
+      return { client, wire, remove }
+    },
     log: () => lines.join('\n'),
     remove(asked: number, ranks: readonly number[]) {
       const operator = operators.at(asked) as RawClient
@@ -244,3 +270,83 @@ test.each([50, 200, 380, 480, 700].flatMap((afterMs) => [1, 4].map((asked) => ({
     expect(stored).toContain(3)
   },
 )
+
+// --- pings while the reply to a reconfig is held -----------------------------------------------
+
+function atActivation(node: ServerNode, act: () => void): void {
+  node.changeListeners.add((_operation, path) => /dynamic\.\d/.test(path) && act())
+}
+
+test.each(
+  ['0', '1'].flatMap((ioThreads) =>
+    [0, 1].flatMap((rank) => [false, true].map((isPipelined) => ({ ioThreads, rank, isPipelined }))),
+  ),
+)('each ping is answered once, and reveals no zxid ahead of the held output: %j', async ({ ioThreads, rank, isPipelined }) => {
+  const scene = await ensemble(3, { ioThreads })
+  const { client, wire, remove } = await scene.observedClient(rank)
+  const [before] = wire.replies.splice(0).slice(-1)
+  for (const node of scene.nodes) syncsTake(node, 1000)
+  remove(2)
+  if (isPipelined) void client.create('/behind', '')
+  await scene.pass(5000)
+  if (isPipelined) void client.exists('/')
+  await scene.pass(20_000)
+
+  const early = wire.replies.slice(
+    0,
+    wire.replies.findIndex(({ xid }) => xid > 0),
+  )
+  expect(wire.closedMs).toBe(Infinity)
+  expect(early).toMatchObject([1, 2].map(() => ({ xid: Xid.ping, zxid: before?.zxid })))
+  expect(wire.replies.length).toBe(wire.pingCount + (isPipelined ? 3 : 1))
+})
+
+test('no ping is answered after the lease', async () => {
+  const scene = await ensemble(3)
+  const { wire, remove } = await scene.observedClient(1)
+  atActivation(scene.at(1), () => hangConfigDirectory(scene.at(1)))
+  remove(2)
+  await scene.pass(2500)
+  for (const rank of [0, 2]) scene.at(rank).crash()
+  const leaseEndMs = scene.world.nowMs + 10_000 / 3
+  await scene.pass(10_000)
+
+  expect(wire.replies.at(-1)?.xid).toBe(Xid.ping)
+  expect(wire.replies.at(-1)?.atMs).toBeLessThan(leaseEndMs)
+})
+
+test.each([0, 1])('rank %i with a hung disk closes the connection of the caller with all others', async (rank) => {
+  const scene = await ensemble(5)
+  const bystander = scene.connect(scene.at(rank))
+  await scene.pass(500)
+  syncsTake(scene.at(rank), HANG_MS)
+  const operator = scene.remove(rank, [4])
+  await scene.pass(30_000, () => bystander.isClosed)
+  await scene.pass(100)
+
+  expect([bystander.isClosed, operator.isClosed, operator.replies]).toEqual([true, true, []])
+})
+
+test('pings do not keep the caller on a member whose configuration directory hangs', async () => {
+  const scene = await ensemble(3)
+  const { wire, remove } = await scene.observedClient(1)
+  atActivation(scene.at(1), () => hangConfigDirectory(scene.at(1)))
+  remove(2)
+  await scene.pass(30_000)
+
+  expect(wire.closedMs).toBeLessThan(scene.world.nowMs)
+})
+
+test.each([0, 4000])('a slow disk that hangs %i ms into the activation ends the wait for a new leader', async (afterMs) => {
+  const scene = await ensemble(3)
+  const node = scene.at(1)
+  const bystander = scene.connect(node)
+  await scene.pass(500)
+  for (const each of scene.nodes) syncsTake(each, 1500)
+  atActivation(node, () => scene.world.after(afterMs, () => syncsTake(node, HANG_MS)))
+  const operator = scene.remove(1, [0])
+  await scene.pass(30_000, () => bystander.isClosed)
+  await scene.pass(afterMs === 0 ? 100 : 2600)
+
+  expect([bystander.isClosed, operator.isClosed, operator.replies]).toEqual([true, true, []])
+})

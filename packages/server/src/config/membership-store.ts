@@ -35,6 +35,7 @@ type HeldLog = Pick<TxnLog, 'hold' | 'release'>
 const RETRY_MS = 10_000
 
 export class MembershipStore {
+  onProgress: () => void = () => {}
   private readonly parts: MembershipStoreParts
   private readonly files: DynamicConfigFiles
   private committed: Membership
@@ -120,6 +121,7 @@ export class MembershipStore {
     }
     runLater(all(), done, (call, answer) => {
       log.hold()
+      this.onProgress()
       call.later((...outcome) => this.isStopped || answer(...outcome))
     })
   }

@@ -33,6 +33,10 @@ export class ReadReplies {
 
   reply(connection: ClientConnection, request: RequestCursor, nowMs: number): void {
     const { op, xid } = request
+    if (op === Op.ping && connection.earlyPingCount > 0) {
+      connection.earlyPingCount--
+      return
+    }
     this.metrics.stateObserver?.answering(connection.socket.remotePort, xid)
     this.reads.sendOwedEvents(connection)
     const out = connection.replies()

@@ -108,6 +108,8 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   readonly pause: ReadPause = new ReadPause()
   /** Writes that wait for the disk and reads that wait for them. */
   readonly queue: RequestQueue = new RequestQueue()
+  /** The number of pings in `queue` and `input` that `answerPingsEarly` has answered. */
+  earlyPingCount = 0
   private readonly output: ClientOutput
   /** True from `block` until all output has been passed to the socket. */
   private areReadsHeld = false
@@ -311,6 +313,11 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
     if (!this.isBlocked) this.block(PauseReason.SLOT_OPEN)
     this.sendAhead()
     return slot
+  }
+
+  /** See `ClientOutput`. */
+  waitsOnlyFor(slot: OutputSlot): boolean {
+    return this.output.waitsOnlyFor(slot)
   }
 
   /** For a blocked connection: sends the queued output. Returns true if all has been sent, and else records what it waits for. */

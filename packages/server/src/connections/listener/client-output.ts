@@ -94,6 +94,11 @@ export class ClientOutput {
     return this.sent !== null || this.isSendingAhead
   }
 
+  /** Whether a piece that is added to this slot could be sent at once. */
+  waitsOnlyFor(slot: OutputSlot): boolean {
+    return this.ahead[0] === slot && !this.isHeldBySocket
+  }
+
   /** Appends a slot to the output. */
   keep(slot: OutputSlot): void {
     this.closeGathered()

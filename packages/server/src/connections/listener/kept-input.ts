@@ -65,15 +65,15 @@ export class KeptInput {
     this.view = NO_VIEW
   }
 
-  /** The number of complete frames in the input. */
-  countFrames(): number {
+  /** The number of complete frames in the input, or of those with this operation. */
+  countFrames(op?: number): number {
     let count = 0
     let at = this.start
     while (this.end - at >= LENGTH_SIZE) {
       const length = this.view.getInt32(at)
       if (length < 0 || this.end - at - LENGTH_SIZE < length) break
+      if (op === undefined || (length >= 8 && this.view.getInt32(at + LENGTH_SIZE + 4) === op)) count++
       at += LENGTH_SIZE + length
-      count++
     }
     return count
   }

@@ -77,6 +77,17 @@ export class RequestQueue {
     return this.size > 0 && this.view.getInt32(this.head) > MARK
   }
 
+  /** The number of reads with this operation. */
+  countFrames(op: number): number {
+    let count = 0
+    for (let at = this.head; at < this.tail; ) {
+      const length = this.view.getInt32(at)
+      if (length > MARK && this.view.getInt32(at + FRAME_PREFIX_BYTES + 4) === op) count++
+      at += length > MARK ? FRAME_PREFIX_BYTES + length : MARK_BYTES
+    }
+    return count
+  }
+
   /** Removes a write, and returns its cost. */
   popMark(): number {
     const cost = this.view.getInt32(this.head + 4)

@@ -5,6 +5,7 @@
 import { type ConnectionEffects, KeptConnections, type LeaderTerm, NOT_KEPT, type NotKept } from '@tskeeper/core'
 import { type ClientConnection, ConnectionState } from '../../connections/listener/client-connection.ts'
 import type { OutputSlot } from '../../connections/listener/client-output.ts'
+import { answerPingsEarly } from '../../requests/early-pings.ts'
 import type { LeaseGrantor } from '../../requests/session-leases.ts'
 import type { SessionAuthority } from '../../requests/session-service.ts'
 import type { TimerHandle } from '../../runtime/runtime.ts'
@@ -16,6 +17,8 @@ import { localSessionsOf, type MemberParts, outstandingLimitOf, stackPartsOf } f
 /** The longest time for which a stopping member waits for its clients to close their side. */
 const CLOSE_WAIT_MS = 100
 const CLOSE_CHECK_MS = 5
+/** A file call that takes longer no longer keeps the caller of a reconfig on a member without a leader. */
+const HUNG_CALL_MS = 2500
 
 /** What a role supplies while it serves. */
 export interface ClientLeader {
@@ -98,6 +101,9 @@ export class ClientSide {
   private holdReply(connection: ClientConnection): void {
     const slot = connection.reserveSlot()
     this.reconfigs.set(slot, connection)
+    // A member may keep its role although the directory of its configuration hangs. Silence then makes the client move.
+    const { initLimit, tickTimeMs } = this.parts.config
+    answerPingsEarly(this.parts, connection, slot, initLimit * tickTimeMs)
     // During a synchronisation, the activation follows the transaction. `attach` then continues.
     if (this.leader !== null) this.awaitActivation(slot, connection, this.leader)
   }
@@ -165,14 +171,27 @@ export class ClientSide {
 
   private close(connection: ClientConnection, reason: NotKept, how?: 'end'): void {
     const { metrics } = this.parts
-    // A reconfig that moves the leader still gets its reply. The next role waits for the same writes, so it never sees this connection.
-    if (reason !== 'moved' && this.awaitingDisk.has(connection)) return void this.awaitingDisk.set(connection, reason)
+    if (this.awaitingDisk.has(connection) && this.postponeClose(connection, reason)) return
     if (connection.isOpen) {
       metrics.connections.notKept++
       metrics.stateObserver?.closing(connection.socket.remotePort, reason)
       this.closedCounts.set(reason, (this.closedCounts.get(reason) ?? 0) + 1)
     }
     this.current?.sessions.disconnect(connection, how)
+  }
+
+  /**
+   * A reconfig that moves the leader still gets its reply, unless the disk hangs. The next role waits for the same writes, so it never
+   * sees this connection. Returns false if the connection must close now.
+   */
+  private postponeClose(connection: ClientConnection, reason: NotKept): boolean {
+    const { membership, runtime } = this.parts
+    const leftMs = membership.progressMs + HUNG_CALL_MS - runtime.clock.monotonicMs()
+    if (reason === 'moved' || reason === 'disk' || (reason === 'leaderless' && leftMs <= 0)) return false
+    this.awaitingDisk.set(connection, reason)
+    if (reason === 'leaderless')
+      runtime.timers.after(Math.ceil(leftMs), () => this.awaitingDisk.has(connection) && this.close(connection, reason))
+    return true
   }
 
   private discard(): void {

@@ -12,6 +12,8 @@ export interface ConfigurationFiles {
   nextDone(): void
   /** Omitted if the changes are durable at once. */
   whenIdle?(onIdle: () => void): void
+  /** Called at the start of each file call in the background. */
+  onProgress?: () => void
 }
 
 export interface EnsembleMembershipParts {
@@ -44,6 +46,8 @@ export class EnsembleMembership {
   role: MemberRole
   /** The last result of `activate`. */
   endsRole = false
+  /** The monotonic time at which storing a configuration last made progress. */
+  progressMs = 0
   private readonly parts: EnsembleMembershipParts
 
   constructor(committed: QuorumVerifier, lastSeen: QuorumVerifier, role: MemberRole, parts: EnsembleMembershipParts) {
@@ -51,6 +55,7 @@ export class EnsembleMembership {
     this.lastSeen = lastSeen
     this.role = parts.isArchive === true ? 'observer' : role
     this.parts = parts
+    if (parts.files !== null) parts.files.onProgress = () => (this.progressMs = parts.clock.monotonicMs())
   }
 
   /** Calls back, perhaps at once, when both configurations are durable. */

@@ -1,0 +1,44 @@
+// Pings are normally answered in order. The reply to a reconfig can wait for a slow disk for longer than its client bears silence, so
+// pings overtake it. They stay in the connection's queue or input, and `ReadReplies` skips them when their turn comes. A timer looks
+// for them, which also notices a renewed lease.
+
+import { ByteWriter, ErrorCode, Op, Xid } from '@tskeeper/protocol/server'
+import type { ClientConnection } from '../connections/listener/client-connection.ts'
+import type { OutputSlot } from '../connections/listener/client-output.ts'
+import { beginReply, countReply, endReply, REPLY_HEADER_SIZE } from '../connections/listener/reply-frame.ts'
+import type { Runtime } from '../runtime/runtime.ts'
+import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
+
+const CHECK_MS = 100
+
+/** Answers pings through a slot that was just reserved, until it closes or `durationMs` has passed. */
+export function answerPingsEarly(
+  { runtime: { clock, timers }, metrics }: { readonly runtime: Runtime; readonly metrics: ServerMetrics },
+  connection: ClientConnection,
+  slot: OutputSlot,
+  durationMs: number,
+): void {
+  const { input, queue, socket, statistics } = connection
+  const endMs = clock.monotonicMs() + durationMs
+  // Repeats the zxid of the last reply. A later one would tell the client that it has the events behind the slot.
+  const zxid = Math.max(statistics.lastZxid, 0)
+  const check = (): void => {
+    const { session } = connection
+    const nowMs = clock.monotonicMs()
+    if (slot.isClosed || !connection.isOpen || session === null || session.isClosing || nowMs >= endMs) return
+    timers.after(CHECK_MS, check)
+    if (nowMs >= session.leaseEndMs || connection.isHandlingInput || !connection.waitsOnlyFor(slot)) return
+    const count = queue.countFrames(Op.ping) + input.countFrames(Op.ping) - connection.earlyPingCount
+    if (count <= 0) return
+    const out = new ByteWriter(count * REPLY_HEADER_SIZE)
+    for (let i = 0; i < count; i++) {
+      metrics.stateObserver?.answering(socket.remotePort, Xid.ping)
+      countReply(metrics, endReply(out, beginReply(out), Xid.ping, zxid, ErrorCode.OK))
+    }
+    connection.earlyPingCount += count
+    statistics.sent += count
+    slot.pieces.push(out.bytes.subarray(0, out.position))
+    connection.continueOutput()
+  }
+  check()
+}
