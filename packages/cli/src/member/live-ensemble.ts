@@ -108,9 +108,10 @@ function joiningOf(member: Member, { members }: Membership): { joining: string[]
 
 /** Opens a session with the operator's login, if possible on another member than `id`. */
 export async function openAtMember(id: number, { standing }: View, connector: Connector): Promise<ZooKeeper> {
-  // A member that is removed may drop its clients before it answers.
+  // A member that is removed may drop its clients before it answers. The answer awaits the member's disk, and a slow one rarely leads.
   const places = standing.members
     .filter(({ isUp, facts }) => isUp && (facts.isNamed || facts.isAdminVerified))
+    .toSorted((one, other) => Number(other.role === 'leader') - Number(one.role === 'leader'))
     .toSorted((one, other) => Number(one.facts.id === id) - Number(other.facts.id === id))
     .map(({ facts }) => facts.place)
   // The other members are found at their plain ports, so the session must not go there if the user has named a TLS port.

@@ -79,6 +79,7 @@ function failureText({ host }: URL, { status, error }: AdminAnswer): string {
   // Servers without the command either reject the method, or report the unknown name with the status 200 or 404.
   if (status === 200 || status === 404 || status === 405)
     return `${host} has no command move_leader (${error ?? 'its answer names no leader'}). Check that this is the admin port (8080 by default). Apache's servers and tskeeper before 0.4.0 cannot move the leader: restart the leader instead`
-  // After the status 503 the leader may have changed, though not as requested.
+  if (status === 503)
+    return `${host} could not move the leader: ${error}. The leader may have moved all the same: check it with tskeeper status`
   return status === 409 ? `The leader was not moved: ${error}` : `${host} could not move the leader: ${error}`
 }
