@@ -44,8 +44,8 @@ export class ServiceOracle {
   /** The last change of the verdict or its quorums. */
   private changedMs = 0
   private checkedMs = 0
-  private writtenMs: number | null = null
-  private longestGapMs = 0
+  /** The start of the run, and the time of each acknowledgement. */
+  private readonly writeTimes = [0]
   private epoch = 0
   private disturbedMs = 0
   /** The highest limit since the last write: a slow sync or message outlasts the fault that has slowed it. */
@@ -56,12 +56,18 @@ export class ServiceOracle {
   }
 
   get report(): ServiceReport {
-    return { verdictMs: this.verdictMs, lastVerdict: this.verdict.kind, longestGapMs: this.longestGapMs }
+    return { verdictMs: this.verdictMs, lastVerdict: this.verdict.kind, longestGapMs: this.longestGapMsAfter(0) }
   }
 
   /** Since when the verdict has been the same, and writes have succeeded without a gap or a new epoch. */
   get steadySinceMs(): number {
     return Math.max(this.changedMs, this.disturbedMs)
+  }
+
+  /** Of the gaps between acknowledged writes that have ended after this time, or still last. */
+  longestGapMsAfter(fromMs: number): number {
+    const times = [...this.writeTimes, this.deps.network.world.nowMs]
+    return Math.max(0, ...times.map((endMs, index) => (endMs > fromMs ? endMs - (times[index - 1] ?? 0) : 0)))
   }
 
   start(): void {
@@ -94,11 +100,11 @@ export class ServiceOracle {
     this.verdictMs[this.verdict.kind] += nowMs - this.checkedMs
     this.verdict = verdict
     this.checkedMs = nowMs
-    this.longestGapMs = Math.max(this.longestGapMs, nowMs - (this.writtenMs ?? 0))
-    if (nowMs - (this.writtenMs ?? 0) > 2 * WRITE_INTERVAL_MS) this.disturbedMs = nowMs
+    const writtenMs = this.writeTimes.at(-1) ?? 0
+    if (nowMs - writtenMs > 2 * WRITE_INTERVAL_MS) this.disturbedMs = nowMs
     if (verdict.kind !== 'serve') return
     this.limitMs = Math.max(this.limitMs, verdict.limitMs + WRITE_INTERVAL_MS)
-    if (nowMs - Math.max(this.changedMs, this.writtenMs ?? 0) <= this.limitMs) return
+    if (nowMs - Math.max(this.changedMs, writtenMs) <= this.limitMs) return
     const problem = `the ensemble ${describe(verdict)}, but has acknowledged no write for ${Math.round(this.limitMs)} ms`
     world.fail(new Violation('clients are served', problem))
   }
@@ -110,7 +116,7 @@ export class ServiceOracle {
       world.fail(new Violation('no write without a quorum', `server ${write.server} has acknowledged "${write.data}"`))
     if (epochOf(write.zxid) !== this.epoch) this.disturbedMs = world.nowMs
     this.epoch = epochOf(write.zxid)
-    this.writtenMs = world.nowMs
+    this.writeTimes.push(world.nowMs)
     this.limitMs = 0
     this.deps.onWritten(write)
   }

@@ -12,11 +12,13 @@ import type { Conditions } from './service-rule.ts'
 
 const CHECK_INTERVAL_MS = 100
 const LIST_INTERVAL_MS = 1000
+/** An outage can end a session up to two timeouts later. The witness may need this much more to find a server and notice. */
+const NOTICE_MS = 10_000
 
 export interface SessionConditions {
   readonly timeoutMs: number
   readonly serverCount: number
-  /** The writers' longest time without an acknowledged write. */
+  /** The writers' longest recent time without an acknowledged write. */
   readonly gapMs: number
   readonly pauseMs: number
   readonly lookupMs: number
@@ -74,7 +76,7 @@ export class SessionOracle {
   }
 
   stop(): SessionReport {
-    const alive = [...this.timeouts.keys()].filter(({ killedMs }) => killedMs === null)
+    const alive = [...this.timeouts.keys()].filter((holder) => holder.killedMs === null && !this.lost.has(holder))
     this.witness.kill()
     for (const holder of this.deps.holders) holder.kill()
     return { hadToSurvive: alive.filter((holder) => mustSurvive(this.conditionsOf(holder))).length, lost: this.lost.size }
@@ -130,10 +132,11 @@ export class SessionOracle {
   }
 
   private conditionsOf(holder: SessionHolder): SessionConditions {
+    const timeoutMs = this.timeouts.get(holder) ?? 0
     return {
-      timeoutMs: this.timeouts.get(holder) ?? 0,
+      timeoutMs,
       serverCount: this.deps.conditions().members.length,
-      gapMs: Math.round(this.deps.service.report.longestGapMs),
+      gapMs: Math.round(this.deps.service.longestGapMsAfter(this.witness.world.nowMs - 2 * timeoutMs - NOTICE_MS)),
       ...holder.injected,
       roundTripMs: this.roundTripMs,
       wasServerSilent: this.withSilentServer.has(holder),

@@ -47,12 +47,16 @@ export class PlanConditions {
     this.diskChanges.set(id, { origin, atMs: this.network.world.nowMs })
   }
 
-  /** A client asks for these voters. Returns a function for the acknowledgement, which gets the member that has sent it. */
-  reconfiguring(voters: readonly number[]): (server: number) => void {
+  /** A client asks for these voters. Returns a function that gets the member which acknowledges them, or null for a refusal. */
+  reconfiguring(voters: readonly number[]): (server: number | null) => void {
     const list = { voters }
     this.lists.push(list)
     return (server) => {
       const index = this.lists.indexOf(list)
+      if (server === null) {
+        this.lists = this.lists.filter((each) => each !== list)
+        return
+      }
       // A member that leaves does not store the new list.
       const supersededAt = voters.includes(server) ? server : 0
       this.lists = this.lists.map((each, at) => (at < index ? { ...each, supersededAt } : each))

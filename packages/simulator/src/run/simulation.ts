@@ -329,11 +329,11 @@ class Simulation {
     network.addMachine(machine)
     const { connectString } = ensemble
     const { scenario } = this
-    const onRequest = (voters: readonly number[]): ((server: number) => void) => {
-      const acknowledge = this.availability.conditions.reconfiguring(voters)
+    const onRequest = (voters: readonly number[]): ((server: number | null) => void) => {
+      const settle = this.availability.conditions.reconfiguring(voters)
       return (server) => {
-        acknowledge(server)
-        this.faults.replied()
+        settle(server)
+        if (server !== null) this.faults.replied()
       }
     }
     return new Administrator({

@@ -131,7 +131,11 @@ export const EXCLUSIONS: readonly Exclusion[] = [
   // Documented limits of the guarantees.
   [['restore'], ['sessions'], 'a restore ends the sessions whose nodes the backup lacks'],
   [['oracle'], DISKS, 'a server that has been alone has the only copy of its writes'],
-  [['initialize'], DISKS, 'with db.autocreate=false, a new disk does not vote even if all voters are present'],
+  [
+    ['initialize'],
+    [...DISKS, 'outgrown-disk'],
+    'with db.autocreate=false, a new disk does not vote even if all voters are present',
+  ],
   [['lasting'], ['slow-failover'], 'without the limit for silence, a healthy quorum need not get past a failed member'],
   [LOCKS, ['fast-clocks', 'masters'], "a session may then expire before its lease's signal fires"],
   [FOREIGN, READ_ONLY, 'a server without a quorum cannot know that its data are foreign, and serves them'],

@@ -11,6 +11,8 @@ import type { VirtualNetwork } from '../world/virtual-network.ts'
 
 /** After this time without an answer the change is tried again. */
 const DEADLINE_MS = 3000
+/** Longer than a leader tests its disk, so that the oracle for service learns of a refusal. */
+const JUDGED_DEADLINE_MS = 8000
 const RETRY_INTERVAL_MS = 200
 
 export interface AdministratorParts {
@@ -19,8 +21,8 @@ export interface AdministratorParts {
   readonly connectString: string
   readonly scenario: Scenario
   readonly note: (who: string, what: string) => void
-  /** Called with the voters of each request. Returns a function that gets the member which has acknowledged it. */
-  readonly onRequest: (voters: readonly number[]) => (server: number) => void
+  /** See `PlanConditions.reconfiguring`. */
+  readonly onRequest: (voters: readonly number[]) => (server: number | null) => void
   readonly onError: (error: unknown) => void
 }
 
@@ -44,7 +46,7 @@ export class Administrator {
     machine.boot()
     this.zk = new ZooKeeper(connectString, {
       runtime: machineClientRuntime(machine, network),
-      sessionTimeoutMs: SESSION_TIMEOUT_MS,
+      sessionTimeoutMs: parts.scenario.judgedMs === undefined ? SESSION_TIMEOUT_MS : parts.scenario.traits.sessionTimeoutMs,
       renewSession: true,
     })
   }
@@ -98,10 +100,14 @@ export class Administrator {
   private async reconfigure(servers: readonly number[], role: 'participant' | 'observer' | null): Promise<void> {
     const change = this.changeTo(servers, role)
     const voters = Array.from({ length: this.parts.scenario.voterCount }, (_, index) => index + 1)
-    const acknowledge = this.parts.onRequest(voters.filter((id) => role === 'participant' || !servers.includes(id)))
-    const { stat } = await this.zk.reconfig({ ...change, deadlineMs: DEADLINE_MS })
+    const settle = this.parts.onRequest(voters.filter((id) => role === 'participant' || !servers.includes(id)))
+    const deadlineMs = this.parts.scenario.judgedMs === undefined ? DEADLINE_MS : JUDGED_DEADLINE_MS
+    const { stat } = await this.zk.reconfig({ ...change, deadlineMs }).catch((error: unknown) => {
+      if (isZooKeeperError(error) && !error.mayHaveBeenApplied) settle(null)
+      throw error
+    })
     this.parts.note(this.parts.machine.name, `${JSON.stringify(change)}: version ${stat.mzxid.toString(16)}`)
-    acknowledge(voters.find((id) => this.zk.server?.startsWith(`${serverAddress(id)}:`)) ?? 0)
+    settle(voters.find((id) => this.zk.server?.startsWith(`${serverAddress(id)}:`)) ?? 0)
   }
 
   private failed(error: unknown): void {

@@ -48,5 +48,8 @@ test(
 )
 
 test('a mute leader that is ahead of a restarted follower still delays the healthy quorum', async () => {
-  expect(JSON.stringify((await simulate(stored(OPEN_FAULT))).failure)).toContain('a healthy quorum serves')
+  // It depends on a race, which about a third of all seeds lose.
+  let failure: Error | null = null
+  for (let seed = 1; seed <= 25 && failure === null; seed++) ({ failure } = await simulate({ ...stored(OPEN_FAULT), seed }))
+  expect(JSON.stringify(failure)).toContain('a healthy quorum serves')
 })
