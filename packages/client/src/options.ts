@@ -24,8 +24,9 @@ export interface ClientOptions {
    * Timeout of one connection attempt, from the DNS lookup to the server's answer. If it is set, nothing outlasts its attempt.
    *
    * By default, a single server gets the session timeout. With several, the client moves on after one second, and doubles that with
-   * each round, up to the session timeout divided by the number of servers. A slow TCP or TLS handshake continues meanwhile for up
-   * to that maximum, and a slow lookup without limit. The client uses the first connection that opens.
+   * each round, up to the session timeout divided by the number of servers. Each attempt looks up and dials afresh. The oldest
+   * TCP or TLS handshake with each address continues meanwhile for up to that maximum, and a slow lookup without limit. The client
+   * uses the first connection that opens. A slow answer does not outlast its attempt, so it needs a later, longer round.
    */
   readonly connectTimeoutMs?: number
   /** Whether the client may use a read-only server (one that has lost its quorum) until it finds a server that accepts writes. */

@@ -34,12 +34,36 @@ const random: Random = {
   below: (limit) => Math.floor(Math.random() * limit),
 }
 
+interface Lookup {
+  readonly startedMs: number
+  readonly callbacks: Parameters<Resolver['resolve']>[1][]
+}
+
+/** The pending lookups of all clients by host, oldest first. libuv runs only two at a time, and the others queue. */
+const lookups = new Map<string, Lookup[]>()
+/** The age at which a lookup is repeated, because it may be lost. It quadruples with each pending repeat, to keep the queue short. */
+const LOOKUP_REPEAT_MS = 1_000
+
 /** `node:dns` is loaded on demand: it would add 10 % to the client's load time, and IP addresses do not need it. */
 const resolver: Resolver = {
   resolve(host, done) {
     if (isIP(host) !== 0) return done(null, [host])
-    const { lookup } = process.getBuiltinModule('node:dns')
-    lookup(host, { all: true }, (error, found) => done(error, error === null ? found.map(({ address }) => address) : []))
+    const pending = lookups.get(host) ?? []
+    const newest = pending.at(-1)
+    if (newest !== undefined && clock.monotonicMs() - newest.startedMs < LOOKUP_REPEAT_MS * 4 ** (pending.length - 1)) {
+      newest.callbacks.push(done)
+      return
+    }
+    const own: Lookup = { startedMs: clock.monotonicMs(), callbacks: [done] }
+    pending.push(own)
+    lookups.set(host, pending)
+    process.getBuiltinModule('node:dns').lookup(host, { all: true }, (error, found) => {
+      // After an error, the host's other lookups may still succeed.
+      const answered = (error === null ? pending : [own]).flatMap(({ callbacks }) => callbacks.splice(0))
+      pending.splice(pending.indexOf(own), 1)
+      if (pending.length === 0) lookups.delete(host)
+      for (const callback of answered) callback(error, error === null ? found.map(({ address }) => address) : [])
+    })
   },
   resolveService(name, done) {
     const { resolveSrv } = process.getBuiltinModule('node:dns')

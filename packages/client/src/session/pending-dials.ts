@@ -2,17 +2,17 @@
 // server cannot be told from a dead one: the search moves on quickly, and still uses a late result.
 
 import { afterDeadline } from '../runtime/deadline.ts'
-import type { ClientRuntime, Clock, TimerHandle } from '../runtime/runtime.ts'
+import type { ClientRuntime, TimerHandle } from '../runtime/runtime.ts'
 import type { TransportConnection, TransportHandler, TransportTarget } from '../transport/transport.ts'
 
-/** A lookup that successive attempts share. Only the newest of them gets the result. */
-export class SharedLookup<Result extends unknown[]> {
-  readonly #clock: Clock
-  readonly #ask: (done: (...result: Result) => void) => void
-  #pending: { askedMs: number; done: (...result: Result) => void } | null = null
+export type LookupCallback<Item> = (error: Error | null, found: readonly Item[]) => void
 
-  constructor(clock: Clock, ask: (done: (...result: Result) => void) => void) {
-    this.#clock = clock
+/** The lookups of one name by successive attempts. The first that succeeds answers the newest attempt. */
+export class LookupRace<Item> {
+  readonly #ask: (done: LookupCallback<Item>) => void
+  #pending: { done: LookupCallback<Item> } | null = null
+
+  constructor(ask: (done: LookupCallback<Item>) => void) {
     this.#ask = ask
   }
 
@@ -20,18 +20,16 @@ export class SharedLookup<Result extends unknown[]> {
     return this.#pending !== null
   }
 
-  /** Asks again if the pending lookup is `repeatMs` old, because it may never end. The first answer then counts. */
-  join(repeatMs: number, done: (...result: Result) => void): void {
-    const nowMs = this.#clock.monotonicMs()
-    const pending = this.#pending ?? { askedMs: Number.NEGATIVE_INFINITY, done }
+  /** Starts another lookup. An error concerns only the attempt that asked. */
+  ask(done: LookupCallback<Item>): void {
+    const pending = this.#pending ?? { done }
     this.#pending = pending
     pending.done = done
-    if (nowMs - pending.askedMs < repeatMs) return
-    pending.askedMs = nowMs
-    this.#ask((...result) => {
+    this.#ask((error, found) => {
       if (this.#pending !== pending) return
+      if (error !== null) return done(error, found)
       this.#pending = null
-      pending.done(...result)
+      pending.done(null, found)
     })
   }
 
@@ -45,19 +43,19 @@ interface SocketUser {
   readonly handler: TransportHandler
   /** The handler is about to get the open socket. */
   onHandshake(durationMs: number): void
-  /** The handler waits for a handshake of an earlier attempt, whose time is over. */
-  onExpired(): void
 }
 
-/** A socket whose handshake continues after `destroy`, until it is `lifetimeMs` old. Another attempt can take it over. */
+/** A socket whose handshake continues after `destroy`, until it is `lifetimeMs` old. It can be attached again. */
 export class SharedSocket implements TransportConnection, TransportHandler {
   readonly target: TransportTarget
+  /** Whether it has carried a connect request. */
+  wasUsed = false
+  handshakeMs = 0
   readonly #runtime: ClientRuntime
   readonly #lifetimeMs: number
   readonly #startedMs: number
   readonly #onLateOpen: () => void
   #state: 'opening' | 'open' | 'used' | 'closed' = 'opening'
-  #handshakeMs = 0
   #transport: TransportConnection | null = null
   /** Null between attempts. */
   #user: SocketUser | null = null
@@ -88,12 +86,12 @@ export class SharedSocket implements TransportConnection, TransportHandler {
 
   attach(user: SocketUser): void {
     this.#user = user
+    this.#expiry?.cancel()
     this.#transport ??= this.#runtime.transport.connect(this.target, this)
     if (this.isReady) this.#handOver()
   }
 
   openInBackground(): void {
-    if (this.#transport !== null) return
     this.#transport = this.#runtime.transport.connect(this.target, this)
     this.destroy()
   }
@@ -115,17 +113,13 @@ export class SharedSocket implements TransportConnection, TransportHandler {
     const leftMs = this.#startedMs + this.#lifetimeMs - this.#runtime.clock.monotonicMs()
     if (this.#state !== 'opening' || leftMs <= 0) return this.discard()
     this.#user = null
-    this.#expiry ??= afterDeadline(this.#runtime, leftMs, () => {
-      const user = this.#user
-      this.discard()
-      user?.onExpired()
-    })
+    this.#expiry = afterDeadline(this.#runtime, leftMs, () => this.discard())
   }
 
   onOpen(): void {
     if (this.#state !== 'opening') return
     this.#state = 'open'
-    this.#handshakeMs = this.#runtime.clock.monotonicMs() - this.#startedMs
+    this.handshakeMs = this.#runtime.clock.monotonicMs() - this.#startedMs
     this.#expiry?.cancel()
     this.#handOver()
   }
@@ -133,7 +127,8 @@ export class SharedSocket implements TransportConnection, TransportHandler {
   #handOver(): void {
     if (this.#user === null) return this.#onLateOpen()
     this.#state = 'used'
-    this.#user.onHandshake(this.#handshakeMs)
+    this.wasUsed = true
+    this.#user.onHandshake(this.handshakeMs)
     this.#user.handler.onOpen()
   }
 

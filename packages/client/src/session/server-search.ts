@@ -1,6 +1,9 @@
 // Chooses the server and address for each connection attempt, the delay before it, and its timeout. The session (`session.ts`)
 // gets the result of each attempt and decides whether to continue.
 //
+// Each regular attempt looks up and dials afresh, because an earlier lookup or handshake may be lost, or deep in SYN backoff. It
+// may also be merely slow, so the oldest continues in the background, and the first result wins.
+//
 // There is one attempt at a time, and only it may send a connect request: a second request could move the session away from the
 // connection that the client has chosen. A late lookup (`pending-dials.ts`) starts a handshake in the background. A socket that
 // opens late gets an extra attempt, which interrupts the current one unless that has sent its request. The interrupted attempt
@@ -13,7 +16,7 @@ import type { TransportTarget } from '../transport/transport.ts'
 import type { Connection } from './connection.ts'
 import { Dialer } from './dialer.ts'
 import { HostList, isSame } from './host-list.ts'
-import { SharedLookup, SharedSocket } from './pending-dials.ts'
+import { type LookupCallback, LookupRace, SharedSocket } from './pending-dials.ts'
 import { ReadOnlyProbe } from './read-only-probe.ts'
 import type { SessionSettings } from './session-settings.ts'
 
@@ -32,8 +35,6 @@ export interface ServerUser {
 function placeholderOf(service: string): HostPort {
   return { host: `dns-srv://${service}`, port: 0 }
 }
-
-type AddressLookup = SharedLookup<[targets: TransportTarget[], error: Error | null]>
 
 /** The progress of an attempt to reach one server. */
 interface Attempt {
@@ -66,9 +67,9 @@ export class ServerSearch {
   #current: Attempt | null = null
   /** Late results and interrupted attempts. They go before the next server of the list. */
   #deferred: Attempt[] = []
-  /** At most one is pending for each address of a server. */
+  /** Oldest first. Besides the newest, at most one is pending for each address of a server. */
   #sockets: SharedSocket[] = []
-  #lookups: { readonly server: HostPort; readonly lookup: AddressLookup }[] = []
+  #lookups: { readonly server: HostPort; readonly lookup: LookupRace<TransportTarget> }[] = []
   /** Set if the server list comes from SRV records. They are looked up before each round of attempts. */
   #service: ServiceLookup | null = null
   /** Whether the last attempt was an SRV lookup. If so, the next one tries a known server even if the lookup failed. */
@@ -112,6 +113,9 @@ export class ServerSearch {
   /** Tries another address of a server that did not answer. Returns false if there is none. */
   tryNextAddress(failed: Connection): boolean {
     const attempt = this.#current
+    // A server that has ignored one request must not cost a second timeout through its other socket.
+    const isTimedOut = attempt !== null && attempt.endMs - this.#nowMs < ATTEMPT_MS_MIN
+    if (isTimedOut && attempt.socket?.wasUsed) this.#oldestTo(attempt.socket.target)?.discard()
     if (attempt === null || !failed.isUnanswered || attempt.addresses.length === 0) return false
     this.#deferred.unshift(restOf(attempt, attempt.addresses))
     this.#attempt()
@@ -135,7 +139,7 @@ export class ServerSearch {
   granted(sessionTimeoutMs: number): void {
     this.#deadlineMs = null
     this.#sessionTimeoutMs = sessionTimeoutMs
-    this.#service?.shared.cancel()
+    this.#service?.race.cancel()
     this.#keepDials([])
   }
 
@@ -213,7 +217,7 @@ export class ServerSearch {
     if (service === null || !this.#wasLookup) return this.#dial(attemptAt(this.#hosts.next()))
     // A connection that is never opened represents the lookup, so that the lookup times out and fails like any other attempt.
     const question = this.#begin(attemptAt(isListKnown ? placeholderOf(service.name) : this.#hosts.next()))
-    this.#join(service.shared, (error, servers) => {
+    this.#ask(service.race, (error, servers) => {
       if (error !== null) return question.close(error)
       if (!question.isOpen) {
         if (!this.#usesLateResults || this.#service !== service || this.#hosts.holds(servers)) return
@@ -235,7 +239,7 @@ export class ServerSearch {
     const leftMs = this.#leftMs(attempt)
     if (leftMs <= 0) this.#open(attempt, this.#begin(attempt), attempt.addresses.shift() as TransportTarget)
     else if (attempt.socket === null) this.#dial(attempt, leftMs)
-    else this.#open(attempt, this.#begin(attempt, leftMs), attempt.socket.target)
+    else this.#attach(attempt, this.#begin(attempt, leftMs), attempt.socket)
     return true
   }
 
@@ -245,7 +249,10 @@ export class ServerSearch {
 
   /** The time that a deferred attempt has left for its lookup or socket. */
   #leftMs(attempt: Attempt): number {
-    if (attempt.socket?.isReady === true) return this.#limitMs(attempt)
+    const limitMs = this.#limitMs(attempt)
+    // A late socket delays the regular attempts, so its handshake counts against its time.
+    if (attempt.socket?.isReady === true)
+      return Math.max(limitMs - attempt.socket.handshakeMs, Math.min(limitMs, FIRST_ATTEMPT_MS))
     const { isPending } = attempt.socket ?? this.#lookupOf(attempt.server)
     return isPending ? attempt.endMs - this.#nowMs : 0
   }
@@ -262,7 +269,7 @@ export class ServerSearch {
     const { server } = attempt
     this.#settings.logger.debug('connecting', { server: formatHost(server) })
     const connection = this.#begin(attempt, limitMs)
-    this.#join(this.#lookupOf(server), (addresses, error) => {
+    this.#ask(this.#lookupOf(server), (error, addresses) => {
       const [first, ...others] = addresses
       if (first === undefined) return connection.fail(error?.message ?? 'the name has no address', error)
       attempt.addressCount = addresses.length
@@ -270,8 +277,8 @@ export class ServerSearch {
         if (!this.#usesLateResults) return
         // An outstanding request will probably succeed, which would waste the handshake.
         const waits = this.#user.connection?.isOpening === false
-        this.#deferred.push(restOf(attempt, waits ? addresses : others))
-        if (!waits) this.#socketTo(first, attempt).openInBackground()
+        this.#deferred.push(restOf(attempt, waits ? [...addresses] : others))
+        if (!waits && this.#oldestTo(first) === undefined) this.#newSocket(first, attempt).openInBackground()
         return
       }
       attempt.addresses = others
@@ -280,23 +287,25 @@ export class ServerSearch {
     })
   }
 
-  #lookupOf(server: HostPort): AddressLookup {
+  #lookupOf(server: HostPort): LookupRace<TransportTarget> {
     const known = this.#lookups.find((entry) => isSame(entry.server, server))
     if (known !== undefined) return known.lookup
-    const lookup: AddressLookup = new SharedLookup(this.#settings.runtime.clock, (done) => this.#dialer.resolve(server, done))
+    const lookup = new LookupRace<TransportTarget>((done) => this.#dialer.resolve(server, (found, error) => done(error, found)))
     this.#lookups.push({ server, lookup })
     return lookup
   }
 
-  #join<Result extends unknown[]>(lookup: SharedLookup<Result>, done: (...result: Result) => void): void {
+  #ask<Item>(lookup: LookupRace<Item>, done: LookupCallback<Item>): void {
     if (!this.#usesLateResults) lookup.cancel()
-    lookup.join(this.#sessionTimeoutMs, done)
+    lookup.ask(done)
   }
 
-  #socketTo(target: TransportTarget, attempt: Attempt): SharedSocket {
+  #oldestTo(target: TransportTarget): SharedSocket | undefined {
+    return this.#sockets.find((socket) => socket.isPending && socket.leadsTo(target))
+  }
+
+  #newSocket(target: TransportTarget, attempt: Attempt): SharedSocket {
     this.#sockets = this.#sockets.filter(({ isPending }) => isPending)
-    const known = this.#sockets.find((socket) => socket.leadsTo(target))
-    if (known !== undefined) return known
     const onLateOpen = (): void => this.#useLate({ ...restOf(attempt, []), socket })
     const socket = new SharedSocket(this.#settings.runtime, target, this.#usesLateResults ? this.#shareMs : 0, onLateOpen)
     this.#sockets.push(socket)
@@ -304,18 +313,24 @@ export class ServerSearch {
   }
 
   #open(attempt: Attempt, connection: Connection, target: TransportTarget): void {
-    const socket = this.#socketTo(target, attempt)
+    for (const socket of this.#sockets) if (socket.isPending && socket !== this.#oldestTo(socket.target)) socket.discard()
+    this.#attach(attempt, connection, this.#newSocket(target, attempt))
+  }
+
+  #attach(attempt: Attempt, connection: Connection, socket: SharedSocket): void {
     attempt.socket = socket
-    connection.open(target, socket)
+    connection.open(socket.target, socket)
     socket.attach({
       handler: connection,
       onHandshake: (durationMs) => {
         this.handshakeMs = durationMs
-        const answerMs = answerTimeoutMs(this.#limitMs(attempt), this.#shareMs, durationMs)
+        // A slow TLS handshake predicts a slow answer. A slow TCP handshake only shows that SYNs were lost.
+        const isSlow = socket.target.tls !== null && durationMs >= FIRST_ATTEMPT_MS
+        const predictedMs = isSlow ? Math.min(2 * durationMs, this.#shareMs / attempt.addressCount) : 0
+        const answerMs = answerTimeoutMs(this.#limitMs(attempt), this.#shareMs, durationMs, predictedMs)
         const isShort = attempt.endMs - this.#nowMs < answerMs - ATTEMPT_MS_MIN
         if (isShort && this.#usesLateResults) this.#limit(attempt, connection, answerMs)
       },
-      onExpired: () => this.#open(attempt, connection, target),
     })
   }
 
@@ -406,24 +421,22 @@ function attemptTimeoutMs({ addressCount, sessionTimeoutMs, roundsFailed, deadli
 
 /**
  * Returns the minimum time for the answer to a connect request, however much of the attempt the lookup and the handshake have used.
- * A slow handshake predicts a slow answer. Once attempts have grown to `shareMs`, the lookup does not count.
+ * Once attempts have grown to `shareMs`, the lookup does not count.
  */
-function answerTimeoutMs(attemptMs: number, shareMs: number, handshakeMs: number): number {
+function answerTimeoutMs(attemptMs: number, shareMs: number, handshakeMs: number, predictedMs: number): number {
   const restMs = shareMs - handshakeMs
-  const predictedMs = handshakeMs < FIRST_ATTEMPT_MS ? 0 : Math.min(2 * handshakeMs, restMs)
-  return Math.max(attemptMs / 2, attemptMs < shareMs ? predictedMs : restMs)
+  return Math.max(attemptMs / 2, attemptMs < shareMs ? Math.min(predictedMs, restMs) : restMs)
 }
 
 /** Resolves a `dns-srv://name` connect string to its servers. */
 class ServiceLookup {
   readonly name: string
-  readonly shared: SharedLookup<[error: Error | null, servers: readonly HostPort[]]>
+  readonly race = new LookupRace<HostPort>((done) => this.find(done))
   readonly #resolver: Resolver
 
   /** Throws `BAD_ARGUMENTS` if the resolver does not support SRV records. */
-  constructor(name: string, { clock, resolver }: ClientRuntime) {
+  constructor(name: string, { resolver }: ClientRuntime) {
     this.name = name
-    this.shared = new SharedLookup(clock, (done) => this.find(done))
     this.#resolver = resolver
     if (resolver.resolveService !== undefined) return
     throw new ZooKeeperError('BAD_ARGUMENTS', `dns-srv://${name} cannot be looked up: the runtime has no resolver.resolveService`)

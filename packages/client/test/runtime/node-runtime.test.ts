@@ -1,5 +1,5 @@
 import { channel } from 'node:diagnostics_channel'
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { nodeRuntime, ZooKeeper } from '../../src/index.ts'
 import { soonest } from '../../src/runtime/soonest.ts'
 import { VirtualWorld } from '../virtual-world.ts'
@@ -31,6 +31,30 @@ test('the resolver returns an IP address unchanged, and resolves a host name', a
   expect(await lookUp('::1')).toEqual(['::1'])
   const addresses = await lookUp('localhost')
   expect(addresses.some((address) => address === '127.0.0.1' || address === '::1')).toBe(true)
+})
+
+test('callers share a pending lookup, which is repeated with backoff until the first success answers all', () => {
+  const { clock, resolver } = nodeRuntime()
+  type Answer = (error: Error | null, found?: { address: string }[]) => void
+  const asked: { atMs: number; answer: Answer }[] = []
+  let nowMs = 0
+  const lookup = (_host: string, _options: unknown, answer: Answer): void => void asked.push({ atMs: nowMs, answer })
+  onTestFinished(() => void vi.restoreAllMocks())
+  vi.spyOn(clock, 'monotonicMs').mockImplementation(() => nowMs)
+  vi.spyOn(process.getBuiltinModule('node:dns'), 'lookup').mockImplementation(lookup as never)
+  const results: string[] = []
+  const resolve = (): void => resolver.resolve('zk.test', (error, found) => void results.push(error?.message ?? found.join()))
+  for (; nowMs < 10_000; nowMs += 500) resolve()
+  expect(asked.map(({ atMs }) => atMs)).toEqual([0, 1_000, 5_000])
+  asked[0]?.answer(new Error('EAI_AGAIN'))
+  expect(results.splice(0)).toEqual(['EAI_AGAIN', 'EAI_AGAIN'])
+  asked[2]?.answer(null, [{ address: '127.0.0.2' }])
+  asked[1]?.answer(null, [{ address: '127.0.0.1' }])
+  expect(results.splice(0)).toEqual(Array(18).fill('127.0.0.2'))
+  // Nothing is cached.
+  resolve()
+  asked[3]?.answer(null, [{ address: '127.0.0.3' }])
+  expect(results).toEqual(['127.0.0.3'])
 })
 
 test("a timer longer than Node's maximum delay does not fire immediately", async () => {

@@ -14,10 +14,14 @@ interface Member {
   lookupMs: number
   handshakeMs: number
   answerMs: number
+  lookupFails?: boolean
+  /** SYNs are dropped until this time. */
+  healsAtMs?: number
 }
 
 const QUICK: Member = { kind: 'healthy', lookupMs: 0, handshakeMs: 0, answerMs: 0 }
 const TIMEOUT_MS = 30_000
+const SYN_TIMES_MS = [0, 1_000, 3_000, 7_000, 15_000, 31_000]
 
 /** A client and members named `m0`, `m1` and so on. The name `all` has all their addresses. Checks the invariants on each step. */
 class Scene {
@@ -42,7 +46,10 @@ class Scene {
       resolver: {
         resolve: (host, done) => {
           this.lookups.push(host)
-          time.after(this.#member(host).lookupMs, () => done(null, host === 'all' ? names : [host]))
+          const { lookupMs, lookupFails } = this.#member(host)
+          time.after(lookupMs, () =>
+            lookupFails ? done(new Error('EAI_AGAIN'), []) : done(null, host === 'all' ? names : [host]),
+          )
         },
         resolveService: (_name, done) => {
           const records = this.records.map((host) => ({ host, port: 2181 }))
@@ -56,6 +63,10 @@ class Scene {
 
   get open(): Scene['sockets'] {
     return this.sockets.filter(({ socket }) => !socket.isClosed)
+  }
+
+  get attempts(): number {
+    return this.sockets.length + this.lookups.length
   }
 
   /** Returns the time until the client is connected, or infinity. */
@@ -79,14 +90,16 @@ class Scene {
   }
 
   #connect(name: string, handler: TransportHandler): FakeConnection {
-    if (this.open.some((other) => other.name === name)) throw new Error(`a second socket to ${name}`)
-    const { kind, handshakeMs, answerMs } = this.#member(name)
+    const names = [name, ...this.open.map((other) => other.name)]
+    if (names.length > new Set(names).size + 1) throw new Error(`more than one background socket for a server: ${names}`)
+    const { kind, handshakeMs, answerMs, healsAtMs = 0 } = this.#member(name)
+    const synMs = SYN_TIMES_MS.find((ms) => this.time.passedMs + ms >= healsAtMs) ?? Number.POSITIVE_INFINITY
     const server = new FakeServer(this.time)
     server.grant.timeoutMs = TIMEOUT_MS
     server.mode = kind === 'dead' ? 'refuse' : 'silent'
     const socket = server.connect(handler) as FakeConnection
     this.sockets.push({ name, socket })
-    if (kind !== 'partitioned') this.time.after(handshakeMs, () => socket.open())
+    if (kind !== 'partitioned') this.time.after(synMs + handshakeMs, () => socket.open())
     const write = socket.write.bind(socket)
     socket.isBlocked = true
     socket.write = (bytes, length) => {
@@ -224,27 +237,66 @@ test('after close, no socket or timer is left, and late results start nothing', 
 test('close cancels the timers of pending handshakes at once', () => {
   const scene = new Scene(1, alike(3, { kind: 'partitioned' }))
   scene.time.advance(4_000)
-  expect(scene.open).toHaveLength(3)
+  expect(scene.open).toHaveLength(4)
   void scene.client.close()
   expect([scene.open, scene.time.timerCount]).toEqual([[], 0])
 })
 
-test('each server has one lookup at a time, and only the first answer causes a handshake', () => {
+test('each attempt has its own lookup, and only the first answer causes a handshake', () => {
   const scene = new Scene(1, alike(3, { lookupMs: 20_000 }))
   expect(scene.untilConnected()).toBe(20_000)
   scene.time.advance(5_000)
-  expect([scene.lookups.toSorted(), scene.sockets.length]).toEqual([['m0', 'm1', 'm2'], 1])
+  expect([scene.lookups.length, scene.sockets.length]).toEqual([9, 1])
 })
 
-test.each([
-  ['handshakeMs', TIMEOUT_MS / 3 + 1_000],
-  ['lookupMs', TIMEOUT_MS + 9_000],
-])('a step whose %s is endless is repeated', (step, limitMs) => {
-  const members = alike(3, { [step]: Number.POSITIVE_INFINITY })
+test.each<[string, (endMs: number) => Partial<Member>]>([
+  ['dropped SYNs', (healsAtMs) => ({ healsAtMs })],
+  ['lost handshakes', () => ({ handshakeMs: Number.POSITIVE_INFINITY })],
+  ['lost lookups', () => ({ lookupMs: Number.POSITIVE_INFINITY })],
+  ['lookups that fail late', () => ({ lookupMs: 40_000, lookupFails: true })],
+])('after an outage with %s, the next attempt connects', (_name, outage) => {
+  const counts = fc.integer({ min: 2, max: 5 })
+  fc.assert(
+    fc.property(seeds, counts, upTo(28_000), fc.constantFrom('all', undefined), (seed, count, endMs, connectString) => {
+      // With the same seed, a client whose outage lasts shows when the next attempt begins.
+      const lasting = new Scene(seed, alike(count, outage(Number.POSITIVE_INFINITY)), connectString)
+      const members = alike(count, outage(endMs))
+      const scene = new Scene(seed, members, connectString)
+      for (const { time } of [lasting, scene]) time.advance(endMs)
+      members.fill(QUICK)
+      const attempts = lasting.attempts
+      while (lasting.attempts === attempts && lasting.time.step(3 * TIMEOUT_MS)) lasting.time.settle()
+      const tookMs = scene.untilConnected()
+      expect(tookMs).toBeLessThanOrEqual(lasting.time.passedMs - endMs)
+      // The timeouts double, so an attempt lasts at most a second more than its server's earlier ones. A pause follows.
+      if (lasting.sockets.length > 0 || connectString === undefined) expect(tookMs).toBeLessThanOrEqual(endMs / count + 2_000)
+    }),
+    RUNS,
+  )
+})
+
+test('the late error of an earlier lookup does not end an attempt', () => {
+  const members = alike(1, { lookupMs: 35_000, lookupFails: true })
   const scene = new Scene(1, members)
-  scene.time.advance(2_500)
-  for (const member of members) Object.assign(member, QUICK)
-  expect(scene.untilConnected()).toBeLessThan(limitMs - 2_500)
+  scene.time.advance(1)
+  members.fill({ ...QUICK, lookupMs: 10_000 })
+  expect(scene.untilConnected()).toBeLessThan(40_200)
+  expect(scene.lookups).toHaveLength(2)
+})
+
+test('after a partition, a paused server holds a request no longer than an attempt of that round', () => {
+  fc.assert(
+    fc.property(seeds, upTo(12_000), fc.constantFrom('all', undefined), (seed, healsAtMs, connectString) => {
+      const scene = new Scene(seed, [...alike(1, { healsAtMs, kind: 'paused' }), ...alike(2, { healsAtMs })], connectString)
+      const heldMs = new Map<FakeConnection, number>()
+      for (; scene.client.state !== 'connected' && scene.time.passedMs < TIMEOUT_MS; scene.time.advance(100)) {
+        for (const { socket } of scene.open) if (socket.writeCount > 0) heldMs.set(socket, (heldMs.get(socket) ?? 0) + 100)
+      }
+      expect(scene.client.state).toBe('connected')
+      expect(Math.max(...heldMs.values())).toBeLessThanOrEqual(4_100)
+    }),
+    RUNS,
+  )
 })
 
 test.each([{ lookupMs: 2_100 }, { handshakeMs: 2_100 }, { lookupMs: 700, handshakeMs: 700, answerMs: 700 }])(
@@ -269,7 +321,7 @@ test('late SRV records replace servers that are gone', () => {
   expect(scene.untilConnected()).toBeLessThan(3_300 + 5_000)
 })
 
-test('after a slow handshake, the client waits longer for the answer', () => {
-  const scene = new Scene(1, alike(3, { handshakeMs: 4_500, answerMs: 4_500 }))
-  expect([scene.untilConnected(), scene.sockets.length]).toEqual([9_000, 3])
+test('after a slow TLS handshake, the client waits longer for the answer', () => {
+  const scene = new Scene(1, alike(3, { handshakeMs: 4_500, answerMs: 4_500 }), undefined, { tls: {} })
+  expect([scene.untilConnected(), scene.sockets.length]).toEqual([9_000, 4])
 })
