@@ -21,6 +21,7 @@
 // REPEATS more times. Votes are current, except that a leader's vote as a candidate may be repeated; with ANY_VOTES, a voter may follow any
 // winner. Two winners may choose an equal epoch, and a voter that returns repeats its promise. With LOST_ANSWERS, the first one may not
 // arrive. RIVALS begins with two such winners, because two elections of five voters have too many states.
+// SUCCESSOR directs a search of five: voters 1 to 3 have just elected 2, and only 1 loses its disk, or with two LOSSES also the winner.
 // Copies and handovers are not modelled.
 //
 // Without the rule commit-before-sync, these searches find a commit that a later election can undo:
@@ -42,7 +43,8 @@
 // check: -DPHASES -DN=3 -DELECTIONS=4 -DWRITES=2
 // check: -DPHASES -DN=3 -DELECTIONS=3 -DWRITES=2 -DREPEATS=1 -DLOST_ANSWERS -DANY_VOTES
 // check: -DPHASES -DN=4 -DELECTIONS=2
-// check: -DPHASES -DN=5 -DWRITES=2
+// check: -DPHASES -DN=5 -DSUCCESSOR -DWRITES=2
+// check: -DPHASES -DN=5 -DSUCCESSOR -DLOSSES=2
 // check: -DPHASES -DN=5 -DELECTIONS=0 -DRIVALS -DANY_VOTES
 // rule: new-disk-waits -DN=3 -DSTART=1 -DAPACHE_LEADS
 // rule: new-disk-supports-best -DN=3 -DSTART=1 -DAPACHE_LEADS
@@ -54,10 +56,11 @@
 // rule: new-disk-follows-quorum -DPHASES -DN=3 -DNO_BOUND_FOLLOWERS -DWITHOUT_COMMIT_BEFORE_SYNC
 // rule: late-disk-is-doubtful -DPHASES -DN=3 -DELECTIONS=2 -DNO_BOUND_FOLLOWERS -DWITHOUT_COMMIT_BEFORE_SYNC
 // rule: commit-before-sync -DPHASES -DN=3
-// rule: commit-before-sync -DPHASES -DN=5 -DNO_BOUND_FOLLOWERS
+// rule: commit-before-sync -DPHASES -DN=5 -DSUCCESSOR -DNO_BOUND_FOLLOWERS
 // rule: commit-before-sync -DPHASES -DN=3 -DELECTIONS=4 -DNO_BOUND_FOLLOWERS
 // rule: answers-are-fresh -DPHASES -DN=3 -DELECTIONS=2
-// rule: every-voter-answers -DPHASES -DN=5
+// rule: every-voter-answers -DPHASES -DN=5 -DSUCCESSOR
+// rule: fenced-disk-cannot-vouch -DPHASES -DN=5 -DSUCCESSOR -DLOSSES=2
 // rule: waiver-needs-evidence -DPHASES -DN=3
 // rule: promises-cover-quorums -DPHASES -DN=3 -DELECTIONS=2 -DANY_VOTES
 // rule: promises-cover-quorums -DPHASES -DN=5 -DELECTIONS=0 -DRIVALS -DANY_VOTES
@@ -309,6 +312,11 @@ active proctype ensemble() {
 }
 #else
 #define NOBODY N
+#ifdef SUCCESSOR
+#define FIRST_LOST 1
+#else
+#define FIRST_LOST 0
+#endif
 mtype = { PROMISES, NEW_LEADER, LEADING };
 
 byte accepted[N];  // the promised epoch
@@ -341,6 +349,12 @@ byte losses;
 #define IS_UNOPPOSED(s, l) IS_QUORUM(answered[s] | ONLY(l))
 #else
 #define IS_UNOPPOSED(s, l) ((answered[s] | ONLY(l) | ONLY(s)) == ALL)
+#endif
+// Whether the answer of `s` to the leader `l` counts for the empty disk `d`.
+#ifdef WITHOUT_FENCED_DISK_CANNOT_VOUCH
+#define MAY_ANSWER(s, d, l) true
+#else
+#define MAY_ANSWER(s, d, l) (RANK(s) > 0 || HAS(admitted[l], s) || !IS_QUORUM(ALL & ~(ONLY(s) | ONLY(d))))
 #endif
 // DiskFence. With an even number of voters the code may waive the rule, so the model always does.
 #if defined(WITHOUT_COMMIT_BEFORE_SYNC) || N % 2 == 0
@@ -426,7 +440,7 @@ inline noteAnswer() {
 #elif defined(WITHOUT_WAIVER_NEEDS_EVIDENCE)
   noted[one] = noted[one] | (!counts && txns[other] == 0 -> ONLY(other) : 0);
 #endif
-  for (i : 0 .. N - 1) { answered[i] = answered[i] | (i != other && RANK(i) == 0 && leaderOf[i] == one -> ONLY(other) : 0) }
+  for (i : 0 .. N - 1) { answered[i] = answered[i] | (i != other && RANK(i) == 0 && leaderOf[i] == one && MAY_ANSWER(other, i, one) -> ONLY(other) : 0) }
 }
 
 // Leader.openFence, for the proof that needs no serving leader.
@@ -524,6 +538,11 @@ active proctype ensemble() {
 #else
     phase[0] = LEADING; serving = ALL & ~ONLY(0); linked = serving;
 #endif
+#ifdef SUCCESSOR
+    one = 2; present = ONLY(1) | ONLY(2) | ONLY(3);
+    win();
+    one = 0; other = 0; present = 0; heard = 0; best = 0; counts = false;
+#endif
     i = 0
   }
   do
@@ -538,7 +557,7 @@ active proctype ensemble() {
         d_step { win(); printf("election of %d by set %d: %d\n", one, present, counts) }
       :: d_step { phase[one] == LEADING -> commit(); printf("%d writes to set %d\n", one, present) }
       :: d_step {
-          one <= LOSSES && SIZE(replaced | ONLY(one)) <= LOSSES && losses < LOSSES + REPEATS ->
+          one >= FIRST_LOST && one <= LOSSES && SIZE(replaced | ONLY(one)) <= LOSSES && losses < LOSSES + REPEATS ->
           replaced = replaced | ONLY(one);
           losses++;
           leave(one);
@@ -554,11 +573,11 @@ active proctype ensemble() {
             promise(); printf("%d promises epoch %d to %d\n", other, accepted[one], one)
           :: leaderOf[other] == one && HAS(linked & ~serving, other) && phase[one] != PROMISES && IS_ADMITTED(other, one) ->
             synchronise(); printf("%d synchronises with %d\n", other, one)
-          // ReachableVoters.haveOthersAnswered.
+          // ReachableVoters.haveOthersAnswered. An admitted disk may answer a heartbeat before it has stored its history.
           :: else ->
             hearAll();
             counts = phase[one] == LEADING && HAS(heard & linked, other) && RANK(other) == 0;
-            counts = counts && ((heard & serving) | answered[other] | ONLY(one) | ONLY(other)) == ALL;
+            counts = counts && ((heard & (serving | (linked & admitted[one]))) | answered[other] | ONLY(one) | ONLY(other)) == ALL;
             admitted[one] = admitted[one] | (counts -> ONLY(other) : 0)
           fi;
           skip

@@ -36,6 +36,8 @@ export class DiskFence {
   private readonly lost = new Set<number>()
   /** For each server, the `askedAt` of its last accepted answer. An answer outlives its connection. */
   private readonly answers = new Map<number, number>()
+  /** The same, without the answers that a server gave while it had to wait itself. */
+  private readonly unfencedAnswers = new Map<number, number>()
 
   /** A server has connected that has not accepted this leader's epoch, so it may have another disk than before. */
   forget(sid: number): void {
@@ -56,17 +58,24 @@ export class DiskFence {
     else this.waiting.delete(sid)
   }
 
-  /** The leader has accepted an ACKEPOCH, first or repeated. See `LearnerState` for the times. */
+  /** The leader has accepted an ACKEPOCH, first or repeated. Call after `promised`. See `LearnerState` for the times. */
   answered(sid: number, askedAt: number): void {
     this.answers.set(sid, askedAt)
+    if (!this.waiting.has(sid)) this.unfencedAnswers.set(sid, askedAt)
   }
 
   /**
    * The servers that have answered a LEADERINFO which was sent after a replaced disk connected. This is the only proof that needs no
    * serving leader. Rule answers-are-fresh: after an earlier answer, even one that arrives late, a voter may have won with the old disk.
+   *
+   * Rule fenced-disk-cannot-vouch: a server that waits too may be the other winner, and have forgotten an epoch that a follower has adopted.
+   * Its answer counts only if the loss of both disks would leave no quorum, as with three voters: then one is intact, or nothing is guaranteed.
    */
-  answeredSince(greetedAt: number): number[] {
-    return [...this.answers].flatMap(([sid, askedAt]) => (askedAt >= greetedAt ? [sid] : []))
+  answeredSince(diskSid: number, greetedAt: number, verifiers: readonly QuorumVerifier[]): number[] {
+    return [...this.answers.keys()].filter((sid) => {
+      const answers = verifiers.every(isBlockedBy(new Set([diskSid, sid]))) ? this.answers : this.unfencedAnswers
+      return (answers.get(sid) ?? -1) >= greetedAt
+    })
   }
 
   /** Rule waiver-needs-evidence. Of the waiting disks and these `others`, those that count for `isFenceWaived`. */
@@ -93,10 +102,10 @@ export function isFenceWaived(
   doubtful: ReadonlySet<number>,
   synced: ReadonlySet<number>,
 ): boolean {
-  const isBlockedBy =
-    (sids: ReadonlySet<number>) =>
-    (verifier: QuorumVerifier): boolean =>
-      !verifier.containsQuorum(new Set([...verifier.voters].filter((sid) => !sids.has(sid))))
   if (verifiers.some(isBlockedBy(doubtful))) return true
   return verifiers.every(isBlockedBy(synced)) && !verifiers.every((verifier) => verifier.containsQuorum(synced))
+}
+
+function isBlockedBy(sids: ReadonlySet<number>): (verifier: QuorumVerifier) => boolean {
+  return (verifier) => !verifier.containsQuorum(new Set([...verifier.voters].filter((sid) => !sids.has(sid))))
 }

@@ -739,7 +739,8 @@ export class Leader<Link extends object> {
       const sid = learner.sid ?? -1
       const since = learner.phase === 'fenced' ? fence.waiting.get(sid) : undefined
       if (since === undefined) continue
-      const isUnopposed = this.voters.haveOthersAnswered([sid, ...fence.answeredSince(learner.greetedAt)], since.round + 1)
+      const answered = fence.answeredSince(sid, learner.greetedAt, this.voters.verifiers)
+      const isUnopposed = this.voters.haveOthersAnswered([sid, ...answered], since.round + 1)
       if (isUnopposed) this.disks.clearUnbound(sid)
       if (isWaived || isUnopposed || this.broadcast?.hasQuorumAfter(since.zxid)) this.beginSynchronisation(link, learner)
     }

@@ -1490,6 +1490,36 @@ test.each([
   expect(bench.takeSynced()).toEqual(['s5', 's3'])
 })
 
+test.each([
+  ['first', (bench: Bench) => bench.promiseEmpty(2)],
+  ['repeated', (bench: Bench) => repeatPromise(bench, 2, 0)],
+])('of five voters, the %s promise of an empty disk lets no other one in (rule fenced-disk-cannot-vouch)', (_, answer) => {
+  const bench = new Bench({ voters: [1, 2, 3, 4, 5] })
+  bench.lead(4, 5)
+  bench.promiseEmpty(3)
+  for (const sid of [4, 5]) repeatPromise(bench, sid)
+  answer(bench)
+  expect(bench.takeSynced()).toEqual(['s4', 's5'])
+})
+
+test('an empty disk that has passed the fence answers for the next one', () => {
+  const bench = winnerWith([4, 5], { voters: [1, 2, 3, 4, 5] })
+  bench.promiseEmpty(2)
+  for (const sid of [3, 4, 5]) repeatPromise(bench, sid)
+  expect(bench.takeSynced()).toContain('s2')
+  bench.promiseEmpty(3)
+  for (const sid of [4, 5]) repeatPromise(bench, sid)
+  repeatPromise(bench, 2, 0)
+  expect(bench.takeSynced()).toEqual(['s4', 's5', 's2', 's3'])
+})
+
+test('of three voters, a follower that repeats its promise at the zxid 0 answers for an empty disk', () => {
+  const bench = winnerWith([2])
+  bench.promiseEmpty(3)
+  repeatPromise(bench, 2, 0)
+  expect(bench.takeSynced()).toEqual(['s3'])
+})
+
 test('the answer of a voter that is refused as ahead does not count for an empty disk', () => {
   const bench = new Bench({ voters: [1, 2, 3, 4, 5] })
   const three = bench.greet(3, 0)
