@@ -6,11 +6,12 @@ import { fileURLToPath } from 'node:url'
 import { search, searchesOf, type Verdict } from './spin.ts'
 
 const MODELS = fileURLToPath(new URL('../../models', import.meta.url))
-const HELP = `usage: npm run test:models -- [MODEL...]
+const HELP = `usage: npm run test:models -- [--nightly] [MODEL...]
 
 Checks the named models, such as "requests", or all in models/. These lines of a model list its searches:
 
   // check: -DX=1 ...            every assertion must hold in every state
+  // nightly: -DX=1 ...          a long check, which runs only with --nightly
   // rule: rule-name -DX=1 ...   with -DWITHOUT_RULE_NAME added, an assertion must fail
   // gap: -DX=1 ...              a known weakness: an assertion must fail although all rules apply
 `
@@ -30,22 +31,23 @@ function attempt(title: string, action: () => void): void {
   }
 }
 
-function check(name: string): void {
+function check(name: string, isNightly: boolean): void {
   const model = join(MODELS, `${name}.pml`)
   for (const each of searchesOf(readFileSync(model, 'utf8'))) {
+    if (each.isNightly && !isNightly) continue
     const title = [each.isGap ? `${name} (known gap)` : name, ...each.flags].join(' ')
     attempt(title, () => report(title, search(model, each)))
   }
 }
 
-const wanted = process.argv.slice(2)
+const wanted = process.argv.slice(2).filter((word) => word !== '--nightly')
 if (wanted.includes('--help')) process.stdout.write(HELP)
 else {
   const files = existsSync(MODELS) ? readdirSync(MODELS) : []
   const names = files.filter((file) => file.endsWith('.pml')).map((file) => basename(file, '.pml'))
   if (names.length === 0) report(MODELS, { isPassed: false, text: 'there is no model' })
   for (const name of wanted.length > 0 ? wanted : names) {
-    if (names.includes(name)) attempt(name, () => check(name))
+    if (names.includes(name)) attempt(name, () => check(name, process.argv.includes('--nightly')))
     else report(name, { isPassed: false, text: `there is no such model: one of ${names.join(', ')}` })
   }
   process.stdout.write(`${counts.passed} passed, ${counts.failed} failed\n`)

@@ -190,6 +190,7 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'planted bugs from scratch', command: 'npm run sim:mutants' },
   { name: 'elections and Zab', command: 'npm run sim:consensus -- --minutes 20 --from "$TSKEEPER_SEED"' },
   { name: 'planted bugs of elections and Zab', command: 'npm run sim:consensus -- --mutants --seeds 100000' },
+  { name: 'large models', packages: 'spin gcc libc6-dev', command: 'npm run test:models -- --nightly' },
   { name: 'unreached branches', command: 'npm run sim:coverage' },
   { name: 'history', command: 'TSKEEPER_HISTORIES=2000 npx vitest run packages/simulator/test/history' },
   { name: 'changed directories', command: 'TSKEEPER_DIRECTORY_SEEDS=200 npx vitest run changed-directory' },

@@ -16,6 +16,12 @@ test('a rule is switched off by a macro with its name', () => {
   ])
 })
 
+test('a nightly search is judged like a check', () => {
+  const [, nightly = CHECK] = searchesOf('// check:\n// nightly: -DA=2\n')
+  expect(nightly).toEqual({ rule: null, flags: ['-DA=2'], isNightly: true })
+  expect(verdictOf(nightly, reportOf('pan:1: assertion violated (a==1)', 1)).isPassed).toBe(false)
+})
+
 test('a known gap needs a counterexample with all rules', () => {
   const [, gap = CHECK] = searchesOf('// check:\n// gap: -DA=2\n')
   expect(gap.flags).toEqual(['-DA=2'])
