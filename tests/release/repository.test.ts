@@ -77,7 +77,8 @@ test.concurrent('a reader follows the README and the guide in an empty folder', 
   await machine.mustIn(folder, 'sh', '-c', `${online} && ${install}`)
   writeFileSync(join(folder, file), codeBlocks(page, 'ts')[0] ?? '')
   const workers = [1, 2].map(() => {
-    const worker = { process: network.start('laptop', [...terminal, run], environment), output: '' }
+    const worker = { process: network.start('laptop', [...terminal, run], environment), output: '', errors: '' }
+    worker.process.stderr?.on('data', (text: Buffer) => (worker.errors += text.toString()))
     worker.process.stdout?.on('data', (text: Buffer) => (worker.output += text.toString()))
     return worker
   })
@@ -86,7 +87,8 @@ test.concurrent('a reader follows the README and the guide in an empty folder', 
   const victim = workers.find(begun)
   victim?.process.kill('SIGKILL')
   const takeover = `begins ${victim && begun(victim)}, attempt 2`
-  await until(() => workers.some(({ output }) => output.includes(takeover)), takeover, 60_000)
+  const report = () => [takeover, ...workers.map(({ output, errors }) => output + errors), printed].join('\n---\n')
+  await until(() => workers.some(({ output }) => output.includes(takeover)), report, 60_000)
 })
 
 test.concurrent.each([

@@ -91,7 +91,7 @@ class Scene {
 
   #connect(name: string, handler: TransportHandler): FakeConnection {
     const names = [name, ...this.open.map((other) => other.name)]
-    if (names.length > new Set(names).size + 1) throw new Error(`more than one background socket for a server: ${names}`)
+    if (names.length > new Set(names).size + 1) throw new Error(`more than one background socket for a server: ${names.join()}`)
     const { kind, handshakeMs, answerMs, healsAtMs = 0 } = this.#member(name)
     const synMs = SYN_TIMES_MS.find((ms) => this.time.passedMs + ms >= healsAtMs) ?? Number.POSITIVE_INFINITY
     const server = new FakeServer(this.time)
