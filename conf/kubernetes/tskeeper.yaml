@@ -216,7 +216,7 @@ spec:
         app.kubernetes.io/version: 0.8.0
       annotations:
         # New settings restart the members, one by one.
-        checksum/settings: "5e1489ec4b9a215d762ee40485bf3599a3ea7009df93a264a07bb7bcc5c58547"
+        checksum/settings: "8f26e83b30e6a77b8e02068e2d5825373e4fbab689f995dfe0c81a12e683eee9"
     spec:
       serviceAccountName: tskeeper
       # Most pods stop within a second. A pod that the quorum depends on keeps serving for at most this long.
