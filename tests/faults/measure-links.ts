@@ -1,16 +1,27 @@
-// Compares our server with Apache's on slow disks and long links. packages/bench/results/links.md describes the method.
+// Compares our server with Apache's on slow disks, on long links and in failures. packages/bench/results/links.md and
+// docs/operating/what-happens-if.md describe the methods.
 
 import { existsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
-import { numberOption, parsePattern, readCommandLine, UsageError, wholeFrom } from '../../packages/bench/src/command-line.ts'
+import {
+  choiceOption,
+  numberOption,
+  parsePattern,
+  readCommandLine,
+  UsageError,
+  wholeFrom,
+} from '../../packages/bench/src/command-line.ts'
 import { machineFacts, machineText } from '../../packages/bench/src/compare/machine-facts.ts'
 import { fetchApacheRelease } from '../compat/apache-release.ts'
 import { otherClassPath } from '../support/server-process.ts'
 import { type Cell, measureCell, warmUp } from './links/cell.ts'
 import { CONDITIONS, type Condition, FAST, ShapedEnsemble } from './links/conditions.ts'
+import { inOwnNamespaces } from './links/failing-ensemble.ts'
+import { DOCUMENTED_SCENARIOS, FAILURES, parseScenario, TARGETS } from './links/failures.ts'
 import { printInterruptions } from './links/interruptions.ts'
 import { LOADS, ONE_WRITE, WARMING_LOADS } from './links/loads.ts'
+import { printOutages } from './links/outages.ts'
 import { type Comparison, lineOf, missesOf, tableOf } from './links/verdict.ts'
 
 const USAGE = `Usage: npm run bench:links -- [options]
@@ -25,8 +36,27 @@ Conditions: ${CONDITIONS.map(({ name }) => name).join(', ')}
 Loads: ${LOADS.map(({ name }) => name).join(', ')}
 
 Exits with 1 if a median exceeds 1.5 times Apache's plus two round trips and syncs, or if more locks or sessions are lost.
+
+These options measure lasting failures instead, and judge nothing. --only, --checkout and --repeat apply, too.
+They need root, unshare, ip and nft.
+
+  --failures        measures the scenarios of the manual's page "What happens if ...?"
+  --fail SCENARIO   measures this scenario; can be repeated
+  --sync-ms N       the time of a sync on a healthy disk (default: ${FAST.syncMs})
+  --server NAME     measures only 'ours' or 'apache'
+  --logs DIR        keeps the servers' logs
+
+A scenario is FAILURE:TARGET, or several with offsets in ms: 'hung-disk:follower,kill:leader@1500'.
+Failures:
+${FAILURES.map(({ name, meaning }) => `  ${name.padEnd(23)}${meaning}`).join('\n')}
+Targets:
+${Object.entries(TARGETS)
+  .map(([name, meaning]) => `  ${name.padEnd(23)}${meaning}`)
+  .join('\n')}
+
 Needs Linux, cc and Java 17. Maven fetches Apache's server, unless APACHE_CLASS_PATH names its jars.`
 
+const SERVERS = ['ours', 'apache'] as const
 const JAVA_WARM_UPS = 5
 
 const CELLS: readonly Cell[] = CONDITIONS.flatMap((condition) => {
@@ -38,17 +68,44 @@ const CELLS: readonly Cell[] = CONDITIONS.flatMap((condition) => {
 
 const options = readCommandLine(
   USAGE,
-  { options: { only: { type: 'string' }, checkout: { type: 'string' }, repeat: { type: 'string' } } },
-  ({ values }) => {
+  {
+    options: {
+      only: { type: 'string' },
+      checkout: { type: 'string' },
+      repeat: { type: 'string' },
+      failures: { type: 'boolean' },
+      fail: { type: 'string', multiple: true },
+      'sync-ms': { type: 'string' },
+      server: { type: 'string' },
+      logs: { type: 'string' },
+    },
+  },
+  ({ values: { fail = [], ...values } }) => {
     const only = parsePattern('--only', values.only ?? '')
-    const cells = CELLS.filter((cell) => only.test(nameOf(cell)))
-    const hasInterruptions = only.test('interruptions')
-    if (cells.length === 0 && !hasInterruptions)
-      throw new UsageError(`--only ${values.only}: no cell matches; a name such as 'sync 100 ms: burst' is expected`)
+    const named = [...(values.failures ? DOCUMENTED_SCENARIOS : []), ...fail].map(parseScenario)
+    const hasFailures = named.length > 0
+    if (!hasFailures && (values['sync-ms'] ?? values.server ?? values.logs) !== undefined)
+      throw new UsageError('--sync-ms, --server and --logs need --failures or --fail')
+    const scenarios = named.filter(({ name }) => only.test(name))
+    const cells = hasFailures ? [] : CELLS.filter((cell) => only.test(nameOf(cell)))
+    const hasInterruptions = !hasFailures && only.test('interruptions')
+    const example = named[0]?.name ?? 'sync 100 ms: burst'
+    if (cells.length === 0 && scenarios.length === 0 && !hasInterruptions)
+      throw new UsageError(`--only ${values.only}: no cell matches; a name such as '${example}' is expected`)
     const checkout = values.checkout === undefined ? undefined : resolve(values.checkout)
     if (checkout !== undefined && !existsSync(resolve(checkout, 'packages/cli/dist')))
       throw new UsageError(`--checkout ${values.checkout}: a checkout of tskeeper after npm run build is expected`)
-    return { cells, hasInterruptions, checkout, repeats: numberOption(values, 'repeat', 1, wholeFrom(1)) }
+    const server = choiceOption(values, 'server', null, SERVERS)
+    return {
+      cells,
+      hasInterruptions,
+      scenarios,
+      checkout,
+      servers: server === null ? SERVERS : [server],
+      logs: values.logs,
+      syncMs: numberOption(values, 'sync-ms', FAST.syncMs, wholeFrom(0)),
+      repeats: numberOption(values, 'repeat', 1, wholeFrom(1)),
+    }
   },
 )
 
@@ -73,9 +130,13 @@ function chooseApache(): string {
   return release.version
 }
 
-async function printTable(cells: readonly Cell[]): Promise<void> {
+function printMachine(): void {
   const machine = machineFacts(tmpdir())
   console.log(`${machineText(machine)}; ${machine.java}`)
+}
+
+async function printTable(cells: readonly Cell[]): Promise<void> {
+  printMachine()
   console.log(`Medians in ms: ${options.checkout ?? 'tskeeper'} / Apache ${chooseApache()}`)
   const rows = new Map(cells.map((cell) => [rowOf(cell), new Map<string, Comparison>()]))
   let failures = 0
@@ -99,3 +160,12 @@ async function printTable(cells: readonly Cell[]): Promise<void> {
 
 if (options.cells.length > 0) await printTable(options.cells)
 if (options.hasInterruptions) await printInterruptions(options.checkout)
+if (options.scenarios.length > 0) {
+  // Maven needs the machine's network.
+  const apache = options.servers.includes('apache') ? chooseApache() : 'is not measured'
+  await inOwnNamespaces(() => {
+    printMachine()
+    console.log(`Apache ${apache}`)
+    return printOutages(options.scenarios, options)
+  })
+}

@@ -28,6 +28,13 @@ export class MemoryMount {
     run('mount', ['-o', `remount,size=${sizeMiB}m`, this.path])
   }
 
+  /** Shrinks the file system before filling it, so that the call takes only milliseconds. */
+  fill(): void {
+    const { blocks, bfree, bsize } = statfsSync(this.path)
+    this.resize(Math.ceil(((blocks - bfree) * bsize) / 2 ** 20) + 1)
+    this.leaveBytes(0)
+  }
+
   /** Fills the file system except for `freeBytes`. This and the next two methods return a function that undoes their work. */
   leaveBytes(freeBytes: number): () => void {
     const { bavail, bsize } = statfsSync(this.path)

@@ -40,6 +40,22 @@ export function stepMsOf(condition: Condition): number {
   return roundTripMs + writeMs + syncMs
 }
 
+export const DEFAULT_TIMES = { tickTime: 2000, initLimit: 10, syncLimit: 5 }
+export const JAVA_HEAP = ['-Xms512m', '-Xmx512m']
+
+/** Compiles C files of this folder into a library for LD_PRELOAD, and returns its path. */
+export function compileLibrary(directory: string, sources: readonly string[]): string {
+  const library = join(directory, 'preload.so')
+  execFileSync('cc', ['-shared', '-fPIC', '-o', library, ...sources.map((name) => join(import.meta.dirname, name)), '-ldl'])
+  return library
+}
+
+/** Replaces the file of timed-sync.c atomically, because a server may read it at any moment. */
+export function writeDiskTimes(path: string, syncMs: number, writeMs: number): void {
+  writeFileSync(`${path}.new`, `${syncMs} ${writeMs}`)
+  renameSync(`${path}.new`, path)
+}
+
 /** Three members with the default times. */
 export class ShapedEnsemble implements AsyncDisposable {
   readonly members: ProcessEnsemble
@@ -55,15 +71,14 @@ export class ShapedEnsemble implements AsyncDisposable {
   static async start(target: ServerTarget, checkout: string | undefined, condition: Condition): Promise<ShapedEnsemble> {
     const members = await ProcessEnsemble.plan([{ target }, { target }, { target }], {
       // With Java's backlog of 50, a storm of sessions would measure TCP's retransmission.
-      config: { tickTime: 2000, initLimit: 10, syncLimit: 5, preAllocSize: null, clientPortListenBacklog: 1024 },
-      javaFlags: ['-Xms512m', '-Xmx512m'],
+      config: { ...DEFAULT_TIMES, preAllocSize: null, clientPortListenBacklog: 1024 },
+      javaFlags: JAVA_HEAP,
       checkout: () => checkout,
       addressOf: (from, to) => ensemble.links.addressOf(from, to),
       environment: (id) => ({ LD_PRELOAD: library, SYNC_MS_FILE: ensemble.syncFile(id) }),
     })
     const ensemble: ShapedEnsemble = new ShapedEnsemble(members)
-    const library: string = join(members.directory, 'timed-sync.so')
-    execFileSync('cc', ['-shared', '-fPIC', '-o', library, join(import.meta.dirname, 'timed-sync.c')])
+    const library: string = compileLibrary(members.directory, ['timed-sync.c'])
     await ensemble.links.open(members.ports)
     ensemble.impose(condition)
     for (const id of members.ids) await members.launch(id)
@@ -81,11 +96,8 @@ export class ShapedEnsemble implements AsyncDisposable {
   impose(condition: Condition): void {
     this.condition = condition
     for (const id of this.members.ids) {
-      // A server may read the file at any moment.
-      const path = this.syncFile(id)
       const { syncMs, writeMs = 0 } = this.affects(id) ? condition : FAST
-      writeFileSync(`${path}.new`, `${syncMs} ${writeMs}`)
-      renameSync(`${path}.new`, path)
+      writeDiskTimes(this.syncFile(id), syncMs, writeMs)
     }
   }
 

@@ -1,0 +1,138 @@
+// Three members with the default times, whose network, disks and name lookups can fail.
+//
+// A firewall replaces the proxies of `ShapedEnsemble`, because a proxy accepts a connection that its server would refuse. Apache's
+// followers often connect before the new leader listens. They retry after a refusal, but a closed connection costs `initLimit`.
+
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { networkInterfaces } from 'node:os'
+import { join } from 'node:path'
+import { ProcessEnsemble } from '../../support/process-ensemble.ts'
+import type { ServerConfig, ServerTarget } from '../../support/server-process.ts'
+import { MemoryMount } from '../temporary-mount.ts'
+import { compileLibrary, DEFAULT_TIMES, JAVA_HEAP, writeDiskTimes } from './conditions.ts'
+
+const MOUNT_MIB = 2048
+const TABLE = 'ip failures'
+
+/** Runs this program again in new namespaces, and calls `work` there. So no firewall rule or mount affects the machine. */
+export async function inOwnNamespaces(work: () => Promise<void>): Promise<void> {
+  // In a new network namespace, even loopback is down.
+  if (Object.keys(networkInterfaces()).length === 0) {
+    execFileSync('ip', ['link', 'set', 'lo', 'up'])
+    return work()
+  }
+  const program = [process.execPath, ...process.execArgv, ...process.argv.slice(1)]
+  const child = spawn('unshare', ['--net', '--mount', ...program], { stdio: 'inherit' })
+  process.once('exit', () => child.kill())
+  await once(child, 'exit')
+  process.exitCode = child.exitCode ?? 1
+}
+
+/** Use it only within `inOwnNamespaces`. */
+export class FailingEnsemble implements AsyncDisposable {
+  readonly members: ProcessEnsemble
+  private readonly disks: readonly MemoryMount[]
+
+  private constructor(members: ProcessEnsemble) {
+    this.members = members
+    this.disks = members.ids.map(() => new MemoryMount(MOUNT_MIB))
+    // A packet that is dropped on output would give its sender an error.
+    nft(`add table ${TABLE}; add chain ${TABLE} input { type filter hook input priority 0; }`)
+  }
+
+  static async start(target: ServerTarget, checkout: string | undefined, syncMs: number): Promise<FailingEnsemble> {
+    const members = await ProcessEnsemble.plan([{ target }, { target }, { target }], {
+      config: { ...DEFAULT_TIMES, preAllocSize: null },
+      memberConfig: () => ensemble.memberList(),
+      // member-host.c knows only IPv4.
+      javaFlags: [...JAVA_HEAP, '-Djava.net.preferIPv4Stack=true'],
+      checkout: () => checkout,
+      dataDirectory: (id) => ensemble.dataDirectory(id),
+      environment: (id) => ({
+        LD_PRELOAD: library,
+        OWN_ADDRESS: addressOf(id),
+        SYNC_MS_FILE: ensemble.controlFile('sync-ms', id),
+        DNS_DOWN_FILE: ensemble.controlFile('dns-down', id),
+      }),
+    })
+    const ensemble: FailingEnsemble = new FailingEnsemble(members)
+    const library: string = compileLibrary(members.directory, ['timed-sync.c', 'member-host.c'])
+    for (const id of members.ids) {
+      ensemble.delayDisk(id, syncMs)
+      await members.launch(id)
+    }
+    return ensemble
+  }
+
+  /** Drops the packets in one direction. */
+  drop(from: readonly number[], to: readonly number[]): void {
+    addRules(dropRule(from, to))
+  }
+
+  partition(one: readonly number[], other: readonly number[]): void {
+    addRules(dropRule(one, other), dropRule(other, one))
+  }
+
+  /** Drops all packets of a member, including those of its clients. */
+  unplug(id: number): void {
+    const { ids } = this.members
+    const { client } = this.members.portsOf(id)
+    addRules(dropRule([id], ids), dropRule(ids, [id]), `tcp dport ${client} drop`, `tcp sport ${client} drop`)
+  }
+
+  blockPort(id: number, port: 'quorum' | 'election', action: 'drop' | 'reject with tcp reset'): void {
+    addRules(`tcp dport ${this.members.portsOf(id)[port]} ${action}`)
+  }
+
+  delayDisk(id: number, syncMs: number): void {
+    writeDiskTimes(this.controlFile('sync-ms', id), syncMs, 0)
+  }
+
+  stopDns(id: number): void {
+    writeFileSync(this.controlFile('dns-down', id), '')
+  }
+
+  disk(id: number): MemoryMount {
+    const disk = this.disks[id - 1]
+    if (disk === undefined) throw new Error(`there is no server ${id}`)
+    return disk
+  }
+
+  dataDirectory(id: number): string {
+    return join(this.disk(id).path, 'data')
+  }
+
+  private memberList(): ServerConfig {
+    const lineOf = (id: number): string => this.members.memberText(id).replace(/^[^:]+/, `zk${id}.test`)
+    return Object.fromEntries(this.members.ids.map((id) => [`server.${id}`, lineOf(id)]))
+  }
+
+  private controlFile(name: 'sync-ms' | 'dns-down', id: number): string {
+    return join(this.members.directory, `${name}-${id}`)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.members[Symbol.asyncDispose]()
+    nft(`delete table ${TABLE}`)
+    for (const disk of this.disks) disk.remove()
+  }
+}
+
+function addressOf(id: number): string {
+  return `127.0.1.${id}`
+}
+
+function dropRule(from: readonly number[], to: readonly number[]): string {
+  return `ip saddr { ${from.map(addressOf).join()} } ip daddr { ${to.map(addressOf).join()} } drop`
+}
+
+/** The rules take effect together. */
+function addRules(...rules: string[]): void {
+  nft(rules.map((rule) => `add rule ${TABLE} input ${rule}`).join('; '))
+}
+
+function nft(commands: string): void {
+  execFileSync('nft', [commands])
+}

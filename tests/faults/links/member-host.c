@@ -1,0 +1,37 @@
+// A library for LD_PRELOAD that gives each member a host of its own on loopback. The name zkN.test resolves to 127.0.1.N, and
+// connections to these addresses come from OWN_ADDRESS. While the file named in DNS_DOWN_FILE exists, the lookups time out.
+
+#define _GNU_SOURCE
+#include <arpa/inet.h>
+#include <dlfcn.h>
+#include <fnmatch.h>
+#include <netdb.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+// By default, glibc asks a silent name server twice, and waits 5 s each time.
+#define TIMEOUT_S 10
+#define MEMBERS_NETWORK 0x7f0001
+
+int getaddrinfo(const char *name, const char *service, const struct addrinfo *hints, struct addrinfo **found) {
+  __typeof__(getaddrinfo) *resolve = dlsym(RTLD_NEXT, "getaddrinfo");
+  if (name == NULL || fnmatch("zk[1-9].test", name, 0) != 0) return resolve(name, service, hints, found);
+  if (access(getenv("DNS_DOWN_FILE"), F_OK) == 0) {
+    sleep(TIMEOUT_S);
+    return EAI_AGAIN;
+  }
+  char address[INET_ADDRSTRLEN];
+  snprintf(address, sizeof address, "127.0.1.%c", name[2]);
+  return resolve(address, service, hints, found);
+}
+
+int connect(int descriptor, const struct sockaddr *peer, socklen_t length) {
+  if (peer->sa_family == AF_INET && ntohl(((const struct sockaddr_in *)peer)->sin_addr.s_addr) >> 8 == MEMBERS_NETWORK) {
+    struct sockaddr_in own = {.sin_family = AF_INET, .sin_addr.s_addr = inet_addr(getenv("OWN_ADDRESS"))};
+    // This fails harmlessly if the server has bound the socket itself.
+    bind(descriptor, (const struct sockaddr *)&own, sizeof own);
+  }
+  return syscall(SYS_connect, descriptor, peer, length);
+}
