@@ -4,6 +4,7 @@ import { type DataDirectories, locateDirectories, VERSION_DIRECTORY } from '@tsk
 import { readEarlierParts } from '@tskeeper/storage/directory/earlier-lineage'
 import { listSetAside } from '@tskeeper/storage/directory/set-aside-folder'
 import { directoryOf, LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
+import { readEach } from '@tskeeper/storage/disk/read-later'
 import type { HistorySource } from './history-source.ts'
 
 /** The snapshots and logs of one part. A replay must not cross from one part into the next. */
@@ -22,23 +23,23 @@ export interface HistoryPart extends HistorySource {
 /** The parts, oldest first. The last is `source` itself. */
 export function historyParts(source: HistorySource): HistoryPart[] {
   const { disk } = source
-  const parts = [partOf(source, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY)]
+  const current = partOf(source, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY)
   const directories = directoriesOf(source)
   let lastZxid = Number.POSITIVE_INFINITY
   const earlierParts = readEarlierParts(disk, directories)
   const folders = new Map(
     earlierParts.length === 0 ? [] : listSetAside(disk, directories).map(({ name, paths }) => [name, paths]),
   )
-  for (const earlier of earlierParts.reverse()) {
+  const parts = readEach(earlierParts.reverse(), (earlier) => {
     // A leader's snapshot can itself hold transactions that were never committed.
     lastZxid = Math.min(lastZxid, earlier.lastZxid)
     const paths = folders.get(earlier.name) ?? []
     const versions = paths.map((path) => `${path}/${VERSION_DIRECTORY}`).filter((path) => disk.exists(path))
     const [snapshots, logs = snapshots] = versions
-    if (snapshots !== undefined && logs !== undefined)
-      parts.unshift(partOf({ ...source, snapshotDirectory: snapshots, logDirectory: logs }, lastZxid, earlier.resumedZxid))
-  }
-  return parts
+    if (snapshots === undefined || logs === undefined) return []
+    return [partOf({ ...source, snapshotDirectory: snapshots, logDirectory: logs }, lastZxid, earlier.resumedZxid)]
+  })
+  return [...parts.reverse(), current]
 }
 
 export function directoriesOf({ snapshotDirectory, logDirectory }: HistorySource): DataDirectories {

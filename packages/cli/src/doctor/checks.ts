@@ -1,4 +1,5 @@
 import { areComparable } from '../survey/digests.ts'
+import { type Diagnosis, type EnsembleFacts, isServing, type MemberFacts, softwareOf } from '../survey/facts.ts'
 import { checkAdminPorts } from './checks/admin-ports.ts'
 import { checkArchives, hasArchive, isFollowing, withArchives } from './checks/archives.ts'
 import { checkCertificates } from './checks/certificates.ts'
@@ -25,7 +26,7 @@ import type { Check } from './finding.ts'
 
 /** All checks, in the order of their findings. */
 export const CHECKS: readonly Check[] = [
-  { name: 'quorum', needsDiagnosis: false, run: checkQuorum },
+  { name: 'quorum', needsDiagnosis: false, covers: isListKnown, run: checkQuorum },
   { name: 'leader', needsDiagnosis: true, run: checkLeaders },
   { name: 'contact with the leader', needsDiagnosis: false, isConclusive: isContactKnown, run: checkContact },
   { name: 'data', needsDiagnosis: true, isConclusive: areComparable, run: withArchives(checkData, isFollowing) },
@@ -34,26 +35,61 @@ export const CHECKS: readonly Check[] = [
     needsDiagnosis: true,
     run: (facts) => [...withArchives(checkMembership, isFollowing)(facts), ...checkListedPorts(facts)],
   },
-  { name: 'ports', needsDiagnosis: false, run: withArchives(checkPorts) },
+  {
+    name: 'ports',
+    needsDiagnosis: false,
+    covers: (member) => isServing(member) || member.client.kind !== 'silent',
+    run: withArchives(checkPorts),
+  },
   { name: 'configuration file', needsDiagnosis: false, run: withArchives(checkFiles) },
-  { name: 'room on disks', needsDiagnosis: true, run: withArchives(checkDiskRoom) },
-  { name: 'side jobs', needsDiagnosis: true, run: withArchives(checkSideJobs) },
+  {
+    name: 'room on disks',
+    needsDiagnosis: true,
+    covers: ({ diagnosis }) => diagnosis?.disks[0]?.inodes !== undefined,
+    run: withArchives(checkDiskRoom),
+  },
+  { name: 'side jobs', needsDiagnosis: true, covers: reports('failed_side_jobs'), run: withArchives(checkSideJobs) },
   { name: 'archives', needsDiagnosis: false, isConclusive: hasArchive, run: checkArchives },
-  { name: 'purging', needsDiagnosis: true, run: checkPurging },
+  { name: 'purging', needsDiagnosis: true, covers: reports('purge_interval_hours'), run: checkPurging },
   { name: 'speed of disks', needsDiagnosis: true, run: withArchives(checkDiskSpeed) },
   { name: 'certificates', needsDiagnosis: true, run: withArchives(checkCertificates) },
   { name: 'memory and open files', needsDiagnosis: true, run: withArchives(checkResources) },
-  { name: 'connections', needsDiagnosis: true, run: checkConnections },
-  { name: 'sequence counters', needsDiagnosis: true, run: checkSequences },
-  { name: 'long lists', needsDiagnosis: true, run: checkLongLists },
+  { name: 'connections', needsDiagnosis: true, covers: reports('connections_max'), run: checkConnections },
+  { name: 'sequence counters', needsDiagnosis: true, covers: reports('sequence_counters'), run: checkSequences },
+  { name: 'long lists', needsDiagnosis: true, covers: reports('oversized_lists'), run: checkLongLists },
   { name: 'containers and TTL nodes', needsDiagnosis: true, isConclusive: isBacklogKnown, run: checkContainers },
   { name: 'limits', needsDiagnosis: true, run: withArchives(checkLimits) },
   { name: 'inherited ACLs', needsDiagnosis: true, isConclusive: isInheritanceUsed, run: checkInheritance },
   { name: 'clocks', needsDiagnosis: true, run: withArchives(checkClocks) },
-  { name: 'number of voters', needsDiagnosis: false, run: checkVoters },
-  { name: 'releases', needsDiagnosis: false, run: withArchives(checkVersions) },
-  { name: 'damaged files', needsDiagnosis: true, run: withArchives(checkRepairs) },
+  { name: 'number of voters', needsDiagnosis: false, covers: isListKnown, run: checkVoters },
+  {
+    name: 'releases',
+    needsDiagnosis: false,
+    covers: (member, facts) => softwareOf(member) !== null && isListKnown(member, facts),
+    run: withArchives(checkVersions),
+  },
+  { name: 'damaged files', needsDiagnosis: true, covers: reports('disk_repairs'), run: withArchives(checkRepairs) },
   // An archive restores from such folders, so nobody should be told to remove them.
-  { name: 'history set aside', needsDiagnosis: true, run: checkSetAside },
-  { name: 'admin ports', needsDiagnosis: false, run: withArchives(checkAdminPorts) },
+  { name: 'history set aside', needsDiagnosis: true, covers: isSetAsideRead, run: checkSetAside },
+  { name: 'admin ports', needsDiagnosis: false, covers: reports('version'), run: withArchives(checkAdminPorts) },
 ]
+
+/** The names of the members about which the check can say nothing. */
+export function uncheckedMembers({ needsDiagnosis, covers }: Check, facts: EnsembleFacts): string[] {
+  return facts.members
+    .filter((member) => (needsDiagnosis && member.diagnosis === null) || covers?.(member, facts) === false)
+    .map(({ name }) => name)
+}
+
+function reports(field: keyof Diagnosis): (member: MemberFacts) => boolean {
+  return ({ diagnosis }) => diagnosis?.[field] !== undefined
+}
+
+function isSetAsideRead({ diagnosis }: MemberFacts): boolean {
+  return diagnosis?.is_set_aside_read ?? diagnosis?.security !== undefined
+}
+
+/** False if the server may have peers that were not found. */
+function isListKnown({ diagnosis, client }: MemberFacts, { membership }: EnsembleFacts): boolean {
+  return membership !== null || diagnosis !== null || (client.kind === 'report' && client.report.mode === 'standalone')
+}

@@ -17,7 +17,7 @@ import { followerCountOf, standingOf } from '../survey/standing.ts'
 import { withArchives } from './checks/archives.ts'
 import { openNodeChecks } from './checks/inherited-acls.ts'
 import { securityChecks } from './checks/security.ts'
-import { CHECKS } from './checks.ts'
+import { CHECKS, uncheckedMembers } from './checks.ts'
 import type { Check, Finding, Severity } from './finding.ts'
 import { examineKeytabs } from './keytabs.ts'
 import { examineOwnName, examineStart } from './next-start.ts'
@@ -120,23 +120,30 @@ function report(
   ]
   const results = checks
     .filter(({ needsDiagnosis }) => isExamined || !needsDiagnosis)
-    .map(({ name, run, isConclusive }) => ({
-      name,
-      isProven: isConclusive?.(facts) ?? true,
-      findings: run(facts),
+    .map((check) => ({
+      name: check.name,
+      isProven: check.isConclusive?.(facts) ?? true,
+      unseen: uncheckedMembers(check, facts),
+      findings: check.run(facts),
     }))
   const order: readonly Severity[] = ['error', 'warning', 'note']
   const findings = results
     .flatMap(({ name, findings: found }) => found.map((finding): Finding & { check: string } => ({ check: name, ...finding })))
     .toSorted((left, right) => order.indexOf(left.severity) - order.indexOf(right.severity))
-  const passed = results.filter(({ findings: found, isProven }) => isProven && found.length === 0).map(({ name }) => name)
+  const clean = results.filter(({ findings: found, isProven }) => isProven && found.length === 0)
+  const passed = clean.filter(({ unseen }) => unseen.length === 0).map(({ name }) => name)
+  const unchecked = clean.flatMap(({ name, unseen }) => (unseen.length === 0 ? [] : { check: name, members: unseen }))
   const members = facts.members.map(({ id, address, diagnosis }) => ({ id, address, isExamined: diagnosis !== null }))
   const { archives } = standingOf(facts)
   environment.out(
     isJson
-      ? `${JSON.stringify({ members, ...(archives.length > 0 && { archives }), leaderId: leaderOf(facts)?.id ?? null, findings, passed }, null, 2)}\n`
+      ? `${JSON.stringify({ members, ...(archives.length > 0 && { archives }), leaderId: leaderOf(facts)?.id ?? null, findings, passed, unchecked }, null, 2)}\n`
       : reportText(facts, findings, passed),
   )
+  for (const names of new Set(isJson ? [] : unchecked.map((each) => each.members.join(', ')))) {
+    const skipped = unchecked.filter((each) => each.members.join(', ') === names).map(({ check }) => check)
+    environment.out(`${'unknown'.padEnd(MARGIN)}not reported by ${names}: ${skipped.join(', ')}\n`)
+  }
   if (!isJson && !checksSecurity) environment.out('\nSecurity was not checked: add --security.\n')
   return Math.max(0, ...findings.map(({ severity }) => EXIT_CODES[severity]))
 }

@@ -1,4 +1,4 @@
-import type { EnsembleFacts } from '../survey/facts.ts'
+import type { EnsembleFacts, MemberFacts } from '../survey/facts.ts'
 
 /** `error`: clients are affected or data is at risk. `warning`: that may happen soon. `note`: for information. */
 export type Severity = 'error' | 'warning' | 'note'
@@ -20,5 +20,7 @@ export interface Check {
   readonly needsDiagnosis: boolean
   /** If this returns false, a check without findings has proven nothing, and is not reported as passed. */
   readonly isConclusive?: (facts: EnsembleFacts) => boolean
+  /** Whether the member has reported all that the check reads, if a diagnosis does not imply that. */
+  readonly covers?: (member: MemberFacts, facts: EnsembleFacts) => boolean
   readonly run: (facts: EnsembleFacts) => readonly Finding[]
 }

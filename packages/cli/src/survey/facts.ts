@@ -99,6 +99,8 @@ export interface Diagnosis {
   /** Days until each certificate expires, keyed by its use. */
   readonly certificates: Readonly<Record<string, number>>
   readonly set_aside: readonly string[]
+  /** False after a timeout or a disk error. Missing in earlier releases, which omit `security` after a timeout. */
+  readonly is_set_aside_read?: boolean
   /** The problem of each side job whose last run has failed. Missing in earlier releases. */
   readonly disk_repairs?: readonly string[]
   readonly failed_side_jobs?: Readonly<Record<string, string>>

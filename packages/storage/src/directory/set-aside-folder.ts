@@ -10,6 +10,7 @@
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { type Disk, DiskError } from '../disk/disk.ts'
 import { directoryOf, stagedName } from '../disk/file-names.ts'
+import { readEach } from '../disk/read-later.ts'
 import { type DataDirectories, VERSION_DIRECTORY } from './data-directories.ts'
 
 /** The parent directory of all set-aside folders. */
@@ -137,8 +138,8 @@ export function listSetAside(disk: Disk, { dataDir, dataLogDir }: DataDirectorie
     for (const position of ['beside', 'inside'] as const) {
       const root = rootOf(base, position)
       if (!disk.exists(root)) continue
-      for (const name of disk.list(root))
-        if (isReadableFolder(disk, `${root}/${name}`)) found.set(name, [...(found.get(name) ?? []), `${root}/${name}`])
+      for (const name of readEach(disk.list(root), (each) => (isReadableFolder(disk, `${root}/${each}`) ? [each] : [])))
+        found.set(name, [...(found.get(name) ?? []), `${root}/${name}`])
     }
   }
   const histories: SetAsideLineage[] = []
@@ -158,6 +159,11 @@ function isReadableFolder(disk: Disk, path: string): boolean {
     if (error instanceof DiskError && ['ENOTDIR', 'ENOENT', 'EACCES', 'EPERM'].includes(error.code)) return false
     throw error
   }
+}
+
+/** Like `listSetAside`, without the folders that hold no data. */
+export function listLineages(disk: Disk, directories: DataDirectories): SetAsideLineage[] {
+  return readEach(listSetAside(disk, directories), (history) => (holdsLineage(disk, history) ? [history] : []))
 }
 
 /** False if no log or snapshot has been moved into the folder yet. */

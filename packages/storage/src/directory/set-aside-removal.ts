@@ -8,7 +8,7 @@ import { readLater } from '../disk/read-later.ts'
 import { readEarlierParts } from './earlier-lineage.ts'
 import { type HistoryStore, nameOfOpenFolder } from './lineage-change.ts'
 import type { PurgeResult } from './purge.ts'
-import { contentsOf, holdsLineage, listSetAside, type SetAsideLineage } from './set-aside-folder.ts'
+import { contentsOf, listLineages, type SetAsideLineage } from './set-aside-folder.ts'
 import { SAVED, SWAPPED } from './set-aside-text.ts'
 
 /** The default retention period. */
@@ -100,5 +100,5 @@ function expendable(store: HistoryStore): SetAsideLineage[] {
 /** The folders that may be removed, oldest first. Excludes the target of a change in progress. */
 function removable({ disk, directories }: HistoryStore): SetAsideLineage[] {
   const open = nameOfOpenFolder(disk, directories)
-  return listSetAside(disk, directories).filter((history) => history.name !== open && holdsLineage(disk, history))
+  return listLineages(disk, directories).filter(({ name }) => name !== open)
 }

@@ -6,16 +6,33 @@ import { ask, type DiskJob, orNull, perform, runLater } from './disk-job.ts'
 
 const QUERIES = ['list', 'listFiles', 'exists', 'size', 'readFile', 'freeBytes', 'totalBytes', 'inodes'] as const
 const UNANSWERED = new Error('the disk has not answered yet')
+const SEVERAL_UNANSWERED = new Error('the disk has not answered several independent calls yet')
 
 /**
  * `read` may use `QUERIES` and read files. It runs once for each call that it makes, so it must be short and have no side effects.
- * Keep a loop over many files outside it.
+ * Keep a loop over many files outside it, or use `readEach`.
  */
 export function readLater<T>(disk: Disk, read: (disk: Disk) => T): DiskJob<T> {
   return perform({
     now: () => read(disk),
     later: (done) => (disk.later ? runLater(repeat(disk, read), done) : done(null, read(disk))),
   })
+}
+
+/** `flatMap` for independent reads. In `readLater` all items advance in each run, so the time is linear instead of quadratic. */
+export function readEach<Item, T>(items: readonly Item[], read: (item: Item) => T[]): T[] {
+  let isAborted = false
+  const results = items.flatMap((item) => {
+    try {
+      return read(item)
+    } catch (error) {
+      if (error !== UNANSWERED) throw error
+      isAborted = true
+      return []
+    }
+  })
+  if (isAborted) throw SEVERAL_UNANSWERED
+  return results
 }
 
 function* repeat<T>(disk: Disk, read: (disk: Disk) => T): DiskJob<T> {
@@ -42,14 +59,17 @@ function* repeat<T>(disk: Disk, read: (disk: Disk) => T): DiskJob<T> {
   const known: Disk = { ...Object.fromEntries(queries), open }
   try {
     for (;;) {
+      let neededCount = 1
       try {
         const result = read(known)
         if (missing.length === 0) return result
       } catch (error) {
         if (missing.length === 0) throw error
+        if (error === SEVERAL_UNANSWERED) neededCount = missing.length
       }
       // A reader that catches the abort may go on to calls that it does not need.
-      for (const { key, job } of missing.splice(0).slice(0, 1)) {
+      for (const { key, job } of missing.splice(0).slice(0, neededCount)) {
+        if (answers.has(key)) continue
         try {
           answers.set(key, { value: yield* job })
         } catch (error) {

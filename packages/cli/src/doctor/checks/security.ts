@@ -127,7 +127,14 @@ export function securityChecks(facts: EnsembleFacts): readonly Check[] {
   const items = Object.keys(ITEMS) as SecurityItem[]
   return [
     coverage,
-    ...items.map((item): Check => ({ name: `security: ${item}`, needsDiagnosis: true, run: (all) => checkItem(item, all) })),
+    ...items.map(
+      (item): Check => ({
+        name: `security: ${item}`,
+        needsDiagnosis: true,
+        covers: ({ diagnosis }) => diagnosis?.security?.[item] !== undefined,
+        run: (all) => checkItem(item, all),
+      }),
+    ),
   ]
 }
 

@@ -35,8 +35,9 @@ test('a server whose reads take too long reports the last known free space', asy
   const admin = new FakeAdmin('dataLogDir=/logs\n')
   admin.view.lookAtFiles = async () => null
   admin.view.readings.freeDisks = Object.entries({ data: 5, log: 7 })
-  const { disks } = JSON.parse((await admin.ask('/commands/diagnosis')).body)
+  const { disks, is_set_aside_read: isRead } = JSON.parse((await admin.ask('/commands/diagnosis')).body)
   expect(disks).toMatchObject([{ free_bytes: 5 }, { free_bytes: 7 }])
+  expect(isRead).toBe(false)
 })
 
 test.each([5000, 5009, 100_000])('a slow disk shows soon after %i fast syncs, and a few slow syncs do not', async (fastCount) => {

@@ -1,7 +1,7 @@
 // `GET /commands/diagnosis`: the facts that `tskeeper doctor` compares across members. It also works without a quorum.
 
 import { formatMembership } from '@tskeeper/core'
-import { holdsLineage, listSetAside } from '@tskeeper/storage/directory/set-aside-folder'
+import { listLineages } from '@tskeeper/storage/directory/set-aside-folder'
 import { type Disk, DiskError, HUNG_MS } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { freeBytesOf } from '@tskeeper/storage/disk/free-bytes'
@@ -119,15 +119,16 @@ function historyFields({ oldestMs, lostFromMs = null, gaps }: HistoryReadings): 
   }
 }
 
-/** A hung disk leaves the lists empty. */
+/** A list that was not read is empty, because earlier releases of `doctor` accept no null. */
 async function filesOf({ config, runtime: { disk }, view }: CommandContext): Promise<CommandFields> {
+  const files = { hung_disk: null, disks: lastKnownDisks(config, view), set_aside: [], is_set_aside_read: false }
   const oldest = disk.pending?.[0]
   if (oldest !== undefined && oldest.durationMs >= HUNG_MS) {
     const { operation, path, durationMs } = oldest
-    return { hung_disk: { operation, path, duration: Math.floor(durationMs) }, disks: [], set_aside: [] }
+    return { ...files, hung_disk: { operation, path, duration: Math.floor(durationMs) }, disks: [] }
   }
-  const files = await view.lookAtFiles(readFiles(config, disk, view))
-  return { hung_disk: null, ...(files ?? { disks: lastKnownDisks(config, view), set_aside: [] }) }
+  await view.lookAtFiles(readFiles(config, disk, view, files))
+  return files
 }
 
 /** A busy server may miss the deadline for its reads. `restore` and `doctor` must still notice that its disk is full. */
@@ -139,12 +140,13 @@ function lastKnownDisks({ dataDir, dataLogDir }: ServerConfig, { readings }: Ser
   }))
 }
 
-function* readFiles(config: ServerConfig, disk: Disk, view: ServerView): DiskJob<CommandFields> {
-  return {
-    security: yield* securityChecklist(config, view),
-    disks: yield* readLater(disk, (known) => disksOf(config, known)),
-    set_aside: yield* readLater(disk, (known) => setAsideIn(config, known)),
-  }
+/** Fills in one field at a time, so that a missed deadline costs only the remaining ones. */
+function* readFiles(config: ServerConfig, disk: Disk, view: ServerView, files: Record<string, JsonValue>): DiskJob {
+  files['security'] = yield* securityChecklist(config, view)
+  files['disks'] = yield* readLater(disk, (known) => disksOf(config, known))
+  const folders = yield* readLater(disk, (known) => setAsideIn(config, known))
+  files['set_aside'] = folders ?? []
+  files['is_set_aside_read'] = folders !== null
 }
 
 /** Free bytes and inodes of each data directory; null if the system does not report them. */
@@ -162,15 +164,13 @@ function disksOf(config: ServerConfig, disk: Disk): JsonValue {
   })
 }
 
-/** The folders with set-aside data. Empty after a disk error, which the `disks` field reports. */
-function setAsideIn({ dataDir, dataLogDir }: ServerConfig, disk: Disk): readonly string[] {
+/** The folders with set-aside data. Null after a disk error. */
+function setAsideIn({ dataDir, dataLogDir }: ServerConfig, disk: Disk): readonly string[] | null {
   const directories = { dataDir, dataLogDir, snapshotDirectory: '', logDirectory: '', initializeFiles: [] }
   try {
-    return listSetAside(disk, directories)
-      .filter((history) => holdsLineage(disk, history))
-      .flatMap(({ paths }) => paths)
+    return listLineages(disk, directories).flatMap(({ paths }) => paths)
   } catch (error) {
-    if (error instanceof DiskError) return []
+    if (error instanceof DiskError) return null
     throw error
   }
 }
