@@ -175,7 +175,7 @@ test('a member moves to a new address with its disk', { timeout: 60_000 }, async
 })
 
 test('an archive is added, reported when it stops, and never becomes a voter', { timeout: 180_000 }, async () => {
-  const { run, json, address, read, launch, start, servers } = await setUp(1)
+  const { run, json, address, path, read, launch, start, servers } = await setUp(1)
   await start()
   const add = `member add 2 ${address(2)} --config server-1/zoo.cfg`
   expect(await run(`${add} --retain 3d`)).toEqual(refusal('needs --archive'))
@@ -185,6 +185,8 @@ test('an archive is added, reported when it stops, and never becomes a voter', {
   await launch('member-2', 2)
   const added = { outcome: 'done', voters: { count: 1 } }
   expect([await json(`${add} --archive --retain 36h`), await json(`${add} --archive`)]).toMatchObject([added, added])
+  expect((await run(`${add} --archive --retain 9d`)).text).toContain('--retain changes no existing zoo.cfg')
+  expect([(await json(`${add} --archive --dir again`)).folder, existsSync(path('again'))]).toEqual([null, false])
   expect(await run(add)).toEqual(refusal('Server 2 is an archive'))
   expect(await json('status --wait')).toMatchObject({ members: [{ id: 1 }], archives: [{ id: 2, isUp: true, problem: null }] })
   expect((await run('doctor')).text).not.toMatch(/server 2/i)
@@ -208,7 +210,11 @@ test('an archive is added, reported when it stops, and never becomes a voter', {
   const { code, text } = await run('status --wait --timeout 0')
   expect([code, text]).toEqual([0, expect.stringMatching(/^2 +127.0.0.1 +archive, absent +- +3 /m)])
   expect((await run('doctor')).text).toContain('Server 2 is an archive. The leader is not in contact with it.')
+  expect((await run(`${add} --archive --retain 9d --no-wait`)).text).toContain('--retain changes no existing zoo.cfg')
+  expect(await json(`${add} --archive --retain 9d --dir again --no-wait`)).toMatchObject({ folder: path('again') })
+  expect(read('again/zoo.cfg')).toMatch(/^history.retain=9d$/m)
   expect(await json('member remove 2')).toMatchObject(added)
+  expect((await run('member remove 2 --config first.cfg')).text).toContain('ignores --config')
 })
 
 test('one voter becomes two, and the last one stays', { timeout: 60_000 }, async () => {

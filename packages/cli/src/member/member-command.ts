@@ -85,6 +85,8 @@ export async function runMember(args: readonly string[], environment: Environmen
   if (values.archive && action !== 'add') throw new CommandError(`--archive is an option of member add, not of member ${action}`)
   checkRetain(values.retain, values.archive === true)
   const connector = await Connector.open(values, values.json ? withTextOnStderr(environment) : environment)
+  for (const name of ['config', 'dir', 'data-dir', 'no-wait'] as const)
+    if (action === 'remove' && values[name] !== undefined) connector.warn(`member remove ignores --${name}`)
   const start = await startOf(connector)
   const job = new Job(Number(id), values, start, await look(start, null, connector), connector)
   const result = action === 'remove' ? await job.remove() : await job.join(action === 'replace', address)
@@ -111,6 +113,8 @@ class Job {
   private sentFrom: View | null = null
   /** The members whose lists `membersWhere` could not read. */
   private unreadIds: number[] = []
+  /** An earlier run has finished adding this member. */
+  private isRepeated = false
 
   constructor(id: number, options: Options, start: Start, view: View, connector: Connector) {
     this.id = id
@@ -163,7 +167,9 @@ class Job {
     const { id } = this
     const newcomer = await this.prepare(isReplacement, address)
     const { member, next, config, settings } = newcomer
-    const files = { folder: resolve(config, '..'), filesToCopy: filesToCopy(settings, this.environment.workingDirectory) }
+    const folder = resolve(config, '..')
+    const toCopy = filesToCopy(settings, this.environment.workingDirectory)
+    const files = (): object => ({ folder: existsSync(config) ? folder : null, filesToCopy: toCopy })
     const line = lineOf(member)
     const isHostChecked = settings.get('quorum.auth.kerberos.servicePrincipal')?.includes('_HOST') === true
     const observer: Member = { ...member, role: 'observer' }
@@ -186,7 +192,7 @@ class Job {
         continue
       }
       const own = await lookAt(newcomer, this.view, this.connector)
-      if (own?.facts.diagnosis != null) await this.requireProtections([own.facts])
+      const isCompared = own?.facts.diagnosis != null && (await this.compareSettings([own.facts]))
       // Such a server follows, but no member could follow it.
       const loopback = own?.facts.diagnosis?.loopback_only
       if (loopback != null) throw new CommandError(`${loopback} ${LOOPBACK_REMEDY}\nRun the same command again to continue.`)
@@ -198,21 +204,26 @@ class Job {
               own?.facts.diagnosis?.phase,
             )
           : own !== undefined && isReliable(own) && own.lag === 0 && own.role !== 'standalone')
+      // An archive serves no clients, and does not report its settings.
+      if (isInSync && !isCompared && !isArchive(member))
+        this.connector.warn(
+          `the settings of server ${id} could not be compared with the members', because an admin port did not report them`,
+        )
       if (isInSync && isListed && pending.length === 0) {
         if (isReplacement && !this.isManual && !(await this.record(recordNewDisk(id, this.view, this.connector)))) continue
         if (!(await this.confirm())) continue
-        rmSync(unfinishedMarker(files.folder, isReplacement), { force: true })
+        rmSync(unfinishedMarker(folder, isReplacement), { force: true })
         return {
           ...this.report('done', membership, `Server ${id} is ${isArchive(member) ? 'an archive' : 'a member'}, and in sync.`),
-          ...files,
+          ...files(),
         }
       }
-      if (!isInSync && !isExplained) this.explainStart(newcomer, files.filesToCopy)
+      if (!isInSync && !isExplained) this.explainStart(newcomer, toCopy)
       isExplained = true
       if (this.isManual && (!isListed || pending.length > 0))
         return {
           ...this.report('manual', next, this.manualSteps(`When server ${id} runs, write the line ${line} into`, pending)),
-          ...files,
+          ...files(),
         }
       if (isInSync) {
         this.requireQuorum(
@@ -224,7 +235,7 @@ class Job {
           throw new CommandError(`Another server has become server ${id} meanwhile: ${lineOf(listed)}`)
         await this.send({ joining: member })
       } else if (this.options['no-wait'])
-        return { ...this.report('prepared', next, `When server ${id} runs, repeat this command without --no-wait.`), ...files }
+        return { ...this.report('prepared', next, `When server ${id} runs, repeat this command without --no-wait.`), ...files() }
       else await this.pause(`server ${id} to be in sync. ${own?.whyDetached ?? (own?.isUp === false ? whyNot(own.facts) : '')}`)
     }
   }
@@ -283,7 +294,15 @@ class Job {
     // Only the change itself proves the permission, which may also come from a certificate or an address.
     if (isMoved && !this.isManual && !options.auth && !environment.variables['TSKEEPER_AUTH'])
       connector.warn("the change of the list usually needs a login. Set TSKEEPER_AUTH='digest super:PASSWORD'")
-    if (isReplacement || isMoved || isResumed) {
+    this.isRepeated = !isReplacement && !isMoved && !isResumed
+    for (const name of ['retain', 'data-dir'] as const)
+      if (this.isRepeated && options[name] !== undefined)
+        connector.warn(
+          `server ${id} is listed already, and --${name} changes no existing zoo.cfg. To change it, edit that file and restart the server`,
+        )
+    if (!this.isRepeated) {
+      if (!existsSync(folder) && options.archive && (await lookAt(newcomer, view, connector))?.facts.diagnosis != null)
+        connector.warn(`server ${id} runs already, and keeps its retention and other settings until you start it from ${folder}`)
       const inFile = readSettings(path)
       const flagKeys = [...source.keys()].filter((key) => !inFile.has(key))
       const lacking = writeFolder(newcomer, flagKeys)
@@ -297,6 +316,13 @@ class Job {
 
   private explainStart(newcomer: Newcomer, files: ReturnType<typeof filesToCopy>): void {
     const { id, host, config, data, dataDir, settings } = newcomer
+    if (this.isRepeated) {
+      if (!this.options.archive) return
+      if (!existsSync(config)) writeFolder(newcomer)
+      this.environment.out(
+        `Server ${id} is listed already. If it still has its data, keep that and let it catch up. Otherwise:\n`,
+      )
+    }
     const logs =
       data !== dataDir && settings.has('dataLogDir')
         ? `Create the empty directory ${settings.get('dataLogDir')} for that server's user.\n`
@@ -313,15 +339,18 @@ class Job {
     )
   }
 
-  /** The operator may have started the server with another file than the one in its folder. */
-  private async requireProtections(newcomer: View['members']): Promise<void> {
-    const others = this.view.members.filter(({ id }) => id !== this.id)
+  /** The operator may have started the server with another file than the one in its folder. Returns false if that is unknown. */
+  private async compareSettings(newcomer: View['members']): Promise<boolean> {
     const [own] = await askSettings(newcomer, this.connector)
-    const missing = own === undefined ? [] : accessDifferences(own, await askSettings(others, this.connector))
+    if (own === undefined) return false
+    const others = this.view.members.filter(({ id }) => id !== this.id)
+    const running = await askSettings(others, this.connector)
+    const missing = accessDifferences(own, running)
     if (missing.length > 0)
       throw new CommandError(
         `Stop server ${this.id} now: it differs from the members in ${missing.join(', ')}. Start it from its new folder`,
       )
+    return running.length > 0
   }
 
   private requireLeader(): void {
