@@ -20,7 +20,7 @@ import { listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/sto
 import { CorruptLogError, LogGapError } from '@tskeeper/storage/log/corrupt-log-error'
 import { EpochGaps } from '@tskeeper/storage/log/epoch-gaps'
 import { ANY_ENTRY_LENGTH, LogCursor } from '@tskeeper/storage/log/log-cursor'
-import { type OnLogEntry, readTxnLogs } from '@tskeeper/storage/log/txn-log-reader'
+import { findTruncatedLogs, type OnLogEntry, readTxnLogs } from '@tskeeper/storage/log/txn-log-reader'
 import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
 import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
 import { IGNORING_TARGET, type SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
@@ -65,8 +65,10 @@ export class ReplayReport {
   /** The largest request, as far as its transaction shows it. */
   longestWriteBytes = 0
   hasTtlWrites = false
-  /** The logs end within the fuzzy range of the last snapshot. */
+  /** The logs end within the fuzzy range of the last snapshot, or before an unusable one. */
   lacksLogs = false
+  /** See `findTruncatedLogs`. */
+  truncatedLogs: string[] = []
   lastTree: TreeSurvey | null = null
 }
 
@@ -81,6 +83,7 @@ export async function checkReplay(source: HistorySource, hooks: ReplayHooks): Pr
   let period: Period | null = null
   for (const part of historyParts(source)) {
     period = await new PartCheck(part, report, hooks).run(period)
+    if (part.lastZxid === Number.POSITIVE_INFINITY) report.truncatedLogs = findTruncatedLogs(part.disk, part.logs)
     if (part.lastZxid >= part.resumedZxid) continue
     period = null
     report.skipped.push(gapText(part.lastZxid, part.resumedZxid))
@@ -149,12 +152,12 @@ class PartCheck {
     this.period = null
     const next = await this.load(this.snapshotsFrom(database.lastZxid))
     if (next?.file?.zxid !== database.lastZxid) this.report.skipped.push(gapText(database.lastZxid, next?.file?.zxid, cause))
-    return next ?? this.finish(tree)
+    return next ?? this.finish(tree, this.report.corrupt.length === 0)
   }
 
-  private finish({ database, heldZxid, file }: Tree): null {
-    this.report.lacksLogs = database.lastZxid < heldZxid
-    if (this.report.lacksLogs)
+  private finish({ database, heldZxid, file }: Tree, isEndMissing = false): null {
+    this.report.lacksLogs = isEndMissing || database.lastZxid < heldZxid
+    if (database.lastZxid < heldZxid)
       this.report.skipped.push(
         `the transactions up to ${hexText(heldZxid)}, of which the fuzzy ${file?.name} may hold only a part: the logs lack them`,
       )

@@ -9,12 +9,13 @@ import { newDatabase, PastTree } from '@tskeeper/history/past-tree'
 import { ReadOnlyDisk } from '@tskeeper/history/read-only-disk'
 import { lastReplaced } from '@tskeeper/history/replaced-history'
 import { epochOf, hexText, isSuccessor, messageOf, silentLogger } from '@tskeeper/protocol/basics'
+import { txnTimeMs } from '@tskeeper/protocol/server'
 import { loadRecord } from '@tskeeper/storage/directory/disk-inspection'
 import { recover } from '@tskeeper/storage/directory/recovery'
 import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
 import { LOG_PREFIX, listStoredFiles, parseFileZxid, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { LogGapError } from '@tskeeper/storage/log/corrupt-log-error'
-import { readTxnLogs } from '@tskeeper/storage/log/txn-log-reader'
+import { findTruncatedLogs, readTxnLogs, selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { isPlausibleSnapshot, listPlausibleSnapshots, snapshotName } from '@tskeeper/storage/snapshot/snapshot-format'
 import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { nodeRuntime } from './runtime/node/node-runtime.ts'
@@ -33,6 +34,8 @@ export interface Replayed {
   readonly isExact?: boolean
   readonly moment?: ResolvedMoment | null
   readonly lacksLogs?: boolean
+  readonly truncatedLogs?: readonly string[]
+  readonly lastTransactionMs?: number | null
 }
 
 /** Builds the state of a directory at `moment`, or its latest state. */
@@ -45,8 +48,15 @@ export async function replay(disk: Disk, directory: string, logDirectory: string
       const logs = earlier.logPath === null ? '' : ` --logs ${earlier.logPath}`
       throw new HistoryError(`${messageOf(error)}. The history from before the last restore is in ${earlier.path}${logs}`)
     })
-    return { database: tree.database, replayedCount: tree.replayedCount, isExact: tree.isExact, moment: resolved }
+    return {
+      database: tree.database,
+      replayedCount: tree.replayedCount,
+      isExact: tree.isExact,
+      moment: resolved,
+      lastTransactionMs: resolved?.timeMs ?? null,
+    }
   }
+  let lastTransactionMs: number | null = null
   try {
     const directories = { dataDir: '', dataLogDir: '', snapshotDirectory: directory, logDirectory, initializeFiles: [] }
     const record = loadRecord({ disk, directories, member: null })
@@ -61,7 +71,9 @@ export async function replay(disk: Disk, directory: string, logDirectory: string
           return { database: restored, target: new DatabaseRestorer(restored) }
         },
         createFresh: () => newDatabase(true),
-        replay: apply,
+        replay(restored, bytes, start, end) {
+          lastTransactionMs = apply(restored, bytes, start, end)
+        },
       },
       isAutocreateAllowed: false,
       isEmptySnapshotTrusted: false,
@@ -71,8 +83,9 @@ export async function replay(disk: Disk, directory: string, logDirectory: string
     })
     const finishedAt = Math.max(snapshot?.digest?.zxid ?? 0, snapshot?.lastProcessedZxid ?? 0)
     const lacksLogs = Math.max(finishedAt, record?.floor ?? 0) > lastZxid
+    const truncatedLogs = findTruncatedLogs(disk, selectLogFiles(listStoredFiles(disk, logDirectory, LOG_PREFIX), lastZxid))
     // Only the digests show a log that is missing at the end of an epoch, or logs of another history.
-    return { database, replayedCount, lacksLogs, isExact: !database.isDigestDifferent }
+    return { database, replayedCount, lacksLogs, truncatedLogs, lastTransactionMs, isExact: !database.isDigestDifferent }
   } catch (error) {
     if (!(error instanceof LogGapError)) throw error
     const [snapshot] = listPlausibleSnapshots(disk, directory, 1)
@@ -176,6 +189,9 @@ class FileAsDirectory extends ReadOnlyDisk {
 
 const READING = { logger: silentLogger, entryLengthMax: LENGTH_MAX, isStartTrusted: false } as const
 
-function apply(database: Database, bytes: Uint8Array, start: number, end: number): void {
-  database.apply(bytes, new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength), start, end)
+/** Returns the transaction's time. */
+function apply(database: Database, bytes: Uint8Array, start: number, end: number): number {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  database.apply(bytes, view, start, end)
+  return txnTimeMs(view, start)
 }

@@ -35,6 +35,7 @@ const OWNER_FROM_END = 16
 const PZXID_FROM_END = 8
 const CVERSION_FROM_END = 24
 const CTIME_FROM_END = 44
+const MZXID_FROM_END = 52
 const CZXID_FROM_END = 60
 /** The offset of the ACL id from the end of a node. It precedes the 60 bytes of the Stat. */
 const ACL_ID_FROM_END = 68
@@ -54,8 +55,12 @@ export interface Backup {
   readonly zxid: number
   /** The number of nodes, counted as `mntr` does. */
   readonly nodeCount: number
-  /** The time of the latest change of a node, in milliseconds since 1970; 0 if there was none. */
+  /** The time of the latest create or setData among its nodes, in milliseconds since 1970; 0 if there was none. */
   readonly newestMs: number
+  /** Null if unknown: a snapshot records no time for a deletion, an ACL or a session. */
+  readonly lastTransactionMs?: number | null
+  /** See `findTruncatedLogs`. */
+  readonly truncatedLogs?: readonly string[]
   readonly sessionIds: ReadonlySet<bigint>
   /** The number of logged transactions that were replayed onto the snapshot; null for a snapshot file. */
   readonly replayedCount: number | null
@@ -169,6 +174,7 @@ async function lookThrough(path: string, replayedCount: number | null, isEndRequ
     // Servers count the root twice.
     nodeCount: nodeCount + 1,
     newestMs: target.newestMs,
+    lastTransactionMs: target.newestZxid === target.zxid ? target.newestMs : null,
     sessionIds: target.sessionIds,
     replayedCount,
     isExact: true,
@@ -202,6 +208,7 @@ async function* piecesOf(path: string): AsyncGenerator<Uint8Array> {
 class LookingTarget implements SnapshotTarget {
   zxid = 0
   newestMs = 0
+  newestZxid = 0
   readonly sessionIds = new Set<bigint>()
   readonly pathsWithoutAcl: string[] = []
   isRootOpen = false
@@ -223,7 +230,10 @@ class LookingTarget implements SnapshotTarget {
     const { view, end } = reader
     const changedMs = numberAt(view, end - MTIME_FROM_END)
     // Ignore the nodes below /zookeeper, which servers change themselves.
-    if (changedMs > this.newestMs && !pathOf(reader).startsWith('/zookeeper/')) this.newestMs = changedMs
+    if (changedMs >= this.newestMs && !pathOf(reader).startsWith('/zookeeper/')) {
+      this.newestMs = changedMs
+      this.newestZxid = Math.max(this.newestZxid, numberAt(view, end - MZXID_FROM_END))
+    }
     if (!this.aclIds.has(numberAt(view, end - ACL_ID_FROM_END))) this.pathsWithoutAcl.push(pathOf(reader))
     if (reader.sliceLength <= 0) this.isRootOpen = this.openAclIds.has(numberAt(view, end - ACL_ID_FROM_END))
     const owner = view.getBigInt64(end - OWNER_FROM_END)

@@ -43,6 +43,8 @@ const START_ATTEMPTS_MAX = 5
 export interface VerifyOptions {
   /** All paths are absolute. */
   readonly path: string
+  /** `path` is the copy of a stream, which may have been cut between two sections. */
+  readonly isPiped?: boolean
   readonly logPath: string | null
   readonly configPath: string | null
   readonly workingDirectory: string
@@ -87,7 +89,10 @@ export async function verify(options: VerifyOptions): Promise<Verification> {
   } catch (error) {
     if (!(error instanceof UnusableSnapshotError)) throw error
     const start = { problem: 'it has no usable snapshot', memoryBytes: null, warnings: [] }
-    return { ...summaryOf(new ReplayReport(), [], start), corrupt: [`${path}: ${error.message}`] }
+    return {
+      ...summaryOf(new ReplayReport(), [], start),
+      corrupt: [`${options.isPiped ? 'the piped backup' : path}: ${error.message}`],
+    }
   }
   const { config } = stage(source, options, lines)
   const report = await checkReplay(source, { progress, collect })
@@ -112,15 +117,15 @@ export async function verify(options: VerifyOptions): Promise<Verification> {
 }
 
 function summaryOf(report: ReplayReport, settings: readonly NeededSetting[], start: TrialStart): Verification {
-  const { loaded, replayed, digests, mismatches, corrupt, skipped, lacksLogs, restorable } = report
-  return { loaded, replayed, digests, mismatches, corrupt, skipped, lacksLogs, restorable, settings, start }
+  const { loaded, replayed, digests, mismatches, corrupt, skipped, lacksLogs, truncatedLogs, restorable } = report
+  return { loaded, replayed, digests, mismatches, corrupt, skipped, lacksLogs, truncatedLogs, restorable, settings, start }
 }
 
 async function openSource(disk: Disk, options: VerifyOptions, lines: ReadonlyMap<string, string>): Promise<HistorySource> {
   const { path, logPath, workingDirectory } = options
   if (!disk.exists(path)) throw new HistoryError(`There is nothing at ${path}`)
   if (!isDirectory(disk, path)) {
-    const snapshot = asStoredFile(disk, { path, zxid: (await openBackup(path, null, '')).zxid })
+    const snapshot = asStoredFile(disk, { path, zxid: (await openBackup(path, null, '', null, options.isPiped)).zxid })
     const logFiles = logPath === null ? [] : listStoredFiles(disk, versionDirectory(disk, logPath), LOG_PREFIX)
     const overlay = new OverlayDisk(disk)
     for (const file of [snapshot, ...logFiles]) overlay.link(file.path, `${BACKUP_DIRECTORY}/${VERSION_DIRECTORY}/${file.name}`)

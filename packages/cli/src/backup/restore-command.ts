@@ -1,10 +1,8 @@
 // `tskeeper restore`: restores a backup to all members. The server replaces the data (see `data-replacement.ts`). This command
 // validates the backup, shows what it would replace, asks for confirmation, and finally compares the members.
 
-import { createWriteStream, existsSync, statSync } from 'node:fs'
-import { join } from 'node:path'
-import { pipeline } from 'node:stream/promises'
-import { hexText, messageOf } from '@tskeeper/protocol/basics'
+import { existsSync, statSync } from 'node:fs'
+import { hexText } from '@tskeeper/protocol/basics'
 import {
   type Backup,
   CorruptSnapshotError,
@@ -20,13 +18,13 @@ import { isAgreedTo } from '../command/question.ts'
 import { missingText, pointText } from '../history/past-doubt.ts'
 import { askEnsemble } from '../survey/ask-ensemble.ts'
 import { checkDefaultServer } from '../survey/find-ensemble.ts'
+import { isPipe, receive, refuseOtherFormat, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
 import { comparisonOf } from './comparison.ts'
 import { type Forecast, forecastOf, skipsEpochs, withOwnReports } from './forecast.ts'
 import { type RestoreArguments, readRestoreArguments } from './restore-options.ts'
 import { backupText, replacedText } from './restore-text.ts'
 import { checkRoom } from './room.ts'
 import { sessionForecast } from './sessions.ts'
-import { trailingBytesWarning } from './trailing-bytes.ts'
 import { upload } from './upload.ts'
 import { makeWorkDirectory } from './work-directory.ts'
 
@@ -62,9 +60,11 @@ async function readBackup(
   workDirectory: string,
   environment: Environment,
 ): Promise<Backup> {
-  const isPiped = backup === '-'
-  const source = isPiped ? await receive(join(workDirectory, 'stdin')) : backup
+  const isPiped = isPipe(backup)
+  const name = backup === '-' ? 'The backup on stdin' : backup
+  const source = isPiped ? await receive(backup, workDirectory) : backup
   for (const path of [source, logs]) if (path !== null && !existsSync(path)) throw new CommandError(`There is nothing at ${path}`)
+  await refuseOtherFormat(source, name)
   try {
     const opened = await openBackup(source, logs, workDirectory, moment, isPiped)
     const warning = statSync(source).isFile() ? await trailingBytesWarning(source) : null
@@ -77,18 +77,8 @@ async function readBackup(
       error instanceof CorruptSnapshotError ||
       error instanceof StartupError
     if (!isItsFault) throw error
-    throw new CommandError(`${isPiped ? 'The backup on stdin' : backup} cannot be restored: ${error.message}`)
+    throw new CommandError(`${name} cannot be restored: ${error.message}`)
   }
-}
-
-/** The whole stream is stored and checked before a server gets any of it. */
-async function receive(path: string): Promise<string> {
-  if (process.stdin.isTTY)
-    throw new CommandError('With -, the backup must come from a file or a program, but stdin is a terminal')
-  await pipeline(process.stdin, createWriteStream(path, { mode: 0o600 })).catch((error: unknown) => {
-    throw new CommandError(`Cannot copy stdin to ${path}: ${messageOf(error)}. Nothing was changed`)
-  })
-  return path
 }
 
 async function restore(
@@ -102,6 +92,7 @@ async function restore(
   if (backup.moment?.missing) environment.error(missingText(backup.moment))
   if (!backup.isExact) environment.error(INEXACT)
   if (backup.lacksLogs) environment.error(LOGS_LACKING)
+  for (const path of backup.truncatedLogs ?? []) environment.error(`Warning: ${truncatedLogText(path)}\n`)
   if (backup.isWithoutLogs) environment.error(`Warning: ${given.logs ?? given.backup} ${NO_LOGS}`)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
   const { server, forecast } = await chooseServer(given, environment)

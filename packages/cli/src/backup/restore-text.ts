@@ -8,11 +8,18 @@ const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 const DAY_MS = 24 * HOUR_MS
 
-export function backupText({ zxid, nodeCount, newestMs, sessionIds, replayedCount }: Backup, nowMs: number): string {
+export function backupText(backup: Backup, nowMs: number): string {
+  const { zxid, nodeCount, sessionIds, replayedCount } = backup
   const state = replayedCount === null ? '' : `, with ${counted(replayedCount, 'transaction')} replayed from its logs`
-  const age =
-    newestMs === 0 ? 'nothing in it was ever changed' : `its last change was ${ageText(nowMs - newestMs)} (${timeText(newestMs)})`
-  return `Backup:    ${counted(nodeCount, 'node')} and ${counted(sessionIds.size, 'session')} of zxid 0x${zxid.toString(16)}${state}; ${age}\n`
+  return `Backup:    ${counted(nodeCount, 'node')} and ${counted(sessionIds.size, 'session')} of zxid 0x${zxid.toString(16)}${state}; ${dateText(backup, nowMs)}\n`
+}
+
+function dateText({ zxid, newestMs, lastTransactionMs }: Backup, nowMs: number): string {
+  const when = (timeMs: number): string => `${ageText(nowMs - timeMs)} (${timeText(timeMs)})`
+  if (lastTransactionMs)
+    return `its last ${lastTransactionMs === newestMs ? 'change' : 'transaction'} was ${when(lastTransactionMs)}`
+  if (newestMs === 0) return zxid === 0 ? 'nothing in it was ever changed' : 'it has no value to date it by'
+  return `its newest value was written ${when(newestMs)}, but it may include later deletions and ACL changes`
 }
 
 export function replacedText(

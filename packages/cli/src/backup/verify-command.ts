@@ -1,5 +1,6 @@
 // `tskeeper verify`: shows on an operator's own files that this server computes the same tree, and would start with them.
 
+import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { messageOf, shownText } from '@tskeeper/protocol/basics'
 import { parseLaunchArguments } from '@tskeeper/server/internal/config/index'
@@ -9,6 +10,8 @@ import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { withoutSecrets } from '../command/secrets.ts'
 import { timeText } from '../text/moment-text.ts'
+import { isPipe, receive, refuseOtherFormat, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
+import { makeWorkDirectory } from './work-directory.ts'
 
 const EXIT_FINDING = 1
 const EXIT_NOT_CHECKED = 2
@@ -18,10 +21,11 @@ const LINES_MAX = 10
 
 const SYNTAX = {
   command: 'tskeeper verify',
-  operands: 'DIRECTORY|BACKUP',
+  operands: 'DIRECTORY|BACKUP|-',
   description:
     "Replays a data directory of Apache's server or tskeeper from its oldest snapshot, compares the tree with the digests in the logs, " +
     'and says whether a server would start with it. It writes nothing and opens no connection, so the server may be running.\n' +
+    'With -, a backup is read from stdin into a temporary file.\n' +
     'Exit code: 0 if no problem was found, 1 if one was, 2 if the files could not be checked.',
   options: {
     logs: { value: 'DIRECTORY', help: 'the dataLogDir or its copy, if it differs from the data directory' },
@@ -41,14 +45,21 @@ export async function runVerify(args: readonly string[], environment: Environmen
     const { logs, config, json } = given.values
     const [path, ...more] = given.positionals
     if (!path || more.length > 0) throw new CommandError('Name one data directory or backup: tskeeper verify ./copy-of-zk1')
+    const named = path === '-' ? path : resolve(workingDirectory, path)
+    using work = isPipe(named) ? makeWorkDirectory('verify') : null
+    const source = work === null ? named : await receive(named, work.path)
+    await refuseOtherFormat(source, path === '-' ? 'The backup on stdin' : path)
     const result = await verify({
-      path: resolve(workingDirectory, path),
+      path: source,
+      isPiped: work !== null,
       logPath: logs === undefined ? null : resolve(workingDirectory, logs),
       configPath: config === undefined ? null : resolve(workingDirectory, config),
       workingDirectory,
       properties: parseLaunchArguments([], variables).properties,
       progress: (text) => environment.progress?.(text),
     })
+    const warning = result.loaded !== null && statSync(source).isFile() ? await trailingBytesWarning(source) : null
+    if (warning !== null) environment.error(warning)
     const verdict = verdictOf(result)
     environment.out(json ? `${JSON.stringify({ verdict, ...result }, null, 2)}\n` : reportText(result))
     return verdict === 'finding' ? EXIT_FINDING : 0
@@ -59,11 +70,11 @@ export async function runVerify(args: readonly string[], environment: Environmen
   }
 }
 
-function verdictOf({ mismatches, corrupt, settings, start, digests, lacksLogs }: Verification): string {
+function verdictOf({ mismatches, corrupt, settings, start, digests, lacksLogs, truncatedLogs }: Verification): string {
   const isDifferent = mismatches.some(({ verdict }) => verdict === 'different')
   const losesNodes = settings.some(({ isSet, isLossWithout }) => isSet === false && isLossWithout)
   if (isDifferent || losesNodes || corrupt.length > 0 || start.problem !== null) return 'finding'
-  if (mismatches.length > 0 || lacksLogs) return 'inconclusive'
+  if (mismatches.length > 0 || lacksLogs || truncatedLogs.length > 0) return 'inconclusive'
   return digests.equal > 0 ? 'equal' : 'not compared'
 }
 
@@ -85,9 +96,10 @@ function reportText(result: Verification): string {
     digests: [digestText(result)],
     different: mismatchTexts('different'),
     mismatch: mismatchTexts('inconclusive').map((text) => `inconclusive: ${text}`),
-    incomplete: result.lacksLogs
-      ? ['inconclusive: the newest logs are missing. Copy them after the snapshots, or name them with --logs']
-      : [],
+    incomplete: [
+      ...result.truncatedLogs.map(truncatedLogText),
+      ...(result.lacksLogs ? ['the newest logs are missing. Copy them after the snapshots, or name them with --logs'] : []),
+    ].map((text) => `inconclusive: ${text}`),
     corrupt: result.corrupt.map((text) => text.replace(/^corrupt /, '')),
     skipped: result.skipped,
     restorable: restorableTexts(result),
@@ -122,10 +134,15 @@ function digestText({ digests: { equal, different, fuzzy, failed, absent } }: Ve
     .join('; ')
 }
 
-function restorableTexts({ restorable, loaded, replayed, corrupt, lacksLogs }: Verification): string[] {
+function restorableTexts({ restorable, loaded, replayed, corrupt, lacksLogs, truncatedLogs }: Verification): string[] {
   if (loaded === null) return ['nothing, because a restore needs a snapshot']
   if (restorable[0] === undefined) return ['only the state of a snapshot']
-  if (restorable.length === 1 && restorable[0].untilMs === replayed.untilMs && corrupt.length === 0 && !lacksLogs)
+  if (
+    restorable.length === 1 &&
+    restorable[0].untilMs === replayed.untilMs &&
+    corrupt.length + truncatedLogs.length === 0 &&
+    !lacksLogs
+  )
     return [`any moment since ${timeText(restorable[0].fromMs)}`]
   return restorable.map((period) => `any moment ${periodText(period)}`)
 }

@@ -3,9 +3,12 @@
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
+import { gzipSync } from 'node:zlib'
 import { newDatabase } from '@tskeeper/history/past-tree'
 import { epochOf, epochStart, hexText } from '@tskeeper/protocol/basics'
 import { ByteWriter, OPEN_ACL, Op, type Transaction, type TxnBody, writeTransaction } from '@tskeeper/protocol/server'
+import { openBackup } from '@tskeeper/server/internal/backup'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import type { SnapshotFormat } from '@tskeeper/storage/snapshot/snapshot-format'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
@@ -14,7 +17,9 @@ import { TreeChanges } from '../../../core/src/database/tree-changes.ts'
 import { beginBackup, beginSnapshot, SeededRandom } from '../../../core/src/index.ts'
 import { logBytes } from '../../../history/test/sample-directory.ts'
 import { writerOptions } from '../../../storage/test/snapshot/sample-snapshot.ts'
+import { backupText } from '../../src/backup/restore-text.ts'
 import { runCommand } from '../../src/run-command.ts'
+import { timeText } from '../../src/text/moment-text.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
 class History {
@@ -83,6 +88,10 @@ class History {
     }
     for (const [index, log] of this.logs.entries()) writeFileSync(this.log(index), logBytes(log))
     return this
+  }
+
+  backup(): string {
+    return writeSnapshotNow({ ...writerOptions(new NodeDisk(), beginBackup(this.database)), directory: this.root })
   }
 
   log(index: number): string {
@@ -194,6 +203,49 @@ describe.each([1, 2, 3, 4, 5, 6])('the history of seed %i', (seed) => {
     expect((await history.verify()).start.problem).toContain(history.log(-1))
   })
 
+  test('is never equal if a log of its copy is cut inside an entry, but is if only padding is lost', async () => {
+    const history = new History(seed).grow(2)
+    const { random, logs } = history
+    for (let round = 0; round < 12; round++) {
+      const index = round % 2 === 0 ? -1 : random.below(logs.length)
+      const [path, log] = [history.log(index), logs.at(index) ?? []]
+      const count = random.below(log.length)
+      const [start = 0, end = 0] = [count, count + 1].map((each) => logBytes(log.slice(0, each)).length)
+      truncateSync(path, round === 0 ? 0 : start + 1 + random.below(end - start - 1))
+      const { verdict, truncatedLogs } = await history.verify()
+      expect(verdict).not.toBe('equal')
+      if (index === -1) {
+        expect([verdict, truncatedLogs]).toEqual(['inconclusive', [path]])
+        expect((await openBackup(history.directory, null, history.root)).truncatedLogs).toEqual([path])
+      }
+      writeFileSync(path, Buffer.concat([logBytes(log), Buffer.alloc(12 + random.below(100))]))
+    }
+    // A crash usually tears a write within the padding.
+    writeFileSync(history.log(-1), Buffer.concat([logBytes(logs.at(-1) ?? []).subarray(0, -9), Buffer.alloc(4096)]))
+    expect((await history.verify()).verdict).toBe('equal')
+  })
+
+  test('is not equal if its logs end before a snapshot that is cut', async () => {
+    const history = new History(seed).grow(2)
+    for (const index of [1, 2]) rmSync(history.log(index))
+    rmSync(history.snapshots[1] ?? '')
+    truncateSync(history.snapshots[2] ?? '', 150)
+    expect(await history.verify()).toMatchObject({ verdict: expect.stringMatching(/inconclusive|finding/), lacksLogs: true })
+  })
+
+  test('is never dated before its last transaction', async () => {
+    const history = new History(seed)
+    for (let round = 0; round < 8; round++) {
+      history.write(9)
+      const { time = 0, type } = history.grow(0).logs.flat().at(-1)?.header ?? {}
+      const textOf = async (path: string) => backupText(await openBackup(path, null, history.root), time)
+      expect(await textOf(history.directory)).toContain(timeText(time))
+      expect(await textOf(history.backup())).toContain(
+        type === Op.delete ? 'later deletions' : `last change was just now (${timeText(time)})`,
+      )
+    }
+  })
+
   test('may be purged and grow meanwhile', async () => {
     const history = new History(seed).grow(4)
     const environment = Object.assign(new FakeEnvironment(), {
@@ -230,15 +282,38 @@ test('names the settings that the data need, and finds a configuration that woul
 
 test('takes a backup, with or without logs', async () => {
   const history = new History(1).grow(1)
-  const options = writerOptions(new NodeDisk(), beginBackup(history.database))
   const backup = join(history.root, 'backup.snap')
-  copyFileSync(writeSnapshotNow({ ...options, directory: history.root }), backup)
+  copyFileSync(history.backup(), backup)
   history.write(7)
   history.grow(0)
   expect(await history.run(backup)).toEqual({ code: 0, text: expect.stringContaining('0 compared\n') })
   expect(await history.run(backup, '--logs', '.')).toEqual({ code: 0, text: expect.stringContaining('7 compared, all equal') })
   truncateSync(backup, 200)
   expect(await history.run(backup)).toEqual({ code: 1, text: expect.stringMatching(/corrupt .*backup.snap.* at byte/) })
+})
+
+test('takes a pipe, and passes none that is cut', async () => {
+  const history = new History(1).grow(1)
+  const bytes = readFileSync(history.backup())
+  const stdin = vi.spyOn(process, 'stdin', 'get')
+  onTestFinished(() => stdin.mockRestore())
+  const piped = (...pieces: Buffer[]) => {
+    stdin.mockReturnValue(Readable.from(pieces) as typeof process.stdin)
+    return history.run('-')
+  }
+  expect([await piped(bytes), await piped(gzipSync(bytes))]).toMatchObject([{ code: 0 }, { code: 0 }])
+  expect((await piped(bytes, bytes)).text).toContain('another backup is appended')
+  for (let lost = 1; lost < 70; lost++) expect((await piped(bytes.subarray(0, -lost))).code).toBe(1)
+})
+
+test.each([
+  ['a tar archive', gzipSync(`${'version-2/'.padEnd(257, '\0')}ustar`)],
+  ['encrypted', 'age-encryption.org/v1'],
+  ['a transaction log', logBytes([])],
+])('a file that is %s is not called corrupt', async (kind, bytes) => {
+  const history = new History(1)
+  writeFileSync(join(history.root, 'file'), bytes)
+  expect(await history.run('file')).toEqual({ code: 2, text: expect.stringContaining(`file is ${kind}`) })
 })
 
 test.each([[], ['absent'], ['.', '--config', 'absent'], ['.', '--logs', 'absent'], ['.', '--unknown']])(

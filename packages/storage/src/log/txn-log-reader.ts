@@ -4,11 +4,11 @@
 
 import { bareHexText, epochOf, hexText, isSuccessor, type Logger } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
-import type { Disk } from '../disk/disk.ts'
+import { type Disk, errorCodeOf } from '../disk/disk.ts'
 import { LOG_PREFIX, listStoredFiles, type StoredFile } from '../disk/file-names.ts'
 import { CorruptLogError, LogGapError, REMEDY_FOR_DAMAGE } from './corrupt-log-error.ts'
 import type { EpochGaps } from './epoch-gaps.ts'
-import { LogBuffer, LogCursor } from './log-cursor.ts'
+import { ANY_ENTRY_LENGTH, LOG_HEADER_SIZE, LogBuffer, LogCursor } from './log-cursor.ts'
 import type { LogEnding } from './torn-tail.ts'
 
 /** Receives one entry. `bytes[start, end)` holds its header, record and digest, and is valid only during the call. */
@@ -52,6 +52,35 @@ export function selectLogFiles(files: readonly StoredFile[], zxid: number): Stor
   let firstZxid = -1
   for (const file of files) if (file.zxid <= zxid) firstZxid = file.zxid
   return files.filter((file) => file.zxid >= firstZxid)
+}
+
+/**
+ * The logs that end inside or before an entry, without padding, as an interrupted copy does. Only the last log of each epoch is
+ * read, because a gap in the zxids reveals the others.
+ */
+export function findTruncatedLogs(disk: Disk, files: readonly StoredFile[]): string[] {
+  return files.flatMap(({ path, zxid }, index) => {
+    const next = files[index + 1]
+    if (next !== undefined && epochOf(next.zxid) === epochOf(zxid)) return []
+    let cursor: LogCursor | undefined
+    try {
+      if (disk.size(path) <= LOG_HEADER_SIZE) return next === undefined ? path : []
+      cursor = new LogCursor(disk, path, ANY_ENTRY_LENGTH)
+      while (cursor.next()) {
+        // Only the ending matters.
+      }
+      const { ending, fileSize } = cursor
+      // A running server may be appending the entry.
+      const isComplete = next?.zxid === cursor.zxid + 1 || disk.size(path) > fileSize
+      return ending?.kind === 'torn' && ending.stoppedAt >= fileSize && !isComplete ? path : []
+    } catch (error) {
+      // The replay reports corrupt and purged logs.
+      if (error instanceof CorruptLogError || errorCodeOf(error) === 'ENOENT') return []
+      throw error
+    } finally {
+      cursor?.close()
+    }
+  })
 }
 
 interface UnjudgedEnd {
@@ -190,7 +219,10 @@ export class LogReading {
       }
       logger.warn(
         `Cut the torn end of the transaction log ${end.path} at byte ${offset}: ${end.ending.reason}; ` +
-          `${droppedBytes} bytes of writes that were never acknowledged are ignored`,
+          `${droppedBytes} bytes of writes that were never acknowledged are ignored` +
+          (end.ending.stoppedAt < cursor.fileSize
+            ? ''
+            : '. But if the file is an interrupted copy, acknowledged writes are missing'),
         { file: end.path, offset, droppedBytes },
       )
     } finally {

@@ -1,0 +1,79 @@
+// The input of `restore` and `verify`: pipes, packed files, and files that are too long or too short.
+
+import { createReadStream, createWriteStream, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { pipeline } from 'node:stream/promises'
+import { constants, createGunzip, gunzipSync } from 'node:zlib'
+import { messageOf } from '@tskeeper/protocol/basics'
+import { SNAPPY_MAGIC, SnappyFrameDecoder } from '@tskeeper/storage/snapshot/snappy-frames'
+import { GZIP_MAGIC } from '@tskeeper/storage/snapshot/snapshot-format'
+import { IGNORING_TARGET, SnapshotParser } from '@tskeeper/storage/snapshot/snapshot-parser'
+import { CommandError } from '../command/command-error.ts'
+
+const HEAD_BYTES = 4096
+/** How such files begin, in hex. */
+const WRAPPERS: Readonly<Record<string, RegExp>> = {
+  'a tar archive. Unpack it with tar -xf, and name the directory': /^(?!5a4b534e|82534e41).{514}7573746172/,
+  'a zip archive. Unpack it, and name the directory': /^504b0304/,
+  'compressed with xz, zstd or bzip2. Decompress it first': /^(fd377a585a|28b52ffd|425a68)/,
+  // age, ASCII armor, openssl enc, and OpenPGP with a passphrase or a key.
+  'encrypted. Decrypt it into a pipe, and name - as the backup': /^(6167652d|2d2d2d2d2d|53616c746564|8c..0[45]|(84|85..)..03)/,
+  'a transaction log. Name its data directory': /^5a4b4c47/,
+}
+
+/** True for `-`, and for a path that can be read only once, as that of the shell's `<(...)`. */
+export function isPipe(path: string): boolean {
+  const stat = statSync(path, { throwIfNoEntry: false })
+  return path === '-' || (stat !== undefined && (stat.isFIFO() || stat.isSocket()))
+}
+
+/** Stores the whole stream, because it is read several times. Returns the file's path. */
+export async function receive(pipe: string, directory: string): Promise<string> {
+  const isStdin = pipe === '-' || pipe === '/dev/stdin'
+  if (isStdin && process.stdin.isTTY)
+    throw new CommandError('With -, the backup must come from a file or a program, but stdin is a terminal')
+  const path = join(directory, 'stdin')
+  await pipeline(isStdin ? process.stdin : createReadStream(pipe), createWriteStream(path, { mode: 0o600 })).catch(
+    (error: unknown) => {
+      throw new CommandError(`Cannot copy ${isStdin ? 'stdin' : pipe} to ${path}: ${messageOf(error)}. Nothing was changed`)
+    },
+  )
+  return path
+}
+
+/** Throws a `CommandError` for a file of another known format, which must not be called corrupt. */
+export async function refuseOtherFormat(path: string, name: string): Promise<void> {
+  if (!statSync(path, { throwIfNoEntry: false })?.isFile()) return
+  let head = Buffer.concat(await createReadStream(path, { end: HEAD_BYTES }).toArray())
+  try {
+    head = gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH })
+  } catch {
+    // It is not compressed with gzip, or the snapshot's reader will report the corruption.
+  }
+  for (const [text, pattern] of Object.entries(WRAPPERS))
+    if (pattern.test(head.toString('hex', 0, HEAD_BYTES))) throw new CommandError(`${name} is ${text}`)
+}
+
+export function truncatedLogText(path: string): string {
+  return `${path} ends inside an entry, without padding. Either the copy was interrupted and lacks acknowledged writes, or a crash tore the last write. Compare its size with the original's`
+}
+
+/**
+ * The warning about a valid snapshot file that goes on after its end; otherwise null. Of two backups in one file, as
+ * `backup - >> file` leaves them, servers take the older one.
+ */
+export async function trailingBytesWarning(path: string): Promise<string | null> {
+  const parser = new SnapshotParser(IGNORING_TARGET)
+  const [first] = (await createReadStream(path, { end: 0 }).toArray()).map((piece: Buffer) => piece[0])
+  const sink = first === SNAPPY_MAGIC[0] ? new SnappyFrameDecoder(parser) : parser
+  const parse = async (pieces: AsyncIterable<Uint8Array>): Promise<void> => {
+    for await (const piece of pieces) sink.push(piece)
+  }
+  await (first === GZIP_MAGIC[0] ? pipeline(createReadStream(path), createGunzip(), parse) : parse(createReadStream(path)))
+  parser.finish(0)
+  const rest = Buffer.from(parser.rest())
+  if (rest.length === 0) return null
+  return rest.includes('ZKSN')
+    ? 'Warning: another backup is appended to this one, and a restore takes only the first. Write each backup to a file of its own, with > instead of >>\n'
+    : 'Warning: there are more bytes after the end of the backup, which a restore ignores\n'
+}
