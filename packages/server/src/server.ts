@@ -7,7 +7,6 @@ import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { lookForDataElsewhere } from '@tskeeper/storage/directory/data-elsewhere'
 import { lockDirectories } from '@tskeeper/storage/directory/directory-lock'
 import { OwnFiles } from '@tskeeper/storage/directory/own-files'
-import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { RecentLog } from './admin/recent-log.ts'
 import { ownMember } from './config/own-member.ts'
 import { hasClientTls, type ServerConfig } from './config/server-config.ts'
@@ -16,13 +15,11 @@ import type { IoThreads } from './connections/threads/io-threads.ts'
 import { startQuorumPeer } from './roles/quorum/quorum-peer.ts'
 import { startStandaloneServer } from './roles/standalone-server.ts'
 import type { Runtime, StartOptions } from './runtime/runtime.ts'
-import type { Sasl } from './security/sasl/sasl.ts'
+import { saslOf, whyNoClientLogsIn } from './security/sasl/start-sasl.ts'
 import type { PeerTls } from './security/tls/peer-tls.ts'
 import type { RunningServer } from './serving/running-server.ts'
 import type { Tracing } from './telemetry/tracing/tracing.ts'
 import type { AuditLog } from './writes/audit/audit-log.ts'
-
-const EXIT_BAD_CONFIG = 2
 
 /**
  * Starts a server and resolves when it listens for clients. Rejects with a `StartupError`, which carries the exit code for the
@@ -71,6 +68,8 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
     lock?.release()
   }
   try {
+    const lockout = whyNoClientLogsIn(config, sasl)
+    if (lockout !== null) logger.warn(lockout)
     const peerTls = await peerTlsOf(config, options.runtime, logger)
     lock = lockDirectories({ disk, clock, config, logger })
     const directories = locateDirectories(config.dataDir, config.dataLogDir)
@@ -114,21 +113,4 @@ async function tracingOf({ tracing }: ServerConfig, serverId: number, runtime: R
 
 async function peerTlsOf({ peerTls }: ServerConfig, runtime: Runtime, logger: Logger): Promise<PeerTls | null> {
   return peerTls === null ? null : (await import('./security/tls/peer-tls.ts')).PeerTls.open(peerTls, runtime, logger)
-}
-
-async function saslOf({ sasl, isDistributed }: ServerConfig, options: StartOptions): Promise<Sasl | null> {
-  const settings = isDistributed ? sasl : { ...sasl, quorum: null }
-  if (sasl.loginFile === null) {
-    if (settings.quorum === null) return null
-    throw new StartupError(
-      'quorum.auth.enableSasl=true needs a JAAS configuration file: add java.security.auth.login.config=/path/to/jaas.conf',
-      EXIT_BAD_CONFIG,
-    )
-  }
-  const { openSasl } = await import('./security/sasl/open-sasl.ts')
-  try {
-    return await openSasl(sasl.loginFile, settings, options)
-  } catch (cause) {
-    throw new StartupError('SASL cannot be used as it is configured', EXIT_BAD_CONFIG, { cause })
-  }
 }

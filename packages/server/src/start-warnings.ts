@@ -1,19 +1,30 @@
-// Logs what a start would log about its settings, for `tskeeper doctor`. It runs the start's own checks, but opens no port and
+// Logs what a start would log about its settings, for `doctor` and `verify`. It runs the start's own checks, but opens no port and
 // changes no file, because the server is usually running.
 
-import { type Logger, messageOf } from '@tskeeper/protocol/basics'
-import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
+import { dirname } from 'node:path'
+import { type Logger, messageOf, silentLogger } from '@tskeeper/protocol/basics'
+import { locateDirectories, openDirectories } from '@tskeeper/storage/directory/data-directories'
 import { lookForDataElsewhere } from '@tskeeper/storage/directory/data-elsewhere'
+import { checkLogPlace } from '@tskeeper/storage/directory/log-place'
+import { errorCodeOf } from '@tskeeper/storage/disk/disk'
+import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
+import { overlaps } from './config/client-addresses.ts'
+import { listeningPorts } from './config/listening-ports.ts'
+import { ownMember } from './config/own-member.ts'
 import { hasClientTls, type ServerConfig } from './config/server-config.ts'
 import { logLevelOf, parseLaunchArguments, warnOfJavaAgents, warnOfJavaLogging } from './config/system-properties.ts'
 import { outgoingTls, type TlsSettings } from './config/tls-settings.ts'
 import { threadLauncherOf } from './connections/threads/io-threads.ts'
+import { isForeignAddress } from './runtime/node/listen-trouble.ts'
 import { nodeRuntime } from './runtime/node/node-runtime.ts'
+import type { Runtime } from './runtime/runtime.ts'
 import { readAuthOptions } from './security/auth/auth-options.ts'
 import { Authentication } from './security/auth/authentication.ts'
+import { lookUp } from './security/own-loopback.ts'
+import { saslOf, whyNoClientLogsIn } from './security/sasl/start-sasl.ts'
 import { type CertificateUse, CertificateWatch } from './security/tls/certificate-watch.ts'
 import { loadTlsOptions } from './security/tls/key-material.ts'
-import { readOwnKeys } from './security/tls/open-network.ts'
+import { openSecureNetwork } from './security/tls/open-network.ts'
 import { SecurityMetrics } from './telemetry/metrics/server-metrics.ts'
 
 /** Returns the errors of the checks that have failed. */
@@ -23,38 +34,115 @@ export async function logStartWarnings(
   logger: Logger,
 ): Promise<string[]> {
   const runtime = nodeRuntime()
-  const metrics = new SecurityMetrics()
   const launch = parseLaunchArguments([], variables)
-  const errors = new Set<string>()
-  const attempt = <Result>(check: () => Result): Result | null => {
-    try {
-      return check()
-    } catch (error) {
-      const cause = error instanceof Error ? error.cause : undefined
-      errors.add(messageOf(error) + (cause === undefined ? '' : ` (${messageOf(cause)})`))
-      return null
-    }
-  }
   logLevelOf(launch, variables, (message) => logger.warn(message))
   warnOfJavaAgents(launch.agents, config, logger)
   warnOfJavaLogging(launch, variables, logger)
   if (config.ioThreads) await threadLauncherOf(config, runtime, logger)
-  attempt(() => new Authentication(readAuthOptions(config), logger, metrics, null))
-  const directories = locateDirectories(config.dataDir, config.dataLogDir)
-  if (!config.isDistributed) attempt(() => lookForDataElsewhere({ disk: runtime.disk, directories, logger }))
-  for (const [use, settings] of tlsUses(config)) {
-    if (settings === null) continue
-    const watch = new CertificateWatch({ use, settings, ...runtime, logger, metrics })
-    const options = attempt(() => readOwnKeys(settings, { need: `TLS is on (${use})` }, runtime.disk))
-    // The suites can be judged without the stores, which only the server's user may be able to read.
-    const [keyStore, trustStore] = [
-      { ...settings.keyStore, path: null },
-      { ...settings.trustStore, path: null },
-    ]
-    watch.watch(options ?? loadTlsOptions({ ...settings, keyStore, trustStore, isRevocationChecked: false }, runtime.disk))
-    watch.stop()
+  const errors = await errorsOf([
+    () => checkAuthentication(config, logger),
+    () => config.isDistributed && ownMember(config),
+    () => checkDirectories(config, runtime, logger),
+    () => checkPorts(config),
+  ])
+  return [...new Set([...errors, ...(await credentialErrors(config, logger))])]
+}
+
+export function checkAuthentication(config: ServerConfig, logger: Logger): void {
+  void new Authentication(readAuthOptions(config), logger, new SecurityMetrics(), null)
+}
+
+/** The errors of the login file, keytabs and key stores. */
+export function credentialErrors(config: ServerConfig, logger: Logger): Promise<string[]> {
+  const runtime = nodeRuntime()
+  return errorsOf([
+    () => checkSasl(config, runtime, logger),
+    ...tlsUses(config).map(
+      ([use, settings]) =>
+        () =>
+          settings && checkTls(use, settings, runtime, logger),
+    ),
+  ])
+}
+
+async function errorsOf(checks: readonly (() => unknown)[]): Promise<string[]> {
+  const errors = new Set<string>()
+  for (const check of checks) {
+    try {
+      await check()
+    } catch (error) {
+      const cause = error instanceof Error ? error.cause : undefined
+      errors.add(messageOf(error) + (cause === undefined ? '' : ` (${messageOf(cause)})`))
+    }
   }
   return [...errors]
+}
+
+async function checkSasl(config: ServerConfig, runtime: Runtime, logger: Logger): Promise<void> {
+  try {
+    if (config.sasl.loginFile !== null) runtime.disk.size(config.sasl.loginFile)
+  } catch (error) {
+    // The start would call a file missing whose directory this user may not enter.
+    if (errorCodeOf(error) === 'EACCES') throw error
+  }
+  // The login file's warnings are reported with those of the configuration file.
+  const sasl = await saslOf(config, { runtime, logger: silentLogger })
+  sasl?.close()
+  const lockout = whyNoClientLogsIn(config, sasl)
+  if (lockout !== null) throw new Error(lockout)
+  if (!sasl?.clients && [...config.authProviders.values()].some((name) => name.endsWith('.SASLAuthenticationProvider')))
+    logger.warn(`SASLAuthenticationProvider logs in no client without a JAAS file with the section ${config.sasl.serverSection}`)
+}
+
+async function checkTls(use: CertificateUse, settings: TlsSettings, runtime: Runtime, logger: Logger): Promise<void> {
+  const watch = new CertificateWatch({ use, settings, ...runtime, logger, metrics: new SecurityMetrics() })
+  const purpose = { name: `TLS (${use})`, need: `TLS is on (${use})`, settings: settings.keyStore.key.replace('keyStore', '*') }
+  try {
+    watch.watch((await openSecureNetwork(settings, purpose, runtime, { begin: () => false, end: () => {} })).options)
+  } catch (error) {
+    // The suites can be judged without the stores, which only the server's user may be able to read.
+    const stores = { keyStore: { ...settings.keyStore, path: null }, trustStore: { ...settings.trustStore, path: null } }
+    watch.watch(loadTlsOptions({ ...settings, ...stores, isRevocationChecked: false }, runtime.disk))
+    throw error
+  } finally {
+    watch.stop()
+  }
+}
+
+function checkDirectories(config: ServerConfig, { disk, random }: Runtime, logger: Logger): void {
+  const { dataDir, dataLogDir, isDistributed } = config
+  const directories = locateDirectories(dataDir, dataLogDir)
+  const paths = [directories.snapshotDirectory, directories.logDirectory]
+  if (!isDistributed) lookForDataElsewhere({ disk, directories, logger })
+  // The overlay accepts every change, so ask the real disk first.
+  for (let path of paths) {
+    while (!disk.exists(path) && path !== dirname(path)) path = dirname(path)
+    disk.list(path)
+    if (!disk.isWritable(path)) throw new Error(`The server must write to ${path}: permission denied`)
+  }
+  const trial = { disk: new OverlayDisk(disk), logger: silentLogger }
+  openDirectories({ ...trial, dataDir, dataLogDir, isAutocreateAllowed: config.dataDirAutocreate })
+  checkLogPlace({ ...trial, directories, isDistributed, random })
+  if (isDistributed || config.dbAutocreate || directories.initializeFiles.some((path) => disk.exists(path))) return
+  if (!paths.some((path) => trial.disk.list(path).some((name) => /^(log|snapshot)\./.test(name))))
+    throw new Error(`There is no data in ${dataDir}, and zookeeper.db.autocreate=false`)
+}
+
+/** A start finds these errors by binding the ports. */
+async function checkPorts(config: ServerConfig): Promise<void> {
+  const ports = listeningPorts(config)
+  for (const own of ports) {
+    const { setting, host, port } = own
+    const other = ports.find((each) => each !== own && overlaps(each, own))
+    const isPeer = setting.startsWith('server.')
+    if (other && !isPeer) throw new Error(`${setting} and ${other.setting} are both ${port}: each needs a port of its own`)
+    const isOptional = isPeer ? config.quorum.isMultiAddressEnabled : setting === 'admin.serverPort' && !config.admin.isNeeded
+    if (host === '' || isOptional) continue
+    const addresses = await lookUp(host)
+    // A member's own name may resolve only after its start, as in Kubernetes.
+    if (addresses.every(isForeignAddress) && (addresses.length > 0 || !isPeer))
+      throw new Error(`${setting} cannot listen on ${host}, which is not an address of this machine`)
+  }
 }
 
 function tlsUses(config: ServerConfig): [CertificateUse, TlsSettings | null][] {

@@ -42,6 +42,7 @@ export { EXTRA_AUTHORITIES } from './runtime/node/default-authorities.ts'
 export { directHandle, writeDirectly } from './runtime/node/direct-write.ts'
 export { isUsedByConnection } from './runtime/node/listen-trouble.ts'
 export { isSameDirectory } from './runtime/node/machine.ts'
+export { OPEN_BACKUPS_REMEDY, remoteBackupCommands } from './security/auth/auth-options.ts'
 export { generateDigest } from './security/auth/digest-provider.ts'
 export { isKnownHash } from './security/auth/hash.ts'
 

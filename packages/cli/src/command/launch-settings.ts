@@ -129,7 +129,7 @@ export function nodeFlags(variables: Environment['variables']): string[] {
 }
 
 /** Whether the environment forbids creating data directories. */
-export function isAutocreateDisabled(environment: Environment): boolean {
+export function isAutocreateDisabled(environment: Pick<Environment, 'variables'>): boolean {
   return given(environment.variables['ZOO_DATADIR_AUTOCREATE_DISABLE']) !== null
 }
 

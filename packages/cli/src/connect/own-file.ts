@@ -49,8 +49,8 @@ export interface OwnFile {
 export function readOwnFile(
   path: string,
   { variables, workingDirectory }: Pick<Environment, 'variables' | 'workingDirectory'>,
+  properties: ReadonlyMap<string, string> = parseLaunchArguments([], variables).properties,
 ): OwnFile {
-  const { properties } = parseLaunchArguments([], variables)
   const warnings: string[] = []
   const logger = { ...silentLogger, warn: (message: string) => void warnings.push(message) }
   try {

@@ -20,7 +20,8 @@ import { securityChecks } from './checks/security.ts'
 import { CHECKS, uncheckedMembers } from './checks.ts'
 import type { Check, Finding, Severity } from './finding.ts'
 import { examineKeytabs } from './keytabs.ts'
-import { examineOwnName, examineStart } from './next-start.ts'
+import { examineMigration } from './migration.ts'
+import { examineAdminCommands, examineFlags, examineOwnName, examineStart, readStartFlags } from './next-start.ts'
 
 const EXIT_CODES: Readonly<Record<Severity, number>> = { error: 2, warning: 1, note: 0 }
 /** The exit code if no check could run, for example because of invalid arguments. */
@@ -37,9 +38,16 @@ const SYNTAX = {
   options: {
     server: { ...SERVER_OPTIONS.server, help: 'the same as HOST:PORT' },
     admin: SERVER_OPTIONS.admin,
-    config: { value: 'FILE', help: 'also check this local configuration file, and report the warnings that a start would log' },
+    config: {
+      value: 'FILE',
+      help: 'also check this local configuration file with the flags in the zookeeper-env.sh and java.env next to it, and report the warnings that a start would log',
+    },
     security: { help: 'also list the open items of the security checklist' },
     json: { help: 'print the findings as JSON' },
+    pid: {
+      value: 'PID',
+      help: 'with --config, on Linux: instead of checking the ensemble, compare the settings with those of this running Apache server. Exit code: 0 if they carry over, 2 if not, 3 if not checked',
+    },
     ...ACCESS_OPTIONS,
     auth: {
       ...SERVER_OPTIONS.auth,
@@ -58,12 +66,14 @@ interface Examination {
   readonly ownName: readonly Finding[] | null
   /** What the local server would log at its next start. Null without a usable file in `--config`. */
   readonly nextStart: readonly Finding[] | null
+  readonly adminCommands: readonly Finding[]
   readonly searches: readonly Check[]
 }
 
 export async function runDoctor(args: readonly string[], environment: Environment): Promise<number> {
   try {
     const given = readCommandLine(SYNTAX, args, environment)
+    if (given?.values.pid !== undefined) return await reportMigration(given, environment)
     return given === null ? 0 : report(await examine(given, environment), given, environment)
   } catch (error) {
     if (!(error instanceof CommandError)) throw error
@@ -72,12 +82,35 @@ export async function runDoctor(args: readonly string[], environment: Environmen
   }
 }
 
+async function reportMigration({ values, positionals }: DoctorArguments, environment: Environment): Promise<number> {
+  const { config, pid = '', json, server, admin, security } = values
+  if (config === undefined || !/^\d+$/.test(pid) || positionals.length > 0 || server || admin || security)
+    throw new CommandError(
+      '--pid needs one process id and --config, without servers or --security: tskeeper doctor --config zoo.cfg --pid 4242',
+    )
+  const findings = await examineMigration(resolve(environment.workingDirectory, config), pid, environment)
+  const unread = findings.find(({ isUnchecked }) => isUnchecked)
+  const first = unread ?? findings.find(({ severity }) => severity === 'error')
+  const [verdict, exitCode] = unread
+    ? ['not checked', EXIT_UNKNOWN]
+    : first
+      ? ['fix first', EXIT_CODES.error]
+      : ['the settings carry over', 0]
+  const lines = [...findings.map(findingText), `Verdict: ${verdict}${first ? `: ${first.problem}` : '.'}`]
+  environment.out(`${json ? JSON.stringify({ verdict, findings }, null, 2) : lines.join('\n')}\n`)
+  return exitCode
+}
+
 async function examine({ values, positionals }: DoctorArguments, environment: Environment): Promise<Examination> {
   const configPath = values.config === undefined ? null : resolve(environment.workingDirectory, values.config)
   // A file on the command line names its own server, so it wins over the environment.
   const named = await namedStart(targetOf(values, positionals), configPath === null ? environment : { variables: {} })
   const path = configPath ?? (named === null ? usualConfigPath(environment) : null)
-  const own = path === null ? null : readOwnFile(path, environment)
+  const flags = configPath === null ? null : readStartFlags(configPath, environment)
+  const { variables } = flags ?? environment
+  const own = path === null ? null : readOwnFile(path, { variables, workingDirectory: environment.workingDirectory })
+  const sources = flags === null ? [] : examineFlags(flags)
+  if (own?.config === null) for (const { problem } of sources) environment.error(`${problem}\n`)
   const start = named ?? (own === null ? await defaultStart() : ownStart(own))
   const withFile = own === null ? start : { ...start, membership: own.facts.membership, known: knownFrom(own) }
   const connector = await Connector.open(values, environment)
@@ -99,12 +132,13 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
     searches: values.security ? await openNodeChecks(facts, connector) : [],
     keytabs,
     ownName,
-    nextStart: configPath !== null && own?.config ? (await examineStart(own.config, environment)).filter(isNew) : null,
+    adminCommands: flags && own?.config ? examineAdminCommands(own.config) : [],
+    nextStart: flags && own?.config ? [...sources, ...(await examineStart(own.config, flags, keytabs))].filter(isNew) : null,
   }
 }
 
 function report(
-  { facts, keytabs, ownName, nextStart, searches }: Examination,
+  { facts, keytabs, ownName, nextStart, adminCommands, searches }: Examination,
   { values }: DoctorArguments,
   environment: Environment,
 ): number {
@@ -115,6 +149,7 @@ function report(
     ...(keytabs === null ? [] : [{ name: 'keytabs', needsDiagnosis: false, run: () => keytabs }]),
     ...(ownName === null ? [] : [{ name: 'name in the certificate', needsDiagnosis: false, run: () => ownName }]),
     ...(nextStart === null ? [] : [{ name: 'next start', needsDiagnosis: false, run: () => nextStart }]),
+    ...adminCommands.map((note) => ({ name: 'admin commands', needsDiagnosis: false, run: () => [note] })),
     ...(checksSecurity ? securityChecks(facts).map((check) => ({ ...check, run: withArchives(check.run) })) : []),
     ...searches,
   ]
@@ -153,9 +188,6 @@ const MARGIN = 9
 
 /** Formats the findings as text, each with its consequence and remedy. */
 function reportText(facts: EnsembleFacts, findings: readonly Finding[], passed: readonly string[]): string {
-  const parts = findings.map(({ severity, problem, meaning, remedy }) =>
-    [...block(severity, problem), ...block('', `Meaning: ${meaning}`), ...block('', `Next:    ${remedy}`), ''].join('\n'),
-  )
   const fine = passed.length === 0 ? [] : [`${'ok'.padEnd(MARGIN)}${passed.join(', ')}`, '']
   const leader = leaderOf(facts)
   const reaches = standingOf(facts).archives.map(
@@ -166,7 +198,7 @@ function reportText(facts: EnsembleFacts, findings: readonly Finding[], passed: 
     ...(leader === null ? [] : [`Leader: ${leader.name}`]),
     ...reaches,
     '',
-    ...parts,
+    ...findings.map(findingText),
     ...fine,
   ].join('\n')
 }
@@ -185,6 +217,10 @@ function askedText({ members }: EnsembleFacts): string {
   const ids = members.flatMap(({ id }) => (id === null ? [] : [id]))
   const names = members.flatMap(({ id, name }) => (id === null ? [name] : []))
   return [...(ids.length === 0 ? [] : [serverNames(ids)]), ...names].join(', ')
+}
+
+function findingText({ severity, problem, meaning, remedy }: Finding): string {
+  return [...block(severity, problem), ...block('', `Meaning: ${meaning}`), ...block('', `Next:    ${remedy}`), ''].join('\n')
 }
 
 function block(label: string, text: string): string[] {

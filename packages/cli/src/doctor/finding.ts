@@ -11,6 +11,8 @@ export interface Finding {
   readonly meaning: string
   /** The recommended action. */
   readonly remedy: string
+  /** A source could not be read, so there may be further problems. */
+  readonly isUnchecked?: true
 }
 
 export interface Check {
@@ -23,4 +25,12 @@ export interface Check {
   /** Whether the member has reported all that the check reads, if a diagnosis does not imply that. */
   readonly covers?: (member: MemberFacts, facts: EnsembleFacts) => boolean
   readonly run: (facts: EnsembleFacts) => readonly Finding[]
+}
+
+export function finding(severity: Severity, meaning: string, remedy: string): (problem: string) => Finding {
+  return (problem) => ({ severity, problem, meaning, remedy })
+}
+
+export function unchecked(problem: string, remedy = "Run the command as the server's user."): Finding {
+  return { severity: 'note', problem, meaning: 'This part was not checked.', remedy, isUnchecked: true }
 }

@@ -118,6 +118,7 @@ async function examineKeytab(kerberos: Kerberos, keytab: string, principals: Rea
         problem: `This user may not read the keytab ${keytab}.`,
         meaning: "The keytab was not checked. If the server's user may not read it either, Kerberos logins fail.",
         remedy: "Run this command as the server's user, who must own the keytab.",
+        isUnchecked: true,
       },
     ]
   }

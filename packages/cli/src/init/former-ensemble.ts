@@ -12,19 +12,9 @@ import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { readKeys } from '../command/launch-settings.ts'
 import { readCredentials } from '../connect/logins.ts'
-import { checkPorts, listenerOf, type NewMember } from './init-members.ts'
-import {
-  ADDRESS_KEYS,
-  filesToCopy,
-  idOf,
-  launcherAdvice,
-  PORT_KEYS,
-  readFlags,
-  readSettings,
-  type Settings,
-  SUPER_DIGEST,
-  scriptsRunFor,
-} from './settings.ts'
+import { checkPorts, isLoopbackHost, listenerOf, type NewMember } from './init-members.ts'
+import { isServerFlag, keyOfFlag, readFlags } from './server-settings.ts'
+import { ADDRESS_KEYS, filesToCopy, idOf, PORT_KEYS, readSettings, type Settings, SUPER_DIGEST } from './settings.ts'
 
 /** These are about the old disks and the old list of members. */
 const DROPPED = /^(archive|acceptLoss|dataLogDir|snapshot\.trust\.empty|oraclePath)$/
@@ -52,7 +42,10 @@ export interface FormerEnsemble {
 }
 
 export function readFormerEnsemble(path: string, environment: Environment): FormerEnsemble {
-  const settings = readWithFlags(path, environment)
+  const { properties, problem, debianFlags, debianNote } = readFlags(path, environment.variables)
+  if (problem !== null) throw new CommandError(problem)
+  const settings = readSettings(path, properties)
+  if (debianNote !== null) environment.error(`Warning: ${debianNote}\n`)
   if (!settings.has('dataDir'))
     throw new CommandError(`--from must be the zoo.cfg of an archive or a member, but ${path} has no dataDir`)
   const digestAlgorithm = settings.get('DigestAuthenticationProvider.digestAlg') ?? 'SHA1'
@@ -62,11 +55,14 @@ export function readFormerEnsemble(path: string, environment: Environment): Form
     )
   const auth = findAuth(path, (login) => generateDigest(login, digestAlgorithm) === settings.get(SUPER_DIGEST), environment)
   const wasArchive = settings.get('archive')?.toLowerCase() === 'true'
-  const ports = takePorts(settings, readVoters(path), wasArchive)
+  const { voters, droppedLines } = readMemberList(path)
+  const unknownFlags = [...properties.keys()].filter((name) => isServerFlag(name) && !settings.has(keyOfFlag(name)))
+  const ports = takePorts(settings, voters, wasArchive)
   if (ports[0] === undefined)
     throw new CommandError(`${path} names no client port. Add the old clientPort or secureClientPort to it`)
   const dropped = [...settings.keys()].filter((key) => DROPPED.test(key) || (wasArchive && ARCHIVE_ONLY.test(key)))
   for (const key of [...dropped, 'dataDir', 'standaloneEnabled', 'awaitRestore']) settings.delete(key)
+  dropped.push(...droppedLines, ...unknownFlags.map((name) => `-D${name}`), ...debianFlags)
   if (auth === null) settings.delete(SUPER_DIGEST)
   for (const key of RESTORE_NEEDS.filter((each) => settings.get(each)?.toLowerCase() === 'false'))
     environment.error(`Warning: ${key}=false is kept, but prevents the restore. Set it to true on one member until then.\n`)
@@ -75,19 +71,6 @@ export function readFormerEnsemble(path: string, environment: Environment): Form
   const report = { kept, dropped, filesToCopy: filesToCopy(settings, environment.workingDirectory), isPasswordNew: auth === null }
   const saslLogin = /(?<!\S)sasl \S+/.exec(environment.variables['TSKEEPER_AUTH'] ?? '')?.[0]
   return { settings, ports, digestAlgorithm, auth, saslLogin, report }
-}
-
-/** Adds the -D flags of the environment, and of the scripts next to the file. */
-function readWithFlags(path: string, environment: Environment): Map<string, string> {
-  const { variables } = environment
-  if (scriptsRunFor(path, variables) === 'other')
-    throw new CommandError(
-      `The scripts in ${variables['JVMFLAGS_SOURCE']} may have set another server's flags. ${launcherAdvice(path)}`,
-    )
-  const flags = readFlags(path, variables, (problem) => {
-    throw new CommandError(problem)
-  })
-  return new Map([...flags, ...readSettings(path)])
 }
 
 function readIfPresent(path: string): string | null {
@@ -107,7 +90,8 @@ function findAuth(path: string, isSuper: (login: string) => boolean, { variables
   return null
 }
 
-function readVoters(path: string): Member[] {
+/** All new members vote, with equal weights. */
+function readMemberList(path: string): { voters: Member[]; droppedLines: string[] } {
   const keys = readKeys(path) ?? new Map<string, string>()
   const dynamic = keys.get('dynamicConfigFile')
   // The files may have been copied from another machine.
@@ -118,7 +102,14 @@ function readVoters(path: string): Member[] {
     )
   const text = [...(lines ?? [])].flatMap(([key, value]) => (key.startsWith('server.') ? shownLine({ key, value }) : []))
   try {
-    return [...parseMembershipText(text.join('\n'), true).members.values()].filter((member) => !isArchive(member))
+    const members = [...parseMembershipText(text.join('\n'), true).members.values()]
+    const droppedLines = [
+      ...[...new Map([...keys, ...(lines ?? [])]).keys()].filter((key) => /^(group\.|weight\.|peerType$)/.test(key)),
+      ...members.filter(({ role }) => role === 'observer').map(({ id }) => `the observer role of server.${id}`),
+      ...members.filter(({ addresses }) => addresses.length > 1).map(({ id }) => `the further addresses of server.${id}`),
+      ...(lines === null ? [`any groups, weights and observers in ${dynamic}, which cannot be read`] : []),
+    ]
+    return { voters: members.filter((member) => !isArchive(member)), droppedLines }
   } catch (error) {
     throw new CommandError(`Cannot read the members of ${path}: ${messageOf(error)}`)
   }
@@ -162,6 +153,16 @@ function listenersOf({ settings }: FormerEnsemble, member: NewMember): Map<strin
   return listeners
 }
 
+/** Where the operator's commands reach the member. A plain port on loopback may be meant only for health checks. */
+export function reachableAddress(former: FormerEnsemble, member: NewMember): string {
+  const listeners = listenersOf(former, member)
+  const ports = ['clientPort', 'secureClientPort']
+    .filter((key) => listeners.has(key))
+    .map((key) => ({ host: listeners.get(`${key}Address`) ?? '', port: Number(listeners.get(key)) }))
+  const open = ports.find(({ host }) => member.isOnLoopback || !isLoopbackHost(host))
+  return open === undefined ? ports.slice(0, 1).map(addressText).join() : `${member.host}:${open.port}`
+}
+
 /** Throws a `CommandError` if a port that `--members` does not name is taken or out of range. */
 export function checkFormerPorts(former: FormerEnsemble, members: readonly NewMember[]): void {
   const isFurther = (key: string): boolean =>
@@ -202,7 +203,11 @@ export function formerText(former: FormerEnsemble, member: NewMember): string {
   const { kept, dropped, filesToCopy: files, isPasswordNew } = former.report
   const section = (title: string, lines: readonly string[]): string =>
     lines.length === 0 ? '' : `${title}\n${lines.map((line) => `  ${shownText(line)}\n`).join('')}\n`
-  const listeners = [...listenersOf(former, member)].map(([key, value]) => formatProperty(key, value))
+  const own = listenersOf(former, member)
+  const isTls = reachableAddress(former, member).endsWith(`:${own.get('secureClientPort')}`)
+  const admin = { host: own.get('admin.serverAddress') ?? '', port: member.adminPort }
+  const isAdminLocal = !member.isOnLoopback && isLoopbackHost(admin.host)
+  const listeners = [...own].map(([key, value]) => formatProperty(key, value))
   return [
     section(`The members keep these settings, shown with the ports of server ${member.id}:`, [...listeners, ...kept]),
     section('Dropped:', dropped),
@@ -210,6 +215,10 @@ export function formerText(former: FormerEnsemble, member: NewMember): string {
       'Supply these files on each member, with certificates and keytabs for its own host:',
       files.map(({ path, setting }) => `${path} (${setting})`),
     ),
+    section('Before the restore:', [
+      ...(isTls ? ['admin.env names TLS ports, so also set TSKEEPER_CA and, for a client certificate, TSKEEPER_CERT'] : []),
+      ...(isAdminLocal ? [`The admin ports listen on loopback, so restore on a member, with --admin ${addressText(admin)}`] : []),
+    ]),
     isPasswordNew
       ? 'There is a new super password, because neither TSKEEPER_AUTH nor an old admin.env has the old one.\n\n'
       : 'The super user keeps the old password.\n\n',

@@ -15,7 +15,14 @@ import { listItems, readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { escaped } from '../ensemble/ensemble-plan.ts'
 import { FIRST_SNAPSHOT_NAME, firstSnapshot } from './first-snapshot.ts'
-import { checkFormerPorts, type FormerEnsemble, formerText, inheritedConfig, readFormerEnsemble } from './former-ensemble.ts'
+import {
+  checkFormerPorts,
+  type FormerEnsemble,
+  formerText,
+  inheritedConfig,
+  reachableAddress,
+  readFormerEnsemble,
+} from './former-ensemble.ts'
 import { type NewMember, readMembers } from './init-members.ts'
 import { checkDataDir, type MemberFolder, placeFolder, quoted, startSteps, writeAllOrNone } from './member-folder.ts'
 import { SUPER_DIGEST } from './settings.ts'
@@ -70,6 +77,7 @@ export async function runInit(args: readonly string[], environment: Environment)
     resolve(environment.workingDirectory, name),
     readMembers(listItems(values.members), former?.ports),
     dataDir,
+    former,
   )
   if (former !== null) checkFormerPorts(former, plan.members)
   refuseExisting([plan.loginFile, plan.consolePasswordFile, ...plan.members.map(({ config }) => dirname(config))])
@@ -83,9 +91,15 @@ export async function runInit(args: readonly string[], environment: Environment)
   return 0
 }
 
-function planFiles(directory: string, members: readonly NewMember[], chosenDataDir: string | undefined): Plan {
+function planFiles(
+  directory: string,
+  members: readonly NewMember[],
+  chosenDataDir: string | undefined,
+  former: FormerEnsemble | null,
+): Plan {
+  const addresses = members.map((each) => (former === null ? `${each.host}:${each.clientPort}` : reachableAddress(former, each)))
   return {
-    connectString: members.map(({ host, clientPort }) => `${host}:${clientPort}`).join(','),
+    connectString: [...new Set(addresses)].join(','),
     loginFile: join(directory, 'admin.env'),
     consolePasswordFile: join(directory, 'console-password'),
     members: members.map((member) => ({

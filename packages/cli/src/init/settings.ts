@@ -1,12 +1,11 @@
 // Reads the settings that a new member inherits, and compares them with those of the running members. A file can be out of date, and
 // a login can be set by a -D flag that the file does not show.
 
-import { existsSync, readFileSync, statSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { messageOf } from '@tskeeper/protocol/basics'
 import {
   entryOfFileKey,
-  entryOfProperty,
+  mergeSettings,
   parseLaunchArguments,
   parseProperties,
   shownLine,
@@ -16,12 +15,11 @@ import { parseLoginFile } from '@tskeeper/server/internal/security/sasl/logins'
 import { generateDigest, isKnownHash, isMembershipKey } from '@tskeeper/server/internal/tools'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
-import type { Environment } from '../command/environment.ts'
 import type { Connector } from '../connect/connector.ts'
 import { readCredentials } from '../connect/logins.ts'
 import { askFields } from '../survey/ask-member.ts'
 import type { MemberFacts } from '../survey/facts.ts'
-import { quoted } from './member-folder.ts'
+import { keyOfFlag, readFlags, readServerSettings } from './server-settings.ts'
 
 export type Settings = ReadonlyMap<string, string>
 
@@ -29,7 +27,7 @@ export type Settings = ReadonlyMap<string, string>
 export const PROTECTION: RegExp =
   /auth|sasl|ssl|skipACL|^acl\.|super|password|forceHttps|whitelist|portUnification|^audit\.enable|^(admin|console)\..*enabled?/i
 /** Those of them that grant access by being present. */
-const OPENING = /skipACL|super|letAnySaslUser|allowSaslFailed|whitelist|portUnification/i
+export const OPENING: RegExp = /skipACL|super|letAnySaslUser|allowSaslFailed|whitelist|portUnification/i
 /** The settings that name a file, which may have another name on each member. */
 const FILE = /\.location$|passwordPath$|login\.config$|krb5\.conf$/
 export const ADDRESS_KEYS: readonly string[] = [
@@ -46,14 +44,10 @@ export const PORT_KEYS: readonly string[] = [
 ]
 export const SUPER_DIGEST = 'DigestAuthenticationProvider.superDigest'
 
-/** The settings of a configuration file, without the list of members. */
-export function readSettings(path: string): Map<string, string> {
-  try {
-    const lines = [...parseProperties(readFileSync(path), path)].map(([key, value]) => [usualName(key), value] as const)
-    return new Map(lines.filter(([key]) => !isMembershipKey(key) && key !== 'dynamicConfigFile' && key !== 'peerType'))
-  } catch (error) {
-    throw new CommandError(`Cannot read ${path}: ${messageOf(error)}`)
-  }
+/** The settings of a configuration file and of -D flags, without the list of members. */
+export function readSettings(path: string, properties: Iterable<[string, string]> = []): Map<string, string> {
+  const settings = [...readServerSettings(path, properties)]
+  return new Map(settings.filter(([key]) => !isMembershipKey(key) && key !== 'dynamicConfigFile' && key !== 'peerType'))
 }
 
 /** The id of the file's member. NaN if the file was copied from another machine. */
@@ -65,73 +59,14 @@ export function idOf(settings: Settings): number {
   }
 }
 
-function usualName(key: string): string {
-  const entry = entryOfFileKey(key)
-  return entry === null || entry.type === 'pattern' ? key : entry.key
-}
-
-/** Converts system properties to the keys of the file. */
-function settingsOfFlags(properties: Iterable<readonly [string, unknown]>): [string, string][] {
-  return [...properties].flatMap(([name, value]): [string, string][] =>
-    entryOfProperty(name) === null || name === 'zookeeper.log.dir'
-      ? []
-      : [[usualName(name.replace(/^zookeeper\./, '')), String(value)]],
-  )
-}
-
-/** The -D flags of the environment, and of the scripts that the launchers read next to the file. Those are never executed. */
-export function readFlags(
-  path: string,
-  variables: Environment['variables'],
-  onUnknown: (problem: string) => void,
-): [string, string][] {
-  // The packages install them empty, and unreadable for others.
-  const scripts = ['zookeeper-env.sh', 'java.env']
-    .map((name) => join(path, '..', name))
-    .filter((each) => scriptsRunFor(path, variables) !== 'own' && existsSync(each) && statSync(each).size > 0)
-  let assigned: Record<string, string> | null = null
-  let problem = `Only a shell can tell the flags in ${scripts.join(' and ')}.`
-  try {
-    assigned = flagsAssignedBy(scripts.map((each) => readText(readFileSync(each), each)).join('\n'), variables)
-  } catch (error) {
-    problem = `Cannot read the flags in ${scripts.join(' and ')}: ${messageOf(error)}.`
-  }
-  if (assigned === null && scripts.length > 0) onUnknown(`${problem} ${launcherAdvice(path)}`)
-  return settingsOfFlags(parseLaunchArguments([], { ...variables, ...assigned }).properties)
-}
-
-/** Whether the launcher has sourced the scripts next to the file, or those of another directory. */
-export function scriptsRunFor(path: string, variables: Environment['variables']): 'own' | 'other' | 'none' {
-  const directory = variables['JVMFLAGS_SOURCE']
-  if (directory === undefined) return 'none'
-  return resolve(directory) === resolve(path, '..') ? 'own' : 'other'
-}
-
-export function launcherAdvice(path: string): string {
-  return `To keep the right flags, run this command through the launcher bin/tskeeper, with ZOOCFGDIR=${quoted(resolve(path, '..'))}`
-}
-
-/** Null unless the script has only plain assignments. A guess at a condition or an included file could open the ensemble. */
-function flagsAssignedBy(script: string, variables: Environment['variables']): Record<string, string> | null {
-  const names = ['JVMFLAGS', 'SERVER_JVMFLAGS', 'JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS']
-  const values = Object.fromEntries(names.map((name) => [name, variables[name] ?? '']))
-  const statement = /\s+|#.*|export +\w+$|(?:export +)?(\w+)=(?:'([^']*)'|"([^"`\\]*)"|([\w./:=,${}-]*))(?=\s|$)/gmy
-  const rest = script.replace(statement, (_, name?: string, literal?: string, ...[inQuotes, bare]: (string | undefined)[]) => {
-    const expanded = (inQuotes ?? bare)?.replace(/\$(\w+|\{\w+\})/g, (use) => values[use.replace(/\W/g, '')] ?? use)
-    if (name !== undefined) values[name] = literal ?? expanded ?? ''
-    return ''
-  })
-  return rest === '' && !/[$"']/.test(names.map((name) => values[name]).join('')) ? values : null
-}
-
 /** The settings with which each member has started, with secrets hidden. Members without an admin port are left out. */
 export async function askSettings(members: readonly MemberFacts[], connector: Connector): Promise<Settings[]> {
   const answers = members.map(async ({ diagnosis, place }): Promise<Settings[]> => {
     const ask = (command: string) => askFields(diagnosis === null ? null : place.admin, command, connector)
     const [{ initial_configuration: text }, flags] = await Promise.all([ask('initial_configuration'), ask('system_properties')])
     if (typeof text !== 'string') return []
-    const lines = [...parseProperties(Buffer.from(text))].map(([key, value]) => [usualName(key), value] as const)
-    return [new Map([...settingsOfFlags(Object.entries(flags)), ...lines])]
+    const properties = Object.entries(flags).map(([name, value]): [string, string] => [name, String(value)])
+    return [mergeSettings(parseProperties(Buffer.from(text)), properties)]
   })
   return (await Promise.all(answers)).flat()
 }
@@ -151,13 +86,13 @@ export function accessDifferences(settings: Settings, running: readonly Settings
 /** The settings of the file and of this machine's -D flags. Throws a `CommandError` if they are not those of the running members. */
 export function currentSettings(path: string, running: readonly Settings[], connector: Connector): Settings {
   const { environment, target } = connector
-  const warn = (problem: string): void => connector.warn(problem)
-  const exported = settingsOfFlags(parseLaunchArguments([], environment.variables).properties)
+  const { properties, problem: unread, debianNote } = readFlags(path, environment.variables)
+  for (const text of [unread, debianNote]) if (text !== null) connector.warn(text)
   // The flags of a machine that is no member may be those of a client.
-  const flags = [...readFlags(path, environment.variables, warn), ...exported].filter(
-    ([key]) => key !== 'acceptLoss' && (running.length === 0 || running.some((each) => each.has(key))),
+  const flags = [...properties, ...parseLaunchArguments([], environment.variables).properties].filter(
+    ([name]) => name !== 'zookeeper.acceptLoss' && (running.length === 0 || running.some((each) => each.has(keyOfFlag(name)))),
   )
-  const settings = new Map([...flags, ...readSettings(path)])
+  const settings = readSettings(path, flags)
   if (!settings.has('dataDir')) throw new CommandError(`${path} is not a server's configuration file: it has no dataDir`)
   const missing = accessDifferences(settings, running)
   // Servers hide their secrets, but the operator's own login shows whether this one is out of date.

@@ -130,3 +130,30 @@ test('exported flags neither outlast a script that overwrites them, nor stand fo
   expect(read('server-1/zoo.cfg')).not.toContain('skipACL')
   expect(await init(SUPER, { variables, files: { 'old/java.env': '. /etc/security.env' } })).toMatchObject({ code: 1 })
 })
+
+test("groups, weights, observers, unknown flags and those in Debian's environment are named as dropped", async () => {
+  const { out, error } = await init('dynamicConfigFile=/lost/list maxCnxns=7', {
+    variables: { JVMFLAGS: '-Dzookeeper.novel=hush -Dzookeeper.root.logger=INFO' },
+    files: {
+      'old/list': `${LINE};2181\nserver.2=old2:2777:3777:observer;2181\ngroup.1=1\nweight.1=2`,
+      'old/environment': '# -Dzookeeper.skipACL=yes\nJAVA_OPTS="-Dzookeeper.superUser=hush -Dzookeeper.maxCnxns=7 -Xmx1g"',
+    },
+  })
+  const dropped = ['group.1', 'weight.1', 'the observer role of server.2', '-Dzookeeper.novel', '-Dzookeeper.superUser']
+  expect(out).toContain(`Dropped:\n  ${dropped.join('\n  ')}\n\n`)
+  expect(error).toMatch(/ignores -Dzookeeper.superUser in .*environment/)
+})
+
+test.each([
+  ['clientPort=2181 clientPortAddress=127.0.0.1 secureClientPort=2281', 'zk1:2281'],
+  [`${LINE};localhost:2181;2281`, 'zk1:2281'],
+  ['clientPort=2181 secureClientPort=2281', 'zk1:2181'],
+  ['clientPort=2181 clientPortAddress=127.0.0.1', '127.0.0.1:2181'],
+])('after "%s" admin.env names %s, where the member listens', async (lines, address) => {
+  expect((await init(lines, { members: 'zk1' })).read('admin.env')).toContain(`TSKEEPER_SERVER='${address}'`)
+})
+
+test('of two spellings of a setting, the one that a start uses is kept', async () => {
+  const { config } = await init('clientPort=2181 jute.maxbuffer=3000000 zookeeper.jute.maxbuffer=2000000')
+  expect(config?.juteMaxBuffer).toBe(3_000_000)
+})

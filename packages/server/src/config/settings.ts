@@ -2,7 +2,7 @@
 // Apache's server.
 
 import { ConfigError, INTEGER_MAX, INTEGER_MIN, isMembershipKey, parseWholeNumber } from '@tskeeper/core'
-import { type Logger, nearestName } from '@tskeeper/protocol/basics'
+import { type Logger, nearestName, silentLogger } from '@tskeeper/protocol/basics'
 import { type ConfigEntry, PROPERTY_PREFIX } from './config-entry.ts'
 import {
   configEntries,
@@ -45,6 +45,8 @@ export class Settings {
   /** The keys that were read. A test compares them with the table. */
   readonly keysRead: Set<string> = new Set()
   readonly ignored: IgnoredKey[] = []
+  /** The text that counts for each setting, under its documented key, and the file's other lines. */
+  readonly written: Map<string, string> = new Map()
   private readonly values: ReadonlyMap<string, Given>
   private readonly patterned: ReadonlyMap<string, ReadonlyMap<string, string>>
   private readonly logger: Logger
@@ -58,7 +60,9 @@ export class Settings {
       const text = usedValue(entry, written)
       if (entry.type === 'pattern') {
         const values = patterned.get(entry.key) ?? new Map<string, string>()
-        patterned.set(entry.key, values.set(isFromFile ? name : name.slice(PROPERTY_PREFIX.length), text))
+        const key = isFromFile ? name : name.slice(PROPERTY_PREFIX.length)
+        patterned.set(entry.key, values.set(key, text))
+        this.written.set(key, written)
         return
       }
       const earlier = given.get(entry.key)
@@ -73,6 +77,7 @@ export class Settings {
         this.logger.warn(`${origin} wins over ${earlier.origin}`)
         given.set(entry.key, { text, origin, name, isFromFile })
       } else this.logger.warn(`${earlier.origin} wins over ${origin}`)
+      if (given.get(entry.key) !== earlier) this.written.set(entry.key, written)
     }
     for (const [name, text] of properties) {
       const entry = entryOfProperty(name)
@@ -84,6 +89,7 @@ export class Settings {
     for (const [key, text] of file) {
       const entry = entryOfFileKey(key)
       if (entry !== null) place = `after ${key}`
+      if (entry === null || isMembershipKey(key)) this.written.set(key, text)
       if (isMembershipKey(key)) continue
       const shownKey = isKeyShown({ key, value: text }) ? key : `${HIDDEN} ${place}`
       if (isIgnored(entry)) this.ignored.push({ name: key, text, origin: `${shownKey} in ${fileName}`, isFromFile: true })
@@ -367,4 +373,9 @@ function decodeWholeNumber(text: string): number | null {
 function decodeFraction(text: string): number | null {
   const [, digits] = /^([+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?)[fFdD]?$/.exec(text) ?? []
   return digits === undefined ? null : Number(digits)
+}
+
+/** Merges a file and system properties as a start does, without validating them. */
+export function mergeSettings(file: Iterable<[string, string]>, properties: Iterable<[string, string]>): Map<string, string> {
+  return new Settings(new Map(file), '', new Map(properties), silentLogger).written
 }

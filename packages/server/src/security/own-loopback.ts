@@ -27,7 +27,7 @@ export async function whyOnLoopbackOnly(
   return null
 }
 
-async function lookUp(host: string): Promise<string[]> {
+export async function lookUp(host: string): Promise<string[]> {
   const { lookup } = process.getBuiltinModule('node:dns/promises')
   return (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address)
 }

@@ -26,7 +26,7 @@ import type { Runtime } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import { SlicedText } from '../runtime/sliced-text.ts'
 import { AccessControl } from '../security/auth/access.ts'
-import { readAuthOptions } from '../security/auth/auth-options.ts'
+import { OPEN_BACKUPS_REMEDY, readAuthOptions, remoteBackupCommands } from '../security/auth/auth-options.ts'
 import { Authentication } from '../security/auth/authentication.ts'
 import type { Sasl } from '../security/sasl/sasl.ts'
 import { MetricSeries } from '../telemetry/metrics/metric-series.ts'
@@ -77,6 +77,7 @@ export class Endpoints implements WordService {
   /** The current TLS client address, in the format of the ensemble's configuration. */
   private secureAddress = ''
   private loadMeter: Promise<LoadMeter> | null = null
+  private hasWarnedOfOpenRoot = false
 
   constructor(parts: EndpointsParts) {
     this.parts = parts
@@ -306,6 +307,18 @@ export class Endpoints implements WordService {
     // If authentication is mandatory, I/O threads answer no reads, because the main thread must check each request.
     const isOpen = state === 'serving' && !this.authentication.mandatory.isEnforced
     if (isOpen) this.threads?.serve(database)
+    if (!this.hasWarnedOfOpenRoot) this.warnOfOpenRoot()
+  }
+
+  /** Apache's 3.8 lacks these commands, so its sites had no reason to close the root. */
+  private warnOfOpenRoot(): void {
+    const { config, runtime, logger } = this.parts
+    const commands = runtime.http === undefined ? [] : remoteBackupCommands(config)
+    if (commands.length === 0 || !(config.skipAcl || this.view.openSystemNodes().isRootAdministered)) return
+    this.hasWarnedOfOpenRoot = true
+    logger.warn(
+      `The root is open, so any host that reaches the admin port can run ${commands.join(' and ')} on all nodes, whatever their ACLs. ${OPEN_BACKUPS_REMEDY}`,
+    )
   }
 
   /** Stops serving. Existing connections stay open until `closeConnections`. */

@@ -9,7 +9,7 @@ export function loopbackFinding(problem: string): Finding {
 
 /** Reports election ports that this machine cannot reach. */
 export function checkPorts({ members }: EnsembleFacts): readonly Finding[] {
-  return members.flatMap(({ name, closedPorts, diagnosis }) =>
+  return members.flatMap<Finding>(({ name, closedPorts, diagnosis }) =>
     diagnosis?.loopback_only != null
       ? loopbackFinding(diagnosis.loopback_only)
       : closedPorts.map(({ address, problem }) => ({

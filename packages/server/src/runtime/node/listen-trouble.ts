@@ -63,6 +63,12 @@ export function isUsedByConnection(port: number): boolean {
   return states.length > 0 && !states.includes(LISTENING)
 }
 
+/** True if listening on this address would fail. It judges only IPv4, whose addresses have one spelling. */
+export function isForeignAddress(address: string): boolean {
+  if (/^127\.|:/.test(address) || readSystemFile('/proc/sys/net/ipv4/ip_nonlocal_bind').trim() === '1') return false
+  return !ownAddresses().includes(address)
+}
+
 function ownAddresses(): string[] {
   return Object.values(networkInterfaces()).flatMap((addresses) => (addresses ?? []).map(({ address }) => address))
 }

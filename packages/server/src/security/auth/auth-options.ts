@@ -3,6 +3,7 @@
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { hasClientTls, type ServerConfig } from '../../config/server-config.ts'
 import { isKnownHash } from './hash.ts'
+import { isLoopback } from './ip-provider.ts'
 
 export interface AuthOptions {
   /** Whether the `digest` scheme is on without being listed as a provider. */
@@ -86,4 +87,13 @@ function readMandatorySchemes(settings: AuthSettings): readonly string[] {
   }
   for (const scheme of settings.enforceAuthSchemes) schemes.add(scheme)
   return [...schemes]
+}
+
+export const OPEN_BACKUPS_REMEDY =
+  'Close the root with setAcl, or set admin.serverAddress=127.0.0.1, or admin.snapshot.enabled=false and admin.restore.enabled=false.'
+
+/** The admin commands that other hosts can reach, and that only the ACL of the root protects. */
+export function remoteBackupCommands({ admin }: ServerConfig): string[] {
+  if (!admin.isEnabled || isLoopback(admin.address)) return []
+  return [...(admin.isRestoreAllowed ? ['restore'] : []), ...(admin.isSnapshotAllowed ? ['snapshot'] : [])]
 }

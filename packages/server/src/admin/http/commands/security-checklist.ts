@@ -4,7 +4,7 @@ import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { mayHoldSecret } from '../../../config/hidden-secrets.ts'
 import { hasSuperUser, type ServerConfig } from '../../../config/server-config.ts'
 import { isRunningAsRoot, isWorldReadable } from '../../../runtime/node/machine.ts'
-import { readAuthOptions } from '../../../security/auth/auth-options.ts'
+import { readAuthOptions, remoteBackupCommands } from '../../../security/auth/auth-options.ts'
 import { isLoopback } from '../../../security/auth/ip-provider.ts'
 import type { ServerView } from '../../../telemetry/server-view.ts'
 
@@ -44,13 +44,10 @@ export function* securityChecklist(config: ServerConfig, view: ServerView): Disk
   const schemes = readAuthOptions(config).mandatorySchemes
   const needsCertificate = config.clientPort === null && clientTls.clientCertificate === 'need'
   const admitsAnonymous = !needsCertificate && (schemes.length === 0 || schemes.includes('ip') || schemes.includes('digest'))
-  const hasFreeBackups = isAdminRemote && (isRootAdministered || config.skipAcl)
+  const freeCommands = isRootAdministered || config.skipAcl ? remoteBackupCommands(config) : []
   const areLinksClosed = (peerTls?.isSpoken === true && !peerTls.isPortUnified) || sasl.quorum?.serverRequires === true
   return {
-    'restore without login': [
-      ...when(hasFreeBackups && admin.isRestoreAllowed, `restore on ${admin.address}`),
-      ...when(hasFreeBackups && admin.isSnapshotAllowed, `snapshot on ${admin.address}`),
-    ],
+    'restore without login': freeCommands.map((command) => `${command} on ${admin.address}`),
     skipACL: when(config.skipAcl, 'skipACL=yes'),
     root: changeable.filter((path) => !isQuota(path)),
     quotas: changeable.filter(isQuota),

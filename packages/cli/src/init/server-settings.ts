@@ -1,0 +1,106 @@
+// The settings that a start through the launchers would get, for the commands that check or copy a server's configuration.
+
+import { existsSync, readFileSync, statSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { messageOf } from '@tskeeper/protocol/basics'
+import { entryOfProperty, mergeSettings, parseLaunchArguments, parseProperties } from '@tskeeper/server/internal/config/index'
+import { isSameDirectory } from '@tskeeper/server/internal/tools'
+import { readText } from '@tskeeper/storage/disk/text-file'
+import { CommandError } from '../command/command-error.ts'
+import type { Environment } from '../command/environment.ts'
+import { quoted } from './member-folder.ts'
+
+export interface Flags {
+  /** The environment after the scripts. */
+  readonly variables: Environment['variables']
+  readonly properties: ReadonlyMap<string, string>
+  /** Why the flags may be wrong, with the remedy. */
+  readonly problem: string | null
+  /** Names the scripts that were read. */
+  readonly sourceNote: string | null
+  /** The flags that only Debian's file `environment` has. */
+  readonly debianFlags: readonly string[]
+  readonly debianNote: string | null
+}
+
+/** The lines of the file and the known flags, with the start's precedence. */
+export function readServerSettings(path: string, properties: Iterable<[string, string]>): Map<string, string> {
+  try {
+    return mergeSettings(
+      parseProperties(readFileSync(path), path),
+      [...properties].filter(([name]) => isServerFlag(name)),
+    )
+  } catch (error) {
+    throw new CommandError(`Cannot read ${path}: ${messageOf(error)}`)
+  }
+}
+
+/** False for the flags of Java's logging, JMX, the JVM and other programs. */
+export function isServerFlag(name: string): boolean {
+  if (entryOfProperty(name) !== null) return name !== 'zookeeper.log.dir'
+  return /^zookeeper\.(?!(trace|audit)?log\.|jmx\.|root\.logger|console\.threshold)/.test(name)
+}
+
+/** The key that a flag has in the file. */
+export function keyOfFlag(name: string): string {
+  const entry = entryOfProperty(name)
+  return entry === null || entry.type === 'pattern' ? name.replace(/^zookeeper\./, '') : entry.key
+}
+
+/** The -D flags of the environment, and of the scripts that the launchers read next to the file. Those are never executed. */
+export function readFlags(path: string, given: Environment['variables']): Flags {
+  const directory = resolve(path, '..')
+  // The packages install them empty, and unreadable for others.
+  const scripts = ['zookeeper-env.sh', 'java.env']
+    .map((name) => join(directory, name))
+    .filter((each) => existsSync(each) && statSync(each).size > 0)
+  const names = scripts.join(' and ')
+  const sourced = given['JVMFLAGS_SOURCE']
+  const isSourced = sourced !== undefined && (resolve(sourced) === directory || isSameDirectory(sourced, directory))
+  let problem = sourced === undefined || isSourced ? null : `The scripts in ${sourced} may have set another server's flags.`
+  let assigned: Record<string, string> | null = null
+  try {
+    assigned = isSourced || names === '' ? {} : flagsAssignedBy(scripts.map(textOf).join('\n'), given)
+    if (assigned === null) problem = `Only a shell can tell the flags in ${names}.`
+  } catch (error) {
+    problem = `Cannot read the flags in ${names}: ${messageOf(error)}.`
+  }
+  const variables = { ...given, ...assigned }
+  const { properties } = parseLaunchArguments([], variables)
+  const advice = `To get the right flags, run this command through the launcher bin/tskeeper, with ZOOCFGDIR=${quoted(directory)}`
+  const sourceNote = assigned && names ? `Read the flags in ${names}. A start without a launcher from bin/ ignores them.` : null
+  return { variables, properties, problem: problem && `${problem} ${advice}`, sourceNote, ...readDebianFlags(path, properties) }
+}
+
+function readDebianFlags(path: string, properties: Flags['properties']): Pick<Flags, 'debianFlags' | 'debianNote'> {
+  const file = join(path, '../environment')
+  const note = (flags: string): string =>
+    `tskeeper ignores ${flags} in ${file}. Move them to SERVER_JVMFLAGS in zookeeper-env.sh.`
+  try {
+    const text = existsSync(file) ? textOf(file).replace(/(^|\s)#.*/g, '') : ''
+    const names = [...new Set(text.match(/(?<=[\s"'=]-D)[\w.-]+/g))].filter(isServerFlag)
+    const debianFlags = names
+      .filter((name) => !readServerSettings(path, properties).has(keyOfFlag(name)))
+      .map((name) => `-D${name}`)
+    return { debianFlags, debianNote: debianFlags.length > 0 ? note(debianFlags.join(', ')) : null }
+  } catch {
+    return { debianFlags: [], debianNote: note('any flags') }
+  }
+}
+
+function textOf(path: string): string {
+  return readText(readFileSync(path), path)
+}
+
+/** Null unless the script has only plain assignments. A guess at a condition or an included file could open the ensemble. */
+function flagsAssignedBy(script: string, variables: Environment['variables']): Record<string, string> | null {
+  const names = ['JVMFLAGS', 'SERVER_JVMFLAGS', 'JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS']
+  const values = Object.fromEntries(names.map((name) => [name, variables[name] ?? '']))
+  const statement = /\s+|#.*|export +\w+$|(?:export +)?(\w+)=(?:'([^']*)'|"([^"`\\]*)"|([\w./:=,${}-]*))(?=\s|$)/gmy
+  const rest = script.replace(statement, (_, name?: string, literal?: string, ...[inQuotes, bare]: (string | undefined)[]) => {
+    const expanded = (inQuotes ?? bare)?.replace(/\$(\w+|\{\w+\})/g, (use) => values[use.replace(/\W/g, '')] ?? use)
+    if (name !== undefined) values[name] = literal ?? expanded ?? ''
+    return ''
+  })
+  return rest === '' && !/[$"']/.test(names.map((name) => values[name]).join('')) ? values : null
+}

@@ -1,0 +1,31 @@
+// The part of a start that concerns SASL. The mechanisms load only if there is a login file.
+
+import { StartupError } from '@tskeeper/storage/disk/startup-error'
+import { EXIT_BAD_CONFIG } from '../../config/load-config.ts'
+import type { ServerConfig } from '../../config/server-config.ts'
+import type { StartOptions } from '../../runtime/runtime.ts'
+import { readAuthOptions } from '../auth/auth-options.ts'
+import type { Sasl } from './sasl.ts'
+
+export async function saslOf({ sasl, isDistributed }: ServerConfig, options: StartOptions): Promise<Sasl | null> {
+  const settings = isDistributed ? sasl : { ...sasl, quorum: null }
+  if (sasl.loginFile === null) {
+    if (settings.quorum === null) return null
+    throw new StartupError(
+      'quorum.auth.enableSasl=true needs a JAAS configuration file: add java.security.auth.login.config=/path/to/jaas.conf',
+      EXIT_BAD_CONFIG,
+    )
+  }
+  const { openSasl } = await import('./open-sasl.ts')
+  try {
+    return await openSasl(sasl.loginFile, settings, options)
+  } catch (cause) {
+    throw new StartupError('SASL cannot be used as it is configured', EXIT_BAD_CONFIG, { cause })
+  }
+}
+
+/** Null unless clients must use SASL, and cannot. Such a server starts, as Apache's does. */
+export function whyNoClientLogsIn(config: ServerConfig, sasl: Sasl | null): string | null {
+  if (sasl?.clients || readAuthOptions(config).mandatorySchemes.join() !== 'sasl') return null
+  return `Clients must use SASL, so all are rejected: set java.security.auth.login.config to a JAAS file with the section ${config.sasl.serverSection}`
+}

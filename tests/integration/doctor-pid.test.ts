@@ -1,0 +1,71 @@
+// `doctor --pid` reads only /proc, so a shell with the arguments, jar and admin port of Apache's server stands in for it.
+
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { symlinkSync, utimesSync, writeFileSync } from 'node:fs'
+import { type AddressInfo, createServer } from 'node:net'
+import { join } from 'node:path'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { runCommand } from '../../packages/cli/src/run-command.ts'
+import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { createServerDirectory, removeServerDirectory } from '../support/server-process.ts'
+
+const FLAG = '-Dzookeeper.superUser=hush'
+const SITE = {
+  jar: 'zookeeper-3.9.5.jar',
+  hasAdminPort: true,
+  flags: '',
+  env: {},
+  lines: '',
+  script: '',
+  isEdited: false,
+}
+
+describe.runIf(process.platform === 'linux')('doctor --pid', () => {
+  test.each<[Partial<typeof SITE>, number, string]>([
+    [{ flags: '-Xmx1g -Dzookeeper.log.dir=/x -Dzookeeper.jmx.log4j.disable=true -Dkafka.logs.dir=/x' }, 0, 'carry over'],
+    [{ flags: '-Dzookeeper.serverCnxnFactory=hush -Dzookeeper.forceSync=yes' }, 0, 'carry over'],
+    [{ flags: FLAG }, 2, 'would not get -Dzookeeper.superUser'],
+    [{ env: { JAVA_TOOL_OPTIONS: FLAG } }, 2, 'would not get -Dzookeeper.superUser'],
+    [{ env: { JVMFLAGS: FLAG } }, 0, 'carry over'],
+    [{ flags: FLAG, script: `JVMFLAGS=${FLAG}` }, 0, 'carry over'],
+    [{ flags: FLAG, script: `JVMFLAGS=${FLAG}`, env: { _JAVA_OPTIONS: `${FLAG}2` } }, 2, 'another value'],
+    [{ flags: FLAG, lines: 'superUser=hush2' }, 0, 'carry over'],
+    [{ flags: FLAG, lines: 'superUser=hush2', isEdited: true }, 2, 'another value'],
+    [{ flags: '-Djute.maxbuffer=5000000', lines: 'jute.maxbuffer=2000000' }, 2, 'another value'],
+    [{ flags: '-Dzookeeper.requireSaslEverywhere=true' }, 2, 'could admit more clients'],
+    [{ script: 'JVMFLAGS=-Dzookeeper.skipACL=yes' }, 2, 'Only tskeeper would get skipACL'],
+    [{ lines: 'java.security.auth.login.config=gone' }, 2, 'no such file'],
+    [{ lines: 'clientPortAddress=203.0.113.7' }, 2, 'not an address of this machine'],
+    [{ jar: 'zookeeper.jar' }, 2, 'admin.snapshot.enabled'],
+    [{ jar: 'zookeeper.jar', lines: 'admin.snapshot.enabled=false\nadmin.restore.enabled=true' }, 0, 'carry over'],
+    [{ jar: 'zookeeper-3.10.0.jar' }, 2, 'admin.enableServer'],
+    [{ hasAdminPort: false }, 2, 'admin.enableServer'],
+    [{ jar: 'zookeeper-3.7.2.jar' }, 2, 'upgrade it'],
+    [{ jar: 'zookeeper-3.11.0.jar' }, 3, 'not checked'],
+    [{ jar: 'all.jar' }, 3, 'Cannot tell the release'],
+    [{ flags: '@options' }, 3, 'argument file'],
+    [{ script: '. ./other' }, 3, 'Only a shell'],
+  ])('%j exits with %i, and the verdict says "%s"', async (site, code, verdict) => {
+    const { jar, hasAdminPort, flags, env, lines, script, isEdited } = { ...SITE, ...site }
+    const cwd = createServerDirectory()
+    onTestFinished(() => removeServerDirectory(cwd))
+    const admin = createServer().listen(0, '127.0.0.1')
+    onTestFinished(() => void admin.close())
+    await once(admin, 'listening')
+    const { port } = admin.address() as AddressInfo
+    writeFileSync(join(cwd, 'zoo.cfg'), `dataDir=./data\nclientPort=2181\nadmin.serverPort=${port}\n${lines}`)
+    utimesSync(join(cwd, 'zoo.cfg'), 0, isEdited ? Date.now() / 1000 + 3600 : 0)
+    writeFileSync(join(cwd, 'java.env'), script)
+    symlinkSync('zookeeper.jar', join(cwd, 'zookeeper-3.8.0.jar'))
+    const args = ['java', ...flags.split(' '), 'org.apache.zookeeper.server.quorum.QuorumPeerMain', 'zoo.cfg']
+    const stdio = ['pipe', 'pipe', 'ignore', hasAdminPort ? Reflect.get(admin, '_handle').fd : 'ignore']
+    const child = spawn('/bin/sh', ['-c', `exec 4>${jar}; echo; read line`, ...args], { cwd, env, stdio })
+    onTestFinished(() => void child.kill())
+    await once(child.stdout ?? child, 'data')
+    const environment = new FakeEnvironment({}, cwd)
+    const exitCode = await runCommand(['doctor', '--config', 'zoo.cfg', '--pid', `${child.pid}`], environment)
+    expect([exitCode, environment.stdout.split('\n').at(-2)]).toEqual([code, expect.stringContaining(verdict)])
+    expect(environment.stdout).not.toContain('hush')
+  })
+})

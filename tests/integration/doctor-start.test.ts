@@ -1,0 +1,138 @@
+// `doctor --config` must predict the real start, for configurations with ordinary mistakes.
+
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { loadConfig, nodeRuntime, silentLogger, startServer } from '@tskeeper/server'
+import { parseLaunchArguments } from '@tskeeper/server/internal/config/index'
+import fc from 'fast-check'
+import { assert, expect, onTestFinished, test } from 'vitest'
+import { runCommand } from '../../packages/cli/src/run-command.ts'
+import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { createServerDirectory, freePort, removeServerDirectory } from '../support/server-process.ts'
+
+const KEYS = join(import.meta.dirname, '../../packages/server/test/security/tls/golden')
+const JAAS = 'java.security.auth.login.config'
+const SASL = 'authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider'
+const MEMBER = 'initLimit=5 syncLimit=5 standaloneEnabled=false'
+const TLS = 'secureClientPort=@2 secureClientPortAddress=127.0.0.1'
+const METRICS =
+  'metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider metricsProvider.httpHost=127.0.0.1'
+const stores = (prefix: string, key = 'server.pem'): string =>
+  `-${prefix}.keyStore.location=KEYS/${key} -${prefix}.trustStore.location=KEYS/authority.pem`
+const section = (name: string): string => `${name} { DigestLoginModule required user_a="b" username="a" password="b"; };`
+const FILES = {
+  'data/myid': '1',
+  'all.conf': ['Server', 'QuorumServer', 'QuorumLearner'].map(section).join('\n'),
+  'client.conf': section('Client'),
+  'broken.conf': 'Server {',
+}
+
+/** `@N` is a free port, and a setting that begins with `-` can also be a flag. */
+const FEATURES = [
+  `${MEMBER} server.1=127.0.0.1:@3:@4`,
+  `${TLS} ${stores('ssl')}`,
+  `sslQuorum=true ${stores('ssl.quorum')}`,
+  `-${SASL} -sessionRequireClientSASLAuth=true -${JAAS}=all.conf`,
+  `quorum.auth.enableSasl=true -${JAAS}=all.conf`,
+  `${METRICS} metricsProvider.httpPort=@5`,
+  'dataLogDir=./logs',
+]
+const MISTAKES = [
+  ...['', 'gone.conf', 'client.conf', 'broken.conf', 'data'].map((name) => `-${JAAS}=${name}`),
+  ...['gone.pem', 'authority.pem'].flatMap((name) => [stores('ssl', name), stores('ssl.quorum', name)]),
+  ...['ssl', 'ssl.quorum'].flatMap((prefix) => [`-${prefix}.ciphersuites=NONE`, `-${prefix}.enabledProtocols=TLS1.2`]),
+  `${MEMBER} server.2=127.0.0.1:@6:@7`,
+  `${METRICS} metricsProvider.httpPort=@0`,
+  TLS,
+  '-sessionRequireClientSASLAuth=true',
+  '-sasl.serverconfig=Other',
+  '-enforce.auth.enabled=true',
+  '-enforce.auth.enabled=yes',
+  '-authProvider.2=com.example.Provider',
+  '-DigestAuthenticationProvider.digestAlg=SHA-7',
+  '-admin.serverPort=@0',
+  '-admin.forceHttps=true -admin.bindFailure=exit',
+  '-datadir.autocreate=false',
+  '-db.autocreate=false',
+  'dataDir=./all.conf',
+  'dataLogDir=./all.conf/logs',
+  'tickTime=2s',
+  'dynamicConfigFile=gone',
+]
+
+async function compare(features: string[], mistakes: string[], place: string): Promise<void> {
+  const directory = createServerDirectory()
+  onTestFinished(() => removeServerDirectory(directory))
+  const ports = await Promise.all(Array.from({ length: 8 }, freePort))
+  const base = 'dataDir=./data clientPort=@0 clientPortAddress=127.0.0.1 admin.serverAddress=127.0.0.1 -admin.serverPort=@1'
+  const words = [base, ...features, ...mistakes]
+    .flatMap((text) => text.split(' '))
+    .map((word) => word.replace(/@(\d)/g, (_, index) => `${ports[index]}`).replace('KEYS', KEYS))
+  const flags = words.filter((word) => place !== 'zoo.cfg' && word.startsWith('-'))
+  const lines = words.filter((word) => !flags.includes(word)).map((word) => word.replace(/^-/, ''))
+  const script = `JVMFLAGS="${flags.map((word) => word.replace('-', word.includes(JAAS) ? '-D' : '-Dzookeeper.')).join(' ')}"`
+  mkdirSync(join(directory, 'data'), { recursive: true })
+  for (const [name, text] of Object.entries({ ...FILES, [place]: script, 'zoo.cfg': lines.join('\n') }))
+    writeFileSync(join(directory, name), text)
+
+  const before = readdirSync(directory, { recursive: true })
+  const environment = new FakeEnvironment({}, directory)
+  await runCommand(['doctor', '--json', '--config', 'zoo.cfg', '--admin', `127.0.0.1:${ports[1]}`], environment)
+  const findings: { check: string; severity: string }[] = JSON.parse(environment.stdout).findings
+  const errors = findings.filter(({ check, severity }) => severity === 'error' && /configuration|start|keytabs/.test(check))
+  expect(readdirSync(directory, { recursive: true })).toEqual(before)
+
+  const JVMFLAGS = execFileSync('sh', ['-c', `${script}; echo "$JVMFLAGS"`], { encoding: 'utf8' })
+  const { properties } = parseLaunchArguments([], { JVMFLAGS })
+  const failures: unknown[] = []
+  const logger = { ...silentLogger, warn: (text: string) => void (text.includes('all are rejected') && failures.push(text)) }
+  try {
+    const runtime = nodeRuntime()
+    const config = loadConfig('zoo.cfg', { disk: runtime.disk, logger, workingDirectory: directory, properties })
+    await (await startServer(config, { runtime, logger })).stop()
+  } catch (error) {
+    failures.push(error)
+  }
+  if (mistakes.length === 0 || errors.length === 0) expect(failures).toEqual([])
+  if (failures.length === 0) expect(errors).toEqual([])
+}
+
+test.skipIf(process.platform === 'win32')(
+  'doctor --config reports an error exactly if the start fails or admits nobody',
+  async () => {
+    const places = fc.constantFrom('zoo.cfg', 'java.env', 'zookeeper-env.sh')
+    const examples = MISTAKES.flatMap((mistake) =>
+      [[], FEATURES].map((features): Parameters<typeof compare> => [features, [mistake], 'java.env']),
+    )
+    const property = fc.asyncProperty(fc.subarray(FEATURES), fc.subarray(MISTAKES, { maxLength: 2 }), places, compare)
+    await fc.assert(property, { examples, numRuns: examples.length + 40 })
+  },
+  300_000,
+)
+
+test.each([
+  ['', 1],
+  ['admin.restore.enabled=false', 1],
+  ['admin.restore.enabled=false\nadmin.snapshot.enabled=false', 0],
+  ['admin.serverAddress=127.0.0.1', 0],
+  ['admin.enableServer=false', 0],
+])('with an open root and %j, the start and doctor each mention the admin commands %i times', async (lines, count) => {
+  const directory = createServerDirectory()
+  onTestFinished(() => removeServerDirectory(directory))
+  const ports = `clientPort=${await freePort()}\nclientPortAddress=127.0.0.1\nadmin.serverPort=${await freePort()}`
+  writeFileSync(join(directory, 'zoo.cfg'), `dataDir=./data\n${ports}\n${lines}`)
+  const warnings: string[] = []
+  const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text) }
+  const runtime = nodeRuntime()
+  const config = loadConfig('zoo.cfg', { disk: runtime.disk, logger, workingDirectory: directory, properties: new Map() })
+  // Whatever the configuration says, the test's port stays on loopback.
+  const { http } = runtime
+  assert(http)
+  const listen: typeof http.listen = (options, ...rest) => http.listen({ ...options, host: '127.0.0.1' }, ...rest)
+  const server = await startServer(config, { runtime: { ...runtime, http: { ...http, listen } }, logger })
+  const environment = new FakeEnvironment({}, directory)
+  await runCommand(['doctor', '--config', 'zoo.cfg'], environment).finally(() => server.stop())
+  expect(warnings.filter((text) => text.startsWith('The root is open'))).toHaveLength(count)
+  expect(environment.stdout.match(/^note +The admin port offers/gm) ?? []).toHaveLength(count)
+})
