@@ -26,6 +26,7 @@ import { KeptEpochs } from './roles/quorum/kept-epochs.ts'
 import { isSameDirectory } from './runtime/node/machine.ts'
 import { nodeRuntime } from './runtime/node/node-runtime.ts'
 import { loadReplica } from './serving/replica-start.ts'
+import { checkAuthentication, credentialErrors } from './start-warnings.ts'
 import { ServerMetrics } from './telemetry/metrics/server-metrics.ts'
 
 const MIB = 2 ** 20
@@ -67,6 +68,8 @@ export interface TrialStart {
   readonly problem: string | null
   readonly memoryBytes: number | null
   readonly warnings: readonly string[]
+  /** Problems with the login file and the keys, which may exist only on the server's machine. */
+  readonly notes?: readonly string[]
 }
 
 export interface Verification extends Omit<ReplayReport, 'longestWriteBytes' | 'hasTtlWrites' | 'lastTree'> {
@@ -105,12 +108,14 @@ export async function verify(options: VerifyOptions): Promise<Verification> {
   if (isBackup && report.mismatches.length > 0)
     return summaryOf(report, settings, { problem: 'the logs do not continue the backup', memoryBytes: null, warnings: [] })
   progress('Trying a start')
+  const notes: string[] = []
+  if (configPath !== null) notes.push(...(await credentialErrors(config, { ...silentLogger, warn: (text) => notes.push(text) })))
   // A running server changes the files, so only a problem that recurs counts.
   for (let attempt = 1, last: string | null = null; ; attempt++) {
     collect()
-    const start = await tryStart(stage(source, options, assumed))
+    const start = await tryStart(stage(source, options, assumed), configPath !== null)
     if (start.problem === null || start.problem === last)
-      return summaryOf(report, settings, isBackup ? { ...start, warnings: [] } : start)
+      return summaryOf(report, settings, { ...start, ...(isBackup && { warnings: [] }), ...(notes.length > 0 && { notes }) })
     if (attempt === START_ATTEMPTS_MAX) throw new HistoryError(`${path} changes too fast for a trial start: verify a copy`)
     last = start.problem
   }
@@ -209,11 +214,13 @@ function stage(source: HistorySource, options: VerifyOptions, given: ReadonlyMap
   }
 }
 
-async function tryStart({ disk, config }: Stage): Promise<TrialStart> {
+async function tryStart({ disk, config }: Stage, hasFile: boolean): Promise<TrialStart> {
   const warnings: string[] = []
   const warn = (line: string): void => void warnings.push(line)
   const directories = locateDirectories(config.dataDir, config.dataLogDir)
   try {
+    // The providers that the flags require may be named only in the file.
+    if (hasFile) checkAuthentication(config, silentLogger)
     if (!config.isDistributed) lookForDataElsewhere({ disk, directories, logger: silentLogger })
     const { replica } = await loadReplica({
       config,

@@ -9,6 +9,7 @@ import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { withoutSecrets } from '../command/secrets.ts'
+import { readFlags } from '../init/server-settings.ts'
 import { timeText } from '../text/moment-text.ts'
 import { isPipe, receive, refuseOtherFormat, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
 import { makeWorkDirectory } from './work-directory.ts'
@@ -31,13 +32,14 @@ const SYNTAX = {
     logs: { value: 'DIRECTORY', help: 'the dataLogDir or its copy, if it differs from the data directory' },
     config: {
       value: 'FILE',
-      help: 'the zoo.cfg for the trial start, to which the -D flags in JVMFLAGS and SERVER_JVMFLAGS are added (default: the settings that the data needs)',
+      help: 'the zoo.cfg for the trial start, to which the -D flags in JVMFLAGS and SERVER_JVMFLAGS, and in the zookeeper-env.sh and java.env next to it, are added (default: the settings that the data needs)',
     },
     json: { help: 'print the result as JSON' },
   },
 } as const
 
 export async function runVerify(args: readonly string[], environment: Environment): Promise<number> {
+  let notes: string[] = []
   try {
     const given = readCommandLine(SYNTAX, args, environment)
     if (given === null) return 0
@@ -49,23 +51,30 @@ export async function runVerify(args: readonly string[], environment: Environmen
     using work = isPipe(named) ? makeWorkDirectory('verify') : null
     const source = work === null ? named : await receive(named, work.path)
     await refuseOtherFormat(source, path === '-' ? 'The backup on stdin' : path)
+    const configPath = config === undefined ? null : resolve(workingDirectory, config)
+    const flags = configPath === null ? null : readFlags(configPath, variables)
+    notes = [flags?.problem, flags?.sourceNote, flags?.debianNote].flatMap((text) => text ?? [])
     const result = await verify({
       path: source,
       isPiped: work !== null,
       logPath: logs === undefined ? null : resolve(workingDirectory, logs),
-      configPath: config === undefined ? null : resolve(workingDirectory, config),
+      configPath,
       workingDirectory,
-      properties: parseLaunchArguments([], variables).properties,
+      properties: parseLaunchArguments([], flags?.variables ?? variables).properties,
       progress: (text) => environment.progress?.(text),
     })
     const warning = result.loaded !== null && statSync(source).isFile() ? await trailingBytesWarning(source) : null
     if (warning !== null) environment.error(warning)
     const verdict = verdictOf(result)
-    environment.out(json ? `${JSON.stringify({ verdict, ...result }, null, 2)}\n` : reportText(result))
+    environment.out(
+      json
+        ? `${JSON.stringify({ verdict, ...result, ...(notes.length > 0 && { notes }) }, null, 2)}\n`
+        : reportText(result, notes),
+    )
     return verdict === 'finding' ? EXIT_FINDING : 0
   } catch (error) {
     // The usual exit code of a failure would claim a finding.
-    environment.error(`${withoutSecrets(messageOf(error))}\n`)
+    environment.error(`${[withoutSecrets(messageOf(error)), ...notes].join('\n')}\n`)
     return EXIT_NOT_CHECKED
   }
 }
@@ -78,7 +87,7 @@ function verdictOf({ mismatches, corrupt, settings, start, digests, lacksLogs, t
   return digests.equal > 0 ? 'equal' : 'not compared'
 }
 
-function reportText(result: Verification): string {
+function reportText(result: Verification, notes: readonly string[]): string {
   const { loaded, replayed, mismatches, settings, start } = result
   const mismatchTexts = (wanted: string): string[] =>
     mismatches
@@ -113,6 +122,7 @@ function reportText(result: Verification): string {
         : `this directory would not start with its data: ${start.problem}`,
     ],
     'would log': start.warnings,
+    note: [...notes, ...(start.notes ?? []).map((text) => `${text}. Check this on the server, with doctor --config`)],
   }
   return Object.entries(rows)
     .flatMap(([label, lines]) => {

@@ -280,6 +280,17 @@ test('names the settings that the data need, and finds a configuration that woul
   }
 })
 
+test.each([
+  ['JVMFLAGS=-Dzookeeper.enforce.auth.enabled=true', 1, /would not start.*enforce.auth.schemes.*Read the flags in .*java.env/s],
+  ['JVMFLAGS=-Djava.security.auth.login.config=gone.conf', 0, /^note .*gone.conf/m],
+  ['. ./other', 0, /^note +Only a shell can tell the flags in .*java.env/m],
+])('with %s in the script next to the configuration, exits with %i', async (script, code, text) => {
+  const history = new History(1).grow(1)
+  writeFileSync(join(history.root, 'zoo.cfg'), 'dataDir=/absent\nclientPort=2181\n')
+  writeFileSync(join(history.root, 'java.env'), script)
+  expect(await history.run('version-2', '--config', 'zoo.cfg')).toMatchObject({ code, text: expect.stringMatching(text) })
+})
+
 test('takes a backup, with or without logs', async () => {
   const history = new History(1).grow(1)
   const backup = join(history.root, 'backup.snap')
