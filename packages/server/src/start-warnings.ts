@@ -72,7 +72,9 @@ async function errorsOf(checks: readonly (() => unknown)[]): Promise<string[]> {
       await check()
     } catch (error) {
       const cause = error instanceof Error ? error.cause : undefined
-      errors.add(messageOf(error) + (cause === undefined ? '' : ` (${messageOf(cause)})`))
+      errors.add(
+        messageOf(error) + (cause === undefined || messageOf(error).includes(messageOf(cause)) ? '' : ` (${messageOf(cause)})`),
+      )
     }
   }
   return [...errors]

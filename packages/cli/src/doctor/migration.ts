@@ -102,7 +102,7 @@ function compareDefaults(
     return [unchecked(problem, 'Compare the defaults by hand: see docs/operating/migration.md.')]
   }
   if (minor < 8) return [blocking(`Apache's server is ${release}: upgrade it to 3.8 or later.`)]
-  // A server without all of Jetty's jars, such as Debian's, runs without its admin port.
+  // Apache's server goes on without its admin port if it cannot start Jetty, so the release alone does not tell.
   const hadAdminPort = minor < 10 && (admin.port === 0 || listeningPorts.includes(admin.port))
   const defaults: [key: string, applies: boolean, meaning: string][] = [
     ['admin.enableServer', admin.isEnabled && !hadAdminPort, 'The admin port opens.'],
