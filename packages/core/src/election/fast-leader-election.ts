@@ -42,7 +42,7 @@ const FINALIZE_WAIT_MS = 200
  * Notifications extend `FINALIZE_WAIT_MS` up to this limit. A server that can send but not receive might otherwise extend the
  * wait forever, and the winner must open its port before its followers stop trying to connect.
  */
-const FINALIZE_WAIT_MAX_MS = 400
+export const FINALIZE_WAIT_MAX_MS = 400
 
 /** After searching for this many milliseconds, the server also joins a leader without a quorum, which may need it to form one. */
 const UNCONFIRMED_LEADER_MS = 1000
@@ -112,8 +112,6 @@ export class FastLeaderElection {
   private readonly outsiders: Outsiders
   /** The epoch in which this server serves; null while it does not serve. */
   private servingEpoch: number | null = null
-  /** The outcome under which this server last served; null if it never has. */
-  private lastServed: CurrentVote | null = null
   /** The last notification of a leader about itself since this server began to serve. */
   private announced: ElectionNotification | null = null
   /**
@@ -305,7 +303,6 @@ export class FastLeaderElection {
     // The disk has the leader's history now, and the next role may begin without an election.
     this.disk.trust()
     this.outcome = { ...this.outcome, peerEpoch: epoch }
-    this.lastServed = this.outcome
     this.peers.newDisks.clear()
   }
 
@@ -349,7 +346,9 @@ export class FastLeaderElection {
    * in early failover, the former leader, and voters that still wait for a different winner, or for their own followers.
    */
   private isReplacing(from: number, { state, leader, peerEpoch }: ElectionNotification): boolean {
-    if (state !== PeerState.leading || leader !== from || peerEpoch <= this.outcome.peerEpoch) return false
+    if (state !== PeerState.leading || leader !== from || peerEpoch < this.outcome.peerEpoch) return false
+    // A winner that names this leader's own epoch was elected after it, so a quorum has left this leader.
+    if (peerEpoch === this.outcome.peerEpoch) return this.servingEpoch !== null && this.outcome.leader === this.serverId
     if (this.servingEpoch !== null) return this.peerState !== PeerState.following
     return from !== this.outcome.leader
   }
@@ -549,8 +548,9 @@ export class FastLeaderElection {
     if (isSupport && from !== this.serverId) this.isYielding = false
     if (this.disk.heard(from, vote, this.electorate.committed)) this.reconsider(nowMs)
     // A supporter may change its vote to a candidate that this server passes over, also in a later round. The quorum must then be
-    // counted without it.
-    const mayWithdraw = vote.state === PeerState.looking && vote.round >= this.roundNumber && this.passedOver.has(vote.leader)
+    // counted without it. That candidate's own rounds must not take this server away from a winner.
+    const isBallot = vote.state === PeerState.looking && vote.round >= this.roundNumber
+    const mayWithdraw = isBallot && this.supporters.has(from) && this.passedOver.has(vote.leader)
     // A vote that a new disk may not support yet can still show that the proposal lacks a history.
     const isForbidden = !this.maySupport(this.proposal)
     if (wasFinalizing && !mayWithdraw && !isForbidden && !this.prefers(vote, this.proposal)) {
@@ -670,13 +670,11 @@ export class FastLeaderElection {
   }
 
   /**
-   * Whether the leader has established the epoch of its vote. After a restart, this server can only guess that from its own writes of
-   * that epoch. A wrong guess is harmless, because a winner refuses a server that is ahead of it.
+   * Whether the leader has established the epoch of its vote. A winner without a write of its last epoch looks the same, which is
+   * harmless: it refuses a server that is ahead of it. Rounds cannot tell the two apart, since a follower may have decided in another.
    */
-  private seemsEstablished({ leader, round, zxid, peerEpoch }: CastVote): boolean {
-    const { lastServed } = this
-    if (lastServed?.peerEpoch === peerEpoch) return lastServed.leader === leader && lastServed.round === round
-    return epochOf(zxid) < peerEpoch && epochOf(this.initialVote.zxid) === peerEpoch
+  private seemsEstablished({ zxid, peerEpoch }: Vote): boolean {
+    return epochOf(zxid) < peerEpoch && [this.outcome.peerEpoch, epochOf(this.initialVote.zxid)].includes(peerEpoch)
   }
 
   /** Ends the round if a quorum in `box` follows the leader of `vote`, and that leader itself says that it leads. */

@@ -280,9 +280,14 @@ export class MemberLifecycle {
     if (data.kind !== 'contradicted' || this.pause.contradicted()) this.effects.reportConflict(data)
   }
 
-  /** The leader could not be reached, or closed the link before this server served. The role ends next. */
+  /** The leader could not be reached, or the link ended before this server served. The role ends next. */
   joinFailed(): void {
     if (this.leaderId !== null) this.pause.joinFailed(this.leaderId)
+  }
+
+  /** This winner needs an absent voter. That may be the former leader, which stays while it seems to synchronise a follower. */
+  announceWin(): void {
+    this.facts.election.announceLeadership(this.facts.configuration.committed.voters)
   }
 
   /** A quorum has lost the leader. The role ends next. */

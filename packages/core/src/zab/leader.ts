@@ -8,6 +8,7 @@ import {
   readLearnerInfoData,
 } from '@tskeeper/protocol/server'
 import { PromisedZxid } from '../election/disk-status.ts'
+import { FINALIZE_WAIT_MAX_MS } from '../election/fast-leader-election.ts'
 import { isOwnEpoch } from '../membership/partner.ts'
 import { QuorumTracker } from '../membership/quorum-tracker.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from '../membership/quorum-verifier.ts'
@@ -286,6 +287,11 @@ export class Leader<Link extends object> {
   /** Whether `approveNewDisks` could end this leader's wait. */
   get awaitsApproval(): boolean {
     return this.state === 'promises' || (this.state === 'newLeader' && this.fence.waiting.size > 0)
+  }
+
+  /** Whether a quorum has promised, but too few of its disks count. */
+  get needsAbsentVoter(): boolean {
+    return this.awaitsApproval && (this.state === 'newLeader' || this.quorum.hasAllQuorums())
   }
 
   /** An operator has allowed members with new disks to count towards the quorum, although a member that has data is absent. */
@@ -647,13 +653,14 @@ export class Leader<Link extends object> {
   private refuseAhead(link: Link, learner: LearnerState, currentEpoch: number): void {
     const { sid, lineage } = learner
     this.close(link, `it is ahead of this leader: epoch ${currentEpoch}, last zxid ${hexText(lineage.zxid)}`)
-    if (sid === null || !this.configs.committed.voters.has(sid)) return
-    this.disks.note(sid, 'ahead')
-    // If no quorum is possible without the server that is ahead, resign now, so that this other server can lead.
-    const inTouch = new Set([this.options.sid, ...this.quorum.acks])
-    for (const [, other] of this.learners) if (other.sid !== null) inTouch.add(other.sid)
+    if (sid !== null && this.configs.committed.voters.has(sid)) this.disks.note(sid, 'ahead')
+  }
+
+  /** Resigns if the quorum needs a server that is ahead. */
+  private makeRoom(): void {
+    const inTouch = new Set([this.options.sid, ...this.quorum.acks, ...this.synchronisingSids()])
     if (this.disks.mustMakeRoom(this.quorum.verifiers, inTouch))
-      this.resign(`server ${sid}, which is ahead of this one, has to lead`)
+      this.resign(`server ${Math.max(...this.disks.with('ahead'))}, which is ahead of this one, has to lead`)
   }
 
   /**
@@ -890,6 +897,8 @@ export class Leader<Link extends object> {
 
   private beatPhase(): void {
     this.phaseBeats++
+    // A server that is ahead can connect while this winner's voters still wait for better votes.
+    if (this.state === 'promises' && this.phaseBeats * this.heartbeatMs > FINALIZE_WAIT_MAX_MS) this.makeRoom()
     const uncounted = this.state === 'promises' ? this.disks.lostPromises(this.quorum.verifiers, this.quorum.acks) : []
     // A slow disk may be about to make the lost promise needless.
     const isPromiseDue = this.phaseBeats <= this.options.syncLimitTicks && this.sidsIn('epochAck').length > 0

@@ -96,6 +96,8 @@ export interface LearnerEffects {
    * server serves or votes. `exitStatus` is not null if the process must end.
    */
   leave(reason: string, isDatabaseBroken: boolean, exitStatus: number | null): void
+  /** Precedes `leave` if the leader went silent before this server served. With short ticks, no quorum has abandoned it by then. */
+  joinTimedOut?(): void
 }
 
 /** The effects of a learner on the list of members. */

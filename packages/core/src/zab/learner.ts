@@ -197,7 +197,9 @@ export class Learner {
     this.silentBeats++
     const { initLimitTicks, syncLimitTicks } = this.options
     const limitTicks = this.state === 'adopted' || this.state === 'broadcast' ? syncLimitTicks : initLimitTicks
-    if (this.silentBeats > limitTicks * 2) this.leave(`the leader has been silent for ${limitTicks} ticks`)
+    if (this.silentBeats <= limitTicks * 2) return
+    if (this.state !== 'broadcast') this.effects.joinTimedOut?.()
+    this.leave(`the leader has been silent for ${limitTicks} ticks`)
   }
 
   // The discovery phase: agreeing on a new epoch with the leader.

@@ -22,6 +22,17 @@ test('a server that passes over a voter elects the best remaining candidate', ()
   expect(subject.effects.take().at(-1)).toBe('FOLLOWING 2 round 1 by 1,2')
 })
 
+test('a later round of a passed-over voter does not take a server away from its quorum', () => {
+  const subject = makeElection(1, majorityOf(5))
+  const { election, effects } = subject
+  election.passOver(5)
+  election.lookForLeader(0, 0, 0)
+  for (const id of [2, 3]) election.notification(id, notify(3), 0)
+  election.notification(5, notify(5, { electionEpoch: 2 }), 10)
+  runUntil(subject, 400)
+  expect(effects.take().at(-1)).toBe('FOLLOWING 3 round 1 by 1,2,3')
+})
+
 test('a server soon votes for a passed-over voter if the others are not a quorum', () => {
   const subject = withoutThree()
   runUntil(subject, 400)
@@ -123,9 +134,16 @@ test('after a second, a server joins a winner that needs it for a quorum, unless
 
 test.each([
   { what: 'still leads the epoch of its writes', electionEpoch: 1, ownEpoch: 2, state: PeerState.following },
-  { what: 'was elected again without its writes', electionEpoch: 2, ownEpoch: 2, state: PeerState.looking },
+  { what: 'leads that epoch, but won in a later round', electionEpoch: 2, ownEpoch: 2, state: PeerState.following },
+  {
+    what: 'was elected again without its last writes',
+    electionEpoch: 2,
+    ownEpoch: 2,
+    zxid: 2 * 2 ** 32 + 1,
+    state: PeerState.looking,
+  },
   { what: 'leads an epoch before that of its writes', electionEpoch: 1, ownEpoch: 3, state: PeerState.looking },
-])('a server rejoins its former leader unless it is ahead: the leader $what', ({ electionEpoch, ownEpoch, state }) => {
+])('a server rejoins its former leader unless it is ahead: the leader $what', ({ electionEpoch, ownEpoch, zxid = 5, state }) => {
   const subject = makeElection(1, majorityOf(3))
   const { election } = subject
   election.lookForLeader(5, 1, 0)
@@ -133,7 +151,7 @@ test.each([
   runUntil(subject, 200)
   election.synchronised(2)
   election.lookForLeader(ownEpoch * 2 ** 32 + 4, ownEpoch, 1000)
-  election.notification(3, notify(3, { state: PeerState.leading, zxid: 5, peerEpoch: 2, electionEpoch }), 2000)
+  election.notification(3, notify(3, { state: PeerState.leading, zxid, peerEpoch: 2, electionEpoch }), 2000)
   expect(election.state).toBe(state)
 })
 

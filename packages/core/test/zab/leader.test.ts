@@ -1182,14 +1182,23 @@ test('a new leader neither counts nor overwrites a conflicting history, and resi
   ])
 })
 
-test('a leader resigns at once if the only other connected server is ahead of it', () => {
+test('a leader resigns soon if the only other connected server is ahead of it', () => {
   const bench = new Bench()
   const link = bench.greet(2)
   bench.take()
 
   bench.promise(link, 1, zxidOf(1, 9))
+  bench.beat(1)
 
   expect(bench.take()).toEqual([expect.stringContaining('s2 closed: it is ahead'), expect.stringContaining('resign: server 2')])
+})
+
+test('a winner stays if its voter connects just after a server that is ahead', () => {
+  const bench = new Bench()
+  bench.promise(bench.greet(2), 1, zxidOf(1, 9))
+  bench.promise(bench.greet(3), 1, zxidOf(1, 5))
+  bench.beat(1)
+  expect(bench.leader.phase).toBe('newLeader')
 })
 
 test('a disk with the history id of another ensemble does not count towards a quorum', () => {

@@ -5,12 +5,13 @@ import { type Ensemble, RESTART_MS, type Server } from './ensemble.ts'
 import { isTolerated } from './faults.ts'
 import { contains, Disk, type Transaction } from './history.ts'
 import { check } from './ledger.ts'
+import type { Settings } from './settings.ts'
 import type { Storm } from './storm.ts'
 
 /** The guarantee "quick elections". */
 const QUICK_MS = 5000
 /** Enough for several timeouts of `initLimit`, and for the longest backoff. */
-const EVENTUALLY_MS = 120_000
+export const EVENTUALLY_MS = 120_000
 
 export function healQuorum(ensemble: Ensemble, storm: Storm): void {
   const { servers, network, settings, ledger } = ensemble
@@ -44,14 +45,18 @@ export function healQuorum(ensemble: Ensemble, storm: Storm): void {
   const hasDoubtful = servers.some(({ id, member }) => member !== null && ledger.doubtful.has(id))
   const { minSessionTimeoutMs, initLimit, tickTimeMs } = settings.config
   storm.jolt(healthy)
-  const limitMs = QUICK_MS + (hasDoubtful ? minSessionTimeoutMs / 2 : 0) + 20 * (settings.syncMs + settings.pieceMs)
+  const limitMs = quickMs(settings) + (hasDoubtful ? minSessionTimeoutMs / 2 : 0)
   // A link may be silent for `initLimit` during a synchronisation.
   const isFeeding = ({ member }: Server): boolean => (member?.leading?.leader.synchronisingSids().length ?? 0) > 0
   expectCommit(ensemble, limitMs, () => (hasDoubtful && healthy.some(isFeeding) ? initLimit * tickTimeMs : 0))
 }
 
+export function quickMs({ syncMs, pieceMs }: Settings): number {
+  return QUICK_MS + 20 * (syncMs + pieceMs)
+}
+
 /** `moreMs` may extend the limit when it is reached. */
-function expectCommit(ensemble: Ensemble, limitMs: number, moreMs = (): number => 0): void {
+export function expectCommit(ensemble: Ensemble, limitMs: number, moreMs = (): number => 0): void {
   const commitsWithin = (ms: number): boolean =>
     runWithWrites(ensemble, ms, (write) => contains(ensemble.ledger.committed, write))
   check(

@@ -325,6 +325,10 @@ export class Following implements LearnerEffects, WireHost {
     this.host.end(reason)
   }
 
+  joinTimedOut(): void {
+    this.host.lifecycle.joinFailed()
+  }
+
   releaseSync(): void {}
 
   revalidated(): void {}

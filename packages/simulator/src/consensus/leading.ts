@@ -171,6 +171,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
 
   leaderMissed(id: number): void {
     if (this.leader.awaitsVoter(id)) this.voterLooks(id)
+    else if (this.leader.needsAbsentVoter) this.host.lifecycle.announceWin()
   }
 
   logged(zxid: number): void {

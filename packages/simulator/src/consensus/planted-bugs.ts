@@ -79,6 +79,26 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
         },
     ),
   'stuck-winner-stays': always(Leader, 'isQuorumJoining', true),
+  'rejoin-needs-same-round': () =>
+    insteadOf(
+      FastLeaderElection,
+      'seemsEstablished',
+      (original) =>
+        function (this: FastLeaderElection, vote: { readonly round: number }) {
+          return [-1, vote.round].includes(this.currentVote.round) && original.call(this, vote)
+        },
+    ),
+  'winner-makes-room-at-once': () =>
+    insteadOf(
+      Leader,
+      'refuseAhead',
+      (original) =>
+        function (this: Leader<object>, ...args: unknown[]) {
+          original.apply(this, args)
+          this['makeRoom']()
+        },
+    ),
+  'waiting-winner-tells-nobody': always(Leader, 'needsAbsentVoter', false),
   'nobody-is-ahead': always(Leader, 'isAhead', false),
   'sync-without-confirmation': always(Broadcast, 'isConfirmed', true),
   'hopeless-proposal-waits': always(Broadcast, 'canCommitWith', true),

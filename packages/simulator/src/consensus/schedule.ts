@@ -4,6 +4,7 @@
 import { asError, SeededRandom } from '@tskeeper/protocol/basics'
 import { healAll, healQuorum, replaceDiskBesideStuckFollower } from './ending.ts'
 import { Ensemble } from './ensemble.ts'
+import { strikePair } from './fault-pairs.ts'
 import { drawFenceSettings, drawSettings } from './settings.ts'
 import { Storm } from './storm.ts'
 
@@ -34,6 +35,7 @@ export function runSchedule(seed: number, { voterCount, print }: ScheduleOptions
     healQuorum(ensemble, storm)
     healAll(ensemble, storm)
     if (isForFence) replaceDiskBesideStuckFollower(ensemble)
+    else strikePair(ensemble)
     return { ensemble, failure: null }
   } catch (error) {
     return { ensemble, failure: asError(error) }

@@ -11,7 +11,6 @@ import { votersIn } from './transaction.ts'
 import { Violation } from './violation.ts'
 
 const SERVICE_LIMIT_MS = 5000
-export const WINNER_WAITS = 'a winner waits with a new disk for initLimit, although its former leader is back'
 const RESOLVED_MS = 300
 const LOOK_INTERVAL_MS = 100
 
@@ -52,8 +51,6 @@ export class ServiceWatch {
   private readonly hidden = new Set<Fault>()
   /** The last time at which a quorum served or none had to, or a fault began or ended. */
   private sinceMs = 0
-  /** The last time at which a known limit explained the wait. */
-  private explainedMs = 0
   /** Since when each leader has been unable to hear a quorum. */
   private readonly aloneSinceMs = new Map<ServerNode, number>()
 
@@ -110,32 +107,14 @@ export class ServiceWatch {
     const isExcused = isSlow || this.hidden.size > 0 || this.voters.some((node) => this.leadsQuorum(node))
     // A server that depends on its oracle may wait for `initLimit`.
     const isDue = (nodes: ServerNode[]): boolean => this.isQuorum(nodes) && this.areHealthy(nodes) && this.mustServe(nodes)
-    const due = isExcused ? [] : this.subsets().filter(isDue)
-    const [healthy] = due
-    const waitedMs = world.nowMs - this.sinceMs
+    const healthy = isExcused ? undefined : this.subsets().find(isDue)
     if (healthy === undefined) this.sinceMs = world.nowMs
-    else if (waitedMs <= INIT_LIMIT * this.scenario.traits.tickMs && due.every((nodes) => this.hasWaitingWinner(nodes))) {
-      this.explainedMs = world.nowMs
-      if (waitedMs > SERVICE_LIMIT_MS) this.knownLimits.add(WINNER_WAITS)
-    } else if (world.nowMs - Math.max(this.sinceMs, this.explainedMs) > SERVICE_LIMIT_MS) {
+    else if (world.nowMs - this.sinceMs > SERVICE_LIMIT_MS) {
       const names = healthy.map(({ machine }) => machine.name).join(', ')
       world.fail(new Violation('a healthy quorum serves', `${names} have had no leader for ${SERVICE_LIMIT_MS} ms`))
     }
     for (const node of this.voters) this.checkResignation(node)
     world.after(LOOK_INTERVAL_MS, () => this.look())
-  }
-
-  /**
-   * A limit that guarantee-limits.md states. While the leader was partitioned, one of these servers won with the vote of a new
-   * disk, which counts only once all voters are present. The leader never comes: it still leads, because it counts that member as
-   * joining. Nothing tells either of them about the other.
-   */
-  private hasWaitingWinner(nodes: readonly ServerNode[]): boolean {
-    const leader = nodes.find(({ server }) => server?.mode === 'leader')
-    const winner = nodes.find(({ id, view, server }) => view?.ensemble?.leaderId === id && server?.mode !== 'leader')
-    if (leader === undefined || winner === undefined) return false
-    const isNew = ({ machine }: ServerNode): boolean => this.invariants.disks.unproven.has(machine.name)
-    return this.voters.some((node) => isNew(node) && node.view?.ensemble?.leaderId === winner.id && !this.areLinked(node, leader))
   }
 
   private checkResignation(leader: ServerNode): void {

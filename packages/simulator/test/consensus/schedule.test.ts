@@ -64,6 +64,10 @@ test('an interrupted reconfiguration ends with a leader although voters without 
   expect(lines.join()).toMatch(/the next voters are 1,2,3,7.*FAULT crash of 4.*HEALTHY.*establishes/)
 })
 
+test('a follower that decided in an earlier round rejoins its leader while the third voter is partitioned', () => {
+  expect(runSchedule(99876679).failure).toBeNull()
+})
+
 test('a seed always gives the same schedule, with or without a transcript', () => {
   const lines: string[] = []
   const { world } = runSchedule(7, { print: (line) => lines.push(line) }).ensemble
@@ -76,6 +80,8 @@ test.each([
   ['miscounted-quorum', 5, /^(election|I5): .* quorum/],
   ['minority-quorum', 5, /^I6: .* lacks/],
   ['highest-id-wins', 3, /^election/],
+  ['rejoin-needs-same-round', 3, /^liveness/],
+  ['waiting-winner-tells-nobody', 3, /^liveness/],
   ['no-flush-at-newleader', 3, /^I9/],
 ] as const)('the schedules find the bug %s with %i voters', (name, voterCount, message) => {
   const remove = PLANTED_BUGS[name]?.()

@@ -210,6 +210,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   leaderMissed(serverId: number): void {
     // Deferred, because the election is the caller, and ending the role would re-enter it.
     if (this.leader.awaitsVoter(serverId)) this.parts.runtime.timers.soon(() => this.voterLooks(serverId))
+    else if (this.leader.needsAbsentVoter) this.parts.member.announceWin()
   }
 
   end(reason: string): void {

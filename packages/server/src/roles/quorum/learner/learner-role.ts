@@ -468,6 +468,10 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     replica.storeLeaderSnapshot(stored, () => this.snapshotFailed())
   }
 
+  joinTimedOut(): void {
+    this.parts.member.joinFailed()
+  }
+
   /** The tree is only in memory, so the member drops it. If most members fail like this, they elect one of their own. */
   private snapshotFailed(): void {
     if (this.phase.name === 'over') return

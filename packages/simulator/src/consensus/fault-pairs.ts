@@ -1,0 +1,94 @@
+// Pairs of faults that leave a bare quorum of a healthy ensemble, which must commit quickly. A storm rarely aims so well, and the
+// ensemble may take minutes to recover from one.
+
+import { EVENTUALLY_MS, expectCommit, quickMs } from './ending.ts'
+import type { Ensemble, Server } from './ensemble.ts'
+import type { EventName } from './parts.ts'
+import { type Feature, QUORUM_PORT } from './settings.ts'
+
+/** With these, a majority of the first voters need not be a quorum. */
+const EXCLUDED: readonly Feature[] = ['groups', 'reconfiguration', 'replacement']
+const SETTLE_MS = 5000
+
+/** `follower` is one of `followers`. Without `follower` or `leader`, the running voters are a bare quorum. */
+interface Targets {
+  readonly ensemble: Ensemble
+  readonly leader: Server
+  readonly follower: Server
+  readonly followers: readonly Server[]
+}
+
+const PAIRS = [resetAfterMissedRound, restartUnderMuteLeader, isolateLeaderOfCopiedDisk]
+
+export function strikePair(ensemble: Ensemble): void {
+  const { random, servers, settings, leader, ledger } = ensemble
+  const followers = servers.filter((server) => server !== leader && settings.members.voters.has(server.id))
+  if (leader === null || followers.length < 2 || ledger.isVoid || settings.config.quorum.leaderSilenceLimitMs === 0) return
+  if (EXCLUDED.some((name) => settings.features.has(name))) return
+  ensemble.hasStaleVotes = false
+  ensemble.run(SETTLE_MS, () => servers.every(({ diskBusyUntilMs }) => diskBusyUntilMs <= ensemble.world.nowMs))
+  if (followers.length >= 4) followers.splice(random.below(followers.length), 1)[0]?.crash()
+  const pair = random.pick(PAIRS)
+  const follower = random.pick(followers)
+  ensemble.tell?.(`PAIR ${pair.name}, with leader ${leader.id} and follower ${follower.id}`)
+  pair({ ensemble, leader, follower, followers })
+  // Two documented limits. A short `syncLimit` ends before the followers agree to pass over the mute leader, which then wins again.
+  // And beside a copy and a crashed voter, several winners may fail in turn.
+  const hasShortLimit = settings.config.syncLimit * settings.config.tickTimeMs < SETTLE_MS
+  const isSlow =
+    pair === restartUnderMuteLeader ? hasShortLimit : pair === isolateLeaderOfCopiedDisk && settings.members.voters.size > 4
+  expectCommit(ensemble, isSlow ? EVENTUALLY_MS : quickMs(settings))
+}
+
+/** The follower sleeps while its winner is elected again, so the two serve with outcomes of different rounds. */
+function resetAfterMissedRound({ ensemble, leader, follower, followers }: Targets): void {
+  const voters = [leader, ...followers]
+  const elect = (): void => ensemble.leader?.act((member) => member.end('the schedule needs an election'))
+  elect()
+  runUntil(ensemble, 'follows', follower, () => follower.machine.pause())
+  ensemble.run(SETTLE_MS, () => ensemble.leader !== null)
+  elect()
+  runUntil(ensemble, 'establishes')
+  follower.machine.resume()
+  ensemble.run(SETTLE_MS, () => voters.every(({ member }) => member?.isServing))
+  expectCommit(ensemble, quickMs(ensemble.settings))
+  voters.find((server) => server !== follower && server !== ensemble.leader)?.machine.pause()
+  for (const { machine } of voters) ensemble.network.reset(follower.machine.address, machine.address)
+}
+
+/** The leader logs writes that reach no follower, and its followers abandon it at different times. */
+function restartUnderMuteLeader({ ensemble, leader, follower }: Targets): void {
+  ensemble.network.block(leader.machine.address, QUORUM_PORT, 'mute')
+  ensemble.burst()
+  ensemble.run(ensemble.random.below(1000))
+  follower.crash()
+  follower.start()
+}
+
+/** The copy helps to elect a winner for which it cannot count. The leader then regains all voters but that one. */
+function isolateLeaderOfCopiedDisk({ ensemble, leader, follower, followers }: Targets): void {
+  const setLinks = (change: 'cut' | 'mend', others: readonly Server[]): void => {
+    for (const { machine } of others) {
+      ensemble.network[change](leader.machine.address, machine.address)
+      ensemble.network[change](machine.address, leader.machine.address)
+    }
+  }
+  const intact = followers.filter((server) => server !== follower)
+  follower.mount(leader.disk.copy())
+  follower.start()
+  runUntil(ensemble, 'begins to feed', leader, () => setLinks('cut', followers))
+  runUntil(ensemble, 'wins')
+  ensemble.run(ensemble.random.below(3000))
+  setLinks('mend', intact)
+}
+
+function runUntil(ensemble: Ensemble, event: EventName, subject?: Server, act?: () => void): void {
+  let hasHappened = false
+  ensemble.onEvent = (name, server) => {
+    if (hasHappened || name !== event || server !== (subject ?? server)) return
+    hasHappened = true
+    act?.()
+  }
+  ensemble.run(SETTLE_MS, () => hasHappened)
+  ensemble.onEvent = () => {}
+}
