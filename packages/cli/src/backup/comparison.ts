@@ -33,10 +33,17 @@ export async function comparisonOf(
     const isBusy = attempt === ATTEMPTS - 1 && forecast.last_zxid !== previousZxid
     previousZxid = forecast.last_zxid
     if (!isComplete && attempt < ATTEMPTS - 1) continue
-    const { text, isEqual } = compare(forecast, await digestsOf(given, server, forecast), isBusy)
+    const digests = await digestsOf(given, server, forecast)
+    const { text, isEqual } = compare(forecast, digests, isBusy)
+    const doubt =
+      digests.length < Math.min(2, given.servers.length) && forecast.members.length > 1
+        ? 'The digests could not be compared: run tskeeper doctor.\n'
+        : ''
     const isSkipped = epochOf(forecast.restored_at) > epochOf(before.last_zxid) + 1
     comparison = {
-      text: isSkipped ? `Skipped to epoch ${epochOf(forecast.last_zxid)}, so that running clients can return.\n${text}` : text,
+      text:
+        (isSkipped ? `Skipped to epoch ${epochOf(forecast.last_zxid)}, so that running clients can return.\n${text}` : text) +
+        doubt,
       isEqual,
     }
   }
@@ -75,8 +82,9 @@ export function compare(
   const present = members.filter(({ state }) => state === 'up')
   const counts = new Set(present.flatMap((member) => (member.node_count === null ? [] : [member.node_count])))
   const isEqual = counts.size <= 1 && new Set(digests).size <= 1
-  const who = members.length === 1 ? 'The server' : `${counted(present.length, 'member')} of ${members.length}`
-  const have = present.length === 1 ? 'has' : 'have'
+  const countedCount = present.filter((member) => member.node_count !== null).length
+  const who = members.length === 1 ? 'The server' : `${counted(countedCount, 'member')} of ${members.length}`
+  const have = countedCount === 1 ? 'has' : 'have'
   const digest = digests.length > 1 ? ` and the same digest on the ${digests.length} that report one` : ''
   if (isEqual) return { text: `Restored. ${who} ${have} ${counted(node_count, 'node')}${digest}.${awayText(members)}\n`, isEqual }
   const each = present.map(

@@ -36,13 +36,16 @@ export async function upload(
   using _ = beforeStopSignal(() => environment.error(isSent() ? `${unknownText(before)}\n` : 'Nothing was changed.\n'))
   const skip = given.skippedEpochs === null ? '' : `&skip_epochs=${given.skippedEpochs}`
   const command = `restore?anew=true&end_sessions=${given.ending}${skip}`
-  const { status, error } = await askAdmin(server, command, given.connector, pieces()).catch((failure: unknown): AdminAnswer => {
+  const answer = await askAdmin(server, command, given.connector, pieces()).catch((failure: unknown): AdminAnswer => {
     if (!(failure instanceof CommandError)) throw failure
     if (sentBytes === 0) return { status: 0, error: failure.message, fields: {} }
     const when = isSent() ? 'before its answer' : 'during the upload'
     return { status: STATUS_UNCLEAR_MIN, error: `the connection to ${server.host} broke ${when}`, fields: {} }
   })
-  if (error === null) return
+  if (answer.error === null && 'command' in answer.fields) return
+  // A proxy may have answered in the server's place.
+  const [status, error] =
+    answer.error === null ? [STATUS_UNCLEAR_MIN, `${server.host} sent no result`] : [answer.status, answer.error]
   if (!isSent() || status < STATUS_UNCLEAR_MIN || CLEAR_REFUSAL.test(error))
     throw new CommandError(`The backup was not restored: ${error}`)
   environment.error(`The restore was not confirmed: ${error}\n`)

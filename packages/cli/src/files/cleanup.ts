@@ -95,13 +95,15 @@ function cleanUp({ dataDir, dataLogDir, settings }: Target, count: number, isJso
   if (typeof retention === 'string') return refuse(retention, environment)
   const spare = settings === null ? {} : spareOf(settings, disk, retention?.historyRetainHours ?? 0)
   if (!existsSync(snapshotDirectory) || !existsSync(logDirectory)) return 0
+  const attempted = new Set<string>()
   const common = {
     disk,
     logger: silentLogger,
     onRemove: (path: string) => {
       const file = statSync(path, { throwIfNoEntry: false })
       if (file === undefined) return
-      environment.out(isJson ? `${JSON.stringify({ removed: path })}\n` : `Removing file: ${longTime(file.mtime)}\t${path}\n`)
+      attempted.add(path)
+      if (!isJson) environment.out(`Removing file: ${longTime(file.mtime)}\t${path}\n`)
     },
   }
   const clock = { nowMs: () => Date.now() }
@@ -113,6 +115,7 @@ function cleanUp({ dataDir, dataLogDir, settings }: Target, count: number, isJso
     // Only the configuration says how long set-aside folders must stay.
     ...(retention === null ? [] : [removeExpiredHistory({ ...common, ...retention, historyRetainHours, directories, clock })]),
   ]
+  for (const path of attempted) if (isJson && !existsSync(path)) environment.out(`${JSON.stringify({ removed: path })}\n`)
   for (const { path } of results.flatMap(({ failed }) => failed)) environment.error(`Failed to remove ${path}\n`)
   return 0
 }

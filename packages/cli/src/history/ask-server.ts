@@ -13,6 +13,8 @@ const PREFIX = '/history'
  */
 const SILENT_TICKS_MAX = 5
 const TICK_MS = 1000
+/** Each complete answer has a refusal, this item, or else the item that is named like its question. */
+const REQUIRED_ITEMS: Partial<Record<Question['ask'], AnswerItem['item']>> = { changes: 'reach', difference: 'tree' }
 
 export async function* askServer(admin: string, question: Question, caller: Caller): AsyncGenerator<AnswerItem> {
   const url = adminAddress(admin, '--admin')
@@ -39,7 +41,14 @@ export async function* askServer(admin: string, question: Question, caller: Call
       const guess = `status ${status}. Is it the admin port of a tskeeper server that supports history queries?`
       throw new CommandError(`${url.host} does not answer: ${typeof fields['error'] === 'string' ? fields['error'] : guess}`)
     }
-    for await (const { line } of textLines(response, url.host)) yield parseAnswerLine(line)
+    const required = [REQUIRED_ITEMS[question.ask] ?? question.ask, 'denied', 'failure']
+    let isComplete = false
+    for await (const { line } of textLines(response, url.host)) {
+      const item = parseAnswerLine(line)
+      isComplete ||= required.includes(item.item)
+      yield item
+    }
+    if (!isComplete) throw new CommandError(`${url.host} stopped early, so its answer is incomplete. Try again`)
   } catch (error) {
     throw silence ?? error
   } finally {

@@ -65,6 +65,8 @@ export function onlyPath([path, ...more]: readonly string[], syntax: Syntax): st
 /** The connect string of the servers to ask; null if the options or this machine's data directory are the source. */
 export async function serversToAsk(place: HistoryPlace, environment: Environment): Promise<string | null> {
   const { server, admin, data, logs, journal } = place
+  if (admin !== undefined && (data ?? logs ?? journal) !== undefined)
+    environment.error('Warning: with --admin, the options --data, --logs and --journal are ignored\n')
   if ((admin ?? data ?? logs ?? journal) !== undefined) {
     if (server === undefined) return null
     throw new CommandError('Name one source: --server, --admin, or a directory with --data')
@@ -102,8 +104,10 @@ export async function placeAt(servers: string, place: HistoryPlace, environment:
   const named = members.filter(({ isNamed }) => isNamed)
   const others = members.filter(({ isNamed, isAdminVerified }) => !isNamed && isAdminVerified)
   const admins = [...named, ...others].flatMap((member) => adminOf(member)?.href ?? [])
-  if (admins.length > 0) return { admin: admins.join(','), connector }
-  throw new CommandError(`${named.map(whyNoAdmin).join('\n')}\n${SOURCE_ADVICE}`)
+  if (admins.length === 0) throw new CommandError(`${named.map(whyNoAdmin).join('\n')}\n${SOURCE_ADVICE}`)
+  const skipped = members.filter((member) => !admins.includes(adminOf(member)?.href ?? '')).map(({ name }) => name)
+  if (skipped.length > 0) connector.warn(`the logs of ${skipped.join(', ')} cannot be queried: no usable admin port`)
+  return { admin: admins.join(','), connector }
 }
 
 /** Imported on demand, because loading the network modules would slow down queries against a directory. */

@@ -64,7 +64,7 @@ export async function askSettings(members: readonly MemberFacts[], connector: Co
   const answers = members.map(async ({ diagnosis, place }): Promise<Settings[]> => {
     const ask = (command: string) => askFields(diagnosis === null ? null : place.admin, command, connector)
     const [{ initial_configuration: text }, flags] = await Promise.all([ask('initial_configuration'), ask('system_properties')])
-    if (typeof text !== 'string') return []
+    if (typeof text !== 'string' || flags['error'] !== null) return []
     const properties = Object.entries(flags).map(([name, value]): [string, string] => [name, String(value)])
     return [mergeSettings(parseProperties(Buffer.from(text)), properties)]
   })

@@ -164,6 +164,11 @@ function statusText(standing: Standing): string {
   for (const archive of archives)
     for (const text of [archive.problem ?? [], reachText(archive) ?? [], lossTexts(archive)].flat())
       problems.push(shownText(`Archive ${archive.id}: ${text}`))
+  const unseen = members.filter(
+    ({ isUp, facts }) => isUp && facts.diagnosis === null && softwareOf(facts)?.startsWith('tskeeper'),
+  )
+  if (members.length > 1 && unseen.length > 0)
+    problems.push(`The data of ${unseen.map(({ facts }) => facts.name).join(', ')} was not compared: no usable admin port.`)
   for (const warning of dataWarnings) problems.push(`${warning} ${DIFFERENCE_ADVICE}`)
   return [...table, '', ...problems, verdictOf(standing), ...(members.some(awaitsRestore) ? [AWAITS_RESTORE_TEXT] : []), ''].join(
     '\n',

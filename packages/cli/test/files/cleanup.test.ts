@@ -1,7 +1,8 @@
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { runCleanup } from '../../src/files/cleanup.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
@@ -90,4 +91,17 @@ test('--json prints one object for each removed file', async () => {
     .split('\n')
     .map((line) => basename(JSON.parse(line).removed))
   expect(removed.toSorted()).toEqual(['log.1', 'snapshot.1'])
+})
+
+test('--json lists no file that could not be removed', async () => {
+  const remove = Reflect.get(NodeDisk.prototype, 'remove')
+  // Removing a directory that has files fails for every user.
+  const spy = vi.spyOn(NodeDisk.prototype, 'remove').mockImplementation(function (this: NodeDisk, path) {
+    remove.call(this, path.endsWith('snapshot.2') ? home : path)
+  })
+  onTestFinished(() => spy.mockRestore())
+  const environment = new FakeEnvironment({ ZOOCFGDIR: home }, home)
+  await runCleanup(['-n', '3', '--json'], environment)
+  expect(environment.stdout.match(/snapshot\.\d/g)).toEqual(['snapshot.1'])
+  expect(environment.stderr).toMatch(/Failed to remove .*snapshot\.2/)
 })

@@ -64,12 +64,13 @@ export async function openNodeChecks(facts: EnsembleFacts, caller: Caller): Prom
   )
   const failure: Finding = {
     severity: 'warning',
-    problem: `The search for open nodes failed on ${member.name}: ${answer.error}`,
+    problem: `The search for open nodes failed on ${member.name}: ${answer.error ?? 'it sent no result'}`,
     meaning: 'There may be open nodes below protected ones.',
     remedy: 'Run tskeeper doctor --security again.',
   }
   const listed = member.diagnosis.acl_inherit?.match(/[^,]+/g) ?? []
-  const findings = answer.error === null ? findingsOf(answer.fields as unknown as OpenNodes, listed) : [failure]
+  const findings =
+    answer.error === null && 'nodes' in answer.fields ? findingsOf(answer.fields as unknown as OpenNodes, listed) : [failure]
   return [{ name: 'security: open nodes', needsDiagnosis: true, run: () => findings }]
 }
 
