@@ -1597,3 +1597,50 @@ test('a winner goes on without an empty disk that does not connect, and a new en
   expect(bench.take()).toEqual(['persist acceptedEpoch 2', 's2 leaderInfo 2.0'])
   expect(new Bench({ hasTransactions: false }).leader.expectEmptyDisks([3])).toBe(false)
 })
+
+test('a learner that waits for its leader is not dropped as silent', () => {
+  const bench = new Bench({ voters: [1, 2, 3, 4, 5] })
+  const [two, three] = [bench.greet(2), bench.greet(3)]
+  for (const link of [two, three]) bench.promise(link, 1, zxidOf(1, 5))
+  bench.synchronise(two)
+  bench.ack(two, 2, 0)
+  for (let beat = 0; beat < 30; beat++) {
+    bench.leader.progressed(three)
+    bench.beat(1)
+  }
+  expect(bench.leader.sidOf(two)).toBe(2)
+})
+
+test.each(['an equally slow leader', 'a new member list'])('%s excuses a late acknowledgement', (cause) => {
+  const bench = new Bench({ isReconfigEnabled: true, committed: makeConfig([1, 2, 3], { version: 1 }) })
+  const two = bench.join(2)
+  if (cause === 'a new member list') bench.leader.reconfigProposed(zxidOf(2, 1), makeConfig([1, 2], { version: zxidOf(2, 1) }))
+  bench.commit(1, [two])
+  bench.leader.proposed(zxidOf(2, 2))
+  for (let beat = 0; beat < 15; beat++) {
+    if (cause === 'an equally slow leader') bench.leader.diskAnswered(zxidOf(2, 1), 0)
+    bench.beat(1)
+    bench.send(two, Packet.ping, bench.leader.round)
+  }
+  expect(bench.leader.isInBroadcast(two)).toBe(true)
+})
+
+test('a winner with a lost promise waits half of syncLimit for another one that is due', () => {
+  const bench = new Bench()
+  bench.greet(3)
+  repeatPromise(bench, 2)
+  bench.beat(5)
+  expect(bench.leader.phase).toBe('promises')
+  bench.beat(1)
+  expect(bench.leader.phase).toBe('over')
+})
+
+test('a silent follower stops reporting after one missed round, and answering after two', () => {
+  const bench = new Bench()
+  const two = bench.join(2)
+  const after = [1, 2, 3].map(() => {
+    bench.beat(1)
+    return `${bench.leader.isReporting(two)} ${bench.leader.isAnswered}`
+  })
+  expect(after).toEqual(['true true', 'false true', 'false false'])
+})

@@ -687,3 +687,14 @@ test('a learner acknowledges an epoch only when it is stored, however long that 
   bench.learner.epochStored()
   expect(bench.take()).toEqual(['send ack 2.0'])
 })
+
+test.each([
+  ['diff', 1],
+  ['broadcast', 0],
+] as const)('a timeout after %s counts as %i failed joins', (stage, expected) => {
+  const { learner, effects } = new Bench()[stage]()
+  let count = 0
+  Object.assign(effects, { joinTimedOut: () => count++ })
+  for (let beat = 0; beat < 30; beat++) learner.heartbeat()
+  expect(count).toBe(expected)
+})

@@ -21,7 +21,7 @@ function lead(followers: readonly Release[], observers: readonly Release[] = [],
     sidOf: ({ sid }: Link) => sid,
     awaitingDisk: links,
     isInBroadcast: () => true,
-    synchronisingSids: () => [],
+    synchronisingSids: (): number[] => [],
   }
   const reasons: string[] = []
   const sent = new Map<Link, { isFailoverAllowed: boolean; isUnheard: boolean }>()
@@ -93,6 +93,13 @@ test("a leader waits for syncLimit if the others cannot replace it without Apach
   leader.pass(100)
 
   expect(leader.reasons).toEqual([])
+})
+
+test('a voter that synchronises does not count as silent', () => {
+  const { leader, pass, reasons } = lead(['new', 'new'])
+  leader.synchronisingSids = () => [2]
+  pass(100)
+  expect(reasons).toEqual([])
 })
 
 const ALL = [2, 3, 4, 5]
