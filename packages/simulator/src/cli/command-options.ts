@@ -26,3 +26,11 @@ export function checkNumbers(
     refuse(`--${name} ${text}: a number of at least ${min} is expected`)
   }
 }
+
+export function checkWholeNumbers(
+  values: Readonly<Record<string, string | boolean | undefined>>,
+  names: readonly string[],
+): void {
+  for (const name of names)
+    if (!Number.isSafeInteger(Number(values[name] ?? 0))) refuse(`--${name} ${values[name]}: a whole number is expected`)
+}

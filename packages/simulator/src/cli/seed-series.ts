@@ -1,10 +1,9 @@
-// Runs many seeds, in one process or in several. Each process gets a small batch of seeds at a time, so that no processor is
-// idle.
+// Runs many seeds, in small batches.
 
-import { type ChildProcess, fork } from 'node:child_process'
 import { simulate } from '../run/simulation.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { summaryOf } from './summary.ts'
+import { type Runner, serveTasks, type WorkerOptions, withWorkers } from './workers.ts'
 
 /** The number of seeds in a batch: about a second of work. */
 const ROW_LENGTH = 20
@@ -40,44 +39,34 @@ function emptyRow(from: number): RowOutcome {
   return { from, done: 0, commits: 0, epochs: 0, virtualMs: 0, interrupted: 0, unknown: 0, failed: null }
 }
 
-/** Runs seeds in this process or in another one. */
-type Runner = (from: number, count: number) => Promise<RowOutcome>
+interface Batch {
+  readonly from: number
+  readonly count: number
+}
 
-export interface SeriesOptions {
+export interface SeriesOptions extends WorkerOptions {
   readonly from: number
   readonly count: number
   /** Called before each group of seeds; false ends the series. */
   readonly mayGoOn: () => boolean
   readonly onProgress: (done: number, upTo: number) => void
   readonly scenarioOf: (seed: number) => Scenario
-  /** The number of parallel processes; 1 uses this process. */
-  readonly jobs: number
-  /** The arguments for starting another process. */
-  readonly program: { readonly path: string; readonly arguments: readonly string[] }
 }
 
 /** Runs all seeds, or up to a failure. If several fail at the same time, it reports the first one. */
 export async function runSeries(options: SeriesOptions): Promise<RowOutcome> {
-  const { from, scenarioOf, jobs } = options
-  const children: ChildProcess[] = []
-  const runners: Runner[] = []
-  if (jobs <= 1) runners.push((first, length) => runRow(first, length, scenarioOf))
-  else for (let i = 0; i < jobs; i++) runners.push(runnerOf(startChild(options, children)))
+  const { from, scenarioOf } = options
   const sum = emptyRow(from)
   let next = from
-  const work = async (run: Runner): Promise<void> => {
+  const work = async (run: Runner<Batch, RowOutcome>): Promise<void> => {
     while (next < from + options.count && sum.failed === null && options.mayGoOn()) {
       const first = next
       next = Math.min(first + ROW_LENGTH, from + options.count)
-      add(sum, await run(first, next - first))
+      add(sum, await run({ from: first, count: next - first }))
       options.onProgress(sum.done, next - 1)
     }
   }
-  try {
-    await Promise.all(runners.map(work))
-  } finally {
-    for (const child of children) child.disconnect()
-  }
+  await withWorkers(options, (batch) => runRow(batch.from, batch.count, scenarioOf), work)
   return sum
 }
 
@@ -91,30 +80,7 @@ function add(sum: { -readonly [K in keyof RowOutcome]: RowOutcome[K] }, row: Row
   if (row.failed !== null && (sum.failed === null || row.failed.seed < sum.failed.seed)) sum.failed = row.failed
 }
 
-function startChild({ program }: SeriesOptions, children: ChildProcess[]): ChildProcess {
-  const child = fork(program.path, [...program.arguments])
-  children.push(child)
-  return child
-}
-
-function runnerOf(child: ChildProcess): Runner {
-  return (from, count) =>
-    new Promise((resolve, reject) => {
-      const ended = (code: number | null): void =>
-        reject(new Error(`the worker process for the seeds starting at ${from} exited with code ${code}`))
-      child.once('exit', ended)
-      child.once('message', (message) => {
-        child.off('exit', ended)
-        resolve(message as RowOutcome)
-      })
-      child.send({ from, count })
-    })
-}
-
 /** Runs seeds for the parent process until the parent exits. */
 export function serveSeries(scenarioOf: (seed: number) => Scenario): void {
-  process.on('message', (message) => {
-    const { from, count } = message as { readonly from: number; readonly count: number }
-    void runRow(from, count, scenarioOf).then((row) => process.send?.(row))
-  })
+  serveTasks(({ from, count }: Batch) => runRow(from, count, scenarioOf))
 }

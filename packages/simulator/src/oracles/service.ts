@@ -27,6 +27,8 @@ export interface ServiceReport {
   readonly lastVerdict: Verdict['kind']
   /** The longest time without an acknowledged write, whatever the verdict. */
   readonly longestGapMs: number
+  /** The longest such time in which the same quorums had to serve. */
+  readonly longestOutageMs: number
 }
 
 export interface ServiceOracleDeps {
@@ -46,6 +48,7 @@ export class ServiceOracle {
   private checkedMs = 0
   /** The start of the run, and the time of each acknowledgement. */
   private readonly writeTimes = [0]
+  private longestOutageMs = 0
   private epoch = 0
   private disturbedMs = 0
   /** The highest limit since the last write: a slow sync or message outlasts the fault that has slowed it. */
@@ -56,7 +59,12 @@ export class ServiceOracle {
   }
 
   get report(): ServiceReport {
-    return { verdictMs: this.verdictMs, lastVerdict: this.verdict.kind, longestGapMs: this.longestGapMsAfter(0) }
+    return {
+      verdictMs: this.verdictMs,
+      lastVerdict: this.verdict.kind,
+      longestGapMs: this.longestGapMsAfter(0),
+      longestOutageMs: this.longestOutageMs,
+    }
   }
 
   /** Since when the verdict has been the same, and writes have succeeded without a gap or a new epoch. */
@@ -104,7 +112,9 @@ export class ServiceOracle {
     if (nowMs - writtenMs > 2 * WRITE_INTERVAL_MS) this.disturbedMs = nowMs
     if (verdict.kind !== 'serve') return
     this.limitMs = Math.max(this.limitMs, verdict.limitMs + WRITE_INTERVAL_MS)
-    if (nowMs - Math.max(this.changedMs, writtenMs) <= this.limitMs) return
+    const outageMs = nowMs - Math.max(this.changedMs, writtenMs)
+    this.longestOutageMs = Math.max(this.longestOutageMs, outageMs)
+    if (outageMs <= this.limitMs) return
     const problem = `the ensemble ${describe(verdict)}, but has acknowledged no write for ${Math.round(this.limitMs)} ms`
     world.fail(new Violation('clients are served', problem))
   }

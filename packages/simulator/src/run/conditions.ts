@@ -103,7 +103,9 @@ export class PlanConditions {
 
   private delayMs(from: number, to: number): number {
     const link = [serverAddress(from), serverAddress(to)] as const
-    return this.network.isCut(...link) ? Number.POSITIVE_INFINITY : this.network.extraMs(...link)
+    return this.network.isCut(...link)
+      ? Number.POSITIVE_INFINITY
+      : this.network.extraMs(...link) + (this.nodes[to - 1]?.machine.stallMs ?? 0)
   }
 
   private conditionsOf(node: ServerNode): MemberConditions {
@@ -118,7 +120,9 @@ export class PlanConditions {
       restartMs: !machine.isUp && stores === 'epoch' ? (this.scenario.settings?.restartMs ?? 0) : 0,
       isAddressable: network.isAddressable(machine.address) && startedMs + RESOLVED_MS <= network.namelessSinceMs,
       stores,
-      syncMs: disk.isHung ? Number.POSITIVE_INFINITY : disk.pace.syncMaxMs + CALLS_PER_SYNC * disk.pace.callMaxMs,
+      syncMs: disk.isHung
+        ? Number.POSITIVE_INFINITY
+        : disk.pace.syncMaxMs + CALLS_PER_SYNC * disk.pace.callMaxMs + machine.stallMs,
       disk: this.diskOf(node),
     }
   }

@@ -30,6 +30,8 @@ export interface FaultParts {
 }
 
 export class Faults {
+  /** The faults that needed a running process, and found none. */
+  readonly missed: Fault[] = []
   private readonly parts: FaultParts
   /** The lasting faults that have begun, with the functions that end them. */
   private readonly lasting = new Map<Fault, () => void>()
@@ -157,7 +159,7 @@ export class Faults {
 
   /** Starts servers that have ended by themselves, for example because of a disk error. */
   restart(node: ServerNode): void {
-    if (node.machine.isUp) return
+    if (node.machine.isUp || [...this.lasting.keys()].some((fault) => fault.staysDown && afflicts(fault, node))) return
     if (node.ending !== null && SIDE_JOB_FAILURE.test(node.ending.message))
       this.parts.world.fail(new Violation('recovery', `${node.machine.name} exited for a side job: ${node.ending.message}`))
     this.parts.note(node.machine.name, node.ending === null ? 'starts' : `starts again; it ended with ${node.ending.message}`)
@@ -170,6 +172,7 @@ export class Faults {
     this.parts.note('fault', describe(fault))
     const { world, service, availability } = this.parts
     if ('server' in fault) this.lastServer = fault.server
+    if (this.misses(fault)) this.missed.push(fault)
     service.faultBegun(fault)
     const unlimit = this.limitStorage(fault)
     const undo = this.apply(fault)
@@ -182,6 +185,13 @@ export class Faults {
     }
     if (fault.isLasting === true) this.lasting.set(fault, end)
     else world.after(fault.durationMs, end)
+  }
+
+  private misses(fault: Fault): boolean {
+    if (!('server' in fault)) return false
+    const { machine, server } = this.parts.ensemble.node(fault.server)
+    if (['kill', 'crash', 'power-off'].includes(fault.kind)) return !machine.isUp && fault.staysDown !== true
+    return ['pause', 'stop', 'move-leader', 'backup'].includes(fault.kind) && (server === null || machine.isFrozen)
   }
 
   /** Declares the effects that the state of a machine does not show. */
@@ -258,6 +268,9 @@ export class Faults {
       case 'reset':
         network.reset(ensemble.node(fault.from).machine.address, ensemble.node(fault.to).machine.address)
         return null
+      case 'backup':
+        this.parts.backups.begin(ensemble.node(fault.server))
+        return null
       case 'restore': {
         const restore = this.parts.backups.begin(ensemble.node(fault.server))
         return () => restore(ensemble.node(fault.to))
@@ -305,6 +318,8 @@ export class Faults {
 
   private trouble(fault: Fault & { readonly server: number }, node: ServerNode): (() => void) | null {
     const start = (): void => this.restart(node)
+    // From now on the plan keeps it down, even if it had exited by itself.
+    if (fault.staysDown === true) node.ending = null
     switch (fault.kind) {
       case 'crash':
         node.crash()
@@ -338,6 +353,11 @@ export class Faults {
   private machineTrouble(fault: Fault, node: ServerNode): (() => void) | null {
     const { disk, pace } = node.disk
     switch (fault.kind) {
+      case 'throttle':
+        return node.machine.throttle(fault.runMs, fault.stallMs)
+      case 'unplug':
+        this.parts.network.unplug(node.machine.address)
+        return () => this.parts.network.plugIn(node.machine.address)
       case 'clock-jump':
         node.machine.wallOffsetMs += fault.jumpMs
         return null

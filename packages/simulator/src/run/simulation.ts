@@ -63,6 +63,8 @@ export interface Outcome {
   /** The documented limits of the guarantees that the run has met. They are no failure. */
   readonly knownLimits: readonly string[]
   readonly availability: AvailabilityReport | null
+  /** See `Faults.missed`. */
+  readonly missedFaults: readonly Fault[]
   readonly hash: string
   readonly transcript: readonly string[]
   readonly virtualMs: number
@@ -368,6 +370,7 @@ class Simulation {
       failure,
       knownLimits: [...this.service.knownLimits],
       availability: this.availability.report,
+      missedFaults: this.faults.missed,
       hash: `${this.transcript.hash}-${this.world.eventCount}`,
       transcript: this.transcript.lines ?? [],
       virtualMs: this.world.nowMs,

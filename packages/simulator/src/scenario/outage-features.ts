@@ -1,16 +1,18 @@
 // The oracles for service and sessions, and pairs of lasting failures with default timeouts for them to judge.
 
 import type { Draft, Features } from './draft.ts'
-import type { Fault, Operation } from './scenario.ts'
+import type { Fault, HolderPlan, Operation } from './scenario.ts'
 
 /** By then a client has written through each member. */
-const FIRST_MS = 3000
+export const FIRST_MS = 3000
 /** As in the unit file for systemd. */
 const RESTART_MS = 5000
 const LARGE_BYTES = 20_000
-const LASTING = { durationMs: 0, isLasting: true }
+export const LASTING = { durationMs: 0, isLasting: true } as const
 
-const HOLDERS = [6000, 15_000, 30_000].flatMap((timeoutMs) => [false, true].map((isBusy) => ({ timeoutMs, isBusy })))
+export const HOLDERS: readonly HolderPlan[] = [6000, 15_000, 30_000].flatMap((timeoutMs) =>
+  [false, true].map((isBusy) => ({ timeoutMs, isBusy })),
+)
 
 /** Not in every run, because their steady requests hide the bugs of an idle ensemble. */
 export const ORACLES: Features = {
@@ -26,7 +28,8 @@ export const OUTAGES: Features = {
   'slow-reconnects': [0.015, slowReconnects],
 }
 
-function judge(d: Draft): void {
+/** Default timeouts, a supervisor, and both oracles for a minute. */
+export function judge(d: Draft): void {
   Object.assign(d.traits, { tickMs: 2000, sessionTimeoutMs: 15_000 })
   d.settings.restartMs = RESTART_MS
   Object.assign(d.scenario, { judgedMs: 60_000, holders: HOLDERS })

@@ -44,6 +44,8 @@ interface Timing {
   readonly target?: 'subject' | 'leader' | 'follower' | 'same' | 'other-follower'
   /** The fault outlasts its duration, until a healthy quorum has served in spite of it. */
   readonly isLasting?: boolean
+  /** While it lasts, neither a supervisor nor the end of another fault starts its server. */
+  readonly staysDown?: boolean
 }
 
 /** The latest time at which the duration of a fault is over. */
@@ -93,6 +95,11 @@ export type Fault = Timing &
     | HolderFault
     /** Like `crash`, but the machine resets no connection and refuses none until it is back. */
     | { readonly kind: 'power-off'; readonly server: number }
+    /** As under a CPU limit, the process runs for `runMs` and then stands still for `stallMs`, again and again. */
+    | { readonly kind: 'throttle'; readonly server: number; readonly runMs: number; readonly stallMs: number }
+    /** The running server reaches neither members nor clients. */
+    | { readonly kind: 'unplug'; readonly server: number }
+    | { readonly kind: 'backup'; readonly server: number }
     /** The delay of the server's messages to the others grows by `growth` milliseconds in each millisecond. */
     | { readonly kind: 'congestion'; readonly server: number; readonly growth: number }
     /** The current leader is killed or stopped. */

@@ -99,6 +99,7 @@ export class Administrator {
 
   private async reconfigure(servers: readonly number[], role: 'participant' | 'observer' | null): Promise<void> {
     const change = this.changeTo(servers, role)
+    this.parts.note(this.parts.machine.name, `asks for ${JSON.stringify(change)}`)
     const voters = Array.from({ length: this.parts.scenario.voterCount }, (_, index) => index + 1)
     const settle = this.parts.onRequest(voters.filter((id) => role === 'participant' || !servers.includes(id)))
     const deadlineMs = this.parts.scenario.judgedMs === undefined ? DEADLINE_MS : JUDGED_DEADLINE_MS

@@ -25,6 +25,9 @@ export class Machine {
   blockedUntilMs = 0
   /** Whether a fault has paused the process, as opposed to a blocking call of its own. */
   isFrozen = false
+  /** How long a CPU limit stops the process at a time; 0 without a limit. */
+  stallMs = 0
+  private isStalled = false
   private paused: 'process' | 'main-thread' | null = null
   private held: { readonly incarnation: Incarnation; readonly action: () => void }[] = []
 
@@ -41,12 +44,12 @@ export class Machine {
   }
 
   get isHeldUp(): boolean {
-    return this.paused !== null
+    return this.paused !== null || this.isStalled
   }
 
   /** A view of this machine for its I/O threads, which keep running while only the main thread is paused. */
   forThreads(): Machine {
-    return Object.create(this, { isHeldUp: { get: () => this.paused === 'process' } })
+    return Object.create(this, { isHeldUp: { get: () => this.paused === 'process' || this.isStalled } })
   }
 
   /** Starts a new process, which is the active one for the rest of this event. */
@@ -86,6 +89,22 @@ export class Machine {
     if (this.paused === null) return
     this.paused = null
     this.isFrozen = false
+    this.release()
+  }
+
+  /** See the fault `throttle`. The limit outlasts a restart. Returns a function that lifts it. */
+  throttle(runMs: number, stallMs: number): () => void {
+    this.stallMs = stallMs
+    const toggle = (): void => {
+      this.isStalled = !this.isStalled && this.stallMs > 0
+      if (!this.isHeldUp) this.release()
+      if (this.stallMs > 0) this.world.after(this.isStalled ? stallMs : runMs, toggle)
+    }
+    toggle()
+    return () => (this.stallMs = 0)
+  }
+
+  private release(): void {
     const held = this.held
     this.held = []
     // Each event gets a turn of its own, so that its promises settle before the next one, as in a process that was never paused.

@@ -33,6 +33,8 @@ export class World {
    * viewer can suspend a run without changing it.
    */
   hold: ((nextMs: number) => Promise<void> | null) | null = null
+  /** Gets each error of `fail` first. If it returns true, the run goes on. */
+  intercept: (error: unknown) => boolean = () => false
   /** True during `interrupt`, while the I/O threads are suspended. */
   isInterrupted = false
   /** The limits of the servers that start from now on. */
@@ -59,7 +61,7 @@ export class World {
 
   /** Ends the run: `runUntil` throws this error. */
   fail(error: unknown): void {
-    this.failure ??= { error }
+    if (!this.intercept(error)) this.failure ??= { error }
   }
 
   /**

@@ -1,0 +1,122 @@
+// Runs every event and every ordered pair of events. See docs/internals/fault-matrix.md, or --help.
+
+import { appendFileSync, readFileSync, truncateSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { fileURLToPath } from 'node:url'
+import { asError } from '@tskeeper/protocol/basics'
+import { CELLS, cellsOfPass } from '../matrix/cells.ts'
+import { ACCEPTED, FORMER_FAILURES } from '../matrix/known-failures.ts'
+import { describeResult, judgeResult, summarise } from '../matrix/report.ts'
+import { type CellResult, type CellRun, runCell } from '../matrix/run-cell.ts'
+import { checkNumbers, checkWholeNumbers, parseOptions, refuse } from './command-options.ts'
+import { serveTasks, withWorkers } from './workers.ts'
+
+const USAGE = `usage: sim:matrix [options]
+
+  --seed N          draws each cell's offset, disk speed and details (1)
+  --cell NAME       runs one cell, and prints its transcript with the servers' logs
+  --pairs COUNT     runs the singles, the known failures, and only COUNT pairs
+  --only TEXT       runs only the cells whose names contain TEXT
+  --shard I/N       runs only the I-th of N parts
+  --results FILE    appends each result to FILE, and skips the cells that it already has
+  --jobs COUNT      the number of processes (one for each processor)
+  --list            prints the names of the cells instead of running them`
+const PROGRESS_INTERVAL = 200
+
+const text = { type: 'string' } as const
+const flag = { type: 'boolean' } as const
+const options = parseOptions({
+  options: {
+    seed: text,
+    cell: text,
+    pairs: text,
+    only: text,
+    shard: text,
+    results: text,
+    jobs: text,
+    list: flag,
+    help: flag,
+    worker: flag,
+  },
+})
+checkNumbers(options, { seed: 0, pairs: 0, jobs: 1 })
+checkWholeNumbers(options, ['seed', 'pairs', 'jobs'])
+const seed = Number(options.seed ?? 1)
+
+if (options.help === true) console.log(USAGE)
+else if (options.worker === true) serveTasks(runCell)
+else if (options.list === true) console.log([...new Set(selectRuns().map(({ cell }) => cell))].join('\n'))
+else {
+  const results = options.cell === undefined ? await runPass(selectRuns()) : [await runOne(options.cell)]
+  const statuses = results.map((result) => judgeResult(result).status)
+  process.exitCode = statuses.includes('failed') || statuses.every((status) => status === 'untested') ? 1 : 0
+}
+
+async function runOne(cell: string): Promise<CellResult> {
+  if (!CELLS.has(cell)) refuse(`--cell ${cell}: a name from --list is expected, such as kill@leader+hung-disk@follower`)
+  const result = await runCell({ cell, seed }, ({ transcript }) => console.log(transcript.join('\n')))
+  console.log(describeResult(result))
+  return result
+}
+
+function keyOf(run: CellRun): string {
+  return `${run.cell} ${run.seed}`
+}
+
+function selectRuns(): CellRun[] {
+  const [, shard = 0, shardCount = 0] = /^(\d+)\/(\d+)$/.exec(options.shard ?? '1/1')?.map(Number) ?? []
+  if (shard < 1 || shard > shardCount)
+    refuse(`--shard ${options.shard}: a part and the number of parts are expected, such as 1/4`)
+  const runs = [
+    ...Object.values(FORMER_FAILURES).flat(),
+    ...ACCEPTED.map(({ example }) => example),
+    ...cellsOfPass(seed, Number(options.pairs ?? CELLS.size)).map(({ name }) => ({ cell: name, seed })),
+  ]
+  const selected = [...new Map(runs.map((run) => [keyOf(run), run])).values()]
+    .filter(({ cell }) => cell.includes(options.only ?? ''))
+    .filter((_, index) => index % shardCount === shard - 1)
+  return selected.length > 0 ? selected : refuse(`${process.argv.slice(2).join(' ')}: this selects none of the cells in --list`)
+}
+
+async function runPass(runs: readonly CellRun[]): Promise<CellResult[]> {
+  const path = options.results
+  const earlier = new Map((path === undefined ? [] : openResults(path)).map((result) => [keyOf(result), result]))
+  const results: CellResult[] = []
+  const add = (result: CellResult): void => {
+    results.push(result)
+    if (['failed', 'accepted'].includes(judgeResult(result).status)) console.log(describeResult(result))
+  }
+  for (const result of runs.flatMap((run) => earlier.get(keyOf(run)) ?? [])) add(result)
+  if (results.length > 0) console.log(`${results.length} results are from ${path}`)
+  const pending = runs.filter((run) => !earlier.has(keyOf(run)))
+  const jobs = Math.min(pending.length, Number(options.jobs ?? availableParallelism()))
+  await withWorkers(
+    { jobs, program: { path: fileURLToPath(import.meta.url), arguments: ['--worker'] } },
+    runCell,
+    async (run) => {
+      for (let next = pending.shift(); next !== undefined; next = pending.shift()) {
+        const result = await run(next)
+        if (path !== undefined) appendFileSync(path, `${JSON.stringify(result)}\n`)
+        add(result)
+        if (results.length % PROGRESS_INTERVAL === 0) console.log(`${results.length} of ${runs.length} cells`)
+      }
+    },
+  )
+  console.log(`seed ${seed}, ${Math.round(process.uptime())} s\n${summarise(results)}`)
+  return results
+}
+
+/** Creates the file if it is missing, and drops a last line that an interrupted pass has left unfinished. */
+function openResults(path: string): CellResult[] {
+  try {
+    const content = readFileSync(path, { encoding: 'utf8', flag: 'a+' })
+    const lines = content.split('\n')
+    if (!lines.every((line) => '{"cell":'.startsWith(line.slice(0, 8)))) throw new Error('it has other content')
+    const unfinished = lines.pop() ?? ''
+    const results = lines.map((line) => JSON.parse(line) as CellResult)
+    if (unfinished !== '') truncateSync(path, Buffer.byteLength(content) - Buffer.byteLength(unfinished))
+    return results
+  } catch (error) {
+    return refuse(`--results ${path}: a new file, or one from an earlier pass, is expected (${asError(error).message})`)
+  }
+}

@@ -1,0 +1,248 @@
+// The events of the matrix: ordinary failures, operators' commands, and loads that cross a limit. A failure lasts unless its name
+// says otherwise.
+
+import type { Draft } from '../scenario/draft.ts'
+import { HOLDERS, LASTING } from '../scenario/outage-features.ts'
+import type { Fault, Operation } from '../scenario/scenario.ts'
+
+/** The members' roles before the first event. `other` is the second follower. */
+export type Role = 'leader' | 'follower' | 'other'
+
+export interface Occurrence {
+  readonly atMs: number
+  /** The leader, if the event has no roles. */
+  readonly server: number
+  /** The other members, followers first. */
+  readonly peers: readonly number[]
+}
+
+export interface MatrixEvent {
+  /** Whom it can strike; none if it concerns all members or the clients. */
+  readonly roles?: readonly Role[]
+  readonly fitsStandalone?: true
+  /** The next event may aim at the reply. */
+  readonly isCommand?: true
+  /** Its member stays down, so no later event there has an effect. */
+  readonly isFatal?: true
+  /** It matters even if its member is down. */
+  readonly concernsPeers?: true
+  /** It has had no effect unless a later line of the transcript matches. */
+  readonly evidence?: RegExp
+  /** May also add settings and clients' operations to the draft. */
+  readonly plan: (at: Occurrence, d: Draft) => Fault | readonly Fault[]
+}
+
+/** After the first leader has been chosen, and before the first event. */
+const PREPARATION_MS = 1800
+/** More than a log has preallocated. */
+const LARGE_BYTES = 20_000
+const REQUEST_BYTES_MAX = 24_000
+const ANY: readonly Role[] = ['leader', 'follower', 'other']
+const FOLLOWERS: readonly Role[] = ['follower', 'other']
+
+const PROCESSES: Record<string, MatrixEvent> = {
+  kill: { roles: ANY, isFatal: true, plan: (at) => ({ ...lasting(at), kind: 'kill', staysDown: true }) },
+  'power-off': { roles: ANY, isFatal: true, plan: (at) => ({ ...lasting(at), kind: 'power-off', staysDown: true }) },
+  restart: {
+    roles: ANY,
+    fitsStandalone: true,
+    plan: ({ atMs, server }, d) => ({ kind: d.pick(['stop', 'kill', 'power-off']), atMs, server, durationMs: 3000 }),
+  },
+  pause: { roles: ANY, plan: (at) => ({ ...lasting(at), kind: 'pause' }) },
+  'brief-pause': {
+    roles: ['leader'],
+    fitsStandalone: true,
+    plan: ({ atMs, server }, d) => ({ kind: 'pause', atMs, server, durationMs: d.pick([1000, 3000, 12_000]) }),
+  },
+  throttle: {
+    roles: ANY,
+    fitsStandalone: true,
+    plan: (at, d) => ({ ...lasting(at), kind: 'throttle', runMs: 5, stallMs: d.pick([95, 395]) }),
+  },
+  'brief-blackout': { plan: ({ atMs }) => ({ kind: 'blackout', atMs, durationMs: 1000 }) },
+}
+
+const DISKS: Record<string, MatrixEvent> = {
+  'hung-disk': {
+    roles: ANY,
+    fitsStandalone: true,
+    plan: (at, d) => ({ ...lasting(at), kind: 'hung-disk', calls: d.pick(['syncs', 'all']) }),
+  },
+  'slow-disk': {
+    roles: ANY,
+    fitsStandalone: true,
+    plan: (at, d) => ({ ...lasting(at), kind: 'slow-disk', syncMs: d.pick([400, 700, 1200]), callMs: 10, isSteady: true }),
+  },
+  'full-disk': {
+    roles: ANY,
+    fitsStandalone: true,
+    plan: (at, d) => {
+      writeLarge(d, at.atMs + 1, 2)
+      return { ...lasting(at), kind: 'full-disk', spareBytes: 0 }
+    },
+  },
+  // The member has room to start, but can never finish synchronising.
+  'outgrown-disk': {
+    roles: FOLLOWERS,
+    evidence: /create-large (?!failed)/,
+    plan: (at, d) => {
+      writeLarge(d, at.atMs + 500, 8)
+      return [
+        { kind: 'kill', atMs: at.atMs, server: at.server, durationMs: 1200 },
+        { ...lasting(at), kind: 'full-disk', spareBytes: 4 * LARGE_BYTES },
+      ]
+    },
+  },
+  'empty-disk': {
+    roles: ANY,
+    evidence: /has another disk/,
+    plan: ({ atMs, server }, d) => ({ kind: 'empty-disk', atMs, server, durationMs: d.pick([500, 1480, 4000]) }),
+  },
+  'corrupt-log': {
+    roles: ANY,
+    evidence: /has a damaged file/,
+    plan: ({ atMs, server }, d) => ({
+      kind: 'damage',
+      atMs,
+      server,
+      durationMs: 500,
+      state: d.pick(['running', 'kill']),
+      harms: [{ files: 'logs', areAll: true, way: d.pick(['deleted', 'cut', 'flipped']), choice: d.below(2 ** 30) }],
+    }),
+  },
+}
+
+const LINKS: Record<string, MatrixEvent> = {
+  partition: {
+    roles: ANY,
+    plan: ({ atMs, server }) => ({ ...LASTING, atMs, kind: 'partition', servers: [server], isOneWay: false }),
+  },
+  'cannot-send': {
+    roles: ANY,
+    plan: ({ atMs, server }) => ({ ...LASTING, atMs, kind: 'partition', servers: [server], isOneWay: true }),
+  },
+  'cannot-receive': {
+    roles: ANY,
+    plan: ({ atMs, peers }) => ({ ...LASTING, atMs, kind: 'partition', servers: peers, isOneWay: true }),
+  },
+  'brief-partition': {
+    roles: ['leader'],
+    plan: ({ atMs, server }, d) => ({ kind: 'unplug', atMs, server, durationMs: d.pick([2000, 12_000]) }),
+  },
+  // Between the two other members: this one still reaches both.
+  'cut-peers': {
+    concernsPeers: true,
+    roles: ANY,
+    plan: ({ atMs, peers: [from = 0, to = 0] }) => ({ ...LASTING, atMs, kind: 'cut', from, to, isOneWay: false }),
+  },
+  'slow-links': { roles: ANY, plan: (at, d) => ({ ...lasting(at), kind: 'lag', extraMs: d.pick([100, 400]) }) },
+  'blocked-port': {
+    roles: ANY,
+    plan: (at, d) => ({ ...lasting(at), kind: 'blocked-port', way: d.pick(['refused', 'dropped', 'mute']) }),
+  },
+  'reset-links': {
+    plan: ({ atMs, server, peers }) => peers.map((to) => ({ kind: 'reset', atMs, durationMs: 0, from: server, to })),
+  },
+  'forgotten-links': { plan: ({ atMs }) => ({ kind: 'forgotten-links', atMs, durationMs: 0 }) },
+  'no-dns': { plan: ({ atMs }, d) => ({ ...LASTING, atMs, kind: 'no-name-server', isHanging: d.chance(0.5) }) },
+}
+
+const COMMANDS: Record<string, MatrixEvent> = {
+  'move-leader': {
+    roles: FOLLOWERS,
+    isCommand: true,
+    concernsPeers: true,
+    plan: ({ atMs, server }, d) => ({ kind: 'move-leader', atMs, durationMs: 0, server: d.server(), to: d.pick([0, server]) }),
+  },
+  remove: {
+    roles: ANY,
+    isCommand: true,
+    concernsPeers: true,
+    evidence: /asks for {"leaving":\[\d\]/,
+    plan: ({ atMs, server }) => ({ ...LASTING, atMs, kind: 'shrink', servers: [server] }),
+  },
+  'shrink-to': {
+    roles: ANY,
+    isCommand: true,
+    concernsPeers: true,
+    evidence: /asks for {"leaving":\[\d,/,
+    plan: ({ atMs, peers }) => ({ ...LASTING, atMs, kind: 'shrink', servers: peers }),
+  },
+  // Until then, the ensemble lacks `other`.
+  grow: {
+    isCommand: true,
+    evidence: /asks for {"joining"/,
+    plan: ({ atMs, peers }) => ({
+      kind: 'shrink',
+      atMs: PREPARATION_MS,
+      durationMs: atMs - PREPARATION_MS,
+      servers: peers.slice(1),
+    }),
+  },
+  'rolling-restart': { plan: ({ atMs }) => ({ kind: 'rolling-restart', atMs, durationMs: 12_000 }) },
+  backup: { fitsStandalone: true, plan: ({ atMs, server }) => ({ kind: 'backup', atMs, durationMs: 0, server }) },
+}
+
+const LOADS: Record<string, MatrixEvent> = {
+  // The members' links need several times the limit for a silent leader to carry it.
+  'write-burst': {
+    evidence: /create-large (?!failed)/,
+    plan: ({ atMs }, d) => {
+      d.settings.linkBytesPerMs = 80
+      writeLarge(d, atMs, 12)
+      return []
+    },
+  },
+  // Its paths exceed what one transaction can list, and it ends during a snapshot. The limit is scaled down to save time.
+  'large-session': {
+    fitsStandalone: true,
+    evidence: /large-session ends/,
+    plan: ({ atMs }, d) => {
+      d.traits.requestBytesMax = d.servers.map(() => REQUEST_BYTES_MAX)
+      d.scenario.snapCount = 100
+      d.settings.snapshotPauseMs = 50
+      d.clients.push([{ waitMs: atMs, kind: 'large-session', nodeCount: 5, pathBytes: REQUEST_BYTES_MAX / 2, writeCount: 30 }])
+      return []
+    },
+  },
+  'slow-reader': {
+    fitsStandalone: true,
+    plan: ({ atMs }, d) => {
+      const holder = d.below(2)
+      return [
+        { ...LASTING, kind: 'narrow-downlink', atMs, holder, bytesPerMs: 20 },
+        { kind: 'read-burst', atMs, durationMs: 0, holder, count: 800 },
+      ]
+    },
+  },
+  'slow-lookups': { fitsStandalone: true, plan: ({ atMs }) => slowReconnects('slow-lookups', atMs) },
+  'slow-handshakes': { fitsStandalone: true, plan: ({ atMs }) => slowReconnects('slow-handshakes', atMs) },
+  // One client dies, and the others pause briefly.
+  'failing-clients': {
+    fitsStandalone: true,
+    plan: ({ atMs }, d) => {
+      const killed = d.below(HOLDERS.length)
+      return HOLDERS.map(({ timeoutMs }, holder) => ({
+        atMs,
+        holder,
+        durationMs: timeoutMs / 5,
+        kind: holder === killed ? 'kill-holder' : 'pause-holder',
+      }))
+    },
+  },
+}
+
+export const EVENTS: Readonly<Record<string, MatrixEvent>> = { ...PROCESSES, ...DISKS, ...LINKS, ...COMMANDS, ...LOADS }
+
+function lasting({ atMs, server }: Occurrence): typeof LASTING & Omit<Occurrence, 'peers'> {
+  return { ...LASTING, atMs, server }
+}
+
+function writeLarge(d: Draft, waitMs: number, count: number): void {
+  d.clients.push(Array.from({ length: count }, (): Operation => ({ kind: 'create-large', waitMs, bytes: LARGE_BYTES })))
+}
+
+/** Just under the delay up to which a session must survive. */
+function slowReconnects(kind: 'slow-lookups' | 'slow-handshakes', atMs: number): Fault[] {
+  return HOLDERS.map(({ timeoutMs }, holder) => ({ ...LASTING, kind, atMs, holder, extraMs: 0.3 * timeoutMs }))
+}

@@ -1,0 +1,50 @@
+// Judges the results of cells, and sums up a pass.
+
+import { ACCEPTED, type AcceptedFailure } from './known-failures.ts'
+import type { CellResult } from './run-cell.ts'
+
+export type Status = 'passed' | 'accepted' | 'untested' | 'failed'
+
+export interface Judgement {
+  readonly status: Status
+  readonly reason: string
+}
+
+export function judgeResult(result: CellResult, accepted: readonly AcceptedFailure[] = ACCEPTED): Judgement {
+  const { cell, seed, violations, ineffective, availability } = result
+  const broken = Object.keys(violations)
+  if (broken.length > 0) {
+    const outageMs = availability?.longestOutageMs ?? Number.POSITIVE_INFINITY
+    const known = accepted.find(
+      (each) => each.cells.includes(cell) && outageMs <= each.outageMs && broken.every((name) => each.invariants.includes(name)),
+    )
+    if (known !== undefined) return { status: 'accepted', reason: known.cause }
+    return { status: 'failed', reason: Object.values(violations).join('; ') }
+  }
+  if (accepted.some(({ example }) => example.cell === cell && example.seed === seed))
+    return { status: 'failed', reason: 'it passes, but is the example of an accepted failure: remove or correct that entry' }
+  if (ineffective.length === 0) return { status: 'passed', reason: '' }
+  // A single event has no other that could be in its way.
+  return { status: cell.includes('+') ? 'untested' : 'failed', reason: `${ineffective.join(' and ')} had no effect` }
+}
+
+export function describeResult(result: CellResult): string {
+  const { cell, seed, variant, availability } = result
+  const { status, reason } = judgeResult(result)
+  const outage = availability === null ? '' : `; longest outage ${Math.round(availability.longestOutageMs)} ms`
+  return `${status}: --cell ${cell} --seed ${seed} (${variant}${outage})${reason === '' ? '' : `\n  ${reason}`}`
+}
+
+export function summarise(results: readonly CellResult[]): string {
+  const count = (status: Status): number => results.filter((result) => judgeResult(result).status === status).length
+  const reports = results.flatMap(({ availability, ineffective }) => (ineffective.length > 0 ? [] : (availability ?? [])))
+  const [serve, refuse, wait] = ['serve', 'refuse', 'wait'].map(
+    (kind) => reports.filter(({ lastVerdict }) => lastVerdict === kind).length,
+  )
+  return [
+    `${results.length} cells: ${count('passed')} passed, ${count('failed')} failed, ${count('accepted')} accepted, ${count('untested')} untested`,
+    `${serve} had to serve, ${refuse} had to refuse, ${wait} were allowed to wait`,
+    `${reports.reduce((sum, { hadToSurvive }) => sum + hadToSurvive, 0)} sessions had to survive`,
+    `${results.flatMap(({ ineffective }) => ineffective).length} events had no effect`,
+  ].join('\n')
+}

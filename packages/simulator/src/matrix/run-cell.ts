@@ -1,0 +1,72 @@
+// Runs one cell, and finds out what it has tested.
+
+import { Violation } from '../invariants/violation.ts'
+import type { AvailabilityReport } from '../run/availability.ts'
+import { type Outcome, type RunParts, simulate } from '../run/simulation.ts'
+import { CELLS, type CellPlan, planCell } from './cells.ts'
+
+export interface CellRun {
+  readonly cell: string
+  readonly seed: number
+}
+
+export interface CellResult extends CellRun {
+  readonly variant: string
+  /** The first message of each broken invariant. */
+  readonly violations: Readonly<Record<string, string>>
+  /** The events that had no effect. */
+  readonly ineffective: readonly string[]
+  /** Null if the cell did not run, or a violation of safety ended it early. */
+  readonly availability: AvailabilityReport | null
+}
+
+export const OUTAGE: readonly string[] = ['clients are served', 'a healthy quorum serves']
+export const LOST_SESSION = 'live clients keep their sessions'
+
+/** With `onOutcome`, the transcript has the servers' logs. */
+export async function runCell({ cell, seed }: CellRun, onOutcome?: (outcome: Outcome) => void): Promise<CellResult> {
+  const found = CELLS.get(cell)
+  if (found === undefined) throw new RangeError(`there is no cell "${cell}"`)
+  const { scenario, steps, variant } = planCell(found, seed)
+  const violations: Record<string, string> = {}
+  const result = { cell, seed, variant, violations }
+  const [first, second] = steps
+  if (first !== undefined && second !== undefined && isRedundant(first, second))
+    return { ...result, ineffective: [second.name], availability: null }
+  const record = (error: Error): void => {
+    violations[error instanceof Violation ? error.invariant : 'no exception'] ??= error.message
+  }
+  const onStart = (parts: RunParts): void => {
+    // The run goes on, to measure the outage and to check safety until the end.
+    parts.network.world.intercept = (error) => {
+      if (!(error instanceof Violation && [...OUTAGE, LOST_SESSION].includes(error.invariant))) return false
+      record(error)
+      return true
+    }
+  }
+  const outcome = await simulate(scenario, { isTranscriptKept: true, areLogsKept: onOutcome !== undefined, onStart })
+  if (outcome.failure !== null) record(outcome.failure)
+  onOutcome?.(outcome)
+  return { ...result, ineffective: ineffectiveSteps(steps, outcome).map(({ name }) => name), availability: outcome.availability }
+}
+
+type PlannedStep = CellPlan['steps'][number]
+
+/** Whether the plan alone shows that the second event changes nothing. */
+function isRedundant(first: PlannedStep, second: PlannedStep): boolean {
+  if (first.name === second.name && first.faults.length > 0 && first.faults.every(({ isLasting }) => isLasting)) return true
+  return first.event.isFatal === true && first.role === second.role && second.event.concernsPeers === undefined
+}
+
+function ineffectiveSteps(steps: readonly PlannedStep[], { transcript, scenario, missedFaults }: Outcome): PlannedStep[] {
+  const untilMs = scenario.calmMs + (scenario.judgedMs ?? 0)
+  // A line begins with its time, and is evidence for only one event.
+  const lines = transcript.filter((line) => Number.parseFloat(line) < untilMs)
+  return steps.filter(({ event: { evidence }, faults, atMs }) => {
+    if (faults.length > 0 && faults.every((fault) => missedFaults.includes(fault))) return true
+    if (evidence === undefined) return false
+    const index = lines.findIndex((line) => Number.parseFloat(line) >= atMs && evidence.test(line))
+    if (index >= 0) lines.splice(index, 1)
+    return index < 0
+  })
+}
