@@ -28,6 +28,8 @@ export interface CellPlan {
 
 const LEADER_CHOSEN_MS = 1200
 const BEYOND_INIT_LIMIT_MS = 23_000
+/** If the first event causes an election or a synchronisation, that begins within this time. */
+const RECOVERY_MS = 5000
 const AT_REPLY = { event: 'reply', withinMs: 4000, delayMs: 0 } as const
 
 export const CELLS: ReadonlyMap<string, Cell> = new Map([...table(false), ...table(true)].map((cell) => [cell.name, cell]))
@@ -75,14 +77,22 @@ export function planCell(cell: Cell, seed: number): CellPlan {
   for (const server of isSlow ? d.servers : [])
     d.add({ ...LASTING, kind: 'slow-disk', atMs: FIRST_MS - 500, server, syncMs: 100, isSteady: true })
   const firstMs = FIRST_MS + d.below(d.traits.tickMs)
-  const offsetMs = d.pick([0, 0, d.below(1200), 1500, 1500, BEYOND_INIT_LIMIT_MS])
-  const isAtReply = offsetMs === 0 && cell.steps[0]?.event.isCommand === true
+  const offset = d.pick([0, 0, d.below(1200), 1500, 'recovery', BEYOND_INIT_LIMIT_MS])
+  const offsetMs = offset === 'recovery' ? 0 : offset
+  const isAtReply = offset === 0 && cell.steps[0]?.event.isCommand === true
+  const aim = isAtReply
+    ? AT_REPLY
+    : offset === 'recovery'
+      ? { ...d.aim(['vote', 'promise', 'promise', 'newleader']), withinMs: RECOVERY_MS }
+      : null
   const steps = cell.steps.map((step, index) => {
     const server = ids[step.role ?? 'leader']
     const at = { atMs: firstMs + index * offsetMs, server, peers: Object.values(ids).filter((id) => id !== server) }
-    const faults = [step.event.plan(at, d)]
-      .flat()
-      .map((fault) => (index > 0 && isAtReply && fault.atMs === at.atMs ? { ...fault, aim: AT_REPLY } : fault))
+    const clientCount = d.clients.length
+    const planned = [step.event.plan(at, d)].flat()
+    // Clients' operations cannot wait for an event, and faults must stay with theirs.
+    const isAimed = index > 0 && aim !== null && d.clients.length === clientCount
+    const faults = planned.map((fault) => (isAimed && fault.atMs === at.atMs ? { ...fault, aim } : fault))
     d.add(...faults)
     return { ...step, ...at, faults }
   })
@@ -93,7 +103,7 @@ export function planCell(cell: Cell, seed: number): CellPlan {
   const variant = [
     ...(cell.isStandalone ? [] : [`leader ${leader}, follower ${follower}`]),
     isSlow ? 'syncs of 100 ms' : 'fast disks',
-    ...(steps.length > 1 ? [isAtReply ? 'at the reply' : `${offsetMs} ms apart`] : []),
+    ...(steps.length > 1 ? [d.faults.some((fault) => fault.aim) ? `at the ${aim?.event}` : `${offsetMs} ms apart`] : []),
   ].join(', ')
   return { scenario: { ...d.finish(), calmMs }, steps, variant }
 }
