@@ -42,6 +42,8 @@ const options = parseOptions({
 checkNumbers(options, { seed: 0, pairs: 0, jobs: 1 })
 checkWholeNumbers(options, ['seed', 'pairs', 'jobs'])
 const seed = Number(options.seed ?? 1)
+// Clients of a dead member create thousands of errors, and a pass prints no stack.
+if (options.cell === undefined) Error.stackTraceLimit = 0
 
 if (options.help === true) console.log(USAGE)
 else if (options.worker === true) serveTasks(runCell)
@@ -54,7 +56,9 @@ else {
 
 async function runOne(cell: string): Promise<CellResult> {
   if (!CELLS.has(cell)) refuse(`--cell ${cell}: a name from --list is expected, such as kill@leader+hung-disk@follower`)
-  const result = await runCell({ cell, seed }, ({ transcript }) => console.log(transcript.join('\n')))
+  const result = await runCell({ cell, seed }, ({ transcript, failure }) =>
+    console.log([...transcript, failure?.stack ?? ''].join('\n')),
+  )
   console.log(describeResult(result))
   return result
 }

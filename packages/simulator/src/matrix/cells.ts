@@ -39,9 +39,9 @@ function table(isStandalone: boolean): Cell[] {
     if (isStandalone) return event.fitsStandalone ? [{ name, event, role: null }] : []
     return event.roles?.map((role) => ({ name: `${name}@${role}`, event, role })) ?? [{ name, event, role: null }]
   })
-  // The followers are alike until an event has struck a member.
+  // The followers are alike until an event has struck one of them.
   const firsts = all.filter(({ role }) => role !== 'other')
-  const pairs = firsts.flatMap((first) => (first.role === null ? firsts : all).map((second) => [first, second]))
+  const pairs = firsts.flatMap((first) => (first.role === 'follower' ? all : firsts).map((second) => [first, second]))
   return [...firsts.map((first) => [first]), ...pairs].map((steps) => ({
     name: (isStandalone ? 'standalone:' : '') + steps.map(({ name }) => name).join('+'),
     isStandalone,

@@ -91,7 +91,7 @@ export class DiskSteps {
     const change = { server, origin: 'damaged', disk } as const
     const wasWhole = !invariants.disks.isDamaged(server)
     const isNew = wasWhole && (invariants.disks.isNew(server) || invariants.disks.unproven.has(server))
-    if (isNew || node.logDirectory === null || !invariants.mayReplace([change]))
+    if (isNew || node.logDirectory === null || !this.mayReplace([change]))
       return note(server, 'keeps its files: it is new, or may have the only copy of some data')
     invariants.diskReplaced(change)
     this.parts.conditions.diskChanged(node, 'damaged')
@@ -179,14 +179,22 @@ export class DiskSteps {
 
   /** Returns false if the change would lose data forever. */
   private replace(replacements: readonly Replacement[]): boolean {
-    const { invariants, note } = this.parts
+    const { note } = this.parts
     const changes = replacements.map(changeOf)
-    if (invariants.mayReplace(changes)) {
+    if (this.mayReplace(changes)) {
       this.put(replacements)
       return true
     }
     for (const { server } of changes) note(server, 'keeps its disk: it may have the only copy of some data')
     return false
+  }
+
+  private mayReplace(changes: readonly DiskChange[]): boolean {
+    const { conditions, ensemble, invariants } = this.parts
+    const isChanged = (id: number): boolean => changes.some(({ server }) => server === ensemble.node(id).machine.name)
+    // The invariants allow for one voter that has left, but not for a shrink to one.
+    const isSoleVoter = conditions.read().lists.some(({ voters }) => voters.length === 1 && voters.every(isChanged))
+    return !isSoleVoter && invariants.mayReplace(changes)
   }
 
   private put(replacements: readonly Replacement[]): void {
