@@ -22,7 +22,7 @@
 // leader needs their quorum only to establish its epoch. Requiring it in the election could block: servers that know the proposed
 // configuration would keep waiting for more votes, while the other servers have already decided.
 
-import { assert, epochOf, Ring } from '@tskeeper/protocol/basics'
+import { assert, Ring } from '@tskeeper/protocol/basics'
 import { type ElectionNotification, NO_VOTE, NOTIFICATION_VERSION, PeerState } from '@tskeeper/protocol/server'
 import { partnerOf } from '../membership/partner.ts'
 import { BallotBox } from './ballot-box.ts'
@@ -34,7 +34,7 @@ import { HeardVoters } from './heard-voters.ts'
 import { Outsiders } from './outsiders.ts'
 import { PassedOver } from './passed-over.ts'
 import { StalemateDetector } from './stalemate-detector.ts'
-import { beats, type CastVote, type CurrentVote, type Vote, votesAgree } from './vote.ts'
+import { type CastVote, type CurrentVote, type Vote, votesAgree } from './vote.ts'
 
 /** How long a server with a quorum waits for better proposals, in milliseconds. The protocol defines this time. */
 const FINALIZE_WAIT_MS = 200
@@ -651,30 +651,23 @@ export class FastLeaderElection {
 
   /**
    * Finds a new quorum for a leader whose supporters have failed, so that it need not wait until `initLimit` ends. The quorum
-   * includes this server, and may include other searching servers that are not ahead of the leader. Returns null if there is no
-   * such quorum.
+   * includes this server, and may include other searching servers whose epochs are no later than the leader's. Returns null if there is
+   * no such quorum.
+   *
+   * Zxids decide nothing here, because a leader keeps announcing the one with which it was elected. It may have all later writes, or
+   * the right to truncate them. Otherwise it refuses a server that is ahead, and resigns if it needs that server.
    */
   private lateSupporters(vote: CastVote, nowMs: number): ReadonlySet<number> | null {
     if (nowMs - this.searchBegunMs < UNCONFIRMED_LEADER_MS || this.outsiders.has(vote) || !this.maySupport(vote)) return null
     if (this.disk.mayLackPromises || this.mayHavePromisedAfter(vote)) return null
     const { committed } = this.electorate
-    // A leader keeps announcing the zxid with which it was elected. But if it established its epoch, it has all writes of that epoch.
-    const isEstablished = this.seemsEstablished(vote)
     const mayFollow = (id: number): boolean => {
       const ballot = this.ballots.voteOf(id)
       if (ballot?.state !== PeerState.looking) return this.settled.voteOf(id)?.leader === vote.leader
-      return isEstablished ? ballot.peerEpoch <= vote.peerEpoch : !beats({ ...ballot, leader: vote.leader }, vote, () => 1)
+      return ballot.peerEpoch <= vote.peerEpoch
     }
     const supporters = new Set([...committed.voters].filter((id) => id === vote.leader || mayFollow(id)))
     return supporters.has(this.serverId) && committed.containsQuorum(supporters) ? supporters : null
-  }
-
-  /**
-   * Whether the leader has established the epoch of its vote. A winner without a write of its last epoch looks the same, which is
-   * harmless: it refuses a server that is ahead of it. Rounds cannot tell the two apart, since a follower may have decided in another.
-   */
-  private seemsEstablished({ zxid, peerEpoch }: Vote): boolean {
-    return epochOf(zxid) < peerEpoch && [this.outcome.peerEpoch, epochOf(this.initialVote.zxid)].includes(peerEpoch)
   }
 
   /** Ends the round if a quorum in `box` follows the leader of `vote`, and that leader itself says that it leads. */

@@ -118,7 +118,7 @@ test('a voter that never stops sending cannot delay the decision for ever', () =
   expect(subject.election.state).toBe(PeerState.leading)
 })
 
-test('after a second, a server joins a winner that needs it for a quorum, unless the server is ahead of the winner', () => {
+test('after a second, a server joins a winner that needs it for a quorum, and lets the winner compare their logs', () => {
   const stateAfter = (lastZxid: number, nowMs: number): PeerState => {
     const { election } = makeElection(1, majorityOf(3))
     election.lookForLeader(lastZxid, 1, 0)
@@ -128,7 +128,7 @@ test('after a second, a server joins a winner that needs it for a quorum, unless
   expect([stateAfter(5, 900), stateAfter(5, 1000), stateAfter(6, 1000)]).toEqual([
     PeerState.looking,
     PeerState.following,
-    PeerState.looking,
+    PeerState.following,
   ])
 })
 
@@ -140,20 +140,23 @@ test.each([
     electionEpoch: 2,
     ownEpoch: 2,
     zxid: 2 * 2 ** 32 + 1,
-    state: PeerState.looking,
+    state: PeerState.following,
   },
   { what: 'leads an epoch before that of its writes', electionEpoch: 1, ownEpoch: 3, state: PeerState.looking },
-])('a server rejoins its former leader unless it is ahead: the leader $what', ({ electionEpoch, ownEpoch, zxid = 5, state }) => {
-  const subject = makeElection(1, majorityOf(3))
-  const { election } = subject
-  election.lookForLeader(5, 1, 0)
-  election.notification(3, notify(3, { zxid: 5, peerEpoch: 1 }), 0)
-  runUntil(subject, 200)
-  election.synchronised(2)
-  election.lookForLeader(ownEpoch * 2 ** 32 + 4, ownEpoch, 1000)
-  election.notification(3, notify(3, { state: PeerState.leading, zxid, peerEpoch: 2, electionEpoch }), 2000)
-  expect(election.state).toBe(state)
-})
+])(
+  'a server rejoins its former leader unless it has a later epoch: the leader $what',
+  ({ electionEpoch, ownEpoch, zxid = 5, state }) => {
+    const subject = makeElection(1, majorityOf(3))
+    const { election } = subject
+    election.lookForLeader(5, 1, 0)
+    election.notification(3, notify(3, { zxid: 5, peerEpoch: 1 }), 0)
+    runUntil(subject, 200)
+    election.synchronised(2)
+    election.lookForLeader(ownEpoch * 2 ** 32 + 4, ownEpoch, 1000)
+    election.notification(3, notify(3, { state: PeerState.leading, zxid, peerEpoch: 2, electionEpoch }), 2000)
+    expect(election.state).toBe(state)
+  },
+)
 
 test('a server that has restarted rejoins a leader that needs it, although it has writes of that leader', () => {
   const { election } = makeElection(1, majorityOf(3))

@@ -82,10 +82,10 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
   'rejoin-needs-same-round': () =>
     insteadOf(
       FastLeaderElection,
-      'seemsEstablished',
+      'lateSupporters',
       (original) =>
-        function (this: FastLeaderElection, vote: { readonly round: number }) {
-          return [-1, vote.round].includes(this.currentVote.round) && original.call(this, vote)
+        function (this: FastLeaderElection, vote: { readonly round: number }, nowMs: number) {
+          return [-1, vote.round].includes(this.currentVote.round) ? original.call(this, vote, nowMs) : null
         },
     ),
   'winner-makes-room-at-once': () =>

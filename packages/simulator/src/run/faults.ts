@@ -118,11 +118,11 @@ export class Faults {
     for (const node of this.parts.ensemble.nodes) this.repair(node)
   }
 
-  /** Repairs these servers and the links between them. All other lasting faults stay. */
+  /** Repairs these servers, the links between them, and the name server. All other lasting faults stay. */
   heal(nodes: readonly ServerNode[]): void {
     const { network } = this.parts
     for (const node of nodes) {
-      this.endLasting((fault) => afflicts(fault, node))
+      this.endLasting((fault) => afflicts(fault, node) || fault.kind === 'no-name-server')
       this.repair(node)
       for (const other of nodes) {
         network.delay(node.machine.address, other.machine.address, 0)
