@@ -3,7 +3,7 @@
 
 import type { Draft } from '../scenario/draft.ts'
 import { HOLDERS, LASTING } from '../scenario/outage-features.ts'
-import type { Fault, Operation } from '../scenario/scenario.ts'
+import type { Aim, Fault, Operation } from '../scenario/scenario.ts'
 
 /** The members' roles before the first event. `other` is the second follower. */
 export type Role = 'leader' | 'follower' | 'other'
@@ -32,6 +32,7 @@ export interface MatrixEvent {
   readonly plan: (at: Occurrence, d: Draft) => Fault | readonly Fault[]
 }
 
+export const AT_REPLY: Aim = { event: 'reply', withinMs: 8000, delayMs: 0 }
 /** After the first leader has been chosen, and before the first event. */
 const PREPARATION_MS = 1800
 /** More than a log has preallocated. */
@@ -166,7 +167,13 @@ const COMMANDS: Record<string, MatrixEvent> = {
     isCommand: true,
     concernsPeers: true,
     evidence: /asks for {"leaving":\[\d,/,
-    plan: ({ atMs, peers }) => ({ ...LASTING, atMs, kind: 'shrink', servers: peers }),
+    plan: ({ atMs, peers }, d) => [
+      { ...LASTING, atMs, kind: 'shrink', servers: peers },
+      // The operator may switch the removed members off at once.
+      ...d
+        .pick([[], peers, peers])
+        .map((server): Fault => ({ ...LASTING, atMs, kind: 'kill', server, staysDown: true, aim: AT_REPLY })),
+    ],
   },
   // Until then, the ensemble lacks `other`.
   grow: {

@@ -4,7 +4,7 @@ import { SeededRandom } from '@tskeeper/core'
 import { Draft } from '../scenario/draft.ts'
 import { FIRST_MS, judge, LASTING } from '../scenario/outage-features.ts'
 import { endOf, type Fault, type Scenario } from '../scenario/scenario.ts'
-import { EVENTS, type MatrixEvent, type Occurrence, type Role } from './catalogue.ts'
+import { AT_REPLY, EVENTS, type MatrixEvent, type Occurrence, type Role } from './catalogue.ts'
 
 export interface Step {
   readonly name: string
@@ -30,7 +30,6 @@ const LEADER_CHOSEN_MS = 1200
 const BEYOND_INIT_LIMIT_MS = 23_000
 /** If the first event causes an election or a synchronisation, that begins within this time. */
 const RECOVERY_MS = 5000
-const AT_REPLY = { event: 'reply', withinMs: 4000, delayMs: 0 } as const
 
 export const CELLS: ReadonlyMap<string, Cell> = new Map([...table(false), ...table(true)].map((cell) => [cell.name, cell]))
 
@@ -92,7 +91,7 @@ export function planCell(cell: Cell, seed: number): CellPlan {
     const planned = [step.event.plan(at, d)].flat()
     // Clients' operations cannot wait for an event, and faults must stay with theirs.
     const isAimed = index > 0 && aim !== null && d.clients.length === clientCount
-    const faults = planned.map((fault) => (isAimed && fault.atMs === at.atMs ? { ...fault, aim } : fault))
+    const faults = planned.map((fault) => (isAimed && fault.atMs === at.atMs ? { aim, ...fault } : fault))
     d.add(...faults)
     return { ...step, ...at, faults }
   })
@@ -103,7 +102,7 @@ export function planCell(cell: Cell, seed: number): CellPlan {
   const variant = [
     ...(cell.isStandalone ? [] : [`leader ${leader}, follower ${follower}`]),
     isSlow ? 'syncs of 100 ms' : 'fast disks',
-    ...(steps.length > 1 ? [d.faults.some((fault) => fault.aim) ? `at the ${aim?.event}` : `${offsetMs} ms apart`] : []),
+    ...(steps.length > 1 ? [d.faults.some((fault) => fault.aim === aim) ? `at the ${aim?.event}` : `${offsetMs} ms apart`] : []),
   ].join(', ')
   return { scenario: { ...d.finish(), calmMs }, steps, variant }
 }
