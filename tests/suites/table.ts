@@ -151,6 +151,13 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
   { stage: 3, lane: 5, name: 'thread races', command: 'nice -n 10 npm run --silent sim -- --races 10' },
   // The scenarios that have failed before are part of `npm run test:all`: see `rare-schedules.test.ts`.
   { stage: 3, lane: 5, name: 'simulator', command: 'nice -n 10 npm run --silent sim -- --seeds 150 --from "$TSKEEPER_SEED"' },
+  // A whole pass has used this seed, so a failure comes from the change.
+  {
+    stage: 3,
+    lane: 5,
+    name: 'failures and pairs',
+    command: 'nice -n 10 npm run --silent sim:matrix -- --seed 2 --pairs 100 --jobs 1',
+  },
 
   // These have time limits, so they run alone.
   { stage: 4, lane: 1, name: 'partitions', node: 'threads', command: `${FAULTS} --only ensemble-partitions` },
@@ -185,6 +192,7 @@ const NIGHTLY_PACKAGES = `${CLIENTS} ${DISKS} maven`
 /** These run each night with a new seed, on each supported version of Node. Servers have I/O threads only with TLS or `node: 'threads'`. */
 export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'long simulation', command: 'npm run sim -- --minutes 60 --jobs 4 --from "$TSKEEPER_SEED"' },
+  { name: 'fault matrix', command: 'npm run sim:matrix -- --seed "$TSKEEPER_SEED"' },
   { name: 'storms of clients', command: 'npm run sim -- --storms 20 --from "$TSKEEPER_SEED"' },
   { name: 'lost ensembles', command: 'npm run sim -- --disasters 1000 --from "$TSKEEPER_SEED"' },
   { name: 'planted bugs from scratch', command: 'npm run sim:mutants' },

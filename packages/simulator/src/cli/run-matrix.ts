@@ -72,7 +72,7 @@ function selectRuns(): CellRun[] {
   if (shard < 1 || shard > shardCount)
     refuse(`--shard ${options.shard}: a part and the number of parts are expected, such as 1/4`)
   const runs = [
-    ...Object.values(FORMER_FAILURES).flat(),
+    ...FORMER_FAILURES,
     ...ACCEPTED.map(({ example }) => example),
     ...cellsOfPass(seed, Number(options.pairs ?? CELLS.size)).map(({ name }) => ({ cell: name, seed })),
   ]

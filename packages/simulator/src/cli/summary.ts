@@ -9,7 +9,6 @@ export function summaryOf(outcome: Outcome): string {
     failure === null ? 'passed' : failure instanceof Violation ? `VIOLATION: ${failure.message}` : `FAILS: ${failure.stack}`
   return (
     `seed ${scenario.seed} ${verdict}\n` +
-    outcome.knownLimits.map((limit) => `  known limit: ${limit}\n`).join('') +
     (outcome.availability === null ? '' : availabilityLines(outcome.availability)) +
     (scenario.features === undefined ? '' : `  features: ${scenario.features.join(',')}\n`) +
     `  ${scenario.voterCount} voters, ${scenario.observerCount} observers, ${scenario.clients.length} clients, ${scenario.faults.length} faults; ` +

@@ -42,8 +42,6 @@ const VISIBLE_FAULTS: ReadonlySet<Fault['kind']> = new Set([
 ] as const)
 
 export class ServiceWatch {
-  /** The documented limits that have kept a healthy quorum from serving in time. */
-  readonly knownLimits: Set<string> = new Set()
   private readonly network: VirtualNetwork
   private readonly scenario: Scenario
   private readonly invariants: Invariants

@@ -33,6 +33,12 @@ const RECOVERY_MS = 5000
 
 export const CELLS: ReadonlyMap<string, Cell> = new Map([...table(false), ...table(true)].map((cell) => [cell.name, cell]))
 
+export function cellNamed(name: string): Cell {
+  const cell = CELLS.get(name)
+  if (cell === undefined) throw new RangeError(`there is no cell "${name}"`)
+  return cell
+}
+
 function table(isStandalone: boolean): Cell[] {
   const all = Object.entries(EVENTS).flatMap(([name, event]): Step[] => {
     if (isStandalone) return event.fitsStandalone ? [{ name, event, role: null }] : []

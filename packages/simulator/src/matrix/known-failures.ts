@@ -1,6 +1,6 @@
 // The cells that fail and are accepted, and those that failed once. No oracle knows of them.
 
-import type { CellRun } from './run-cell.ts'
+import { type CellRun, LOST_SESSION, OUTAGE } from './run-cell.ts'
 
 export interface AcceptedFailure {
   readonly cause: string
@@ -17,7 +17,39 @@ export interface AcceptedFailure {
   readonly example: CellRun
 }
 
-export const ACCEPTED: readonly AcceptedFailure[] = []
+export const ACCEPTED: readonly AcceptedFailure[] = [
+  {
+    cause: 'a winner waits for a hung follower, although the former leader could lead',
+    cells: ['reset-links+hung-disk@follower', 'hung-disk@follower+reset-links'],
+    invariants: OUTAGE,
+    outageMs: 8000,
+    apache: 'not measured yet',
+    manual: 'the winner waits for that follower for half of `syncLimit`',
+    example: { cell: 'hung-disk@follower+reset-links', seed: 1 },
+  },
+  {
+    cause: 'buffered replies hide from a slow reader that its server has stopped serving',
+    cells: ['slow-reader+pause@leader', 'slow-reader+pause@follower'],
+    invariants: [LOST_SESSION],
+    outageMs: 5000,
+    apache: 'not measured yet',
+    manual: 'notices a failed server only after it has read the replies',
+    example: { cell: 'slow-reader+pause@follower', seed: 1 },
+  },
+]
 
-/** By cause. */
-export const FORMER_FAILURES: Readonly<Record<string, readonly CellRun[]>> = {}
+export interface FormerFailure extends CellRun {
+  /** The planted bug with which it fails again. */
+  readonly mutant: string
+}
+
+export const FORMER_FAILURES: readonly FormerFailure[] = [
+  { cell: 'outgrown-disk@follower+empty-disk@other', seed: 2, mutant: 'fence-needs-quorum' },
+  { cell: 'hung-disk@leader+move-leader@follower', seed: 1, mutant: 'move-suspends-failover' },
+  { cell: 'shrink-to@leader+restart@leader', seed: 23, mutant: 'reply-before-activation' },
+  { cell: 'slow-reader', seed: 1, mutant: 'replies-hide-pings' },
+  { cell: 'slow-handshakes+kill@leader', seed: 3, mutant: 'handshake-ends-with-attempt' },
+  { cell: 'standalone:large-session', seed: 1, mutant: 'snapshot-misses-session-end' },
+  { cell: 'reset-links+pause@follower', seed: 1, mutant: 'server-ahead-shuns-winner' },
+  { cell: 'brief-partition@leader+partition@follower', seed: 1, mutant: 'server-ahead-shuns-winner' },
+]

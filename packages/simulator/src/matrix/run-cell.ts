@@ -3,7 +3,7 @@
 import { Violation } from '../invariants/violation.ts'
 import type { AvailabilityReport } from '../run/availability.ts'
 import { type Outcome, type RunParts, simulate } from '../run/simulation.ts'
-import { CELLS, type CellPlan, planCell } from './cells.ts'
+import { type CellPlan, cellNamed, planCell } from './cells.ts'
 
 export interface CellRun {
   readonly cell: string
@@ -25,9 +25,7 @@ export const LOST_SESSION = 'live clients keep their sessions'
 
 /** With `onOutcome`, the transcript has the servers' logs. */
 export async function runCell({ cell, seed }: CellRun, onOutcome?: (outcome: Outcome) => void): Promise<CellResult> {
-  const found = CELLS.get(cell)
-  if (found === undefined) throw new RangeError(`there is no cell "${cell}"`)
-  const { scenario, steps, variant } = planCell(found, seed)
+  const { scenario, steps, variant } = planCell(cellNamed(cell), seed)
   const violations: Record<string, string> = {}
   const result = { cell, seed, variant, violations }
   const [first, second] = steps

@@ -1,6 +1,6 @@
 // Bugs that stop a healthy quorum, or cost a live client its session. Only the oracles find them.
 
-import { DiskFence, type LifeSigns, MemberLifecycle } from '@tskeeper/core'
+import { DiskFence, FastLeaderElection, type LifeSigns, MemberLifecycle } from '@tskeeper/core'
 import type { NetworkConnection, Runtime } from '@tskeeper/server'
 import { PauseReason, ReadPause } from '@tskeeper/server/internal/connections/listener/read-pause'
 import { ClientSide, LeaderRole } from '@tskeeper/server/internals'
@@ -35,6 +35,16 @@ export const AVAILABILITY: readonly Mutant[] = [
         this.lifeSigns.forbidFailover()
         this.parts.runtime.disk.syncDirectory(DATA_DIRECTORY)
         return original.apply(this, args)
+      },
+  ),
+  mutant(
+    'server-ahead-shuns-winner',
+    'a server with a longer log never joins a winner that has lost its follower',
+    FastLeaderElection,
+    'lateSupporters',
+    (original) =>
+      function (this: FastLeaderElection, vote: { zxid: number }, nowMs: number) {
+        return this['initialVote'].zxid > vote.zxid ? null : original.call(this, vote, nowMs)
       },
   ),
   mutant('reply-before-activation', 'a member answers reconfig before it has stored the list', ClientSide, 'holdReply', nothing),

@@ -1,6 +1,8 @@
 // The runs in which `sim:mutants` looks for each planted bug.
 
 import { loseEnsemble } from '../disaster/disaster.ts'
+import { cellNamed, planCell } from '../matrix/cells.ts'
+import { FORMER_FAILURES } from '../matrix/known-failures.ts'
 import { raceThreads } from '../race/thread-race.ts'
 import { stormOfClients } from '../run/client-storm.ts'
 import { simulate } from '../run/simulation.ts'
@@ -165,6 +167,8 @@ export function* seedsFor({ name, fitsSeed = () => true }: Mutant, count: number
 export async function failureOf({ name, needsRace, needsDisaster, needsStorm }: Mutant, seed: number): Promise<Error | null> {
   if (needsStorm === true) return stormOfClients(seed)
   if (needsDisaster === true) return (await loseEnsemble(seed)).failure
+  const former = name in LEADS ? undefined : FORMER_FAILURES.find(({ mutant }) => mutant === name)
+  if (former !== undefined) return (await simulate(planCell(cellNamed(former.cell), seed).scenario)).failure
   const { failure } = await (needsRace === true ? raceThreads(seed) : simulate((OWN_SCENARIOS[name] ?? scenarioOfSeed)(seed)))
   return failure
 }

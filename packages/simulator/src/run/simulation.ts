@@ -60,8 +60,6 @@ export interface Outcome {
   readonly scenario: Scenario
   /** The failure of the run; null for none. */
   readonly failure: Error | null
-  /** The documented limits of the guarantees that the run has met. They are no failure. */
-  readonly knownLimits: readonly string[]
   readonly availability: AvailabilityReport | null
   /** See `Faults.missed`. */
   readonly missedFaults: readonly Fault[]
@@ -368,7 +366,6 @@ class Simulation {
     return {
       scenario: this.scenario,
       failure,
-      knownLimits: [...this.service.knownLimits],
       availability: this.availability.report,
       missedFaults: this.faults.missed,
       hash: `${this.transcript.hash}-${this.world.eventCount}`,

@@ -195,10 +195,10 @@ export class VirtualNetwork {
     return [...this.blocks.keys()].some((key) => key.startsWith(`${address}:`))
   }
 
-  /** Whether the machine's name is known, and none of its ports is blocked or taken. */
+  /** Whether the machine is plugged in, its name is known, and none of its ports is blocked or taken. */
   isAddressable(address: string): boolean {
     const isTaken = [...this.takenPorts].some((key) => key.startsWith(`${address}:`))
-    return !isTaken && !this.hasBlockedPort(address) && !this.unknownNames.has(address)
+    return !isTaken && !this.hasBlockedPort(address) && !this.unknownNames.has(address) && !this.unplugged.has(address)
   }
 
   /** Silently drops all traffic of the existing connections to this port, at one address or at all. */

@@ -1,0 +1,80 @@
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { EVENTS } from '../src/matrix/catalogue.ts'
+import { CELLS, cellsOfPass, planCell } from '../src/matrix/cells.ts'
+import { ACCEPTED, FORMER_FAILURES } from '../src/matrix/known-failures.ts'
+import { judgeResult, summarise } from '../src/matrix/report.ts'
+import { runCell } from '../src/matrix/run-cell.ts'
+import { MUTANTS } from '../src/mutants/mutants.ts'
+import { Machine } from '../src/world/machine.ts'
+import { World } from '../src/world/world.ts'
+
+test('a pass has every event and every ordered pair of events', () => {
+  const names = cellsOfPass(5).flatMap(({ name, isStandalone }) => (isStandalone ? [] : [name.replaceAll(/@\w+/g, '')]))
+  const events = Object.keys(EVENTS)
+  expect([...new Set(names)].sort()).toEqual([...events, ...events.flatMap((a) => events.map((b) => `${a}+${b}`))].sort())
+})
+
+test('a sample is the beginning of the pass with its seed', () => {
+  const sample = cellsOfPass(5, 100)
+  expect(sample.filter(({ steps }) => steps.length === 2)).toHaveLength(100)
+  expect(sample).toEqual(cellsOfPass(5).slice(0, sample.length))
+  expect(sample).not.toEqual(cellsOfPass(6, 100))
+})
+
+test('seeds vary the roles, the disks and the offset', () => {
+  const cell = CELLS.get('remove@follower+kill@leader') ?? expect.unreachable()
+  const drawn = Array.from({ length: 60 }, (_, seed) => planCell(cell, seed).variant.split(', ')).flat()
+  expect(drawn).toEqual(
+    expect.arrayContaining([
+      'leader 1',
+      'leader 3',
+      'fast disks',
+      'syncs of 100 ms',
+      'at the reply',
+      'at the promise',
+      '23000 ms apart',
+    ]),
+  )
+})
+
+test.each(FORMER_FAILURES)('$cell fails with the bug $mutant', async (run) => {
+  const remove = (MUTANTS.find(({ name }) => name === run.mutant) ?? expect.unreachable()).plant()
+  const result = await runCell(run).finally(remove)
+  expect(result.violations).not.toEqual({})
+  expect(judgeResult(result).status).toBe('failed')
+})
+
+test.each(['kill@leader+hung-disk@leader', 'pause@leader+backup', 'shrink-to@leader+empty-disk@leader'])(
+  '%s is no pass, because its second event has no effect',
+  async (cell) => {
+    const result = await runCell({ cell, seed: 1 })
+    expect(result.ineffective).toEqual([cell.split('+')[1]])
+    expect(summarise([result])).toMatch(/0 passed, 0 failed, 0 accepted, 1 untested\n0 had to serve/)
+  },
+)
+
+test.each(ACCEPTED)('"$cause" is in the manual, and accepted only as it is', async ({ manual, cells, example, outageMs }) => {
+  expect(readFileSync(new URL('../../../docs/internals/guarantee-limits.md', import.meta.url), 'utf8')).toContain(manual)
+  expect(cells.filter((cell) => !CELLS.has(cell))).toEqual([])
+  const result = await runCell(example)
+  expect(judgeResult(result).status).toBe('accepted')
+  const changes = [
+    { violations: {} },
+    { violations: { ...result.violations, agreement: 'a write is lost' } },
+    { availability: { ...(result.availability ?? expect.unreachable()), longestOutageMs: outageMs + 1 } },
+    { cell: 'kill@leader+no-dns' },
+  ]
+  for (const change of changes) expect(judgeResult({ ...result, ...change }).status).toBe('failed')
+})
+
+test('a throttled process runs only in its share of each period', async () => {
+  const world = new World(1)
+  const machine = new Machine(world, 'server', '10.0.0.1')
+  machine.boot()
+  world.after(250, machine.throttle(5, 95))
+  const times: number[] = []
+  for (const ms of [10, 97, 120, 350]) machine.after(ms, () => times.push(world.nowMs))
+  await world.runUntil(1000)
+  expect(times).toEqual([95, 97, 195, 350])
+})
