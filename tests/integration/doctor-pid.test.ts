@@ -11,12 +11,15 @@ import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { createServerDirectory, removeServerDirectory } from '../support/server-process.ts'
 
 const FLAG = '-Dzookeeper.superUser=hush'
+const KERBEROS = 'java.security.auth.login.config=jaas.conf\njava.security.krb5.conf=krb5.conf'
 const SITE = {
   jar: 'zookeeper-3.9.5.jar',
   hasAdminPort: true,
   flags: '',
   env: {},
   lines: '',
+  /** The lines of a separate file for tskeeper. */
+  ours: '',
   script: '',
   isEdited: false,
 }
@@ -31,7 +34,24 @@ describe.runIf(process.platform === 'linux')('doctor --pid', () => {
     [{ flags: FLAG, script: `JVMFLAGS=${FLAG}` }, 0, 'carry over'],
     [{ flags: FLAG, script: `JVMFLAGS=${FLAG}`, env: { _JAVA_OPTIONS: `${FLAG}2` } }, 2, 'another value'],
     [{ flags: FLAG, lines: 'superUser=hush2' }, 0, 'carry over'],
-    [{ flags: FLAG, lines: 'superUser=hush2', isEdited: true }, 2, 'another value'],
+    [{ flags: FLAG, lines: 'superUser=hush2', isEdited: true }, 0, 'were not compared'],
+    [{ lines: 'skipACL=yes', isEdited: true }, 0, 'were not compared'],
+    [{ ours: 'ssl.quorum.hostnameVerification=false' }, 2, 'Only tskeeper'],
+    [{ ours: 'DigestAuthenticationProvider.digestAlg=SHA-256' }, 2, 'Only tskeeper'],
+    [{ ours: 'ssl.clientAuth=want' }, 2, 'Only tskeeper'],
+    [{ ours: 'reconfigEnabled=true' }, 2, 'Only tskeeper'],
+    [{ ours: 'server.1=127.0.0.1:2888:3888' }, 2, 'Only tskeeper'],
+    [{ ours: 'admin.restore.enabled=false\nssl.quorum.allowReverseDnsLookup=false\nssl.crl=true' }, 0, 'carry over.'],
+    [{ lines: 'admin.enableServer=true', ours: 'admin.enableServer=false' }, 0, 'carry over.'],
+    [{ flags: '-Djava.security.krb5.realm=hush', lines: KERBEROS }, 2, '-Djava.security.krb5.realm'],
+    [{ flags: '-Djava.security.krb5.kdc=hush', lines: KERBEROS }, 2, '-Djava.security.krb5.kdc'],
+    [{ flags: '-Djava.security.krb5.realm=T -Djava.security.krb5.kdc=127.0.0.1', lines: KERBEROS }, 0, 'carry over.'],
+    [{ flags: '-Dzookeeper.ssl.keyStore.password:hush' }, 0, 'carry over.'],
+    [{ script: 'JVMFLAGS=-Dzookeeper.ssl.keyStore.passwordhush' }, 0, 'carry over.'],
+    [{ flags: '-Dzookeeper.sasl.password:hush=x' }, 2, 'could admit more clients'],
+    [{ flags: '-Djute.maxbuffer=0x400000', ours: 'jute.maxbuffer=4194304' }, 0, 'carry over.'],
+    [{ flags: '-Djute.maxbuffer=0xfffff' }, 0, 'carry over.'],
+    [{ lines: '4lw.commands.whitelist=srvr, ruok', ours: '4lw.commands.whitelist=ruok,srvr' }, 0, 'carry over.'],
     [{ flags: '-Djute.maxbuffer=5000000', lines: 'jute.maxbuffer=2000000' }, 2, 'another value'],
     [{ flags: '-Dzookeeper.requireSaslEverywhere=true' }, 2, 'could admit more clients'],
     [{ script: 'JVMFLAGS=-Dzookeeper.skipACL=yes' }, 2, 'Only tskeeper would get skipACL'],
@@ -47,14 +67,18 @@ describe.runIf(process.platform === 'linux')('doctor --pid', () => {
     [{ flags: '@options' }, 3, 'argument file'],
     [{ script: '. ./other' }, 3, 'Only a shell'],
   ])('%j exits with %i, and the verdict says "%s"', async (site, code, verdict) => {
-    const { jar, hasAdminPort, flags, env, lines, script, isEdited } = { ...SITE, ...site }
+    const { jar, hasAdminPort, flags, env, lines, ours, script, isEdited } = { ...SITE, ...site }
     const cwd = createServerDirectory()
     onTestFinished(() => removeServerDirectory(cwd))
     const admin = createServer().listen(0, '127.0.0.1')
     onTestFinished(() => void admin.close())
     await once(admin, 'listening')
     const { port } = admin.address() as AddressInfo
-    writeFileSync(join(cwd, 'zoo.cfg'), `dataDir=./data\nclientPort=2181\nadmin.serverPort=${port}\n${lines}`)
+    const common = `dataDir=./data\nclientPort=2181\nadmin.serverPort=${port}\n`
+    writeFileSync(join(cwd, 'zoo.cfg'), common + lines)
+    writeFileSync(join(cwd, 'ours.cfg'), common + ours)
+    writeFileSync(join(cwd, 'jaas.conf'), 'Server { DigestLoginModule required user_a="b"; };')
+    writeFileSync(join(cwd, 'krb5.conf'), '[libdefaults]\n default_realm = T\n[realms]\n T = {\n kdc = 127.0.0.1:88\n }')
     utimesSync(join(cwd, 'zoo.cfg'), 0, isEdited ? Date.now() / 1000 + 3600 : 0)
     writeFileSync(join(cwd, 'java.env'), script)
     symlinkSync('zookeeper.jar', join(cwd, 'zookeeper-3.8.0.jar'))
@@ -64,7 +88,7 @@ describe.runIf(process.platform === 'linux')('doctor --pid', () => {
     onTestFinished(() => void child.kill())
     await once(child.stdout ?? child, 'data')
     const environment = new FakeEnvironment({}, cwd)
-    const exitCode = await runCommand(['doctor', '--config', 'zoo.cfg', '--pid', `${child.pid}`], environment)
+    const exitCode = await runCommand(['doctor', '--config', ours ? 'ours.cfg' : 'zoo.cfg', '--pid', `${child.pid}`], environment)
     expect([exitCode, environment.stdout.split('\n').at(-2)]).toEqual([code, expect.stringContaining(verdict)])
     expect(environment.stdout).not.toContain('hush')
   })

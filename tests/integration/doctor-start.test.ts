@@ -1,12 +1,13 @@
 // `doctor --config` must predict the real start, for configurations with ordinary mistakes.
 
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import fs, { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { loadConfig, nodeRuntime, silentLogger, startServer } from '@tskeeper/server'
 import { parseLaunchArguments } from '@tskeeper/server/internal/config/index'
 import fc from 'fast-check'
-import { assert, expect, onTestFinished, test } from 'vitest'
+import { assert, expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { createServerDirectory, freePort, removeServerDirectory } from '../support/server-process.ts'
@@ -111,6 +112,15 @@ test.skipIf(process.platform === 'win32')(
   300_000,
 )
 
+/** Whatever the configuration says, the admin port stays on loopback. */
+function loopbackRuntime(): ReturnType<typeof nodeRuntime> {
+  const runtime = nodeRuntime()
+  const { http } = runtime
+  assert(http)
+  const listen: typeof http.listen = (options, ...rest) => http.listen({ ...options, host: '127.0.0.1' }, ...rest)
+  return { ...runtime, http: { ...http, listen } }
+}
+
 test.each([
   ['', 1],
   ['admin.restore.enabled=false', 1],
@@ -124,15 +134,54 @@ test.each([
   writeFileSync(join(directory, 'zoo.cfg'), `dataDir=./data\n${ports}\n${lines}`)
   const warnings: string[] = []
   const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text) }
-  const runtime = nodeRuntime()
+  const runtime = loopbackRuntime()
   const config = loadConfig('zoo.cfg', { disk: runtime.disk, logger, workingDirectory: directory, properties: new Map() })
-  // Whatever the configuration says, the test's port stays on loopback.
-  const { http } = runtime
-  assert(http)
-  const listen: typeof http.listen = (options, ...rest) => http.listen({ ...options, host: '127.0.0.1' }, ...rest)
-  const server = await startServer(config, { runtime: { ...runtime, http: { ...http, listen } }, logger })
+  const server = await startServer(config, { runtime, logger })
   const environment = new FakeEnvironment({}, directory)
   await runCommand(['doctor', '--config', 'zoo.cfg'], environment).finally(() => server.stop())
   expect(warnings.filter((text) => text.startsWith('The root is open'))).toHaveLength(count)
   expect(environment.stdout.match(/^note +The admin port offers/gm) ?? []).toHaveLength(count)
+})
+
+test('doctor --config blames a running server only for changed settings, and nobody for unread flags', async () => {
+  const directory = createServerDirectory()
+  onTestFinished(() => removeServerDirectory(directory))
+  const adminPort = await freePort()
+  const ports = `clientPort=${await freePort()} admin.serverPort=${adminPort}`
+  const base = `dataDir=./data ${ports} clientPortAddress=127.0.0.1 admin.serverAddress=203.0.113.7 ${SASL} sessionRequireClientSASLAuth=true`
+  const severityOf = async (text: string, line = '', script = ''): Promise<string | undefined> => {
+    writeFileSync(join(directory, 'zoo.cfg'), `${base} ${line}`.replaceAll(' ', '\n'))
+    writeFileSync(join(directory, 'java.env'), script)
+    const environment = new FakeEnvironment({}, join(directory, 'elsewhere'))
+    await runCommand(['doctor', '--json', '--config', '../zoo.cfg', '--admin', `127.0.0.1:${adminPort}`], environment)
+    const findings: { problem: string; severity: string }[] = JSON.parse(environment.stdout).findings
+    return findings.find(({ problem }) => problem.includes(text))?.severity
+  }
+  // Only the command sees a read-only mount.
+  const { accessSync } = fs
+  const spy = vi.spyOn(fs, 'accessSync').mockImplementation((path, mode) => {
+    if (mode === fs.constants.W_OK && String(path).includes('elsewhere')) throw new Error('EROFS: read-only file system')
+    accessSync(path, mode)
+  })
+  syncBuiltinESMExports()
+  onTestFinished(() => {
+    spy.mockRestore()
+    syncBuiltinESMExports()
+  })
+  mkdirSync(join(directory, 'elsewhere'))
+  const problems = ['all are rejected', 'cannot listen', 'read-only file system']
+  for (const text of problems) expect(await severityOf(text), text).toBe('error')
+  expect(await severityOf('all are rejected', '', '. ./other')).toBe('note')
+  expect(await severityOf('Unknown property', '', 'JVMFLAGS=-Dzookeeper.other=1')).toBe('note')
+
+  writeFileSync(join(directory, 'all.conf'), FILES['all.conf'])
+  const options = { runtime: loopbackRuntime(), logger: silentLogger }
+  const sources = { ...options, disk: options.runtime.disk, workingDirectory: directory }
+  const server = await startServer(loadConfig('zoo.cfg', { ...sources, properties: new Map([[JAAS, 'all.conf']]) }), options)
+  onTestFinished(() => server.stop())
+  for (const text of problems) expect(await severityOf(text), text).toBe('note')
+  expect(await severityOf('no such file', `${JAAS}=all.conf`)).toBe('note')
+  expect(await severityOf('no such file', `${JAAS}=/gone.conf`)).toBe('error')
+  expect(await severityOf('read-only file system', 'dataLogDir=./logs')).toBe('error')
+  expect(await severityOf('cannot listen', `secureClientPort=${await freePort()}`)).toBe('error')
 })

@@ -143,6 +143,23 @@ test.each<[string, ...string[]]>([
   expect(silent).toEqual([])
 })
 
+test('member add refuses a file that opens access, even if no member reports its flags', async () => {
+  const { request } = http
+  const spy = vi
+    .spyOn(http, 'request')
+    .mockImplementation(((options: http.RequestOptions) =>
+      request({ ...options, path: options.path?.replace('system_properties', 'absent') })) as typeof request)
+  syncBuiltinESMExports()
+  onTestFinished(() => {
+    spy.mockRestore()
+    syncBuiltinESMExports()
+  })
+  await ensemble.whenServing()
+  writeFileSync(join(ensemble.directory, 'open.cfg'), 'dataDir=data\nskipACL=yes\n')
+  const { stderr } = await run('member add 3 PLACE --config open.cfg --no-wait')
+  expect(stderr).toMatch(/no member has reported its -D flags.*skipACL, so nothing was written/s)
+})
+
 /** Replaces one request by a harmless one, and its reply by a timeout. */
 class TimeoutProxy extends TcpProxy {
   requestsLeft = 0

@@ -16,6 +16,7 @@ import { logLevelOf, parseLaunchArguments, warnOfJavaAgents, warnOfJavaLogging }
 import { outgoingTls, type TlsSettings } from './config/tls-settings.ts'
 import { threadLauncherOf } from './connections/threads/io-threads.ts'
 import { isForeignAddress } from './runtime/node/listen-trouble.ts'
+import { requireWritable } from './runtime/node/machine.ts'
 import { nodeRuntime } from './runtime/node/node-runtime.ts'
 import type { Runtime } from './runtime/runtime.ts'
 import { readAuthOptions } from './security/auth/auth-options.ts'
@@ -39,13 +40,24 @@ export async function logStartWarnings(
   warnOfJavaAgents(launch.agents, config, logger)
   warnOfJavaLogging(launch, variables, logger)
   if (config.ioThreads) await threadLauncherOf(config, runtime, logger)
-  const errors = await errorsOf([
+  const directories = locateDirectories(config.dataDir, config.dataLogDir)
+  return errorsOf([
     () => checkAuthentication(config, logger),
-    () => config.isDistributed && ownMember(config),
-    () => checkDirectories(config, runtime, logger),
-    () => checkPorts(config),
+    () => (config.isDistributed ? ownMember(config) : lookForDataElsewhere({ disk: runtime.disk, directories, logger })),
+    ...tlsChecks(config, runtime, logger),
   ])
-  return [...new Set([...errors, ...(await credentialErrors(config, logger))])]
+}
+
+export type LocalErrors = Record<'sasl' | 'directories' | 'ports', string[]>
+
+/** The errors that a server may not have, if its flags, working directory, mounts or network differ from this process's. */
+export async function localErrors(config: ServerConfig, logger: Logger): Promise<LocalErrors> {
+  const runtime = nodeRuntime()
+  return {
+    sasl: await errorsOf([() => checkSasl(config, runtime, logger)]),
+    directories: await errorsOf([() => checkDirectories(config, runtime)]),
+    ports: await errorsOf([() => checkPorts(config)]),
+  }
 }
 
 export function checkAuthentication(config: ServerConfig, logger: Logger): void {
@@ -55,14 +67,11 @@ export function checkAuthentication(config: ServerConfig, logger: Logger): void 
 /** The errors of the login file, keytabs and key stores. */
 export function credentialErrors(config: ServerConfig, logger: Logger): Promise<string[]> {
   const runtime = nodeRuntime()
-  return errorsOf([
-    () => checkSasl(config, runtime, logger),
-    ...tlsUses(config).map(
-      ([use, settings]) =>
-        () =>
-          settings && checkTls(use, settings, runtime, logger),
-    ),
-  ])
+  return errorsOf([() => checkSasl(config, runtime, logger), ...tlsChecks(config, runtime, logger)])
+}
+
+function tlsChecks(config: ServerConfig, runtime: Runtime, logger: Logger): (() => unknown)[] {
+  return tlsUses(config).flatMap(([use, settings]) => (settings ? () => checkTls(use, settings, runtime, logger) : []))
 }
 
 async function errorsOf(checks: readonly (() => unknown)[]): Promise<string[]> {
@@ -111,16 +120,19 @@ async function checkTls(use: CertificateUse, settings: TlsSettings, runtime: Run
   }
 }
 
-function checkDirectories(config: ServerConfig, { disk, random }: Runtime, logger: Logger): void {
+function checkDirectories(config: ServerConfig, { disk, random }: Runtime): void {
   const { dataDir, dataLogDir, isDistributed } = config
   const directories = locateDirectories(dataDir, dataLogDir)
   const paths = [directories.snapshotDirectory, directories.logDirectory]
-  if (!isDistributed) lookForDataElsewhere({ disk, directories, logger })
   // The overlay accepts every change, so ask the real disk first.
   for (let path of paths) {
     while (!disk.exists(path) && path !== dirname(path)) path = dirname(path)
     disk.list(path)
-    if (!disk.isWritable(path)) throw new Error(`The server must write to ${path}: permission denied`)
+    try {
+      requireWritable(path)
+    } catch (cause) {
+      throw new Error(`The server must write to ${path}`, { cause })
+    }
   }
   const trial = { disk: new OverlayDisk(disk), logger: silentLogger }
   openDirectories({ ...trial, dataDir, dataLogDir, isAutocreateAllowed: config.dataDirAutocreate })

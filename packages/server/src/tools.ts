@@ -22,6 +22,7 @@ import type { Logger } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { ServerConfig } from './config/server-config.ts'
 import type { OwnPortOptions, OwnPortSources } from './security/tls/own-port.ts'
+import type { LocalErrors } from './start-warnings.ts'
 import type { Verification, VerifyOptions } from './verify.ts'
 
 export { silentLogger } from '@tskeeper/protocol/basics'
@@ -97,6 +98,10 @@ export async function logStartWarnings(
   logger: Logger,
 ): Promise<string[]> {
   return (await import('./start-warnings.ts')).logStartWarnings(config, variables, logger)
+}
+
+export async function localErrors(config: ServerConfig, logger: Logger): Promise<LocalErrors> {
+  return (await import('./start-warnings.ts')).localErrors(config, logger)
 }
 
 /** Imports `security/tls/own-port.ts` on demand and calls it. */

@@ -51,6 +51,8 @@ export interface VerifyOptions {
   readonly workingDirectory: string
   /** The `-D` flags. */
   readonly properties: ReadonlyMap<string, string>
+  /** The server may get further flags, from a script that could not be read. */
+  readonly mayLackFlags?: boolean
   readonly progress: (text: string) => void
 }
 
@@ -113,7 +115,7 @@ export async function verify(options: VerifyOptions): Promise<Verification> {
   // A running server changes the files, so only a problem that recurs counts.
   for (let attempt = 1, last: string | null = null; ; attempt++) {
     collect()
-    const start = await tryStart(stage(source, options, assumed), configPath !== null)
+    const start = await tryStart(stage(source, options, assumed), configPath !== null && !options.mayLackFlags)
     if (start.problem === null || start.problem === last)
       return summaryOf(report, settings, { ...start, ...(isBackup && { warnings: [] }), ...(notes.length > 0 && { notes }) })
     if (attempt === START_ATTEMPTS_MAX) throw new HistoryError(`${path} changes too fast for a trial start: verify a copy`)
@@ -214,13 +216,13 @@ function stage(source: HistorySource, options: VerifyOptions, given: ReadonlyMap
   }
 }
 
-async function tryStart({ disk, config }: Stage, hasFile: boolean): Promise<TrialStart> {
+async function tryStart({ disk, config }: Stage, hasAllSettings: boolean): Promise<TrialStart> {
   const warnings: string[] = []
   const warn = (line: string): void => void warnings.push(line)
   const directories = locateDirectories(config.dataDir, config.dataLogDir)
   try {
-    // The providers that the flags require may be named only in the file.
-    if (hasFile) checkAuthentication(config, silentLogger)
+    // The providers that the flags require may be named only in the file, and vice versa.
+    if (hasAllSettings) checkAuthentication(config, silentLogger)
     if (!config.isDistributed) lookForDataElsewhere({ disk, directories, logger: silentLogger })
     const { replica } = await loadReplica({
       config,

@@ -54,6 +54,7 @@ export async function runVerify(args: readonly string[], environment: Environmen
     const configPath = config === undefined ? null : resolve(workingDirectory, config)
     const flags = configPath === null ? null : readFlags(configPath, variables)
     notes = [flags?.problem, flags?.sourceNote, flags?.debianNote].flatMap((text) => text ?? [])
+    if (flags?.problem) notes.push('Without those flags, the authentication settings were not checked.')
     const result = await verify({
       path: source,
       isPiped: work !== null,
@@ -61,6 +62,7 @@ export async function runVerify(args: readonly string[], environment: Environmen
       configPath,
       workingDirectory,
       properties: parseLaunchArguments([], flags?.variables ?? variables).properties,
+      mayLackFlags: Boolean(flags?.problem),
       progress: (text) => environment.progress?.(text),
     })
     const warning = result.loaded !== null && statSync(source).isFile() ? await trailingBytesWarning(source) : null

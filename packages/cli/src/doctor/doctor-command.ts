@@ -8,6 +8,7 @@ import type { Environment } from '../command/environment.ts'
 import { Connector } from '../connect/connector.ts'
 import { ACCESS_OPTIONS, SERVER_OPTIONS, targetOf } from '../connect/options.ts'
 import { readOwnFile, usualConfigPath } from '../connect/own-file.ts'
+import { readServerSettings } from '../init/server-settings.ts'
 import { reachText } from '../survey/archives.ts'
 import { askEnsemble } from '../survey/ask-ensemble.ts'
 import { withDigests } from '../survey/digests.ts'
@@ -18,10 +19,10 @@ import { withArchives } from './checks/archives.ts'
 import { openNodeChecks } from './checks/inherited-acls.ts'
 import { securityChecks } from './checks/security.ts'
 import { CHECKS, uncheckedMembers } from './checks.ts'
-import type { Check, Finding, Severity } from './finding.ts'
+import { type Check, type Finding, finding, type Severity } from './finding.ts'
 import { examineKeytabs } from './keytabs.ts'
-import { examineMigration } from './migration.ts'
-import { examineAdminCommands, examineFlags, examineOwnName, examineStart, readStartFlags } from './next-start.ts'
+import { EDITED_FILE, examineMigration } from './migration.ts'
+import { checksPassedBy, examineAdminCommands, examineFlags, examineOwnName, examineStart, readStartFlags } from './next-start.ts'
 
 const EXIT_CODES: Readonly<Record<Severity, number>> = { error: 2, warning: 1, note: 0 }
 /** The exit code if no check could run, for example because of invalid arguments. */
@@ -96,8 +97,10 @@ async function reportMigration({ values, positionals }: DoctorArguments, environ
     : first
       ? ['fix first', EXIT_CODES.error]
       : ['the settings carry over', 0]
-  const lines = [...findings.map(findingText), `Verdict: ${verdict}${first ? `: ${first.problem}` : '.'}`]
-  environment.out(`${json ? JSON.stringify({ verdict, findings }, null, 2) : lines.join('\n')}\n`)
+  const isFileEdited = findings.includes(EDITED_FILE)
+  const ending = first ? `: ${first.problem}` : isFileEdited ? `, as far as compared. ${EDITED_FILE.problem}` : '.'
+  const lines = [...findings.map(findingText), `Verdict: ${verdict}${ending}`]
+  environment.out(`${json ? JSON.stringify({ verdict, isFileEdited, findings }, null, 2) : lines.join('\n')}\n`)
   return exitCode
 }
 
@@ -125,7 +128,16 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   const keytabs = own?.config ? await examineKeytabs(own.config, environment) : null
   const ownName = own?.config ? await examineOwnName(own.config) : null
   const members = await Promise.all(asked.members.map((member) => withDigests(member, connector)))
-  const facts = { ...asked, members, followerCount: await followerCountOf(members, connector), file: own?.facts ?? null }
+  // Warnings about the scripts' flags are only notes, so that a healthy server keeps the exit code of earlier releases.
+  const plain = flags?.sourceNote && own ? readOwnFile(own.facts.path, environment) : own
+  const added = own?.facts.warnings.filter((text) => plain?.config && !plain.facts.warnings.includes(text)) ?? []
+  sources.push(...added.map(finding('note', 'The server logs this at its next start.', 'Check the flags.')))
+  const file = own && { ...own.facts, warnings: own.facts.warnings.filter((text) => !added.includes(text)) }
+  const facts = { ...asked, members, followerCount: await followerCountOf(members, connector), file }
+  if (flags && own?.config) {
+    const passed = await checksPassedBy(members, own.config, readServerSettings(own.facts.path, flags.properties), connector)
+    sources.push(...(await examineStart(own.config, flags, keytabs, passed)))
+  }
   const isNew = ({ problem }: { problem: string }): boolean => members.every((each) => each.diagnosis?.loopback_only !== problem)
   return {
     facts,
@@ -133,7 +145,7 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
     keytabs,
     ownName,
     adminCommands: flags && own?.config ? examineAdminCommands(own.config) : [],
-    nextStart: flags && own?.config ? [...sources, ...(await examineStart(own.config, flags, keytabs))].filter(isNew) : null,
+    nextStart: flags && own?.config ? sources.filter(isNew) : null,
   }
 }
 
@@ -163,7 +175,7 @@ function report(
     }))
   const order: readonly Severity[] = ['error', 'warning', 'note']
   const findings = results
-    .flatMap(({ name, findings: found }) => found.map((finding): Finding & { check: string } => ({ check: name, ...finding })))
+    .flatMap(({ name, findings: found }) => found.map((each): Finding & { check: string } => ({ check: name, ...each })))
     .toSorted((left, right) => order.indexOf(left.severity) - order.indexOf(right.severity))
   const clean = results.filter(({ findings: found, isProven }) => isProven && found.length === 0)
   const passed = clean.filter(({ unseen }) => unseen.length === 0).map(({ name }) => name)

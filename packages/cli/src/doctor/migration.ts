@@ -1,14 +1,22 @@
 // `tskeeper doctor --pid`: finds what would change if tskeeper replaced a running Apache server. Any value of that process may be a
 // secret, so the findings have only names.
 
+import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { messageOf } from '@tskeeper/protocol/basics'
-import { entryOfFileKey, entryOfProperty, mergeSettings, type ServerConfig } from '@tskeeper/server/internal/config/index'
+import {
+  decodeWholeNumber,
+  entryOfFileKey,
+  entryOfProperty,
+  mergeSettings,
+  type ServerConfig,
+  shownFlagName,
+} from '@tskeeper/server/internal/config/index'
 import type { Environment } from '../command/environment.ts'
 import { readOwnFile } from '../connect/own-file.ts'
 import { isLoopbackHost } from '../init/init-members.ts'
-import { type Flags, isServerFlag, keyOfFlag, readServerSettings } from '../init/server-settings.ts'
-import { OPENING, type Settings } from '../init/settings.ts'
+import { isServerFlag, keyOfFlag, readServerSettings } from '../init/server-settings.ts'
+import { PROTECTION, type Settings } from '../init/settings.ts'
 import { type ApacheProcess, readApacheProcess } from './apache-process.ts'
 import { type Finding, finding, unchecked } from './finding.ts'
 import { examineKeytabs } from './keytabs.ts'
@@ -18,6 +26,28 @@ const CHANGE = 'The server would behave differently after the switch.'
 const lost = finding('error', CHANGE, "Give it Apache's value in the file, or in SERVER_JVMFLAGS in zookeeper-env.sh next to it.")
 const blocking = finding('error', 'tskeeper cannot replace this server yet.', 'Correct this before the switch.')
 const remark = finding('note', 'This does not prevent the switch.', 'Check that you intend it.')
+const added = finding('error', 'That may open access, or change the ensemble.', 'Remove it, or add it after the switch.')
+
+/** Only a note, because the remedies edit the file, too. */
+export const EDITED_FILE: Finding = {
+  severity: 'note',
+  problem: "The lines of Apache's configuration file were not compared: it has changed since that server's start.",
+  meaning: 'Each edit takes effect at the switch, even one that opens access.',
+  remedy: "Review the edits, or restart Apache's server first.",
+}
+
+/** Like `PROTECTION`, for the membership, listeners and durability. */
+const CRITICAL =
+  /^(server|group|weight)\.|^(dynamicConfigFile|peerType|oraclePath|reconfigEnabled|quorumListenOnAllIPs|forceSync)$|(client|Master)Port$|^kerberos\.|^console\.hosts|Provider\.className/i
+/** The lines that close what tskeeper's defaults open, whatever Apache's value is. */
+const CLOSING = /^((admin|console)\..*enable\w*|.*allowReverseDnsLookup)=false$|^admin\.serverAddress=(127\.|localhost$|::1$)/
+/** The lines that admit less than their defaults, or replace a flag of the JVM. */
+const SAFE_TO_ADD = [
+  /(Require\w+|Verification|\.crl|forceHttps|needClientAuth|auth\.enabled|audit\.enable|Reload\w*)=true$/,
+  /^(acl\.inherit|console\.password|enforce\.auth\.schemes|java\.security\.krb5\.conf|ssl\.(quorum\.)?(key|trust)Store\.\w+)=/,
+  /Provider\.enabled=false$|whitelist=$|protocols?=(TLSv1\.[23],?)+$/i,
+]
+const LIST = /(whitelist|schemes|enabledProtocols|ciphersuites|ensembleAuthName)$/
 
 /** Only errors stand in the way of the switch. */
 export async function examineMigration(path: string, pid: string, environment: Environment): Promise<Finding[]> {
@@ -27,14 +57,18 @@ export async function examineMigration(path: string, pid: string, environment: E
   try {
     const apache = readApacheProcess(pid)
     const ours = readServerSettings(path, flags.properties)
-    const theirs = settingsOf(apache, flags)
+    const theirs = settingsOf(apache)
+    if (apache.isFileNewer) findings.push(EDITED_FILE, ...overriddenFlags(apache, theirs))
     findings.push(...compareSettings(apache, theirs, ours, environment.workingDirectory))
+    findings.push(
+      ...compareKerberos(apache, ours, { workingDirectory: environment.workingDirectory, variables: flags.variables }),
+    )
     if (config !== null) findings.push(...compareDefaults(apache, config, new Map([...theirs, ...ours])))
     // The start knows which of the flags that it ignores are protections, such as the JVM's trust store.
     const ignored = [...apache.properties].filter(([name]) => !isEffective(entryOfProperty(name)))
     const { error } = readOwnFile(path, environment, new Map([...ignored, ...flags.properties])).facts
     if (facts.error === null && error !== null) findings.push(blocking(`Apache's flag ${error}`))
-    const names = ignored.flatMap(([name]) => (isServerFlag(name) ? `-D${name}` : []))
+    const names = ignored.flatMap(([name]) => (isServerFlag(name) ? `-D${shownFlagName(name)}` : []))
     if (names.length > 0) findings.push(remark(`tskeeper has no use for ${names.join(', ')}.`))
   } catch (error) {
     const remedy = "Name the Java process of Apache's server, and run the command as its user. Or compare the flags by hand."
@@ -58,31 +92,79 @@ function isEffective(entry: ReturnType<typeof entryOfFileKey>): boolean {
   return entry !== null && entry.status !== 'no effect'
 }
 
-function settingsOf({ properties, file, isFileNewer }: ApacheProcess, flags: Flags): Settings {
+function settingsOf({ properties, file }: ApacheProcess): Settings {
   const own = [...properties].filter(([name]) => isServerFlag(name))
-  // Apache's file overrides only flags with the prefix. And a line in a newer file may be a wrong copy of the flag.
-  const winning = own.filter(
-    ([name, value]) => !name.startsWith('zookeeper.') || (isFileNewer && flags.properties.get(name) !== value),
-  )
+  // Apache's file overrides only flags with the prefix.
+  const winning = own.filter(([name]) => !name.startsWith('zookeeper.'))
   return new Map([...mergeSettings(file, own), ...mergeSettings([], winning)])
+}
+
+/** Nothing shows whether such a line was there at the start, or is a wrong copy of the flag. */
+function overriddenFlags({ properties, workingDirectory }: ApacheProcess, theirs: Settings): Finding[] {
+  const flags = mergeSettings(
+    [],
+    [...properties].filter(([name]) => isServerFlag(name)),
+  )
+  return [...flags.keys()]
+    .filter((key) => normalValue(key, flags, workingDirectory) !== normalValue(key, theirs, workingDirectory))
+    .map((key) =>
+      remark(`The line ${key} overrides a flag with another value. If the line is new, the switch changes that setting.`),
+    )
+}
+
+/** One spelling for equal values. */
+function normalValue(key: string, settings: Settings, directory: string): string {
+  const { type = 'text', defaultText, isField } = entryOfFileKey(key) ?? {}
+  const text = (settings.get(key) ?? defaultText ?? '').trim()
+  if (type === 'boolean' || text === '') return text.toLowerCase()
+  if (type === 'path') return resolve(directory, text.replace(/^=?(file:)?/, ''))
+  if (['integer', 'long', 'port'].includes(type)) return `${isField ? Number(text) : (decodeWholeNumber(text) ?? text)}`
+  if (type === 'ratio') return `${Number.parseFloat(text)}`
+  return LIST.test(key)
+    ? text
+        .split(/\s*,\s*/)
+        .filter(Boolean)
+        .sort()
+        .join()
+    : text
+}
+
+/** These flags override krb5.conf in a JVM, but not in the system's library. */
+function compareKerberos(
+  { properties }: ApacheProcess,
+  ours: Settings,
+  { variables, workingDirectory }: Pick<Environment, 'variables' | 'workingDirectory'>,
+): Finding[] {
+  const paths = (ours.get('java.security.krb5.conf') ?? variables['KRB5_CONFIG'] ?? '/etc/krb5.conf').split(':')
+  return Object.entries({ realm: 'default_realm', kdc: 'kdc' }).flatMap(([flag, key]) => {
+    const wanted = properties.get(`java.security.krb5.${flag}`)?.split(':')
+    if (wanted === undefined) return []
+    const texts = paths
+      .map((path) => resolve(workingDirectory, path))
+      .filter(existsSync)
+      .map((path) => readFileSync(path, 'utf8'))
+    const values = texts
+      .join('\n')
+      .match(RegExp(`(?<=^\\s*${key}\\s*=\\s*)\\S+`, 'gm'))
+      ?.flatMap((value) => value.split(':'))
+    const isLost = ours.has('java.security.auth.login.config') && !wanted.every((value) => values?.includes(value))
+    const problem = `tskeeper ignores -Djava.security.krb5.${flag}, and uses ${key} in krb5.conf.`
+    return (isLost ? finding('error', CHANGE, `Give ${key} the flag's value.`) : remark)(problem)
+  })
 }
 
 function compareSettings(apache: ApacheProcess, theirs: Settings, ours: Settings, workingDirectory: string): Finding[] {
   return [...new Set([...theirs.keys(), ...ours.keys()])].flatMap((key) => {
-    const entry = entryOfFileKey(key)
-    const valueIn = (settings: Settings, directory: string): string => {
-      const text = (settings.get(key) ?? entry?.defaultText ?? '').trim()
-      if (entry?.type === 'boolean') return text.toLowerCase()
-      return entry?.type === 'path' && text !== '' ? resolve(directory, text.replace(/^=?(file:)?/, '')) : text
-    }
-    if (!isEffective(entry) || valueIn(theirs, apache.workingDirectory) === valueIn(ours, workingDirectory)) return []
+    const value = normalValue(key, ours, workingDirectory)
+    if (!isEffective(entryOfFileKey(key)) || normalValue(key, theirs, apache.workingDirectory) === value) return []
+    const line = `${key}=${value}`
+    if (ours.has(key) && CLOSING.test(line)) return remark(`tskeeper would get a stricter ${key}.`)
     if (!theirs.has(key)) {
-      const isOpening = OPENING.test(key) || key.endsWith('.clientAuth')
-      const remedy = 'Remove it, or add it after the switch.'
-      return (isOpening ? finding('error', 'That may open access.', remedy) : remark)(`Only tskeeper would get ${key}.`)
+      const isRisky = (PROTECTION.test(key) || CRITICAL.test(key)) && !SAFE_TO_ADD.some((safe) => safe.test(line))
+      return (isRisky ? added : remark)(`Only tskeeper would get ${shownFlagName(key)}.`)
     }
-    const flag = [...apache.properties.keys()].find((name) => keyOfFlag(name) === key)
-    const name = flag === undefined ? `the line ${key}` : `-D${flag}`
+    const [flag] = [...apache.properties].find(([name, text]) => keyOfFlag(name) === key && text === theirs.get(key)) ?? []
+    const name = flag === undefined ? `the line ${key}` : `-D${shownFlagName(flag)}`
     if (ours.get(key) === theirs.get(key))
       return blocking(`The path in ${name} depends on the working directory: make it absolute.`)
     return lost(ours.has(key) ? `tskeeper would get ${name} with another value.` : `tskeeper would not get ${name}.`)

@@ -1,8 +1,10 @@
 // Reports what the server of this machine would log or fail on at its next start.
 
+import { isAbsolute } from 'node:path'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { parseLaunchArguments, type ServerConfig } from '@tskeeper/server/internal/config/index'
 import {
+  localErrors,
   logStartWarnings,
   OPEN_BACKUPS_REMEDY,
   remoteBackupCommands,
@@ -12,7 +14,10 @@ import {
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import type { Environment } from '../command/environment.ts'
 import { isAutocreateDisabled } from '../command/launch-settings.ts'
+import type { Connector } from '../connect/connector.ts'
 import { type Flags, readFlags } from '../init/server-settings.ts'
+import { askSettings, type Settings } from '../init/settings.ts'
+import type { MemberFacts } from '../survey/facts.ts'
 import { loopbackFinding } from './checks/ports.ts'
 import { type Finding, finding, unchecked } from './finding.ts'
 
@@ -39,14 +44,41 @@ export function examineFlags({ problem, sourceNote, debianNote }: Flags): Findin
   ]
 }
 
+type LocalCheck = keyof Awaited<ReturnType<typeof localErrors>>
+
+/** The checks that the file's server has passed, because it runs, and reports no other values for their settings. */
+export async function checksPassedBy(
+  members: readonly MemberFacts[],
+  config: ServerConfig,
+  settings: Settings,
+  connector: Connector,
+): Promise<LocalCheck[]> {
+  const own = members.find(({ id }) => id === config.myId) ?? members.find(({ id }) => id === null || !config.isDistributed)
+  if (own === undefined || (own.diagnosis === null && own.client.kind !== 'report')) return []
+  const [started = settings] = (await askSettings([own], connector)).running
+  const isUnchanged = (keys: RegExp): boolean =>
+    [...settings].every(([key, value]) => !keys.test(key) || started.get(key) === value)
+  // The flag that gives Apache's server its JAAS file is easily left behind.
+  const isApache = own.client.kind === 'report' && !own.client.report.software.startsWith('tskeeper')
+  const isRelative = !isAbsolute(settings.get('java.security.auth.login.config')?.replace(/^=?(file:)?/, '') || '/')
+  const passed: LocalCheck[] = []
+  if (isRelative || (!isApache && isUnchanged(/sasl(?!.*password)|\.auth\./i))) passed.push('sasl')
+  if (isUnchanged(/^data|autocreate/)) passed.push('directories')
+  if (isUnchanged(RegExp(`(Port|Address|Host|^server\\.${config.myId})$`))) passed.push('ports')
+  return passed
+}
+
 /** What a start would log, apart from the warnings of reading the file. */
 export async function examineStart(
   config: ServerConfig,
-  { variables }: Flags,
+  { variables, problem }: Flags,
   keytabs: readonly Finding[] | null,
+  passed: readonly LocalCheck[] = [],
 ): Promise<readonly Finding[]> {
   const warnings = new Set<string>()
-  const errors = await logStartWarnings(config, variables, { ...silentLogger, warn: (message) => void warnings.add(message) })
+  const logger = { ...silentLogger, warn: (message: string) => void warnings.add(message) }
+  const errors = await logStartWarnings(config, variables, logger)
+  const local = await localErrors(config, logger)
   const logged = finding('warning', 'The server logs this at its next start.', 'Correct this before you restart the server.')
   const harmless = finding('note', 'The server starts all the same.', 'Remove the setting unless you need it.')
   const failing = finding(
@@ -62,12 +94,23 @@ export async function examineStart(
   )
   // The check of the keytabs explains the same failure better.
   const isSaslReported = keytabs?.some(({ severity, isUnchecked }) => severity === 'error' || isUnchecked)
+  const judge = (error: string, check?: LocalCheck): Finding => {
+    if (/EACCES|permission denied/i.test(error)) return unchecked(error)
+    if (problem !== null && (check === 'sasl' || (check && /admin\.server|autocreate/.test(error))))
+      return unchecked(`Unless the unread flags change it: ${error}`, 'Run the command through the launcher.')
+    if (check === undefined || !passed.includes(check)) return failing(error)
+    return unchecked(
+      `The server runs, but a start from here would not work: ${error}`,
+      "If this command has the server's flags, working directory, mounts and network, correct this before a restart.",
+    )
+  }
   const loopback = await whyOnLoopbackOnly(config)
   return [
     ...(loopback === null ? [] : [loopbackFinding(loopback)]),
-    ...errors
-      .filter((error) => !(isSaslReported && error.startsWith('SASL cannot')))
-      .map((error) => (/EACCES|permission denied/i.test(error) ? unchecked(error) : failing(error))),
+    ...errors.map((error) => judge(error)),
+    ...(['directories', 'ports', 'sasl'] as const).flatMap((check) =>
+      local[check].filter((error) => !(isSaslReported && error.startsWith('SASL cannot'))).map((error) => judge(error, check)),
+    ),
     ...[...warnings].map((warning) => (HARMLESS.test(warning) ? harmless(warning) : logged(warning))),
     ...(config.isDistributed ? [] : [alone('The file defines no quorum, so the server runs in standalone mode.')]),
   ]

@@ -3,7 +3,13 @@
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { messageOf } from '@tskeeper/protocol/basics'
-import { entryOfProperty, mergeSettings, parseLaunchArguments, parseProperties } from '@tskeeper/server/internal/config/index'
+import {
+  entryOfProperty,
+  mergeSettings,
+  parseLaunchArguments,
+  parseProperties,
+  shownFlagName,
+} from '@tskeeper/server/internal/config/index'
 import { isSameDirectory } from '@tskeeper/server/internal/tools'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
@@ -81,7 +87,7 @@ function readDebianFlags(path: string, properties: Flags['properties']): Pick<Fl
     const names = [...new Set(text.match(/(?<=[\s"'=]-D)[\w.-]+/g))].filter(isServerFlag)
     const debianFlags = names
       .filter((name) => !readServerSettings(path, properties).has(keyOfFlag(name)))
-      .map((name) => `-D${name}`)
+      .map((name) => `-D${shownFlagName(name)}`)
     return { debianFlags, debianNote: debianFlags.length > 0 ? note(debianFlags.join(', ')) : null }
   } catch {
     return { debianFlags: [], debianNote: note('any flags') }

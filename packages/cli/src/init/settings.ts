@@ -59,16 +59,25 @@ export function idOf(settings: Settings): number {
   }
 }
 
+export interface RunningSettings {
+  readonly running: readonly Settings[]
+  /** False if no member has reported its flags. `running` then has only the lines of their files. */
+  readonly hasFlags: boolean
+}
+
 /** The settings with which each member has started, with secrets hidden. Members without an admin port are left out. */
-export async function askSettings(members: readonly MemberFacts[], connector: Connector): Promise<Settings[]> {
-  const answers = members.map(async ({ diagnosis, place }): Promise<Settings[]> => {
+export async function askSettings(members: readonly MemberFacts[], connector: Connector): Promise<RunningSettings> {
+  const requests = members.map(async ({ diagnosis, place }) => {
     const ask = (command: string) => askFields(diagnosis === null ? null : place.admin, command, connector)
     const [{ initial_configuration: text }, flags] = await Promise.all([ask('initial_configuration'), ask('system_properties')])
-    if (typeof text !== 'string' || flags['error'] !== null) return []
+    if (typeof text !== 'string') return []
     const properties = Object.entries(flags).map(([name, value]): [string, string] => [name, String(value)])
-    return [mergeSettings(parseProperties(Buffer.from(text)), properties)]
+    return [{ settings: mergeSettings(parseProperties(Buffer.from(text)), properties), isComplete: flags['error'] === null }]
   })
-  return (await Promise.all(answers)).flat()
+  const answers = (await Promise.all(requests)).flat()
+  // An incomplete answer would hide that all members have a flag.
+  const hasFlags = answers.some(({ isComplete }) => isComplete)
+  return { running: answers.filter(({ isComplete }) => isComplete || !hasFlags).map(({ settings }) => settings), hasFlags }
 }
 
 /** The keys about access in which `settings` departs from all running members. */
@@ -84,13 +93,13 @@ export function accessDifferences(settings: Settings, running: readonly Settings
 }
 
 /** The settings of the file and of this machine's -D flags. Throws a `CommandError` if they are not those of the running members. */
-export function currentSettings(path: string, running: readonly Settings[], connector: Connector): Settings {
+export function currentSettings(path: string, { running, hasFlags }: RunningSettings, connector: Connector): Settings {
   const { environment, target } = connector
   const { properties, problem: unread, debianNote } = readFlags(path, environment.variables)
   for (const text of [unread, debianNote]) if (text !== null) connector.warn(text)
   // The flags of a machine that is no member may be those of a client.
   const flags = [...properties, ...parseLaunchArguments([], environment.variables).properties].filter(
-    ([name]) => name !== 'zookeeper.acceptLoss' && (running.length === 0 || running.some((each) => each.has(keyOfFlag(name)))),
+    ([name]) => name !== 'zookeeper.acceptLoss' && (!hasFlags || running.some((each) => each.has(keyOfFlag(name)))),
   )
   const settings = readSettings(path, flags)
   if (!settings.has('dataDir')) throw new CommandError(`${path} is not a server's configuration file: it has no dataDir`)
@@ -103,16 +112,17 @@ export function currentSettings(path: string, running: readonly Settings[], conn
   if (digest !== '' && login !== undefined && isKnownHash(algorithm) && generateDigest(login, algorithm) !== digest) {
     const problem = `Your password does not match ${SUPER_DIGEST} in ${path}. Correct the login, or name a current file`
     // Nothing shows whether the members use that flag.
-    if (running.length === 0 && flags.some(([, value]) => value === digest)) connector.warn(problem)
+    if (!hasFlags && flags.some(([, value]) => value === digest)) connector.warn(problem)
     else throw new CommandError(problem)
   }
   if (missing.length > 0) {
+    if (!hasFlags) connector.warn('no member has reported its -D flags. If they explain the difference, try again')
     throw new CommandError(
       `${path} differs from the running members in ${missing.join(', ')}, so nothing was written. ` +
         "Name a running member's file with --config. If the members get these settings from -D flags, set SERVER_JVMFLAGS as they do",
     )
   }
-  if (running.length === 0)
+  if (!hasFlags)
     connector.warn(`no admin port shows the members' settings. Check that ${path} has all their logins, also those from -D flags`)
   return settings
 }

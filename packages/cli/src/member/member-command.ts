@@ -341,16 +341,17 @@ class Job {
 
   /** The operator may have started the server with another file than the one in its folder. Returns false if that is unknown. */
   private async compareSettings(newcomer: View['members']): Promise<boolean> {
-    const [own] = await askSettings(newcomer, this.connector)
+    const answer = await askSettings(newcomer, this.connector)
+    const [own] = answer.running
     if (own === undefined) return false
     const others = this.view.members.filter(({ id }) => id !== this.id)
-    const running = await askSettings(others, this.connector)
+    const { running, hasFlags } = await askSettings(others, this.connector)
     const missing = accessDifferences(own, running)
     if (missing.length > 0)
       throw new CommandError(
         `Stop server ${this.id} now: it differs from the members in ${missing.join(', ')}. Start it from its new folder`,
       )
-    return running.length > 0
+    return hasFlags && answer.hasFlags
   }
 
   private requireLeader(): void {

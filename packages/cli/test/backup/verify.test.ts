@@ -291,6 +291,17 @@ test.each([
   expect(await history.run('version-2', '--config', 'zoo.cfg')).toMatchObject({ code, text: expect.stringMatching(text) })
 })
 
+test('does not miss a provider that an unparsed script may name', async () => {
+  const history = new History(1).grow(1)
+  writeFileSync(join(history.root, 'zoo.cfg'), 'dataDir=/absent\nclientPort=2181\nsessionRequireClientSASLAuth=true')
+  expect(await history.run('version-2', '--config', 'zoo.cfg')).toMatchObject({ code: 1 })
+  writeFileSync(join(history.root, 'java.env'), '. ./other')
+  expect(await history.run('version-2', '--config', 'zoo.cfg')).toMatchObject({
+    code: 0,
+    text: expect.stringContaining('not checked'),
+  })
+})
+
 test('takes a backup, with or without logs', async () => {
   const history = new History(1).grow(1)
   const backup = join(history.root, 'backup.snap')

@@ -45,6 +45,11 @@ export function isKeyShown({ key, value }: Property): boolean {
   return /^[\w.-]+$/.test(key) && !/^=*$/.test(value)
 }
 
+/** The name of an unknown flag, which includes the value if the `=` was mistyped or left out. */
+export function shownFlagName(name: string): string {
+  return upToStrayText(name, /[^\w.-]|(?:password|superDigest)(?!Path)(?=[\w.-])/i)
+}
+
 /** Formats a configuration line with any secrets hidden. */
 export function shownLine({ key, value }: Property): string {
   const entry = entryOfFileKey(key)

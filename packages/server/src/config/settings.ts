@@ -13,7 +13,7 @@ import {
   PROPERTIES_OF_LAUNCHERS,
   propertyNames,
 } from './config-table.ts'
-import { HIDDEN, isKeyShown, shownValue, usedValue } from './hidden-secrets.ts'
+import { HIDDEN, isKeyShown, shownFlagName, shownValue, usedValue } from './hidden-secrets.ts'
 import { hoursOf } from './hours.ts'
 
 /** A setting as the user wrote it. */
@@ -83,7 +83,7 @@ export class Settings {
       const entry = entryOfProperty(name)
       if (entry !== null) take(entry, name, text, false, `-D${name}=${shownValue(entry, text)}`)
       else this.warnAboutUnknownProperty(name)
-      if (isIgnored(entry)) this.ignored.push({ name, text, origin: `-D${name}`, isFromFile: false })
+      if (isIgnored(entry)) this.ignored.push({ name, text, origin: `-D${shownFlagName(name)}`, isFromFile: false })
     }
     let place = 'at the start'
     for (const [key, text] of file) {
@@ -317,11 +317,11 @@ export class Settings {
     if (!name.startsWith(PROPERTY_PREFIX) || PROPERTIES_OF_LAUNCHERS.has(name)) return
     const key = name.slice(PROPERTY_PREFIX.length)
     if (entryOfFileKey(key) !== null) {
-      this.logger.warn(`-D${name} has no effect: ${key} can only be set in the configuration file`)
+      this.logger.warn(`-D${shownFlagName(name)} has no effect: ${key} can only be set in the configuration file`)
       return
     }
     const meant = nearestName(name, configEntries.flatMap(propertyNames))
-    this.logger.warn(`Unknown property ${name} has no effect${meant === null ? '' : `; did you mean ${meant}?`}`)
+    this.logger.warn(`Unknown property ${shownFlagName(name)} has no effect${meant === null ? '' : `; did you mean ${meant}?`}`)
   }
 }
 
@@ -361,7 +361,7 @@ function defined<Value>(key: string, value: Value | null): Value {
 const DIGITS = { 8: /^[0-7]+$/, 10: /^(0|[1-9]\d*)$/, 16: /^[0-9a-fA-F]+$/ } as const
 
 /** Parses an integer like a Java system property: decimal, hexadecimal (`0x`, `#`) or octal (`0`). Null if invalid. */
-function decodeWholeNumber(text: string): number | null {
+export function decodeWholeNumber(text: string): number | null {
   const [, sign = '', prefix = '', digits = ''] = /^([+-]?)(0[xX]|#|0(?=[0-7]))?([0-9a-fA-F]+)$/.exec(text) ?? []
   const base = prefix === '' ? 10 : prefix === '0' ? 8 : 16
   if (digits === '' || !DIGITS[base].test(digits)) return null

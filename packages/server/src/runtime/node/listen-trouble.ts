@@ -66,7 +66,9 @@ export function isUsedByConnection(port: number): boolean {
 /** True if listening on this address would fail. It judges only IPv4, whose addresses have one spelling. */
 export function isForeignAddress(address: string): boolean {
   if (/^127\.|:/.test(address) || readSystemFile('/proc/sys/net/ipv4/ip_nonlocal_bind').trim() === '1') return false
-  return !ownAddresses().includes(address)
+  // Node omits the interfaces that have no carrier.
+  const routes = readSystemFile('/proc/net/fib_trie').replace(/\s+/g, ' ')
+  return !ownAddresses().includes(address) && !routes.includes(` ${address} /32 host LOCAL`)
 }
 
 function ownAddresses(): string[] {

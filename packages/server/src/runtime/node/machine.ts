@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs'
+import { accessSync, constants, readdirSync, readFileSync, type Stats, statSync } from 'node:fs'
 import { arch, availableParallelism, hostname, release, totalmem, type, userInfo } from 'node:os'
 import { dirname } from 'node:path'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
@@ -121,4 +121,9 @@ export function readOpenFilesMax(): number | null {
 /** False for a missing file, a pipe or a device. */
 export function isRegularFile(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isFile() === true
+}
+
+/** Throws the system's error, which tells a read-only mount from a missing permission. */
+export function requireWritable(path: string): void {
+  accessSync(path, constants.W_OK)
 }
