@@ -120,7 +120,7 @@ export class ServiceWatch {
     const { nowMs } = network.world
     const { traits, settings = {} } = this.scenario
     const isHeard = ({ machine }: ServerNode): boolean => machine.isUp && !network.isCut(machine.address, leader.machine.address)
-    const isLeading = leader.server?.mode === 'leader' && !leader.machine.isHeldUp && leader.id !== settings.favouredServer
+    const isLeading = leader.server?.mode === 'leader' && !leader.machine.isHeldUp && !this.isQuorumAlone(leader)
     if (!isLeading || this.hidden.size > 0 || this.isQuorum(this.voters.filter(isHeard))) aloneSinceMs.delete(leader)
     else if (!aloneSinceMs.has(leader)) aloneSinceMs.set(leader, nowMs)
     // A follower that is still joining counts for `initLimit`.
@@ -133,10 +133,16 @@ export class ServiceWatch {
 
   private leadsQuorum(leader: ServerNode): boolean {
     if (leader.server?.mode !== 'leader' || leader.machine.isHeldUp) return false
-    if (leader.id === this.scenario.settings?.favouredServer) return true
+    if (this.isQuorumAlone(leader)) return true
     if (this.network.hasBlockedPort(leader.machine.address)) return this.isQuorum([leader])
     const followers = this.voters.filter((node) => node.server?.mode === 'follower' && !node.machine.isHeldUp)
     return this.isQuorum([leader, ...followers.filter((node) => this.areLinked(node, leader))])
+  }
+
+  /** Its oracle favours it, or the ensemble has shrunk to it. */
+  private isQuorumAlone(node: ServerNode): boolean {
+    if (node.id === this.scenario.settings?.favouredServer) return true
+    return node.view?.ensemble?.membership.members.size === 1 && this.mustServe([node])
   }
 
   private subsets(): ServerNode[][] {
