@@ -1,8 +1,10 @@
 // Elections on congested links, in virtual time. These round trips outlast the first timeouts of a link and of a winner.
 
 import { describe, expect, test } from 'vitest'
+import { QUORUM_PORT } from '../src/run/ensemble.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
+import { Trio } from './trio.ts'
 import { placeServers } from './virtual-servers.ts'
 
 describe.each([
@@ -53,3 +55,24 @@ test.each([1, 2, 3, 4, 5, 6])('a pause during a connection attempt is not taken 
 
   expect(await world.runUntil(world.nowMs + 7000, () => first?.server?.mode === 'follower')).toBe(true)
 })
+
+test.each([200, 300, 400, 500])(
+  'followers that are %i ms apart replace a leader that is ahead, but whose port is mute',
+  async (delayMs) => {
+    const trio = await Trio.start({ tickTime: '2000' })
+    const {
+      network,
+      world,
+      leaderId,
+      followerIds: [one, other],
+    } = trio
+    network.delay(serverAddress(one), serverAddress(other), delayMs)
+    network.delay(serverAddress(other), serverAddress(one), delayMs)
+    await trio.pass(1000)
+    network.block(serverAddress(leaderId), QUORUM_PORT, 'mute')
+    // Only the leader logs this session.
+    trio.connect(leaderId, 0n)
+
+    expect(await world.runUntil(world.nowMs + 30_000, () => trio.leaderId !== leaderId)).toBe(true)
+  },
+)

@@ -655,7 +655,8 @@ export class FastLeaderElection {
    * no such quorum.
    *
    * Zxids decide nothing here, because a leader keeps announcing the one with which it was elected. It may have all later writes, or
-   * the right to truncate them. Otherwise it refuses a server that is ahead, and resigns if it needs that server.
+   * the right to truncate them. Otherwise it refuses a server that is ahead. If it needs that server, it resigns: ours soon, Apache's
+   * after `initLimit`.
    */
   private lateSupporters(vote: CastVote, nowMs: number): ReadonlySet<number> | null {
     if (nowMs - this.searchBegunMs < UNCONFIRMED_LEADER_MS || this.outsiders.has(vote) || !this.maySupport(vote)) return null

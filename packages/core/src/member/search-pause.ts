@@ -29,6 +29,8 @@ export interface PauseRandom {
 export class SearchPause {
   /** The epoch of the quorum that has refused this server's data, or null. */
   outsideOf: number | null = null
+  /** The factor for a winner's wait before it resigns for a server that is ahead. It doubles each time, until this server serves. */
+  aheadBackoff = 1
   private outsideMs = 0
   /** The last role that was refused, as a count of `failedJoins`. */
   private outsideJoin = 0
@@ -79,6 +81,11 @@ export class SearchPause {
     this.failedJoins = 0
     this.attempts.clear()
     this.givenUp.clear()
+    this.aheadBackoff = 1
+  }
+
+  madeRoom(): void {
+    this.aheadBackoff *= 2
   }
 
   leaderGivenUp(leaderId: number): void {

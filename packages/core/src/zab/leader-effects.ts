@@ -46,6 +46,8 @@ export interface LeaderEffects<Link extends object> {
    * lead with its history again. `resign` follows.
    */
   outvoted(sids: readonly number[]): void
+  /** Precedes `resign` if a server that is ahead should lead instead. */
+  madeRoom?(): void
   /** For metrics: the number of running synchronisations of this kind has changed. */
   synchronising(kind: SyncKind, count: number): void
   /** Sends NEWLEADER, with the text of `config` as data. */
@@ -120,6 +122,8 @@ export interface LeaderOptions {
   readonly isReconfigEnabled: boolean
   readonly replacements?: Replacements
   readonly tickTimeMs: number
+  /** See `SearchPause.aheadBackoff`. */
+  readonly aheadBackoff?: number
   readonly initLimitTicks: number
   readonly syncLimitTicks: number
   /** How many learners may receive a snapshot at the same time. Voters count, but are never refused. */

@@ -659,8 +659,9 @@ export class Leader<Link extends object> {
   /** Resigns if the quorum needs a server that is ahead. */
   private makeRoom(): void {
     const inTouch = new Set([this.options.sid, ...this.quorum.acks, ...this.synchronisingSids()])
-    if (this.disks.mustMakeRoom(this.quorum.verifiers, inTouch))
-      this.resign(`server ${Math.max(...this.disks.with('ahead'))}, which is ahead of this one, has to lead`)
+    if (!this.disks.mustMakeRoom(this.quorum.verifiers, inTouch)) return
+    this.effects.madeRoom?.()
+    this.resign(`server ${Math.max(...this.disks.with('ahead'))}, which is ahead of this one, has to lead`)
   }
 
   /**
@@ -897,8 +898,11 @@ export class Leader<Link extends object> {
 
   private beatPhase(): void {
     this.phaseBeats++
-    // A server that is ahead can connect while this winner's voters still wait for better votes.
-    if (this.state === 'promises' && this.phaseBeats * this.heartbeatMs > FINALIZE_WAIT_MAX_MS) this.makeRoom()
+    if (this.state === 'promises' && this.disks.with('ahead').size > 0 && this.phaseBeats <= this.options.initLimitTicks * 2) {
+      // That server can connect before this winner's voters, which wait for better votes or are far away. It may be unable to lead.
+      if (this.phaseBeats < Math.floor(FINALIZE_WAIT_MAX_MS / this.heartbeatMs + 1) * (this.options.aheadBackoff ?? 1)) return
+      this.makeRoom()
+    }
     const uncounted = this.state === 'promises' ? this.disks.lostPromises(this.quorum.verifiers, this.quorum.acks) : []
     // A slow disk may be about to make the lost promise needless.
     const isPromiseDue = this.phaseBeats <= this.options.syncLimitTicks && this.sidsIn('epochAck').length > 0

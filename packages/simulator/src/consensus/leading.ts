@@ -57,6 +57,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
         isReconfigEnabled: config.reconfigEnabled,
         replacements: host.replacements,
         tickTimeMs: config.tickTimeMs,
+        aheadBackoff: host.lifecycle.pause.aheadBackoff,
         initLimitTicks: config.initLimit,
         syncLimitTicks: config.syncLimit,
         snapshotSyncsMax: 1,
@@ -349,6 +350,10 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     this.report(`closes a link: ${reason}`)
     this.wires.delete(wire)
     wire.close(false)
+  }
+
+  madeRoom(): void {
+    this.host.lifecycle.pause.madeRoom()
   }
 
   resign(reason: string, promisedEpoch = 0): void {

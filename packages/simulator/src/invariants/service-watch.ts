@@ -42,6 +42,8 @@ const VISIBLE_FAULTS: ReadonlySet<Fault['kind']> = new Set([
 ] as const)
 
 export class ServiceWatch {
+  /** The longest time for which a healthy quorum has had no leader. */
+  longestOutageMs = 0
   private readonly network: VirtualNetwork
   private readonly scenario: Scenario
   private readonly invariants: Invariants
@@ -111,6 +113,7 @@ export class ServiceWatch {
       const names = healthy.map(({ machine }) => machine.name).join(', ')
       world.fail(new Violation('a healthy quorum serves', `${names} have had no leader for ${SERVICE_LIMIT_MS} ms`))
     }
+    this.longestOutageMs = Math.max(this.longestOutageMs, world.nowMs - this.sinceMs)
     for (const node of this.voters) this.checkResignation(node)
     world.after(LOOK_INTERVAL_MS, () => this.look())
   }

@@ -36,7 +36,23 @@ export const ACCEPTED: readonly AcceptedFailure[] = [
     manual: 'notices a failed server only after it has read the replies',
     example: { cell: 'slow-reader+pause@follower', seed: 1 },
   },
+  {
+    cause: 'a follower keeps its dead connection after a mute port is repaired, and the third voter is still away',
+    cells: ['kill', 'power-off', 'pause', 'partition', 'cannot-send', 'cannot-receive'].flatMap((absence) => [
+      ...atTwoMembers('blocked-port', absence),
+      ...atTwoMembers(absence, 'blocked-port'),
+    ]),
+    invariants: ['a healthy quorum serves'],
+    outageMs: 23_000,
+    apache: 'not measured yet',
+    manual: 'During discovery and synchronisation, it can take `initLimit`',
+    example: { cell: 'blocked-port@leader+kill@follower', seed: 2 },
+  },
 ]
+
+function atTwoMembers(first: string, second: string): string[] {
+  return [`${first}@leader+${second}@follower`, `${first}@follower+${second}@leader`, `${first}@follower+${second}@other`]
+}
 
 export interface FormerFailure extends CellRun {
   /** The planted bug with which it fails again. */

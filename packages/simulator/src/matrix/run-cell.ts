@@ -31,19 +31,16 @@ export async function runCell({ cell, seed }: CellRun, onOutcome?: (outcome: Out
   const [first, second] = steps
   if (first !== undefined && second !== undefined && isRedundant(first, second))
     return { ...result, ineffective: [second.name], availability: null }
-  const record = (error: Error): void => {
-    violations[error instanceof Violation ? error.invariant : 'no exception'] ??= error.message
-  }
   const onStart = (parts: RunParts): void => {
     // The run goes on, to measure the outage and to check safety until the end.
     parts.network.world.intercept = (error) => {
       if (!(error instanceof Violation && [...OUTAGE, LOST_SESSION].includes(error.invariant))) return false
-      record(error)
+      violations[error.invariant] ??= error.message
       return true
     }
   }
   const outcome = await simulate(scenario, { isTranscriptKept: true, areLogsKept: onOutcome !== undefined, onStart })
-  if (outcome.failure !== null) record(outcome.failure)
+  if (outcome.failure !== null) violations['the run completes'] = outcome.failure.message
   onOutcome?.(outcome)
   return { ...result, ineffective: ineffectiveSteps(steps, outcome).map(({ name }) => name), availability: outcome.availability }
 }

@@ -363,10 +363,12 @@ class Simulation {
   }
 
   outcome(failure: Error | null): Outcome {
+    const { report } = this.availability
     return {
       scenario: this.scenario,
       failure,
-      availability: this.availability.report,
+      // An outage can outlast the oracles.
+      availability: report && { ...report, longestOutageMs: Math.max(report.longestOutageMs, this.service.longestOutageMs) },
       missedFaults: this.faults.missed,
       hash: `${this.transcript.hash}-${this.world.eventCount}`,
       transcript: this.transcript.lines ?? [],

@@ -81,6 +81,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
         isReconfigEnabled: config.reconfigEnabled,
         replacements: Replacements.inTree(() => replica.database),
         tickTimeMs: config.tickTimeMs,
+        aheadBackoff: parts.member.pause.aheadBackoff,
         initLimitTicks: config.initLimit,
         syncLimitTicks: config.syncLimit,
         snapshotSyncsMax: config.quorum.snapshotSyncsMax,
@@ -373,6 +374,10 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       `Server ${sid} has the disk of another history: it has been in epoch ${adoptedEpoch}, and a quorum serves in epoch ${epoch}. The ensemble continues without that server. ` +
         'If the ensemble has the correct data, stop that server, move its version-2 directory away, and start it: it gets a copy. If that server has the correct data, restore the ensemble from it',
     )
+  }
+
+  madeRoom(): void {
+    this.parts.member.pause.madeRoom()
   }
 
   outvoted(sids: readonly number[]): void {
