@@ -45,14 +45,16 @@ test.each(FORMER_FAILURES)('$cell fails with the bug $mutant', async (run) => {
   expect(judgeResult(result).status).toBe('failed')
 })
 
-test.each(['kill@leader+hung-disk@leader', 'pause@leader+backup', 'shrink-to@leader+empty-disk@leader'])(
-  '%s is no pass, because its second event has no effect',
-  async (cell) => {
-    const result = await runCell({ cell, seed: 1 })
-    expect(result.ineffective).toEqual([cell.split('+')[1]])
-    expect(summarise([result])).toMatch(/0 passed, 0 failed, 0 accepted, 1 untested\n0 had to serve/)
-  },
-)
+test.each([
+  'kill@leader+hung-disk@leader',
+  'pause@leader+backup',
+  'partition@follower+cannot-send@follower',
+  'shrink-to@leader+empty-disk@leader',
+])('%s is no pass, because its second event has no effect', async (cell) => {
+  const result = await runCell({ cell, seed: 1 })
+  expect(result.ineffective).toEqual([cell.split('+')[1]])
+  expect(summarise([result])).toMatch(/0 passed, 0 failed, 0 accepted, 1 untested\n0 had to serve/)
+})
 
 test.each(ACCEPTED)('"$cause" is in the manual, and accepted only as it is', async ({ manual, cells, example, outageMs }) => {
   expect(readFileSync(new URL('../../../docs/internals/guarantee-limits.md', import.meta.url), 'utf8')).toContain(manual)

@@ -656,9 +656,11 @@ export class Leader<Link extends object> {
     if (sid !== null && this.configs.committed.voters.has(sid)) this.disks.note(sid, 'ahead')
   }
 
-  /** Resigns if the quorum needs a server that is ahead. */
+  /** Resigns if the quorum needs a server that is ahead. A follower that owes its promise for over a tick may have failed. */
   private makeRoom(): void {
-    const inTouch = new Set([this.options.sid, ...this.quorum.acks, ...this.synchronisingSids()])
+    const inTouch = new Set([this.options.sid, ...this.quorum.acks])
+    for (const [, { sid, owesPackets, silentBeats }] of this.learners)
+      if (sid !== null && !(owesPackets && silentBeats > 2 * (this.options.aheadBackoff ?? 1))) inTouch.add(sid)
     if (!this.disks.mustMakeRoom(this.quorum.verifiers, inTouch)) return
     this.effects.madeRoom?.()
     this.resign(`server ${Math.max(...this.disks.with('ahead'))}, which is ahead of this one, has to lead`)

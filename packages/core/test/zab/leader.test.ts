@@ -1193,6 +1193,16 @@ test('a leader resigns soon if the only other connected server is ahead of it', 
   expect(bench.take()).toEqual([expect.stringContaining('s2 closed: it is ahead'), expect.stringContaining('resign: server 2')])
 })
 
+test('a winner waits one tick for an overdue promise if a server that is ahead could lead', () => {
+  const bench = new Bench()
+  bench.greet(3)
+  bench.promise(bench.greet(2), 1, zxidOf(1, 9))
+  bench.beat(2)
+  expect(bench.leader.phase).toBe('promises')
+  bench.beat(1)
+  expect(bench.leader.phase).toBe('over')
+})
+
 test('a winner stays if its voter connects just after a server that is ahead', () => {
   const bench = new Bench()
   bench.promise(bench.greet(2), 1, zxidOf(1, 9))

@@ -55,6 +55,8 @@ else {
 }
 
 async function runOne(cell: string): Promise<CellResult> {
+  const extra = Object.keys(options).find((name) => name !== 'cell' && name !== 'seed')
+  if (extra !== undefined) refuse(`--${extra}: --cell takes only --seed`)
   if (!CELLS.has(cell)) refuse(`--cell ${cell}: a name from --list is expected, such as kill@leader+hung-disk@follower`)
   const result = await runCell({ cell, seed }, ({ transcript, failure }) =>
     console.log([...transcript, failure?.stack ?? ''].join('\n')),
@@ -118,6 +120,7 @@ function openResults(path: string): CellResult[] {
     if (!lines.every((line) => '{"cell":'.startsWith(line.slice(0, 8)))) throw new Error('it has other content')
     const unfinished = lines.pop() ?? ''
     const results = lines.map((line) => JSON.parse(line) as CellResult)
+    if (!results.every((result) => result.violations && result.ineffective)) throw new Error('a result is incomplete')
     if (unfinished !== '') truncateSync(path, Buffer.byteLength(content) - Buffer.byteLength(unfinished))
     return results
   } catch (error) {

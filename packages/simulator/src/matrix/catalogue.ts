@@ -24,6 +24,8 @@ export interface MatrixEvent {
   readonly isCommand?: true
   /** Its member stays down, so no later event there has an effect. */
   readonly isFatal?: true
+  /** The later events at its member that have no effect. */
+  readonly masks?: readonly string[]
   /** It matters even if its member is down. */
   readonly concernsPeers?: true
   /** It has had no effect unless a later line of the transcript matches. */
@@ -49,7 +51,11 @@ const PROCESSES: Record<string, MatrixEvent> = {
     fitsStandalone: true,
     plan: ({ atMs, server }, d) => ({ kind: d.pick(['stop', 'kill', 'power-off']), atMs, server, durationMs: 3000 }),
   },
-  pause: { roles: ANY, plan: (at) => ({ ...lasting(at), kind: 'pause' }) },
+  pause: {
+    roles: ANY,
+    masks: ['throttle', 'hung-disk', 'slow-disk', 'full-disk', 'slow-links'],
+    plan: (at) => ({ ...lasting(at), kind: 'pause' }),
+  },
   'brief-pause': {
     roles: ['leader'],
     fitsStandalone: true,
@@ -65,6 +71,7 @@ const PROCESSES: Record<string, MatrixEvent> = {
 
 const DISKS: Record<string, MatrixEvent> = {
   'hung-disk': {
+    masks: ['slow-disk'],
     roles: ANY,
     fitsStandalone: true,
     plan: (at, d) => ({ ...lasting(at), kind: 'hung-disk', calls: d.pick(['syncs', 'all']) }),
@@ -115,6 +122,7 @@ const DISKS: Record<string, MatrixEvent> = {
 
 const LINKS: Record<string, MatrixEvent> = {
   partition: {
+    masks: ['cannot-send', 'cannot-receive', 'slow-links', 'blocked-port'],
     roles: ANY,
     plan: ({ atMs, server }) => ({ ...LASTING, atMs, kind: 'partition', servers: [server], isOneWay: false }),
   },

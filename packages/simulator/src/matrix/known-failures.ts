@@ -1,6 +1,6 @@
 // The cells that fail and are accepted, and those that failed once. No oracle knows of them.
 
-import { type CellRun, LOST_SESSION, OUTAGE } from './run-cell.ts'
+import { type CellRun, LOST_SESSION } from './run-cell.ts'
 
 export interface AcceptedFailure {
   readonly cause: string
@@ -19,33 +19,28 @@ export interface AcceptedFailure {
 
 export const ACCEPTED: readonly AcceptedFailure[] = [
   {
-    cause: 'a winner waits for a hung follower, although the former leader could lead',
-    cells: ['reset-links+hung-disk@follower', 'hung-disk@follower+reset-links'],
-    invariants: OUTAGE,
-    outageMs: 8000,
-    apache: 'not measured yet',
-    manual: 'the winner waits for that follower for half of `syncLimit`',
-    example: { cell: 'hung-disk@follower+reset-links', seed: 1 },
-  },
-  {
     cause: 'buffered replies hide from a slow reader that its server has stopped serving',
     cells: ['slow-reader+pause@leader', 'slow-reader+pause@follower'],
     invariants: [LOST_SESSION],
     outageMs: 5000,
-    apache: 'not measured yet',
+    apache: "Java's client loses its session, too",
     manual: 'notices a failed server only after it has read the replies',
     example: { cell: 'slow-reader+pause@follower', seed: 1 },
   },
   {
-    cause: 'a follower keeps its dead connection after a mute port is repaired, and the third voter is still away',
-    cells: ['kill', 'power-off', 'pause', 'partition', 'cannot-send', 'cannot-receive'].flatMap((absence) => [
-      ...atTwoMembers('blocked-port', absence),
-      ...atTwoMembers(absence, 'blocked-port'),
-    ]),
+    cause: 'after a long outage, a follower waits until initLimit for a winner whose port is or was blocked',
+    cells: ['kill', 'power-off', 'pause', 'partition', 'cannot-send', 'cannot-receive']
+      .flatMap((absence) => [...atTwoMembers('blocked-port', absence), ...atTwoMembers(absence, 'blocked-port')])
+      .concat(
+        ['leader', 'follower'].flatMap((role) => [
+          `cut-peers@${role}+blocked-port@${role}`,
+          `blocked-port@${role}+cut-peers@${role}`,
+        ]),
+      ),
     invariants: ['a healthy quorum serves'],
     outageMs: 23_000,
-    apache: 'not measured yet',
-    manual: 'During discovery and synchronisation, it can take `initLimit`',
+    apache: 'over 40 s, against our 19.6 s',
+    manual: 'recovery can take `initLimit` after the port opens or an absent voter returns',
     example: { cell: 'blocked-port@leader+kill@follower', seed: 2 },
   },
 ]
@@ -67,5 +62,6 @@ export const FORMER_FAILURES: readonly FormerFailure[] = [
   { cell: 'slow-handshakes+kill@leader', seed: 3, mutant: 'handshake-ends-with-attempt' },
   { cell: 'standalone:large-session', seed: 1, mutant: 'snapshot-misses-session-end' },
   { cell: 'reset-links+pause@follower', seed: 1, mutant: 'server-ahead-shuns-winner' },
+  { cell: 'hung-disk@follower+reset-links', seed: 1, mutant: 'winner-awaits-hung-follower' },
   { cell: 'brief-partition@leader+partition@follower', seed: 1, mutant: 'server-ahead-shuns-winner' },
 ]

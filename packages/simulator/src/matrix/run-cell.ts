@@ -3,6 +3,7 @@
 import { Violation } from '../invariants/violation.ts'
 import type { AvailabilityReport } from '../run/availability.ts'
 import { type Outcome, type RunParts, simulate } from '../run/simulation.ts'
+import { EVENTS } from './catalogue.ts'
 import { type CellPlan, cellNamed, planCell } from './cells.ts'
 
 export interface CellRun {
@@ -50,7 +51,9 @@ type PlannedStep = CellPlan['steps'][number]
 /** Whether the plan alone shows that the second event changes nothing. */
 function isRedundant(first: PlannedStep, second: PlannedStep): boolean {
   if (first.name === second.name && first.faults.length > 0 && first.faults.every(({ isLasting }) => isLasting)) return true
-  return first.event.isFatal === true && first.role === second.role && second.event.concernsPeers === undefined
+  if (first.event.isFatal && first.role === 'leader' && second.name === 'reset-links') return true
+  if (first.role !== second.role || second.event.concernsPeers) return false
+  return first.event.isFatal === true || (first.event.masks ?? []).some((name) => EVENTS[name] === second.event)
 }
 
 function ineffectiveSteps(steps: readonly PlannedStep[], { transcript, scenario, missedFaults }: Outcome): PlannedStep[] {

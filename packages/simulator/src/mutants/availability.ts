@@ -1,6 +1,6 @@
 // Bugs that stop a healthy quorum, or cost a live client its session. Only the oracles find them.
 
-import { DiskFence, FastLeaderElection, type LifeSigns, MemberLifecycle } from '@tskeeper/core'
+import { DiskFence, FastLeaderElection, Leader, type LifeSigns, MemberLifecycle } from '@tskeeper/core'
 import type { NetworkConnection, Runtime } from '@tskeeper/server'
 import { PauseReason, ReadPause } from '@tskeeper/server/internal/connections/listener/read-pause'
 import { ClientSide, LeaderRole } from '@tskeeper/server/internals'
@@ -47,6 +47,7 @@ export const AVAILABILITY: readonly Mutant[] = [
         return this['initialVote'].zxid > vote.zxid ? null : original.call(this, vote, nowMs)
       },
   ),
+  mutant('winner-awaits-hung-follower', 'a winner does not resign for a server that is ahead', Leader, 'makeRoom', nothing),
   mutant('reply-before-activation', 'a member answers reconfig before it has stored the list', ClientSide, 'holdReply', nothing),
   mutant(
     'replies-hide-pings',
