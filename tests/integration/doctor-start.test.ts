@@ -138,7 +138,11 @@ test.each([
   const config = loadConfig('zoo.cfg', { disk: runtime.disk, logger, workingDirectory: directory, properties: new Map() })
   const server = await startServer(config, { runtime, logger })
   const environment = new FakeEnvironment({}, directory)
-  await runCommand(['doctor', '--config', 'zoo.cfg'], environment).finally(() => server.stop())
+  try {
+    await runCommand(['doctor', '--config', 'zoo.cfg'], environment)
+  } finally {
+    await server.stop()
+  }
   expect(warnings.filter((text) => text.startsWith('The root is open'))).toHaveLength(count)
   expect(environment.stdout.match(/^note +The admin port offers/gm) ?? []).toHaveLength(count)
 })

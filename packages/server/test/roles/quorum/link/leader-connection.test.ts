@@ -18,7 +18,9 @@ test.each([
   const runtime = { clock: { monotonicMs: () => nowMs }, timers: { after }, network: { connect } } as unknown as Runtime
   const addresses = [{ host: 'leader', quorumPort: 2888 } as MemberAddress]
   const results: unknown[] = []
-  new LeaderConnection(runtime, addresses, limitMs, { longestMs: 100, count: 8 }, (error) => results.push(error?.message, nowMs))
+  void new LeaderConnection(runtime, addresses, limitMs, { longestMs: 100, count: 8 }, (error) =>
+    results.push(error?.message, nowMs),
+  )
 
   for (; nowMs < 1000; nowMs++) for (const [action, dueMs] of pending) if (dueMs === nowMs && pending.delete(action)) action()
 
