@@ -37,6 +37,8 @@ export type LeaderPhase = 'epoch' | 'promises' | 'newLeader' | 'leading' | 'over
 
 /** An ordinary wait of a replaced disk is over long before this many heartbeats. */
 const FENCE_REPORT_BEATS = 3
+/** Short ticks do not make disks faster. */
+const PROMISE_WAIT_MIN_MS = 2000
 
 /**
  * The leader of one epoch, from the end of the election until it loses its quorum. It makes the decisions; the shell sends and receives the
@@ -658,9 +660,10 @@ export class Leader<Link extends object> {
 
   /** Resigns if the quorum needs a server that is ahead. A follower that owes its promise for over a tick may have failed. */
   private makeRoom(): void {
+    const limitMs = Math.max(this.options.tickTimeMs, PROMISE_WAIT_MIN_MS) * (this.options.aheadBackoff ?? 1)
     const inTouch = new Set([this.options.sid, ...this.quorum.acks])
     for (const [, { sid, owesPackets, silentBeats }] of this.learners)
-      if (sid !== null && !(owesPackets && silentBeats > 2 * (this.options.aheadBackoff ?? 1))) inTouch.add(sid)
+      if (sid !== null && !(owesPackets && silentBeats * this.heartbeatMs > limitMs)) inTouch.add(sid)
     if (!this.disks.mustMakeRoom(this.quorum.verifiers, inTouch)) return
     this.effects.madeRoom?.()
     this.resign(`server ${Math.max(...this.disks.with('ahead'))}, which is ahead of this one, has to lead`)
