@@ -107,8 +107,12 @@ function overriddenFlags({ properties, workingDirectory }: ApacheProcess, theirs
   )
   return [...flags.keys()]
     .filter((key) => normalValue(key, flags, workingDirectory) !== normalValue(key, theirs, workingDirectory))
+    .filter((key) => !CLOSING.test(`${key}=${normalValue(key, theirs, workingDirectory)}`))
     .map((key) =>
-      remark(`The line ${key} overrides a flag with another value. If the line is new, the switch changes that setting.`),
+      unchecked(
+        `The line ${key} overrides a flag with another value. If the line is new, the switch changes that setting.`,
+        "If you have miscopied the flag, correct the line. Otherwise restart Apache's server first.",
+      ),
     )
 }
 

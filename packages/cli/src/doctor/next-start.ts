@@ -1,6 +1,5 @@
 // Reports what the server of this machine would log or fail on at its next start.
 
-import { isAbsolute } from 'node:path'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { parseLaunchArguments, type ServerConfig } from '@tskeeper/server/internal/config/index'
 import {
@@ -17,7 +16,7 @@ import { isAutocreateDisabled } from '../command/launch-settings.ts'
 import type { Connector } from '../connect/connector.ts'
 import { type Flags, readFlags } from '../init/server-settings.ts'
 import { askSettings, type Settings } from '../init/settings.ts'
-import type { MemberFacts } from '../survey/facts.ts'
+import { type MemberFacts, softwareOf } from '../survey/facts.ts'
 import { loopbackFinding } from './checks/ports.ts'
 import { type Finding, finding, unchecked } from './finding.ts'
 
@@ -54,15 +53,17 @@ export async function checksPassedBy(
   connector: Connector,
 ): Promise<LocalCheck[]> {
   const own = members.find(({ id }) => id === config.myId) ?? members.find(({ id }) => id === null || !config.isDistributed)
-  if (own === undefined || (own.diagnosis === null && own.client.kind !== 'report')) return []
-  const [started = settings] = (await askSettings([own], connector)).running
+  // Apache's server proves nothing about a start of ours.
+  if (own === undefined || !softwareOf(own)?.startsWith('tskeeper')) return []
+  const {
+    running: [started = settings],
+    fileKeys,
+  } = await askSettings([own], connector)
+  // A missing flag is no change: the service may still pass it.
   const isUnchanged = (keys: RegExp): boolean =>
-    [...settings].every(([key, value]) => !keys.test(key) || started.get(key) === value)
-  // The flag that gives Apache's server its JAAS file is easily left behind.
-  const isApache = own.client.kind === 'report' && !own.client.report.software.startsWith('tskeeper')
-  const isRelative = !isAbsolute(settings.get('java.security.auth.login.config')?.replace(/^=?(file:)?/, '') || '/')
+    [...settings.keys(), ...fileKeys].every((key) => !keys.test(key) || started.get(key) === settings.get(key))
   const passed: LocalCheck[] = []
-  if (isRelative || (!isApache && isUnchanged(/sasl(?!.*password)|\.auth\./i))) passed.push('sasl')
+  if (isUnchanged(/sasl(?!.*password)|\.auth\./i)) passed.push('sasl')
   if (isUnchanged(/^data|autocreate/)) passed.push('directories')
   if (isUnchanged(RegExp(`(Port|Address|Host|^server\\.${config.myId})$`))) passed.push('ports')
   return passed
@@ -98,7 +99,7 @@ export async function examineStart(
     if (/EACCES|permission denied/i.test(error)) return unchecked(error)
     if (problem !== null && (check === 'sasl' || (check && /admin\.server|autocreate/.test(error))))
       return unchecked(`Unless the unread flags change it: ${error}`, 'Run the command through the launcher.')
-    if (check === undefined || !passed.includes(check)) return failing(error)
+    if (check === undefined || !passed.includes(check) || error.includes('a port of its own')) return failing(error)
     return unchecked(
       `The server runs, but a start from here would not work: ${error}`,
       "If this command has the server's flags, working directory, mounts and network, correct this before a restart.",

@@ -63,6 +63,8 @@ export interface RunningSettings {
   readonly running: readonly Settings[]
   /** False if no member has reported its flags. `running` then has only the lines of their files. */
   readonly hasFlags: boolean
+  /** The settings that come from lines of their files. */
+  readonly fileKeys: readonly string[]
 }
 
 /** The settings with which each member has started, with secrets hidden. Members without an admin port are left out. */
@@ -72,12 +74,17 @@ export async function askSettings(members: readonly MemberFacts[], connector: Co
     const [{ initial_configuration: text }, flags] = await Promise.all([ask('initial_configuration'), ask('system_properties')])
     if (typeof text !== 'string') return []
     const properties = Object.entries(flags).map(([name, value]): [string, string] => [name, String(value)])
-    return [{ settings: mergeSettings(parseProperties(Buffer.from(text)), properties), isComplete: flags['error'] === null }]
+    const lines = parseProperties(Buffer.from(text))
+    return [{ lines, settings: mergeSettings(lines, properties), isComplete: flags['error'] === null }]
   })
   const answers = (await Promise.all(requests)).flat()
   // An incomplete answer would hide that all members have a flag.
   const hasFlags = answers.some(({ isComplete }) => isComplete)
-  return { running: answers.filter(({ isComplete }) => isComplete || !hasFlags).map(({ settings }) => settings), hasFlags }
+  return {
+    running: answers.filter(({ isComplete }) => isComplete || !hasFlags).map(({ settings }) => settings),
+    hasFlags,
+    fileKeys: answers.flatMap(({ lines }) => [...mergeSettings(lines, []).keys()]),
+  }
 }
 
 /** The keys about access in which `settings` departs from all running members. */
