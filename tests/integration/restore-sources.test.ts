@@ -53,7 +53,11 @@ async function namesIn(server: ServerFixture): Promise<string> {
 }
 
 function copyFiles(server: ServerFixture, name: string): string {
-  cpSync(server.dataFolder, join(directory, name), { recursive: true })
+  // A background snapshot may rename its temporary file at any moment.
+  cpSync(server.dataFolder, join(directory, name), {
+    recursive: true,
+    filter: (path) => !/unfinished-snapshot|\.tmp$/.test(path),
+  })
   return join(directory, name)
 }
 
