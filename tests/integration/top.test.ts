@@ -87,6 +87,7 @@ test('top hides protected paths and users, prints control characters as text, an
     Promise.all([top('--admin', server.adminUrl), top('--admin', server.adminUrl, '--auth', 'digest auditor:pw', '--once')]),
     () => client.getData('/vault/gold'),
     () => fourLetterWord(server.port, 'srvr'),
+    () => fourLetterWord(server.port, 'admn'),
   )
   expect(anonymous.stdout).toMatch(/BUSIEST SUBTREES\n.*\(hidden\)\n/)
   expect(anonymous.stdout).toContain('set TSKEEPER_AUTH')

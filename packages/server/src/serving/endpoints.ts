@@ -364,7 +364,7 @@ export class Endpoints implements WordService {
       return null
     }
     this.parts.logger.debug(`Processing ${word.name} command from ${connection.name}`)
-    connection.statistics.isProbe = word.name === 'srvr'
+    connection.statistics.isProbe = word.name === 'srvr' || word.name === 'admn'
     this.view.asking = connection
     try {
       const said = answer(word, this.view, rest, this.accessControl.ofClient(connection.identities))
