@@ -28,7 +28,7 @@ export class ConnectionStatistics {
   heldSinceMs = -1
   /** The length of such waits that have ended, less the part before the measurement. */
   private heldMs = 0
-  /** The connection has sent `srvr`, as the console does to see whether a member is up. */
+  /** The connection has sent `srvr` or `admn`, as the console and the commands do to find members. */
   isProbe = false
 
   constructor(nowMs: number) {
