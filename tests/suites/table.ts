@@ -156,7 +156,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 3,
     lane: 5,
     name: 'failures and pairs',
-    command: 'nice -n 10 npm run --silent sim:matrix -- --seed 2 --pairs 100 --jobs 1',
+    command: 'nice -n 10 npm run --silent sim:matrix -- --seed 2 --pairs 100 --jobs 2',
   },
 
   // These have time limits, so they run alone.
