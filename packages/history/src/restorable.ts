@@ -8,7 +8,7 @@ import type { StoredFile } from '@tskeeper/storage/disk/file-names'
 import { readLater, readRange } from '@tskeeper/storage/disk/read-later'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { ANY_ENTRY_LENGTH, LOG_HEADER_SIZE, LogBuffer, LogCursor } from '@tskeeper/storage/log/log-cursor'
-import { SnappyFrameDecoder } from '@tskeeper/storage/snapshot/snappy-frames'
+import { SnapshotDecoder } from '@tskeeper/storage/snapshot/snapshot-decoder'
 import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
 import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-intake'
 import { IGNORING_TARGET, SnapshotParser, type SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
@@ -138,10 +138,11 @@ export class RestorableSearch {
     if (end !== undefined) return end
     const { disk } = this.source
     const parser = new SnapshotParser(IGNORING_TARGET)
-    const input = formatOfName(name) === 'snappy' ? new SnappyFrameDecoder(parser) : parser
+    const decoder = new SnapshotDecoder(formatOfName(name), parser)
     try {
       for (let position = 0, size = yield* ask(disk, 'size', path); position < size; position += STEP_BYTES)
-        input.push(yield* asOneCall(sliceOf(disk, path, position)))
+        decoder.push(yield* asOneCall(sliceOf(disk, path, position)))
+      decoder.finish()
       end = endOf(parser.finish(zxid))
     } catch (error) {
       if (error instanceof DiskError) throw error

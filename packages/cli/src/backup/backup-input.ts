@@ -3,11 +3,9 @@
 import { createReadStream, createWriteStream, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
-import { constants, createGunzip, gunzipSync } from 'node:zlib'
 import { messageOf } from '@tskeeper/protocol/basics'
-import { SNAPPY_MAGIC, SnappyFrameDecoder } from '@tskeeper/storage/snapshot/snappy-frames'
-import { GZIP_MAGIC } from '@tskeeper/storage/snapshot/snapshot-format'
-import { IGNORING_TARGET, SnapshotParser } from '@tskeeper/storage/snapshot/snapshot-parser'
+import { decompressHead } from '@tskeeper/storage/snapshot/snapshot-decoder'
+import { trailingBytesOf } from '@tskeeper/storage/snapshot/snapshot-intake'
 import { CommandError } from '../command/command-error.ts'
 
 const HEAD_BYTES = 4096
@@ -44,12 +42,7 @@ export async function receive(pipe: string, directory: string): Promise<string> 
 /** Throws a `CommandError` for a file of another known format, which must not be called corrupt. */
 export async function refuseOtherFormat(path: string, name: string): Promise<void> {
   if (!statSync(path, { throwIfNoEntry: false })?.isFile()) return
-  let head = Buffer.concat(await createReadStream(path, { end: HEAD_BYTES }).toArray())
-  try {
-    head = gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH })
-  } catch {
-    // It is not compressed with gzip, or the snapshot's reader will report the corruption.
-  }
+  const head = decompressHead(Buffer.concat(await createReadStream(path, { end: HEAD_BYTES }).toArray()))
   for (const [text, pattern] of Object.entries(WRAPPERS))
     if (pattern.test(head.toString('hex', 0, HEAD_BYTES))) throw new CommandError(`${name} is ${text}`)
 }
@@ -63,15 +56,8 @@ export function truncatedLogText(path: string): string {
  * `backup - >> file` leaves them, servers take the older one.
  */
 export async function trailingBytesWarning(path: string): Promise<string | null> {
-  const parser = new SnapshotParser(IGNORING_TARGET)
-  const [first] = (await createReadStream(path, { end: 0 }).toArray()).map((piece: Buffer) => piece[0])
-  const sink = first === SNAPPY_MAGIC[0] ? new SnappyFrameDecoder(parser) : parser
-  const parse = async (pieces: AsyncIterable<Uint8Array>): Promise<void> => {
-    for await (const piece of pieces) sink.push(piece)
-  }
-  await (first === GZIP_MAGIC[0] ? pipeline(createReadStream(path), createGunzip(), parse) : parse(createReadStream(path)))
-  parser.finish(0)
-  const rest = Buffer.from(parser.rest())
+  const file = createReadStream(path)
+  const rest = Buffer.from(await trailingBytesOf(file).finally(() => file.destroy()))
   if (rest.length === 0) return null
   return rest.includes('ZKSN')
     ? 'Warning: another backup is appended to this one, and a restore takes only the first. Write each backup to a file of its own, with > instead of >>\n'

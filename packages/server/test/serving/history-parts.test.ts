@@ -261,3 +261,13 @@ test('an earlier part outlasts the retention while it has the last write before 
   putLog(disk, EPOCH + 4, logBytes([set(EPOCH + 4, '/a')]))
   expect(earlierPartHours(store, 1)).toBe(1)
 })
+
+test('a Snappy snapshot that ends inside a block does not count as restorable, because it cannot be loaded', async () => {
+  const disk = emptyDisk()
+  const path = writeSnapshotNow({ ...writerOptions(disk, new ListSource([...emptyTree], 0)), format: 'snappy' })
+  putLog(disk, EPOCH + 1, logBytes(OWN))
+  expect(restorableOf(disk)?.oldestMs).toBe(timeOf(EPOCH + 1))
+  disk.writeFile(path, Buffer.concat([disk.readFile(path), Buffer.alloc(2)]))
+  await expect(PastTree.open(sourceOf(disk), null)).rejects.toThrow('the file ends inside a block at byte')
+  expect(restorableOf(disk)?.oldestMs).toBeNull()
+})

@@ -4,7 +4,7 @@ import { isEpochStart } from '@tskeeper/protocol/basics'
 import type { Disk } from '../disk/disk.ts'
 import type { StoredFile } from '../disk/file-names.ts'
 import { LOG_HEADER_SIZE, LogCursor } from '../log/log-cursor.ts'
-import { SnappyFrameDecoder } from '../snapshot/snappy-frames.ts'
+import { SnapshotDecoder } from '../snapshot/snapshot-decoder.ts'
 import { formatOfName } from '../snapshot/snapshot-format.ts'
 import { IGNORING_TARGET, SnapshotParser } from '../snapshot/snapshot-parser.ts'
 
@@ -39,14 +39,9 @@ function isEmptySnapshot(disk: Disk, { name, path, zxid }: StoredFile): boolean 
   try {
     const parser = new SnapshotParser(IGNORING_TARGET)
     const bytes = disk.readFile(path)
-    const format = formatOfName(name)
-    if (format === 'plain') parser.push(bytes)
-    else if (format === 'gz') parser.push(process.getBuiltinModule('node:zlib').gunzipSync(bytes))
-    else {
-      const decoder = new SnappyFrameDecoder(parser)
-      decoder.push(bytes)
-      decoder.finish()
-    }
+    const decoder = new SnapshotDecoder(formatOfName(name), parser)
+    decoder.push(bytes)
+    decoder.finish()
     return parser.finish(zxid).nodeCount <= RESERVED_NODE_COUNT
   } catch {
     return false

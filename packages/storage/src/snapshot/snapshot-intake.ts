@@ -4,9 +4,10 @@
 import type { SnapshotAclList, SnapshotDigest, SnapshotSession, SnapshotTarget } from '@tskeeper/core'
 import { numberAt, ZXID_MAX } from '@tskeeper/protocol/basics'
 import { type ByteReader, DecodeError } from '@tskeeper/protocol/server'
-import { SNAPPY_MAGIC, SnappyFrameDecoder } from './snappy-frames.ts'
+import { SNAPPY_MAGIC } from './snappy-frames.ts'
+import { SnapshotDecoder } from './snapshot-decoder.ts'
 import { GZIP_MAGIC } from './snapshot-format.ts'
-import { SnapshotParser, type SnapshotSummary } from './snapshot-parser.ts'
+import { IGNORING_TARGET, SnapshotParser, type SnapshotSummary } from './snapshot-parser.ts'
 import { isCorruption } from './snapshot-reader.ts'
 
 /** The stream is not a complete, valid snapshot. */
@@ -42,6 +43,14 @@ export async function loadSnapshotStream(
     if (isCorruption(error)) throw new UnusableSnapshotError(error.message, { cause: error })
     throw error
   }
+}
+
+/** The first decompressed bytes after the last section of a valid snapshot. Loading ignores them. */
+export async function trailingBytesOf(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+  const parser = new SnapshotParser(IGNORING_TARGET)
+  await feed(parser, chunks)
+  parser.finish(0)
+  return parser.rest()
 }
 
 /**
@@ -88,12 +97,8 @@ class ZxidTrackingTarget implements SnapshotTarget {
 async function feed(parser: SnapshotParser, pieces: AsyncIterable<Uint8Array>): Promise<void> {
   const iterator = pieces[Symbol.asyncIterator]()
   const first = await startOf(iterator)
-  const all = prepend(first, iterator)
-  if (begins(first, SNAPPY_MAGIC)) {
-    const decoder = new SnappyFrameDecoder(parser)
-    for await (const piece of all) decoder.push(piece)
-    decoder.finish()
-  } else for await (const piece of begins(first, GZIP_MAGIC) ? gunzipped(all) : all) parser.push(piece)
+  const format = begins(first, SNAPPY_MAGIC) ? 'snappy' : begins(first, GZIP_MAGIC) ? 'gz' : 'plain'
+  await new SnapshotDecoder(format, parser).decodeStream(prepend(first, iterator))
 }
 
 /** Reads enough bytes to detect the compression, or fewer if the stream ends. */
@@ -117,13 +122,4 @@ async function* prepend(first: Uint8Array, rest: AsyncIterator<Uint8Array>): Asy
 
 function begins(bytes: Uint8Array, magic: readonly number[]): boolean {
   return bytes.length >= magic.length && magic.every((byte, index) => bytes[index] === byte)
-}
-
-async function* gunzipped(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const { Readable } = process.getBuiltinModule('node:stream')
-  const { createGunzip } = process.getBuiltinModule('node:zlib')
-  const packed = Readable.from(pieces, { objectMode: false })
-  const gunzip = createGunzip()
-  packed.on('error', (error) => gunzip.destroy(error))
-  for await (const piece of packed.pipe(gunzip)) yield piece as Uint8Array
 }

@@ -4,7 +4,7 @@ import { type Disk, type DiskFile, errorCodeOf } from '../disk/disk.ts'
 import type { StoredFile } from '../disk/file-names.ts'
 import { CorruptSnapshotError } from './corrupt-snapshot-error.ts'
 import { SnappyError } from './snappy.ts'
-import { SnappyFrameDecoder } from './snappy-frames.ts'
+import { SnapshotDecoder } from './snapshot-decoder.ts'
 import { formatOfName } from './snapshot-format.ts'
 import { SnapshotParser, type SnapshotSummary } from './snapshot-parser.ts'
 
@@ -18,29 +18,29 @@ const GUNZIP_CHUNK_BYTES = 256 * 1024
  * target then. A `DiskError` propagates unchanged.
  */
 export async function loadSnapshot(disk: Disk, snapshot: StoredFile, target: SnapshotTarget): Promise<SnapshotSummary> {
+  const format = formatOfName(snapshot.name)
+  const parser = new SnapshotParser(target)
+  const decoder = new SnapshotDecoder(format, parser)
   const file = disk.open(snapshot.path, 'read')
   try {
-    const parser = new SnapshotParser(target)
-    switch (formatOfName(snapshot.name)) {
-      case 'plain':
-        readPlain(file, parser)
-        break
-      case 'snappy':
-        readSnappy(file, parser)
-        break
-      case 'gz':
-        await readGzip(file, parser)
-        break
+    if (format === 'plain') readPlain(file, parser)
+    else if (format === 'gz') await decoder.decodeStream(chunksOf(file), GUNZIP_CHUNK_BYTES)
+    else {
+      for (const chunk of chunksOf(file)) decoder.push(chunk)
+      decoder.finish()
     }
     return parser.finish(snapshot.zxid)
   } catch (error) {
     if (!isCorruption(error)) throw error
+    // The parser's errors already have an offset.
+    if (!(error instanceof DecodeError)) error.message += ` ${format === 'gz' ? 'after' : 'at'} byte ${decoder.offset}`
     throw new CorruptSnapshotError(snapshot.path, error.message, { cause: error })
   } finally {
     file.close()
   }
 }
 
+/** Reads straight into the parser's buffer, which saves a copy. */
 function readPlain(file: DiskFile, parser: SnapshotParser): void {
   const size = file.size()
   let position = 0
@@ -53,55 +53,15 @@ function readPlain(file: DiskFile, parser: SnapshotParser): void {
   }
 }
 
-function readSnappy(file: DiskFile, parser: SnapshotParser): void {
-  const decoder = new SnappyFrameDecoder(parser)
+/** Each chunk is valid until the next one is read. */
+function* chunksOf(file: DiskFile): Generator<Uint8Array> {
   const chunk = new Uint8Array(CHUNK_BYTES)
-  try {
-    for (let position = 0; ; ) {
-      const read = file.read(chunk, 0, chunk.length, position)
-      if (read === 0) break
-      position += read
-      decoder.push(chunk.subarray(0, read))
-    }
-    decoder.finish()
-  } catch (error) {
-    if (error instanceof SnappyError) error.message += ` at byte ${decoder.offset}`
-    throw error
+  for (let position = 0; ; ) {
+    const read = file.read(chunk, 0, chunk.length, position)
+    if (read === 0) return
+    position += read
+    yield chunk.subarray(0, read)
   }
-}
-
-/** Asynchronous, because Node can decompress gzip incrementally only in a stream. */
-async function readGzip(file: DiskFile, parser: SnapshotParser): Promise<void> {
-  const gunzip = process.getBuiltinModule('node:zlib').createGunzip({ chunkSize: GUNZIP_CHUNK_BYTES })
-  const chunk = new Uint8Array(CHUNK_BYTES)
-  let position = 0
-  await new Promise<void>((resolve, reject) => {
-    const fail = (error: unknown): void => {
-      gunzip.destroy()
-      reject(error)
-    }
-    const feed = (): void => {
-      try {
-        const read = file.read(chunk, 0, chunk.length, position)
-        position += read
-        if (read === 0) gunzip.end()
-        // The buffer may be reused once the callback runs.
-        else gunzip.write(chunk.subarray(0, read), (error) => (error ? fail(error) : feed()))
-      } catch (error) {
-        fail(error)
-      }
-    }
-    gunzip.on('data', (bytes: Uint8Array) => {
-      try {
-        parser.push(bytes)
-      } catch (error) {
-        fail(error)
-      }
-    })
-    gunzip.on('error', (error) => fail(Object.assign(error, { message: `${error.message} after byte ${gunzip.bytesWritten}` })))
-    gunzip.on('end', resolve)
-    feed()
-  })
 }
 
 /** Whether the error comes from malformed input to the parser or a decompressor. */
