@@ -3,9 +3,9 @@
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { ask, type DiskJob, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
-import { directoryOf } from '@tskeeper/storage/disk/file-names'
+import { directoryOf, LOG_PREFIX, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 
-/** The size costs a call for each file, and a server that never purges has thousands. So the pause grows with their number. */
+/** A full pass costs a call for each file, and a server that never purges has thousands. So the pause grows with their number. */
 const TICKS_PER_SIZE_MIN = 10
 const FILES_PER_TICK = 20
 
@@ -47,6 +47,8 @@ export class DiskUsage {
   readonly free: Reading
   private tickCount = 0
   private fileCount = 0
+  /** The sizes of the logs and snapshots that have a successor. They rarely change, so only a full pass measures them again. */
+  private readonly oldSizes = new Map<string, number>()
 
   constructor(disk: Disk, directory: string, queue: DiskQueue) {
     this.size = new Reading(queue, () => this.sizeOf(disk, directory))
@@ -58,14 +60,30 @@ export class DiskUsage {
     this.free.refresh()
     if (++this.tickCount < Math.max(TICKS_PER_SIZE_MIN, this.fileCount / FILES_PER_TICK)) return
     this.tickCount = 0
+    this.oldSizes.clear()
     this.size.refresh()
   }
 
   private *sizeOf(disk: Disk, directory: string): DiskJob<number> {
     const names = yield* ask(disk, 'list', directory)
     this.fileCount = names.length
-    let bytes = 0
-    for (const name of names) bytes += (yield* orNull(ask(disk, 'size', `${directory}/${name}`))) ?? 0
+    let bytes = names.reduce((sum, name) => sum + (this.oldSizes.get(name) ?? 0), 0)
+    const unknown = names.filter((name) => !this.oldSizes.has(name))
+    const old = new Set([LOG_PREFIX, SNAPSHOT_PREFIX].flatMap((prefix) => allButNewest(unknown, prefix)))
+    for (const name of unknown) {
+      const size = yield* orNull(ask(disk, 'size', `${directory}/${name}`))
+      if (size !== null && old.has(name)) this.oldSizes.set(name, size)
+      bytes += size ?? 0
+    }
     return bytes
   }
+}
+
+function allButNewest(names: readonly string[], prefix: string): string[] {
+  // Unlike `parseFileZxid`, this accepts every name.
+  const zxidOf = (name: string): number => Number.parseInt(name.slice(prefix.length + 1), 16) || 0
+  return names
+    .filter((name) => name.startsWith(`${prefix}.`))
+    .sort((a, b) => zxidOf(a) - zxidOf(b))
+    .slice(0, -1)
 }
