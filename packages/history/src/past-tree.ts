@@ -7,20 +7,20 @@
 // Within an epoch, zxids reveal a missing transaction. At the end of an epoch, only the digests logged in the next epoch do.
 
 import { Database, DatabaseRestorer, NodeField } from '@tskeeper/core'
-import { epochOf, hexText, silentLogger } from '@tskeeper/protocol/basics'
+import { epochOf, hexText } from '@tskeeper/protocol/basics'
 import { type Acl, ByteReader, ByteWriter, ownerTtlMs } from '@tskeeper/protocol/server'
+import type { Disk } from '@tskeeper/storage/disk/disk'
 import { listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { nativeCrc32 } from '@tskeeper/storage/disk/native-crc32'
-import { EpochGaps } from '@tskeeper/storage/log/epoch-gaps'
-import { ANY_ENTRY_LENGTH } from '@tskeeper/storage/log/log-cursor'
-import { readTxnLogs } from '@tskeeper/storage/log/txn-log-reader'
 import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
 import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
+import type { SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { lastTransactionOf } from '@tskeeper/storage/snapshot/snapshot-tail'
 import type { CreatedKind } from './change.ts'
 import { type HistoryPart, historyParts } from './history-parts.ts'
 import { HistoryError, type HistorySource } from './history-source.ts'
+import { logRangeOf, replayLogRange } from './log-replay.ts'
 import { logsBegin, resolveMoment, settleMoment } from './log-times.ts'
 import type { Moment, ResolvedMoment } from './moment.ts'
 import { OutOfReachError } from './out-of-reach-error.ts'
@@ -209,18 +209,8 @@ export class PastTree {
 
   private replay(untilZxid: number): void {
     const { database } = this
-    const { disk, logDirectory: directory, snapshotDirectory } = this.part
     if (untilZxid > this.part.lastZxid) throw gapAfter(this.part.lastZxid)
-    const epochGaps = new EpochGaps(disk, snapshotDirectory)
-    const common = { disk, directory, epochGaps, logger: silentLogger, entryLengthMax: ANY_ENTRY_LENGTH, isStartTrusted: false }
-    let viewed: Uint8Array | null = null
-    let view: DataView = new DataView(new ArrayBuffer(0))
-    const { lastZxid, entryCount } = readTxnLogs({ ...common, afterZxid: this.lastZxid, untilZxid }, (bytes, start, end) => {
-      // Nearly all entries share one buffer, so reuse its view.
-      if (viewed !== bytes) view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-      viewed = bytes
-      database.apply(bytes, view, start, end)
-    })
+    const { lastZxid, entryCount } = replayLogRange(logRangeOf(this.part, this.lastZxid, untilZxid), database)
     database.tree.quotas.finishCounts()
     this.lastZxid = lastZxid
     this.replayedCount += entryCount
@@ -290,8 +280,8 @@ async function loadBefore(source: HistorySource, wanted: number, hasDigest: bool
     const statedEnd = formatOfName(file.name) === 'plain' ? lastTransactionOf(disk, file) : null
     if (!isFinished && statedEnd !== null && statedEnd > wanted) continue
     try {
-      const database = newDatabase(hasDigest || epochOf(part.logs.at(-1)?.zxid ?? 0) > epochOf(file.zxid))
-      const { digest, lastProcessedZxid } = await loadSnapshot(disk, file, new DatabaseRestorer(database))
+      const needsDigest = hasDigest || epochOf(part.logs.at(-1)?.zxid ?? 0) > epochOf(file.zxid)
+      const { database, digest, lastProcessedZxid } = await loadIntoNewDatabase(disk, file, needsDigest)
       const end = Math.max(digest?.zxid ?? 0, lastProcessedZxid ?? 0)
       const loaded = { part, file, database, isExact: isFinished || file.zxid === 0 || (end > 0 && end <= wanted) }
       if (loaded.isExact) return loaded
@@ -320,6 +310,16 @@ function withoutSnapshot(source: HistorySource, wanted: number): OutOfReachError
     null,
     `the logs have that moment, but no snapshot from before it is left to build its tree from${from}`,
   )
+}
+
+/** Throws like `loadSnapshot`. */
+export async function loadIntoNewDatabase(
+  disk: Disk,
+  file: StoredFile,
+  isDigestEnabled: boolean,
+): Promise<SnapshotSummary & { readonly database: Database }> {
+  const database = newDatabase(isDigestEnabled)
+  return { ...(await loadSnapshot(disk, file, new DatabaseRestorer(database))), database }
 }
 
 /** An empty database for the files of a server whose settings are unknown. */

@@ -3,31 +3,22 @@
 // Apache's servers log some wrong digests, so a mismatch only raises a question, which the nodes of the next snapshot answer. After
 // that, and after a gap or a corrupt file, the replay continues from a snapshot. A server may write and purge the files meanwhile.
 
-import { byteAreaOf, type Database, DatabaseRestorer, type SnapshotTarget } from '@tskeeper/core'
-import { epochStart, hexText, isEpochStart, silentLogger } from '@tskeeper/protocol/basics'
-import {
-  ByteReader,
-  DecodeError,
-  Op,
-  opName,
-  parentPath,
-  readTransaction,
-  type TxnBody,
-  txnTimeMs,
-} from '@tskeeper/protocol/server'
+import type { Database } from '@tskeeper/core'
+import { epochStart, hexText, isEpochStart } from '@tskeeper/protocol/basics'
+import { ByteReader, DecodeError, Op, opName, parentPath, readTransaction, type TxnBody } from '@tskeeper/protocol/server'
 import { errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { CorruptLogError, LogGapError } from '@tskeeper/storage/log/corrupt-log-error'
-import { EpochGaps } from '@tskeeper/storage/log/epoch-gaps'
 import { ANY_ENTRY_LENGTH, LogCursor } from '@tskeeper/storage/log/log-cursor'
-import { findTruncatedLogs, type OnLogEntry, readTxnLogs } from '@tskeeper/storage/log/txn-log-reader'
+import { findTruncatedLogs, type OnLogEntry } from '@tskeeper/storage/log/txn-log-reader'
 import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
 import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
-import { IGNORING_TARGET, type SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
+import { IGNORING_TARGET } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { type HistoryPart, historyParts } from './history-parts.ts'
 import type { HistorySource } from './history-source.ts'
-import { newDatabase } from './past-tree.ts'
+import { type LogRange, logRangeOf, readLogRange, replayLogRange } from './log-replay.ts'
+import { loadIntoNewDatabase, newDatabase } from './past-tree.ts'
 import { lastReplaced } from './replaced-history.ts'
 import { compareTrees, differsAfterSameWrite, surveyTree, type TreeSurvey } from './tree-survey.ts'
 
@@ -112,7 +103,6 @@ class PartCheck {
   private countedZxid = 0
   private entryTimeMs = 0
   private period: Period | null = null
-  private area = byteAreaOf(new Uint8Array(0))
 
   constructor(part: HistoryPart, report: ReplayReport, hooks: ReplayHooks) {
     this.part = part
@@ -123,14 +113,14 @@ class PartCheck {
   /** Takes and returns the restorable period that is still open. */
   async run(period: Period | null): Promise<Period | null> {
     this.period = period
-    const { snapshots, logs } = this.part
+    const { disk, snapshots, logs } = this.part
     this.tree = await this.load(snapshots)
     if (this.tree === null && [1, epochStart(1) + 1].includes(logs[0]?.zxid ?? 0)) {
       this.tree = { database: newDatabase(true), file: null, heldZxid: 0, agreedZxid: 0 }
       this.tree.database.createReservedNodes()
     }
     while (this.tree !== null) this.tree = await this.follow(this.tree)
-    for (const file of snapshots) await this.readSnapshot(file, IGNORING_TARGET)
+    for (const file of snapshots) await this.readSnapshot(file, () => loadSnapshot(disk, file, IGNORING_TARGET))
     for (const { path } of logs) if (!this.readPaths.has(path)) this.checkLog(path, false)
     return this.period
   }
@@ -198,7 +188,7 @@ class PartCheck {
     if (database.lastZxid !== next.heldZxid) return null
     // Apache's snapshot can hold a part of one more transaction than it says.
     this.replay(tree, next.heldZxid + 1, false, inspect)
-    this.read(next.database.lastZxid, database.lastZxid, (bytes, start, end) => this.apply(next, bytes, start, end))
+    this.apply(next, database.lastZxid)
     this.readPaths.add(snapshotPath)
 
     const unexplained = new Set<string>()
@@ -210,7 +200,7 @@ class PartCheck {
     })
     // The trees were equal before. So if no transaction has touched a differing node since, none was applied wrongly to it.
     if (unexplained.size > 0)
-      this.read(soundZxid, database.lastZxid, (bytes, start, end) => {
+      readLogRange(this.rangeOf(soundZxid, database.lastZxid), (bytes, start, end) => {
         for (const path of pathsIn(bytes, start, end))
           for (const each of [path, parentPath(path)]) if (database.find(each) !== 0) unexplained.delete(each)
       })
@@ -233,9 +223,7 @@ class PartCheck {
     const { database } = tree
     let mismatch: Mismatch | null = null
     try {
-      this.read(database.lastZxid, untilZxid, (bytes, start, end, zxid) => {
-        inspect?.(bytes, start, end, zxid)
-        this.apply(tree, bytes, start, end)
+      this.apply(tree, untilZxid, inspect, (bytes, start, end, zxid) => {
         inspect?.(bytes, start, end, zxid)
         const isCompared = database.comparedZxid === zxid
         if (isCompared && !database.isDigestDifferent) {
@@ -258,21 +246,21 @@ class PartCheck {
     return mismatch
   }
 
-  private read(afterZxid: number, untilZxid: number, onEntry: OnLogEntry): void {
-    const { disk, logDirectory: directory, snapshotDirectory } = this.part
-    const epochGaps = new EpochGaps(disk, snapshotDirectory)
-    const onFile = (path: string): void => void this.readPaths.add(path)
-    const common = { disk, directory, epochGaps, onFile, logger: silentLogger, entryLengthMax: ANY_ENTRY_LENGTH }
-    readTxnLogs({ ...common, afterZxid, untilZxid, isStartTrusted: false }, onEntry)
+  private rangeOf(afterZxid: number, untilZxid: number): LogRange {
+    return { ...logRangeOf(this.part, afterZxid, untilZxid), onFile: (path) => this.readPaths.add(path) }
   }
 
-  private apply({ database }: Tree, bytes: Uint8Array, start: number, end: number): void {
+  private apply({ database }: Tree, untilZxid: number, beforeApply?: OnLogEntry, afterApply?: OnLogEntry): void {
     const { report } = this
-    if (bytes !== this.area.bytes) this.area = byteAreaOf(bytes)
-    database.apply(bytes, this.area.view, start, end)
-    this.entryTimeMs = txnTimeMs(this.area.view, start)
-    if (database.type === Op.createTTL) report.hasTtlWrites = true
-    if (database.type !== Op.closeSession && end - start > report.longestWriteBytes) report.longestWriteBytes = end - start
+    replayLogRange(this.rangeOf(database.lastZxid, untilZxid), database, {
+      beforeApply,
+      afterApply: (bytes, start, end, zxid, timeMs) => {
+        this.entryTimeMs = timeMs
+        if (database.type === Op.createTTL) report.hasTtlWrites = true
+        if (database.type !== Op.closeSession && end - start > report.longestWriteBytes) report.longestWriteBytes = end - start
+        afterApply?.(bytes, start, end, zxid)
+      },
+    })
   }
 
   /** Counts the transaction that was applied last. */
@@ -352,9 +340,9 @@ class PartCheck {
   private async load(files: readonly StoredFile[]): Promise<Tree | null> {
     for (const file of files) {
       this.hooks.collect()
-      const database = newDatabase(true)
-      const summary = await this.readSnapshot(file, new DatabaseRestorer(database))
+      const summary = await this.readSnapshot(file, () => loadIntoNewDatabase(this.part.disk, file, true))
       if (summary === null) continue
+      const { database } = summary
       // A learner's copy of its leader's fuzzy snapshot holds more than its sections say.
       const ends = [file.zxid, summary.digest?.zxid ?? 0, summary.lastProcessedZxid ?? 0, surveyTree(database).newestZxid]
       this.report.loaded ??= { snapshot: file.name, nodeCount: summary.nodeCount, bytes: summary.bytes }
@@ -363,7 +351,7 @@ class PartCheck {
     return null
   }
 
-  private async readSnapshot(file: StoredFile, target: SnapshotTarget): Promise<(SnapshotSummary & { bytes: number }) | null> {
+  private async readSnapshot<T>(file: StoredFile, load: () => Promise<T>): Promise<(T & { bytes: number }) | null> {
     const { disk } = this.part
     if (this.readPaths.has(file.path)) return null
     this.readPaths.add(file.path)
@@ -373,7 +361,7 @@ class PartCheck {
     try {
       bytes = disk.size(file.path)
       isSealed = formatOfName(file.name) === 'plain' && isPlausibleSnapshot(disk, file)
-      return { ...(await loadSnapshot(disk, file, target)), bytes }
+      return { ...(await load()), bytes }
     } catch (error) {
       if (errorCodeOf(error) === 'ENOENT') return null
       if (!(error instanceof CorruptSnapshotError)) throw error

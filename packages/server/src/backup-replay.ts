@@ -1,11 +1,12 @@
 // Replays logs onto a snapshot for `restore`, and refuses logs that do not continue it.
 
 import { basename } from 'node:path'
-import { type Database, DatabaseRestorer } from '@tskeeper/core'
+import { byteAreaOf, type Database, DatabaseRestorer } from '@tskeeper/core'
 import { HistoryError } from '@tskeeper/history/history-source'
+import { readLogRange, replayLogRange } from '@tskeeper/history/log-replay'
 import type { Moment, ResolvedMoment } from '@tskeeper/history/moment'
 import { OutOfReachError } from '@tskeeper/history/out-of-reach-error'
-import { newDatabase, PastTree } from '@tskeeper/history/past-tree'
+import { loadIntoNewDatabase, newDatabase, PastTree } from '@tskeeper/history/past-tree'
 import { ReadOnlyDisk } from '@tskeeper/history/read-only-disk'
 import { lastReplaced } from '@tskeeper/history/replaced-history'
 import { epochOf, hexText, isSuccessor, messageOf, silentLogger } from '@tskeeper/protocol/basics'
@@ -15,9 +16,8 @@ import { recover } from '@tskeeper/storage/directory/recovery'
 import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
 import { LOG_PREFIX, listStoredFiles, parseFileZxid, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { LogGapError } from '@tskeeper/storage/log/corrupt-log-error'
-import { findTruncatedLogs, readTxnLogs, selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
+import { findTruncatedLogs, selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { isPlausibleSnapshot, listPlausibleSnapshots, snapshotName } from '@tskeeper/storage/snapshot/snapshot-format'
-import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { nodeRuntime } from './runtime/node/node-runtime.ts'
 import { WALL_CLOCK } from './runtime/node/wall-clock.ts'
 
@@ -72,7 +72,9 @@ export async function replay(disk: Disk, directory: string, logDirectory: string
         },
         createFresh: () => newDatabase(true),
         replay(restored, bytes, start, end) {
-          lastTransactionMs = apply(restored, bytes, start, end)
+          const { view } = byteAreaOf(bytes)
+          restored.apply(bytes, view, start, end)
+          lastTransactionMs = txnTimeMs(view, start)
         },
       },
       isAutocreateAllowed: false,
@@ -101,11 +103,9 @@ export async function replay(disk: Disk, directory: string, logDirectory: string
  * digests show whether it does.
  */
 async function bridge(disk: Disk, snapshot: StoredFile, log: StoredFile, directory: string): Promise<Replayed> {
-  const database = newDatabase(true)
-  const { digest } = await loadSnapshot(disk, snapshot, new DatabaseRestorer(database))
+  const { database, digest } = await loadIntoNewDatabase(disk, snapshot, true)
   if (digest !== null && digest.zxid >= log.zxid - 1) {
-    const options = { disk, directory, afterZxid: log.zxid - 1, ...READING }
-    const { entryCount, lastZxid } = readTxnLogs(options, (bytes, start, end) => apply(database, bytes, start, end))
+    const { entryCount, lastZxid } = replayLogRange({ disk, directory, afterZxid: log.zxid - 1 }, database)
     if (lastZxid > digest.zxid && database.digestMismatchCount === 0) return { database, replayedCount: entryCount }
   }
   const first =
@@ -134,7 +134,7 @@ export async function continueFile(
       `${problem}: their digests contradict its tree. They are of another history, or transactions are missing`,
     )
   if (replayedCount > 0 || moment !== null) return replayed
-  const { lastZxid } = readTxnLogs({ disk, directory: logDirectory, afterZxid: newest.zxid - 1, ...READING }, () => {})
+  const { lastZxid } = readLogRange({ disk, directory: logDirectory, afterZxid: newest.zxid - 1 }, () => {})
   if (lastZxid < database.lastTransactionZxid)
     throw new HistoryError(`${problem}: they end at ${hexText(lastZxid)}, before its ${hexText(zxid)}. Leave out --logs`)
   return replayed
@@ -185,13 +185,4 @@ class FileAsDirectory extends ReadOnlyDisk {
   private isOwn(path: string): boolean {
     return path === `${this.path}/${this.name}`
   }
-}
-
-const READING = { logger: silentLogger, entryLengthMax: LENGTH_MAX, isStartTrusted: false } as const
-
-/** Returns the transaction's time. */
-function apply(database: Database, bytes: Uint8Array, start: number, end: number): number {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  database.apply(bytes, view, start, end)
-  return txnTimeMs(view, start)
 }
