@@ -3,7 +3,7 @@
 import { VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
-import { ReadOnlyDisk } from './read-only-disk.ts'
+import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
 
 export interface HistorySource {
   readonly disk: Disk
@@ -39,7 +39,7 @@ export function openHistory(
   const snapshotDirectory = versionDirectory(disk, dataDir)
   const logDirectory = dataLogDir === null ? snapshotDirectory : versionDirectory(disk, dataLogDir)
   const journalDirectories = [logDirectory, ...otherLogDirs.map((path) => versionDirectory(disk, path))]
-  const source = { disk: new ReadOnlyDisk(disk), snapshotDirectory, logDirectory, journalDirectories }
+  const source = { disk: new OverlayDisk(disk), snapshotDirectory, logDirectory, journalDirectories }
   const count = (directory: string, prefix: string): number => listStoredFiles(disk, directory, prefix).length
   if (count(logDirectory, LOG_PREFIX) > 0 || count(snapshotDirectory, SNAPSHOT_PREFIX) > 0) return source
   throw new HistoryError(

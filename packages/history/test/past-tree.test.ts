@@ -201,3 +201,14 @@ test('an ephemeral node of server 255 is no persistent node, although its owner 
   tree.advance({ zxid: 2 })
   expect(tree.node('/lock')).toBeNull()
 })
+
+test('a log that was empty during one replay is read once the server has written to it', async () => {
+  const { disk, source } = directoryWith(LOG.slice(0, 5))
+  putSnapshot(disk, 0, 0, true)
+  putLog(disk, 6, new Uint8Array(0))
+  const tree = await PastTree.open(source, null)
+  expect([tree.zxid, disk.exists(`${DIRECTORY}/log.6`)]).toEqual([5, true])
+  putLog(disk, 6, logBytes(LOG.slice(5)))
+  tree.advance(null)
+  expect(tree.zxid).toBe(10)
+})

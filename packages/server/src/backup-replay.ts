@@ -7,14 +7,14 @@ import { readLogRange, replayLogRange } from '@tskeeper/history/log-replay'
 import type { Moment, ResolvedMoment } from '@tskeeper/history/moment'
 import { OutOfReachError } from '@tskeeper/history/out-of-reach-error'
 import { loadIntoNewDatabase, newDatabase, PastTree } from '@tskeeper/history/past-tree'
-import { ReadOnlyDisk } from '@tskeeper/history/read-only-disk'
 import { lastReplaced } from '@tskeeper/history/replaced-history'
 import { epochOf, hexText, isSuccessor, messageOf, silentLogger } from '@tskeeper/protocol/basics'
 import { txnTimeMs } from '@tskeeper/protocol/server'
 import { loadRecord } from '@tskeeper/storage/directory/disk-inspection'
 import { recover } from '@tskeeper/storage/directory/recovery'
-import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
+import type { Disk } from '@tskeeper/storage/disk/disk'
 import { LOG_PREFIX, listStoredFiles, parseFileZxid, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
+import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
 import { LogGapError } from '@tskeeper/storage/log/corrupt-log-error'
 import { findTruncatedLogs, selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { isPlausibleSnapshot, listPlausibleSnapshots, snapshotName } from '@tskeeper/storage/snapshot/snapshot-format'
@@ -61,7 +61,8 @@ export async function replay(disk: Disk, directory: string, logDirectory: string
     const directories = { dataDir: '', dataLogDir: '', snapshotDirectory: directory, logDirectory, initializeFiles: [] }
     const record = loadRecord({ disk, directories, member: null })
     const { database, replayedCount, snapshot, lastZxid } = await recover<Database>({
-      disk,
+      // Recovery removes an empty last log, which `findTruncatedLogs` must still see.
+      disk: new OverlayDisk(disk),
       directories,
       // A copy may end before the floor, which only earns a warning. A gap before its end is an error.
       record: record && { ...record, floor: 0 },
@@ -126,7 +127,11 @@ export async function continueFile(
   const newest = listStoredFiles(disk, logDirectory, LOG_PREFIX).at(-1)
   if (newest === undefined) throw new HistoryError(`${logDirectory} has no transaction logs`)
   const { name, zxid } = asStoredFile(disk, file)
-  const replayed = await replay(new FileAsDirectory(disk, file.path, name), file.path, logDirectory, moment)
+  // A directory with only this snapshot takes the file's place, so that messages name the user's path.
+  const overlay = new OverlayDisk(disk)
+  overlay.remove(file.path)
+  overlay.link(file.path, `${file.path}/${name}`)
+  const replayed = await replay(overlay, file.path, logDirectory, moment)
   const { database, replayedCount } = replayed
   const problem = `the logs in ${logDirectory} do not continue it`
   if (database.digestMismatchCount > 0)
@@ -149,40 +154,4 @@ export function asStoredFile(disk: Disk, file: { readonly path: string; readonly
   const name =
     names.find((each) => isPlausibleSnapshot(disk, { path: file.path, name: each, zxid })) ?? snapshotName(zxid, 'plain')
   return { path: file.path, name, zxid }
-}
-
-/** Shows the file at `path` as a directory that contains only that file, under `name`. */
-class FileAsDirectory extends ReadOnlyDisk {
-  private readonly path: string
-  private readonly name: string
-
-  constructor(disk: Disk, path: string, name: string) {
-    super(disk)
-    this.path = path
-    this.name = name
-  }
-
-  override list(path: string): string[] {
-    return path === this.path ? [this.name] : super.list(path)
-  }
-
-  override listFiles(path: string): string[] {
-    return path === this.path ? [this.name] : super.listFiles(path)
-  }
-
-  override exists(path: string): boolean {
-    return this.isOwn(path) || (!path.startsWith(`${this.path}/`) && super.exists(path))
-  }
-
-  override size(path: string): number {
-    return super.size(this.isOwn(path) ? this.path : path)
-  }
-
-  override open(path: string): DiskFile {
-    return super.open(this.isOwn(path) ? this.path : path)
-  }
-
-  private isOwn(path: string): boolean {
-    return path === `${this.path}/${this.name}`
-  }
 }

@@ -11,7 +11,6 @@ import {
 } from '@tskeeper/core'
 import { versionDirectory } from '@tskeeper/history/history-source'
 import type { Moment, ResolvedMoment } from '@tskeeper/history/moment'
-import { ReadOnlyDisk } from '@tskeeper/history/read-only-disk'
 import { numberAt, silentLogger } from '@tskeeper/protocol/basics'
 import { type ByteReader, Perm, ReservedPath, utf8Read } from '@tskeeper/protocol/server'
 import { VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
@@ -19,6 +18,7 @@ import { notedDirectories } from '@tskeeper/storage/directory/log-place'
 import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
+import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
 import { loadSnapshotStream, UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-intake'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { continueFile, LENGTH_MAX, type Replayed, replay } from './backup-replay.ts'
@@ -106,7 +106,7 @@ export async function openBackup(
   moment: Moment | null = null,
   isEndRequired = false,
 ): Promise<Backup> {
-  const disk = new ReadOnlyDisk(new NodeDisk())
+  const disk = new OverlayDisk(new NodeDisk())
   if (!disk.exists(path)) throw new UnusableSnapshotError(`${path} does not exist`)
   if (!isDirectory(disk, path)) {
     if (moment !== null && logPath === null)

@@ -26,6 +26,10 @@ export class OverlayDisk implements Disk {
     return origin === null ? [this.memory, path] : [this.base, origin ?? path]
   }
 
+  private isOnBase(path: string): boolean {
+    return !this.origins.has(path) && this.base.exists(path)
+  }
+
   private claim(path: string): MemoryDisk {
     this.origins.set(path, null)
     this.memory.makeDirectory(directoryOf(path))
@@ -42,12 +46,12 @@ export class OverlayDisk implements Disk {
 
   private names(path: string, namesOn: (disk: Disk) => string[]): string[] {
     const own = this.memory.exists(path) ? namesOn(this.memory) : null
-    const others = own === null || this.base.exists(path) ? namesOn(this.base) : []
+    const others = own === null || this.isOnBase(path) ? namesOn(this.base) : []
     return [...new Set([...(own ?? []), ...others.filter((name) => !this.origins.has(`${path}/${name}`))])]
   }
 
   exists(path: string): boolean {
-    return this.memory.exists(path) || (!this.origins.has(path) && this.base.exists(path))
+    return this.memory.exists(path) || this.isOnBase(path)
   }
 
   size(path: string): number {
