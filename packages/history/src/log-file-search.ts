@@ -3,8 +3,9 @@
 
 import { DIGEST_VERSION, Op, RESUMPTION_CXID, TXN_HEADER_SIZE, txnCxid, txnSessionId } from '@tskeeper/protocol/server'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
-import { ANY_ENTRY_LENGTH, LOG_HEADER_SIZE, type LogBuffer, LogCursor, type PathEnding } from '@tskeeper/storage/log/log-cursor'
+import type { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
+import { LOG_HEADER_SIZE, type LogBuffer, type LogCursor, type PathEnding } from '@tskeeper/storage/log/log-cursor'
+import { readLogNow } from '@tskeeper/storage/log/read-log'
 import { beginsWithPath } from '@tskeeper/storage/log/transaction-fields'
 import type { PathBytes } from './path-bytes.ts'
 
@@ -68,15 +69,18 @@ export function searchLogFile(
     lastZxid: -1,
     end: LOG_HEADER_SIZE,
   }
+  // A crash can leave an empty file.
+  if (disk.size(path) === 0) return { ...found, damage: null }
   // Skipping must not pass `zxidMax`.
   const maySkip = !Number.isFinite(zxidMax) || (nextZxid >= 0 && nextZxid <= zxidMax)
   const ending = maySkip ? (wanted?.ending ?? NO_ENDING) : null
-  const damage = readLog(disk, path, buffer, (cursor) => {
+  const damage = readLogNow({ disk, path, buffer }, (cursor) => {
     if (cursor.next() && cursor.zxid <= zxidMax) {
       Object.assign(found, { firstZxid: cursor.zxid, firstMs: cursor.timeMs, lastZxid: cursor.zxid - 1 })
       collect(cursor, wanted, ending, zxidMax, found)
     }
     if (found.lastZxid + 1 !== nextZxid) cursor.judge()
+    return null
   })
   return { ...found, damage }
 }
@@ -93,25 +97,6 @@ function collect(cursor: LogCursor, wanted: PathBytes | null, ending: PathEnding
     found.end = cursor.nextOffset
     if (ending !== null) cursor.skipOthers(ending)
   } while (cursor.next() && cursor.zxid <= zxidMax)
-}
-
-/**
- * Calls `read` with a cursor on the log, and returns the corruption error that stopped it, or null. Skips an empty file, which a
- * crash can leave.
- */
-export function readLog(disk: Disk, path: string, buffer: LogBuffer, read: (cursor: LogCursor) => void): CorruptLogError | null {
-  if (disk.size(path) === 0) return null
-  let cursor: LogCursor | null = null
-  try {
-    cursor = new LogCursor(disk, path, ANY_ENTRY_LENGTH, buffer)
-    read(cursor)
-    return null
-  } catch (error) {
-    if (error instanceof CorruptLogError) return error
-    throw error
-  } finally {
-    cursor?.close()
-  }
 }
 
 /** Whether the current entry may concern the path. */

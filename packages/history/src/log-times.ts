@@ -5,12 +5,13 @@ import { epochOf, epochStart, hexText, isEpochStart, isSuccessor, ZXID_MAX } fro
 import { CURRENT_EPOCH_FILE } from '@tskeeper/storage/directory/epoch-files'
 import { HEARTBEAT_INTERVAL_MS, HEARTBEAT_NAME, readHeartbeat } from '@tskeeper/storage/directory/heartbeat'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import type { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
+import { ask, type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
+import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { EpochGaps } from '@tskeeper/storage/log/epoch-gaps'
 import { LogBuffer } from '@tskeeper/storage/log/log-cursor'
+import { firstEntry, readLogNow } from '@tskeeper/storage/log/read-log'
 import { type HistoryPart, historyParts } from './history-parts.ts'
 import { HistoryError, type HistorySource } from './history-source.ts'
-import { readLog } from './log-file-search.ts'
 import { type HistoryPoint, isAfter, type Moment, type ResolvedMoment } from './moment.ts'
 
 /** A larger difference between clocks is not skew: one clock is wrong, by an unknown amount. */
@@ -24,19 +25,16 @@ const POLL_MS = 50
 /** The first transaction of the logs; null if there is none. */
 export function logsBegin(source: HistorySource): HistoryPoint | null {
   for (const { path } of historyParts(source).flatMap(({ logs }) => logs)) {
-    const first = firstInLog(source.disk, path)
+    const first = runNow(firstInLog(source.disk, path))
     if (first !== null) return first
   }
   return null
 }
 
 /** The first transaction of a log; null if the log is empty or that entry is damaged. */
-export function firstInLog(disk: Disk, path: string): HistoryPoint | null {
-  let first: HistoryPoint | null = null
-  readLog(disk, path, new LogBuffer(), (cursor) => {
-    if (cursor.next()) first = { zxid: cursor.zxid, timeMs: cursor.timeMs }
-  })
-  return first
+export function* firstInLog(disk: Disk, path: string): DiskJob<HistoryPoint | null> {
+  const first = (yield* ask(disk, 'size', path)) === 0 ? null : yield* firstEntry({ disk, path })
+  return first instanceof CorruptLogError ? null : first
 }
 
 /** Returns a function that tells whether transactions are missing between two adjacent log entries. */
@@ -159,7 +157,7 @@ class MomentSearch {
    */
   run(disk: Disk, parts: readonly HistoryPart[]): void {
     const files = parts.flatMap(({ logs, lastZxid }) =>
-      logs.map(({ path }) => ({ path, lastZxid, first: firstInLog(disk, path) })),
+      logs.map(({ path }) => ({ path, lastZxid, first: runNow(firstInLog(disk, path)) })),
     )
     const isLater = files.map(({ first }) => (first === null ? null : isAfter(first, this.moment)))
     const holds = (index: number): boolean =>
@@ -180,12 +178,15 @@ class MomentSearch {
         this.take(first)
         continue
       }
-      const damage = readLog(disk, path, buffer, (cursor) => {
+      // A crash can leave an empty file.
+      if (disk.size(path) === 0) continue
+      const damage = readLogNow({ disk, path, buffer }, (cursor) => {
         while ((isTime || this.after === null) && cursor.next() && cursor.zxid <= lastZxid) {
           this.take({ zxid: cursor.zxid, timeMs: cursor.timeMs })
           cursor.skipInOrder(Math.min(lastZxid, zxidMax), cursor.timeMs <= timeMs ? timeMs : this.futureMs)
         }
         if (this.after === null && cursor.zxid + 1 !== next?.zxid) cursor.judge()
+        return null
       })
       if (this.after === null) this.damage ??= damage
     }

@@ -7,7 +7,8 @@ import { asOneCall, DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import type { StoredFile } from '@tskeeper/storage/disk/file-names'
 import { readLater, readRange } from '@tskeeper/storage/disk/read-later'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
-import { ANY_ENTRY_LENGTH, LOG_HEADER_SIZE, LogBuffer, LogCursor } from '@tskeeper/storage/log/log-cursor'
+import { LOG_HEADER_SIZE, LogBuffer, type LogCursor } from '@tskeeper/storage/log/log-cursor'
+import { readLog } from '@tskeeper/storage/log/read-log'
 import { SnapshotDecoder } from '@tskeeper/storage/snapshot/snapshot-decoder'
 import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
 import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-intake'
@@ -183,27 +184,22 @@ export class RestorableSearch {
     const key = `${path} ${size} ${zxid}`
     let found = this.known.get(key) ?? null
     /** Gives the offset of the next step, or null at the end. */
-    function* step(from: number, buffer: LogBuffer): DiskJob<number | null> {
-      let cursor: LogCursor | null = null
-      try {
-        cursor = yield* LogCursor.open(disk, path, ANY_ENTRY_LENGTH, buffer)
-        if (from > LOG_HEADER_SIZE) cursor.seek(from, cursor.fileSize)
-        while (cursor.nextOffset - from < STEP_BYTES) {
-          if (!cursor.isLoaded) yield* cursor.load(zxid === 0 ? 0 : STEP_BYTES - (cursor.nextOffset - from))
-          if (!cursor.next()) return null
-          found = { zxid: cursor.zxid, timeMs: cursor.timeMs }
-          if (cursor.zxid >= zxid) return null
-        }
-        return cursor.nextOffset
-      } catch (error) {
-        if (error instanceof CorruptLogError) return null
-        throw error
-      } finally {
-        if (cursor !== null) yield* ask(cursor.file, 'close')
+    function* step(cursor: LogCursor, from: number): DiskJob<number | null> {
+      if (from > LOG_HEADER_SIZE) cursor.seek(from, cursor.fileSize)
+      while (cursor.nextOffset - from < STEP_BYTES) {
+        if (!cursor.isLoaded) yield* cursor.load(zxid === 0 ? 0 : STEP_BYTES - (cursor.nextOffset - from))
+        if (!cursor.next()) return null
+        found = { zxid: cursor.zxid, timeMs: cursor.timeMs }
+        if (cursor.zxid >= zxid) return null
       }
+      return cursor.nextOffset
     }
     let offset = found === null && size > 0 ? LOG_HEADER_SIZE : null
-    while (offset !== null) offset = yield* asOneCall(step(offset, this.buffer))
+    while (offset !== null) {
+      const from: number = offset
+      const next = yield* readLog({ disk, path, buffer: this.buffer }, (cursor) => step(cursor, from))
+      offset = next instanceof CorruptLogError ? null : next
+    }
     if (found !== null && (found.zxid >= zxid || !mayGrow)) this.known.set(key, found)
     return found
   }

@@ -121,7 +121,7 @@ function diskBudget(disk: Disk, sizes: ReadonlyMap<string, number>, share: numbe
 /** The first transaction of the log that was open at that time. */
 function* logAt(disk: Disk, logs: readonly StoredFile[], timeMs: number): DiskJob<HistoryPoint | null> {
   for (const { path } of logs.toReversed()) {
-    const first = yield* readLater(disk, (known) => firstInLog(known, path))
+    const first = yield* firstInLog(disk, path)
     if (first !== null && first.timeMs <= timeMs) return first
   }
   return null

@@ -3,9 +3,10 @@
 import { type DiskFindings, type DiskLoss, type DiskRecord, type DiskTraces, recordInForce } from '@tskeeper/core'
 import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import type { Disk } from '../disk/disk.ts'
+import { runNow } from '../disk/disk-job.ts'
 import { LOG_PREFIX, listStoredFiles } from '../disk/file-names.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
-import { ANY_ENTRY_LENGTH, LogCursor } from '../log/log-cursor.ts'
+import { firstEntry, orThrow } from '../log/read-log.ts'
 import type { DataDirectories } from './data-directories.ts'
 import { useOf } from './disk-owner.ts'
 import { readRecord, recordPaths } from './disk-record.ts'
@@ -35,14 +36,11 @@ export function loadRecord(inspected: InspectedDisk): DiskRecord | null {
 
 export function newestLogOf({ disk, directories }: InspectedDisk): DiskTraces['newestLog'] {
   for (const { path } of listStoredFiles(disk, directories.logDirectory, LOG_PREFIX).reverse()) {
-    let cursor: LogCursor | null = null
     try {
-      cursor = new LogCursor(disk, path, ANY_ENTRY_LENGTH)
-      if (cursor.next()) return { zxid: cursor.zxid, timeMs: cursor.timeMs }
+      const first = orThrow(runNow(firstEntry({ disk, path })))
+      if (first !== null) return first
     } catch (error) {
       if (!isDamage(error)) throw error
-    } finally {
-      cursor?.close()
     }
   }
   return null

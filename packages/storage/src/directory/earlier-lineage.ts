@@ -11,7 +11,7 @@ import { writeFileAtomically } from '../disk/atomic-file.ts'
 import { type Disk, DiskError } from '../disk/disk.ts'
 import { LOG_PREFIX, listStoredFiles } from '../disk/file-names.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
-import { ANY_ENTRY_LENGTH, LogCursor } from '../log/log-cursor.ts'
+import { readLogNow } from '../log/read-log.ts'
 import type { DataDirectories } from './data-directories.ts'
 import { readHeartbeat } from './heartbeat.ts'
 import { readLineageId } from './lineage-id.ts'
@@ -160,17 +160,15 @@ function isLogged(disk: Disk, directory: string, { zxid, timeMs }: Stamp): boole
     const file = files.findLast((each) => each.zxid <= zxid)
     const next = files.find((each) => each.zxid > zxid)
     if (file === undefined) return null
-    const reader = new LogCursor(disk, file.path, ANY_ENTRY_LENGTH)
-    try {
+    const verdict = readLogNow({ disk, path: file.path }, (reader) => {
       while (reader.next()) if (reader.zxid >= zxid) return reader.zxid === zxid && reader.timeMs === timeMs
       // The log with this zxid may have been lost.
       const isContinued = next !== undefined && isSuccessor(reader.zxid, next.zxid)
       return reader.ending?.kind === 'clean' && isContinued ? false : null
-    } finally {
-      reader.close()
-    }
+    })
+    return verdict instanceof CorruptLogError ? null : verdict
   } catch (error) {
-    if (error instanceof DiskError || error instanceof CorruptLogError) return null
+    if (error instanceof DiskError) return null
     throw error
   }
 }

@@ -3,7 +3,8 @@
 import { isEpochStart } from '@tskeeper/protocol/basics'
 import type { Disk } from '../disk/disk.ts'
 import type { StoredFile } from '../disk/file-names.ts'
-import { LOG_HEADER_SIZE, LogCursor } from '../log/log-cursor.ts'
+import { LOG_HEADER_SIZE } from '../log/log-cursor.ts'
+import { orThrow, readLogNow } from '../log/read-log.ts'
 import { SnapshotDecoder } from '../snapshot/snapshot-decoder.ts'
 import { formatOfName } from '../snapshot/snapshot-format.ts'
 import { IGNORING_TARGET, SnapshotParser } from '../snapshot/snapshot-parser.ts'
@@ -21,12 +22,7 @@ export function isEmptyLineage(disk: Disk, snapshots: readonly StoredFile[], log
 function isEmptyLog(disk: Disk, { path }: StoredFile): boolean {
   if (disk.size(path) <= LOG_HEADER_SIZE) return true
   try {
-    const reader = new LogCursor(disk, path, Number.MAX_SAFE_INTEGER)
-    try {
-      return !reader.next() && reader.ending?.kind === 'clean'
-    } finally {
-      reader.close()
-    }
+    return orThrow(readLogNow({ disk, path }, (reader) => !reader.next() && reader.ending?.kind === 'clean'))
   } catch {
     return false
   }

@@ -8,7 +8,8 @@ import type { Database } from '@tskeeper/core'
 import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import { ByteReader, Op, readTransaction } from '@tskeeper/protocol/server'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
-import { LogCursor } from '../log/log-cursor.ts'
+import type { LogCursor } from '../log/log-cursor.ts'
+import { orThrow, readLogNow } from '../log/read-log.ts'
 import { changeLineage, type HistoryStore } from './lineage-change.ts'
 import { isDamage } from './recovery.ts'
 
@@ -59,26 +60,24 @@ function followsOn(database: Database, snapshotZxid: number, last: LastEntry): b
 function lastEntry({ disk, directories, entryLengthMax }: OlderLogsOptions): LastEntry | null {
   for (const { path } of listStoredFiles(disk, directories.logDirectory, LOG_PREFIX).reverse()) {
     if (disk.size(path) === 0) continue
-    let reader: LogCursor | null = null
     try {
-      reader = new LogCursor(disk, path, entryLengthMax)
-      let zxid = -1
-      // An error transaction changes nothing and has no digest.
-      let changeAt = 0
-      while (reader.next()) {
-        zxid = reader.zxid
-        if (reader.type !== Op.error) changeAt = reader.offset
-      }
-      if (zxid >= 0) return { zxid, treeDigest: changeAt === 0 ? null : digestAt(reader, changeAt) }
+      const last = orThrow(readLogNow({ disk, path, entryLengthMax }, readToEnd))
+      if (last !== null) return last
     } catch (error) {
       // The start does not need this log.
       if (isDamage(error)) return null
       throw error
-    } finally {
-      reader?.close()
     }
   }
   return null
+}
+
+function readToEnd(cursor: LogCursor): LastEntry | null {
+  // An error transaction changes nothing and has no digest.
+  let changeAt = 0
+  while (cursor.next()) if (cursor.type !== Op.error) changeAt = cursor.offset
+  const { zxid } = cursor
+  return zxid < 0 ? null : { zxid, treeDigest: changeAt === 0 ? null : digestAt(cursor, changeAt) }
 }
 
 function digestAt(cursor: LogCursor, offset: number): bigint | null {

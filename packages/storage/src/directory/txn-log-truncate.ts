@@ -6,7 +6,8 @@ import type { Disk, DiskFile } from '../disk/disk.ts'
 import { LOG_PREFIX, listStoredFiles, logName, SNAPSHOT_PREFIX, type StoredFile, stagedName } from '../disk/file-names.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
 import { EpochGaps } from '../log/epoch-gaps.ts'
-import { LOG_HEADER_SIZE, LogCursor } from '../log/log-cursor.ts'
+import { LOG_HEADER_SIZE, type LogCursor } from '../log/log-cursor.ts'
+import { orThrow, readLogNow } from '../log/read-log.ts'
 import { selectLogFiles } from '../log/txn-log-reader.ts'
 import { isPlausibleSnapshot } from '../snapshot/snapshot-format.ts'
 import { recordedEndOf } from '../snapshot/snapshot-tail.ts'
@@ -109,8 +110,7 @@ function areLogsWhole(
   const gaps = new EpochGaps(disk, directories.snapshotDirectory, logEnds)
   let previous = baseZxid
   for (const { path } of selectLogFiles(logs, baseZxid + 1)) {
-    const reader = new LogCursor(disk, path, entryLengthMax)
-    try {
+    const verdict = readLogNow({ disk, path, entryLengthMax }, (reader) => {
       while (reader.next()) {
         const { zxid: next, offset } = reader
         if (next <= previous) continue
@@ -118,9 +118,9 @@ function areLogsWhole(
         if (next >= zxid) return true
         previous = next
       }
-    } finally {
-      reader.close()
-    }
+      return null
+    })
+    if (verdict !== null) return orThrow(verdict)
   }
   // The start of an epoch is in no log.
   return isEpochStart(zxid) && gaps.areJoined(previous, givenUp.zxid + 1, true)
@@ -139,8 +139,7 @@ function splitLog(
   log: StoredFile,
   zxid: number,
 ): { readonly keptZxid: number; readonly end: LogEnd | null } {
-  const reader = new LogCursor(disk, log.path, entryLengthMax)
-  try {
+  const split = readLogNow({ disk, path: log.path, entryLengthMax }, (reader) => {
     let keptZxid = 0
     while (reader.next()) {
       const { offset: from, zxid: firstZxid } = reader
@@ -148,9 +147,8 @@ function splitLog(
       keptZxid = firstZxid
     }
     return { keptZxid, end: null }
-  } finally {
-    reader.close()
-  }
+  })
+  return orThrow(split)
 }
 
 /** The offset after the last complete entry. For a damaged log, the file size, so that no data is dropped. */
@@ -213,12 +211,10 @@ export function lastLoggedZxid(disk: Disk, logDirectory: string, entryLengthMax:
   const newest = listStoredFiles(disk, logDirectory, LOG_PREFIX).at(-1)
   if (newest === undefined) return -1
   if (disk.size(newest.path) === 0) return newest.zxid
-  const reader = new LogCursor(disk, newest.path, entryLengthMax)
-  try {
+  const last = readLogNow({ disk, path: newest.path, entryLengthMax }, (reader) => {
     let zxid = newest.zxid
     while (reader.next()) zxid = Math.max(zxid, reader.zxid)
     return zxid
-  } finally {
-    reader.close()
-  }
+  })
+  return orThrow(last)
 }

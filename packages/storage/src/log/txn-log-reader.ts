@@ -8,7 +8,8 @@ import { type Disk, errorCodeOf } from '../disk/disk.ts'
 import { LOG_PREFIX, listStoredFiles, type StoredFile } from '../disk/file-names.ts'
 import { CorruptLogError, LogGapError, REMEDY_FOR_DAMAGE } from './corrupt-log-error.ts'
 import type { EpochGaps } from './epoch-gaps.ts'
-import { ANY_ENTRY_LENGTH, LOG_HEADER_SIZE, LogBuffer, LogCursor } from './log-cursor.ts'
+import { LOG_HEADER_SIZE, LogBuffer, LogCursor } from './log-cursor.ts'
+import { orThrow, readLogNow } from './read-log.ts'
 import type { LogEnding } from './torn-tail.ts'
 
 /** Receives one entry. `bytes[start, end)` holds its header, record and digest, and is valid only during the call. */
@@ -62,23 +63,22 @@ export function findTruncatedLogs(disk: Disk, files: readonly StoredFile[]): str
   return files.flatMap(({ path, zxid }, index) => {
     const next = files[index + 1]
     if (next !== undefined && epochOf(next.zxid) === epochOf(zxid)) return []
-    let cursor: LogCursor | undefined
     try {
       if (disk.size(path) <= LOG_HEADER_SIZE) return next === undefined ? path : []
-      cursor = new LogCursor(disk, path, ANY_ENTRY_LENGTH)
-      while (cursor.next()) {
-        // Only the ending matters.
-      }
-      const { ending, fileSize } = cursor
-      // A running server may be appending the entry.
-      const isComplete = next?.zxid === cursor.zxid + 1 || disk.size(path) > fileSize
-      return ending?.kind === 'torn' && ending.stoppedAt >= fileSize && !isComplete ? path : []
+      const isTruncated = readLogNow({ disk, path }, (cursor) => {
+        while (cursor.next()) {
+          // Only the ending matters.
+        }
+        const { ending, fileSize } = cursor
+        // A running server may be appending the entry.
+        const isComplete = next?.zxid === cursor.zxid + 1 || disk.size(path) > fileSize
+        return ending?.kind === 'torn' && ending.stoppedAt >= fileSize && !isComplete
+      })
+      return orThrow(isTruncated) ? path : []
     } catch (error) {
       // The replay reports corrupt and purged logs.
       if (error instanceof CorruptLogError || errorCodeOf(error) === 'ENOENT') return []
       throw error
-    } finally {
-      cursor?.close()
     }
   })
 }

@@ -1,0 +1,60 @@
+// Opens one log, reads it and closes it. Corruption is returned as a value, because it means something else to each caller.
+
+import type { Disk } from '../disk/disk.ts'
+import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
+import { asOneCall } from '../disk/disk-queue.ts'
+import { CorruptLogError } from './corrupt-log-error.ts'
+import { ANY_ENTRY_LENGTH, type LogBuffer, LogCursor } from './log-cursor.ts'
+
+interface LogSource {
+  readonly disk: Disk
+  readonly path: string
+  readonly entryLengthMax?: number
+  readonly buffer?: LogBuffer
+}
+
+/**
+ * Gives the result of `read`, or the corruption that stopped it. A file without a header is corrupt, even an empty one. `read` must
+ * `load` the cursor before each `next`, which would block otherwise. It all counts as one call, so a cancelled job leaves no file open.
+ */
+export function readLog<T>(source: LogSource, read: (cursor: LogCursor) => DiskJob<T>): DiskJob<T | CorruptLogError> {
+  const { disk, path, entryLengthMax = ANY_ENTRY_LENGTH, buffer } = source
+  function* job(): DiskJob<T | CorruptLogError> {
+    let cursor: LogCursor | null = null
+    try {
+      cursor = yield* LogCursor.open(disk, path, entryLengthMax, buffer)
+      return yield* read(cursor)
+    } catch (error) {
+      if (error instanceof CorruptLogError) return error
+      throw error
+    } finally {
+      if (cursor !== null) yield* ask(cursor.file, 'close')
+    }
+  }
+  return asOneCall(job())
+}
+
+/** `readLog` for callers that may block. */
+export function readLogNow<T>(source: LogSource, read: (cursor: LogCursor) => T): T | CorruptLogError {
+  return runNow(
+    readLog(source, function* (cursor) {
+      return read(cursor)
+    }),
+  )
+}
+
+/** Null if the log has no complete entry. */
+export function firstEntry(
+  source: LogSource,
+): DiskJob<{ readonly zxid: number; readonly timeMs: number } | null | CorruptLogError> {
+  return readLog(source, function* (cursor) {
+    yield* cursor.load(0)
+    return cursor.next() ? { zxid: cursor.zxid, timeMs: cursor.timeMs } : null
+  })
+}
+
+/** For callers that cannot continue with a corrupt log. */
+export function orThrow<T>(result: T | CorruptLogError): T {
+  if (result instanceof CorruptLogError) throw result
+  return result
+}
