@@ -2,9 +2,9 @@
 
 import { type DataDirectories, locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { readEarlierParts } from '@tskeeper/storage/directory/earlier-lineage'
-import { listSetAside } from '@tskeeper/storage/directory/set-aside-folder'
-import { directoryOf, LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
-import { readEach } from '@tskeeper/storage/disk/read-later'
+import { listSetAsideJob } from '@tskeeper/storage/directory/set-aside-folder'
+import { ask, type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
+import { directoryOf, LOG_PREFIX, SNAPSHOT_PREFIX, type StoredFile, storedFiles } from '@tskeeper/storage/disk/file-names'
 import type { HistorySource } from './history-source.ts'
 
 /** The snapshots and logs of one part. A replay must not cross from one part into the next. */
@@ -22,23 +22,31 @@ export interface HistoryPart extends HistorySource {
 
 /** The parts, oldest first. The last is `source` itself. */
 export function historyParts(source: HistorySource): HistoryPart[] {
+  return runNow(historyPartsJob(source))
+}
+
+export function* historyPartsJob(source: HistorySource): DiskJob<HistoryPart[]> {
   const { disk } = source
-  const current = partOf(source, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY)
+  const current = yield* partOf(source, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY)
   const directories = directoriesOf(source)
   let lastZxid = Number.POSITIVE_INFINITY
-  const earlierParts = readEarlierParts(disk, directories)
+  const earlierParts = yield* readEarlierParts(disk, directories)
   const folders = new Map(
-    earlierParts.length === 0 ? [] : listSetAside(disk, directories).map(({ name, paths }) => [name, paths]),
+    earlierParts.length === 0 ? [] : (yield* listSetAsideJob(disk, directories)).map(({ name, paths }) => [name, paths]),
   )
-  const parts = readEach(earlierParts.reverse(), (earlier) => {
+  const parts: HistoryPart[] = []
+  for (const earlier of earlierParts.reverse()) {
     // A leader's snapshot can itself hold transactions that were never committed.
     lastZxid = Math.min(lastZxid, earlier.lastZxid)
-    const paths = folders.get(earlier.name) ?? []
-    const versions = paths.map((path) => `${path}/${VERSION_DIRECTORY}`).filter((path) => disk.exists(path))
+    const versions: string[] = []
+    for (const folder of folders.get(earlier.name) ?? []) {
+      const path = `${folder}/${VERSION_DIRECTORY}`
+      if (yield* ask(disk, 'exists', path)) versions.push(path)
+    }
     const [snapshots, logs = snapshots] = versions
-    if (snapshots === undefined || logs === undefined) return []
-    return [partOf({ ...source, snapshotDirectory: snapshots, logDirectory: logs }, lastZxid, earlier.resumedZxid)]
-  })
+    if (snapshots === undefined || logs === undefined) continue
+    parts.push(yield* partOf({ ...source, snapshotDirectory: snapshots, logDirectory: logs }, lastZxid, earlier.resumedZxid))
+  }
   return [...parts.reverse(), current]
 }
 
@@ -46,9 +54,9 @@ export function directoriesOf({ snapshotDirectory, logDirectory }: HistorySource
   return { ...locateDirectories(directoryOf(snapshotDirectory), directoryOf(logDirectory)), snapshotDirectory, logDirectory }
 }
 
-function partOf(source: HistorySource, lastZxid: number, resumedZxid: number): HistoryPart {
-  const list = (directory: string, prefix: string): StoredFile[] =>
-    listStoredFiles(source.disk, directory, prefix).filter(({ zxid }) => zxid <= lastZxid)
-  const [logs, snapshots] = [list(source.logDirectory, LOG_PREFIX), list(source.snapshotDirectory, SNAPSHOT_PREFIX)]
+function* partOf(source: HistorySource, lastZxid: number, resumedZxid: number): DiskJob<HistoryPart> {
+  const isInPart = ({ zxid }: StoredFile): boolean => zxid <= lastZxid
+  const logs = (yield* storedFiles(source.disk, source.logDirectory, LOG_PREFIX)).filter(isInPart)
+  const snapshots = (yield* storedFiles(source.disk, source.snapshotDirectory, SNAPSHOT_PREFIX)).filter(isInPart)
   return { ...source, logs, snapshots, lastZxid, resumedZxid }
 }

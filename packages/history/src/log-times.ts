@@ -6,6 +6,7 @@ import { CURRENT_EPOCH_FILE } from '@tskeeper/storage/directory/epoch-files'
 import { HEARTBEAT_INTERVAL_MS, HEARTBEAT_NAME, readHeartbeat } from '@tskeeper/storage/directory/heartbeat'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { ask, type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
+import { SNAPSHOT_PREFIX, storedFiles } from '@tskeeper/storage/disk/file-names'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { EpochGaps } from '@tskeeper/storage/log/epoch-gaps'
 import { LogBuffer } from '@tskeeper/storage/log/log-cursor'
@@ -38,13 +39,17 @@ export function* firstInLog(disk: Disk, path: string): DiskJob<HistoryPoint | nu
 }
 
 /** Returns a function that tells whether transactions are missing between two adjacent log entries. */
-export function gapFinder(parts: readonly HistoryPart[]): (previous: number, next: number) => boolean {
-  const epochGaps = parts.map(({ disk, snapshotDirectory }) => new EpochGaps(disk, snapshotDirectory))
-  return (previous, next) => {
+export function* gapFinder(parts: readonly HistoryPart[]): DiskJob<(previous: number, next: number) => DiskJob<boolean>> {
+  const epochGaps: EpochGaps[] = []
+  for (const { disk, snapshotDirectory } of parts)
+    epochGaps.push(new EpochGaps(disk, snapshotDirectory, [], yield* storedFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX)))
+  return function* (previous, next) {
     if (next <= previous + 1) return false
     if (parts.some(({ lastZxid, resumedZxid }) => previous <= lastZxid && lastZxid < resumedZxid && resumedZxid < next))
       return true
-    return (next !== ZXID_MAX && !isSuccessor(previous, next)) || epochGaps.some((each) => each.between(previous, next) === 'gap')
+    if (next !== ZXID_MAX && !isSuccessor(previous, next)) return true
+    for (const each of epochGaps) if ((yield* each.between(previous, next)) === 'gap') return true
+    return false
   }
 }
 
@@ -91,7 +96,7 @@ export function resolveMoment(source: HistorySource, moment: Moment | null): Res
   // A standalone server commits all that it logs, and misses nothing while it is down.
   const isOutdated = isSilent(source) && source.disk.exists(`${source.snapshotDirectory}/${CURRENT_EPOCH_FILE}`)
   const parts = historyParts(source)
-  const isGap = gapFinder(parts)
+  const isGap = runNow(gapFinder(parts))
   const nowMs = source.clock?.nowMs() ?? Number.POSITIVE_INFINITY
   const search = new MomentSearch(moment ?? { zxid: ZXID_MAX }, nowMs + SKEW_MAX_MS)
   search.run(source.disk, parts)
@@ -110,7 +115,7 @@ export function resolveMoment(source: HistorySource, moment: Moment | null): Res
     return { ...reached, missing: isOutdated || isCut ? 'end' : null }
   }
   if (before === null) return { ...found, missing: 'start' }
-  if (isGap(before.zxid, after?.zxid ?? ZXID_MAX)) return { ...found, missing: 'gap' }
+  if (runNow(isGap(before.zxid, after?.zxid ?? ZXID_MAX))) return { ...found, missing: 'gap' }
   if (reached.missing !== null) return reached
   if ('zxid' in moment) {
     if (after === null) return { ...found, missing: 'end' }

@@ -5,16 +5,16 @@ import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
 import { ask, type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { asOneCall, DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import type { StoredFile } from '@tskeeper/storage/disk/file-names'
-import { readLater, readRange } from '@tskeeper/storage/disk/read-later'
+import { readRange, withFile } from '@tskeeper/storage/disk/read-file'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { LOG_HEADER_SIZE, LogBuffer, type LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { readLog } from '@tskeeper/storage/log/read-log'
 import { SnapshotDecoder } from '@tskeeper/storage/snapshot/snapshot-decoder'
-import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
+import { formatOfName, isPlausibleSnapshotJob } from '@tskeeper/storage/snapshot/snapshot-format'
 import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-intake'
 import { IGNORING_TARGET, SnapshotParser, type SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { recordedEndOf } from '@tskeeper/storage/snapshot/snapshot-tail'
-import { historyParts } from './history-parts.ts'
+import { historyPartsJob } from './history-parts.ts'
 import type { HistorySource } from './history-source.ts'
 import { gapFinder } from './log-times.ts'
 import type { HistoryPoint } from './moment.ts'
@@ -68,12 +68,13 @@ export class RestorableSearch {
   *run(findsGaps: boolean, loggedZxids: readonly number[] = []): DiskJob<Restorable | null> {
     const { disk } = this.source
     // A gap may follow each earlier part.
-    const parts = (yield* readLater(disk, (known) => historyParts({ ...this.source, disk: known }))).slice(findsGaps ? 0 : -1)
+    const parts = (yield* asOneCall(historyPartsJob(this.source))).slice(findsGaps ? 0 : -1)
     function* isGap(previous: number, next: number): DiskJob<boolean> {
       if (next <= previous + 1) return false
       if ((next !== ZXID_MAX && !isSuccessor(previous, next)) || loggedZxids.some((zxid) => previous < zxid && zxid < next))
         return true
-      return yield* readLater(disk, (known) => gapFinder(parts.map((part) => ({ ...part, disk: known })))(previous, next))
+      const isGapInFiles = yield* gapFinder(parts)
+      return yield* isGapInFiles(previous, next)
     }
     const gaps: HistoryGap[] = []
     let oldestMs: number | null = null
@@ -90,11 +91,8 @@ export class RestorableSearch {
         if (previousZxid === null || (findsGaps && (yield* isGap(previousZxid, first.zxid)))) {
           baseZxid = ZXID_MAX
           for (const file of part.snapshots) {
-            if ((yield* isGap(file.zxid, first.zxid)) || !(yield* readLater(disk, (known) => isPlausibleSnapshot(known, file))))
-              continue
-            const endZxid = findsGaps
-              ? yield* this.verifiedEndOf(file)
-              : ((yield* readLater(disk, (known) => recordedEndOf(known, file))) ?? 0)
+            if ((yield* isGap(file.zxid, first.zxid)) || !(yield* isPlausibleSnapshotJob(disk, file))) continue
+            const endZxid = findsGaps ? yield* this.verifiedEndOf(file) : ((yield* recordedEndOf(disk, file)) ?? 0)
             if (endZxid === 'pending') return null
             if (endZxid === 'corrupt') continue
             baseZxid = Math.max(file.zxid, endZxid)
@@ -142,7 +140,7 @@ export class RestorableSearch {
     const decoder = new SnapshotDecoder(formatOfName(name), parser)
     try {
       for (let position = 0, size = yield* ask(disk, 'size', path); position < size; position += STEP_BYTES)
-        decoder.push(yield* asOneCall(sliceOf(disk, path, position)))
+        decoder.push(yield* sliceOf(disk, path, position))
       decoder.finish()
       end = endOf(parser.finish(zxid))
     } catch (error) {
@@ -205,13 +203,8 @@ export class RestorableSearch {
   }
 }
 
-function* sliceOf(disk: Disk, path: string, position: number): DiskJob<Uint8Array> {
-  const file = yield* ask(disk, 'open', path, 'read')
-  try {
-    return yield* readRange(file, position, STEP_BYTES)
-  } finally {
-    yield* ask(file, 'close')
-  }
+function sliceOf(disk: Disk, path: string, position: number): DiskJob<Uint8Array> {
+  return withFile(disk, path, (file) => readRange(file, position, STEP_BYTES))
 }
 
 function endOf({ digest, lastProcessedZxid }: SnapshotSummary): number {

@@ -5,12 +5,12 @@ import type { HistoryStore } from '@tskeeper/storage/directory/lineage-change'
 import type { SurplusFiles } from '@tskeeper/storage/directory/purge'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
 import { ask, type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
+import { asOneCall } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf, type StoredFile } from '@tskeeper/storage/disk/file-names'
-import { readLater } from '@tskeeper/storage/disk/read-later'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
-import { isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
+import { isPlausibleSnapshotJob } from '@tskeeper/storage/snapshot/snapshot-format'
 import { recordedEndOf } from '@tskeeper/storage/snapshot/snapshot-tail'
-import { historyParts } from './history-parts.ts'
+import { historyPartsJob } from './history-parts.ts'
 import { firstInLog } from './log-times.ts'
 import type { HistoryPoint } from './moment.ts'
 
@@ -42,14 +42,14 @@ export function* findRetained({ disk, sinceMs, shareMax }: Retention, surplus: S
   const logs = [...surplus.logs.filter(({ zxid }) => zxid >= 0), ...needed.logs]
   const snapshots: StoredFile[] = []
   for (const file of surplus.snapshots)
-    if (file.zxid >= 0 && (yield* readOr(true, disk, (known) => isPlausibleSnapshot(known, file)))) snapshots.push(file)
+    if (file.zxid >= 0 && (yield* readOr(true, isPlausibleSnapshotJob(disk, file)))) snapshots.push(file)
   snapshots.push(...needed.snapshots)
   const startZxid = (yield* logAt(disk, logs, sinceMs))?.zxid ?? -1
   let base: StoredFile | undefined
   for (const [index, file] of [...snapshots.entries()].reverse()) {
     if (base !== undefined || file.zxid > startZxid) continue
     // A snapshot is fuzzy, so it must have ended before the period. If it does not say when, it did before the next one began.
-    const endZxid = yield* readOr(ZXID_MAX, disk, (known) => recordedEndOf(known, file))
+    const endZxid = yield* readOr(ZXID_MAX, recordedEndOf(disk, file))
     if ((endZxid ?? snapshots[index + 1]?.zxid ?? ZXID_MAX) <= startZxid) base = file
   }
   const wantedLogs = new Set(selectLogFiles(logs, Math.min(startZxid, ((base ?? snapshots[0])?.zxid ?? ZXID_MAX) + 1)))
@@ -76,7 +76,7 @@ export function* findRetained({ disk, sinceMs, shareMax }: Retention, surplus: S
   const lastLogs = new Map(logs.map(({ zxid }) => [epochOf(zxid), zxid]))
   const isEvidence = ({ zxid }: StoredFile): boolean =>
     zxid > 0 && (isEpochStart(zxid) || zxid >= (lastLogs.get(epochOf(zxid)) ?? 0))
-  const reserve = yield* readLater(disk, (known) => diskBudget(known, sizes, shareMax))
+  const reserve = yield* diskBudget(disk, sizes, shareMax)
   const kept = new Set<string>()
   for (const file of files.toReversed()) {
     const isRequired = wantedLogs.has(file) || isEvidence(file)
@@ -87,9 +87,9 @@ export function* findRetained({ disk, sinceMs, shareMax }: Retention, surplus: S
 }
 
 /** An unreadable snapshot must not stop the purge. It ages like the others, but none is deleted in its favour. */
-function* readOr<T>(otherwise: NoInfer<T>, disk: Disk, read: (disk: Disk) => T): DiskJob<T> {
+function* readOr<T>(otherwise: NoInfer<T>, read: DiskJob<T>): DiskJob<T> {
   try {
-    return yield* readLater(disk, read)
+    return yield* read
   } catch (error) {
     if (error instanceof DiskError) return otherwise
     throw error
@@ -97,14 +97,17 @@ function* readOr<T>(otherwise: NoInfer<T>, disk: Disk, read: (disk: Disk) => T):
 }
 
 /** Returns a function that charges a file to the share of its disk, or returns false if the file does not fit. */
-function diskBudget(disk: Disk, sizes: ReadonlyMap<string, number>, share: number): (path: string) => boolean {
+function* diskBudget(disk: Disk, sizes: ReadonlyMap<string, number>, share: number): DiskJob<(path: string) => boolean> {
   const budgets = new Map<string, { readonly totalBytes: number | undefined; bytes: number }>()
   for (const [path, bytes] of sizes) {
     const directory = directoryOf(path)
     let budget = budgets.get(directory)
     if (budget === undefined) {
       // Logs and snapshots may be on two file systems. Equal sizes are taken for one.
-      const own = { totalBytes: disk.totalBytes?.(directory), bytes: share * disk.freeBytes(directory) }
+      const own = {
+        totalBytes: yield* ask(disk, 'totalBytes', directory),
+        bytes: share * (yield* ask(disk, 'freeBytes', directory)),
+      }
       budget = [...budgets.values()].find(({ totalBytes }) => totalBytes === own.totalBytes) ?? own
       budgets.set(directory, budget)
     }
@@ -136,10 +139,7 @@ export function earlierPartHours(store: Omit<HistoryStore, 'logger'>, retainHour
 }
 
 export function* findPartHours({ disk, directories, clock }: Omit<HistoryStore, 'logger'>, retainHours: number): DiskJob<number> {
-  const parts =
-    retainHours > 0
-      ? yield* readLater(disk, (known) => historyParts({ disk: known, ...directories, journalDirectories: [] }))
-      : []
+  const parts = retainHours > 0 ? yield* asOneCall(historyPartsJob({ disk, ...directories, journalDirectories: [] })) : []
   if (parts.length < 2) return retainHours
   const nowMs = clock.nowMs()
   const first = yield* logAt(

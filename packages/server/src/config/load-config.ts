@@ -7,6 +7,7 @@ import { type Logger } from '@tskeeper/protocol/basics'
 import { FRAME_LENGTH_MAX_DEFAULT } from '@tskeeper/protocol/server'
 import { readMyId } from '@tskeeper/storage/directory/data-directories'
 import { type Disk } from '@tskeeper/storage/disk/disk'
+import { runNow } from '@tskeeper/storage/disk/disk-job'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { readText } from '@tskeeper/storage/disk/text-file'
@@ -101,16 +102,18 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   const standaloneEnabled = settings.boolean('standaloneEnabled')
   const quorum = readQuorumSettings(settings, workingDirectory)
   const dynamicConfigFile = emptyAsNull(settings.text('dynamicConfigFile'))
-  const listed = readMembership({
-    disk,
-    workingDirectory,
-    configPath: origin.path,
-    fileProperties: file,
-    dynamicConfigFile,
-    isMultiAddressEnabled: quorum.isMultiAddressEnabled,
-    isStandaloneEnabled: standaloneEnabled,
-    logger,
-  })
+  const listed = runNow(
+    readMembership({
+      disk,
+      workingDirectory,
+      configPath: origin.path,
+      fileProperties: file,
+      dynamicConfigFile,
+      isMultiAddressEnabled: quorum.isMultiAddressEnabled,
+      isStandaloneEnabled: standaloneEnabled,
+      logger,
+    }),
+  )
   const record = recordInForce(listed.membership, directories.dataDir, disk, logger)
   const membership = record?.committed ?? listed.membership
   const lastSeen = record === null ? listed.lastSeen : record.proposed

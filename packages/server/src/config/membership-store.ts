@@ -9,7 +9,6 @@ import { counterOf, silentLogger } from '@tskeeper/protocol/basics'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { ask, type DiskJob, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
-import { readLater } from '@tskeeper/storage/disk/read-later'
 import { TextError } from '@tskeeper/storage/disk/text-file'
 import { type TxnLog } from '@tskeeper/storage/log/txn-log'
 import type { TimerHandle, Timers } from '../runtime/runtime.ts'
@@ -218,21 +217,20 @@ export class MembershipStore {
 
   /** Null if the files cannot be read. */
   private *listInFiles(): DiskJob<Membership | null> {
-    const { configPath } = this.parts
+    const { configPath, disk } = this.parts
     try {
-      return yield* readLater(this.parts.disk, (disk) => {
-        const fileProperties = parseProperties(disk.readFile(configPath), configPath)
-        return readMembership({
-          disk,
-          workingDirectory: process.cwd(),
-          configPath: null,
-          fileProperties,
-          dynamicConfigFile: fileProperties.get('dynamicConfigFile')?.trim() || null,
-          isMultiAddressEnabled: true,
-          isStandaloneEnabled: false,
-          logger: silentLogger,
-        }).membership
+      const fileProperties = parseProperties(yield* ask(disk, 'readFile', configPath), configPath)
+      const { membership } = yield* readMembership({
+        disk,
+        workingDirectory: process.cwd(),
+        configPath: null,
+        fileProperties,
+        dynamicConfigFile: fileProperties.get('dynamicConfigFile')?.trim() || null,
+        isMultiAddressEnabled: true,
+        isStandaloneEnabled: false,
+        logger: silentLogger,
       })
+      return membership
     } catch (error) {
       if (!isFileError(error)) throw error
       return null

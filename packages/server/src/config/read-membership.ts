@@ -4,6 +4,7 @@
 import { ConfigError, isMembershipKey, type Membership, parseMembership, participants } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
+import { ask, type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { entryOfFileKey } from './config-table.ts'
@@ -23,7 +24,7 @@ export interface MembershipFiles {
 }
 
 export interface MembershipSources {
-  readonly disk: Pick<Disk, 'exists' | 'readFile'>
+  readonly disk: Pick<Disk, 'exists' | 'readFile' | 'later'>
   readonly workingDirectory: string
   /** The path of the main file. */
   readonly configPath: string | null
@@ -36,7 +37,7 @@ export interface MembershipSources {
 }
 
 /** Reads the members; throws `ConfigError`. */
-export function readMembership(sources: MembershipSources): MembershipFiles {
+export function* readMembership(sources: MembershipSources): DiskJob<MembershipFiles> {
   // Hide stray text before parsing, because it may be a secret and the error message would quote it. The line is invalid either
   // way.
   const inline = [...sources.fileProperties]
@@ -54,12 +55,12 @@ export function readMembership(sources: MembershipSources): MembershipFiles {
     )
   }
   const path = resolvePath(sources.workingDirectory, sources.dynamicConfigFile)
-  const { membership, repeated } = readDynamicFile(sources, path, false)
+  const { membership, repeated } = yield* readDynamicFile(sources, path, false)
   refuseCutFile(membership, path, sources.isStandaloneEnabled)
   warnOfRepeatedLines(repeated, path, sources.logger)
   const nextPath = sources.configPath === null ? null : `${sources.configPath}.dynamic.next`
-  const hasNext = nextPath !== null && sources.disk.exists(nextPath)
-  const next = hasNext ? readDynamicFile(sources, nextPath, true).membership : null
+  const hasNext = nextPath !== null && (yield* ask(sources.disk, 'exists', nextPath))
+  const next = hasNext ? (yield* readDynamicFile(sources, nextPath, true)).membership : null
   // Ignore a stale proposal, which remains if the server stopped just before removing it.
   return { membership, lastSeen: next !== null && next.version > membership.version ? next : null, repeated }
 }
@@ -115,10 +116,10 @@ interface DynamicFile {
   readonly repeated: readonly RepeatedLine[]
 }
 
-function readDynamicFile(sources: MembershipSources, path: string, hasVersionInside: boolean): DynamicFile {
-  if (!sources.disk.exists(path))
+function* readDynamicFile(sources: MembershipSources, path: string, hasVersionInside: boolean): DiskJob<DynamicFile> {
+  if (!(yield* ask(sources.disk, 'exists', path)))
     throw new ConfigError(`Error processing ${path}`, 'the file is missing; dynamicConfigFile names it')
-  const bytes = sources.disk.readFile(path)
+  const bytes = yield* ask(sources.disk, 'readFile', path)
   // A power failure can leave a file of zeros.
   const lines = bytes.every((byte) => byte === 0) ? [] : readLines(readText(bytes, path), path)
   const properties = lastOfEach(lines)

@@ -3,11 +3,12 @@
 
 import type { Database } from '@tskeeper/core'
 import { RestorableSearch } from '@tskeeper/history/restorable'
-import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
+import { utf8Bytes } from '@tskeeper/protocol/server'
 import { replaceFile } from '@tskeeper/storage/disk/atomic-file'
 import { DiskError } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { asOneCall } from '@tskeeper/storage/disk/disk-queue'
+import { readTextIfExists } from '@tskeeper/storage/disk/read-file'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { HistoryReadings } from '../telemetry/metrics/metric-readings.ts'
 import type { DiskKeeper, DiskKeeperParts } from './disk-keeper.ts'
@@ -84,7 +85,7 @@ export class HistoryWatch {
     try {
       if (rereads) yield* this.search.forget()
       const found = yield* this.search.run(isArchive, replica.disk.record.current?.logEnds)
-      const stored = isArchive ? yield* this.storedStart() : ''
+      const stored = isArchive ? ((yield* readTextIfExists(runtime.disk, this.startPath)) ?? '') : ''
       if (found === null || !replica.isTreeOfDisk || replica.database.restoredAt !== restoredAt) return
       const { oldestMs, gaps } = found
       const sinceMs = Math.ceil(runtime.clock.nowMs() - config.historyRetainHours * HOUR_MS)
@@ -125,12 +126,6 @@ export class HistoryWatch {
 
   private get startPath(): string {
     return `${this.replica.disk.store.directories.snapshotDirectory}/${START_FILE}`
-  }
-
-  private *storedStart(): DiskJob<string> {
-    const { disk } = this.parts.runtime
-    const bytes = (yield* ask(disk, 'exists', this.startPath)) ? yield* ask(disk, 'readFile', this.startPath) : new Uint8Array(0)
-    return utf8Read(bytes, 0, bytes.length)
   }
 
   stop(): void {

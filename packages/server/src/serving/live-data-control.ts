@@ -2,7 +2,7 @@ import { type Database, EphemeralMarks, type RestoreRequest, type SnapshotTarget
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import { ownerKind } from '@tskeeper/protocol/server'
 import { ask } from '@tskeeper/storage/disk/disk-job'
-import { readRange } from '@tskeeper/storage/disk/read-later'
+import { readRange } from '@tskeeper/storage/disk/read-file'
 import { missingAclText } from '@tskeeper/storage/snapshot/missing-acls'
 import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-intake'
 import type { SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'

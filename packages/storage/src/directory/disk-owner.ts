@@ -5,11 +5,11 @@
 // files record them, and such a directory is treated like a new disk.
 
 import type { DiskUse } from '@tskeeper/core'
-import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
+import { utf8Bytes } from '@tskeeper/protocol/server'
 import { replaceFile, writeFileAtomically } from '../disk/atomic-file.ts'
 import type { Disk } from '../disk/disk.ts'
 import { type DiskJob, runNow } from '../disk/disk-job.ts'
-import { readLater } from '../disk/read-later.ts'
+import { readTextIfExists } from '../disk/read-file.ts'
 import { CURRENT_EPOCH_FILE } from './epoch-files.ts'
 
 const ALONE_FILE = 'served-alone'
@@ -31,7 +31,7 @@ export function hasServedAlone(disk: Disk, snapshotDirectory: string): boolean {
 }
 
 export function useOf(disk: Disk, snapshotDirectory: string, serverId: number): DiskUse {
-  const owner = ownerOf(disk, snapshotDirectory) ?? serverId
+  const owner = runNow(ownerOf(disk, snapshotDirectory)) ?? serverId
   if (hasServedAlone(disk, snapshotDirectory)) return 'standalone'
   return owner === serverId ? 'whole' : 'foreign'
 }
@@ -48,14 +48,11 @@ export function disownDisk(disk: Disk, snapshotDirectory: string): void {
 }
 
 export function* recordOwner(disk: Disk, snapshotDirectory: string, serverId: number): DiskJob {
-  if ((yield* readLater(disk, (known) => ownerOf(known, snapshotDirectory))) !== serverId)
+  if ((yield* ownerOf(disk, snapshotDirectory)) !== serverId)
     yield* replaceFile(disk, `${snapshotDirectory}/${MEMBER_FILE}`, utf8Bytes(`${serverId}\n`))
 }
 
-function ownerOf(disk: Disk, snapshotDirectory: string): number | null {
-  const path = `${snapshotDirectory}/${MEMBER_FILE}`
-  if (!disk.exists(path)) return null
-  const bytes = disk.readFile(path)
-  const text = utf8Read(bytes, 0, bytes.length).trim()
+function* ownerOf(disk: Disk, snapshotDirectory: string): DiskJob<number | null> {
+  const text = (yield* readTextIfExists(disk, `${snapshotDirectory}/${MEMBER_FILE}`))?.trim() ?? ''
   return /^-?\d+$/.test(text) ? Number(text) : null
 }

@@ -6,16 +6,18 @@
 
 import { type Database, NodeField, TreeWalk } from '@tskeeper/core'
 import { COUNTER_EXHAUSTED, counterOf, epochOf, epochStart, isEpochStart, isSuccessor } from '@tskeeper/protocol/basics'
-import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
+import { utf8Bytes } from '@tskeeper/protocol/server'
 import { writeFileAtomically } from '../disk/atomic-file.ts'
 import { type Disk, DiskError } from '../disk/disk.ts'
+import { type DiskJob } from '../disk/disk-job.ts'
 import { LOG_PREFIX, listStoredFiles } from '../disk/file-names.ts'
+import { readTextIfExists } from '../disk/read-file.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
 import { readLogNow } from '../log/read-log.ts'
 import type { DataDirectories } from './data-directories.ts'
 import { readHeartbeat } from './heartbeat.ts'
-import { readLineageId } from './lineage-id.ts'
-import { listSetAside } from './set-aside-folder.ts'
+import { readLineageId, readLineageIdJob } from './lineage-id.ts'
+import { listSetAsideJob } from './set-aside-folder.ts'
 
 const EARLIER_LINEAGE_FILE = 'earlierHistory'
 
@@ -48,21 +50,20 @@ export interface EarlierLineage {
 }
 
 /** The folders that belong to the current lineage, oldest first. Some may have been deleted since. */
-export function readEarlierParts(disk: Disk, directories: DataDirectories): EarlierPart[] {
-  const path = `${directories.snapshotDirectory}/${EARLIER_LINEAGE_FILE}`
-  if (!disk.exists(path)) return []
-  const earlier = parse(disk.readFile(path))
+export function* readEarlierParts(disk: Disk, directories: DataDirectories): DiskJob<EarlierPart[]> {
+  const text = yield* readTextIfExists(disk, `${directories.snapshotDirectory}/${EARLIER_LINEAGE_FILE}`)
+  const earlier = text === null ? null : parse(text)
   if (earlier === null) return []
   const isKnown = (name: string): boolean =>
     earlier.folders.includes(name) || /-(truncated|damaged|swapped|saved)(-\d+)?$/.test(name)
-  if (!listSetAside(disk, directories).every(({ name }) => isKnown(name))) return []
-  const id = readLineageId(disk, directories.snapshotDirectory)
+  if (!(yield* listSetAsideJob(disk, directories)).every(({ name }) => isKnown(name))) return []
+  const id = yield* readLineageIdJob(disk, directories.snapshotDirectory)
   return earlier.parts.slice(earlier.parts.findLastIndex(({ historyId }) => historyId !== 0 && historyId !== id) + 1)
 }
 
-function parse(bytes: Uint8Array): EarlierLineage | null {
+function parse(text: string): EarlierLineage | null {
   try {
-    const earlier = JSON.parse(utf8Read(bytes, 0, bytes.length)) as EarlierLineage
+    const earlier = JSON.parse(text) as EarlierLineage
     const isPart = ({ lastZxid, resumedZxid }: EarlierPart): boolean => [lastZxid, resumedZxid].every(Number.isSafeInteger)
     return Array.isArray(earlier.folders) && earlier.parts.every(isPart) ? earlier : null
   } catch {

@@ -15,10 +15,12 @@
 
 import { assert, type RecordChange } from '@tskeeper/core'
 import { type Clock, type Logger } from '@tskeeper/protocol/basics'
-import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
+import { utf8Bytes } from '@tskeeper/protocol/server'
 import { writeFileAtomically } from '../disk/atomic-file.ts'
 import type { Disk } from '../disk/disk.ts'
+import { type DiskJob, runNow } from '../disk/disk-job.ts'
 import { LOG_PREFIX, listStoredFiles, parseFileZxid, removeStagedFiles, SNAPSHOT_PREFIX, stagedName } from '../disk/file-names.ts'
+import { readTextIfExists } from '../disk/read-file.ts'
 import { StartupError } from '../disk/startup-error.ts'
 import type { DataDirectories } from './data-directories.ts'
 import { changeRecords } from './disk-record.ts'
@@ -28,7 +30,6 @@ import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE } from './epoch-files.ts'
 import { LINEAGE_ID_FILE } from './lineage-id.ts'
 import {
   contentsOf,
-  holdsLineage,
   listSetAside,
   logsIn,
   makeSetAsideFolder,
@@ -94,7 +95,7 @@ export function changeLineage(store: HistoryStore, change: LineageChange): void 
   assert(change.successor === undefined || change.isEmptied !== true, 'a lineage must not be both replaced and emptied')
   const { continuation = null } = change
   // Read the earlier parts before creating the new folder. A folder that is missing from the stored list makes that list invalid.
-  const parts = readEarlierParts(disk, directories)
+  const parts = runNow(readEarlierParts(disk, directories))
   // Even an empty tree links the earlier parts to the next one.
   const isLink = continuation !== null && parts.length > 0
   const isEmpty = !isLink && change.cut === undefined && isEmptyLineage(disk, change.snapshots, change.logs)
@@ -159,7 +160,7 @@ export function setHistoryAside(store: HistoryStore, reason: string, lastZxid?: 
  */
 export function finishLineageChange(store: HistoryStore): void {
   const { disk, directories, logger } = store
-  const plan = readPlan(disk, planPath(directories))
+  const plan = runNow(readPlan(disk, planPath(directories)))
   if (plan !== null) {
     executePlan(store, plan)
     const where = plan.folder === null ? '' : `: what it replaced is in ${pathsOf(directories, plan.folder).snapshots}`
@@ -170,8 +171,8 @@ export function finishLineageChange(store: HistoryStore): void {
 }
 
 /** The target folder of the change in progress, or null. */
-export function nameOfOpenFolder(disk: Disk, directories: DataDirectories): string | null {
-  return readPlan(disk, planPath(directories))?.folder?.name ?? null
+export function* nameOfOpenFolder(disk: Disk, directories: DataDirectories): DiskJob<string | null> {
+  return (yield* readPlan(disk, planPath(directories)))?.folder?.name ?? null
 }
 
 /** Records that this server has no data although its ensemble does. */
@@ -296,11 +297,11 @@ function syncLive({ disk, directories }: HistoryStore): void {
   for (const directory of liveDirectories(directories)) disk.syncDirectory(directory)
 }
 
-function readPlan(disk: Disk, path: string): Plan | null {
-  if (!disk.exists(path)) return null
-  const bytes = disk.readFile(path)
+function* readPlan(disk: Disk, path: string): DiskJob<Plan | null> {
+  const text = yield* readTextIfExists(disk, path)
+  if (text === null) return null
   try {
-    return JSON.parse(utf8Read(bytes, 0, bytes.length)) as Plan
+    return JSON.parse(text) as Plan
   } catch (error) {
     throw new StartupError(
       `${path} is damaged: it lists the files that an interrupted change of this server's history must set aside. ` +
@@ -314,8 +315,8 @@ function readPlan(disk: Disk, path: string): Plan | null {
 /** Removes folders without data. A crash before the plan was written leaves such a folder. */
 export function removeUnusedFolders({ disk, directories }: HistoryStore): void {
   for (const history of listSetAside(disk, directories)) {
-    if (holdsLineage(disk, history)) continue
-    const { files, directories: emptied } = contentsOf(disk, history)
+    if (history.hasData) continue
+    const { files, directories: emptied } = runNow(contentsOf(disk, history))
     for (const path of [...files, ...emptied]) disk.remove(path)
   }
 }

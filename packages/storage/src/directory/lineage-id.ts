@@ -2,9 +2,11 @@
 // when no transaction is left to compare. Apache's servers ignore the file.
 
 import type { Random } from '@tskeeper/protocol/basics'
-import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
+import { utf8Bytes } from '@tskeeper/protocol/server'
 import { writeFileAtomically } from '../disk/atomic-file.ts'
 import type { Disk } from '../disk/disk.ts'
+import { type DiskJob, runNow } from '../disk/disk-job.ts'
+import { readTextIfExists } from '../disk/read-file.ts'
 
 export const LINEAGE_ID_FILE = 'historyId'
 
@@ -17,10 +19,11 @@ export function newLineageId(random: Random): number {
 
 /** Returns 0 if the file is missing or invalid. */
 export function readLineageId(disk: Disk, directory: string): number {
-  const path = `${directory}/${LINEAGE_ID_FILE}`
-  if (!disk.exists(path)) return 0
-  const bytes = disk.readFile(path)
-  const id = Number(utf8Read(bytes, 0, bytes.length))
+  return runNow(readLineageIdJob(disk, directory))
+}
+
+export function* readLineageIdJob(disk: Disk, directory: string): DiskJob<number> {
+  const id = Number(yield* readTextIfExists(disk, `${directory}/${LINEAGE_ID_FILE}`))
   return Number.isSafeInteger(id) && id > 0 ? id : 0
 }
 

@@ -4,8 +4,7 @@ import { assert, type Logger } from '@tskeeper/protocol/basics'
 import { type Disk, DiskError } from '../disk/disk.ts'
 import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
 import { LOG_PREFIX, namedFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
-import { readLater } from '../disk/read-later.ts'
-import { isPlausibleSnapshot } from '../snapshot/snapshot-format.ts'
+import { isPlausibleSnapshotJob } from '../snapshot/snapshot-format.ts'
 
 /** The minimum number of snapshots to keep. */
 export const RETAINED_SNAPSHOTS_MIN = 3
@@ -58,7 +57,7 @@ export function* findSurplus({ disk, snapshotDirectory, logDirectory, retainCoun
   const retained: StoredFile[] = []
   for (const file of snapshots.toReversed()) {
     if (retained.length >= Math.max(retainCount, RETAINED_SNAPSHOTS_MIN)) break
-    if (file.zxid >= 0 && (yield* readLater(disk, (known) => isPlausibleSnapshot(known, file)))) retained.push(file)
+    if (file.zxid >= 0 && (yield* isPlausibleSnapshotJob(disk, file))) retained.push(file)
   }
   const oldest = retained.at(-1)
   if (oldest === undefined) return { snapshots: [], logs: [], nextLog: null }

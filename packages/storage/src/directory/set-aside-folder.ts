@@ -9,13 +9,14 @@
 
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { type Disk, DiskError } from '../disk/disk.ts'
+import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
 import { directoryOf, stagedName } from '../disk/file-names.ts'
-import { readEach } from '../disk/read-later.ts'
 import { type DataDirectories, VERSION_DIRECTORY } from './data-directories.ts'
 
 /** The parent directory of all set-aside folders. */
 export const SET_ASIDE = 'set-aside'
 export const NOTE = 'README.txt'
+const METADATA_NAME = /^(README\.txt|acceptedEpoch|currentEpoch|historyId)(\.tmp)?$/
 
 /** Error codes that mean that files cannot be created in a location, or renamed into it. */
 const UNREACHABLE = new Set(['EXDEV', 'EACCES', 'EPERM', 'EROFS'])
@@ -37,6 +38,8 @@ export interface SetAsideLineage {
   readonly createdMs: number
   /** One path, or two with a separate `dataLogDir`. */
   readonly paths: readonly string[]
+  /** False if no log or snapshot has been moved into the folder yet. */
+  readonly hasData: boolean
 }
 
 /** The directory for the folder's snapshots. */
@@ -132,58 +135,64 @@ function makePartAt(disk: Disk, base: string, name: string, position: Position):
 }
 
 /** Lists all set-aside folders, oldest first. */
-export function listSetAside(disk: Disk, { dataDir, dataLogDir }: DataDirectories): SetAsideLineage[] {
+export function listSetAside(disk: Disk, directories: DataDirectories): SetAsideLineage[] {
+  return runNow(listSetAsideJob(disk, directories))
+}
+
+export function* listSetAsideJob(disk: Disk, { dataDir, dataLogDir }: DataDirectories): DiskJob<SetAsideLineage[]> {
+  const withData = new Set<string>()
   const found = new Map<string, string[]>()
   for (const base of new Set([dataDir, dataLogDir])) {
     for (const position of ['beside', 'inside'] as const) {
       const root = rootOf(base, position)
-      if (!disk.exists(root)) continue
-      for (const name of readEach(disk.list(root), (each) => (isReadableFolder(disk, `${root}/${each}`) ? [each] : [])))
+      if (!(yield* ask(disk, 'exists', root))) continue
+      for (const name of yield* ask(disk, 'list', root)) {
+        const files = yield* fileNamesIn(disk, `${root}/${name}`)
+        if (files === null) continue
         found.set(name, [...(found.get(name) ?? []), `${root}/${name}`])
+        if (files.some((file) => !METADATA_NAME.test(file))) withData.add(name)
+      }
     }
   }
   const histories: SetAsideLineage[] = []
   for (const [name, paths] of found) {
     const createdMs = createdOf(name)
-    if (createdMs !== null) histories.push({ name, createdMs, paths })
+    if (createdMs !== null) histories.push({ name, createdMs, paths, hasData: withData.has(name) })
   }
   return histories.sort((a, b) => a.createdMs - b.createdMs || (a.name < b.name ? -1 : 1))
 }
 
-/** False for an operator's archive or private copy of a folder, whose name may begin like the folder's. */
-function isReadableFolder(disk: Disk, path: string): boolean {
+/** Null for an operator's archive or private copy of a folder, whose name may begin like the folder's. */
+function* fileNamesIn(disk: Disk, folder: string): DiskJob<string[] | null> {
   try {
-    if (disk.list(path).includes(VERSION_DIRECTORY)) disk.list(`${path}/${VERSION_DIRECTORY}`)
-    return true
+    const names = yield* ask(disk, 'list', folder)
+    const inner = names.includes(VERSION_DIRECTORY) ? yield* ask(disk, 'list', `${folder}/${VERSION_DIRECTORY}`) : []
+    return [...names.filter((name) => name !== VERSION_DIRECTORY), ...inner]
   } catch (error) {
-    if (error instanceof DiskError && ['ENOTDIR', 'ENOENT', 'EACCES', 'EPERM'].includes(error.code)) return false
+    if (error instanceof DiskError && ['ENOTDIR', 'ENOENT', 'EACCES', 'EPERM'].includes(error.code)) return null
     throw error
   }
 }
 
 /** Like `listSetAside`, without the folders that hold no data. */
-export function listLineages(disk: Disk, directories: DataDirectories): SetAsideLineage[] {
-  return readEach(listSetAside(disk, directories), (history) => (holdsLineage(disk, history) ? [history] : []))
-}
-
-/** False if no log or snapshot has been moved into the folder yet. */
-export function holdsLineage(disk: Disk, history: SetAsideLineage): boolean {
-  return !contentsOf(disk, history).files.every((path) =>
-    /\/(README\.txt|acceptedEpoch|currentEpoch|historyId)(\.tmp)?$/.test(path),
-  )
+export function* listLineages(disk: Disk, directories: DataDirectories): DiskJob<SetAsideLineage[]> {
+  return (yield* listSetAsideJob(disk, directories)).filter(({ hasData }) => hasData)
 }
 
 /** Lists the files and directories of a folder. Removing the files and then the directories, in order, deletes the folder. */
-export function contentsOf(disk: Disk, { paths }: SetAsideLineage): { readonly files: string[]; readonly directories: string[] } {
+export function* contentsOf(
+  disk: Disk,
+  { paths }: SetAsideLineage,
+): DiskJob<{ readonly files: string[]; readonly directories: string[] }> {
   const files: string[] = []
   const directories: string[] = []
   for (const path of paths) {
     const version = `${path}/${VERSION_DIRECTORY}`
-    if (disk.exists(version)) {
-      for (const name of disk.list(version).sort()) files.push(`${version}/${name}`)
+    if (yield* ask(disk, 'exists', version)) {
+      for (const name of (yield* ask(disk, 'list', version)).sort()) files.push(`${version}/${name}`)
       directories.push(version)
     }
-    for (const name of disk.list(path).sort()) if (name !== VERSION_DIRECTORY) files.push(`${path}/${name}`)
+    for (const name of (yield* ask(disk, 'list', path)).sort()) if (name !== VERSION_DIRECTORY) files.push(`${path}/${name}`)
     directories.push(path)
   }
   return { files, directories }

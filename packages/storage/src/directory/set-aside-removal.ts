@@ -3,8 +3,8 @@
 
 import { DiskError } from '../disk/disk.ts'
 import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
+import { asOneCall } from '../disk/disk-queue.ts'
 import { allocatedBytesOf } from '../disk/free-bytes.ts'
-import { readLater } from '../disk/read-later.ts'
 import { readEarlierParts } from './earlier-lineage.ts'
 import { type HistoryStore, nameOfOpenFolder } from './lineage-change.ts'
 import type { PurgeResult } from './purge.ts'
@@ -32,13 +32,13 @@ export function removeExpiredHistory(options: ExpiryOptions): PurgeResult {
 
 export function* removeExpired(options: ExpiryOptions): DiskJob<PurgeResult> {
   const { disk, directories, clock, logger, retainDays, historyRetainHours = 0, onRemove } = options
-  const earlier = new Set((yield* readLater(disk, (known) => readEarlierParts(known, directories))).map(({ name }) => name))
+  const earlier = new Set((yield* asOneCall(readEarlierParts(disk, directories))).map(({ name }) => name))
   const removed: string[] = []
   const failed: { path: string; error: DiskError }[] = []
-  for (const history of yield* readLater(disk, (known) => removable({ ...options, disk: known }))) {
+  for (const history of yield* asOneCall(removable(options))) {
     const days = Math.max(retainDays, earlier.has(history.name) ? historyRetainHours / 24 : 0)
     if (clock.nowMs() - history.createdMs < days * DAY_MS) continue
-    const { files, directories: emptied } = yield* readLater(disk, (known) => contentsOf(known, history))
+    const { files, directories: emptied } = yield* asOneCall(contentsOf(disk, history))
     for (const path of [...files, ...emptied]) {
       try {
         if (files.includes(path)) onRemove?.(path)
@@ -66,7 +66,7 @@ export function* removeExpired(options: ExpiryOptions): DiskJob<PurgeResult> {
 export function makeRoom(store: HistoryStore, base: string): boolean {
   const { disk, logger } = store
   for (const history of expendable(store)) {
-    const { files, directories } = contentsOf(disk, history)
+    const { files, directories } = runNow(contentsOf(disk, history))
     const freedBytes = files.filter((path) => path.startsWith(`${base}/`)).reduce((sum, path) => sum + disk.size(path), 0)
     if (freedBytes === 0) continue
     logger.warn(
@@ -88,17 +88,17 @@ export function makeRoom(store: HistoryStore, base: string): boolean {
 export function removableBytes(store: HistoryStore, base: string): number {
   const { disk } = store
   return expendable(store)
-    .flatMap((history) => contentsOf(disk, history).files)
+    .flatMap((history) => runNow(contentsOf(disk, history)).files)
     .filter((path) => path.startsWith(`${base}/`))
     .reduce((sum, path) => sum + allocatedBytesOf(disk, path), 0)
 }
 
 function expendable(store: HistoryStore): SetAsideLineage[] {
-  return removable(store).filter(({ name }) => ![SAVED, SWAPPED].some((word) => name.includes(`-${word}`)))
+  return runNow(removable(store)).filter(({ name }) => ![SAVED, SWAPPED].some((word) => name.includes(`-${word}`)))
 }
 
 /** The folders that may be removed, oldest first. Excludes the target of a change in progress. */
-function removable({ disk, directories }: HistoryStore): SetAsideLineage[] {
-  const open = nameOfOpenFolder(disk, directories)
-  return listLineages(disk, directories).filter(({ name }) => name !== open)
+function* removable({ disk, directories }: HistoryStore): DiskJob<SetAsideLineage[]> {
+  const open = yield* nameOfOpenFolder(disk, directories)
+  return (yield* listLineages(disk, directories)).filter(({ name }) => name !== open)
 }

@@ -3,6 +3,7 @@
 import { assert } from '@tskeeper/core'
 import { hexText, isEpochStart, isSuccessor } from '@tskeeper/protocol/basics'
 import type { Disk, DiskFile } from '../disk/disk.ts'
+import { runNow } from '../disk/disk-job.ts'
 import { LOG_PREFIX, listStoredFiles, logName, SNAPSHOT_PREFIX, type StoredFile, stagedName } from '../disk/file-names.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
 import { EpochGaps } from '../log/epoch-gaps.ts'
@@ -79,7 +80,7 @@ function overrunningSnapshots(
   const overrunning: StoredFile[] = []
   let base: StoredFile | null = null
   for (const file of snapshots.toReversed()) {
-    const end = recordedEndOf(disk, file)
+    const end = runNow(recordedEndOf(disk, file))
     if (end === null) {
       // A server writes one snapshot at a time, so this one had ended when a later one began.
       const isBounded = appliedZxid <= zxid || (base !== null && file.zxid < base.zxid)
@@ -114,7 +115,7 @@ function areLogsWhole(
       while (reader.next()) {
         const { zxid: next, offset } = reader
         if (next <= previous) continue
-        if (!isSuccessor(previous, next) || !gaps.areJoined(previous, next, offset === LOG_HEADER_SIZE)) return false
+        if (!isSuccessor(previous, next) || !runNow(gaps.areJoined(previous, next, offset === LOG_HEADER_SIZE))) return false
         if (next >= zxid) return true
         previous = next
       }
@@ -123,7 +124,7 @@ function areLogsWhole(
     if (verdict !== null) return orThrow(verdict)
   }
   // The start of an epoch is in no log.
-  return isEpochStart(zxid) && gaps.areJoined(previous, givenUp.zxid + 1, true)
+  return isEpochStart(zxid) && runNow(gaps.areJoined(previous, givenUp.zxid + 1, true))
 }
 
 /** The byte range of a log's entries after some zxid, and the zxid of the first of them. */

@@ -10,9 +10,10 @@
 
 import { epochOf, isEpochStart } from '@tskeeper/protocol/basics'
 import type { Disk } from '../disk/disk.ts'
+import { type DiskJob } from '../disk/disk-job.ts'
 import { listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
-import { isPlausibleSnapshot } from '../snapshot/snapshot-format.ts'
-import { lastTransactionOf } from '../snapshot/snapshot-tail.ts'
+import { isPlausibleSnapshotJob } from '../snapshot/snapshot-format.ts'
+import { lastTransactionJob } from '../snapshot/snapshot-tail.ts'
 
 /** `sound`: no transaction is missing. `gap`: some are missing. `unknown`: the snapshots give no evidence. */
 export type GapVerdict = 'sound' | 'gap' | 'unknown'
@@ -22,7 +23,7 @@ export class EpochGaps {
   private readonly snapshots: readonly StoredFile[]
   private readonly loggedZxids: readonly number[]
 
-  /** `loggedZxids` are transactions that the server is known to have had. */
+  /** `loggedZxids` are transactions that the server is known to have had. Blocks unless it is given the `snapshots`. */
   constructor(disk: Disk, snapshotDirectory: string, loggedZxids: readonly number[] = [], snapshots?: readonly StoredFile[]) {
     this.loggedZxids = loggedZxids
     this.disk = disk
@@ -30,13 +31,13 @@ export class EpochGaps {
   }
 
   /** Checks for missing transactions between two adjacent log entries. */
-  between(previous: number, next: number): GapVerdict {
+  *between(previous: number, next: number): DiskJob<GapVerdict> {
     if (epochOf(previous) === epochOf(next)) return 'sound'
     if (this.loggedZxids.some((zxid) => previous < zxid && zxid < next)) return 'gap'
     let verdict: GapVerdict = 'sound'
     for (const snapshot of this.snapshots) {
-      if (snapshot.zxid <= previous || snapshot.zxid >= next || !isPlausibleSnapshot(this.disk, snapshot)) continue
-      const found = this.before(previous, snapshot)
+      if (snapshot.zxid <= previous || snapshot.zxid >= next || !(yield* isPlausibleSnapshotJob(this.disk, snapshot))) continue
+      const found = yield* this.before(previous, snapshot)
       if (found === 'gap') return 'gap'
       if (found === 'unknown') verdict = 'unknown'
     }
@@ -44,23 +45,23 @@ export class EpochGaps {
   }
 
   /** Whether it is certain that no end of an epoch is missing between two adjacent entries. */
-  areJoined(previous: number, next: number, isNewFile: boolean): boolean {
-    if (isNewFile && epochOf(previous) !== epochOf(next) && !this.isKnownEnd(previous, next)) return false
-    return this.between(previous, next) === 'sound'
+  *areJoined(previous: number, next: number, isNewFile: boolean): DiskJob<boolean> {
+    if (isNewFile && epochOf(previous) !== epochOf(next) && !(yield* this.isKnownEnd(previous, next))) return false
+    return (yield* this.between(previous, next)) === 'sound'
   }
 
   /** Whether `previous` is known to be the last transaction before the epoch of `next`, so that a log may end with it. */
-  private isKnownEnd(previous: number, next: number): boolean {
+  private *isKnownEnd(previous: number, next: number): DiskJob<boolean> {
     if ((previous === 0 && epochOf(next) === 1) || this.loggedZxids.includes(previous)) return true
-    return this.snapshots.some(
-      (file) => previous < file.zxid && file.zxid < next && lastTransactionOf(this.disk, file) === previous,
-    )
+    for (const file of this.snapshots)
+      if (previous < file.zxid && file.zxid < next && (yield* lastTransactionJob(this.disk, file)) === previous) return true
+    return false
   }
 
   /** Checks whether the snapshot contains a transaction after `previous`. */
-  private before(previous: number, snapshot: StoredFile): GapVerdict {
+  private *before(previous: number, snapshot: StoredFile): DiskJob<GapVerdict> {
     if (!isEpochStart(snapshot.zxid)) return 'gap'
-    const last = lastTransactionOf(this.disk, snapshot)
+    const last = yield* lastTransactionJob(this.disk, snapshot)
     if (last === null) return 'unknown'
     // Some of our releases wrote the epoch's start into the digest section, instead of the last transaction. That is not a gap,
     // because those releases removed the older logs when they received a leader's snapshot.

@@ -5,6 +5,7 @@
 import { bareHexText, epochOf, hexText, isSuccessor, type Logger } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import { type Disk, errorCodeOf } from '../disk/disk.ts'
+import { runNow } from '../disk/disk-job.ts'
 import { LOG_PREFIX, listStoredFiles, type StoredFile } from '../disk/file-names.ts'
 import { CorruptLogError, LogGapError, REMEDY_FOR_DAMAGE } from './corrupt-log-error.ts'
 import type { EpochGaps } from './epoch-gaps.ts'
@@ -152,8 +153,9 @@ export class LogReading {
       return
     }
     if (zxid !== this.lastZxid + 1) {
+      const { epochGaps } = this.options
       if (!isSuccessor(this.lastZxid, zxid)) this.checkStart(reader)
-      else if (this.options.epochGaps?.between(this.lastZxid, zxid) === 'gap') throw this.gap(reader)
+      else if (epochGaps !== undefined && runNow(epochGaps.between(this.lastZxid, zxid)) === 'gap') throw this.gap(reader)
     }
     if (this.ends.length > 0) this.dismissEnds(zxid)
     this.lastZxid = zxid

@@ -2,7 +2,9 @@
 
 import { bareHexText } from '@tskeeper/protocol/basics'
 import type { Disk, DiskFile } from '../disk/disk.ts'
+import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
 import { listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
+import { readRange, withFile } from '../disk/read-file.ts'
 import { SNAPPY_MAGIC } from './snappy-frames.ts'
 
 /** The compression of a snapshot. Its checksums always cover the uncompressed bytes. */
@@ -33,19 +35,16 @@ export function formatOfName(name: string): SnapshotFormat {
 
 /** A quick check that returns false for a file that cannot be a complete snapshot. A file that passes may still be damaged. */
 export function isPlausibleSnapshot(disk: Disk, file: StoredFile): boolean {
-  const handle = disk.open(file.path, 'read')
-  try {
-    switch (formatOfName(file.name)) {
-      case 'gz':
-        return hasBytesAt(handle, 0, GZIP_MAGIC)
-      case 'snappy':
-        return hasBytesAt(handle, 0, SNAPPY_MAGIC)
-      case 'plain':
-        return handle.size() >= PLAIN_SIZE_MIN && hasBytesAt(handle, handle.size() - SEAL_END.length, SEAL_END)
-    }
-  } finally {
-    handle.close()
-  }
+  return runNow(isPlausibleSnapshotJob(disk, file))
+}
+
+export function* isPlausibleSnapshotJob(disk: Disk, file: StoredFile): DiskJob<boolean> {
+  const format = formatOfName(file.name)
+  return yield* withFile(disk, file.path, function* (handle) {
+    if (format !== 'plain') return yield* hasBytesAt(handle, 0, format === 'gz' ? GZIP_MAGIC : SNAPPY_MAGIC)
+    const size = yield* ask(handle, 'size')
+    return size >= PLAIN_SIZE_MIN && (yield* hasBytesAt(handle, size - SEAL_END.length, SEAL_END))
+  })
 }
 
 /** The newest `count` snapshots that pass `isPlausibleSnapshot`, newest first. */
@@ -58,8 +57,7 @@ export function listPlausibleSnapshots(disk: Disk, directory: string, count: num
   return found
 }
 
-function hasBytesAt(file: DiskFile, position: number, expected: readonly number[]): boolean {
-  const bytes = new Uint8Array(expected.length)
-  if (file.read(bytes, 0, bytes.length, position) < bytes.length) return false
+function* hasBytesAt(file: DiskFile, position: number, expected: readonly number[]): DiskJob<boolean> {
+  const bytes = yield* readRange(file, position, expected.length)
   return expected.every((byte, i) => bytes[i] === byte)
 }

@@ -4,7 +4,9 @@
 import { numberAt } from '@tskeeper/protocol/basics'
 import { DIGEST_VERSION } from '@tskeeper/protocol/server'
 import type { Disk } from '../disk/disk.ts'
+import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
 import type { StoredFile } from '../disk/file-names.ts'
+import { readRange, withFile } from '../disk/read-file.ts'
 import { formatOfName } from './snapshot-format.ts'
 import { LAST_ZXID_SIZE, SEAL_SIZE } from './snapshot-parser.ts'
 
@@ -14,7 +16,11 @@ const TAIL_SIZE = 3 * SEAL_SIZE + DIGEST_SIZE + LAST_ZXID_SIZE
 
 /** The zxid in the digest section. Null if there is no such section, its zxid is 0, or the file is compressed. */
 export function lastTransactionOf(disk: Disk, file: StoredFile): number | null {
-  const tail = readTail(disk, file)
+  return runNow(lastTransactionJob(disk, file))
+}
+
+export function* lastTransactionJob(disk: Disk, file: StoredFile): DiskJob<number | null> {
+  const tail = yield* readTail(disk, file)
   const zxid = tail === null ? null : digestZxidIn(tail)
   return zxid !== null && zxid > 0 ? zxid : null
 }
@@ -23,22 +29,19 @@ export function lastTransactionOf(disk: Disk, file: StoredFile): number | null {
  * The zxid after which the snapshot holds no change. Null if the file is compressed, or has neither of the two sections that record
  * it. 0 means that the server had applied nothing since it loaded its tree, so the zxid in the name is the end.
  */
-export function recordedEndOf(disk: Disk, file: StoredFile): number | null {
-  const tail = readTail(disk, file)
+export function* recordedEndOf(disk: Disk, file: StoredFile): DiskJob<number | null> {
+  const tail = yield* readTail(disk, file)
   return tail === null ? null : (digestZxidIn(tail) ?? lastZxidIn(tail))
 }
 
-function readTail(disk: Disk, { name, path }: StoredFile): DataView | null {
+function* readTail(disk: Disk, { name, path }: StoredFile): DiskJob<DataView | null> {
   if (formatOfName(name) !== 'plain') return null
-  const bytes = new Uint8Array(TAIL_SIZE)
-  const file = disk.open(path, 'read')
-  try {
-    const position = file.size() - bytes.length
-    if (position < 0 || file.read(bytes, 0, bytes.length, position) < bytes.length) return null
-  } finally {
-    file.close()
-  }
-  return new DataView(bytes.buffer)
+  return yield* withFile(disk, path, function* (file) {
+    const position = (yield* ask(file, 'size')) - TAIL_SIZE
+    if (position < 0) return null
+    const bytes = yield* readRange(file, position, TAIL_SIZE)
+    return bytes.length < TAIL_SIZE ? null : new DataView(bytes.buffer)
+  })
 }
 
 /** Tries the layout with the last-zxid section (Apache's 3.9 and later), then the layout without it. */

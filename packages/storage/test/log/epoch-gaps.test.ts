@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { runNow } from '../../src/disk/disk-job.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { EpochGaps } from '../../src/log/epoch-gaps.ts'
 import type { SnapshotFormat } from '../../src/snapshot/snapshot-format.ts'
@@ -21,7 +22,7 @@ function putSnapshot(
 }
 
 function jointOf(disk: MemoryDisk, previous: number, next: number): string {
-  return new EpochGaps(disk, DIRECTORY).between(previous, next)
+  return runNow(new EpochGaps(disk, DIRECTORY).between(previous, next))
 }
 
 test('there is no gap without a snapshot between the two entries', () => {

@@ -3,9 +3,8 @@
 import { formatMembership } from '@tskeeper/core'
 import { listLineages } from '@tskeeper/storage/directory/set-aside-folder'
 import { type Disk, DiskError, HUNG_MS } from '@tskeeper/storage/disk/disk'
-import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
-import { freeBytesOf } from '@tskeeper/storage/disk/free-bytes'
-import { readLater } from '@tskeeper/storage/disk/read-later'
+import { ask, type DiskJob, orNull } from '@tskeeper/storage/disk/disk-job'
+import { asOneCall } from '@tskeeper/storage/disk/disk-queue'
 import { logReserveOf } from '@tskeeper/storage/snapshot/snapshot-room'
 import type { ServerConfig } from '../../../config/server-config.ts'
 import { sharedLimits } from '../../../config/shared-limits.ts'
@@ -143,32 +142,32 @@ function lastKnownDisks({ dataDir, dataLogDir }: ServerConfig, { readings }: Ser
 /** Fills in one field at a time, so that a missed deadline costs only the remaining ones. */
 function* readFiles(config: ServerConfig, disk: Disk, view: ServerView, files: Record<string, JsonValue>): DiskJob {
   files['security'] = yield* securityChecklist(config, view)
-  files['disks'] = yield* readLater(disk, (known) => disksOf(config, known))
-  const folders = yield* readLater(disk, (known) => setAsideIn(config, known))
+  const disks: JsonValue[] = []
+  for (const path of new Set([config.dataDir, config.dataLogDir])) disks.push(yield* freeSpaceOf(disk, path))
+  files['disks'] = disks
+  const folders = yield* asOneCall(setAsideIn(config, disk))
   files['set_aside'] = folders ?? []
   files['is_set_aside_read'] = folders !== null
 }
 
-/** Free bytes and inodes of each data directory; null if the system does not report them. */
-function disksOf(config: ServerConfig, disk: Disk): JsonValue {
-  const { dataDir, dataLogDir } = config
-  return [...new Set([dataDir, dataLogDir])].map((path) => {
-    const freeBytes = freeBytesOf(disk, path)
-    if (freeBytes === null) return { path, free_bytes: null, inodes: null }
-    return {
-      path,
-      free_bytes: freeBytes,
-      reserve_bytes: logReserveOf(disk.totalBytes?.(path)),
-      inodes: disk.inodes?.(path) ?? null,
-    }
-  })
+/** Free bytes and inodes of a data directory; null if the system does not report them. */
+function* freeSpaceOf(disk: Disk, path: string): DiskJob<JsonValue> {
+  const freeBytes = yield* orNull(ask(disk, 'freeBytes', path))
+  if (freeBytes === null) return { path, free_bytes: null, inodes: null }
+  return {
+    path,
+    // An in-memory disk may report Infinity.
+    free_bytes: Math.min(freeBytes, Number.MAX_SAFE_INTEGER),
+    reserve_bytes: logReserveOf(yield* ask(disk, 'totalBytes', path)),
+    inodes: (yield* ask(disk, 'inodes', path)) ?? null,
+  }
 }
 
 /** The folders with set-aside data. Null after a disk error. */
-function setAsideIn({ dataDir, dataLogDir }: ServerConfig, disk: Disk): readonly string[] | null {
+function* setAsideIn({ dataDir, dataLogDir }: ServerConfig, disk: Disk): DiskJob<readonly string[] | null> {
   const directories = { dataDir, dataLogDir, snapshotDirectory: '', logDirectory: '', initializeFiles: [] }
   try {
-    return listLineages(disk, directories).flatMap(({ paths }) => paths)
+    return (yield* listLineages(disk, directories)).flatMap(({ paths }) => paths)
   } catch (error) {
     if (error instanceof DiskError) return null
     throw error

@@ -20,7 +20,6 @@ import { ByteWriter, QuorumPacketType, writeBarePacket, writeDataPacket } from '
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { ask, type DiskJob, perform } from '@tskeeper/storage/disk/disk-job'
 import { SNAPSHOT_PREFIX, type StoredFile, storedFiles } from '@tskeeper/storage/disk/file-names'
-import { readLater } from '@tskeeper/storage/disk/read-later'
 import { EpochGaps } from '@tskeeper/storage/log/epoch-gaps'
 import { LOG_HEADER_SIZE, type LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { LogTail, type LogTailOptions } from '@tskeeper/storage/log/log-tail'
@@ -237,13 +236,8 @@ export class SyncSender implements SyncSink {
   private isVouchedFor(lastZxid: number, { zxid, offset }: LogCursor, snapshots: readonly StoredFile[]): DiskJob<boolean> {
     const { directories, disk: keeper } = this.parts.replica
     const logEnds = keeper.record.current?.logEnds
-    return readLater(this.parts.disk, (disk) =>
-      new EpochGaps(disk, directories.snapshotDirectory, logEnds, snapshots).areJoined(
-        lastZxid,
-        zxid,
-        offset === LOG_HEADER_SIZE,
-      ),
-    )
+    const gaps = new EpochGaps(this.parts.disk, directories.snapshotDirectory, logEnds, snapshots)
+    return gaps.areJoined(lastZxid, zxid, offset === LOG_HEADER_SIZE)
   }
 
   private pause(resume: () => void): void {
