@@ -6,6 +6,8 @@ export class Backlog {
   /** The characters in all names. */
   nameLength = 0
   readonly #byName = new Map<string, EntryName>()
+  /** The names that differ from their `firstName`, by that name. */
+  readonly #renamed = new Map<string, string>()
   /** `requeue` ignores keys, so several entries can have the same one. */
   readonly #byKey = new Map<string, readonly string[]>()
   readonly #ready = new SortedList(compareEntries)
@@ -26,6 +28,11 @@ export class Backlog {
 
   has(name: string): boolean {
     return this.#byName.has(name)
+  }
+
+  /** The present name of the entry with this `firstName`. */
+  currentName(firstName: string): string | undefined {
+    return this.has(firstName) ? firstName : this.#renamed.get(firstName)
   }
 
   /** All entries, in no particular order. */
@@ -62,6 +69,7 @@ export class Backlog {
     const entry = this.#byName.has(name) ? null : parseEntryName(name)
     if (entry === null) return
     this.#byName.set(name, entry)
+    if (entry.firstName !== name) this.#renamed.set(entry.firstName, name)
     this.nameLength += name.length
     ;(entry.retryAtMs === 0 ? this.#ready : this.#retries).add(entry)
     const key = keyMarkOf(name)
@@ -72,6 +80,7 @@ export class Backlog {
     const entry = this.#byName.get(name)
     if (entry === undefined) return
     this.#byName.delete(name)
+    if (this.#renamed.get(entry.firstName) === name) this.#renamed.delete(entry.firstName)
     this.nameLength -= name.length
     if (!this.#retries.delete(entry)) for (const list of this.#listsWhenDue(entry)) list.delete(entry)
     const key = keyMarkOf(name)

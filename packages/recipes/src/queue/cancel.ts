@@ -40,9 +40,9 @@ export async function cancelJobs(queue: Queue, jobs: JobSelector, signal: AbortS
   // Most jobs still have their first name, which saves reading the queue.
   const wanted = named === null ? (await read()).withKey(key) : [named.name]
   // A job that is put later with the same key must stay.
-  const firstNames = wanted.map((name) => parseEntryName(name)?.firstName)
-  const findAgain = async (): Promise<string[]> =>
-    [...(await read()).all()].filter(({ firstName }) => firstNames.includes(firstName)).map(({ name }) => name)
+  const firstNames = wanted.flatMap((name) => parseEntryName(name)?.firstName ?? [])
+  const findAgain = (): Promise<string[]> =>
+    read().then((backlog) => firstNames.flatMap((name) => backlog.currentName(name) ?? []))
   return await Changes.reported(entries, async (changes) => {
     for (let names = wanted; ; names = await findAgain()) {
       const outcomes = []

@@ -5,6 +5,7 @@ import { checks, keptData, layouts } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, ensureDirectory, markUsed } from '../line/directory.ts'
 import { asking, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { coalesce } from '../session/coalesce.ts'
 import { recheckMs } from '../session/keep-running.ts'
 import { isOutOfRoom, isSessionOver, persevere, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { watchChildren } from '../session/shared-watch.ts'
@@ -14,7 +15,7 @@ import { Claimer } from './claimer.ts'
 import { Consumer, type JobHandler, type ProcessOptions, type Slots } from './consumer.ts'
 import { type EntryName, entryKind, keyMark } from './entry-name.ts'
 import { EntryWriter } from './entry-writer.ts'
-import { type Look, Picker } from './picker.ts'
+import { type Choice, type Look, Picker } from './picker.ts'
 import { keepView, readBacklog, watchBacklog } from './queue-view.ts'
 import { claimsAround, isNearlyFull } from './room.ts'
 import type { TakenEntry } from './taken-entry.ts'
@@ -78,6 +79,8 @@ export class EntryQueue<T = never> {
   readonly #unused = new Set<string>()
   /** How many entries the next batch may have. It is small while claims fail, because of other consumers or a quota. */
   #batchMax = BATCH_MAX
+  /** Picks an entry for each of the calls of `take` and `poll` that begin together. They would otherwise all race for the first. */
+  readonly #chooseTogether = coalesce(async (signal, count) => this.#choose(await this.look(signal), count, null, signal))
 
   /** With `isRankTime`, the rank of an entry is the time from which it may be taken. */
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
@@ -223,7 +226,11 @@ export class EntryQueue<T = never> {
 
   async #tryNow(slots: Slots, signal: AbortSignal): Promise<Outcome> {
     await untilConnected(this.zk, signal)
-    return await this.#claimDue(await this.look(signal), slots, null, signal).catch(unlessSessionOver)
+    if (slots !== ONE_SLOT) return await this.#claimDue(await this.look(signal), slots, null, signal).catch(unlessSessionOver)
+    const [{ names, nextMs }, position] = await this.#chooseTogether(signal)
+    if (names.length === 0) return nextMs
+    // A call without an entry looks again, because the others may be cancelled.
+    return await this.#claim(names.slice(position, position + 1), null, null, signal).catch(unlessSessionOver)
   }
 
   async #tryInLine(slots: Slots, signal: AbortSignal): Promise<Batch | null> {
@@ -291,10 +298,25 @@ export class EntryQueue<T = never> {
 
   /** Tries once to claim the first entries that are due. */
   async #claimDue(look: Look, { free, isolation }: Slots, waiter: Waiter | null, signal: AbortSignal): Promise<Outcome> {
-    const { names: due, nextMs, hasDeferred } = this.#picker.pick(look, Math.min(free, this.#batchMax), isolation)
-    if (due.length === 0) return hasDeferred ? [] : nextMs
+    const { names, nextMs, hasDeferred } = await this.#choose(look, Math.min(free, this.#batchMax), isolation, signal)
+    if (names.length === 0) return hasDeferred ? [] : nextMs
+    return await this.#claim(names, isolation, waiter, signal)
+  }
+
+  async #choose(look: Look, count: number, isolation: Slots['isolation'], signal: AbortSignal): Promise<Choice> {
+    const choice = this.#picker.pick(look, count, isolation)
     // This saves each entry of the batch a failed transaction. The claim deals with a refusal.
-    if (look[1] === null) await this.#makeDirectory(this.#claims, signal).catch(() => signal.throwIfAborted())
+    if (choice.names.length > 0 && look[1] === null)
+      await this.#makeDirectory(this.#claims, signal).catch(() => signal.throwIfAborted())
+    return choice
+  }
+
+  async #claim(
+    due: readonly EntryName[],
+    isolation: Slots['isolation'],
+    waiter: Waiter | null,
+    signal: AbortSignal,
+  ): Promise<Batch | null> {
     const interruptions = () => Promise.all(due.map((name) => this.#claimer.interruptionsOf(name, signal)))
     const names = isolation === null ? due : isolation.admit(due, await interruptions())
     if (names.length === 0) return null

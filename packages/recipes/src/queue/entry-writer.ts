@@ -91,9 +91,9 @@ export class EntryWriter {
   readonly #entries: string
   readonly #receipts: string
   readonly #line: WaitingLine
-  readonly #pending: PendingEntry[] = []
-  /** The unsettled additions that have a key, also those whose callers have given up. */
-  readonly #keyed = new Map<Promise<unknown>, string>()
+  readonly #pending = new Set<PendingEntry>()
+  /** By key: resolves when all its additions have settled, also those whose callers have given up. */
+  readonly #keyed = new Map<string, Promise<void>>()
   /** The room below a hard count quota when it was last read. Null if unknown. */
   #room: number | null = null
   #isWriting = false
@@ -119,9 +119,14 @@ export class EntryWriter {
     writers.set(key, writer)
     for (const [other, candidate] of writers) {
       if (writers.size <= WRITERS_MAX) break
-      if (candidate.#isWriting || candidate === writer) continue
-      candidate.#retire()
+      if (candidate === writer) break
       writers.delete(other)
+      if (candidate.#isWriting) {
+        // Stop here, or each put into one of many busy queues would visit them all. The next call goes on behind this writer.
+        writers.set(other, candidate)
+        break
+      }
+      candidate.#retire()
     }
     return writer
   }
@@ -134,53 +139,61 @@ export class EntryWriter {
   async add(entry: NewEntry, signal: AbortSignal): Promise<string | null> {
     signal.throwIfAborted()
     const prefix = `_c_${makeUuid(this.#zk.runtime.random)}-${entry.key ?? ''}${entry.kind}`
-    const adding = new Promise<string | null>((resolve, reject) => {
-      this.#pending.push({ ...entry, prefix, signal, resolve, reject })
-      if (!this.#isWriting) void this.#writePending()
-    })
-    if (entry.key !== null) {
-      this.#keyed.set(adding, entry.key)
-      void Promise.allSettled([adding]).then(() => this.#keyed.delete(adding))
+    let pending!: PendingEntry
+    const adding = new Promise<string | null>((resolve, reject) => (pending = { ...entry, prefix, signal, resolve, reject }))
+    this.#pending.add(pending)
+    if (!this.#isWriting) void this.#writePending()
+    const { key } = entry
+    if (key !== null) {
+      const settled: Promise<void> = Promise.allSettled([this.settled(key), adding]).then(() => {
+        if (this.#keyed.get(key) === settled) this.#keyed.delete(key)
+      })
+      this.#keyed.set(key, settled)
     }
     try {
       return await unlessAborted(signal, adding)
     } catch (error) {
       if (!signal.aborted) throw error
-      const index = this.#pending.findIndex((pending) => pending.prefix === prefix)
-      if (index < 0) throw asUncertain(error, this.#entries)
-      this.#pending.splice(index, 1)[0]?.resolve(null)
+      if (!this.#pending.delete(pending)) throw asUncertain(error, this.#entries)
+      pending.resolve(null)
       throw error
     }
   }
 
   /** Resolves when no earlier call can still add an entry with this `keyMark`. */
   settled(key: string): Promise<unknown> {
-    return Promise.allSettled([...this.#keyed].filter(([, other]) => other === key).map(([adding]) => adding))
+    return this.#keyed.get(key) ?? Promise.resolve()
   }
 
   /** Never rejects. Each entry's outcome goes to its own promise. */
   async #writePending(): Promise<void> {
     this.#isWriting = true
-    while (this.#pending.length > 0) {
-      const countMax = Math.min(this.#pending.length, BATCH_ENTRIES_MAX)
+    while (this.#pending.size > 0) {
+      const countMax = Math.min(this.#pending.size, BATCH_ENTRIES_MAX)
       const reading = roomBelow(this.#zk, this.#path)
       const room = (this.#room ?? 0) < NEAR_QUOTA ? await reading : this.#room
       this.#room = room
       const spare = spareNodes(room)
       const refusal = room !== null && spare < 0 ? await this.#refusal(room) : null
       const share = Math.max(1, Math.floor(spare / PRODUCERS_MAX))
-      const batch = this.#takeBatch(refusal === null ? Math.min(countMax, share) : countMax)
-      try {
-        const paths = await (refusal === null ? this.#write(batch) : this.#refuse(batch, refusal))
-        for (const [index, entry] of batch.entries()) entry.resolve(paths[index] ?? null)
-        // One entry in 10,000 has such a number, however many producers there are.
-        if (paths.some((path) => path?.endsWith('9999'))) this.#checkLength()
-      } catch (error) {
-        for (const entry of batch) entry.reject(error)
-      }
+      await this.#settle(this.#takeBatch(refusal === null ? Math.min(countMax, share) : countMax), refusal)
       this.#room = await reading
     }
     this.#isWriting = false
+  }
+
+  async #settle(batch: readonly PendingEntry[], refusal: unknown): Promise<void> {
+    try {
+      const paths = await (refusal === null ? this.#write(batch) : this.#refuse(batch, refusal))
+      for (const [index, entry] of batch.entries()) entry.resolve(paths[index] ?? null)
+      // One entry in 10,000 has such a number, however many producers there are.
+      if (paths.some((path) => path?.endsWith('9999'))) this.#checkLength()
+    } catch (error) {
+      // An invalid ACL, or a permission that only keys need, must not fail the other entries.
+      const runs = error !== refusal && isZooKeeperError(error) && !error.mayHaveBeenApplied ? uniformRuns(batch) : []
+      if (runs.length > 1) for (const run of runs) await this.#settle(run, refusal)
+      else for (const entry of batch) entry.reject(error)
+    }
   }
 
   #checkLength(): void {
@@ -202,17 +215,16 @@ export class EntryWriter {
     throw refusal
   }
 
-  /** Takes the next batch. Its entries share one ACL, so that a refused ACL does not fail entries with another. All or none have keys. */
   #takeBatch(countMax: number): PendingEntry[] {
-    const [first] = this.#pending
-    let count = 0
-    for (let byteCount = 0; count < countMax; count += 1) {
-      const entry = this.#pending[count]
-      if (entry === undefined || entry.acl !== first?.acl || (entry.key === null) !== (first.key === null)) break
+    const batch: PendingEntry[] = []
+    let byteCount = 0
+    for (const entry of this.#pending) {
       byteCount += byteCountMax(entry.data)
-      if (count > 0 && byteCount > BATCH_BYTES_MAX) break
+      if (batch.length === countMax || (batch.length > 0 && byteCount > BATCH_BYTES_MAX)) break
+      batch.push(entry)
+      this.#pending.delete(entry)
     }
-    return this.#pending.splice(0, count)
+    return batch
   }
 
   async #write(batch: readonly PendingEntry[]): Promise<(string | null)[]> {
@@ -250,8 +262,9 @@ export class EntryWriter {
   }
 
   /** Lines up behind the other producers with keys. Without the room or the permissions for a place, it only pauses. */
-  async #untilTurn([first]: readonly PendingEntry[]): Promise<Waiter | null> {
-    if (first === undefined || first.key === null) return null
+  async #untilTurn(batch: readonly PendingEntry[]): Promise<Waiter | null> {
+    const first = batch.find(({ key }) => key !== null)
+    if (first === undefined) return null
     // The plan takes two round trips. Turns that overlapped more would leave no gap for producers of earlier releases.
     const errand = { acl: first.acl, stayRoundTrips: 1.6, hasWork: async () => true }
     const mayJoin = (this.#room ?? 0) >= NEAR_QUOTA && !this.#line.hasLeftovers
@@ -273,7 +286,7 @@ export class EntryWriter {
 
   /** Leaves out the entries whose keys are in the queue, or earlier in the batch. */
   async #plan(batch: readonly PendingEntry[]): Promise<Plan> {
-    if (batch[0]?.key === null) return { added: batch, present: new Map(), keysVersion: null }
+    if (batch.every(({ key }) => key === null)) return { added: batch, present: new Map(), keysVersion: null }
     // Without `sync`, a server that lags could still list a finished entry, and the new job would be lost.
     const [, stat] = await persevereAcrossSessions(this.#zk, null, () =>
       Promise.all([this.#zk.sync(this.#receipts), this.#zk.exists(this.#receipts)]),
@@ -284,7 +297,8 @@ export class EntryWriter {
       const [name] = backlog.withKey(key ?? '')
       if (name !== undefined) present.set(key, childPath(this.#entries, name))
     }
-    const added = batch.filter((entry) => !present.has(entry.key) && entry === batch.find(({ key }) => key === entry.key))
+    const keys = new Set(present.keys())
+    const added = batch.filter(({ key }) => key === null || (!keys.has(key) && keys.add(key)))
     return { added, present, keysVersion: stat?.version ?? 0 }
   }
 
@@ -335,7 +349,19 @@ export class EntryWriter {
 /** The path for each entry of a batch. `paths` are those of `plan.added`. A duplicate gets the path of the entry with its key. */
 function pathsOf(batch: readonly PendingEntry[], plan: Plan, paths: readonly (string | null)[]): (string | null)[] {
   if (plan.keysVersion === null) return [...paths]
-  return batch.map(({ key }) => plan.present.get(key) ?? paths[plan.added.findIndex((entry) => entry.key === key)] ?? null)
+  const added = new Map(plan.added.map((entry, index) => [entry.key ?? entry, paths[index]]))
+  return batch.map((entry) => plan.present.get(entry.key) ?? added.get(entry.key ?? entry) ?? null)
+}
+
+/** Splits a batch wherever the ACL changes, and between entries with and without a key. */
+function uniformRuns(batch: readonly PendingEntry[]): PendingEntry[][] {
+  const runs: PendingEntry[][] = []
+  for (const [index, entry] of batch.entries()) {
+    const previous = batch[index - 1]
+    if (entry.acl === previous?.acl && (entry.key === null) === (previous.key === null)) runs.at(-1)?.push(entry)
+    else runs.push([entry])
+  }
+  return runs
 }
 
 /** Whether a transaction failed because another client has added a key meanwhile. */

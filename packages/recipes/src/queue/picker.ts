@@ -15,7 +15,7 @@ const TURNS_MAX = 1_000
 /** The entries of a queue, and the names of the claimed ones. Those are null if their directory is missing. */
 export type Look = readonly [backlog: Backlog, claims: readonly string[] | null]
 
-interface Choice {
+export interface Choice {
   readonly names: readonly EntryName[]
   /** Without names: when the next entry is due, or infinity. */
   readonly nextMs: number

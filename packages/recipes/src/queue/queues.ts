@@ -12,6 +12,7 @@ import {
   waitingWith,
 } from '../arguments.ts'
 import { asking, type WaitOptions } from '../session/cancellation.ts'
+import { coalesce } from '../session/coalesce.ts'
 import { type JobSelector } from './cancel.ts'
 import { type JobHandler, PROCESS_OPTIONS, type ProcessOptions } from './consumer.ts'
 import { RANK_MAX } from './entry-name.ts'
@@ -113,6 +114,8 @@ let entriesOf: <T>(queue: Queue<T>) => EntryQueue<T>
 abstract class Queue<T> implements TakeSide {
   readonly path: string
   readonly #entries: EntryQueue<T>
+  /** Counting visits every job. */
+  readonly #countJobs = coalesce((signal) => countJobs(this.#entries, signal))
 
   static {
     entriesOf = (queue) => queue.#entries
@@ -178,7 +181,9 @@ abstract class Queue<T> implements TakeSide {
 
   /** Counts the waiting, running, delayed and failed jobs. This client's clock decides which are due. */
   jobCounts(options?: PollOptions): Promise<JobCounts> {
-    return asking(clientOf(this), `counting the jobs of ${this.path}`, options, (signal) => countJobs(this.#entries, signal))
+    return asking(clientOf(this), `counting the jobs of ${this.path}`, options, (signal) =>
+      this.#countJobs(signal).then(([counts]) => ({ ...counts })),
+    )
   }
 
   take(options?: WaitOptions): Promise<TakenEntry> {

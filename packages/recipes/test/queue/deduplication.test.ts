@@ -1,4 +1,4 @@
-import { decodeText } from '@tskeeper/client'
+import { CREATOR_ALL_ACL, decodeText, Perm } from '@tskeeper/client'
 import { expect, test } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue } from '../../src/index.ts'
 import { Opcode, World } from '../support/test-world.ts'
@@ -42,6 +42,31 @@ test.each(['reply', 'request'])('a lost %s adds one entry, also if a rival puts 
   const loss = lost === 'reply' ? world.proxy.loseReplyTo(Opcode.multi) : world.proxy.loseRequest(Opcode.multi)
   const [mine, theirs] = await Promise.all([queue.put('job', KEY), loss.then(() => rival.put('job', KEY))])
   expect([mine, await queue.size()]).toEqual([theirs, 2])
+})
+
+test.each([false, true])('a batch with and without keys keeps its order and its paths; lost reply: %s', async (isLost) => {
+  await using world = await World.start()
+  const zk = await world.proxied()
+  const queue = new FifoQueue(zk, PATH)
+  await queue.put('old', { deduplicationKey: 'a' })
+  const put = (key: string, index: number) => queue.put(String(index), key === '-' ? {} : { deduplicationKey: key })
+  // The first call leaves alone, and needs no transaction.
+  const [paths] = await Promise.all([Promise.all('a-b-ab-c'.split('').map(put)), isLost && world.proxy.loseReplyTo(Opcode.multi)])
+  const texts = await Promise.all(paths.map(async (path) => decodeText((await zk.get(path ?? '')).data)))
+  expect(texts.join(' ')).toBe('old 1 2 3 old 2 6 7')
+  const entries = await Promise.all(paths.map(() => queue.poll()))
+  expect(entries.map((entry) => entry && decodeText(entry.data))).toEqual(['old', '1', '2', '3', '6', '7', null, null])
+})
+
+test('a refused key or ACL does not fail the other entries of its batch', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const [queue, invalid] = [new FifoQueue(zk, PATH), new FifoQueue(zk, PATH, { acl: CREATOR_ALL_ACL })]
+  await queue.put('job')
+  await zk.setAcl(`${PATH}/receipts`, [{ scheme: 'world', id: 'anyone', perms: Perm.all & ~Perm.write }])
+  const puts = [queue.put('a'), queue.put('b'), queue.put('c', KEY), queue.put('d'), invalid.put('e'), queue.put('f')]
+  const outcomes = (await Promise.allSettled(puts)).map((put) => (put.status === 'rejected' ? put.reason.code : 'OK'))
+  expect([outcomes.join(' '), await queue.size()]).toEqual(['OK OK NO_AUTH OK INVALID_ACL OK', 5])
 })
 
 test('odd keys are distinct, and do not disturb the order, retries or failures', async () => {

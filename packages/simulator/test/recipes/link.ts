@@ -8,6 +8,8 @@ const PING = 11
 export class Link implements Transport {
   /** Runs before a request leaves. Of several pings in a row only the first counts: it stands for the idle client. */
   onRequest: (opcode: number) => void = () => {}
+  /** The traffic in both directions. */
+  byteCount = 0
   replyDelayMs = 0
   dropsReplies = false
   dropsRequests = false
@@ -50,6 +52,7 @@ export class Link implements Transport {
         tell()
       },
       onData: (bytes, view, length) => {
+        this.byteCount += length
         if (this.dropsReplies) return
         if (this.replyDelayMs === 0) return handler.onData(bytes, view, length)
         const copy = new Uint8Array(bytes.subarray(0, length))
@@ -64,6 +67,7 @@ export class Link implements Transport {
         connection.destroy()
       },
       write: (bytes, length) => {
+        this.byteCount += length
         const all = Buffer.from(bytes.subarray(0, length))
         for (let at = 0; at < length; hasGreeted = true) {
           const frame = all.subarray(at, at + 4 + all.readInt32BE(at))
