@@ -82,24 +82,24 @@ function answerOf(worker: ChildProcess): Promise<number> {
   })
 }
 
-/** The median of `run`, after some runs in which V8 compiles the code and the client lists the queue. */
-async function median(repeats: number, run: () => Promise<number>): Promise<number> {
-  const rates: number[] = []
-  for (let count = 0; count < WARM_UP_RUNS + repeats; count++) rates.push(await run())
-  return spreadOf(rates.slice(WARM_UP_RUNS))?.median ?? 0
+/** The median of each measurement, after some runs in which V8 compiles the code. They alternate, because a host's speed drifts. */
+async function medians(repeats: number, ...runs: (() => Promise<number>)[]): Promise<number[]> {
+  const rates = runs.map((): number[] => [])
+  for (let count = 0; count < WARM_UP_RUNS + repeats; count++)
+    for (const [index, run] of runs.entries()) rates[index]?.push(await run())
+  return rates.map((all) => spreadOf(all.slice(WARM_UP_RUNS))?.median ?? 0)
 }
 
-/** Jobs per second. The clock starts at the 200th job, which leaves out the start of the workers. */
-async function processRate(
-  place: Place,
-  count: number,
-  repeats: number,
-  fill: (count: number) => Promise<unknown>,
-): Promise<number> {
+interface Workers extends AsyncDisposable {
+  /** Jobs per second. The clock starts at the 200th job, which leaves out the start of the workers. */
+  readonly run: () => Promise<number>
+}
+
+async function startWorkers(place: Place, count: number, fill: (count: number) => Promise<unknown>): Promise<Workers> {
   const workers = Array.from({ length: count }, () => fork(process.argv[1] ?? '', [JSON.stringify(place)]))
-  try {
-    await Promise.all(workers.map(answerOf))
-    return await median(repeats, async () => {
+  await Promise.all(workers.map(answerOf))
+  return {
+    async run() {
       await fill(RUN_JOBS)
       const times: number[] = []
       let finish = (): void => {}
@@ -111,13 +111,14 @@ async function processRate(
       const done = (await Promise.all(workers.map(answerOf))).reduce((sum, each) => sum + each)
       await fill(done - RUN_JOBS)
       return (RUN_JOBS * 1_000) / ((times[9 + RUN_JOBS / 20] ?? 0) - (times[9] ?? 0))
-    })
-  } finally {
-    for (const worker of workers) worker.kill()
+    },
+    async [Symbol.asyncDispose]() {
+      for (const worker of workers) worker.kill()
+    },
   }
 }
 
-async function ourRates(port: number, backlog: number, repeats: number): Promise<number[]> {
+async function ourRates(port: number, backlog: number, repeats: number, bullmq: string | undefined): Promise<number[]> {
   await using zk = await connect(`127.0.0.1:${port}`)
   const place = { port, name: `queue-${backlog}`, bullmq: null }
   const queue = new FifoQueue(zk, `/${place.name}`)
@@ -125,7 +126,7 @@ async function ourRates(port: number, backlog: number, repeats: number): Promise
   await fill(backlog)
   let key = 0
   const putRate = (hasKeys: boolean) =>
-    median(repeats, async () => {
+    medians(repeats, async () => {
       const [beganMs, paths] = [performance.now(), [] as (string | null)[]]
       const produce = async (): Promise<void> => {
         while (paths.length < RUN_JOBS) paths.push(await queue.put(JOB, hasKeys ? { deduplicationKey: String(key++) } : {}))
@@ -135,10 +136,15 @@ async function ourRates(port: number, backlog: number, repeats: number): Promise
       await Promise.all(paths.map((path) => zk.delete(path ?? '')))
       return rate
     })
-  const rates = [await putRate(false), await putRate(true)]
+  const rates = [await putRate(false), await putRate(true)].flat()
   // This client would otherwise follow the workers.
   await zk.removeWatches(`${queue.path}/entries`).catch(() => undefined)
-  for (const count of [1, WORKERS]) rates.push(await processRate(place, count, repeats, fill))
+  const rateOf = async (count: number, folder?: string): Promise<number[]> => {
+    await using ours = await startWorkers(place, count, fill)
+    return await (folder === undefined ? medians(repeats, ours.run) : bullmqRate(folder, backlog, repeats, ours))
+  }
+  const [single = 0, ...theirs] = await rateOf(1, bullmq)
+  rates.push(single, ...(await rateOf(WORKERS)), ...theirs)
   if ((await queue.size()) !== backlog) throw new Error(`${await queue.size()} jobs are left instead of ${backlog}`)
   return rates
 }
@@ -165,14 +171,16 @@ async function startRedis(): Promise<Running> {
   return { port, [Symbol.asyncDispose]: stop }
 }
 
-async function bullmqRate(bullmq: string, backlog: number, repeats: number): Promise<number> {
+/** The rates of our worker and of BullMQ's, in alternating runs. */
+async function bullmqRate(bullmq: string, backlog: number, repeats: number, ours: Workers): Promise<number[]> {
   await using redis = await startRedis()
   const place = { port: redis.port, name: 'queue', bullmq }
   const queue = new (loadBullmq(bullmq).Queue)(place.name, redisOf(place))
   const fill = (length: number) => queue.addBulk(Array.from({ length }, () => ({ name: 'job', data: JOB })))
   try {
     await fill(backlog)
-    return await processRate(place, 1, repeats, fill)
+    await using theirs = await startWorkers(place, 1, fill)
+    return await medians(repeats, ours.run, theirs.run)
   } finally {
     await queue.close()
   }
@@ -200,8 +208,7 @@ if (only !== 'locks') {
   const heads = ['waiting jobs', '`put`', '`put` with a key', '`process`', `${WORKERS} workers`, ...(bullmq ? ['BullMQ'] : [])]
   console.log(`| ${heads.join(' | ')} |\n${'|---'.repeat(heads.length)}|`)
   for (const backlog of backlogs) {
-    const figures = [backlog, ...(await ourRates(server.port, backlog, repeats))]
-    if (bullmq !== undefined) figures.push(await bullmqRate(bullmq, backlog, repeats))
+    const figures = [backlog, ...(await ourRates(server.port, backlog, repeats, bullmq))]
     console.log(`| ${figures.map((figure) => Math.round(figure).toLocaleString('en')).join(' | ')} |`)
   }
   console.log()

@@ -20,6 +20,8 @@ const GIVE_BACK_MS_MAX = 1_000
 /** The refusals of a claim after which the consumer makes room. Before that, another one may just be making some. */
 const LAST_RESORT_FROM = 3
 const REFUSALS_MAX = 6
+/** After this many wins in a row, a claim's reads do not wait for its reply. A loser wastes them, and gets one event too many. */
+const PIPELINED_FROM = 2
 
 /**
  * The claims without a mark that are being made, by session and path. Such a claim needs no bytes of a quota. It is recognised
@@ -33,6 +35,8 @@ export class Claimer {
   readonly #entries: string
   readonly #claims: string
   #hasWarned = false
+  /** The claims that have succeeded since one has failed. */
+  #winCount = 0
 
   constructor(zk: ZooKeeper, queue: Origin) {
     this.#zk = zk
@@ -76,7 +80,7 @@ export class Claimer {
 
   /** Leaves out the entries whose claims are lost. Those claims are not counted, because no caller has received the entries. */
   async stillHeld(entries: readonly TakenEntry[], signal: AbortSignal): Promise<TakenEntry[]> {
-    const lost = entries.filter((entry) => entry.signal.aborted)
+    const lost = entries.filter((entry) => entry.isOver)
     if (lost.length === 0) return [...entries]
     const givingBack = Promise.all(lost.map((entry) => this.giveBack(entry.path, entry)))
     await untilGivenBack(signal, withinSession(this.#zk, this.#zk.sessionId, givingBack))
@@ -202,9 +206,15 @@ export class Claimer {
         const transaction = this.#zk.transaction().create(claimPath, mark, { mode: 'ephemeral', acl: this.#queue.acl })
         if (claim.isCounted) transaction.create(childPath(path, ATTEMPT)).delete(childPath(path, ATTEMPT))
         else transaction.check(path, -1)
-        await transaction.commit({ retry: retries.none })
-        return await this.#hold(claim)
+        const committing = transaction.commit({ retry: retries.none })
+        // The reads leave a turn later. So all claims of a batch share one sync, and the servers work while the reads are encoded.
+        const readSoon = (resolve: (reads: Reads) => void) => this.#zk.runtime.timers.soon(() => resolve(this.#read(claim)))
+        const reading = this.#winCount < PIPELINED_FROM ? undefined : new Promise(readSoon)
+        await committing
+        this.#winCount += 1
+        return await this.#hold(claim, await reading)
       } catch (error) {
+        this.#winCount = 0
         // If an ACL or a quota refuses the counting child, claim the entry without counting on the server.
         if (claim.isCounted && error instanceof TransactionError && error.failedIndex > 0 && error.code !== 'NO_NODE') {
           claim.isCounted = false
@@ -229,10 +239,15 @@ export class Claimer {
     })
   }
 
+  #read({ path, claimPath }: Claim): Reads {
+    const reads = [watchNode(this.#zk, claimPath, null), readNode(this.#zk, path, null)] as const
+    for (const read of reads) read.catch(() => undefined)
+    return reads
+  }
+
   /** Returns the claimed entry, or null if the claim is not this attempt's or the entry is gone. */
-  async #hold({ name, isCounted, path, claimPath, mark }: Claim): Promise<TakenEntry | null> {
-    const [watching, reading] = [watchNode(this.#zk, claimPath, null), readNode(this.#zk, path, null)]
-    reading.catch(() => undefined)
+  async #hold(claim: Claim, [watching, reading]: Reads = this.#read(claim)): Promise<TakenEntry | null> {
+    const { name, isCounted, path, claimPath, mark } = claim
     const watched = await watching.catch((error: unknown) => (isSessionOver(error) ? null : Promise.reject(error)))
     if (watched === null) return null
     const { data, stat } = watched.value
@@ -255,6 +270,8 @@ export class Claimer {
     return null
   }
 }
+
+type Reads = readonly [claim: ReturnType<typeof watchNode>, entry: ReturnType<typeof readNode>]
 
 interface Claim {
   readonly name: EntryName

@@ -61,6 +61,8 @@ export interface ProcessOptions {
 export interface Slots {
   readonly free: number
   readonly isolation: Isolation | null
+  /** Resolves when a slot is free. A consumer looks at the queue before that, directly behind its acknowledgements. */
+  untilFree?(signal: AbortSignal): Promise<void>
 }
 
 /** The queue of a consumer. */
@@ -100,6 +102,21 @@ export const PROCESS_OPTIONS: Rule = rules.options<ProcessOptions>(
   },
 )
 
+/** `signal` is an own property with a setter, because programs may spread the context or replace its signal. */
+function contextOf({ path, attempt, fencingToken }: TakenEntry, signalOf: () => AbortSignal): JobContext {
+  return {
+    path,
+    attempt,
+    fencingToken,
+    get signal() {
+      return signalOf()
+    },
+    set signal(value) {
+      Object.defineProperty(this, 'signal', { value, writable: true })
+    },
+  }
+}
+
 type Tasks = Set<Promise<void>>
 
 /** One call of `process`. */
@@ -115,6 +132,8 @@ export class Consumer<T> implements Slots {
   /** The jobs that occupy a slot, and the entries that are held back. These promises never reject. */
   readonly #running: Tasks = new Set()
   readonly #held: Tasks = new Set()
+  /** The running jobs that only wait for the reply to their acknowledgement. */
+  #acknowledgingCount = 0
   #onFreeSlot: () => void = () => {}
   #fatal: unknown = null
   /** The most jobs to start at once. It doubles while they do not block. */
@@ -138,6 +157,11 @@ export class Consumer<T> implements Slots {
     return (this.#options.concurrency ?? 1) - this.#running.size
   }
 
+  async untilFree(signal: AbortSignal): Promise<void> {
+    while (this.#freeSlots <= 0) await unlessAborted(signal, this.#untilJobEnds())
+    signal.throwIfAborted()
+  }
+
   async run(): Promise<void> {
     using shutdown = new Cancellation(this.#zk, `processing ${this.#source.path}`, this.#options)
     using stopping = eitherSignal(shutdown.signal, this.#stop.signal)
@@ -152,7 +176,7 @@ export class Consumer<T> implements Slots {
   }
 
   async #startNext(signal: AbortSignal): Promise<boolean> {
-    while (this.#freeSlots <= 0) await unlessAborted(signal, this.#untilJobEnds())
+    while (this.#freeSlots + this.#acknowledgingCount <= 0) await unlessAborted(signal, this.#untilJobEnds())
     try {
       const entries = await this.#source.take(this, signal)
       if (entries.length > 0) await this.#start(entries, signal)
@@ -169,7 +193,7 @@ export class Consumer<T> implements Slots {
     let turnMs = beganMs
     for (const entry of entries) {
       if (clock.monotonicMs() - turnMs > BLOCKING_MS) turnMs = await pause(this.#zk, 1, null).then(() => clock.monotonicMs())
-      const isStarted = !signal.aborted && !entry.signal.aborted
+      const isStarted = !signal.aborted && !entry.isOver
       const task = isStarted ? this.#work(entry) : this.#withinSession(this.#source.giveBack(entry))
       this.#track(this.#running, task, this.isolation?.start(entry.path))
     }
@@ -205,7 +229,7 @@ export class Consumer<T> implements Slots {
   }
 
   async #work(entry: TakenEntry): Promise<void> {
-    const { path, attempt, fencingToken } = entry
+    const { path } = entry
     let job: T
     try {
       job = this.#source.decode(entry.data)
@@ -214,8 +238,7 @@ export class Consumer<T> implements Slots {
       return this.#withinSession(this.#putBack(entry, `the job cannot be decoded: ${reasonOf(error)}`, null))
     }
     try {
-      const run = (signal: AbortSignal): unknown => this.#handler(job, { path, attempt, fencingToken, signal })
-      await runLimited(this.#zk, entry.signal, this.#options.timeoutMs, run)
+      await runLimited(this.#zk, entry, this.#options.timeoutMs, (signalOf) => this.#handler(job, contextOf(entry, signalOf)))
     } catch (error) {
       return this.#afterFailure(entry, error)
     }
@@ -242,11 +265,17 @@ export class Consumer<T> implements Slots {
 
   /** A refusal ends the consumer, which would otherwise do the same jobs again and again. */
   async #acknowledge(entry: TakenEntry): Promise<void> {
-    await using _ = entry
-    await entry.acknowledge().catch((error: unknown) => {
+    this.#acknowledgingCount += 1
+    if (this.#freeSlots <= 0) this.#onFreeSlot()
+    try {
+      await entry.acknowledge()
+    } catch (error) {
+      await using _ = entry
       if (!isSessionOver(error)) throw error
       loggerOf(this.#zk).warn(`the job ${entry.path} is done, but its claim was lost, so it may run again`, { path: entry.path })
-    })
+    } finally {
+      this.#acknowledgingCount -= 1
+    }
   }
 
   #backoff({ attempt, path }: TakenEntry, cause: unknown): { delayMs: number | null; reportFault?: () => void } {

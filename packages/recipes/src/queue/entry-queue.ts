@@ -226,7 +226,11 @@ export class EntryQueue<T = never> {
 
   async #tryNow(slots: Slots, signal: AbortSignal): Promise<Outcome> {
     await untilConnected(this.zk, signal)
-    if (slots !== ONE_SLOT) return await this.#claimDue(await this.look(signal), slots, null, signal).catch(unlessSessionOver)
+    if (slots.untilFree !== undefined) {
+      const look = await this.look(signal)
+      await slots.untilFree(signal)
+      return await this.#claimDue(look, slots, null, signal).catch(unlessSessionOver)
+    }
     const [{ names, nextMs }, position] = await this.#chooseTogether(signal)
     if (names.length === 0) return nextMs
     // A call without an entry looks again, because the others may be cancelled.
@@ -234,6 +238,7 @@ export class EntryQueue<T = never> {
   }
 
   async #tryInLine(slots: Slots, signal: AbortSignal): Promise<Batch | null> {
+    await slots.untilFree?.(signal)
     // The claim follows after one round trip, or after two with isolation.
     const errand = { acl: this.#acl, stayRoundTrips: slots.isolation === null ? 0.15 : 1.15, hasWork: this.#workProbe(signal) }
     using waiter = await this.#line.join(errand, signal)

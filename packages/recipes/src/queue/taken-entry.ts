@@ -74,9 +74,9 @@ export class TakenEntry implements AsyncDisposable {
   /** The entry's node: the same for every client that takes this entry, until a `retry` or a queue with `attemptsMax` renames it. */
   readonly path: string
   /** How often consumers have taken the entry, including this time: 1 at first. Attempts of earlier releases and of kazoo do not count. */
-  readonly attempt: number
+  declare readonly attempt: number
   /** Why and when the job failed, for an entry of the queue `failed`. Otherwise null. */
-  readonly failure: Failure | null
+  declare readonly failure: Failure | null
   readonly #zk: ZooKeeper
   readonly #claim: NodeLease
   readonly #queue: Origin
@@ -112,10 +112,9 @@ export class TakenEntry implements AsyncDisposable {
     this.#zk = zk
     this.path = entry.path
     this.data = entry.data
-    this.attempt = entry.attempt
-    this.failure = entry.failure
     // Not enumerable, so that test snapshots written with earlier releases still match.
-    Object.defineProperties(this, { attempt: { enumerable: false }, failure: { enumerable: false } })
+    Object.defineProperty(this, 'attempt', { value: entry.attempt, writable: true, configurable: true })
+    Object.defineProperty(this, 'failure', { value: entry.failure, writable: true, configurable: true })
     this.#name = entry.name
     this.#undoAttempt = entry.undo
     this.#queue = queue
@@ -129,6 +128,11 @@ export class TakenEntry implements AsyncDisposable {
    */
   get signal(): AbortSignal {
     return this.#claim.signal
+  }
+
+  /** @internal The same as `signal.aborted`, without the cost of creating the signal. */
+  get isOver(): boolean {
+    return this.#claim.isOver
   }
 
   /**
@@ -249,6 +253,7 @@ export class TakenEntry implements AsyncDisposable {
         if (successor?.reason !== undefined) void sweepSometimes(this.#zk, `${this.#queue.path}/${layouts.FAILED}`)
       })
     this.#endings.set(ending, ended)
+    if (options === undefined) return await ended
     await within(this.#zk, `${ending} ${this.path}`, options, (signal) =>
       unlessAborted(signal, ended).catch((error: unknown) => {
         throw signal.aborted ? asUncertain(error, this.path) : error
@@ -369,9 +374,10 @@ export class TakenEntry implements AsyncDisposable {
 
   /** Throws if the claim is known to be lost, because another client may then own a claim node with the same path. */
   #checkClaim(): void {
-    const { sessionId, signal } = this.#claim
+    const { sessionId, isOver } = this.#claim
     if (this.#zk.sessionId !== sessionId) throw new ZooKeeperError('SESSION_EXPIRED', 'the session of the claim has expired')
-    if (isZooKeeperError(signal.reason, 'NO_NODE') || isZooKeeperError(signal.reason, 'ABORTED')) throw signal.reason
+    const reason: unknown = isOver ? this.signal.reason : null
+    if (isZooKeeperError(reason, 'NO_NODE') || isZooKeeperError(reason, 'ABORTED')) throw reason
   }
 
   async #isEntryGone(): Promise<boolean> {

@@ -199,7 +199,9 @@ export class ScheduledJob {
   async #runPeriod(handler: (period: Period) => unknown, timeMs: number, { signal, fencingToken }: Lease): Promise<boolean> {
     const run = (signal: AbortSignal): unknown => handler({ time: dateOf(timeMs), signal, fencingToken })
     try {
-      await (this.#timeoutMs === undefined ? run(signal) : runLimited(this.#zk, signal, this.#timeoutMs, run))
+      await (this.#timeoutMs === undefined
+        ? run(signal)
+        : runLimited(this.#zk, { signal }, this.#timeoutMs, (signalOf) => run(signalOf())))
       this.#failures = 0
       if (!signal.aborted) return true
     } catch (error) {

@@ -13,29 +13,41 @@ export const TIME_LIMIT: Rule = rules.numeric(rules.number('a number of millisec
 /**
  * Runs a handler, whose signal is aborted with the lease's, or when the time is up. Rejects unless the handler has returned before
  * that. Abandons a handler that still runs `GRACE_MS` after the limit has aborted its signal.
+ *
+ * The signal is created on demand, because it costs more than a request and many handlers never read it.
  */
 export async function runLimited(
   zk: ZooKeeper,
-  lease: AbortSignal,
+  lease: { readonly signal: AbortSignal; readonly isOver?: boolean },
   timeoutMs: number | undefined,
-  handler: (signal: AbortSignal) => unknown,
+  handler: (signalOf: () => AbortSignal) => unknown,
 ): Promise<void> {
   using limit = cancellationOf(
     zk,
     `the job, limited to ${timeoutMs} ms,`,
     timeoutMs === undefined ? {} : { deadlineMs: timeoutMs },
   )
-  using ending = eitherSignal(lease, limit?.signal ?? lease)
-  const { signal } = ending
-  jobSignals.add(signal)
+  let ending = null as ReturnType<typeof eitherSignal> | null
+  let isRunning = true
+  const signalOf = (): AbortSignal => {
+    ending ??= eitherSignal(lease.signal, limit?.signal ?? lease.signal)
+    if (!isRunning) ending[Symbol.dispose]()
+    jobSignals.add(ending.signal)
+    return ending.signal
+  }
+  // Only a signal that exists can tell which of two reasons came first.
+  if (limit !== null) signalOf()
   using patience = limit && patienceAfter(zk, limit.signal)
   try {
-    await unlessAborted(patience?.signal ?? null, Promise.resolve(handler(signal)))
+    await unlessAborted(patience?.signal ?? null, Promise.resolve(handler(signalOf)))
   } catch (error) {
-    if (!isConsequence(error, signal) || error === patience?.signal.reason) throw error
+    if (!isConsequence(error, signalOf()) || error === patience?.signal.reason) throw error
+  } finally {
+    isRunning = false
+    ending?.[Symbol.dispose]()
   }
   // A handler may react to its signal by returning early.
-  signal.throwIfAborted()
+  if (ending !== null || lease.isOver !== false) signalOf().throwIfAborted()
 }
 
 /** Counts `GRACE_MS` from the abort of `limit`. Two deadlines from the start could pass in any order after a blocked event loop. */

@@ -39,6 +39,28 @@ test('no more jobs run at once than concurrency allows, and a shutdown finishes 
   expect([[...started.keys()], await queue.size(), (await queue.take()).attempt]).toEqual([['a', 'b', 'c'], 3, 1])
 })
 
+test('a handler can copy its context, replace the signal, or first read it after the job', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(), PATH, TEXT)
+  for (const job of ['copy', 'replace', 'keep']) await queue.put(job)
+  const contexts: JobContext[] = []
+  await drain(queue, (job, context) => {
+    if (job === 'replace') Object.assign(context, { signal: new AbortController().signal })
+    contexts.push(job === 'copy' ? { ...context } : context)
+  })
+  expect(contexts.map(({ signal }) => signal.aborted)).toEqual([true, false, true])
+})
+
+test('a cancelled take does not disturb one that began with it', async () => {
+  await using world = await World.start()
+  const [queue, stop] = [new FifoQueue(await world.client(), PATH), new AbortController()]
+  const path = await queue.put('job')
+  const [cancelled, other] = [queue.take({ signal: stop.signal }), queue.take()]
+  setImmediate(() => stop.abort())
+  await expect(cancelled).rejects.toMatchObject({ code: 'ABORTED' })
+  expect((await other).path).toBe(path)
+})
+
 test('a shutdown during a claim uses up no attempt', async () => {
   await using world = await World.start()
   const [zk, stop] = [await world.client(), new AbortController()]

@@ -233,3 +233,15 @@ test.each(USES)('%s: a call costs no more among many', async (_, transactionsMax
   for (const cost of ['steps', 'requests', 'bytes', 'transactions'] as const)
     expect.soft(large[cost] / LARGE, cost).toBeLessThanOrEqual((GROWTH_MAX * small[cost]) / SMALL)
 })
+
+test('a worker needs two round trips for each job of a backlog', async () => {
+  const [lab, stop, roundTripMs, starts] = [new Lab(), new AbortController(), 1_000, [] as number[]]
+  await lab.run(async () => {
+    const { zk, link } = await lab.start({ sessionTimeoutMs: 60_000 })
+    const queue = new recipes.FifoQueue(zk, PATH)
+    for (const job of 'abcd') await queue.put(job)
+    link.replyDelayMs = roundTripMs
+    await queue.process(() => starts.push(lab.world.nowMs) === 4 && stop.abort(), { signal: stop.signal })
+  })
+  expect(Math.round(((starts[3] ?? 0) - (starts[2] ?? 0)) / roundTripMs)).toBe(2)
+})
