@@ -11,9 +11,9 @@ import { fileSystemOf, machineFacts } from './compare/machine-facts.ts'
 import { ENSEMBLE_BLOCK, replaceBlock, SERVER_BLOCK } from './compare/markdown-block.ts'
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
 import { discard, MeasuredServer } from './compare/measured-server.ts'
-import { killAllGroups } from './compare/process-group.ts'
 import { ensembleRows, type LoadRow, loadRows } from './compare/rows.ts'
 import { checkTarget, parseTarget, type Target, withHeap } from './compare/target.ts'
+import { killProcessesOnExit } from './harness/logged-process.ts'
 
 /** In-memory file systems. A sync costs nothing there, so write measurements would be meaningless. */
 const MEMORY_FILE_SYSTEMS: readonly string[] = ['tmpfs', 'ramfs']
@@ -116,6 +116,5 @@ async function compare(
   return result
 }
 
-process.once('exit', killAllGroups)
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => process.exit(130))
+killProcessesOnExit()
 await runProgram(COMPARE_USAGE, main)

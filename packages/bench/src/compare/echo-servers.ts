@@ -1,8 +1,9 @@
 import { dirname, join } from 'node:path'
+import { ProcessGroup } from '../harness/logged-process.ts'
+import { freePort } from '../harness/ports.ts'
 import { nodeArguments, programPath } from './load-process.ts'
-import { freePort, HOST, sleep, tryRead } from './loopback.ts'
+import { HOST, sleep, tryRead } from './loopback.ts'
 import type { LoadedServer } from './measured-server.ts'
-import { ProcessGroup } from './process-group.ts'
 
 const START_TIMEOUT_MS = 10000
 const POLL_INTERVAL_MS = 10
@@ -27,7 +28,7 @@ export class EchoServers implements LoadedServer {
   }
 
   get groupIds(): readonly number[] {
-    return this.groups.map((group) => group.id)
+    return this.groups.map((group) => group.pid)
   }
 
   async stop(): Promise<void> {
@@ -44,10 +45,11 @@ async function startEcho(logPath: string, payloadBytes: number, seed: number): P
   const port = await freePort()
   const program = [...nodeArguments(), programPath('echo-server')]
   const args = [...program, '--port', `${port}`, '--payload', `${payloadBytes}`, '--seed', `${seed}`]
-  const group = new ProcessGroup(process.execPath, args, dirname(logPath), logPath)
+  const group = new ProcessGroup({ command: [process.execPath, ...args], directory: dirname(logPath), logPath })
   const deadlineMs = performance.now() + START_TIMEOUT_MS
   while ((await tryRead(port, '/')) === null) {
-    if (!group.isRunning || performance.now() > deadlineMs) throw new Error(`the echo server does not serve:\n${group.logTail()}`)
+    if (group.exitStatus !== null || performance.now() > deadlineMs)
+      throw new Error(`the echo server does not serve:\n${group.logTail()}`)
     await sleep(POLL_INTERVAL_MS)
   }
   return { address: `${HOST}:${port}`, group }

@@ -1,4 +1,4 @@
-import { connect, createServer } from 'node:net'
+import { connect } from 'node:net'
 import { ControlSession } from '../load/control-session.ts'
 import { SocketTransport } from '../load/socket-transport.ts'
 
@@ -8,37 +8,6 @@ export const HOST = '127.0.0.1'
 /** The timeout of one connection attempt. It is short because a starting server leaves some connections unanswered. */
 const ATTEMPT_TIMEOUT_MS = 300
 const SESSION_TIMEOUT_MS = 30000
-/** The range stays below 32768, where Linux's ephemeral ports begin. Suites that run in parallel use separate ranges. */
-const [PORT_MIN, PORT_MAX] = portRange(process.env['TSKEEPER_TEST_PORTS'] ?? '12000-32000')
-
-/** Ports that this process has given to servers, including servers that are down. */
-const given = new Set<number>()
-
-/** Returns a free port below the ephemeral range, so that no outgoing connection takes it while its server is down. */
-export async function freePort(): Promise<number> {
-  for (;;) {
-    const port = PORT_MIN + Math.floor(Math.random() * (PORT_MAX - PORT_MIN))
-    if (given.has(port)) continue
-    // Reserved before the probe, so that a concurrent caller does not get it too.
-    given.add(port)
-    if (await isFree(port)) return port
-    given.delete(port)
-  }
-}
-
-function portRange(text: string): readonly [number, number] {
-  const [min = 0, max = 0] = text.split('-').map(Number)
-  if (min > 0 && max > min && max <= 65536) return [min, max]
-  throw new Error(`TSKEEPER_TEST_PORTS=${text}: two ports are expected, as in 12000-22000`)
-}
-
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const probe = createServer()
-    probe.once('error', () => resolve(false))
-    probe.listen(port, HOST, () => probe.close(() => resolve(true)))
-  })
-}
 
 /** Opens a session and reads a node in it. Returns the time of the answer, or null without one. */
 export function tryRead(port: number, path: string): Promise<number | null> {

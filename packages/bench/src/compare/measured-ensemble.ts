@@ -1,5 +1,6 @@
 import { join } from 'node:path'
-import { fourLetterAnswer, freePort, HOST, sleep } from './loopback.ts'
+import { freePort } from '../harness/ports.ts'
+import { fourLetterAnswer, HOST, sleep } from './loopback.ts'
 import { type ExtraConfig, type LoadedServer, MeasuredServer } from './measured-server.ts'
 import { proportionalMb, residentMb } from './process-sampler.ts'
 import type { Target } from './target.ts'

@@ -1,7 +1,9 @@
 import { linkSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { freePort, HOST, sleep, tryRead } from './loopback.ts'
-import { ProcessGroup } from './process-group.ts'
+import { ProcessGroup } from '../harness/logged-process.ts'
+import { freePort } from '../harness/ports.ts'
+import { writeServerConfig } from '../harness/server-setup.ts'
+import { HOST, sleep, tryRead } from './loopback.ts'
 import { residentMb } from './process-sampler.ts'
 import { commandFor, type Target } from './target.ts'
 
@@ -43,7 +45,7 @@ export class MeasuredServer implements LoadedServer {
 
   get groupIds(): readonly number[] {
     if (this.group === null) throw new Error(`${this.name} is not running`)
-    return [this.group.id]
+    return [this.group.pid]
   }
 
   /** Removes the data of earlier runs. */
@@ -75,9 +77,9 @@ export class MeasuredServer implements LoadedServer {
     mkdirSync(this.dataDirectory, { recursive: true })
     if (number !== null) writeFileSync(join(this.dataDirectory, 'myid'), `${number}\n`)
     const configPath = join(this.directory, 'zoo.cfg')
-    writeFileSync(configPath, this.configText(extra))
-    const { program, args } = commandFor(this.target, configPath)
-    this.group = new ProcessGroup(program, args, this.directory, join(this.directory, 'server.log'))
+    writeServerConfig(configPath, this.port, { tickTime: 2000, ...extra })
+    const command = commandFor(this.target, configPath)
+    this.group = new ProcessGroup({ command, directory: this.directory, logPath: join(this.directory, 'server.log') })
   }
 
   /** Waits for the first answer to a read of `path`. Returns its time on the clock of `performance.now`. */
@@ -88,7 +90,7 @@ export class MeasuredServer implements LoadedServer {
     for (;;) {
       const answeredMs = await tryRead(this.port, path)
       if (answeredMs !== null) return answeredMs
-      if (!group.isRunning)
+      if (group.exitStatus !== null)
         throw new Error(`${this.name} exited before it served requests; its log ends with:\n${group.logTail()}`)
       if (performance.now() - startedMs > START_TIMEOUT_MS) {
         throw new Error(`${this.name} does not serve after ${START_TIMEOUT_MS} ms; its log ends with:\n${group.logTail()}`)
@@ -133,21 +135,6 @@ export class MeasuredServer implements LoadedServer {
 
   private get dataDirectory(): string {
     return join(this.directory, 'data')
-  }
-
-  private configText(extra: ExtraConfig): string {
-    const config = {
-      dataDir: this.dataDirectory,
-      clientPort: this.port,
-      clientPortAddress: HOST,
-      tickTime: 2000,
-      maxClientCnxns: 0,
-      'admin.enableServer': 'false',
-      '4lw.commands.whitelist': '*',
-      ...extra,
-    }
-    const lines = Object.entries(config).map(([key, value]) => `${key}=${value}\n`)
-    return lines.join('')
   }
 }
 

@@ -1,15 +1,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { killAllGroups } from './process-group.ts'
+import { killProcessesOnExit } from '../harness/logged-process.ts'
 
 /** A directory for servers. When this process ends, also by a signal, the servers are killed and the directory is removed. */
 export function scratchDirectory(name: string): string {
   const directory = mkdtempSync(join(tmpdir(), `${name}-`))
-  process.once('exit', () => {
-    killAllGroups()
-    rmSync(directory, { recursive: true, force: true, maxRetries: 3 })
-  })
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(130))
+  killProcessesOnExit()
+  process.once('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }))
   return directory
 }

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { isAbsolute, join, resolve } from 'node:path'
 import { UsageError } from '../command-line.ts'
+import { APACHE_JAR, apacheCommand, tskeeperCommand } from '../harness/server-setup.ts'
 
 /** A kind of server: its name in the tables, and the command that runs it in the foreground. */
 export interface Target {
@@ -10,15 +10,9 @@ export interface Target {
   readonly command: readonly string[]
 }
 
-const REPOSITORY = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..', '..')
-const LAUNCHER = join(REPOSITORY, 'bin', 'zkServer.sh')
-/** The path of Debian's package `libzookeeper-java`. Its manifest names the other jars. */
-const APACHE_JAR = '/usr/share/java/zookeeper.jar'
-const APACHE_MAIN = 'org.apache.zookeeper.server.quorum.QuorumPeerMain'
-
 /** Parses `ours`, `apache`, `apache:DIRECTORY` or `cmd:PROGRAM ARGUMENTS {cfg}`. */
 export function parseTarget(text: string): Target {
-  if (text === 'ours') return { name: 'tskeeper', command: [LAUNCHER, 'start-foreground', '{cfg}'] }
+  if (text === 'ours') return { name: 'tskeeper', command: [...tskeeperCommand(), '{cfg}'] }
   if (text === 'apache') return apache('Apache', APACHE_JAR)
   if (text.startsWith('apache:')) return apacheRelease(resolve(text.slice('apache:'.length)))
   const words = text.startsWith('cmd:')
@@ -32,7 +26,7 @@ export function parseTarget(text: string): Target {
 }
 
 function apache(name: string, classPath: string): Target {
-  return { name, command: ['java', '-Xms1g', '-Xmx1g', '-cp', classPath, APACHE_MAIN, '{cfg}'] }
+  return { name, command: [...apacheCommand(classPath, ['-Xms1g', '-Xmx1g']), '{cfg}'] }
 }
 
 /** The release whose jars are in `directory`. Its name in the tables includes the version. */
@@ -55,11 +49,11 @@ export function checkTarget(target: Target): void {
   if (target.command.includes(APACHE_JAR) && !existsSync(APACHE_JAR)) {
     throw new UsageError(`${APACHE_JAR} is not there: install Debian's packages libzookeeper-java and default-jre-headless`)
   }
-  if (target.command[0] === LAUNCHER && !existsSync(LAUNCHER)) throw new UsageError(`${LAUNCHER} is not there`)
+  const [program = ''] = target.command
+  if (isAbsolute(program) && !existsSync(program)) throw new UsageError(`${program} is not there`)
 }
 
 /** The command with the path of the configuration. */
-export function commandFor(target: Target, configPath: string): { program: string; args: string[] } {
-  const [program = '', ...args] = target.command.map((word) => (word === '{cfg}' ? configPath : word))
-  return { program, args }
+export function commandFor(target: Target, configPath: string): string[] {
+  return target.command.map((word) => (word === '{cfg}' ? configPath : word))
 }

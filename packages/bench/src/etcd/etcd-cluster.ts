@@ -1,8 +1,9 @@
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import { freePort, HOST, sleep } from '../compare/loopback.ts'
-import { ProcessGroup } from '../compare/process-group.ts'
+import { HOST, sleep } from '../compare/loopback.ts'
+import { ProcessGroup } from '../harness/logged-process.ts'
+import { freePort } from '../harness/ports.ts'
 import { UsageMeter } from '../load/generator-usage.ts'
 import { LatencyHistogram, type LatencySummary } from '../load/histogram.ts'
 import { GrpcConnection } from './grpc-connection.ts'
@@ -60,7 +61,9 @@ export class EtcdCluster {
         ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
         ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`],
       ]
-      this.launchers.push(() => new ProcessGroup(program, args, directory, join(directory, `${name}.log`)))
+      this.launchers.push(
+        () => new ProcessGroup({ command: [program, ...args], directory, logPath: join(directory, `${name}.log`) }),
+      )
       this.launch(index)
     }
     for (let attempt = 1; !(await this.putAll()); attempt++) {

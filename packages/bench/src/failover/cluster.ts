@@ -1,4 +1,5 @@
-import type { ProcessGroup } from '../compare/process-group.ts'
+import type { MeasuredServer } from '../compare/measured-server.ts'
+import type { ProcessGroup } from '../harness/logged-process.ts'
 
 /** A system whose leader changes, as the benchmark sees it. Members are numbered from 0. */
 export interface Cluster {
@@ -7,7 +8,7 @@ export interface Cluster {
   readonly moveLeader: ((from: number, to: number) => Promise<void>) | null
   start(): Promise<void>
   leader(): Promise<number>
-  process(member: number): Pick<ProcessGroup, 'signal' | 'stop' | 'kill'>
+  process(member: number): Pick<ProcessGroup | MeasuredServer, 'signal' | 'stop' | 'kill'>
   /** Starts a member that has ended, and waits until it serves. */
   revive(member: number): Promise<void>
   kill(): Promise<void>

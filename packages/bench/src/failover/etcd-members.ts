@@ -1,7 +1,7 @@
 import { HOST, sleep } from '../compare/loopback.ts'
-import type { ProcessGroup } from '../compare/process-group.ts'
 import { EtcdCluster, field, PUT } from '../etcd/etcd-cluster.ts'
 import { GrpcConnection } from '../etcd/grpc-connection.ts'
+import type { ProcessGroup } from '../harness/logged-process.ts'
 import { type Cluster, MEMBERS, PAYLOAD_BYTES, type WriteClient } from './cluster.ts'
 
 const PATIENCE_MS = 60000

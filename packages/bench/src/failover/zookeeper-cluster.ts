@@ -1,6 +1,7 @@
-import { freePort, HOST } from '../compare/loopback.ts'
+import { HOST } from '../compare/loopback.ts'
 import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import type { MeasuredServer } from '../compare/measured-server.ts'
+import { freePort } from '../harness/ports.ts'
 import { ControlSession } from '../load/control-session.ts'
 import { HANDSHAKE_TIMEOUT_MS, SESSION_TIMEOUT_MS } from '../load/failover-load.ts'
 import type { ReplyFrame } from '../load/reply-frame.ts'

@@ -56,12 +56,15 @@ test('ensembles need at least three members, and their loads use all members wit
 })
 
 test('a target is a known server or a command with a placeholder for its configuration', () => {
-  expect(commandFor(parseTarget('cmd:java -jar zk.jar {cfg} -v'), '/d/zoo.cfg')).toEqual({
-    program: 'java',
-    args: ['-jar', 'zk.jar', '/d/zoo.cfg', '-v'],
-  })
-  expect(commandFor(parseTarget('cmd:serve'), '/d/zoo.cfg')).toEqual({ program: 'serve', args: ['/d/zoo.cfg'] })
-  expect(commandFor(parseTarget('apache'), '/d/zoo.cfg').args).toContain('-Xmx1g')
+  expect(commandFor(parseTarget('cmd:java -jar zk.jar {cfg} -v'), '/d/zoo.cfg')).toEqual([
+    'java',
+    '-jar',
+    'zk.jar',
+    '/d/zoo.cfg',
+    '-v',
+  ])
+  expect(commandFor(parseTarget('cmd:serve'), '/d/zoo.cfg')).toEqual(['serve', '/d/zoo.cfg'])
+  expect(commandFor(parseTarget('apache'), '/d/zoo.cfg')).toContain('-Xmx1g')
   expect(() => parseTarget('etcd')).toThrow(UsageError)
   expect(() => parseTarget('cmd:')).toThrow(UsageError)
 })

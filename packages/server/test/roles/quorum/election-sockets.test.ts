@@ -1,25 +1,18 @@
 // Elections over real sockets, which open, close and refuse connections differently from the in-memory network.
 
-import { createServer } from 'node:net'
 import { makeQuorumVerifier, parseMembership } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
+import { PortPool } from '../../../../bench/src/harness/ports.ts'
 import { ElectionService } from '../../../src/roles/quorum/election/election-service.ts'
 import { nodeRuntime } from '../../../src/runtime/node/node-runtime.ts'
 
 const HOST = '127.0.0.1'
 const runtime = nodeRuntime()
 
-/** Returns a free port outside the ranges that other tests and outgoing connections use. */
-function freePort(): Promise<number> {
-  return new Promise((resolve) => {
-    const port = 32_000 + Math.floor(Math.random() * 700)
-    const probe = createServer()
-    probe.once('error', () => resolve(freePort()))
-    probe.listen(port, HOST, () => probe.close(() => resolve(port)))
-  })
-}
+/** Outside the ranges that other tests and outgoing connections use. */
+const portPool = new PortPool(32_000, 700)
 
 const settings = {
   connectTimeoutMs: 5000,
@@ -67,7 +60,7 @@ function startLooking(serverId: number, lines: ReadonlyMap<string, string>): Out
 
 test('two voters and an observer elect a leader, and a restarted server finds the leader, whichever side opens the connection', async () => {
   const lines = new Map<string, string>()
-  for (const id of [1, 2, 3]) lines.set(`server.${id}`, `${HOST}:1:${await freePort()}${id === 3 ? ':observer' : ''}`)
+  for (const id of [1, 2, 3]) lines.set(`server.${id}`, `${HOST}:1:${await portPool.take()}${id === 3 ? ':observer' : ''}`)
   // A quorum needs both voters, so the outcome does not depend on their timing.
   const servers = [1, 2, 3].map((id) => startLooking(id, lines))
   expect(await Promise.all(servers.map(({ decided }) => decided))).toEqual(['following 2', 'leading 2', 'observing 2'])
