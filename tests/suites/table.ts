@@ -249,6 +249,7 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
   },
   { name: 'many names', command: 'TSKEEPER_NAMES=100000 npx vitest run many-names' },
   { name: 'earlier releases', packages: NIGHTLY_PACKAGES, command: 'npm run test:upgrade' },
+  { name: 'performance regressions', command: 'npx tsx tests/upgrade/compare-speed.ts' },
   {
     name: 'applications',
     packages: `${NIGHTLY_PACKAGES} postgresql-15 clickhouse-common python3-venv krb5-kdc krb5-admin-server krb5-user`,

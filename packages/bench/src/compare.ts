@@ -7,11 +7,12 @@ import { type Comparison, comparisonTables, failures } from './compare/compariso
 import { compareEnsembleLife, ensembleLifeRowNames } from './compare/ensemble-life.ts'
 import { compareLifeCycle, type LifeRow, lifeRowNames } from './compare/life-cycle.ts'
 import { compareLoads, type LoadPair } from './compare/load-comparison.ts'
+import { checkLosses } from './compare/loss-check.ts'
 import { fileSystemOf, machineFacts } from './compare/machine-facts.ts'
 import { ENSEMBLE_BLOCK, replaceBlock, SERVER_BLOCK } from './compare/markdown-block.ts'
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
 import { discard, MeasuredServer } from './compare/measured-server.ts'
-import { ensembleRows, type LoadRow, loadRows } from './compare/rows.ts'
+import { ensembleRows, type LoadRow, loadRows, withoutGoals } from './compare/rows.ts'
 import { checkTarget, parseTarget, type Target, withHeap } from './compare/target.ts'
 import { killProcessesOnExit } from './harness/logged-process.ts'
 
@@ -34,7 +35,8 @@ async function main(): Promise<void> {
     console.log([...allRows.map((row) => row.name), ...lifeNames].join('\n'))
     return
   }
-  const rows = allRows.filter((row) => options.only === null || options.only.test(row.name))
+  const selected = allRows.filter((row) => options.only === null || options.only.test(row.name))
+  const rows = options.maxLossPercent === null ? selected : selected.map(withoutGoals)
   const sized = (target: Target): Target => (options.apacheHeapMb === null ? target : withHeap(target, options.apacheHeapMb))
   const targets: readonly [Target, Target] = [sized(parseTarget(options.a)), sized(parseTarget(options.b))]
   for (const target of targets) checkTarget(target)
@@ -49,13 +51,15 @@ async function main(): Promise<void> {
   const result = await compare(options, targets, rows, command).finally(() => {
     if (options.isTemporary) rmSync(options.directory, { recursive: true, force: true })
   })
-  const text = comparisonTables(result, allRows)
+  const { text, failed } =
+    options.maxLossPercent === null
+      ? { text: comparisonTables(result, allRows), failed: failures(result) }
+      : checkLosses(result, options.maxLossPercent)
   console.log(text)
   if (options.markdownPath !== null) {
     const marks = options.ensembleSize === null ? SERVER_BLOCK : ENSEMBLE_BLOCK
     writeFileSync(options.markdownPath, replaceBlock(readFileSync(options.markdownPath, 'utf8'), text, marks))
   }
-  const failed = failures(result)
   for (const line of failed) console.error(`FAILED: ${line}`)
   if (failed.length > 0) process.exitCode = 2
 }
@@ -75,7 +79,7 @@ async function compare(
     command,
     ...names,
     durationS: options.durationS,
-    repeats: options.repeats,
+    repeats: options.repeats * options.starts,
     ensembleSize: options.ensembleSize,
     pairs,
     life,
@@ -84,7 +88,7 @@ async function compare(
     if (options.outPath !== null) writeFileSync(options.outPath, `${JSON.stringify(result, null, 1)}\n`)
   }
   const log = (line: string): void => console.error(line)
-  let pairs: readonly LoadPair[] = []
+  const pairs: LoadPair[] = []
   const named = [
     { ...a, name: names.a },
     { ...b, name: names.b },
@@ -93,22 +97,25 @@ async function compare(
     await create(named[0], join(options.directory, 'a')),
     await create(named[1], join(options.directory, 'b')),
   ]
-  const load = async (sides: readonly [Side, Side]): Promise<LoadPair[]> => {
-    try {
-      for (const side of sides) await side.startEmpty()
-      return await compareLoads(...sides, rows, { ...options, log, save: (some) => save(made(some, [])) })
-    } finally {
-      await discard(sides)
+  const load = async (sides: readonly [Side, Side]): Promise<void> => {
+    const plan = { ...options, log, save: (some: readonly LoadPair[]) => save(made([...pairs, ...some], [])) }
+    for (let start = 0; start < options.starts; start++) {
+      try {
+        for (const side of sides) await side.startEmpty()
+        pairs.push(...(await compareLoads(...sides, rows, plan)))
+      } finally {
+        await discard(sides)
+      }
     }
   }
   const { ensembleSize } = options
   let life: readonly LifeRow[]
   if (ensembleSize === null) {
-    if (rows.length > 0) pairs = await load(await both((target, directory) => MeasuredServer.create(target, directory)))
+    if (rows.length > 0) await load(await both((target, directory) => MeasuredServer.create(target, directory)))
     life = await compareLifeCycle(...named, { ...options, repeats: options.lifeRepeats, log })
   } else {
     const ensembles = await both((target, directory) => MeasuredEnsemble.create(target, directory, ensembleSize))
-    if (rows.length > 0) pairs = await load(ensembles)
+    if (rows.length > 0) await load(ensembles)
     life = await compareEnsembleLife(ensembles, { ...options, log })
   }
   const result = made(pairs, life)

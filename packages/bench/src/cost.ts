@@ -15,7 +15,7 @@ const USAGE = `usage: bench:cost [options]
 Runs two servers on the same processor at the same time, and their loads on another one. Noise affects both servers equally, so
 differences of a few percent are visible. The times are higher than those of a server that runs alone. Needs Linux.
 
-  --a, --b TARGET            ours, or 'cmd:PROGRAM ARGUMENTS {cfg}' for another build (ours)
+  --a, --b TARGET            ours (the default), ours:DIRECTORY for another built checkout, or 'cmd:PROGRAM ARGUMENTS {cfg}'
   --a-set, --b-set KEY=VALUE a line for that server's configuration
   --ensemble N               two ensembles of so many servers instead, and the sum of their times
   --only REGEX               the rows of bench:compare whose name matches (those of gets and sets with 64x32)

@@ -16,7 +16,12 @@ export interface CompareOptions {
   readonly b: string
   readonly apacheHeapMb: number | null
   readonly only: RegExp | null
+  /** The pairs of each row after each start. */
   readonly repeats: number
+  /** How often the loaded servers start anew, without data. */
+  readonly starts: number
+  /** By how many percent B may be worse than A; null to report the goals instead of a verdict. */
+  readonly maxLossPercent: number | null
   readonly lifeRepeats: number
   readonly durationS: number
   readonly warmupS: number
@@ -46,11 +51,15 @@ Runs two servers (or two ensembles) side by side on the loopback, loads them in 
   --ensemble N      compares ensembles of N servers, including their recovery from a killed member
   --only REGEX      rows whose name matches; --list prints the names
   --repeat N        pairs per row (5)
+  --starts N        measures all pairs of the loads N times, each time with new servers (1)
+  --max-loss P      exits with 2 if B is more than P percent worse than A in the median of a row, and worse in
+                    three quarters of its pairs; prints these verdicts instead of the goals
   --duration S      of each measured interval (5), after --warmup S (2)
   --quick           runs everything once and briefly, to check the setup
   --nodes N         znodes of the rows about memory and starting (1000000; ensembles 100000)
-  --a, --b TARGET   apache (--a; Debian's package), apache:DIRECTORY (a release's jars), ours (--b), or
-                    'cmd:PROGRAM ARGUMENTS {cfg}'; twice the same target shows the noise of the method
+  --a, --b TARGET   apache (--a; Debian's package), apache:DIRECTORY (a release's jars), ours (--b),
+                    ours:DIRECTORY (another built checkout), or 'cmd:PROGRAM ARGUMENTS {cfg}';
+                    twice the same target shows the noise of the method
   --apache-heap MB  the fixed size of Apache's heap (1024)
   --directory DIR   where the servers keep their data (the system's temporary directory)
   --out FILE        everything measured, as JSON
@@ -94,6 +103,8 @@ export function parseCompareOptions(argv: readonly string[]): CompareOptions {
     apacheHeapMb: numberOption(values, 'apache-heap', null, wholeFrom(16)),
     only: only === null ? null : parsePattern('--only', only),
     repeats,
+    starts: numberOption(values, 'starts', 1, wholeFrom(1)),
+    maxLossPercent: numberOption(values, 'max-loss', null, { min: 0, max: 99, isInteger: false }),
     lifeRepeats: Math.min(repeats, defaults.lifeRepeats),
     durationS: numberOption(values, 'duration', defaults.durationS, realFrom(0.1)),
     warmupS: numberOption(values, 'warmup', defaults.warmupS, realFrom(0)),
@@ -118,6 +129,8 @@ function parse(argv: readonly string[]): OptionValues {
   const options = {
     only: text,
     repeat: text,
+    starts: text,
+    'max-loss': text,
     duration: text,
     warmup: text,
     nodes: text,

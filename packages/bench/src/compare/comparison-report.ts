@@ -24,15 +24,18 @@ export interface Comparison {
 const GENERATOR_LIMIT = 0.85
 const LIMIT_MARK = ' (g)'
 
+/** The machine, the date and the command. */
+export function comparisonHeader(comparison: Comparison): string {
+  const subject = comparison.ensembleSize === null ? '' : `ensembles of ${comparison.ensembleSize} servers, `
+  return [
+    `${machineText(comparison.machine)}; ${comparison.machine.java}.`,
+    `Measured on ${comparison.machine.date}: ${subject}${comparison.repeats} pairs of ${comparison.durationS} s; command: \`${comparison.command}\`.`,
+  ].join('\n')
+}
+
 /** The tables in Markdown, which is also readable on a terminal. */
 export function comparisonTables(comparison: Comparison, rows: readonly LoadRow[]): string {
-  const subject = comparison.ensembleSize === null ? '' : `ensembles of ${comparison.ensembleSize} servers, `
-  const parts = [
-    [
-      `${machineText(comparison.machine)}; ${comparison.machine.java}.`,
-      `Measured on ${comparison.machine.date}: ${subject}${comparison.repeats} pairs of ${comparison.durationS} s; command: \`${comparison.command}\`.`,
-    ].join('\n'),
-  ]
+  const parts = [comparisonHeader(comparison)]
   const measured = rows.filter((row) => comparison.pairs.some((pair) => pair.name === row.name))
   if (measured.length > 0) {
     parts.push(throughputTable(comparison, measured), latencyTable(comparison, measured), costTable(comparison, measured))

@@ -28,6 +28,9 @@ export interface LoadRow {
   readonly goals: RowGoals
 }
 
+/** Selects the rows that an ordinary program notices: clients that wait for each reply, and idle memory. */
+export const ORDINARY_ROWS: RegExp = /^[gs]et (1|128)x1$|, idle$/
+
 const NO_GOALS: RowGoals = { throughput: null, p99: 1, allTold: null, echoShare: null, floorRatio: null }
 const P99_PIPELINED = 0.5
 const P99_ENSEMBLE = 0.5
@@ -61,6 +64,11 @@ function row(
 function batchedSets(connections: number, window: number, throughput: number): LoadRow {
   const sets = row(`set ${connections}x${window}`, 'set', { connections, window }, { throughput })
   return { ...sets, hasEcho: true, batchWrites: connections * window }
+}
+
+/** The row without goals, and so without the measurements of the echo server and the disk. */
+export function withoutGoals(row: LoadRow): LoadRow {
+  return { ...row, hasEcho: false, hasQuorumFloor: false, batchWrites: 0, goals: NO_GOALS }
 }
 
 /** The loads for ensembles. Their sessions use all servers. */

@@ -1,5 +1,5 @@
 import { existsSync, readdirSync } from 'node:fs'
-import { isAbsolute, join, resolve } from 'node:path'
+import { basename, isAbsolute, join, resolve } from 'node:path'
 import { UsageError } from '../command-line.ts'
 import { APACHE_JAR, apacheCommand, tskeeperCommand } from '../harness/server-setup.ts'
 
@@ -10,9 +10,10 @@ export interface Target {
   readonly command: readonly string[]
 }
 
-/** Parses `ours`, `apache`, `apache:DIRECTORY` or `cmd:PROGRAM ARGUMENTS {cfg}`. */
+/** Parses `ours`, `ours:DIRECTORY`, `apache`, `apache:DIRECTORY` or `cmd:PROGRAM ARGUMENTS {cfg}`. */
 export function parseTarget(text: string): Target {
   if (text === 'ours') return { name: 'tskeeper', command: [...tskeeperCommand(), '{cfg}'] }
+  if (text.startsWith('ours:')) return otherCheckout(resolve(text.slice('ours:'.length)))
   if (text === 'apache') return apache('Apache', APACHE_JAR)
   if (text.startsWith('apache:')) return apacheRelease(resolve(text.slice('apache:'.length)))
   const words = text.startsWith('cmd:')
@@ -21,8 +22,13 @@ export function parseTarget(text: string): Target {
         .split(' ')
         .filter((word) => word !== '')
     : []
-  if (words.length === 0) throw new UsageError(`target ${text}: ours, apache, apache:DIRECTORY or cmd:COMMAND {cfg} is expected`)
+  if (words.length === 0)
+    throw new UsageError(`target ${text}: ours, ours:DIRECTORY, apache, apache:DIRECTORY or cmd:COMMAND {cfg} is expected`)
   return { name: words[0] as string, command: words.includes('{cfg}') ? words : [...words, '{cfg}'] }
+}
+
+function otherCheckout(directory: string): Target {
+  return { name: basename(directory), command: [...tskeeperCommand(directory), '{cfg}'] }
 }
 
 function apache(name: string, classPath: string): Target {

@@ -6,7 +6,7 @@ import { UsageError } from '../../src/command-line.ts'
 import { COMPARE_USAGE, parseCompareOptions } from '../../src/compare/compare-options.ts'
 import { ensembleLifeRowNames } from '../../src/compare/ensemble-life.ts'
 import { lifeRowNames } from '../../src/compare/life-cycle.ts'
-import { ensembleRows, loadRows } from '../../src/compare/rows.ts'
+import { ensembleRows, loadRows, ORDINARY_ROWS } from '../../src/compare/rows.ts'
 import { commandFor, parseTarget } from '../../src/compare/target.ts'
 import { parseLoadOptions } from '../../src/load/load-options.ts'
 
@@ -29,6 +29,7 @@ test('--quick runs everything once, and explicit options override it', () => {
 
 test.each([
   ['--repeat 0', '--repeat 0: a whole number of at least 1'],
+  ['--max-loss 100', '--max-loss 100: a number from 0 to 99'],
   ['--only (', '--only (:'],
   ['--colour red', "Unknown option '--colour'"],
 ])('"%s" is refused with the reason', (line, message) => {
@@ -69,6 +70,22 @@ test('a target is a known server or a command with a placeholder for its configu
   expect(() => parseTarget('cmd:')).toThrow(UsageError)
 })
 
+test('another checkout is a target that runs its own server', () => {
+  const directory = join(tmpdir(), '0.7.0')
+  expect(parseTarget(`ours:${directory}`)).toEqual({
+    name: '0.7.0',
+    command: expect.arrayContaining([expect.stringContaining(directory)]),
+  })
+})
+
+test('the nightly comparison selects waiting writers, readers and idle memory, on one server and on three', () => {
+  const selected = (names: string[]): string[] => names.filter((name) => ORDINARY_ROWS.test(name))
+  expect(selected(loadRows(false).map(({ name }) => name))).toEqual(['get 1x1', 'get 128x1', 'set 1x1', 'set 128x1'])
+  expect(selected(ensembleRows().map(({ name }) => name))).toEqual(['set 128x1', 'set 1x1', 'get 128x1'])
+  expect(selected(lifeRowNames(1000))).toEqual(['resident memory, idle'])
+  expect(selected(ensembleLifeRowNames(1000))).toEqual(['resident memory of all servers, idle'])
+})
+
 test('a directory of jars is a target with the version of its server', () => {
   const directory = mkdtempSync(join(tmpdir(), 'jars-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
@@ -97,6 +114,8 @@ test('the usage names each option', () => {
   for (const option of [
     'only',
     'repeat',
+    'starts',
+    'max-loss',
     'duration',
     'warmup',
     'quick',

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { type Comparison, comparisonTables, failures } from '../../src/compare/comparison-report.ts'
 import type { LoadPair } from '../../src/compare/load-comparison.ts'
+import { checkLosses } from '../../src/compare/loss-check.ts'
 import type { LoadResult } from '../../src/compare/measured-load.ts'
 import { ensembleRows, loadRows } from '../../src/compare/rows.ts'
 import type { LatencySummary } from '../../src/load/histogram.ts'
@@ -156,4 +157,40 @@ test('a failed load is reported and excluded from the figures', () => {
   const result = comparison(pairs)
   expect(cells(comparisonTables(result, ROWS), 'get 1x1', 'Throughput').slice(3)).toEqual(['2.00', '>= 1.3', 'yes', '1'])
   expect(failures(result)).toEqual(['get 1x1, B: VIOLATION'])
+})
+
+function setPair(a: LoadResult, b: LoadResult): LoadPair {
+  return { name: 'set 1x1', a, b, echo: null, disk: null, quorumDisk: null }
+}
+
+test.each([
+  ['a steady loss', [83, 80, 85, 83], 'LOSS'],
+  ['a loss with one lucky pair', [83, 80, 300, 83], 'LOSS'],
+  ['a server that serves nothing', [0, 0, 0, 0], 'LOSS'],
+  ['a loss just beyond the limit', [89, 89, 89, 89], 'LOSS'],
+  ['a loss at the limit', [90, 90, 90, 90], 'ok'],
+  ['one disturbed pair', [99, 10, 98, 99], 'ok'],
+  ['a gain', [150, 140, 160, 150], 'ok'],
+  ['pairs that disagree', [80, 120, 85, 110, 70], 'noisy'],
+])('--max-loss 10 judges %s, %j percent of the throughput, as %s', (_, percents, verdict) => {
+  // The machine's speed doubles from pair to pair, which must not matter.
+  const pairs = percents.map((percent, index) => setPair(load(100 << index, 1, 1), load(percent << index, 1, 1)))
+  const { text, failed } = checkLosses(comparison(pairs), 10)
+  expect(cells(text, 'set 1x1', 'Losses').at(-1)).toBe(verdict)
+  expect(failed).toHaveLength(verdict === 'LOSS' ? 1 : 0)
+})
+
+test.each([
+  [[120, 115, 125], ['idle: B has 1.20 [1.15..1.25] of A']],
+  [[110, 110, 110], []],
+  [[50, 50, 50], []],
+  [[100, null, 100], ['idle: a measurement is missing']],
+])('--max-loss 10 judges %j percent of the memory, whatever other rows gain', (b, failed) => {
+  const memory = { name: 'idle', unit: 'MB', a: [100, 100, 100], b, goal: null } as const
+  expect(checkLosses(comparison([setPair(load(1, 1, 1), load(9, 1, 1))], [memory]), 10).failed).toEqual(failed)
+})
+
+test('--max-loss fails if a load failed, or if nothing was measured', () => {
+  expect(checkLosses(comparison([setPair(load(1, 1, 1), { failed: 'hung' })]), 10).failed).toContain('set 1x1, B: hung')
+  expect(checkLosses(comparison([]), 10).failed).toEqual(['no row was measured'])
 })

@@ -1,0 +1,42 @@
+// `--max-loss`: decides whether B is clearly worse than A.
+
+import { type Comparison, comparisonHeader, failures, table } from './comparison-report.ts'
+import type { LifeRow } from './life-cycle.ts'
+import { figure, type LoadResult } from './measured-load.ts'
+import { ratioOf, spreadOf, spreadText } from './statistics.ts'
+
+/** On a noisy machine the median alone can pass the limit by chance, so this share of the pairs must agree with it. */
+const WORSE_SHARE_MIN = 0.75
+
+type Series = Omit<LifeRow, 'goal'>
+
+/** Returns a table with a verdict for each row, and one line for each reason to fail. */
+export function checkLosses(comparison: Comparison, maxLossPercent: number): { text: string; failed: string[] } {
+  const rows = [...throughputs(comparison), ...comparison.life]
+  const failed = rows.length === 0 ? ['no row was measured'] : failures(comparison)
+  const lines = rows.map(({ name, unit, a, b }) => {
+    const pairs = b.map((value, index) => [value, a[index] ?? null] as const)
+    const ratio = ratioOf(pairs)
+    // A rate is worse when it falls, time and memory when they grow.
+    const sign = unit === '/s' ? -1 : 1
+    const worse = pairs.filter(([ofB, ofA]) => ofB !== null && ofA !== null && sign * ofB > sign * ofA).length
+    const isComplete = ratio !== null && ratio.count === pairs.length
+    const isBeyondLimit = isComplete && sign * ratio.median > sign + maxLossPercent / 100
+    const isLoss = isBeyondLimit && worse >= WORSE_SHARE_MIN * pairs.length
+    if (!isComplete) failed.push(`${name}: a measurement is missing`)
+    if (isLoss) failed.push(`${name}: ${comparison.b} has ${spreadText(ratio)} of ${comparison.a}`)
+    const verdict = !isComplete ? 'INCOMPLETE' : isLoss ? 'LOSS' : isBeyondLimit ? 'noisy' : 'ok'
+    const sides = [b, a].map((values) => spreadText(spreadOf(values.filter((value) => value !== null))))
+    return [`${name}, ${unit}`, ...sides, spreadText(ratio), `${worse} of ${pairs.length}`, verdict]
+  })
+  const head = ['row', comparison.b, comparison.a, 'ratio', 'worse pairs', 'verdict']
+  return { text: `${comparisonHeader(comparison)}\n\n${table(`Losses of more than ${maxLossPercent} %`, head, lines)}`, failed }
+}
+
+function throughputs({ pairs }: Comparison): Series[] {
+  const rate = (result: LoadResult): number | null => figure(result, ({ report }) => report.throughputPerS)
+  return [...new Set(pairs.map(({ name }) => name))].map((name) => {
+    const ofRow = pairs.filter((pair) => pair.name === name)
+    return { name, unit: '/s', a: ofRow.map(({ a }) => rate(a)), b: ofRow.map(({ b }) => rate(b)) }
+  })
+}

@@ -1,0 +1,23 @@
+// Fails if this checkout is clearly slower than the last release, or needs more memory. Arguments go to `bench:compare`, and override
+// the ones here.
+
+import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+import { ORDINARY_ROWS } from '../../packages/bench/src/compare/rows.ts'
+import { compile } from '../support/compile.ts'
+import { checkoutOf, RELEASES, REPOSITORY, setup } from './releases.ts'
+
+const COMPARE = join(REPOSITORY, 'packages/bench/dist/compare.js')
+/**
+ * Single pairs differ by 15 % on a shared machine, so a limit of 10 % needs about 30 of them. Several starts keep one unlucky
+ * process from deciding all pairs, and the logs from filling the disk.
+ */
+const PLAN = '--max-loss 10 --starts 5 --repeat 6 --duration 2 --warmup 1'.split(' ')
+
+process.once('exit', setup())
+compile()
+const words = [COMPARE, '--a', `ours:${checkoutOf(RELEASES[0].version)}`, '--only', ORDINARY_ROWS.source, ...PLAN]
+for (const size of [[], ['--ensemble', '3']]) {
+  const { status } = spawnSync(process.execPath, [...words, ...size, ...process.argv.slice(2)], { stdio: 'inherit' })
+  if (status !== 0) process.exitCode = 1
+}
