@@ -26,6 +26,8 @@ export interface ComparisonPlan {
   readonly durationS: number
   readonly warmupS: number
   readonly primeS: number
+  /** Only checks the setup, so a busy machine neither delays nor repeats a load. */
+  readonly isQuick: boolean
   readonly directory: string
   readonly ensembleSize: number | null
   readonly log: (line: string) => void
@@ -87,15 +89,17 @@ async function comparePair(
   const seeded = [...argv, '--seed', `${repeat + 1}`]
   const results = new Map<LoadedServer, LoadResult>()
   const measureOnce = async (server: LoadedServer, load: readonly string[]): Promise<LoadResult> => {
-    await writeCachesBack()
-    await untilMachineRests()
+    if (!plan.isQuick) {
+      await writeCachesBack()
+      await untilMachineRests()
+    }
     const result = await measureLoad(server, load)
     plan.log(`  ${row.name.padEnd(28)} ${server.name.padEnd(10)} ${resultLine(result)}`)
     return result
   }
   const measure = async (server: LoadedServer, load: readonly string[]): Promise<void> => {
     let best = await measureOnce(server, load)
-    for (let attempt = 1; attempt < ATTEMPTS_MAX && foreignCores(best) > FOREIGN_CORES_MAX; attempt++) {
+    for (let attempt = 1; !plan.isQuick && attempt < ATTEMPTS_MAX && foreignCores(best) > FOREIGN_CORES_MAX; attempt++) {
       const result = await measureOnce(server, load)
       if (foreignCores(result) < foreignCores(best)) best = result
     }
