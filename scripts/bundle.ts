@@ -41,7 +41,13 @@ export async function bundleProgram(source: BundleSource, outDirectory: string):
   const common = { directory: outDirectory, source }
   await bundle({ ...common, entries: { main: entryOf('cli', source) }, partPrefix: 'cli-', plugins: [SERVER_APART] })
   const { plugin, splitting } = neededAtOnce()
-  await bundle({ ...common, entries: { server: entryOf('server', source) }, partPrefix: 'serve-', plugins: [plugin], splitting })
+  await bundle({
+    ...common,
+    entries: { server: entryOf('server', source, 'launcher-api') },
+    partPrefix: 'serve-',
+    plugins: [plugin],
+    splitting,
+  })
   // A thread loads this file and nothing else.
   const thread = `packages/server/${source}/connections/threads/io-thread-main.${source === 'dist' ? 'js' : 'ts'}`
   await bundle({ ...common, entries: { 'io-thread-main': thread }, splitting: false })
@@ -56,7 +62,7 @@ const PAGE_DIRECTORY = 'console-page'
 /** The commands import the server's program from this file. */
 const SERVER_APART: Plugin = {
   name: 'server-apart',
-  resolveId: (id) => (id === '@tskeeper/server/internal/main' ? { id: './server.js', external: 'relative' } : null),
+  resolveId: (id) => (id === '@tskeeper/server/internal/launcher-api' ? { id: './server.js', external: 'relative' } : null),
 }
 
 /** Makes source maps lead to the TypeScript files, not to the compiler's output. */
@@ -73,8 +79,8 @@ const WRITTEN_SOURCES: Plugin = {
   },
 }
 
-function entryOf(packageName: string, source: BundleSource): string {
-  return `packages/${packageName}/${source}/main.${source === 'dist' ? 'js' : 'ts'}`
+function entryOf(packageName: string, source: BundleSource, name = 'main'): string {
+  return `packages/${packageName}/${source}/${name}.${source === 'dist' ? 'js' : 'ts'}`
 }
 
 interface Bundle {
@@ -147,7 +153,7 @@ const TARGET = 'node20'
 
 /**
  * Inlines all modules that an entry needs at startup into the entry's file, even shared ones, so that an idle server loads only
- * about six files. With twice as many, V8 would optimize the module loader, and its compiler takes 4 MB.
+ * about a dozen files. With three times as many, V8 would optimize the module loader, and its compiler takes 4 MB.
  */
 function neededAtOnce(): { readonly plugin: Plugin; readonly splitting: Splitting } {
   const modules = new Set<string>()

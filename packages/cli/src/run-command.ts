@@ -94,7 +94,7 @@ export const TASKS: Readonly<Record<string, readonly Listed[]>> = {
       'serve config | --quickstart',
       'run a server in the foreground, printing only its log',
       async () => {
-        const { runServer } = await import('@tskeeper/server/internal/main')
+        const { runServer } = await import('@tskeeper/server/internal/launcher-api')
         return (args) => runServer(args)
       },
     ],

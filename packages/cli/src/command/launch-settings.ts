@@ -1,11 +1,9 @@
 // Locates the configuration and log files with the same environment variables, defaults and names as Apache's scripts, so that
 // existing unit files and images work unchanged.
 
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join, sep } from 'node:path'
-import { directoryNames, parseProperties } from '@tskeeper/server/internal/config/index'
-import { CommandError } from './command-error.ts'
 import type { Environment } from './environment.ts'
 import { directoryAbove, programArguments } from './program-file.ts'
 
@@ -62,51 +60,6 @@ function announceJmx(environment: Environment): void {
   error(`ZooKeeper remote JMX authenticate set to ${given(variables['JMXAUTH']) ?? 'false'}\n`)
   error(`ZooKeeper remote JMX ssl set to ${given(variables['JMXSSL']) ?? 'false'}\n`)
   error(`ZooKeeper remote JMX log4j set to ${given(variables['JMXLOG4J']) ?? 'true'}\n`)
-}
-
-/** Keys and values of a properties file; null when it cannot be read. */
-export function readKeys(path: string): ReadonlyMap<string, string> | null {
-  try {
-    return parseProperties(readFileSync(path))
-  } catch {
-    return null
-  }
-}
-
-/**
- * The value of a key; null if it is missing or empty, or the file cannot be opened. Throws a `CommandError` for a malformed file.
- */
-export function configured({ configPath }: LaunchSettings, key: string): string | null {
-  try {
-    return given(parseProperties(readFileSync(configPath), configPath).get(key))
-  } catch (error) {
-    if (error instanceof Error && !('syscall' in error)) throw new CommandError(error.message)
-    return null
-  }
-}
-
-/** The directory that the server uses for this key. It can differ from the configured text: see `directoryNames`. */
-export function configuredDirectory(settings: LaunchSettings, key: 'dataDir' | 'dataLogDir'): string | null {
-  const text = configured(settings, key)
-  return text === null ? null : directoryNames(text, existsSync, readdirSync)[0]
-}
-
-/**
- * With ZOO_DATADIR_AUTOCREATE_DISABLE, returns false if a data directory is missing, so that a wrongly mounted empty disk does
- * not start an empty server.
- */
-export function checkDataDirectories(settings: LaunchSettings, environment: Environment): boolean {
-  if (!isAutocreateDisabled(environment)) return true
-  for (const [key, name] of [
-    ['dataDir', 'data'],
-    ['dataLogDir', 'txnlog'],
-  ] as const) {
-    const directory = configuredDirectory(settings, key)
-    if (directory === null || existsSync(join(directory, 'version-2'))) continue
-    environment.out(`ZooKeeper ${name} directory is missing at ${directory} fix the path or run initialize\n`)
-    return false
-  }
-  return true
 }
 
 /** The output file of a background server. */

@@ -13,8 +13,9 @@ import { removeExpiredHistory, SET_ASIDE_RETAIN_DAYS } from '@tskeeper/storage/d
 import { LOG_PREFIX, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from '../command/command-error.ts'
+import { configured, configuredDirectory } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
-import { configured, configuredDirectory, type LaunchSettings, readLaunchSettings } from '../command/launch-settings.ts'
+import { type LaunchSettings, readLaunchSettings } from '../command/launch-settings.ts'
 
 const RETAIN_DAYS = 'autopurge.setAsideRetainDays'
 const RETAIN = 'history.retain'

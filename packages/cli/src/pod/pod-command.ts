@@ -28,7 +28,7 @@ async function start(pod: PodSettings, log: LauncherLog): Promise<number> {
   const signals = new EventEmitter()
   process.on('SIGTERM', () => member.end())
   process.on('SIGINT', () => signals.emit('SIGINT') || process.exit(0))
-  const { runServer, writeToStandardError } = await import('@tskeeper/server/internal/main')
+  const { runServer, writeToStandardError } = await import('@tskeeper/server/internal/launcher-api')
   if (pod.claim !== null) void member.watchPods()
   let membersFile = knownMembersFile(pod)
   if (membersFile === null) {

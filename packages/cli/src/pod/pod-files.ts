@@ -13,7 +13,7 @@ import { beginAwaitingLeader } from '@tskeeper/storage/directory/lineage-change'
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { readText } from '@tskeeper/storage/disk/text-file'
-import { readKeys } from '../command/launch-settings.ts'
+import { readKeys } from '../command/config-values.ts'
 import { type PodSettings } from './pod-settings.ts'
 
 export function configPath({ dataDir }: PodSettings): string {

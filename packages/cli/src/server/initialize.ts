@@ -13,8 +13,9 @@ import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from '../command/command-error.ts'
 import { helpText, readCommandLine } from '../command/command-line.ts'
+import { configuredDirectory, readKeys } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
-import { configuredDirectory, type LaunchSettings, readKeys, readLaunchSettings } from '../command/launch-settings.ts'
+import { type LaunchSettings, readLaunchSettings } from '../command/launch-settings.ts'
 import { locatePidFile, readServerPid } from './pid-file.ts'
 
 const OPTIONS = {

@@ -1,7 +1,7 @@
 // The messages of the launchers that share a log with the server: `start-foreground`, the container's entry point and the pod.
 
 import { messageOf } from '@tskeeper/protocol/basics'
-import { findLogFormat, type LauncherLog, launcherLogIn, parseLaunchArguments } from '@tskeeper/server/internal/config/index'
+import { findLogFormat, type LauncherLog, launcherLogIn, parseLaunchArguments } from '@tskeeper/server/internal/launcher-api'
 import type { Environment } from '../command/environment.ts'
 
 /** Formats messages as a server with these variables and configuration files formats its log. */

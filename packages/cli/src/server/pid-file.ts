@@ -6,8 +6,9 @@ import { LOCK_NAME } from '@tskeeper/storage/directory/directory-lock'
 import { isAlive, runningHolder } from '@tskeeper/storage/disk/lock-holder'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from '../command/command-error.ts'
+import { configured, readKeys } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
-import { configured, given, type LaunchSettings, readKeys } from '../command/launch-settings.ts'
+import { given, type LaunchSettings } from '../command/launch-settings.ts'
 
 /** Returns the path of the PID file, and creates its directory. Null if the configuration has no data directory. */
 export function locatePidFile(settings: LaunchSettings, environment: Environment): string | null {

@@ -4,14 +4,7 @@
 import { nearestName, shownLines } from '@tskeeper/protocol/basics'
 import { EXIT_NOT_FOUND } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
-import {
-  announce,
-  checkDataDirectories,
-  isAutocreateDisabled,
-  type LaunchSettings,
-  readLaunchSettings,
-} from '../command/launch-settings.ts'
-import { launcherLog, reportFailure } from './launcher-log.ts'
+import { announce, isAutocreateDisabled, type LaunchSettings, readLaunchSettings } from '../command/launch-settings.ts'
 
 /** Runs a verb and returns the exit code. */
 type Verb = (settings: LaunchSettings, environment: Environment, args: ParsedArguments) => Promise<number>
@@ -32,7 +25,7 @@ const verbs: ReadonlyMap<string, Verb> = new Map<string, Verb>(
   Object.entries({
     start: async (settings, environment) => (await import('./start.ts')).start(settings, environment),
     'start-foreground': async (settings, environment) => {
-      const { runServer } = await import('@tskeeper/server/internal/main')
+      const { runServer } = await import('@tskeeper/server/internal/launcher-api')
       const properties = isAutocreateDisabled(environment) ? ['-Dzookeeper.datadir.autocreate=false'] : []
       return runServer([...properties, settings.configPath])
     },
@@ -45,7 +38,8 @@ const verbs: ReadonlyMap<string, Verb> = new Map<string, Verb>(
       environment.out(`Apache ZooKeeper, version ${COMPATIBLE_RELEASE}-tskeeper.${SERVER_VERSION} ${BUILT_ON} UTC\n`)
       return 0
     },
-    [EXPLAIN]: async (settings) => (await import('@tskeeper/server/internal/main')).runServer([EXPLAIN, settings.configPath]),
+    [EXPLAIN]: async (settings) =>
+      (await import('@tskeeper/server/internal/launcher-api')).runServer([EXPLAIN, settings.configPath]),
   } satisfies Record<string, Verb>),
 )
 
@@ -58,7 +52,7 @@ export async function runServerCommand(args: readonly string[], environment: Env
     return 0
   }
   if (verb === 'start-foreground' && parsed.rest.includes(QUICKSTART)) {
-    const { runServer } = await import('@tskeeper/server/internal/main')
+    const { runServer } = await import('@tskeeper/server/internal/launcher-api')
     return runServer(parsed.rest)
   }
   if (verb === 'init') return (await import('./initialize.ts')).runInitialize(parsed.rest, parsed.configDirectory, environment)
@@ -84,22 +78,29 @@ export async function runServerScript(args: readonly string[], environment: Envi
 async function runVerb(parsed: ParsedArguments, environment: Environment, program: string): Promise<number> {
   const settings = readLaunchSettings(parsed, environment)
   if (parsed.verb === 'start-foreground' && !isCallForHelp(parsed)) {
-    const { writeToStandardError } = await import('@tskeeper/server/internal/main')
+    const { writeToStandardError } = await import('@tskeeper/server/internal/launcher-api')
+    const { launcherLog, reportFailure } = await import('./launcher-log.ts')
     const log = launcherLog(environment.variables, [settings.configPath])
     announce(settings, { ...environment, error: (text) => writeToStandardError(shownLines(log.wrap('INFO', text))) })
     try {
-      if (!checkDataDirectories(settings, { ...environment, out: (text) => environment.out(log.wrap('ERROR', text)) })) return 1
+      if (!(await hasDirectories(settings, { ...environment, out: (text) => environment.out(log.wrap('ERROR', text)) }))) return 1
     } catch (error) {
       return reportFailure(error, log, environment)
     }
   } else {
     announce(settings, environment)
-    if (!checkDataDirectories(settings, environment)) return 1
+    if (!(await hasDirectories(settings, environment))) return 1
   }
   const verb = parsed.verb === null || isCallForHelp(parsed) ? undefined : verbs.get(parsed.verb)
   if (verb !== undefined) return verb(settings, environment, parsed)
   environment.error(usage(program))
   return 0
+}
+
+/** The import is lazy, because a server in this process would keep a second copy of the configuration code in memory. */
+async function hasDirectories(settings: LaunchSettings, environment: Environment): Promise<boolean> {
+  if (!isAutocreateDisabled(environment)) return true
+  return (await import('../command/config-values.ts')).checkDataDirectories(settings, environment)
 }
 
 /** `init` is excluded because it prints its own help. */

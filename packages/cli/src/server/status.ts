@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { entryOfFileKey, parseLaunchArguments } from '@tskeeper/server/internal/config/index'
 import { readText } from '@tskeeper/storage/disk/text-file'
+import { configuredDirectory, readKeys } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
-import { configuredDirectory, type LaunchSettings, readKeys } from '../command/launch-settings.ts'
+import { type LaunchSettings } from '../command/launch-settings.ts'
 import { askServer, type ClientAddress, type ServerAnswer } from '../connect/ask-server.ts'
 import { findClientPort } from './client-port-search.ts'
 
