@@ -1,5 +1,5 @@
 import type { Disk, DiskFile, FileAccess } from './disk.ts'
-import { ask, type DiskJob, orNull, runNow } from './disk-job.ts'
+import { ask, concurrently, type DiskJob, orNull, runLater, runNow } from './disk-job.ts'
 import { directoryOf } from './file-names.ts'
 
 /** The suffix of the temporary file. */
@@ -31,20 +31,33 @@ export function* replaceFile(disk: Disk, path: string, bytes: Uint8Array, access
  * one sync instead of two. A file with other names is not, because they may belong to a backup.
  */
 export function* replaceSector(disk: Disk, path: string, bytes: Uint8Array): DiskJob {
-  const file = yield* orNull(openInPlace(disk, path, bytes.length))
-  yield* file === null ? replaceFile(disk, path, bytes) : fillAndClose(file, bytes)
-}
-
-function* openInPlace(disk: Disk, path: string, length: number): DiskJob<DiskFile | null> {
-  if ((yield* ask(disk, 'linkCount', path)) !== 1 || (yield* ask(disk, 'size', path)) !== length) return null
-  return yield* ask(disk, 'open', path, 'update')
+  // A failover waits for four of these writes in a row, and each step costs a turn of a busy event loop.
+  const [linkCount, size, file] = yield* concurrently(
+    ask(disk, 'linkCount', path),
+    ask(disk, 'size', path),
+    ask(disk, 'open', path, 'update'),
+  )
+  if (file === null || linkCount !== 1 || size !== bytes.length) {
+    if (file !== null) yield* orNull(ask(file, 'close'))
+    return yield* replaceFile(disk, path, bytes)
+  }
+  try {
+    yield* fill(file, bytes)
+  } finally {
+    // The sync has reported any lost write.
+    runLater(ask(file, 'close'), () => {})
+  }
 }
 
 export function* fillAndClose(file: DiskFile, bytes: Uint8Array): DiskJob {
   try {
-    yield* ask(file, 'write', bytes, 0, bytes.length, 0)
-    yield* ask(file, 'datasyncNow')
+    yield* fill(file, bytes)
   } finally {
     yield* ask(file, 'close')
   }
+}
+
+function* fill(file: DiskFile, bytes: Uint8Array): DiskJob {
+  yield* ask(file, 'write', bytes, 0, bytes.length, 0)
+  yield* ask(file, 'datasyncNow')
 }

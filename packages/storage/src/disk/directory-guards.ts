@@ -19,9 +19,10 @@ export class DirectoryGuards {
 
   /** Like `check`, but it blocks only if a directory has been replaced. */
   *checking(...paths: readonly string[]): DiskJob {
-    for (const path of paths) {
-      const pin = this.guards.get(directoryOf(path))?.pinOf()
-      if (pin === undefined || (yield* ask(pin, 'isReplaced'))) this.check(path)
+    for (const directory of new Set(paths.map(directoryOf))) {
+      const pin = this.guards.get(directory)?.pinOf()
+      if (pin === undefined || (yield* ask(pin, 'isReplaced')))
+        this.check(...paths.filter((path) => directoryOf(path) === directory))
     }
   }
 

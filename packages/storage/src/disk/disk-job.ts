@@ -101,6 +101,22 @@ export function runLater<T>(
   answer(null)
 }
 
+/** Runs independent jobs concurrently, as one call. A job that fails gives null. */
+export function concurrently<Results extends readonly unknown[]>(
+  ...jobs: { [Index in keyof Results]: DiskJob<Results[Index]> }
+): DiskJob<{ [Index in keyof Results]: Results[Index] | null }> {
+  const later = (done: Done): void => {
+    const results: unknown[] = []
+    let remaining = jobs.length
+    for (const [index, job] of jobs.entries())
+      runLater(orNull(job), (_error, result) => {
+        results[index] = result
+        if (--remaining === 0) done(null, results)
+      })
+  }
+  return perform<unknown>({ now: () => jobs.map((job) => runNow(orNull(job))), later }) as DiskJob<Results>
+}
+
 /** Runs a job whose failure does not matter, and gives null then. */
 export function* orNull<T>(job: DiskJob<T>): DiskJob<T | null> {
   try {

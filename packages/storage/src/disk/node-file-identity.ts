@@ -1,6 +1,6 @@
 // Decides whether a path still leads to a file or directory that this process has open.
 //
-// A remembered inode number would not do: file systems reuse numbers, and some give a file another one when it leaves their cache. An
+// A remembered inode number alone would not do: file systems reuse numbers, and some give a file another one when it leaves their cache. An
 // open descriptor prevents both. Where the numbers differ all the same, the timestamps decide, which no copy can reproduce.
 //
 // No caller depends on an answer, so an error, such as a lack of descriptors, only leaves it open.
@@ -13,19 +13,25 @@ import { runNamed, system } from './node-calls.ts'
 export function* pinPath(path: string): DiskJob<Pin> {
   // Windows cannot replace an open file, which a server must be able to do with its snapshots.
   let descriptor = process.platform === 'win32' ? null : yield* orNull(system<number>('open', path, path, 'r'))
+  /** The open descriptor keeps these numbers from being reused, so the usual check takes one call. */
+  let held: BigIntStats | undefined
   function* differs(): DiskJob<boolean> {
+    if (descriptor === null) return false
+    held ??= yield* statsOf(path, descriptor)
+    if (isSameInode(held, yield* statsOf(path))) return false
+    // Twice, because another process may change the timestamps between two calls.
+    for (let round = 0; round < 2; round++) if (descriptor === null || (yield* leadsTo(path, path, descriptor))) return false
     // After a release meanwhile, the number may have been that of another file.
-    return descriptor !== null && (yield* orNull(leadsTo(path, path, descriptor))) === false && descriptor !== null
+    return descriptor !== null
   }
   const jobs = {
     *isReplaced(): DiskJob<boolean> {
-      // Twice, because another process may change the timestamps between two calls.
-      return (yield* differs()) && (yield* differs())
+      return (yield* orNull(differs())) === true
     },
     *release(): DiskJob {
-      const held = descriptor
+      const open = descriptor
       descriptor = null
-      if (held !== null) yield* orNull(system('close', path, held))
+      if (open !== null) yield* orNull(system('close', path, open))
     },
   }
   return {
@@ -36,20 +42,27 @@ export function* pinPath(path: string): DiskJob<Pin> {
 }
 
 /** Opens the file of `descriptor` once more, for writing. Returns null if the path no longer leads to it, or if that fails. */
-export function* openSameFile(descriptor: number, path: string): DiskJob<number | null> {
-  const opened = yield* orNull(system<number>('open', path, path, 'r+'))
+export function* openSameFile(descriptor: number, path: string, flags: string | number = 'r+'): DiskJob<number | null> {
+  const opened = yield* orNull(system<number>('open', path, path, flags))
   if (opened === null || (yield* orNull(leadsTo(path, opened, descriptor)))) return opened
   yield* orNull(system('close', path, opened))
   return null
 }
 
 function* leadsTo(path: string, way: string | number, descriptor: number): DiskJob<boolean> {
-  const held = yield* system<BigIntStats>('fstat', path, descriptor, { bigint: true })
-  return isSame(held, yield* system<BigIntStats>(typeof way === 'string' ? 'stat' : 'fstat', path, way, { bigint: true }))
+  return isSame(yield* statsOf(path, descriptor), yield* statsOf(path, way))
+}
+
+function statsOf(path: string, way: string | number = path): DiskJob<BigIntStats> {
+  return system(typeof way === 'string' ? 'stat' : 'fstat', path, way, { bigint: true })
+}
+
+function isSameInode(one: BigIntStats, other: BigIntStats): boolean {
+  return one.dev === other.dev && one.ino === other.ino
 }
 
 function isSame(one: BigIntStats, other: BigIntStats): boolean {
-  if (one.dev === other.dev && one.ino === other.ino) return true
+  if (isSameInode(one, other)) return true
   // A snapshot of a volume has the same timestamps, and those of a directory do not show that its files have grown since.
   if (one.dev !== other.dev && one.isDirectory()) return false
   return (['birthtimeNs', 'ctimeNs', 'mtimeNs', 'size'] as const).every((field) => one[field] === other[field])

@@ -2,7 +2,7 @@
 // ones from the log. A mark is a transaction's zxid and fingerprint.
 
 import { type CommittedWindow, fingerprintOf, type Joining, lastHeldUpTo, type OwnTransaction } from '@tskeeper/core'
-import type { Logger } from '@tskeeper/protocol/basics'
+import { epochOf, type Logger } from '@tskeeper/protocol/basics'
 import type { Agreement, TransactionMark } from '@tskeeper/protocol/server'
 import { ByteReader, readHistoryFacts } from '@tskeeper/protocol/server'
 import { readLineageId, writeLineageId } from '@tskeeper/storage/directory/lineage-id'
@@ -98,8 +98,21 @@ export class OwnLineage {
   }
 
   /** Returns marks of recent transactions, newest first. Empty if this server has no log. */
-  latestMarks(): DiskJob<TransactionMark[]> {
-    return this.fromDisk(this.collectMarks(), [])
+  *latestMarks(leadersLastZxid?: number): DiskJob<TransactionMark[]> {
+    // The usual failover must not wait for the logs.
+    if (leadersLastZxid !== undefined && this.isCloseTo(leadersLastZxid)) return this.marksInMemory()
+    return yield* this.fromDisk(this.collectMarks(), [])
+  }
+
+  /**
+   * Whether the last transactions of both servers are of one epoch, and less than the window apart. The server that is ahead then has the
+   * other's last zxid, which decides the comparison.
+   */
+  private isCloseTo(zxid: number): boolean {
+    const { window } = this.parts
+    if (window.size === 0) return false
+    const lastZxid = window.zxidAt(window.size - 1)
+    return epochOf(zxid) === epochOf(lastZxid) && Math.abs(zxid - lastZxid) < window.size
   }
 
   private *collectMarks(): DiskJob<TransactionMark[]> {

@@ -56,7 +56,7 @@ export class LearnerIntroduction {
   private *compare(): DiskJob<Comparison> {
     const { lineage } = this.parts
     const agreement = this.leadersLast === null ? 'unknown' : yield* lineage.agreementWith(this.leadersLast)
-    return { agreement, marks: yield* lineage.latestMarks() }
+    return { agreement, marks: yield* lineage.latestMarks(this.leadersLast?.zxid) }
   }
 
   /** Whether ACKEPOCH waits for this server's disk. */
