@@ -25,7 +25,7 @@ const compiledPackages = {
 const POSIX_TESTS = [
   'packages/bench/test/standstill-command.test.ts',
   'packages/cli/test/{container,pod}/**',
-  'tests/integration/{container-entrypoint,host-troubles,launcher-exit-codes,launcher-logs,launcher-status,launchers,lock-command,shell-process,zabbix}.test.ts',
+  'tests/integration/{container-entrypoint,host-troubles,idle-server,launcher-exit-codes,launcher-logs,launcher-status,launchers,lock-command,shell-process,zabbix}.test.ts',
 ]
 
 const COMPILE = 'tests/support/compile.ts'

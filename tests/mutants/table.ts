@@ -48,6 +48,13 @@ export const MUTANTS: readonly Mutant[] = [
     finder: { file: DISK_TESTS, tests: /does not try again/ },
   },
   {
+    name: 'durable-write-without-flag',
+    file: FILE,
+    text: ' | constants.O_DSYNC',
+    replacement: '',
+    finder: { file: DISK_TESTS, tests: /syncs its own range/ },
+  },
+  {
     name: 'no-blocking-sync',
     file: FILE,
     text: "else runNow(this.call('sync', 'fdatasync'))",
@@ -85,7 +92,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'short-background-write',
     file: FILE,
-    text: 'else if (written === length)',
+    text: 'else if (start + written === length)',
     replacement: 'else if (written > 0)',
     finder: { file: DISK_TESTS, tests: /writes the rest/ },
   },

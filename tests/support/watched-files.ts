@@ -50,6 +50,8 @@ export class WatchedFiles implements Disposable {
   private readonly failures: { readonly operation: Operation; readonly code: string; skipCount: number }[] = []
   /** The content of each inode at the start of its last successful sync. */
   private readonly durable = new Map<bigint, Content>()
+  /** Opened with `O_DSYNC`. A write to one of these is also a sync, of its own range. */
+  private readonly durableDescriptors = new Set<number>()
   /** These inodes are kept open, so that the system does not reuse their numbers. */
   private readonly pinned = new Set<bigint>()
   private readonly restore: (() => void)[] = []
@@ -123,7 +125,9 @@ export class WatchedFiles implements Disposable {
     // A file that was removed has no name, but must be closed, too.
     if (operation === 'close') this.openDescriptors.delete(Number(args[0]))
     if (name === null) return real(...args)
-    this.calls.push(`${operation} ${name}`)
+    const isDurableWrite = operation === 'write' && this.durableDescriptors.has(Number(args[0]))
+    const kind = isDurableWrite ? 'sync' : operation
+    this.calls.push(`${kind} ${name}`)
     const done = method.endsWith('Sync') ? null : (args.pop() as (error: unknown, ...results: unknown[]) => void)
     if (/^(read|write)(Sync)?$/.test(method) && args[1] instanceof Uint8Array) {
       const [, bytes, offset = 0, length = args[1].length - Number(offset), position = null] = args
@@ -133,7 +137,8 @@ export class WatchedFiles implements Disposable {
     const synced = operation === 'sync' ? this.bypass(() => [this.inodeOf(name), this.contentOf(name)] as const) : null
     const succeeded = (result: unknown): void => {
       if (synced !== null) this.durable.set(...synced)
-      if (operation === 'open') this.opened(name, Number(result))
+      if (isDurableWrite) this.bypass(() => this.syncRange(name, Number(args[4]), Number(result)))
+      if (operation === 'open') this.opened(name, Number(result), args[1])
     }
     const run = (code: string | undefined): unknown => {
       if (code !== undefined) {
@@ -152,7 +157,7 @@ export class WatchedFiles implements Disposable {
       succeeded(result)
       return result
     }
-    if (done === null || operation !== 'sync' || !this.isHolding) return run(this.takeFailure(operation))
+    if (done === null || kind !== 'sync' || !this.isHolding) return run(this.takeFailure(kind))
     this.held.push({ name, descriptor: Number(args[0]), end: run })
     return this.onHeld()
   }
@@ -163,7 +168,16 @@ export class WatchedFiles implements Disposable {
     return failure === undefined || failure.skipCount-- > 0 ? undefined : this.failures.splice(index, 1)[0]?.code
   }
 
-  private opened(name: string, descriptor: number): void {
+  private syncRange(name: string, position: number, length: number): void {
+    const before = (this.durable.get(this.inodeOf(name)) ?? Buffer.alloc(0)) as Buffer
+    const after = Buffer.concat([before], Math.max(before.length, position + length))
+    after.set((this.contentOf(name) as Buffer).subarray(position, position + length), position)
+    this.durable.set(this.inodeOf(name), after)
+  }
+
+  private opened(name: string, descriptor: number, flags: unknown): void {
+    if (Number(flags) & fs.constants.O_DSYNC) this.durableDescriptors.add(descriptor)
+    else this.durableDescriptors.delete(descriptor)
     this.openDescriptors.add(descriptor)
     if (!this.firstModes.has(name)) this.firstModes.set(name, fs.fstatSync(descriptor).mode & 0o777)
   }

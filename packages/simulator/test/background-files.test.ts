@@ -40,7 +40,7 @@ async function scene(isLeader = false) {
   )
   replace(
     MemoryFile,
-    'datasync',
+    'syncChanges',
     holding(({ path }) => `sync ${path}`),
   )
   const write = async (rounds: number): Promise<void> => {

@@ -2,6 +2,8 @@
 // SYNC_MS_FILE holds the two times in milliseconds. Nothing is made durable, so the machine's own disk adds no noise.
 
 #define _GNU_SOURCE
+#include <fcntl.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,12 +35,22 @@ static int wait_for_disk(enum call call) {
 int fsync(int descriptor) { return wait_for_disk(SYNC); }
 int fdatasync(int descriptor) { return wait_for_disk(SYNC); }
 
+// A write with O_DSYNC is a sync, too. O_NOATIME takes that flag's place, and marks the descriptor.
+int open64(const char *path, int flags, ...) {
+  va_list rest;
+  va_start(rest, flags);
+  int mode = va_arg(rest, int);
+  va_end(rest);
+  return syscall(SYS_openat, AT_FDCWD, path, flags & O_DSYNC ? (flags & ~O_DSYNC) | O_NOATIME : flags, mode);
+}
+
 static void delay_write(int descriptor) {
   struct stat status;
   char link[32], path[4096] = "";
   if (fstat(descriptor, &status) != 0 || !S_ISREG(status.st_mode)) return;
   snprintf(link, sizeof link, "/proc/self/fd/%d", descriptor);
   if (readlink(link, path, sizeof path - 1) > 0 && strstr(path, "/version-2/") != NULL) wait_for_disk(WRITE);
+  if (fcntl(descriptor, F_GETFL) & (O_DSYNC | O_NOATIME)) wait_for_disk(SYNC);
 }
 
 ssize_t write(int descriptor, const void *bytes, size_t length) {

@@ -62,6 +62,7 @@ export const LEADS: Readonly<Record<string, readonly [seed: number, ...features:
   'makes-up-reads': [732, 'read-only-reads', 'stranded'],
   'alone-acks-unsynced': [20, 'standalone'],
   'acks-unnamed-log': [2, 'many-snapshots'],
+  'durable-write-not-synced': [1],
   'acks-both-syncs': [2, 'slow-disk'],
   'new-disk-counts': [25, 'empty-disk'],
   'any-disk-is-own': [929, 'copied-disk'],

@@ -6,6 +6,7 @@ import {
   ContainerReaper,
   Handshake,
   ObserverService,
+  OpenLog,
   ProposingPipeline,
   ReadAnswers,
   SessionService,
@@ -115,6 +116,21 @@ export const UNUSUAL: readonly Mutant[] = [
     () =>
       function* (this: TxnLogFields, files: readonly { readonly isNamed: boolean }[]): Generator {
         for (const file of files) if (!file.isNamed) yield* this.giveName(file)
+      },
+  ),
+  mutant(
+    'durable-write-not-synced',
+    'a small batch is written without O_DSYNC, and counts as durable',
+    OpenLog,
+    'writeDurably',
+    (original) =>
+      function (this: OpenLog, ...args: never[]): unknown {
+        const file = this.opened
+        file.writeDurably = (...write) => {
+          file.writeLater(...write)
+          return true
+        }
+        return original.apply(this, args)
       },
   ),
   mutant(

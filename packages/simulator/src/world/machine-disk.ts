@@ -17,7 +17,7 @@ export interface DiskPace {
 export const HEALTHY_PACE: Readonly<DiskPace> = { syncMinMs: 0.1, syncMaxMs: 2, callMaxMs: 0.05, blocks: false }
 
 /** The methods of disks, files and pins that never wait. */
-const NOT_BLOCKING = /[lL]ater$|^(datasync|prefetch|whenFull|guard)$/
+const NOT_BLOCKING = /[lL]ater$|^(datasync|writeDurably|prefetch|whenFull|guard)$/
 
 export class MachineDisk {
   disk: MemoryDisk = new MemoryDisk()

@@ -421,7 +421,7 @@ type Parcel = { readonly bytes: Uint8Array } | 'end'
 const NO_HANDLER: ConnectionHandler = { onData() {}, onDrain() {}, onEnd() {}, onClose() {} }
 
 /** One end of a connection. */
-class Stream implements NetworkConnection {
+export class Stream implements NetworkConnection {
   handler: ConnectionHandler = NO_HANDLER
   readonly remoteAddress: string
   readonly remotePort: number

@@ -136,6 +136,11 @@ export interface DiskFile extends Background {
    * Concurrent writes may complete in any order.
    */
   writeLater(bytes: Uint8Array, offset: number, length: number, position: number, done: (error: Error | null) => void): void
+  /**
+   * Like `writeLater`, but the bytes are durable when `done` is called. It syncs no other write. Returns false, and does nothing, if that
+   * takes more than one call at present.
+   */
+  writeDurably?(bytes: Uint8Array, offset: number, length: number, position: number, done: (error: Error | null) => void): boolean
   truncate(length: number): void
   /** Makes earlier writes durable without blocking. Syncs may overlap; if a write was lost, every sync that covers it fails. */
   datasync(done: (error: Error | null) => void): void

@@ -72,6 +72,20 @@ export class MemoryFile implements DiskFile {
     this.disk.beginCall(() => open.write(bytes, offset, length, position), done, true)
   }
 
+  writeDurably(
+    bytes: Uint8Array,
+    offset: number,
+    length: number,
+    position: number,
+    done: (error: Error | null) => void,
+  ): boolean {
+    this.writeLater(bytes, offset, length, position, (error) => {
+      if (error !== null) done(error)
+      else this.syncChanges(this.disk.lastSequence(), done)
+    })
+    return true
+  }
+
   later(method: string, args: readonly unknown[], done: Done): void {
     this.disk.beginCall(() => invoke(this, method, args), done)
   }
@@ -84,6 +98,11 @@ export class MemoryFile implements DiskFile {
 
   datasync(done: (error: Error | null) => void): void {
     this.check('sync')
+    this.syncChanges(0, done)
+  }
+
+  /** Syncs the changes from the sequence number `from` on. */
+  private syncChanges(from: number, done: (error: Error | null) => void): void {
     this.disk.onChange('datasync', this.path)
     this.disk.syncCount++
     const upTo = this.disk.lastSequence()
@@ -91,7 +110,7 @@ export class MemoryFile implements DiskFile {
     this.disk.beginSync(() => {
       if (generation !== this.disk.generation) return
       const fault = this.disk.faults.take('sync', this.path)
-      if (fault === null) this.inode.makeDurable(upTo)
+      if (fault === null) this.inode.makeDurable(upTo, from)
       done(fault === null ? null : simulatedError('sync', this.path, fault.code))
     })
   }

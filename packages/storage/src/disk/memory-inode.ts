@@ -95,14 +95,12 @@ export class Inode {
     return left
   }
 
-  makeDurable(upTo: number): void {
-    let count = 0
-    for (const { sequence, change } of this.pending) {
-      if (sequence > upTo) break
+  makeDurable(upTo: number, from = 0): void {
+    this.pending = this.pending.filter(({ sequence, change }) => {
+      if (sequence < from || sequence > upTo) return true
       this.apply(this.durable, change)
-      count++
-    }
-    if (count > 0) this.pending.splice(0, count)
+      return false
+    })
   }
 }
 

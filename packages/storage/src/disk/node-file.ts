@@ -16,6 +16,10 @@ export class NodeDiskFile implements DiskFile {
   private readonly idleDescriptors: number[]
   /** Syncs without a descriptor. Each gets a new one, or that of the next sync to end, with its error. */
   private readonly waitingSyncs: ((descriptor: number, earlier: Error | null) => void)[] = []
+  /** Opened with `O_DSYNC`. */
+  private durableDescriptor: number | null = null
+  /** On macOS that flag does not flush the drive's cache, and Windows may lack it. */
+  private mayOpenDurable = process.platform === 'linux' && constants.O_DSYNC > 0
   /** The number of calls in progress. */
   private inFlight = 0
   private isClosed = false
@@ -107,19 +111,57 @@ export class NodeDiskFile implements DiskFile {
   }
 
   writeLater(bytes: Uint8Array, offset: number, length: number, position: number, done: (error: Error | null) => void): void {
-    const { descriptor } = this
-    stalls.countWrite()
-    const { freedCount } = this.full
-    const pending = this.beginOperation('write')
-    write(descriptor, bytes, offset, length, position, (error, written) => {
-      this.endOperation(pending)
-      if (error !== null && !this.isClosed && this.full.makeRoomFor(this.path, error, freedCount)) {
-        this.writeLater(bytes, offset, length, position, done)
-      } else if (error !== null) done(new DiskError('write', this.path, error))
-      else if (written === length) done(null)
-      else if (this.isClosed) done(new DiskError('write', this.path, new Error('the file was closed before all was written')))
-      else this.writeLater(bytes, offset + written, length - written, position + written, done)
+    this.writeAll(this.descriptor, bytes, offset, length, position, done)
+  }
+
+  writeDurably(
+    bytes: Uint8Array,
+    offset: number,
+    length: number,
+    position: number,
+    done: (error: Error | null) => void,
+  ): boolean {
+    // A program that has replaced one of these methods must still see its calls.
+    if (this.isClosed || Object.hasOwn(this, 'writeLater') || Object.hasOwn(this, 'datasync')) return false
+    if (this.mayOpenDurable) this.openDurable()
+    if (this.durableDescriptor === null) return false
+    this.writeAll(this.durableDescriptor, bytes, offset, length, position, done)
+    return true
+  }
+
+  private openDurable(): void {
+    this.mayOpenDurable = false
+    this.inFlight++
+    runLater(openSameFile(this.openDescriptor, this.path, constants.O_RDWR | constants.O_DSYNC), (_error, opened) => {
+      this.durableDescriptor = opened ?? null
+      this.landed()
     })
+  }
+
+  private writeAll(
+    descriptor: number,
+    bytes: Uint8Array,
+    offset: number,
+    length: number,
+    position: number,
+    done: Done<void>,
+  ): void {
+    const operation = descriptor === this.durableDescriptor ? 'sync' : 'write'
+    const fail = (cause: Error): void => done(new DiskError(operation, this.path, cause))
+    const writeFrom = (start: number): void => {
+      const { freedCount } = this.full
+      const pending = this.beginOperation(operation)
+      write(descriptor, bytes, offset + start, length - start, position + start, (error, written) => {
+        this.endOperation(pending)
+        // From the first byte, because a failed sync may have dropped the page that a short write ended in.
+        if (error !== null && !this.isClosed && this.full.makeRoomFor(this.path, error, freedCount)) writeFrom(0)
+        else if (error !== null) fail(error)
+        else if (start + written === length) done(null)
+        else if (this.isClosed) fail(new Error('the file was closed before all was written'))
+        else writeFrom(start + written)
+      })
+    }
+    writeFrom(0)
   }
 
   truncate(length: number): void {
@@ -166,6 +208,8 @@ export class NodeDiskFile implements DiskFile {
     // Wait for pending calls. Otherwise the descriptor could be reused, and they would act on the wrong file.
     if (this.inFlight > 0) return
     this.openDescriptor = -1
+    if (this.durableDescriptor !== null) this.idleDescriptors.push(this.durableDescriptor)
+    this.durableDescriptor = null
     for (const each of this.idleDescriptors.splice(0)) yield* attempt('close', this.path, () => system('close', this.path, each))
   }
 

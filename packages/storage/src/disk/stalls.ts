@@ -12,7 +12,7 @@ import { setInterval, setTimeout } from 'node:timers'
 import type { MessagePort } from 'node:worker_threads'
 import { HUNG_MS, type PendingOperation } from './disk.ts'
 
-/** The watchdog thread starts only after this many writes, so that an idle server does not spend memory on it. */
+/** The watchdog thread starts only after this many blocking writes, so that an idle server does not spend memory on it. */
 const WRITES_BEFORE_WATCHDOG = 8
 const READ_TIMEOUT_MS = 500
 /** The maximum number of hung reads. Each one occupies a thread of Node's pool, which the transaction log also needs. */

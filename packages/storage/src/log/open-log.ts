@@ -24,6 +24,9 @@ const ZERO_CHUNK_BYTES = 512 * 1024
 /** When fewer zeros than this are left ahead of the entries, more are written. */
 const ZEROS_AHEAD_MIN_BYTES = 64 * 1024
 
+/** Larger batches gain more from overlapping syncs than from saving a call. */
+const DURABLE_WRITE_BYTES_MAX = 16 * 1024
+
 /** How close to the end of the file the entries may come before it is grown. */
 const GROWTH_MARGIN_BYTES = 4096
 
@@ -41,6 +44,7 @@ export interface OpenLogParts {
   readonly create: () => DiskJob<DiskFile>
   readonly run: (job: DiskJob, done: Done<void>) => void
   readonly mayBlock: () => boolean
+  readonly wasLastSyncQuick: () => boolean
   /** Called at each answer of the disk. Returns the log's failure, after which no call may begin. */
   readonly answered: () => Error | null
   /** Shared by all files of a log. Under load a file lasts only seconds, and new buffers cost page faults. */
@@ -76,6 +80,8 @@ export class OpenLog {
   private grownTo = 0
   /** The range [writtenTo, zeroedTo) is filled with zeros. The rest of the file is a hole. */
   private zeroedTo = 0
+  /** Whether padding followed the last write. Only the next sync of the whole file is sure to cover it. */
+  private isJustPadded = false
   /** The entries that no sync covers yet. */
   private gathering: PendingWrite | null = null
   /** The first is in progress. It stays if it fails, so that no later one begins. */
@@ -139,25 +145,55 @@ export class OpenLog {
     if (this.writes.size === 0) return
     const { write, done } = this.writes.at(0)
     if (this.file === null) return this.parts.run(this.create(), (error) => (error === null ? this.writeNext() : done(error)))
+    if (this.writeDurably(write, done)) return
     let remaining = 2
     const ended: Done<void> = (error) => {
       if (error !== null || --remaining === 0) done(error)
     }
     const padded: Done<void> = (error) => {
       if (error !== null) return done(error)
-      this.writes.shift()
-      if (this.parts.spares.length < SPARES_MAX) this.parts.spares.push(write)
-      this.writeNext()
+      this.finishWrite(write)
       ended(null)
     }
     this.write(write.bytes, write.length, this.writtenTo, (error) => {
       if (error !== null) return done(error)
-      const padding = this.written(write)
+      const padding = this.pad(this.written(write))
       // Side by side, so that the padding adds no delay on a slow disk.
       this.syncWritten(ended)
       if (padding === null) padded(null)
       else this.write(ZEROS, padding.length, padding.position, padded)
     })
+  }
+
+  /**
+   * Writes and syncs a small batch in one trip through the thread pool instead of two, or returns false. The next write cannot overlap
+   * such a sync, so the disk must be fast.
+   */
+  private writeDurably(write: PendingWrite, done: Done<void>): boolean {
+    const { parts, writtenTo } = this
+    const { bytes, length } = write
+    if (length === 0 || length > DURABLE_WRITE_BYTES_MAX || !parts.isSyncForced || !parts.wasLastSyncQuick()) return false
+    if (parts.mayBlock() || !this.isAllWrittenDurable() || this.needsPadding(writtenTo + length, length)) return false
+    const synced: Done<void> = (error) => {
+      const failure = parts.answered() ?? error
+      if (failure !== null) return done(failure)
+      this.written(write)
+      this.syncedTo = this.writtenTo
+      this.finishWrite(write)
+      done(null)
+    }
+    return this.opened.writeDurably?.(bytes, 0, length, writtenTo, synced) === true
+  }
+
+  /** A durable write syncs only its own range. */
+  private isAllWrittenDurable(): boolean {
+    return this.isNamed && this.syncedTo === this.writtenTo && !this.isJustPadded
+  }
+
+  private finishWrite(write: PendingWrite): void {
+    this.writes.shift()
+    if (this.parts.spares.length < SPARES_MAX) this.parts.spares.push(write)
+    this.writeNext()
   }
 
   /** Like `sync`, but blocking. */
@@ -167,7 +203,7 @@ export class OpenLog {
     const { opened } = this
     const gathering = this.nextWrite()
     if (gathering.length > 0) opened.write(gathering.bytes, 0, gathering.length, this.writtenTo)
-    const padding = this.written(gathering)
+    const padding = this.pad(this.written(gathering))
     if (padding !== null) opened.write(ZEROS, 0, padding.length, padding.position)
     if (this.parts.isSyncForced) opened.datasyncNow()
     this.syncedTo = this.writtenTo
@@ -189,17 +225,17 @@ export class OpenLog {
     done(null)
   }
 
-  /** Returns the zeros that must follow. */
-  private written(write: PendingWrite): Padding | null {
+  /** Empties the write, and returns the length that it had. */
+  private written(write: PendingWrite): number {
     const { bytes, length } = write
-    if (length === 0) return null
+    if (length === 0) return 0
     this.writtenTo += length
     // The last slot always has the latest write.
     const slot = Math.min(this.sampleEnds.length, SAMPLES_MAX - 1)
     this.sampleEnds[slot] = this.writtenTo
     for (let at = 0; at < SAMPLE_BYTES; at++) this.samples[slot * SAMPLE_BYTES + at] = bytes[length - SAMPLE_BYTES + at] ?? 0
     write.clear()
-    return this.pad(length)
+    return length
   }
 
   private syncWritten(done: Done<void>): void {
@@ -216,6 +252,14 @@ export class OpenLog {
     }
   }
 
+  /** Whether padding must follow a write of `length` bytes that ends at `end`. */
+  private needsPadding(end: number, length: number): boolean {
+    const { size, zeroedTo } = this
+    // No preallocated space is left if preallocation is off, or after a batch larger than one step.
+    if (length === 0 || size <= Math.max(zeroedTo, end)) return false
+    return this.grownTo < size || (zeroedTo - end < ZEROS_AHEAD_MIN_BYTES && length <= ZERO_CHUNK_BYTES / 2)
+  }
+
   /**
    * The byte that grows the file, or else the next chunk of zeros, if needed after a write of `length` bytes. A sync that includes a chunk takes
    * several times longer than usual. All members log the same bytes, so they would all have their slow syncs at once. The first chunk has
@@ -223,14 +267,13 @@ export class OpenLog {
    */
   private pad(length: number): Padding | null {
     const { size, writtenTo, zeroedTo } = this
-    const from = Math.max(zeroedTo, writtenTo)
-    // No preallocated space is left if preallocation is off, or after a batch larger than one step.
-    if (size <= from) return null
+    this.isJustPadded = this.needsPadding(writtenTo, length)
+    if (!this.isJustPadded) return null
     if (this.grownTo < size) {
       this.grownTo = size
       return { length: 1, position: size - 1 }
     }
-    if (zeroedTo - writtenTo >= ZEROS_AHEAD_MIN_BYTES || length > ZERO_CHUNK_BYTES / 2) return null
+    const from = Math.max(zeroedTo, writtenTo)
     const cut = zeroedTo === 0 ? Math.floor(this.parts.draw * (ZERO_CHUNK_BYTES - 2 * ZEROS_AHEAD_MIN_BYTES)) : 0
     this.zeroedTo = Math.min(from + ZERO_CHUNK_BYTES - cut, size)
     return { length: this.zeroedTo - from, position: from }

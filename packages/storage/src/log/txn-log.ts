@@ -304,6 +304,7 @@ export class TxnLog {
       run: this.run,
       spares: this.spareWrites,
       mayBlock: () => mayBlock === true && clock.monotonicMs() > this.slowAtMs + SLOW_PERIOD_MS,
+      wasLastSyncQuick: () => this.lastSyncMs < QUICK_SYNC_MS,
       answered: () => {
         this.diskAnswerCount++
         return this.failure
@@ -494,24 +495,26 @@ function checkReplaceable(disk: Disk, path: string): void {
   )
 }
 
-const SCORE_MIN = 500
+const SCORE_MIN = -5000
+const SCORE_RELIABLE = 500
 const SCORE_MAX = 1000
 const QUICK_SYNC_MS = 2
 
 /**
  * Tracks whether syncs are reliably fast enough to block on. Each fast sync adds 1 to a score, up to `SCORE_MAX`. A slow sync
  * subtracts 10 per `QUICK_SYNC_MS` of its duration. Rare syncs of a few milliseconds are tolerated, but a stall of one second
- * takes thousands of fast syncs to make up for.
+ * takes thousands of fast syncs to make up for. `SCORE_MIN` keeps a slow hour from costing more than that.
  */
 class SyncSpeed {
   private score = 0
 
   /** Whether nearly all recent syncs were fast. */
   get isReliablyFast(): boolean {
-    return this.score >= SCORE_MIN
+    return this.score >= SCORE_RELIABLE
   }
 
   noteSync(durationMs: number): void {
-    this.score = Math.min(SCORE_MAX, this.score + (durationMs < QUICK_SYNC_MS ? 1 : (-10 * durationMs) / QUICK_SYNC_MS))
+    const change = durationMs < QUICK_SYNC_MS ? 1 : (-10 * durationMs) / QUICK_SYNC_MS
+    this.score = Math.max(SCORE_MIN, Math.min(SCORE_MAX, this.score + change))
   }
 }

@@ -1,11 +1,13 @@
 // The calls of the operating system behind `NodeDisk`: syncs, short reads and writes, and errors.
 
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createHook, executionAsyncId } from 'node:async_hooks'
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { type Operation, WatchedFiles } from '../../../../tests/support/watched-files.ts'
-import { writeFileAtomically } from '../../src/disk/atomic-file.ts'
+import { replaceSector, writeFileAtomically } from '../../src/disk/atomic-file.ts'
 import type { DiskFile } from '../../src/disk/disk.ts'
+import { runLater } from '../../src/disk/disk-job.ts'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
 
 type Done = (error: Error | null) => void
@@ -220,6 +222,104 @@ describe.runIf(process.platform !== 'win32')('NodeDisk', () => {
       files.fail('write', code, 1)
       expect([await write(), content()]).toEqual([null, 'oabcdefgh'])
     })
+  })
+
+  describe.runIf(process.platform === 'linux')('writeDurably', () => {
+    /** Resolves to the error, or to `declined`. */
+    const attempt = (): Promise<unknown> =>
+      new Promise((resolve) => file.writeDurably?.(TEXT, 2, 8, 1, resolve) || resolve('declined'))
+    const syncCount = (): number => files.calls.filter((call) => call.startsWith('sync')).length
+
+    /** The first call only opens the descriptor. */
+    async function prepare(): Promise<void> {
+      expect([await attempt(), content()]).toEqual(['declined', 'old'])
+      await closed()
+    }
+
+    test.each([3, 8])('syncs its own range and no other, %i bytes at a time', async (bytesMax) => {
+      await prepare()
+      files.bytesMax = bytesMax
+      expect([await attempt(), content(), files.unsynced(), syncCount()]).toEqual([
+        null,
+        'oabcdefgh',
+        [],
+        Math.ceil(8 / bytesMax),
+      ])
+      file.write(TEXT, 0, 1, 0)
+      expect([await attempt(), files.unsynced()]).toEqual([null, ['folder/file']])
+    })
+
+    test('reports EIO without another attempt', async () => {
+      await prepare()
+      disk.whenFull(directory, () => true)
+      files.fail('sync', 'EIO')
+      expect([await attempt(), syncCount()]).toMatchObject([{ name: 'DiskError', code: 'EIO', path }, 1])
+    })
+
+    test('begins again at the first byte once there is space', async () => {
+      await prepare()
+      disk.whenFull(directory, () => true)
+      files.bytesMax = 4
+      files.fail('sync', 'ENOSPC', 1)
+      expect([await attempt(), files.unsynced(), syncCount()]).toEqual([null, [], 4])
+    })
+
+    test('is a pending sync, and keeps its descriptor until it ends', async () => {
+      await prepare()
+      const ended = attempt()
+      expect(disk.pending).toContainEqual(expect.objectContaining({ operation: 'sync', path }))
+      file.close()
+      expect([files.openDescriptors.size, await ended, await attempt()]).toEqual([2, null, 'declined'])
+      await closed()
+    })
+
+    test.each([
+      ['no descriptor is free', () => files.fail('open', 'EMFILE')],
+      ['a program has replaced datasync', () => Object.assign(file, { datasync: () => {} })],
+      [
+        'another file has taken the path',
+        () => {
+          file.write(TEXT, 0, TEXT.length, 0)
+          renameSync(path, `${path}2`)
+          writeFileSync(path, 'old')
+        },
+      ],
+    ])('declines if %s', async (_what, cause) => {
+      cause()
+      await prepare()
+      expect([await attempt(), content()]).toEqual(['declined', 'old'])
+    })
+  })
+
+  test.each(['darwin', 'win32'])('writeDurably declines on %s', (value) => {
+    const { platform } = process
+    file.close()
+    Object.defineProperty(process, 'platform', { value })
+    file = disk.open(path, 'update')
+    Object.defineProperty(process, 'platform', { value: platform })
+    files.calls.length = 0
+    expect([file.writeDurably?.(TEXT, 0, 1, 0, () => {}), files.calls]).toEqual([false, []])
+  })
+
+  test('storing an epoch in a guarded directory takes four trips through the thread pool in series', async () => {
+    const pin = disk.pin(`${directory}/folder`)
+    disk.guard(
+      `${directory}/folder`,
+      () => false,
+      () => pin,
+    )
+    expect(pin.isReplaced()).toBe(false)
+    const depths = new Map<number, number>()
+    const depth = (): number => depths.get(executionAsyncId()) ?? 0
+    const hook = createHook({ init: (id, type) => type === 'FSREQCALLBACK' && depths.set(id, depth() + 1) }).enable()
+    const trips = await new Promise((resolve) =>
+      runLater(replaceSector(disk, path, Buffer.from('new')), (error) => resolve(error ?? depth())),
+    )
+    hook.disable()
+    expect([depths.size, content(), files.unsynced()]).toEqual([7, 'new', []])
+    expect(trips).toBeLessThanOrEqual(4)
+    pin.release()
+    await closed()
   })
 
   test('background calls that find the disk full together free space once, and all succeed', async () => {

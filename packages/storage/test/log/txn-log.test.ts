@@ -1,6 +1,8 @@
-import { expect, test } from 'vitest'
+import fc from 'fast-check'
+import { expect, test, vi } from 'vitest'
 import { FixedRandom } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { MemoryFile } from '../../src/disk/memory-file.ts'
 import type { TxnLogOptions } from '../../src/log/txn-log.ts'
 import { DIRECTORY, emptyDisk, LogFixture, putFile, readAll, sampleBatch, sampleLogFile, upTo } from './sample-log.ts'
 
@@ -554,6 +556,58 @@ test('syncIfQuick tolerates rare slow syncs, but declines for a long time after 
   expect(isWaitedFor()).toBe(false)
   for (let i = 0; i < 1000; i++) syncTaking(0.2)
   expect(isWaitedFor()).toBe(true)
+  syncTaking(3_600_000)
+  for (let i = 0; i < 5500; i++) syncTaking(0.2)
+  expect(isWaitedFor()).toBe(true)
+})
+
+test.each([
+  ['a small batch', {}, 20, 0, 10],
+  ['a large batch', {}, 16 * KIB, 0, 0],
+  ['a slow disk', {}, 20, 2, 0],
+  ['forceSync=no', { isSyncForced: false }, 20, 0, 0],
+  ['a log that may block', { mayBlock: true }, 20, 0, 0],
+])('only small batches on a fast disk are written and synced in one call: %s', (_what, options, length, syncMs, count) => {
+  using calls = vi.spyOn(MemoryFile.prototype, 'writeDurably')
+  const fixture = new LogFixture(emptyDisk(), { preallocationBytes: 1024 * KIB, ...options })
+  // The first three grow the file, write zeros, and sync those.
+  for (const zxid of upTo(13)) {
+    fixture.append(zxid, zxid, length)
+    fixture.beginSync()
+    fixture.clock.advance(syncMs)
+    fixture.disk.completeSyncs()
+  }
+  expect([calls.mock.calls.length, fixture.confirmed]).toEqual([count, 13])
+  expect(fixture.syncMs).toHaveLength('isSyncForced' in options ? 0 : 13)
+})
+
+test('a power cut keeps all confirmed entries, however both kinds of syncs mix and in whatever order they end', () => {
+  using durableWrites = vi.spyOn(MemoryFile.prototype, 'writeDurably')
+  const step = fc.record({
+    length: fc.constantFrom(20, 20, 900, 17 * KIB),
+    ends: fc.array(fc.nat(), { maxLength: 6 }),
+    roll: fc.nat(15),
+  })
+  const property = fc.property(
+    fc.constantFrom(0, 8 * KIB, 64 * KIB),
+    fc.array(step, { minLength: 20 }),
+    (preallocationBytes, steps) => {
+      const fixture = new LogFixture(emptyDisk(), { preallocationBytes })
+      const calls: (() => void)[] = []
+      fixture.disk.scheduleSync = (done) => calls.push(done)
+      for (const [index, { length, ends, roll }] of steps.entries()) {
+        if (roll === 7) fixture.log.roll()
+        fixture.append(index + 1, index + 1, length)
+        if (fixture.log.maySync) fixture.beginSync()
+        for (const end of ends) calls.splice(end % calls.length, 1)[0]?.()
+        const copy = fixture.disk.clone()
+        copy.crash()
+        expect(readAll(copy).zxids.slice(0, fixture.confirmed)).toEqual(upTo(fixture.confirmed))
+      }
+    },
+  )
+  fc.assert(property, { seed: 1, numRuns: 25 })
+  expect(durableWrites.mock.calls.length).toBeGreaterThan(50)
 })
 
 test('the files cannot be moved during a sync, and close then writes nothing', () => {
