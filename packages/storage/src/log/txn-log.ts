@@ -15,8 +15,9 @@ import { ask, type DiskJob, orNull, runLater, runNow } from '../disk/disk-job.ts
 import { logName, unfinishedName } from '../disk/file-names.ts'
 import { SnapshotInterval, type SnapshotIntervalOptions } from '../snapshot/snapshot-interval.ts'
 import { CorruptLogError } from './corrupt-log-error.ts'
-import { LOG_HEADER_SIZE, LogCursor } from './log-cursor.ts'
+import { LOG_HEADER_SIZE } from './log-cursor.ts'
 import { OpenLog, type PendingWrite } from './open-log.ts'
+import { firstEntry, orThrow } from './read-log.ts'
 import { ENTRY_OVERHEAD, ENTRY_PREFIX_SIZE } from './txn-log-entry.ts'
 
 /** The maximum number of concurrent syncs. */
@@ -476,12 +477,7 @@ interface SyncInFlight {
 /** Null for a log without a whole entry, which is left over from a crash and may be replaced. */
 export function firstZxidIn(disk: Disk, path: string): number | null {
   if (disk.size(path) <= LOG_HEADER_SIZE) return null
-  const reader = new LogCursor(disk, path, Number.MAX_SAFE_INTEGER)
-  try {
-    return reader.next() ? reader.zxid : null
-  } finally {
-    reader.close()
-  }
+  return orThrow(runNow(firstEntry({ disk, path, entryLengthMax: Number.MAX_SAFE_INTEGER })))?.zxid ?? null
 }
 
 function checkReplaceable(disk: Disk, path: string): void {
