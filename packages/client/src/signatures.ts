@@ -297,7 +297,7 @@ const create = { path, data: optional(data), options: operation<Options.CreateOp
 
 // ---- transactions
 
-const PART_ADVICE: rules.Advice = {
+const MULTI_OP_ADVICE: rules.Advice = {
   ...CREATE_ADVICE,
   instead: {
     ...CREATE_ADVICE.instead,
@@ -305,7 +305,7 @@ const PART_ADVICE: rules.Advice = {
   },
 }
 
-type Part<Type> = Extract<Options.TransactionOperation, { readonly type: Type }>
+type OpOfType<Type> = Extract<Options.TransactionOperation, { readonly type: Type }>
 
 /** The rule for an array of objects in which the `type` field selects each object's rule. */
 function byType(kinds: Readonly<Record<string, rules.Rule>>, example: string): rules.Rule {
@@ -322,33 +322,33 @@ function byType(kinds: Readonly<Record<string, rules.Rule>>, example: string): r
 
 const part = { type: text, path: required(path) }
 
-const transactionParts = byType(
+const transactionOps = byType(
   {
-    create: options<Part<'create'>>(
+    create: options<OpOfType<'create'>>(
       { ...part, data: vital(data), ...creating },
-      { ...PART_ADVICE, instead: { ...PART_ADVICE.instead, value: 'data' } },
+      { ...MULTI_OP_ADVICE, instead: { ...MULTI_OP_ADVICE.instead, value: 'data' } },
     ),
-    set: options<Part<'set'>>({ ...part, data: required(data), version }, VERSION_ADVICE),
-    delete: options<Part<'delete'>>({ ...part, version }, VERSION_ADVICE),
-    check: options<Part<'check'>>({ ...part, version: required(version) }),
+    set: options<OpOfType<'set'>>({ ...part, data: required(data), version }, VERSION_ADVICE),
+    delete: options<OpOfType<'delete'>>({ ...part, version }, VERSION_ADVICE),
+    check: options<OpOfType<'check'>>({ ...part, version: required(version) }),
   },
   "{ type: 'set', path, data, version }",
 )
 
-const readPart = options<Options.ReadOperation>(part, { instead: NO_WATCH })
+const readOp = options<Options.ReadOperation>(part, { instead: NO_WATCH })
 // `getChildren` is an alias of `children` that earlier releases accepted.
-const readParts = byType({ get: readPart, children: readPart, getChildren: readPart }, "{ type: 'get', path }")
+const readOps = byType({ get: readOp, children: readOp, getChildren: readOp }, "{ type: 'get', path }")
 
-const partVersion = options<{ readonly version?: number }>({ version }, VERSION_ADVICE)
+const opVersion = options<{ readonly version?: number }>({ version }, VERSION_ADVICE)
 
 /** `keep` stores the validation error of a step. `commit` later rejects with it. */
 export function builderMethods<Builder>(
   keep: (builder: Builder, error: unknown) => unknown,
 ): Rejecting<'commit'> & Throwing<'create' | 'set' | 'delete' | 'check', { readonly to: typeof keep }> {
   return {
-    create: { throws: { path, data: optional(data), options: options(creating, PART_ADVICE) }, to: keep },
-    set: { throws: { path, data, options: partVersion }, to: keep },
-    delete: { throws: { path, options: partVersion }, to: keep },
+    create: { throws: { path, data: optional(data), options: options(creating, MULTI_OP_ADVICE) }, to: keep },
+    set: { throws: { path, data, options: opVersion }, to: keep },
+    delete: { throws: { path, options: opVersion }, to: keep },
     check: { throws: { path, version }, to: keep },
     commit: { rejects: { options: plain } },
   }
@@ -498,8 +498,8 @@ export const CLIENT_METHODS: Rejecting<AsyncMethod> & Throwing<SyncMethod> = {
       operations: rule('left out: add steps to the result, or use multi(operations)', (value) => Object(value) !== value),
     },
   },
-  multi: { rejects: { operations: transactionParts, options: plain } },
-  multiRead: { rejects: { operations: readParts, options: read } },
+  multi: { rejects: { operations: transactionOps, options: plain } },
+  multiRead: { rejects: { operations: readOps, options: read } },
   addWatch: {
     rejects: {
       path,

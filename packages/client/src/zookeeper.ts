@@ -402,9 +402,9 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** Applies all operations atomically. Rejects with a `TransactionError` that names the failed operation. */
   async multi(operations: readonly TransactionOperation[], options?: OperationOptions): Promise<TransactionResult[]> {
-    const parts = planTransaction(operations, this.#chroot)
+    const ops = planTransaction(operations, this.#chroot)
     const results = await this.#requester.repeat(false, options, (limits) =>
-      commitWithPins(this.#session, this.#attempts, parts, limits),
+      commitWithPins(this.#session, this.#attempts, ops, limits),
     )
     return results.map((result) => (result.type === 'create' ? { ...result, path: this.#chroot.toClient(result.path) } : result))
   }

@@ -66,7 +66,7 @@ export {
   type RecordChange,
   recordInForce,
 } from './election/disk-verdict.ts'
-export type { ElectionEffects, ElectionPart } from './election/election-effects.ts'
+export type { ElectionEffects, ElectionParticipation } from './election/election-effects.ts'
 export type { ElectionConfiguration } from './election/electorate.ts'
 export { FastLeaderElection } from './election/fast-leader-election.ts'
 export type { CurrentVote } from './election/vote.ts'

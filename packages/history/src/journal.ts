@@ -31,7 +31,7 @@ const PAUSE_MIN_MS = 1000
 /** At most one quota event is recorded per interval. */
 const QUOTA_INTERVAL_MS = 60_000
 
-export interface JournalParts {
+export interface JournalDeps {
   readonly disk: Disk
   /** The log directory. */
   readonly directory: string
@@ -47,7 +47,7 @@ export interface JournalParts {
 export class Journal {
   /** Why the journal is off, or null. */
   problem: string | null = null
-  private readonly parts: JournalParts
+  private readonly deps: JournalDeps
   private readonly queue = new DiskQueue()
   private lines: string[] = []
   private waitingBytes = 0
@@ -66,9 +66,9 @@ export class Journal {
   private isWritingHeartbeat = false
   private lastQuotaMs = Number.NEGATIVE_INFINITY
 
-  constructor(parts: JournalParts) {
-    this.parts = parts
-    this.fileBytesMax = parts.fileBytes ?? FILE_BYTES
+  constructor(deps: JournalDeps) {
+    this.deps = deps
+    this.fileBytesMax = deps.fileBytes ?? FILE_BYTES
   }
 
   /** Starts writing. Call it once the directory exists; earlier events are buffered. */
@@ -80,7 +80,7 @@ export class Journal {
 
   note(event: JournalEvent): void {
     if (this.state === 'over' || this.waitingBytes > WAITING_BYTES_MAX) return
-    const entry: JournalEntry = { ms: this.parts.clock.nowMs(), ...event }
+    const entry: JournalEntry = { ms: this.deps.clock.nowMs(), ...event }
     const line = `${shownText(JSON.stringify(entry, boundTexts))}\n`
     this.lines.push(line)
     this.waitingBytes += Buffer.byteLength(line)
@@ -90,7 +90,7 @@ export class Journal {
   /** Records a start or a stop, together with the newest log. If that changes after a stop, another server has used the directory. */
   noteRun(event: Extract<JournalEvent, { event: 'start' | 'stop' }>): void {
     try {
-      this.note({ ...event, log: newestLog(this.parts.disk, this.parts.directory) })
+      this.note({ ...event, log: newestLog(this.deps.disk, this.deps.directory) })
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       this.note(event)
@@ -103,7 +103,7 @@ export class Journal {
   }
 
   noteQuota(path: string): void {
-    const nowMs = this.parts.clock.monotonicMs()
+    const nowMs = this.deps.clock.monotonicMs()
     if (nowMs - this.lastQuotaMs < QUOTA_INTERVAL_MS) return
     this.lastQuotaMs = nowMs
     this.note({ event: 'over-quota', path })
@@ -121,7 +121,7 @@ export class Journal {
   }
 
   private *writeHeartbeat(bytes: Uint8Array): DiskJob {
-    this.heartbeatFile ??= yield* ask(this.parts.disk, 'open', `${this.parts.directory}/${HEARTBEAT_NAME}`, 'create')
+    this.heartbeatFile ??= yield* ask(this.deps.disk, 'open', `${this.deps.directory}/${HEARTBEAT_NAME}`, 'create')
     yield* ask(this.heartbeatFile, 'write', bytes, 0, bytes.length, 0)
   }
 
@@ -144,7 +144,7 @@ export class Journal {
   private writeSoon(): void {
     if (this.state !== 'open' || this.writing !== 'no' || this.batchTimer !== null || this.lines.length === 0) return
     this.writing = 'soon'
-    this.parts.timers.soon(() => {
+    this.deps.timers.soon(() => {
       this.writing = 'under way'
       this.queue.run(this.write(), (error) => this.written(error))
     })
@@ -167,14 +167,14 @@ export class Journal {
   }
 
   private countWrite(): number {
-    const second = Math.floor(this.parts.clock.monotonicMs() / 1000)
+    const second = Math.floor(this.deps.clock.monotonicMs() / 1000)
     if (second !== this.second) this.writeCount = 0
     this.second = second
     return ++this.writeCount
   }
 
   private delayNextWrite(): void {
-    this.batchTimer = this.parts.timers.after(BATCH_DELAY_MS, () => {
+    this.batchTimer = this.deps.timers.after(BATCH_DELAY_MS, () => {
       this.batchTimer = null
       this.writeSoon()
     })
@@ -189,7 +189,7 @@ export class Journal {
 
   /** Appends to the newest file if it has room, and otherwise creates a new one. */
   private *openFile(): DiskJob<DiskFile> {
-    const { disk, directory, clock, server } = this.parts
+    const { disk, directory, clock, server } = this.deps
     const paths = yield* journalPaths(disk, directory)
     const newest = paths.at(-1)
     const size = newest === undefined ? 0 : yield* ask(disk, 'size', newest)
@@ -217,7 +217,7 @@ export class Journal {
    * `fileBytesMax`.
    */
   private *removeOldest(paths: readonly string[]): DiskJob {
-    const { disk } = this.parts
+    const { disk } = this.deps
     let room = FILES_MAX * FILE_BYTES - this.fileBytesMax - 2 * WAITING_BYTES_MAX
     for (const [index, path] of paths.toReversed().entries()) {
       room -= yield* ask(disk, 'size', path)
@@ -239,7 +239,7 @@ export class Journal {
   private fail(error: Error): void {
     if (this.state === 'over') return
     this.problem = `The session journal is off until the next start: ${error.message}`
-    this.parts.logger.warn(this.problem)
+    this.deps.logger.warn(this.problem)
     this.end()
   }
 

@@ -24,12 +24,12 @@ async function startEnsemble(count: number) {
     loggerOf: (id) => ({ ...silentLogger, info: note(id), warn: note(id) }),
   })
   const onViolation = (error: unknown): void => world.fail(error)
-  const parts = { network, machine: clientMachine, sessionTimeoutMs: TIMEOUT_MS, onViolation }
+  const deps = { network, machine: clientMachine, sessionTimeoutMs: TIMEOUT_MS, onViolation }
   const until = async (isDone: () => boolean): Promise<void> =>
     expect(await world.runUntil(world.nowMs + 60_000, isDone)).toBe(true)
   const open = async ({ id }: ServerNode): Promise<SteadySession> => {
     let isOpen = false
-    const session = new SteadySession(parts, id, () => {
+    const session = new SteadySession(deps, id, () => {
       isOpen = true
     })
     await until(() => isOpen)

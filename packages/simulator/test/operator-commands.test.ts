@@ -137,9 +137,9 @@ test('planted bug: a move forbids failover, and blocks on the disk', async () =>
     LeaderRole,
     'moveLeader',
     (own) =>
-      function (this: { lifeSigns: LifeSigns<object>; parts: { runtime: Runtime } }, ...call: unknown[]) {
+      function (this: { lifeSigns: LifeSigns<object>; deps: { runtime: Runtime } }, ...call: unknown[]) {
         this.lifeSigns.forbidFailover()
-        this.parts.runtime.disk.syncDirectory(DATA_DIRECTORY)
+        this.deps.runtime.disk.syncDirectory(DATA_DIRECTORY)
         own.apply(this, call)
       },
   )

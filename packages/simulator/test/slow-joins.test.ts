@@ -55,10 +55,10 @@ test.each(Array.from({ length: SEED_COUNT }, (_, index) => drawJoin(index + 1)))
     const done = () => void doneCount++
     // A leader without a quorum closes its connections.
     const onViolation = (error: unknown) => others.every(({ machine }) => machine.isUp) && world.fail(error)
-    const parts = { network, machine: clientMachine, sessionTimeoutMs: 60_000, onViolation }
+    const deps = { network, machine: clientMachine, sessionTimeoutMs: 60_000, onViolation }
     const address = serverAddress(leader.id)
-    const writer = new RawConnection(parts, { address, session: NO_SESSION, lastZxidSeen: 0, onResponse: done, onLost: () => {} })
-    const creator = new SteadySession(parts, leader.id, done)
+    const writer = new RawConnection(deps, { address, session: NO_SESSION, lastZxidSeen: 0, onResponse: done, onLost: () => {} })
+    const creator = new SteadySession(deps, leader.id, done)
     await until(() => doneCount === 2)
     await world.runUntil(world.nowMs + 100)
     late.killProcess()

@@ -24,13 +24,16 @@ export interface TestTime {
   readonly timers: Timers
 }
 
-export interface HeldParts {
+export interface PausableRuntimeDeps {
   readonly network: TestNetwork
   readonly storage: ServerStorage
   readonly time: TestTime | undefined
 }
 
-export function heldRuntime(life: ServerLife, { network, storage: { disk, isSynced }, time = real }: HeldParts): Runtime {
+export function heldRuntime(
+  life: ServerLife,
+  { network, storage: { disk, isSynced }, time = real }: PausableRuntimeDeps,
+): Runtime {
   const timers = new HeldTimers(life, time.timers)
   return { ...real, clock: time.clock, timers, network, disk: new HeldDisk(life, disk, isSynced) }
 }

@@ -7,7 +7,7 @@ import type { ServerWorld } from './server-world.ts'
 import type { ServerStorage } from './storage.ts'
 import { TestNetwork } from './test-network.ts'
 
-export interface HeldWorldParts {
+export interface PausableEnvironmentDeps {
   /** The server's name among the members. */
   readonly host: string
   readonly clientPort: ClientPort
@@ -22,21 +22,21 @@ export interface HeldWorldParts {
 export class HeldWorld implements ServerWorld {
   readonly disk: Disk
   readonly workingDirectory: string
-  readonly #parts: HeldWorldParts
+  readonly #deps: PausableEnvironmentDeps
 
-  constructor(parts: HeldWorldParts) {
-    this.disk = parts.storage.disk
-    this.workingDirectory = parts.storage.dataDirectory
-    this.#parts = parts
+  constructor(deps: PausableEnvironmentDeps) {
+    this.disk = deps.storage.disk
+    this.workingDirectory = deps.storage.dataDirectory
+    this.#deps = deps
   }
 
   runtimeOf(life: ServerLife): Runtime {
-    const { host, clientPort, members, storage, time } = this.#parts
+    const { host, clientPort, members, storage, time } = this.#deps
     return heldRuntime(life, { network: new TestNetwork(life, host, clientPort, members), storage, time })
   }
 
   async dispose(): Promise<void> {
-    await this.#parts.clientPort.close()
-    await this.#parts.onDisposed?.()
+    await this.#deps.clientPort.close()
+    await this.#deps.onDisposed?.()
   }
 }

@@ -18,7 +18,7 @@ import { eventually } from './waiting.ts'
 export type Properties = Readonly<Record<string, string | number | boolean>>
 
 /** The parts of a server. Tests get their servers from `startServer` and `startEnsemble`. */
-export interface TestServerParts {
+export interface TestServerDeps {
   readonly id: number
   /** The port for clients; 0 if the server binds any free port at each start. */
   readonly port: number
@@ -52,7 +52,7 @@ const SERVER_METHODS: rules.Methods<TestServer> = {
 export class TestServer implements AsyncDisposable {
   /** The server's id in its ensemble; 1 for a standalone server. */
   readonly id: number
-  readonly #parts: TestServerParts
+  readonly #deps: TestServerDeps
   #life: ServerLife | null = null
   #running: RunningServer | null = null
   #failure: Error | null = null
@@ -62,14 +62,14 @@ export class TestServer implements AsyncDisposable {
   }
 
   /** @internal */
-  constructor(parts: TestServerParts) {
-    this.id = parts.id
-    this.#parts = parts
+  constructor(deps: TestServerDeps) {
+    this.id = deps.id
+    this.#deps = deps
   }
 
   /** The port for clients, on 127.0.0.1. */
   get port(): number {
-    return this.#parts.port || (this.#running?.clientPort ?? 0)
+    return this.#deps.port || (this.#running?.clientPort ?? 0)
   }
 
   /** A connect string with only this server. */
@@ -113,7 +113,7 @@ export class TestServer implements AsyncDisposable {
     const life = new ServerLife()
     this.#life = life
     this.#failure = null
-    const { world, logger = silentLogger } = this.#parts
+    const { world, logger = silentLogger } = this.#deps
     const runtime = world.runtimeOf(life)
     const killed = new Promise<null>((resolve) => life.own({ held: () => {}, lost: () => resolve(null) }))
     try {
@@ -195,11 +195,11 @@ export class TestServer implements AsyncDisposable {
   /** Kills the server, frees its port and removes its data. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.kill()
-    await this.#parts.world.dispose()
+    await this.#deps.world.dispose()
   }
 
   #configure(more: Properties, logger: Logger): ServerConfig {
-    const { world, properties, ownProperties, adjust } = this.#parts
+    const { world, properties, ownProperties, adjust } = this.#deps
     const { disk, workingDirectory } = world
     const lines = Object.entries({ ...properties, ...more, ...ownProperties })
     const sources = { disk, logger, workingDirectory, properties: new Map() }

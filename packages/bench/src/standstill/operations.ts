@@ -148,13 +148,8 @@ async function runLongMultis({ measure }: Stage, client: BulkClient): Promise<vo
 }
 
 /** A failed multi has no error code in its reply header, so check the type of its first result. */
-async function multi(
-  client: BulkClient,
-  parts: readonly MultiPart[],
-  count = 1,
-  firstType = parts[0]?.op as number,
-): Promise<void> {
-  const type = await client.ask(Op.multi, (out) => writeMultiRequest(out, parts), count)
+async function multi(client: BulkClient, ops: readonly MultiPart[], count = 1, firstType = ops[0]?.op as number): Promise<void> {
+  const type = await client.ask(Op.multi, (out) => writeMultiRequest(out, ops), count)
   if (type !== firstType) throw new Error(`the first result has the type ${type}, not ${firstType}`)
 }
 

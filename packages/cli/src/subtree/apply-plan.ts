@@ -165,21 +165,21 @@ class Application {
   /** Sends the units that are still wanted as one transaction. */
   private async attempt(batch: readonly Unit[]): Promise<Refusal | null> {
     const units = batch.filter((unit) => this.isWanted(unit))
-    const parts = units.flatMap((unit) => this.operationsOf(unit).map((operation) => ({ unit, operation })))
-    if (parts.length === 0) return null
+    const ops = units.flatMap((unit) => this.operationsOf(unit).map((operation) => ({ unit, operation })))
+    if (ops.length === 0) return null
     this.stopIfInterrupted()
     if (this.done.size > 0) this.showProgress()
     // Whatever fails from here on, the cleanup must not take these nodes for unwritten, and give them their former ACLs.
     for (const { path } of units) this.doubtful.add(path)
     try {
-      const results = await this.send(parts.map(({ operation }) => operation))
-      for (const [index, { unit }] of parts.entries()) this.record(unit, results[index])
+      const results = await this.send(ops.map(({ operation }) => operation))
+      for (const [index, { unit }] of ops.entries()) this.record(unit, results[index])
       for (const { path } of units) this.doubtful.delete(path)
       return null
     } catch (error) {
       if (!isZooKeeperError(error)) throw error
       if (!error.mayHaveBeenApplied) for (const { path } of units) this.doubtful.delete(path)
-      const failed = parts[error instanceof TransactionError && !isTooLong(error) ? error.failedIndex : 0]
+      const failed = ops[error instanceof TransactionError && !isTooLong(error) ? error.failedIndex : 0]
       if (failed === undefined || error.mayHaveBeenApplied || !(error.category === 'server' || isTooLong(error))) throw error
       const { unit, operation } = failed
       // A refusal of the whole request, as by a throttling server, is no reason to give up a check.

@@ -17,7 +17,7 @@ import { readChildren, readNodeValue } from './read-operations.ts'
 import { type CreateBody, writeCreate } from './write-operations.ts'
 
 /** A validated operation of a transaction. */
-export type TransactionPart = { readonly path: string; readonly serverPath: string } & (
+export type MultiOp = { readonly path: string; readonly serverPath: string } & (
   | { readonly op: typeof Op.create | typeof Op.createContainer | typeof Op.createTTL; readonly create: CreateBody }
   | { readonly op: typeof Op.setData; readonly data: Uint8Array | null; readonly version: number }
   | { readonly op: typeof Op.delete | typeof Op.check; readonly version: number }
@@ -25,13 +25,13 @@ export type TransactionPart = { readonly path: string; readonly serverPath: stri
 )
 
 /** One read of a multiRead. */
-export interface ReadPart {
+export interface MultiReadOp {
   readonly path: string
   readonly serverPath: string
   readonly op: typeof Op.getData | typeof Op.getChildren
 }
 
-const RESULT_TYPES: Readonly<Record<TransactionPart['op'], TransactionResult['type']>> = {
+const RESULT_TYPES: Readonly<Record<MultiOp['op'], TransactionResult['type']>> = {
   [Op.create]: 'create',
   [Op.createContainer]: 'create',
   [Op.createTTL]: 'create',
@@ -45,16 +45,16 @@ const RUNTIME_INCONSISTENCY = -2
 const END = -1
 
 /** The results of creates have server paths. */
-export const multi: Operation<readonly TransactionPart[], TransactionResult[]> = {
+export const multi: Operation<readonly MultiOp[], TransactionResult[]> = {
   op: Op.multi,
   name: 'multi',
   isWrite: true,
   watchPlace: null,
   resultIfMissing: undefined,
   encode: (out, { body }) => {
-    for (const part of body) {
-      writeMultiHeader(out, { type: part.op, done: false, err: -1 })
-      writePart(out, part)
+    for (const multiOp of body) {
+      writeMultiHeader(out, { type: multiOp.op, done: false, err: -1 })
+      writeMultiOp(out, multiOp)
     }
     writeMultiHeader(out, { type: END, done: true, err: END })
   },
@@ -62,18 +62,18 @@ export const multi: Operation<readonly TransactionPart[], TransactionResult[]> =
 }
 
 /** A multi that contains only checks. It goes through the leader and a quorum, but changes nothing. */
-export const checks: Operation<readonly TransactionPart[], TransactionResult[]> = { ...multi, isWrite: false }
+export const checks: Operation<readonly MultiOp[], TransactionResult[]> = { ...multi, isWrite: false }
 
-export const multiRead: Operation<readonly ReadPart[], ReadResult[]> = {
+export const multiRead: Operation<readonly MultiReadOp[], ReadResult[]> = {
   op: Op.multiRead,
   name: 'multiRead',
   isWrite: false,
   watchPlace: null,
   resultIfMissing: undefined,
   encode: (out, { body }) => {
-    for (const part of body) {
-      writeMultiHeader(out, { type: part.op, done: false, err: -1 })
-      out.writeString(part.serverPath)
+    for (const multiOp of body) {
+      writeMultiHeader(out, { type: multiOp.op, done: false, err: -1 })
+      out.writeString(multiOp.serverPath)
       out.writeBoolean(false)
     }
     writeMultiHeader(out, { type: END, done: true, err: END })
@@ -81,45 +81,45 @@ export const multiRead: Operation<readonly ReadPart[], ReadResult[]> = {
   decode: (input, { body }) => {
     const results: ReadResult[] = []
     for (let header = readMultiHeader(input); !header.done; header = readMultiHeader(input)) {
-      const part = partOf(body, results.length, input)
-      if (header.type !== part.op && header.type !== Op.error) throw misplaced(header.type, input)
-      results.push(readReadResult(input, header.type, part))
+      const multiOp = opAt(body, results.length, input)
+      if (header.type !== multiOp.op && header.type !== Op.error) throw misplaced(header.type, input)
+      results.push(readReadResult(input, header.type, multiOp))
     }
     checkCount(body, results.length, input)
     return results
   },
 }
 
-function writePart(out: ByteWriter, part: TransactionPart): void {
-  switch (part.op) {
+function writeMultiOp(out: ByteWriter, multiOp: MultiOp): void {
+  switch (multiOp.op) {
     case Op.setData:
-      out.writeString(part.serverPath)
-      out.writeBuffer(part.data)
-      out.writeInt(part.version)
+      out.writeString(multiOp.serverPath)
+      out.writeBuffer(multiOp.data)
+      out.writeInt(multiOp.version)
       return
     case Op.delete:
     case Op.check:
     case CHECK_STAT:
-      out.writeString(part.serverPath)
-      out.writeInt(part.version)
-      if (part.op === CHECK_STAT) writeExpectedStat(out, part.stat)
+      out.writeString(multiOp.serverPath)
+      out.writeInt(multiOp.version)
+      if (multiOp.op === CHECK_STAT) writeExpectedStat(out, multiOp.stat)
       return
     default:
-      writeCreate(out, part.serverPath, part.create)
+      writeCreate(out, multiOp.serverPath, multiOp.create)
   }
 }
 
-function readTransaction(input: ByteReader, request: RequestContent<readonly TransactionPart[]>): TransactionResult[] {
+function readTransaction(input: ByteReader, request: RequestContent<readonly MultiOp[]>): TransactionResult[] {
   const results: TransactionResult[] = []
   const wireCodes: number[] = []
   for (let header = readMultiHeader(input); !header.done; header = readMultiHeader(input)) {
-    const part = partOf(request.body, results.length + wireCodes.length, input)
+    const multiOp = opAt(request.body, results.length + wireCodes.length, input)
     if (header.type === Op.error) {
       wireCodes.push(input.readInt())
       continue
     }
     const result = readResult(input, header.type)
-    if (result.type !== RESULT_TYPES[part.op]) throw misplaced(header.type, input)
+    if (result.type !== RESULT_TYPES[multiOp.op]) throw misplaced(header.type, input)
     results.push(result)
   }
   checkCount(request.body, results.length + wireCodes.length, input)
@@ -128,16 +128,16 @@ function readTransaction(input: ByteReader, request: RequestContent<readonly Tra
 }
 
 /** Returns the operation that the result at `index` belongs to. */
-function partOf<Part>(parts: readonly Part[], index: number, input: ByteReader): Part {
-  const part = parts[index]
-  if (part === undefined)
-    throw new DecodeError(`the reply has more results than the ${parts.length} parts of a multi`, input.position)
-  return part
+function opAt<Part>(ops: readonly Part[], index: number, input: ByteReader): Part {
+  const multiOp = ops[index]
+  if (multiOp === undefined)
+    throw new DecodeError(`the reply has more results than the ${ops.length} parts of a multi`, input.position)
+  return multiOp
 }
 
-function checkCount(parts: readonly unknown[], count: number, input: ByteReader): void {
-  if (count !== parts.length)
-    throw new DecodeError(`the reply to a multi has ${count} results, but must have ${parts.length}`, input.position)
+function checkCount(ops: readonly unknown[], count: number, input: ByteReader): void {
+  if (count !== ops.length)
+    throw new DecodeError(`the reply to a multi has ${count} results, but must have ${ops.length}`, input.position)
 }
 
 function misplaced(op: number, input: ByteReader): DecodeError {
@@ -165,7 +165,7 @@ function readResult(input: ByteReader, op: number): TransactionResult {
 }
 
 /** Operations before the failed one report 0, and those after it RUNTIME_INCONSISTENCY. */
-export function transactionError(wireCodes: readonly number[], parts: readonly TransactionPart[]): TransactionError {
+export function transactionError(wireCodes: readonly number[], ops: readonly MultiOp[]): TransactionError {
   const tried = wireCodes.findIndex((code) => code !== 0 && code !== RUNTIME_INCONSISTENCY)
   const failedIndex =
     tried >= 0
@@ -175,7 +175,7 @@ export function transactionError(wireCodes: readonly number[], parts: readonly T
           wireCodes.findIndex((code) => code !== 0),
         )
   const wireCode = wireCodes[failedIndex] ?? RUNTIME_INCONSISTENCY
-  const path = parts[failedIndex]?.path ?? null
+  const path = ops[failedIndex]?.path ?? null
   const reason = errorFromWire(wireCode, `part ${failedIndex} of the transaction,`, path)
   const partCodes = wireCodes.map((code): ErrorCode | 'OK' => errorCodeOf(code))
   return new TransactionError(
@@ -187,14 +187,14 @@ export function transactionError(wireCodes: readonly number[], parts: readonly T
   )
 }
 
-function readReadResult(input: ByteReader, op: number, part: ReadPart): ReadResult {
+function readReadResult(input: ByteReader, op: number, multiOp: MultiReadOp): ReadResult {
   switch (op) {
     case Op.getData:
-      return { type: 'get', value: readNodeValue(input, part) }
+      return { type: 'get', value: readNodeValue(input, multiOp) }
     case Op.getChildren:
       return { type: 'children', children: readChildren(input) }
     case Op.error:
-      return { type: 'error', error: errorFromWire(input.readInt(), 'multiRead', part.path) }
+      return { type: 'error', error: errorFromWire(input.readInt(), 'multiRead', multiOp.path) }
     default:
       throw new DecodeError(`unexpected result of type ${op} in a multiRead`, input.position)
   }

@@ -8,11 +8,11 @@ import type { OperationOptions } from '../options.ts'
 import type { TransactionResult } from '../results.ts'
 import type { Session } from '../session/session.ts'
 import { type AttemptContext, Limits } from './attempts.ts'
-import { multi, type TransactionPart, transactionError } from './multi-operations.ts'
+import { type MultiOp, multi, transactionError } from './multi-operations.ts'
 import { exists } from './read-operations.ts'
 import { deleteNode } from './write-operations.ts'
 
-type Deletion = TransactionPart & { readonly op: typeof Op.delete; readonly version: number }
+type Deletion = MultiOp & { readonly op: typeof Op.delete; readonly version: number }
 
 /** Deletes a node that has no children, or only a pin. */
 export async function deleteWithPin(
@@ -30,25 +30,25 @@ export async function deleteWithPin(
   }
 }
 
-/** Commits a transaction whose deleted nodes may have pins. Results and errors refer to `parts` only. */
+/** Commits a transaction whose deleted nodes may have pins. Results and errors refer to `ops` only. */
 export function commitWithPins(
   session: Session,
   context: AttemptContext,
-  parts: readonly TransactionPart[],
+  ops: readonly MultiOp[],
   options: OperationOptions,
 ): Promise<TransactionResult[]> {
-  const first = (): Promise<TransactionResult[]> => session.request(multi, null, '', parts, null, options)
-  return parts.some(({ op }) => op === Op.delete) ? withPins(session, parts, new Limits(context, options), first) : first()
+  const first = (): Promise<TransactionResult[]> => session.request(multi, null, '', ops, null, options)
+  return ops.some(({ op }) => op === Op.delete) ? withPins(session, ops, new Limits(context, options), first) : first()
 }
 
-/** Calls `first`, which sends `parts`, and repeats them if only pins were in the way. */
+/** Calls `first`, which sends `ops`, and repeats them if only pins were in the way. */
 function withPins<T>(
   session: Session,
-  parts: readonly TransactionPart[],
+  ops: readonly MultiOp[],
   limits: Limits,
   first: () => Promise<T>,
 ): Promise<T | TransactionResult[]> {
-  const serverPaths = parts.map(({ serverPath }) => serverPath)
+  const serverPaths = ops.map(({ serverPath }) => serverPath)
   return session.pathWrites.track(serverPaths, async (writeCount) => {
     let ownCount = 0
     const own = <Result>(request: Promise<Result>): Promise<Result> => {
@@ -59,10 +59,10 @@ function withPins<T>(
       return await own(first())
     } catch (refusal) {
       if (!isZooKeeperError(refusal, 'NOT_EMPTY')) throw refusal
-      const commit = (body: readonly TransactionPart[]): Promise<TransactionResult[]> | null =>
+      const commit = (body: readonly MultiOp[]): Promise<TransactionResult[]> | null =>
         writeCount() === ownCount ? own(session.request(multi, null, '', body, null, limits.remaining())) : null
       const failedIndex = refusal instanceof TransactionError ? refusal.failedIndex : 0
-      const results = await retryWithPins(session, parts, failedIndex, limits, commit)
+      const results = await retryWithPins(session, ops, failedIndex, limits, commit)
       if (results === null) throw refusal
       return results
     }
@@ -75,12 +75,12 @@ function withPins<T>(
  */
 async function retryWithPins(
   session: Session,
-  parts: readonly TransactionPart[],
+  ops: readonly MultiOp[],
   failedIndex: number,
   limits: Limits,
-  commit: (body: readonly TransactionPart[]) => Promise<TransactionResult[]> | null,
+  commit: (body: readonly MultiOp[]) => Promise<TransactionResult[]> | null,
 ): Promise<TransactionResult[] | null> {
-  const pins = pinDeletions(parts)
+  const pins = pinDeletions(ops)
   const isThere = async (pin: Deletion | null | undefined): Promise<boolean> => {
     if (pin === null || pin === undefined) return false
     try {
@@ -94,20 +94,20 @@ async function retryWithPins(
   if (!(await isThere(pins[failedIndex]))) return null
   // The earlier parts have succeeded without the deletion of a pin.
   const found = await Promise.all(pins.map(async (pin, index) => index === failedIndex || (index > failedIndex && isThere(pin))))
-  const steps = parts.flatMap((part, index) => {
+  const steps = ops.flatMap((multiOp, index) => {
     const pin = found[index] === true ? pins[index] : null
-    return [...(pin ? [{ part: pin, index, isPin: true }] : []), { part, index, isPin: false }]
+    return [...(pin ? [{ part: pin, index, isPin: true }] : []), { part: multiOp, index, isPin: false }]
   })
   for (;;) {
     try {
-      const results = await commit(steps.map(({ part }) => part))
+      const results = await commit(steps.map(({ part: multiOp }) => multiOp))
       return results?.filter((_, index) => steps[index]?.isPin === false) ?? null
     } catch (error) {
       if (!(error instanceof TransactionError) || error.wireCode === null) throw error
       const failed = steps[error.failedIndex]
       if (failed === undefined) throw error
-      if (!failed.isPin) throw failureAt(parts, failed.index, error.wireCode)
-      if (error.code !== 'NO_NODE') throw failureAt(parts, failed.index, ErrorCode.NOT_EMPTY)
+      if (!failed.isPin) throw failureAt(ops, failed.index, error.wireCode)
+      if (error.code !== 'NO_NODE') throw failureAt(ops, failed.index, ErrorCode.NOT_EMPTY)
       // Another client has deleted this pin meanwhile.
       steps.splice(error.failedIndex, 1)
     }
@@ -115,9 +115,9 @@ async function retryWithPins(
 }
 
 /** For each part that deletes a node, the deletion of its pin. Null if an earlier part has deleted the node or the pin. */
-function pinDeletions(parts: readonly TransactionPart[]): (Deletion | null)[] {
+function pinDeletions(ops: readonly MultiOp[]): (Deletion | null)[] {
   const deleted = new Set<string>()
-  return parts.map(({ op, path, serverPath }) => {
+  return ops.map(({ op, path, serverPath }) => {
     if (op !== Op.delete) return null
     const pin = { op, path: childPath(path, PIN_NAME), serverPath: childPath(serverPath, PIN_NAME), version: -1 }
     const isGone = deleted.has(serverPath) || deleted.has(pin.serverPath)
@@ -126,8 +126,8 @@ function pinDeletions(parts: readonly TransactionPart[]): (Deletion | null)[] {
   })
 }
 
-function failureAt(parts: readonly TransactionPart[], failedIndex: number, wireCode: number): TransactionError {
+function failureAt(ops: readonly MultiOp[], failedIndex: number, wireCode: number): TransactionError {
   const after = ErrorCode.RUNTIME_INCONSISTENCY
-  const wireCodes = parts.map((_, index) => (index < failedIndex ? ErrorCode.OK : index === failedIndex ? wireCode : after))
-  return transactionError(wireCodes, parts)
+  const wireCodes = ops.map((_, index) => (index < failedIndex ? ErrorCode.OK : index === failedIndex ? wireCode : after))
+  return transactionError(wireCodes, ops)
 }

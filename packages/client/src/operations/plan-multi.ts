@@ -2,24 +2,24 @@ import { CHECK_STAT, EXPECTED_STAT, type ExpectedStat, Op } from '@tskeeper/prot
 import type { Chroot } from '../chroot.ts'
 import type { ReadOperation, TransactionOperation } from '../options.ts'
 import { aclOrOpen, checkCreatePath, checkPath, createKind, dataBytes, isSequentialKind } from './arguments.ts'
-import type { ReadPart, TransactionPart } from './multi-operations.ts'
+import type { MultiOp, MultiReadOp } from './multi-operations.ts'
 
 /** Checks the parts of a transaction. Throws `BAD_ARGUMENTS` for the first invalid one. */
-export function planTransaction(operations: readonly TransactionOperation[], chroot: Chroot): TransactionPart[] {
-  return operations.map((operation) => planPart(operation, chroot))
+export function planTransaction(operations: readonly TransactionOperation[], chroot: Chroot): MultiOp[] {
+  return operations.map((operation) => planMultiOp(operation, chroot))
 }
 
 /** Checks the parts of a multiRead. */
-export function planReads(operations: readonly ReadOperation[], chroot: Chroot): ReadPart[] {
+export function planReads(operations: readonly ReadOperation[], chroot: Chroot): MultiReadOp[] {
   return operations.map(({ type, path }) => {
     checkPath(path)
     return { path, serverPath: chroot.toServer(path), op: type === 'get' ? Op.getData : Op.getChildren }
   })
 }
 
-function planPart(operation: TransactionOperation, chroot: Chroot): TransactionPart {
+function planMultiOp(operation: TransactionOperation, chroot: Chroot): MultiOp {
   const { path } = operation
-  if (operation.type === 'create') return planCreatePart(operation, chroot)
+  if (operation.type === 'create') return planCreateOp(operation, chroot)
   checkPath(path)
   const serverPath = chroot.toServer(path)
   switch (operation.type) {
@@ -36,7 +36,7 @@ function planPart(operation: TransactionOperation, chroot: Chroot): TransactionP
   }
 }
 
-function planCreatePart(operation: Extract<TransactionOperation, { type: 'create' }>, chroot: Chroot): TransactionPart {
+function planCreateOp(operation: Extract<TransactionOperation, { type: 'create' }>, chroot: Chroot): MultiOp {
   const { path, data = '', mode = 'persistent', ttlMs, acl } = operation
   const kind = createKind(path, mode, ttlMs)
   checkCreatePath(path, isSequentialKind(mode))

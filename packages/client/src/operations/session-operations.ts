@@ -5,7 +5,7 @@ import { TransactionError } from '../errors.ts'
 import type { Operation } from '../session/request.ts'
 import { type MissedEvents, readMissedEvents } from '../watch/missed-events.ts'
 import type { WatchBatch } from '../watch/watch-table.ts'
-import { checks, type TransactionPart } from './multi-operations.ts'
+import { checks, type MultiOp } from './multi-operations.ts'
 
 /** Ends the session. */
 export const closeSession: Operation<undefined, true> = {
@@ -41,7 +41,7 @@ export const fenceSync: Operation<undefined, boolean> = {
 }
 
 /** A check of the server's root. It ignores the chroot, because the chroot node may not exist. */
-const ROOT_CHECK: readonly TransactionPart[] = [{ op: Op.check, path: '/', serverPath: '/', version: -1 }]
+const ROOT_CHECK: readonly MultiOp[] = [{ op: Op.check, path: '/', serverPath: '/', version: -1 }]
 
 /** A transaction that changes nothing, but that a quorum must commit. */
 export const fenceWrite: Operation<undefined, undefined> = {

@@ -6,14 +6,14 @@ interface Count {
   users: number
 }
 
-interface Part {
+interface WriteOp {
   readonly op: number
   readonly serverPath: string
 }
 
 /** The operations of a multi, or else the write itself. */
-export function partsOf(op: number, serverPath: string, body: unknown): readonly Part[] {
-  return op === Op.multi ? (body as readonly Part[]) : [{ op, serverPath }]
+export function writeOpsOf(op: number, serverPath: string, body: unknown): readonly WriteOp[] {
+  return op === Op.multi ? (body as readonly WriteOp[]) : [{ op, serverPath }]
 }
 
 /** Tells a call that takes several requests whether the session has meanwhile submitted another write to one of its nodes. */
@@ -24,8 +24,8 @@ export class PathWrites {
   /** Call for each write that the session submits. */
   submitted(op: number, serverPath: string, body: unknown): void {
     if (this.#counts.size === 0) return
-    for (const part of partsOf(op, serverPath, body)) {
-      const count = this.#counts.get(part.serverPath)
+    for (const writeOp of writeOpsOf(op, serverPath, body)) {
+      const count = this.#counts.get(writeOp.serverPath)
       if (count !== undefined) count.writes++
     }
   }

@@ -10,7 +10,7 @@ import type { ZooKeeperError } from '../errors.ts'
 import { exists, getEphemerals, sync } from '../operations/read-operations.ts'
 import type { FoundNode } from '../recipe-hooks.ts'
 import type { Connection } from './connection.ts'
-import { partsOf } from './path-writes.ts'
+import { writeOpsOf } from './path-writes.ts'
 import { type AnyRequest, type Operation, Request, type RequestGuard, RequestStatus } from './request.ts'
 
 /** The checks of guarded writes on one connection. */
@@ -44,7 +44,7 @@ export class WriteGuards {
     const { operation } = request
     if (operation.op === Op.auth || (isDue && this.#mayChange(guard.serverPath))) this.#changing = null
     if (this.#changing === null || !operation.isWrite) return false
-    for (const { op, serverPath } of partsOf(operation.op, request.serverPath, request.body))
+    for (const { op, serverPath } of writeOpsOf(operation.op, request.serverPath, request.body))
       if (op !== Op.setData && op !== Op.check) this.#changing.add(serverPath)
     if (isDue) this.#check(request, guard)
     return false

@@ -3,7 +3,7 @@ import { type DiskClaim, PeerState } from '@tskeeper/protocol/server'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import { claimOf, isBorrowed, knowsOfLostData, VotedZxid } from './disk-status.ts'
 import { meetsClaim } from './disk-verdict.ts'
-import type { ElectionPart } from './election-effects.ts'
+import type { ElectionParticipation } from './election-effects.ts'
 import { beats, type CastVote, type Vote } from './vote.ts'
 
 /** Whether the vote has neither a transaction nor an epoch, as on a server with a new disk. */
@@ -48,7 +48,12 @@ export class DiskPolicy {
   private forgottenId: number | null = null
 
   /** `own` is the server's vote for itself, and `last` the outcome of its last election. */
-  constructor(own: Vote, last: Vote, { disk, isApproved }: ElectionPart, options: { serverId: number; hasOracle: boolean }) {
+  constructor(
+    own: Vote,
+    last: Vote,
+    { disk, isApproved }: ElectionParticipation,
+    options: { serverId: number; hasOracle: boolean },
+  ) {
     this.serverId = options.serverId
     this.hasOracle = options.hasOracle
     this.claim = claimOf(disk)

@@ -57,7 +57,7 @@ export interface ElectionOptions extends ElectionConfiguration {
 }
 
 /** How a server takes part in a search for a leader. */
-export interface ElectionPart {
+export interface ElectionParticipation {
   /** The server votes, but is no candidate. */
   readonly isElectorOnly: boolean
   readonly disk: DiskStatus

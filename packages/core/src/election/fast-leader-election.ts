@@ -28,7 +28,7 @@ import { partnerOf } from '../membership/partner.ts'
 import { BallotBox } from './ballot-box.ts'
 import { DiskPolicy, isOfNewDisk } from './disk-policy.ts'
 import { type Admission, INTACT_DISK, VotedZxid } from './disk-status.ts'
-import type { ElectionEffects, ElectionOptions, ElectionPart } from './election-effects.ts'
+import type { ElectionEffects, ElectionOptions, ElectionParticipation } from './election-effects.ts'
 import { type ElectionConfiguration, Electorate } from './electorate.ts'
 import { HeardVoters } from './heard-voters.ts'
 import { Outsiders } from './outsiders.ts'
@@ -61,7 +61,7 @@ const ANSWER_INTERVAL_MS = 100
 /** Limits the size of `answeredAtMs`, because peers outside the configuration choose their own ids. */
 const ANSWERED_COUNT_MAX = 1000
 
-const ORDINARY_PART: ElectionPart = { isElectorOnly: false, disk: INTACT_DISK, isApproved: false }
+const DEFAULT_PARTICIPATION: ElectionParticipation = { isElectorOnly: false, disk: INTACT_DISK, isApproved: false }
 
 /** The progress of a round. */
 type Phase = 'idle' | 'gathering' | 'finalizing'
@@ -134,7 +134,7 @@ export class FastLeaderElection {
     this.proposal = this.outcome
     this.electorate = new Electorate(options, options.isMultiAddressEnabled)
     // Only a search restricts votes.
-    this.disk = new DiskPolicy(this.outcome, this.outcome, { ...ORDINARY_PART, isApproved: true }, options)
+    this.disk = new DiskPolicy(this.outcome, this.outcome, { ...DEFAULT_PARTICIPATION, isApproved: true }, options)
     this.outsiders = new Outsiders(options.quorumProofMs)
   }
 
@@ -220,16 +220,24 @@ export class FastLeaderElection {
   }
 
   /** Begins a round. `lastZxid` and `currentEpoch` are the values that a restart would read from this server's disk. */
-  lookForLeader(lastZxid: number, currentEpoch: number, nowMs: number, part: ElectionPart = ORDINARY_PART): void {
+  lookForLeader(
+    lastZxid: number,
+    currentEpoch: number,
+    nowMs: number,
+    participation: ElectionParticipation = DEFAULT_PARTICIPATION,
+  ): void {
     assert(!this.isStopped, 'a stopped election must not begin a round')
     assert(this.phase === 'idle', 'an election round must end before the next one begins')
     this.beginLooking(nowMs)
     this.outsiders.epochReached(currentEpoch)
     this.roundNumber += 1
-    this.isElectorOnly = part.isElectorOnly
+    this.isElectorOnly = participation.isElectorOnly
     const ownVote = this.ownVote(lastZxid, currentEpoch)
-    this.disk = new DiskPolicy(ownVote, this.outcome, part, { serverId: this.serverId, hasOracle: this.partner() !== null })
-    this.initialVote = part.isElectorOnly ? { ...ownVote, zxid: VotedZxid.abstains, peerEpoch: -1 } : ownVote
+    this.disk = new DiskPolicy(ownVote, this.outcome, participation, {
+      serverId: this.serverId,
+      hasOracle: this.partner() !== null,
+    })
+    this.initialVote = participation.isElectorOnly ? { ...ownVote, zxid: VotedZxid.abstains, peerEpoch: -1 } : ownVote
     this.proposal = this.initialVote
     this.settled.clear()
     this.searchBegunMs = nowMs

@@ -1,7 +1,7 @@
 import type { PeerState } from '@tskeeper/protocol/server'
 import type { RestoreMark } from '../database/stored-restore-mark.ts'
 import type { DiskVerdict } from '../election/disk-verdict.ts'
-import type { ElectionPart } from '../election/election-effects.ts'
+import type { ElectionParticipation } from '../election/election-effects.ts'
 import type { ElectionConfiguration } from '../election/electorate.ts'
 import type { FastLeaderElection } from '../election/fast-leader-election.ts'
 
@@ -46,7 +46,7 @@ export interface MemberFacts {
 /** An election with its links and its clock. */
 export interface RunningElection {
   readonly machine: FastLeaderElection
-  lookForLeader(lastZxid: number, currentEpoch: number, part: ElectionPart): void
+  lookForLeader(lastZxid: number, currentEpoch: number, part: ElectionParticipation): void
   standForElection(lastZxid: number, currentEpoch: number): void
   approveNewDisk(): void
   synchronised(epoch: number): void

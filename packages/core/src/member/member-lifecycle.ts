@@ -151,8 +151,8 @@ export class MemberLifecycle {
     if (!this.enter({ name: 'looking' })) return
     const { disk, vote, facts } = this
     // An incomplete disk uses the approval first to become whole.
-    const part = { disk, isElectorOnly: facts.isElectorOnly, isApproved: mayLead(disk) && facts.isApproved }
-    facts.election.lookForLeader(vote.lastZxid, vote.currentEpoch, part)
+    const participation = { disk, isElectorOnly: facts.isElectorOnly, isApproved: mayLead(disk) && facts.isApproved }
+    facts.election.lookForLeader(vote.lastZxid, vote.currentEpoch, participation)
     // The election must not wait for the vote of a leader that has been silent for so long.
     if (this.givenUpLeaderId !== null) facts.election.machine.unreachable(this.givenUpLeaderId)
     this.givenUpLeaderId = null

@@ -25,7 +25,7 @@ export interface DeferredEvent {
   toldCount: number
 }
 
-export interface DeferredEventsParts {
+export interface DeferredEventsDeps {
   readonly watches: Watches
   /** Queued events hold a reference to their ACL, because the node may be deleted before they are delivered. */
   readonly acls: AclTable
@@ -41,7 +41,7 @@ export class DeferredEvents {
    * deferred.
    */
   onWaiting: (() => void) | null = null
-  private readonly parts: DeferredEventsParts
+  private readonly deps: DeferredEventsDeps
   private readonly queue: DeferredEvent[] = []
   /** The number of events that have left the queue. */
   private firedCount = 0
@@ -49,9 +49,9 @@ export class DeferredEvents {
   private readonly walk: ListWalk
   private isWalking = false
 
-  constructor(parts: DeferredEventsParts) {
-    this.parts = parts
-    this.walk = new ListWalk(parts.watches)
+  constructor(deps: DeferredEventsDeps) {
+    this.deps = deps
+    this.walk = new ListWalk(deps.watches)
   }
 
   /** Events in the queue. */
@@ -60,11 +60,11 @@ export class DeferredEvents {
   }
 
   takes(audience: number): boolean {
-    return this.onWaiting !== null && this.parts.isTooMany(audience)
+    return this.onWaiting !== null && this.deps.isTooMany(audience)
   }
 
   add(event: DeferredEvent): void {
-    this.parts.acls.addReference(event.aclId)
+    this.deps.acls.addReference(event.aclId)
     this.queue.push(event)
     while (this.count > WAITING_MAX) this.tellFirst(Number.POSITIVE_INFINITY)
     this.onWaiting?.()
@@ -83,7 +83,7 @@ export class DeferredEvents {
 
   /** Continues delivering the first event. Returns the number of steps taken, at least one. */
   private tellFirst(countMax: number): number {
-    const { walk, parts } = this
+    const { walk, deps } = this
     const event = this.queue[0] as DeferredEvent
     if (!this.isWalking) walk.begin(event.entry, event.list)
     this.isWalking = true
@@ -93,7 +93,7 @@ export class DeferredEvents {
         this.dropFirst(event)
         return count + 1
       }
-      const holder = parts.watches.holderOf(watch)
+      const holder = deps.watches.holderOf(watch)
       if (holder.deferredEventCount <= this.firedCount) this.tell(holder, 0)
     }
     return countMax
@@ -103,12 +103,12 @@ export class DeferredEvents {
     this.queue.shift()
     this.firedCount++
     this.isWalking = false
-    this.parts.acls.release(event.aclId)
-    this.parts.onFired(event)
+    this.deps.acls.release(event.aclId)
+    this.deps.onFired(event)
   }
 
   private tell(holder: Holder, index: number): void {
-    const { watches } = this.parts
+    const { watches } = this.deps
     const event = this.queue[index] as DeferredEvent
     const { watcher } = holder
     holder.deferredEventCount = this.firedCount + index + 1

@@ -41,7 +41,7 @@ export class WatchTable {
   /** Running total of the watches that have fired, as a measure of work. */
   firedCount = 0
 
-  /** `seed` is the tree's path hash seed. See `DeferredEventsParts` for the other parameters. */
+  /** `seed` is the tree's path hash seed. See `DeferredEventsDeps` for the other parameters. */
   constructor(seed: number, acls: AclTable = new AclTable(), isTooMany: (count: number) => boolean = () => false) {
     this.watches = new Watches(seed)
     this.paths = this.watches.paths

@@ -947,8 +947,8 @@ test('a server with a new disk does not wait for a candidate with the zxid of it
 
 test('a new disk that has heard a vote for a former voter supports a lower id with the same history', () => {
   const own = { leader: 2, zxid: 0, peerEpoch: 0 }
-  const part = { isElectorOnly: false, disk: INTACT_DISK, isApproved: false }
-  const policy = new DiskPolicy(own, own, part, { serverId: 2, hasOracle: false })
+  const participation = { isElectorOnly: false, disk: INTACT_DISK, isApproved: false }
+  const policy = new DiskPolicy(own, own, participation, { serverId: 2, hasOracle: false })
   const vote = { leader: 1, zxid: 0x100000004, peerEpoch: 1 }
   for (const from of [1, 3]) policy.heard(from, { ...vote, leader: 3, round: 1, version: 2, state: LOOKING }, majorityOf(3))
 

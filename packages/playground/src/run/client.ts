@@ -18,7 +18,7 @@ export interface Call {
   error: string | null
 }
 
-export interface ClientParts {
+export interface ClientDeps {
   readonly network: VirtualNetwork
   readonly index: number
   /** The server that the client tries first. */
@@ -38,17 +38,17 @@ export class Client {
   lease: Lease | null = null
   /** The client's part in a recipe, such as `master`. */
   part = ''
-  private readonly parts: ClientParts
+  private readonly deps: ClientDeps
 
-  constructor(parts: ClientParts) {
-    this.parts = parts
-    this.letter = String.fromCharCode(65 + parts.index)
-    this.machine = new Machine(parts.network.world, `client ${this.letter}`, `10.0.1.${parts.index + 1}`)
-    parts.network.addMachine(this.machine)
+  constructor(deps: ClientDeps) {
+    this.deps = deps
+    this.letter = String.fromCharCode(65 + deps.index)
+    this.machine = new Machine(deps.network.world, `client ${this.letter}`, `10.0.1.${deps.index + 1}`)
+    deps.network.addMachine(this.machine)
   }
 
   start(): void {
-    const { network, homeId, serverCount } = this.parts
+    const { network, homeId, serverCount } = this.deps
     this.machine.boot()
     const all = Array.from({ length: serverCount }, (_, index) => serverAddress(index + 1))
     // The client picks a random server. The lessons need a known one, so the first lookup of the name finds only that.
@@ -72,7 +72,7 @@ export class Client {
 
   killProcess(): void {
     this.machine.kill()
-    this.parts.network.crashed(this.machine)
+    this.deps.network.crashed(this.machine)
     Object.assign(this, { zk: null, lease: null, part: '' })
     for (const call of this.calls)
       if (call.endedMs === null) Object.assign(call, { endedMs: this.machine.world.nowMs, error: 'the client was killed' })
@@ -134,7 +134,7 @@ export class Client {
   }
 
   private readonly become = (part: string): void => void (this.part = part)
-  private readonly say = (text: string): void => this.parts.note(this.machine.name, text)
+  private readonly say = (text: string): void => this.deps.note(this.machine.name, text)
 
   private readonly watcher = (event: WatchEvent): void => {
     if (event.type === 'none') return

@@ -1,6 +1,6 @@
 // A scenario of the simulator, with all its invariants. The run suspends itself whenever it reaches the time that the page allows.
 
-import { type Machine, type Outcome, type RunParts, type Scenario, simulate } from '@tskeeper/simulator'
+import { type Machine, type Outcome, type RunContext, type Scenario, simulate } from '@tskeeper/simulator'
 import { Run } from './run.ts'
 
 export class SimulatorRun extends Run {
@@ -13,7 +13,7 @@ export class SimulatorRun extends Run {
   /** The simulator's clock stays at its last event while it is suspended. This is the time that the page has asked for. */
   private limitMs = 0
 
-  private constructor({ network, nodes, clients, transcript }: RunParts) {
+  private constructor({ network, nodes, clients, transcript }: RunContext) {
     super(network, nodes, transcript)
     this.clientMachines = clients
     this.world.hold = (nextMs) => {
@@ -28,8 +28,8 @@ export class SimulatorRun extends Run {
   static open(scenario: Scenario): Promise<SimulatorRun> {
     return new Promise((resolve, reject) => {
       let run: SimulatorRun
-      const onStart = (parts: RunParts): void => {
-        run = new SimulatorRun(parts)
+      const onStart = (deps: RunContext): void => {
+        run = new SimulatorRun(deps)
         run.onSuspended = () => resolve(run)
       }
       simulate(scenario, { isTranscriptKept: true, onStart }).then((outcome) => {

@@ -18,7 +18,7 @@ export interface Stage {
 }
 
 /** A recipe in use. */
-export interface Part {
+export interface RunningRecipe {
   /** Does one unit of work. `count` rises with each call. */
   work?(count: number): Promise<unknown>
   /** True if the program's picture agrees with the server. */
@@ -32,7 +32,7 @@ export interface Part {
 
 export interface Role {
   prepare?(other: ZooKeeper): Promise<unknown>
-  open(stage: Stage): Promise<Part>
+  open(stage: Stage): Promise<RunningRecipe>
   /** A call that waits until its deadline. For exclusive roles, that is a second `open`. */
   waitInVain?(stage: Stage): Promise<unknown>
   /** A second `open` waits until the first part is closed. */
@@ -63,7 +63,7 @@ async function owns({ zk, other }: Stage, path: string): Promise<boolean> {
   return (await other.exists(path))?.ephemeralOwner === zk.sessionId
 }
 
-async function closeOnFailure(part: Part, opening: Promise<unknown>): Promise<Part> {
+async function closeOnFailure(part: RunningRecipe, opening: Promise<unknown>): Promise<RunningRecipe> {
   try {
     await opening
     return part
@@ -74,7 +74,7 @@ async function closeOnFailure(part: Part, opening: Promise<unknown>): Promise<Pa
 }
 
 /** Starts a call that runs until its signal aborts. `close` rejects with the error that has ended it. */
-function running(run: (signal: AbortSignal) => Promise<unknown>): Required<Pick<Part, 'hasEnded' | 'close'>> {
+function running(run: (signal: AbortSignal) => Promise<unknown>): Required<Pick<RunningRecipe, 'hasEnded' | 'close'>> {
   const stop = new AbortController()
   let hasEnded = false
   const ending = run(stop.signal)
@@ -113,7 +113,7 @@ export const candidate: Role = {
   isBackground: true,
   open(stage) {
     const latch = new recipes.LeaderLatch(stage.zk, PATH)
-    const part: Part = {
+    const part: RunningRecipe = {
       isRight: () => latch.leadership !== null && owns(stage, latch.leadership.path),
       hasEnded: () => latch.state.type === 'ended',
       lease: () => latch.leadership,
@@ -160,7 +160,7 @@ export function maintainer(start: (stage: Stage) => Maintained | Promise<Maintai
       const made = await start(stage)
       const { node } = made
       let written = ''
-      const part: Part = {
+      const part: RunningRecipe = {
         async work(count) {
           // The text grows, so that a quota of bytes refuses it.
           const text = `text ${count}${'.'.repeat(count % 5)}`
@@ -180,7 +180,7 @@ export function maintainer(start: (stage: Stage) => Maintained | Promise<Maintai
   }
 }
 
-interface View extends Pick<Part, 'hasEnded' | 'close'> {
+interface View extends Pick<RunningRecipe, 'hasEnded' | 'close'> {
   shown(): unknown
 }
 
@@ -252,7 +252,7 @@ export function textOf(data: Uint8Array | undefined): string | undefined {
 }
 
 /** Makes calls, and holds nothing between them. */
-export function caller(make: (stage: Stage) => Pick<Part, 'work' | 'isRight'>): Role {
+export function caller(make: (stage: Stage) => Pick<RunningRecipe, 'work' | 'isRight'>): Role {
   return { open: async (stage) => ({ ...make(stage), close: async () => {} }) }
 }
 

@@ -32,7 +32,7 @@ const OVERDUE_MS_MAX = 10_000
 /** A measurement after such a pause is for a new caller. It walks the tree early if the tree's size has changed by this share. */
 const NEW_CALLER = { pauseMs: 250, changeShare: 0.01 }
 
-export interface LoadMeterParts {
+export interface LoadMeterDeps {
   readonly runtime: Runtime
   readonly view: ServerView
   readonly accessControl: AccessControl
@@ -41,7 +41,7 @@ export interface LoadMeterParts {
 }
 
 export class LoadMeter {
-  private readonly parts: LoadMeterParts
+  private readonly deps: LoadMeterDeps
   private readonly scheduler: Scheduler
   private running: Promise<TopReport | null> | null = null
   private sizes: { readonly list: readonly SubtreeFigures[]; readonly dueMs: number; readonly whole: number } | null = null
@@ -51,9 +51,9 @@ export class LoadMeter {
   private isStopped = false
   private wake = (): void => {}
 
-  constructor(parts: LoadMeterParts) {
-    this.parts = parts
-    this.scheduler = Scheduler.of(parts.runtime)
+  constructor(deps: LoadMeterDeps) {
+    this.deps = deps
+    this.scheduler = Scheduler.of(deps.runtime)
   }
 
   /** Returns null if the server does not serve at the end, or has replaced its tree. */
@@ -66,11 +66,11 @@ export class LoadMeter {
   private async reportTo(access: Access): Promise<TopReport | null> {
     this.running ??= this.measure().finally(() => {
       this.running = null
-      this.endedMs = this.parts.runtime.clock.monotonicMs()
+      this.endedMs = this.deps.runtime.clock.monotonicMs()
     })
     const report = await this.running
     await this.scheduler.pause()
-    if (report === null || this.parts.view.servingState === 'not serving') return null
+    if (report === null || this.deps.view.servingState === 'not serving') return null
     if (access.mayReadAll()) return report
     // The history names a session's users only to callers who may read its changes. Here that could be any node.
     return {
@@ -89,7 +89,7 @@ export class LoadMeter {
   }
 
   private visible(figures: readonly SubtreeFigures[], access: Access): SubtreeFigures[] {
-    const database = this.parts.accessControl.database()
+    const database = this.deps.accessControl.database()
     const shown: SubtreeFigures[] = []
     let hidden: SubtreeFigures | null = null
     for (const entry of figures) {
@@ -103,7 +103,7 @@ export class LoadMeter {
   }
 
   private async measure(): Promise<TopReport | null> {
-    const { runtime, view, accessControl, listener, threads } = this.parts
+    const { runtime, view, accessControl, listener, threads } = this.deps
     const { metrics } = view
     const database = accessControl.database()
     const busy = SubtreeTally.ofPaths(byRequests)
@@ -170,7 +170,7 @@ export class LoadMeter {
 
   private sleep(timeMs: number): Promise<void> {
     return new Promise((resolve) => {
-      const timer = this.parts.runtime.timers.after(this.isStopped ? 0 : timeMs, resolve)
+      const timer = this.deps.runtime.timers.after(this.isStopped ? 0 : timeMs, resolve)
       this.wake = (): void => {
         timer.cancel()
         resolve()
@@ -180,7 +180,7 @@ export class LoadMeter {
 
   private async eachConnection(visit: (connection: ClientConnection) => void): Promise<void> {
     let count = 0
-    for (const connection of this.parts.listener.connections) {
+    for (const connection of this.deps.listener.connections) {
       visit(connection)
       if (++count % CONNECTIONS_PER_STEP === 0) await this.scheduler.pause()
     }
@@ -188,7 +188,7 @@ export class LoadMeter {
 
   private userOf(identities: readonly Identity[]): string {
     const logins = identities.slice(0, USERS_MAX).filter(({ scheme }) => scheme !== 'ip' && scheme !== 'super')
-    const users = whoAmI(withoutSecretNames(logins), this.parts.accessControl.authentication.schemes)
+    const users = whoAmI(withoutSecretNames(logins), this.deps.accessControl.authentication.schemes)
     return users.map(({ authScheme, user }) => `${authScheme}:${user?.slice(0, USER_LENGTH_MAX)}`).join(' ')
   }
 
@@ -204,7 +204,7 @@ export class LoadMeter {
 
   /** The walk of a large tree outlasts the measurement that starts it, and serves a later one. */
   private async refreshSizes(tree: DataTree): Promise<void> {
-    const { clock } = this.parts.runtime
+    const { clock } = this.deps.runtime
     const overdueMs = clock.monotonicMs() - (this.sizes?.dueMs ?? Number.NEGATIVE_INFINITY)
     const whole = bySize(tree.nodeCount, tree.dataBytes)
     const isNewCaller = clock.monotonicMs() - this.endedMs > NEW_CALLER.pauseMs
@@ -219,7 +219,7 @@ export class LoadMeter {
     for (let isDone = false; !isDone; ) {
       await this.scheduler.pause()
       const startMs = clock.monotonicMs()
-      const isWanted = !this.isStopped && tree === this.parts.accessControl.database().tree
+      const isWanted = !this.isStopped && tree === this.deps.accessControl.database().tree
       isDone = (isWanted ? steps.next(false) : steps.return()).done === true
       workMs += clock.monotonicMs() - startMs
     }

@@ -19,7 +19,7 @@ import { isInForce, isSameList, type MembershipRecord, readRecord, recordPath, w
 import { parseProperties } from './properties-file.ts'
 import { readMembership } from './read-membership.ts'
 
-export interface MembershipStoreParts extends DynamicConfigFilesOptions {
+export interface MembershipStoreDeps extends DynamicConfigFilesOptions {
   readonly timers: Pick<Timers, 'after'>
   readonly sideJobs: SideJobs
   readonly dataDir: string
@@ -35,7 +35,7 @@ const RETRY_MS = 10_000
 
 export class MembershipStore {
   onProgress: () => void = () => {}
-  private readonly parts: MembershipStoreParts
+  private readonly deps: MembershipStoreDeps
   private readonly files: DynamicConfigFiles
   private committed: Membership
   private next: Membership | null
@@ -51,19 +51,19 @@ export class MembershipStore {
   /** Every election calls `nextDone`, which must then make no file call. */
   private mayHaveNext: boolean
 
-  constructor(parts: MembershipStoreParts, committed: Membership, next: Membership | null) {
-    this.parts = parts
-    this.files = new DynamicConfigFiles(parts)
+  constructor(deps: MembershipStoreDeps, committed: Membership, next: Membership | null) {
+    this.deps = deps
+    this.files = new DynamicConfigFiles(deps)
     this.committed = committed
     this.next = next
-    this.mayHaveNext = next !== null || parts.disk.exists(this.files.nextPath)
-    this.record = readRecord(parts.disk, parts.dataDir)
+    this.mayHaveNext = next !== null || deps.disk.exists(this.files.nextPath)
+    this.record = readRecord(deps.disk, deps.dataDir)
     this.inFiles = this.record === null ? committed : (runNow(this.listInFiles()) ?? this.record.inFiles)
   }
 
   /** `isInline` says that the main file lists the members itself. */
   start(isInline: boolean): void {
-    const { disk, configPath, dataDir } = this.parts
+    const { disk, configPath, dataDir } = this.deps
     // A killed process may have left a rename only in the page cache.
     const sync = ask(disk, 'syncDirectory', directoryOf(configPath))
     // The member will acknowledge the proposal that it has read without storing it again, so a failed sync counts as a failed write.
@@ -86,7 +86,7 @@ export class MembershipStore {
 
   activated({ membership }: QuorumVerifier): void {
     const clash = portClashOf(membership)
-    if (clash !== null) this.parts.logger.warn(`The committed list of members needs a reconfig: ${clash}`)
+    if (clash !== null) this.deps.logger.warn(`The committed list of members needs a reconfig: ${clash}`)
     this.run(this.store({ committed: membership }, this.writeCommitted()))
   }
 
@@ -103,18 +103,18 @@ export class MembershipStore {
   }
 
   private run(job: DiskJob): void {
-    const log = this.parts.servingLog()
+    const log = this.deps.servingLog()
     if (this.jobs.length === 0 && log === null) runNow(job)
     else if (this.jobs.push(job) === 1 && log !== null) this.runInBackground(log)
   }
 
   private runInBackground(log: HeldLog): void {
-    const { jobs, parts } = this
+    const { jobs, deps } = this
     function* all(): DiskJob {
       for (; jobs[0] !== undefined; jobs.shift()) yield* jobs[0]
     }
     const done = (error: Error | null): void => {
-      if (error !== null) return parts.onFailure(error)
+      if (error !== null) return deps.onFailure(error)
       log.release()
       for (const onIdle of this.waiters.splice(0)) this.whenIdle(onIdle)
     }
@@ -138,10 +138,10 @@ export class MembershipStore {
     if (failure === null) return
     // The first leader only gives the configured list a version. A record of that would overrule the operator's next list.
     if (this.record === null && [this.committed, this.next].every((list) => counterOf(list?.version ?? 0) === 0)) {
-      this.parts.logger.warn(`${this.parts.configPath} cannot be written (${failure}). The server keeps running`)
+      this.deps.logger.warn(`${this.deps.configPath} cannot be written (${failure}). The server keeps running`)
       return
     }
-    yield* writeRecord(this.parts.disk, this.parts.dataDir, record)
+    yield* writeRecord(this.deps.disk, this.deps.dataDir, record)
     this.record = record
     this.failed(failure)
   }
@@ -177,7 +177,7 @@ export class MembershipStore {
 
   /** Writes both lists to the configuration files, and only then removes the record. */
   private *catchUp(): DiskJob {
-    const { disk, dataDir, sideJobs, logger } = this.parts
+    const { disk, dataDir, sideJobs, logger } = this.deps
     yield* this.next === null ? this.files.nextDone() : this.files.proposed({ membership: this.next })
     yield* this.writeCommitted()
     if (yield* ask(disk, 'exists', recordPath(dataDir))) yield* ask(disk, 'remove', recordPath(dataDir))
@@ -204,7 +204,7 @@ export class MembershipStore {
   }
 
   private failed(failure: string): void {
-    const { sideJobs, logger, configPath, dataDir } = this.parts
+    const { sideJobs, logger, configPath, dataDir } = this.deps
     const problem = `The members cannot be written to ${configPath} (${failure}). The server keeps them in ${recordPath(dataDir)}, and tries again`
     sideJobs.failed('configuration files', logger, problem)
     this.retryLater()
@@ -212,12 +212,12 @@ export class MembershipStore {
 
   private retryLater(): void {
     this.timer?.cancel()
-    if (!this.isStopped) this.timer = this.parts.timers.after(RETRY_MS, () => this.retry())
+    if (!this.isStopped) this.timer = this.deps.timers.after(RETRY_MS, () => this.retry())
   }
 
   /** Null if the files cannot be read. */
   private *listInFiles(): DiskJob<Membership | null> {
-    const { configPath, disk } = this.parts
+    const { configPath, disk } = this.deps
     try {
       const fileProperties = parseProperties(yield* ask(disk, 'readFile', configPath), configPath)
       const { membership } = yield* readMembership({

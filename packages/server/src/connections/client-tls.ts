@@ -15,7 +15,7 @@ import type { ClientListener } from './listener/client-listener.ts'
 
 const FOR_CLIENTS: TlsPurpose = { name: 'TLS for clients', need: 'clients are to be served over TLS', settings: 'ssl.*' }
 
-export interface ClientTlsParts {
+export interface ClientTlsDeps {
   readonly settings: ClientTlsSettings
   readonly runtime: Runtime
   readonly logger: Logger
@@ -36,7 +36,7 @@ export class ClientTls {
   }
 
   /** Rejects with a `StartupError` if the settings, keys or certificates are invalid. */
-  static async open({ settings, runtime, logger, warnings, metrics, listener }: ClientTlsParts): Promise<ClientTls> {
+  static async open({ settings, runtime, logger, warnings, metrics, listener }: ClientTlsDeps): Promise<ClientTls> {
     const handshakes = new ClientHandshakes({ listener, warnings, metrics: metrics.security, countMax: settings.handshakesMax })
     const { network, options } = await openSecureNetwork(settings, FOR_CLIENTS, runtime, handshakes)
     const watch = new CertificateWatch({ use: 'clients', settings, ...runtime, logger, metrics: metrics.security })

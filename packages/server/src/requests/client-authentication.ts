@@ -14,7 +14,7 @@ const IDENTITIES_MAX = 1000
 const IDENTITIES_LENGTH_MAX = 64 * 1024
 const TOO_MANY_IDENTITIES = `a connection may have at most ${IDENTITIES_MAX} identities, with at most ${IDENTITIES_LENGTH_MAX} characters in total`
 
-export interface ClientAuthenticationParts {
+export interface ClientAuthenticationDeps {
   readonly authentication: Authentication
   readonly logger: Logger
   readonly metrics: ServerMetrics
@@ -24,17 +24,17 @@ export interface ClientAuthenticationParts {
 
 /** Handles auth and SASL requests, and closes unauthenticated connections if authentication is mandatory. */
 export class ClientAuthentication {
-  private readonly parts: ClientAuthenticationParts
+  private readonly deps: ClientAuthenticationDeps
 
-  constructor(parts: ClientAuthenticationParts) {
-    this.parts = parts
+  constructor(deps: ClientAuthenticationDeps) {
+    this.deps = deps
   }
 
   /** Returns false, and closes the connection, if authentication is mandatory and the client has not authenticated. */
   isAdmitted(connection: ClientConnection, xid: number): boolean {
-    const { mandatory } = this.parts.authentication
+    const { mandatory } = this.deps.authentication
     if (mandatory.isSatisfied(connection.identities)) return true
-    this.parts.logger.warn(
+    this.deps.logger.warn(
       `Closing ${connection.name}: clients must authenticate with ${mandatory.schemes.join(' or ')}, and this one did not`,
     )
     this.writeHeader(connection, xid, 0, ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH)
@@ -44,7 +44,7 @@ export class ClientAuthentication {
 
   /** Handles an auth packet. */
   authenticate(connection: ClientConnection, { xid, record }: RequestCursor): void {
-    const { logger, metrics, authentication } = this.parts
+    const { logger, metrics, authentication } = this.deps
     let added: readonly Identity[] | null = null
     let scheme: string | null = null
     try {
@@ -68,7 +68,7 @@ export class ClientAuthentication {
 
   /** Handles one token of a SASL exchange. */
   exchangeSasl(connection: ClientConnection, { xid, record }: RequestCursor): void {
-    const { authentication } = this.parts
+    const { authentication } = this.deps
     if (authentication.sasl === null) {
       // Without a SASL configuration, Apache's server also answers with a null token.
       this.writeHeader(connection, xid, 0, ErrorCode.OK, NULL_TOKEN)
@@ -96,14 +96,14 @@ export class ClientAuthentication {
     const { token, identities } = step
     if (identities !== null) {
       if (!this.addIdentities(connection, identities)) return this.refuseSasl(connection, xid, { failure: TOO_MANY_IDENTITIES })
-      this.parts.logger.info(`Authentication success for scheme sasl from ${connection.name}: ${identities[0]?.id}`)
+      this.deps.logger.info(`Authentication success for scheme sasl from ${connection.name}: ${identities[0]?.id}`)
     }
     this.writeHeader(connection, xid, 0, ErrorCode.OK, token?.length ?? NULL_TOKEN, token ?? NO_BYTES)
     return true
   }
 
   private refuseSasl(connection: ClientConnection, xid: number, { failure, isRepeat, isTemporary }: SaslFailure): boolean {
-    const { logger, metrics, authentication } = this.parts
+    const { logger, metrics, authentication } = this.deps
     metrics.security.authFailures++
     logger[isRepeat === true ? 'debug' : 'warn'](`Authentication failed for scheme: sasl from ${connection.name}: ${failure}`)
     // Clients give up after a refusal, but reconnect after a closed connection.
@@ -128,7 +128,7 @@ export class ClientAuthentication {
     const length = identities.reduce((sum, { id }) => sum + id.length, 0)
     if (identities.length > IDENTITIES_MAX || length > IDENTITIES_LENGTH_MAX) return false
     connection.replaceIdentities(identities)
-    this.parts.journal?.loggedIn(connection, before)
+    this.deps.journal?.loggedIn(connection, before)
     return true
   }
 
@@ -149,7 +149,7 @@ export class ClientAuthentication {
     if (body !== undefined) out.writeInt(body)
     if (bytes.length > 0) out.writeBytes(bytes)
     connection.statistics.sent++
-    this.parts.metrics.connections.packetsSent++
+    this.deps.metrics.connections.packetsSent++
   }
 }
 

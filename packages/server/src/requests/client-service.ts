@@ -10,13 +10,13 @@ import { ReplyFlusher } from '../connections/listener/reply-flusher.ts'
 import type { CountedWarnings } from '../runtime/counted-warnings.ts'
 import type { FanOut, ServedReads } from '../runtime/network.ts'
 import type { Clock, Timers } from '../runtime/runtime.ts'
-import { RequestLimits, type RequestLimitsParts } from './request-limits.ts'
-import { RequestReader, type RequestReaderParts } from './request-reader.ts'
-import { RequestRouter, type RequestRouterParts } from './request-router.ts'
+import { RequestLimits, type RequestLimitsDeps } from './request-limits.ts'
+import { RequestReader, type RequestReaderDeps } from './request-reader.ts'
+import { RequestRouter, type RequestRouterDeps } from './request-router.ts'
 import { RequestTimes } from './request-times.ts'
-import { StaleRequests, type StaleRequestsParts } from './stale-requests.ts'
+import { StaleRequests, type StaleRequestsDeps } from './stale-requests.ts'
 
-export interface ClientServiceParts extends RequestReaderParts, RequestRouterParts, RequestLimitsParts, StaleRequestsParts {
+export interface ClientServiceDeps extends RequestReaderDeps, RequestRouterDeps, RequestLimitsDeps, StaleRequestsDeps {
   readonly clock: Clock
   readonly timers: Timers
   readonly warnings: CountedWarnings
@@ -38,25 +38,25 @@ export interface TreeSharing {
 
 export class ClientService implements ConnectionService {
   readonly flusher: ReplyFlusher
-  private readonly parts: ClientServiceParts
+  private readonly deps: ClientServiceDeps
   private readonly times: RequestTimes
   private readonly limits: RequestLimits
   private readonly stale: StaleRequests
   private readonly router: RequestRouter
   private readonly reader: RequestReader
 
-  constructor(parts: ClientServiceParts) {
-    this.parts = parts
-    this.flusher = new ReplyFlusher(parts.metrics, parts, parts.fanOut)
-    this.times = new RequestTimes(parts.clock, parts.metrics)
-    this.limits = new RequestLimits(parts, (connection, ended) => this.reader.continue(connection, ended))
-    this.stale = new StaleRequests(parts)
-    this.router = new RequestRouter(parts, this.limits, this.times)
-    this.reader = new RequestReader(parts, this.router, this.limits, this.stale, this.times, this.flusher)
+  constructor(deps: ClientServiceDeps) {
+    this.deps = deps
+    this.flusher = new ReplyFlusher(deps.metrics, deps, deps.fanOut)
+    this.times = new RequestTimes(deps.clock, deps.metrics)
+    this.limits = new RequestLimits(deps, (connection, ended) => this.reader.continue(connection, ended))
+    this.stale = new StaleRequests(deps)
+    this.router = new RequestRouter(deps, this.limits, this.times)
+    this.reader = new RequestReader(deps, this.router, this.limits, this.stale, this.times, this.flusher)
   }
 
   get isInLongTransaction(): boolean {
-    return this.parts.gate.isClosed
+    return this.deps.gate.isClosed
   }
 
   /** The number of requests that have been accepted but not answered. */
@@ -68,20 +68,20 @@ export class ClientService implements ConnectionService {
   stop(): void {
     this.router.stop()
     this.limits.stop()
-    this.parts.sessions.connects.clear()
+    this.deps.sessions.connects.clear()
   }
 
   /** Call before applying a batch of writes, or one slice of a long transaction. */
   committing(nowMs: number): void {
     this.times.nowMs = nowMs
-    this.parts.threads?.beginChange()
+    this.deps.threads?.beginChange()
   }
 
   /** Call afterwards. Sends the replies, and resumes the connections that were waiting. */
   committed(): void {
     this.flusher.flushAll()
-    this.parts.threads?.endChange()
-    this.parts.gate.open()
+    this.deps.threads?.endChange()
+    this.deps.gate.open()
     this.reader.continueAll()
   }
 
@@ -101,7 +101,7 @@ export class ClientService implements ConnectionService {
   }
 
   inputEnded(connection: ClientConnection): void {
-    this.parts.sessions.connects.inputEnded(connection)
+    this.deps.sessions.connects.inputEnded(connection)
     this.reader.endInput(connection)
   }
 
@@ -126,43 +126,43 @@ export class ClientService implements ConnectionService {
   }
 
   refuse(connection: ClientConnection, reason: string): void {
-    this.parts.warnings.closed('warn', connection, `Closing ${connection.name}: ${reason}`)
-    this.parts.metrics.stateObserver?.closing(connection.socket.remotePort, 'refused')
+    this.deps.warnings.closed('warn', connection, `Closing ${connection.name}: ${reason}`)
+    this.deps.metrics.stateObserver?.closing(connection.socket.remotePort, 'refused')
     connection.destroy()
   }
 
   mayRead(connection: ClientConnection, aclId: number): boolean {
-    return this.parts.reads.mayReadAcl(aclId, connection.identities)
+    return this.deps.reads.mayReadAcl(aclId, connection.identities)
   }
 
   ending(connection: ClientConnection): void {
     this.limits.dropQueue(connection)
-    this.parts.onEnding(connection)
+    this.deps.onEnding(connection)
   }
 
   closed(connection: ClientConnection): void {
     const { session } = connection
-    this.parts.sessions.connects.drop(connection)
-    this.parts.removeWatcher(connection)
+    this.deps.sessions.connects.drop(connection)
+    this.deps.removeWatcher(connection)
     this.countEnd(connection)
     this.limits.dropQueue(connection)
     if (session !== null) {
       if (session.attachment === connection) {
         session.attachment = null
-        this.parts.journal?.gone(
+        this.deps.journal?.gone(
           connection,
           session,
           connection.hasClientLeft || connection.closingSinceMs < 0 ? 'client' : 'server',
         )
-        this.parts.sessions.detached(session)
+        this.deps.sessions.detached(session)
       }
-      this.parts.logger.debug(`Connection ${connection.name} of session ${hexText(session.id)} is gone`)
+      this.deps.logger.debug(`Connection ${connection.name} of session ${hexText(session.id)} is gone`)
     }
-    this.parts.onClosed(connection)
+    this.deps.onClosed(connection)
   }
 
   private countEnd(connection: ClientConnection): void {
-    const { clock, metrics } = this.parts
+    const { clock, metrics } = this.deps
     const { connections } = metrics
     if (!connection.isClosedByClient) connections.dropped++
     if (connection.closingSinceMs >= 0) connections.socketClosingTimeMs.record(clock.monotonicMs() - connection.closingSinceMs)

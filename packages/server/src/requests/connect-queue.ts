@@ -30,7 +30,7 @@ const BATCH_MS = 50
 /** A script that has closed only its sending side looks like a client that has left. This many still get their new sessions. */
 const HALF_CLOSED_MAX = 16
 
-export interface ConnectQueueParts {
+export interface ConnectQueueDeps {
   readonly writes: Pick<WritePath, 'whenApplied'>
   /** How many transactions of sessions a leader can have in process. */
   readonly sessionsPerCommit: number
@@ -66,7 +66,7 @@ class Lane extends ConnectionList<Entry> {
 
 export class ConnectQueue {
   private readonly scheduler: Scheduler
-  private readonly parts: ConnectQueueParts
+  private readonly deps: ConnectQueueDeps
   private readonly window: SessionWindow
   /** The lanes take turns, so that neither kind of client can keep the other out. */
   private readonly returning = new Lane()
@@ -86,23 +86,23 @@ export class ConnectQueue {
   /** The counts from which the next fraction is measured. */
   private sample: { readonly own: number; readonly all: number } | null = null
 
-  constructor(scheduler: Scheduler, parts: ConnectQueueParts) {
+  constructor(scheduler: Scheduler, deps: ConnectQueueDeps) {
     this.scheduler = scheduler
-    this.parts = parts
+    this.deps = deps
     this.window = new SessionWindow(
-      parts.writes,
+      deps.writes,
       () => this.windowSize,
       () => this.wake(),
     )
   }
 
   private get equalShare(): number {
-    return this.parts.sessionsPerCommit / this.parts.memberCount()
+    return this.deps.sessionsPerCommit / this.deps.memberCount()
   }
 
   /** A member also gets the room that the others do not use. All see the same log, so their fractions add up to about 1. */
   private get windowSize(): number {
-    return Math.max(this.equalShare, this.parts.sessionsPerCommit * this.fraction)
+    return Math.max(this.equalShare, this.deps.sessionsPerCommit * this.fraction)
   }
 
   private get areClientsLeaving(): boolean {
@@ -144,7 +144,7 @@ export class ConnectQueue {
     if (sessionId !== 0n) this.bySession.set(sessionId, entry)
     connection.state = ConnectionState.CONNECTING
     if (connection.hasClientLeft) this.inputEnded(connection)
-    this.sample ??= { own: this.window.doneCount, all: this.parts.connectCount() }
+    this.sample ??= { own: this.window.doneCount, all: this.deps.connectCount() }
     this.wake()
     return false
   }
@@ -219,7 +219,7 @@ export class ConnectQueue {
   /** Measures over a whole window, because a member's requests reach the log in runs. */
   private measure(): void {
     const { sample } = this
-    const [own, all] = [this.window.doneCount, this.parts.connectCount()]
+    const [own, all] = [this.window.doneCount, this.deps.connectCount()]
     if (sample === null || own - sample.own < this.windowSize) return
     // Not every leader logs resumptions.
     this.fraction = Math.min((own - sample.own) / (all - sample.all), 1)

@@ -21,7 +21,7 @@ import { RefusedZxids } from '../telemetry/refused-zxids.ts'
 import type { WritePath } from '../writes/write-path.ts'
 import type { ConnectAttempt } from './connect-queue.ts'
 import type { ConnectionThrottle } from './connection-throttle.ts'
-import type { SessionAuthority, SessionService, SessionServiceParts } from './session-service.ts'
+import type { SessionAuthority, SessionService, SessionServiceDeps } from './session-service.ts'
 
 /** The requests that a resumed session must wait for. */
 type OlderRequests = Pick<WritePath, 'inProcess' | 'whenApplied'>
@@ -34,7 +34,7 @@ interface Question {
   olderRequests: OlderRequests
 }
 
-export interface HandshakeParts extends SessionServiceParts {
+export interface HandshakeDeps extends SessionServiceDeps {
   readonly warnings: CountedWarnings
   /** The longest timeout that each session has had. */
   readonly loggedTimeouts: ReadonlyMap<bigint, number>
@@ -61,7 +61,7 @@ const PASSWORD_LENGTH_AT = 24
 
 export class Handshake {
   readonly refusedZxids: RefusedZxids = new RefusedZxids()
-  private readonly parts: HandshakeParts
+  private readonly deps: HandshakeDeps
   private readonly sessions: SessionService
   private readonly ids: SessionIdSource
   /** The connections that wait for the leader's answer, by session and in the order of their questions. */
@@ -71,26 +71,26 @@ export class Handshake {
   /** A monotonic time. */
   private nextExtensionWarningMs = Number.NEGATIVE_INFINITY
 
-  constructor(parts: HandshakeParts, sessions: SessionService) {
-    this.parts = parts
+  constructor(deps: HandshakeDeps, sessions: SessionService) {
+    this.deps = deps
     this.sessions = sessions
-    this.ids = new SessionIdSource(parts.serverId, parts.clock.nowMs())
+    this.ids = new SessionIdSource(deps.serverId, deps.clock.nowMs())
   }
 
   get awaitsRestore(): boolean {
-    return this.parts.awaitsRestore()
+    return this.deps.awaitsRestore()
   }
 
   logIfWaiting(): void {
-    if (this.awaitsRestore) this.parts.logger.warn('No client is admitted until tskeeper restore has run (awaitRestore=true)')
+    if (this.awaitsRestore) this.deps.logger.warn('No client is admitted until tskeeper restore has run (awaitRestore=true)')
   }
 
   // ConnectRequest: int protocolVersion, long lastZxidSeen, int timeOut, long sessionId, buffer passwd, boolean readOnly (may be missing).
   /** Handles a connect request. Throws `DecodeError` if it is malformed. */
   connect(connection: ClientConnection, request: ByteReader): void {
-    const { parts } = this
-    if (this.sessions.isLeaderless || parts.awaitsRestore()) {
-      parts.metrics.connections.closedWhileNotServing++
+    const { deps } = this
+    if (this.sessions.isLeaderless || deps.awaitsRestore()) {
+      deps.metrics.connections.closedWhileNotServing++
       connection.destroy()
       return
     }
@@ -106,32 +106,32 @@ export class Handshake {
     const password = request.readBuffer()
     connection.hasReadOnlyByte = request.remaining() > 0
     const isReadOnlyWelcome = connection.hasReadOnlyByte && request.readBoolean()
-    parts.metrics.connections.connectRequests++
-    if (parts.throttle !== null && !this.isAdmitted(connection, parts.throttle, sessionId === 0n)) return
-    if (lastZxidSeen > parts.lastZxid()) {
-      this.refusedZxids.record(lastZxidSeen, parts.clock.monotonicMs())
-      parts.warnings.closed(
+    deps.metrics.connections.connectRequests++
+    if (deps.throttle !== null && !this.isAdmitted(connection, deps.throttle, sessionId === 0n)) return
+    if (lastZxidSeen > deps.lastZxid()) {
+      this.refusedZxids.record(lastZxidSeen, deps.clock.monotonicMs())
+      deps.warnings.closed(
         'info',
         connection,
-        `Refusing session request for client ${connection.name} as it has seen zxid 0x${lastZxidSeen.toString(16)} our last zxid is 0x${parts.lastZxid().toString(16)} client must try another server`,
+        `Refusing session request for client ${connection.name} as it has seen zxid 0x${lastZxidSeen.toString(16)} our last zxid is 0x${deps.lastZxid().toString(16)} client must try another server`,
       )
       connection.destroy()
       return
     }
-    if (parts.isReadOnly && !isReadOnlyWelcome) {
-      parts.warnings.closed('info', connection, `Refusing session request from not-read-only client ${connection.name}`)
+    if (deps.isReadOnly && !isReadOnlyWelcome) {
+      deps.warnings.closed('info', connection, `Refusing session request from not-read-only client ${connection.name}`)
       connection.destroy()
       return
     }
-    const timeoutMs = negotiateTimeout(wantedTimeoutMs, parts.limits)
+    const timeoutMs = negotiateTimeout(wantedTimeoutMs, deps.limits)
     this.sessions.waits.watch()
-    if (sessionId !== 0n && parts.isFromLostRange(lastZxidSeen)) this.outdated.add(connection)
+    if (sessionId !== 0n && deps.isFromLostRange(lastZxidSeen)) this.outdated.add(connection)
     if (sessionId === 0n) this.begin(connection, timeoutMs)
     else this.resume(connection, sessionId, password, timeoutMs)
   }
 
   private refuseExtension(connection: ClientConnection, extension: string): void {
-    const { clock, logger } = this.parts
+    const { clock, logger } = this.deps
     const nowMs = clock.monotonicMs()
     if (nowMs >= this.nextExtensionWarningMs) {
       this.nextExtensionWarningMs = nowMs + EXTENSION_WARNING_INTERVAL_MS
@@ -144,7 +144,7 @@ export class Handshake {
 
   /** Asks the connection throttle. A refused connection is closed without a response. */
   private isAdmitted(connection: ClientConnection, throttle: ConnectionThrottle, isNew: boolean): boolean {
-    const { clock, warnings, metrics } = this.parts
+    const { clock, warnings, metrics } = this.deps
     const isAdmitted = throttle.admit(this.weightClassOf(isNew), clock.monotonicMs())
     metrics.connections.tokenDeficit.record(throttle.missingTokens)
     metrics.connections.dropProbability = throttle.dropProbability
@@ -157,11 +157,11 @@ export class Handshake {
 
   private weightClassOf(isNew: boolean): 'global' | 'local' | 'renewed' {
     if (!isNew) return 'renewed'
-    return this.parts.local === null ? 'global' : 'local'
+    return this.deps.local === null ? 'global' : 'local'
   }
 
   private begin(connection: ClientConnection, timeoutMs: number): void {
-    const { local, idsInUse } = this.parts
+    const { local, idsInUse } = this.deps
     if (local === null) {
       connection.state = ConnectionState.CONNECTING
       const start = (): void => this.sessions.createGlobal(connection, this.ids.next(idsInUse), timeoutMs, true)
@@ -174,20 +174,20 @@ export class Handshake {
   }
 
   private resume(connection: ClientConnection, sessionId: bigint, password: Uint8Array | null, timeoutMs: number): void {
-    const { loggedTimeouts, clock, metrics } = this.parts
+    const { loggedTimeouts, clock, metrics } = this.deps
     metrics.sessions.revalidated++
     // The password is checked first, so that a client without it cannot disconnect the session's owner.
     if (!passwordMatches(sessionId, password)) {
       this.refuse(connection)
       return
     }
-    this.parts.silent?.heard(sessionId, clock.monotonicMs())
-    const localSession = this.parts.local?.resume(sessionId, timeoutMs) ?? null
+    this.deps.silent?.heard(sessionId, clock.monotonicMs())
+    const localSession = this.deps.local?.resume(sessionId, timeoutMs) ?? null
     if (localSession !== null) {
       this.takeUp(connection, localSession)
       return
     }
-    if (this.parts.isReadOnly) {
+    if (this.deps.isReadOnly) {
       // A read-only server cannot reach the ensemble, where the session may still be alive. Close without a response, because
       // "expired" would make the client abandon the session.
       connection.destroy()
@@ -199,7 +199,7 @@ export class Handshake {
 
   private resumeGlobal({ connection, sessionId, timeoutMs }: ConnectAttempt): void {
     const { authority } = this.sessions
-    const { tracker, clock } = this.parts
+    const { tracker, clock } = this.deps
     if (authority !== null) {
       this.ask(authority, connection, sessionId, timeoutMs)
       return
@@ -214,22 +214,22 @@ export class Handshake {
     connection.state = ConnectionState.CONNECTING
     // The question makes the leader accept the session's writes from this server again. An old connection must not add any by then:
     // its client may have sent them again through another server.
-    const session = this.parts.tracker.get(sessionId)
+    const session = this.deps.tracker.get(sessionId)
     if (session !== null) this.closeOldConnection(session, connection)
     const standIn = new Session<ClientConnection>(sessionId, timeoutMs)
     standIn.attachment = connection
-    standIn.confirmedMs = this.parts.clock.monotonicMs()
+    standIn.confirmedMs = this.deps.clock.monotonicMs()
     this.sessions.waits.addStandIn(standIn)
-    const question: Question = { connection, standIn, olderRequests: this.parts.writes }
+    const question: Question = { connection, standIn, olderRequests: this.deps.writes }
     const asking = this.questions.get(sessionId)
     if (asking === undefined) this.questions.set(sessionId, [question])
     else asking.push(question)
     authority.revalidate(sessionId, timeoutMs)
     // Later requests belong to other sessions, unless the connection of an earlier question opens. On a busy server, waiting for them
     // would take a second commit.
-    if (asking === undefined) question.olderRequests = requestsSoFar(this.parts.writes)
+    if (asking === undefined) question.olderRequests = requestsSoFar(this.deps.writes)
     // An earlier connection must not open before this answer closes it: its writes would follow the record of this resumption.
-    else for (const earlier of asking) earlier.olderRequests = this.parts.writes
+    else for (const earlier of asking) earlier.olderRequests = this.deps.writes
   }
 
   /** The leader's answer about a session. */
@@ -250,7 +250,7 @@ export class Handshake {
       return
     }
     connection.ownResumptionZxid = resumptionZxid
-    const { tracker, clock } = this.parts
+    const { tracker, clock } = this.deps
     const nowMs = clock.monotonicMs()
     const session = tracker.add(sessionId, timeoutMs, nowMs)
     // `resume` fails if a closeSession from an older connection of this client is in progress.
@@ -267,15 +267,15 @@ export class Handshake {
     connection: ClientConnection,
     session: Session<ClientConnection>,
     confirmedMs = Number.NEGATIVE_INFINITY,
-    older: OlderRequests = this.parts.writes,
+    older: OlderRequests = this.deps.writes,
   ): void {
     this.closeOldConnection(session, connection)
     session.attachment = connection
     connection.session = session
-    this.parts.leases.begin(session, confirmedMs)
+    this.deps.leases.begin(session, confirmedMs)
     // The new timeout may be shorter than the old one.
     if (!session.isLocal) this.sessions.expiry.watch(session)
-    const { writes } = this.parts
+    const { writes } = this.deps
     const isRecorded = session.isLocal || writes.sessionResumed?.(session) !== false
     if (isRecorded && older.inProcess === 0) {
       this.open(connection, session)
@@ -289,7 +289,7 @@ export class Handshake {
   private closeOldConnection(session: Session<ClientConnection>, connection: ClientConnection): void {
     const previous = session.attachment
     if (previous === null || previous === connection) return
-    this.parts.warnings.closed(
+    this.deps.warnings.closed(
       'info',
       previous,
       `Closing ${previous.name}: its session ${hexText(session.id)} was resumed by ${connection.name}`,
@@ -300,7 +300,7 @@ export class Handshake {
   }
 
   private detachIfUnused(sessionId: bigint): void {
-    const session = this.parts.tracker.get(sessionId)
+    const session = this.deps.tracker.get(sessionId)
     if (session?.attachment === null) this.sessions.detached(session)
   }
 
@@ -321,7 +321,7 @@ export class Handshake {
   private open(connection: ClientConnection, session: Session<ClientConnection>): void {
     // The rule `close-at-resumption`, for a record that was applied during the handshake. Leaders of other releases name no zxid.
     if (connection.ownResumptionZxid > 0 && hasMoved(connection)) {
-      this.parts.warnings.closed(
+      this.deps.warnings.closed(
         'info',
         connection,
         `Closing ${connection.name}: its session ${hexText(session.id)} was resumed on another connection`,
@@ -334,7 +334,7 @@ export class Handshake {
       this.sessions.expireNow(session, 'whose client has seen writes that a restore has lost')
       return
     }
-    const { clock, loggedTimeouts, silent } = this.parts
+    const { clock, loggedTimeouts, silent } = this.deps
     if (!session.isLocal) silent?.resumed(session.id, loggedTimeouts.get(session.id) ?? session.timeoutMs, clock.monotonicMs())
     this.accept(connection, session, false)
     connection.statistics.sent++
@@ -346,7 +346,7 @@ export class Handshake {
    */
   private refuseWhenOver(connection: ClientConnection): void {
     connection.state = ConnectionState.CONNECTING
-    this.parts.writes.whenApplied(() => {
+    this.deps.writes.whenApplied(() => {
       if (connection.isOpen) this.refuse(connection)
     })
   }
@@ -360,8 +360,8 @@ export class Handshake {
   created(connection: ClientConnection, arrivedMs: number): void {
     if (!connection.isOpen || connection.session === null) return
     this.accept(connection, connection.session, true)
-    const nowMs = this.parts.clock.monotonicMs()
-    connection.statistics.replied(Op.createSession, 0, this.parts.lastZxid(), nowMs - arrivedMs, nowMs)
+    const nowMs = this.deps.clock.monotonicMs()
+    connection.statistics.replied(Op.createSession, 0, this.deps.lastZxid(), nowMs - arrivedMs, nowMs)
     connection.continueInput()
   }
 
@@ -369,11 +369,11 @@ export class Handshake {
   private accept(connection: ClientConnection, session: Session<ClientConnection>, isNew: boolean): void {
     connection.state = ConnectionState.OPEN
     // Without a lease, the response waits in the output.
-    this.parts.leases.holds(connection, this.parts.clock.monotonicMs())
+    this.deps.leases.holds(connection, this.deps.clock.monotonicMs())
     connection.socket.serveReads?.()
-    writeResponse(connection, session, this.parts.isReadOnly)
-    this.parts.metrics.connections.packetsSent++
-    this.parts.journal?.connected(connection, session, isNew)
+    writeResponse(connection, session, this.deps.isReadOnly)
+    this.deps.metrics.connections.packetsSent++
+    this.deps.journal?.connected(connection, session, isNew)
   }
 
   /**
@@ -381,9 +381,9 @@ export class Handshake {
    * must close now (the rule `close-at-resumption`), or the transactions of the new connection could pass for its answers.
    */
   resumptionApplied(sessionId: bigint, zxid: number): ClientConnection | null {
-    this.parts.silent?.forget(sessionId)
+    this.deps.silent?.forget(sessionId)
     for (const { connection } of this.questions.get(sessionId) ?? []) connection.lastResumptionZxid = zxid
-    const connection = this.parts.tracker.get(sessionId)?.attachment ?? null
+    const connection = this.deps.tracker.get(sessionId)?.attachment ?? null
     if (connection === null) return null
     connection.lastResumptionZxid = zxid
     return connection.state === ConnectionState.OPEN ? connection : null

@@ -10,7 +10,7 @@ import { SessionExpiry } from './session-expiry.ts'
 /** When a local session creates an ephemeral node, the server refuses it, upgrades the session, or treats the request like any write. */
 export type EphemeralRule = 'refuse' | 'upgrade' | 'pass'
 
-export interface LocalSessionsParts {
+export interface LocalSessionsDeps {
   readonly tickMs: number
   readonly clock: Clock
   readonly timers: Timers
@@ -23,13 +23,13 @@ export interface LocalSessionsParts {
 export class LocalSessions {
   readonly tracker: SessionTracker<ClientConnection>
   readonly ephemerals: EphemeralRule
-  private readonly parts: LocalSessionsParts
+  private readonly deps: LocalSessionsDeps
   private readonly expiry: SessionExpiry
 
-  constructor(parts: LocalSessionsParts) {
-    const { clock, timers, tickMs } = parts
-    this.parts = parts
-    this.ephemerals = parts.ephemerals
+  constructor(deps: LocalSessionsDeps) {
+    const { clock, timers, tickMs } = deps
+    this.deps = deps
+    this.ephemerals = deps.ephemerals
     this.tracker = new SessionTracker<ClientConnection>(tickMs)
     this.expiry = new SessionExpiry(this.tracker, clock, timers, (session) => this.expired(session))
     this.expiry.start()
@@ -41,7 +41,7 @@ export class LocalSessions {
   }
 
   begin(id: bigint, timeoutMs: number, connection: ClientConnection): Session<ClientConnection> {
-    const session = this.tracker.add(id, timeoutMs, this.parts.clock.monotonicMs())
+    const session = this.tracker.add(id, timeoutMs, this.deps.clock.monotonicMs())
     session.isLocal = true
     session.owner = localOwner
     session.attachment = connection
@@ -52,7 +52,7 @@ export class LocalSessions {
   /** Resumes a local session; null if it does not exist. */
   resume(id: bigint, timeoutMs: number): Session<ClientConnection> | null {
     const session = this.tracker.get(id)
-    if (session === null || !this.tracker.resume(session, timeoutMs, localOwner, this.parts.clock.monotonicMs())) return null
+    if (session === null || !this.tracker.resume(session, timeoutMs, localOwner, this.deps.clock.monotonicMs())) return null
     this.expiry.watch(session)
     return session
   }
@@ -72,13 +72,13 @@ export class LocalSessions {
   }
 
   private expired(session: Session<ClientConnection>): void {
-    this.parts.logger.info(`Expiring local session ${hexText(session.id)}, timeout of ${session.timeoutMs}ms exceeded`)
+    this.deps.logger.info(`Expiring local session ${hexText(session.id)}, timeout of ${session.timeoutMs}ms exceeded`)
     this.tracker.remove(session.id)
     const connection = session.attachment
     if (connection !== null) {
       connection.session = null
       connection.destroy()
     }
-    this.parts.onExpired()
+    this.deps.onExpired()
   }
 }

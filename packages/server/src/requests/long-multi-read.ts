@@ -6,10 +6,10 @@ import { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
 import { PIECE_BYTES } from '../connections/long-list.ts'
 import type { LateList, LongPart } from '../connections/long-replies.ts'
 import { HELD_BYTES_MIN, type RequestMemory } from '../runtime/process-memory.ts'
-import { MultiReadPart, partsPerSlice, STAT_BYTES } from './multi-read-part.ts'
+import { MultiReadOpCursor, opsPerSlice, STAT_BYTES } from './multi-read-format.ts'
 
 /** Appends the answer to one part. If the answer ends with a long list, that list is returned instead of appended. */
-export type AnswerPart = (part: MultiReadPart, out: ByteWriter, isEarly: boolean) => LateList | null
+export type MultiReadOpHandler = (part: MultiReadOpCursor, out: ByteWriter, isEarly: boolean) => LateList | null
 
 export interface MultiReadBounds {
   /** Reading stops once the answers exceed this. */
@@ -34,27 +34,27 @@ export class LongMultiRead implements LongPart, PathReader {
   isOutOfMemory = false
   readsChildren = false
   private readonly tree: DataTree
-  private readonly answerPart: AnswerPart
+  private readonly handleOp: MultiReadOpHandler
   private readonly bounds: MultiReadBounds
   private readonly memory: RequestMemory
   /** A copy of the request, positioned at the next part. */
   private readonly input: ByteReader
-  private readonly part = new MultiReadPart()
+  private readonly part = new MultiReadOpCursor()
   private out = new ByteWriter()
   private piecesBytes = 0
   /** The long list of the latest part, while it is being built. */
   private late: LateList | null = null
   /** Built when the tree first changes. */
-  private index: PartIndex | null = null
+  private index: OpIndex | null = null
   /** The early answers, by the position of their part in the request. */
   private readonly early: Map<number, EarlyAnswer> = new Map()
   private earlyBytes = 0
 
   /** `input` is positioned at a part of a valid request. */
-  constructor(tree: DataTree, input: ByteReader, answerPart: AnswerPart, bounds: MultiReadBounds, memory: RequestMemory) {
+  constructor(tree: DataTree, input: ByteReader, handleOp: MultiReadOpHandler, bounds: MultiReadBounds, memory: RequestMemory) {
     this.tree = tree
     this.input = new ByteReader(new Uint8Array(input.bytes.subarray(input.position, input.end)))
-    this.answerPart = answerPart
+    this.handleOp = handleOp
     this.bounds = bounds
     this.memory = memory
   }
@@ -77,7 +77,7 @@ export class LongMultiRead implements LongPart, PathReader {
     if (this.isOutOfMemory) return
     if (this.late !== null && !this.continueList(this.late)) return
     const { input, part, out } = this
-    for (let left = partsPerSlice(this.tree); left > 0 && this.late === null && out.position < PIECE_BYTES; left--) {
+    for (let left = opsPerSlice(this.tree); left > 0 && this.late === null && out.position < PIECE_BYTES; left--) {
       const at = input.position
       this.isComplete = !part.read(input)
       if (this.isComplete) break
@@ -87,8 +87,8 @@ export class LongMultiRead implements LongPart, PathReader {
     if (this.isComplete || this.late !== null || out.position >= PIECE_BYTES) this.endPiece()
   }
 
-  private answer(part: MultiReadPart, out: ByteWriter, isEarly: boolean): LateList | null {
-    const late = this.answerPart(part, out, isEarly)
+  private answer(part: MultiReadOpCursor, out: ByteWriter, isEarly: boolean): LateList | null {
+    const late = this.handleOp(part, out, isEarly)
     late?.list.use()
     return late
   }
@@ -123,12 +123,12 @@ export class LongMultiRead implements LongPart, PathReader {
   // --- early answers ---------------------------------------------------------------------------
 
   beforeChange(hash: number): void {
-    this.index ??= new PartIndex(this.tree, this.input)
+    this.index ??= new OpIndex(this.tree, this.input)
     for (let at = this.index.take(hash); at >= 0 && !this.hasFailed; at = this.index.take(hash)) this.answerEarly(at)
   }
 
   beforeAnyChange(): void {
-    this.index ??= new PartIndex(this.tree, this.input)
+    this.index ??= new OpIndex(this.tree, this.input)
     for (let bucket = 0; bucket < this.index.bucketCount; bucket++) this.beforeChange(bucket)
     this.tree.readers.delete(this)
   }
@@ -157,7 +157,7 @@ export class LongMultiRead implements LongPart, PathReader {
   /**
    * Asks the memory guard first: one change can trigger early answers on many connections before any of them reports its memory.
    */
-  private hasRoomEarly({ view, pathStart, pathLength }: MultiReadPart): boolean {
+  private hasRoomEarly({ view, pathStart, pathLength }: MultiReadOpCursor): boolean {
     const node = this.tree.find(view, pathStart, pathLength)
     const dataBytes = node === 0 ? 0 : Math.max(this.tree.nodes.getInt(node, NodeField.DATA_LENGTH), 0)
     // The data needs room twice: it is written to `out`, and then copied.
@@ -179,7 +179,7 @@ export class LongMultiRead implements LongPart, PathReader {
 }
 
 /** A hash table from path to the positions of the parts. Parts that merely share a bucket are answered early together. */
-class PartIndex {
+class OpIndex {
   /** Linked lists: the first link of each bucket, and for each link the next one and its part's position. Link 0 ends a list. */
   private readonly firstLinks: Int32Array
   private readonly nextLinks: Int32Array
@@ -188,11 +188,11 @@ class PartIndex {
   /** Indexes the parts from the current position on, and then restores that position. */
   constructor({ readers }: DataTree, input: ByteReader) {
     const begin = input.position
-    const countMax = Math.ceil(input.remaining() / MultiReadPart.BYTES_MIN)
+    const countMax = Math.ceil(input.remaining() / MultiReadOpCursor.BYTES_MIN)
     this.firstLinks = new Int32Array(2 ** Math.ceil(Math.log2(countMax)))
     this.nextLinks = new Int32Array(countMax + 1)
     this.positions = new Int32Array(countMax + 1)
-    const part = new MultiReadPart()
+    const part = new MultiReadOpCursor()
     for (let link = 1, at = begin; part.read(input); link++, at = input.position) {
       const bucket = readers.hashOf(part.view, part.pathStart, part.pathLength) & (this.bucketCount - 1)
       this.positions[link] = at

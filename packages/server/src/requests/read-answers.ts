@@ -45,8 +45,15 @@ import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { NamespaceTraffic } from '../telemetry/metrics/namespace-traffic.ts'
 import type { OversizedList } from '../telemetry/oversized-lists.ts'
 import { syncReplyOf } from '../writes/sync-reply.ts'
-import { type AnswerPart, LongMultiRead, type MultiReadBounds } from './long-multi-read.ts'
-import { countParts, MultiReadPart, PayloadLimit, partsPerSlice, STAT_BYTES, writeMultiHeader } from './multi-read-part.ts'
+import { LongMultiRead, type MultiReadBounds, type MultiReadOpHandler } from './long-multi-read.ts'
+import {
+  countMultiReadOps,
+  MultiReadOpCursor,
+  opsPerSlice,
+  PayloadLimit,
+  STAT_BYTES,
+  writeMultiHeader,
+} from './multi-read-format.ts'
 import { costOfRead } from './read-costs.ts'
 import { countWatchedPaths, WatchRenewal } from './watch-renewal.ts'
 
@@ -62,9 +69,9 @@ export interface MultiReadDialect extends MultiReadBounds {
   readonly ops: readonly number[]
   /** See `PathReader`. */
   readonly readsChildren: boolean
-  readonly partsMax: number
+  readonly opCountMax: number
   readonly answer: (
-    part: MultiReadPart,
+    part: MultiReadOpCursor,
     identities: readonly Identity[],
     limit: PayloadLimit | null,
     out: ByteWriter,
@@ -81,7 +88,7 @@ export class ReadAnswers {
   private readonly isAclSkipped: boolean
   private readonly childrenCache: ChildrenCache
   protected readonly traffic: NamespaceTraffic
-  protected readonly part: MultiReadPart = new MultiReadPart()
+  protected readonly part: MultiReadOpCursor = new MultiReadOpCursor()
   private readonly apacheDialect: MultiReadDialect
   private readonly onOversized: (list: OversizedList) => void
 
@@ -107,10 +114,10 @@ export class ReadAnswers {
     this.apacheDialect = {
       ops: [Op.getData, Op.getChildren],
       readsChildren: false,
-      partsMax: Number.POSITIVE_INFINITY,
+      opCountMax: Number.POSITIVE_INFINITY,
       replyBytesMax: this.multiReadBytesMax,
       hasFailed: () => false,
-      answer: (part, identities, limit, out) => this.readPart(part, identities, limit, out),
+      answer: (part, identities, limit, out) => this.readOp(part, identities, limit, out),
     }
   }
 
@@ -311,13 +318,13 @@ export class ReadAnswers {
   ): number {
     const { part, long } = this
     const { multiReadMaxOps, multiReadMaxResponseBytes } = this.limits
-    const count = countParts(input, part, dialect.ops)
+    const count = countMultiReadOps(input, part, dialect.ops)
     if (count < 0) return ErrorCode.MARSHALLING_ERROR
-    if (count > dialect.partsMax || (multiReadMaxOps > 0 && count > multiReadMaxOps)) return ErrorCode.BAD_ARGUMENTS
+    if (count > dialect.opCountMax || (multiReadMaxOps > 0 && count > multiReadMaxOps)) return ErrorCode.BAD_ARGUMENTS
     const limit = multiReadMaxResponseBytes > 0 ? new PayloadLimit(multiReadMaxResponseBytes) : null
     const begin = out.position
     const endMax = begin + PIECE_BYTES
-    let left = partsPerSlice(this.database.tree)
+    let left = opsPerSlice(this.database.tree)
     for (let at = input.position; part.read(input); at = input.position) {
       if (left-- === 0 || out.position > endMax || long.isDue) {
         input.position = at
@@ -348,14 +355,14 @@ export class ReadAnswers {
     memory: RequestMemory,
     dialect: MultiReadDialect,
   ): LongMultiRead {
-    const answer: AnswerPart = (part, out, isEarly) => dialect.answer(part, identities, limit, out, isEarly)
+    const answer: MultiReadOpHandler = (part, out, isEarly) => dialect.answer(part, identities, limit, out, isEarly)
     const rest = new LongMultiRead(this.database.tree, input, answer, dialect, memory)
     rest.readsChildren = dialect.readsChildren
     return rest
   }
 
-  private readPart(
-    part: MultiReadPart,
+  private readOp(
+    part: MultiReadOpCursor,
     identities: readonly Identity[],
     limit: PayloadLimit | null,
     out: ByteWriter,
@@ -366,7 +373,7 @@ export class ReadAnswers {
     let code: number = ErrorCode.OK
     if (node === 0) code = ErrorCode.NO_NODE
     else if (!this.mayRead(node, identities)) code = ErrorCode.NO_AUTH
-    limit?.addPart(code === ErrorCode.OK && op === Op.getData)
+    limit?.addOp(code === ErrorCode.OK && op === Op.getData)
     if (code !== ErrorCode.OK) {
       writeMultiHeader(out, Op.error, false, code)
       out.writeInt(code)

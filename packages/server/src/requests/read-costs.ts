@@ -6,7 +6,7 @@ import { DecodeError, KeeperOp, Op } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { RequestQueue } from '../connections/listener/request-queue.ts'
-import { MultiReadPart } from './multi-read-part.ts'
+import { MultiReadOpCursor } from './multi-read-format.ts'
 
 /** A write waits while the reads in front of it cost more. */
 const READ_COST_MAX = 8 * 1024 * 1024
@@ -15,7 +15,7 @@ export const LARGE_READS_MAX = 16
 const LARGE_COST = READ_COST_MAX / LARGE_READS_MAX
 /** Even the smallest reads take time, in which other clients wait. This allows about as many as `globalOutstandingLimit` does by default. */
 const LEAST_COST = READ_COST_MAX / 512
-const PART_COST = 1024
+const OP_COST = 1024
 const CHILD_COST = 64
 /** A longer setWatches is handled in slices, which is possible only while no later write has been admitted. */
 const SHORT_FRAME_MAX = 4096
@@ -31,7 +31,7 @@ const SMALL: readonly number[] = [
   Op.removeWatches,
 ]
 const LISTS: readonly number[] = [Op.getChildren, Op.getChildren2, KeeperOp.filteredList]
-const PART = new MultiReadPart()
+const PART = new MultiReadOpCursor()
 
 /** Whether the queue's next write must wait. All connections share twice the limit, by their part of the server's `deferredReads`. */
 export function areReadsTooCostly({ readCost, frameCount }: RequestQueue, deferredReads: number): boolean {
@@ -50,10 +50,10 @@ export function costOfRead(
   if (SMALL.includes(op)) return LEAST_COST
   let cost = 0
   try {
-    if (op === Op.multiRead) while (PART.read(record)) cost += PART_COST + costOfPart(tree, connection, writeBytesMax)
+    if (op === Op.multiRead) while (PART.read(record)) cost += OP_COST + costOfOp(tree, connection, writeBytesMax)
     else if (op === Op.getData || LISTS.includes(op)) {
       PART.readRecord(op, record)
-      cost = costOfPart(tree, connection, writeBytesMax)
+      cost = costOfOp(tree, connection, writeBytesMax)
     } else return LARGE_COST
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error
@@ -61,7 +61,7 @@ export function costOfRead(
   return Math.max(LEAST_COST, Math.min(LARGE_COST, cost))
 }
 
-function costOfPart(tree: DataTree, connection: ClientConnection, writeBytesMax: number): number {
+function costOfOp(tree: DataTree, connection: ClientConnection, writeBytesMax: number): number {
   const { op, view, pathStart, pathLength } = PART
   if (op === Op.exists || pathLength < 0) return 0
   if (op !== Op.getData && !LISTS.includes(op)) return LARGE_COST
@@ -71,6 +71,6 @@ function costOfPart(tree: DataTree, connection: ClientConnection, writeBytesMax:
   const size = isReadable ? nodes.getInt(node, op === Op.getData ? NodeField.DATA_LENGTH : NodeField.CHILD_COUNT) : 0
   if (op === Op.getData) return Math.max(size, writeBytesMax)
   // The connection's own unanswered writes may add children.
-  const { writeCount, partCount } = connection.queue
-  return CHILD_COST * (size + writeCount + partCount)
+  const { writeCount, opCount } = connection.queue
+  return CHILD_COST * (size + writeCount + opCount)
 }

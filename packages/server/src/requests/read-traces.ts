@@ -41,8 +41,8 @@ class TracedReadReplies extends ReadReplies {
   private beganMs = 0
   private isSliced = false
 
-  constructor(slow: SlowRequests, ...parts: ConstructorParameters<typeof ReadReplies>) {
-    super(...parts)
+  constructor(slow: SlowRequests, ...args: ConstructorParameters<typeof ReadReplies>) {
+    super(...args)
     this.slow = slow
   }
 

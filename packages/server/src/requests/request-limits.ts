@@ -26,7 +26,7 @@ const OVERDUE_CHECK_MS = 50
 /** An echo that left at once could overtake the proposals of the writes in front of it. */
 const ECHO_DELAY_MS = 5
 
-export interface RequestLimitsParts {
+export interface RequestLimitsDeps {
   readonly clock: Clock
   readonly timers: Timers
   readonly metrics: ServerMetrics
@@ -52,7 +52,7 @@ export class RequestLimits {
   isThrottled = false
   /** The number of reads that wait behind writes. Reads that wait only for a blocked client are excluded. */
   deferredReads = 0
-  private readonly parts: RequestLimitsParts
+  private readonly deps: RequestLimitsDeps
   private readonly resume: Resume
   private readonly budget: WriteBudget
   /** The connections whose next write waits for the budget, in the order of their turns. */
@@ -71,11 +71,11 @@ export class RequestLimits {
   /** Connections whose requests wait because of `requestThrottleLimit`, in the order in which they are handled. */
   private readonly throttled = new Ring<ClientConnection>()
 
-  constructor(parts: RequestLimitsParts, resume: Resume) {
-    this.parts = parts
+  constructor(deps: RequestLimitsDeps, resume: Resume) {
+    this.deps = deps
     this.resume = resume
-    this.budget = new WriteBudget(parts.metrics.flow, parts.leases.hasGrantor, parts.writeRoom)
-    parts.leases.onAsk = () => this.echoSent()
+    this.budget = new WriteBudget(deps.metrics.flow, deps.leases.hasGrantor, deps.writeRoom)
+    deps.leases.onAsk = () => this.echoSent()
   }
 
   stop(): void {
@@ -85,12 +85,12 @@ export class RequestLimits {
 
   /** The number of requests that have been accepted but not answered. */
   get outstanding(): number {
-    return this.parts.writes.inProcess + this.deferredReads
+    return this.deps.writes.inProcess + this.deferredReads
   }
 
   /** Call after accepting a request that is not answered at once. Updates `isThrottled`. */
   check(): void {
-    const { requestThrottleLimit } = this.parts
+    const { requestThrottleLimit } = this.deps
     if (requestThrottleLimit > 0 && this.outstanding >= requestThrottleLimit) this.isThrottled = true
   }
 
@@ -101,7 +101,7 @@ export class RequestLimits {
 
   /** Call after handling input. Above `globalOutstandingLimit`, pauses the connection until its writes are answered. */
   inputHandled(connection: ClientConnection): void {
-    if (connection.queue.writeCount === 0 || this.outstanding <= this.parts.outstandingLimit()) return
+    if (connection.queue.writeCount === 0 || this.outstanding <= this.deps.outstandingLimit()) return
     if (this.pause(connection, PauseReason.OUTSTANDING_LIMIT)) this.unread.add(connection)
   }
 
@@ -109,13 +109,13 @@ export class RequestLimits {
   private pause(connection: ClientConnection, reason: PauseReason): boolean {
     if (connection.pause.has(reason)) return false
     connection.pause.add(reason)
-    this.parts.metrics.throttle.waits++
+    this.deps.metrics.throttle.waits++
     return true
   }
 
   /** The connection that has waited longest for `requestThrottleLimit`, if there is room for its requests now; else null. */
   nextThrottled(): ClientConnection | null {
-    if (this.outstanding >= this.parts.requestThrottleLimit) return null
+    if (this.outstanding >= this.deps.requestThrottleLimit) return null
     this.isThrottled = false
     return this.throttled.shift()
   }
@@ -123,7 +123,7 @@ export class RequestLimits {
   /** Call after a batch of writes. Resumes connections as far as the budget and `globalOutstandingLimit` allow. */
   batchAnswered(nowMs: number): void {
     const isNewRound = this.budget.update(nowMs)
-    if (this.unread.size > 0 && this.outstanding <= this.parts.outstandingLimit() / 2)
+    if (this.unread.size > 0 && this.outstanding <= this.deps.outstandingLimit() / 2)
       for (const connection of [...this.unread]) this.readAgain(connection)
     if (this.held.size > 0) this.giveTurns(nowMs, isNewRound)
   }
@@ -161,7 +161,7 @@ export class RequestLimits {
     connection.pause.add(PauseReason.WRITE_BUDGET)
     connection.statistics.heldSinceMs = nowMs
     this.held.add(connection)
-    this.parts.metrics.throttle.writesHeld++
+    this.deps.metrics.throttle.writesHeld++
     this.watchOverdue()
     return true
   }
@@ -182,20 +182,20 @@ export class RequestLimits {
   }
 
   private scheduleEcho(): void {
-    this.echoTimer ??= this.parts.timers.after(ECHO_DELAY_MS, () => {
+    this.echoTimer ??= this.deps.timers.after(ECHO_DELAY_MS, () => {
       this.echoTimer = null
-      this.parts.leases.ask()
+      this.deps.leases.ask()
     })
   }
 
   private echoSent(): () => void {
-    const { clock } = this.parts
+    const { clock } = this.deps
     const returned = this.budget.echoSent(clock.monotonicMs())
     return () => {
       const nowMs = clock.monotonicMs()
       returned(nowMs)
       // A change of leader drops abandoned writes without a commit, and without telling the budget.
-      this.budget.settle(this.parts.writes)
+      this.budget.settle(this.deps.writes)
       this.giveTurns(nowMs, this.budget.update(nowMs))
     }
   }
@@ -233,10 +233,10 @@ export class RequestLimits {
   }
 
   private watchOverdue(): void {
-    this.overdueTimer ??= this.parts.timers.after(OVERDUE_CHECK_MS, () => {
+    this.overdueTimer ??= this.deps.timers.after(OVERDUE_CHECK_MS, () => {
       this.overdueTimer = null
-      const nowMs = this.parts.clock.monotonicMs()
-      this.budget.settle(this.parts.writes)
+      const nowMs = this.deps.clock.monotonicMs()
+      this.budget.settle(this.deps.writes)
       for (const connection of this.held) if (isOverdue(connection, nowMs)) this.overdue.add(connection)
       this.giveTurns(nowMs, this.budget.update(nowMs))
       if (this.held.size > 0) this.watchOverdue()
@@ -267,7 +267,7 @@ export class RequestLimits {
     this.missedTurn.delete(connection)
     if (queue.writeCost > 0) {
       this.budget.abandoned(queue.writeCost)
-      this.budget.settle(this.parts.writes)
+      this.budget.settle(this.deps.writes)
     }
     this.deferredReads -= isBlocked ? queue.readsBeforeWrite : queue.frameCount
     queue.clear()
@@ -275,12 +275,12 @@ export class RequestLimits {
 
   /** Reserves room for a write of this length. Returns the reason if there is none, and null otherwise. */
   refusalOfLength(length: number): string | null {
-    const { largeFrameThreshold } = this.parts
+    const { largeFrameThreshold } = this.deps
     return length <= largeFrameThreshold || largeFrameThreshold < 0 ? null : this.refusalOfLarge(length)
   }
 
   private refusalOfLarge(length: number): string | null {
-    const { writes, metrics, largeFrameBytesMax } = this.parts
+    const { writes, metrics, largeFrameBytesMax } = this.deps
     const heldBytes = writes.largeRequestBytes
     if (heldBytes + length <= largeFrameBytesMax) {
       writes.addLargeRequest(length)

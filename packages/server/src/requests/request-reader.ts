@@ -28,11 +28,11 @@ const OUTPUT_FLUSH_BYTES = 256 * 1024
 /** The replies that a connection may have unsent because nodes grew after `costOfRead`, apart from `LARGE_READS_MAX` whole frames. */
 const FORCED_REPLY_BYTES_MAX = 48 * 1024 * 1024
 /** A write waits while this many multi parts precede it, so that one client cannot fill the shared write queue. */
-const PARTS_BEFORE_WRITE_MAX = 2048
+const OPS_BEFORE_WRITE_MAX = 2048
 /** With this many requests in progress, the server counts as busy. */
 const BUSY_REQUESTS_MIN = 64
 
-export interface RequestReaderParts {
+export interface RequestReaderDeps {
   readonly clock: Clock
   readonly metrics: ServerMetrics
   readonly words: WordService
@@ -47,7 +47,7 @@ export interface RequestReaderParts {
 }
 
 export class RequestReader {
-  private readonly parts: RequestReaderParts
+  private readonly deps: RequestReaderDeps
   private readonly router: RequestRouter
   private readonly limits: RequestLimits
   private readonly stale: StaleRequests
@@ -58,14 +58,14 @@ export class RequestReader {
   private readonly deferredRead = new RequestCursor()
 
   constructor(
-    parts: RequestReaderParts,
+    deps: RequestReaderDeps,
     router: RequestRouter,
     limits: RequestLimits,
     stale: StaleRequests,
     times: RequestTimes,
     flusher: ReplyFlusher,
   ) {
-    this.parts = parts
+    this.deps = deps
     this.router = router
     this.limits = limits
     this.stale = stale
@@ -77,7 +77,7 @@ export class RequestReader {
   read(connection: ClientConnection, bytes: Uint8Array, view: DataView, length: number): void {
     if (!connection.isOpen) return
     this.begin(connection)
-    this.parts.share.begin(connection, this.times.nowMs, length)
+    this.deps.share.begin(connection, this.times.nowMs, length)
     const { input } = connection
     let start = 0
     if (input.size > 0) start = this.completeFrame(connection, bytes, length)
@@ -96,7 +96,7 @@ export class RequestReader {
     this.begin(connection)
     if (count === 0) return
     const { statistics } = connection
-    const { connections } = this.parts.metrics
+    const { connections } = this.deps.metrics
     statistics.received += count
     statistics.measuredRequests += count
     statistics.measuredBytesIn += receivedBytes
@@ -121,7 +121,7 @@ export class RequestReader {
     if (mayHandle) this.begin(connection)
     connection.pause.remove(ended)
     if (mayHandle) {
-      this.parts.share.begin(connection, this.times.nowMs, 0)
+      this.deps.share.begin(connection, this.times.nowMs, 0)
       this.handleInput(connection)
       this.finish(connection)
     } else this.updatePause(connection)
@@ -142,11 +142,11 @@ export class RequestReader {
     connection.lastHeardMs = times.nowMs
     if (session === null) return
     this.trackerOf(session).touch(session, times.nowMs)
-    this.parts.leases.heard(session, times.nowMs)
+    this.deps.leases.heard(session, times.nowMs)
   }
 
   private trackerOf(session: Session<ClientConnection>): SessionTracker<ClientConnection> {
-    const { local, tracker } = this.parts
+    const { local, tracker } = this.deps
     return session.isLocal && local !== null ? local.tracker : tracker
   }
 
@@ -199,7 +199,7 @@ export class RequestReader {
     const length = view.getInt32(start)
     const wordBytes = this.bytesOfWord(connection, length)
     if (wordBytes >= 0) return 4 + wordBytes - size
-    if (length < 0 || (length > this.parts.frameLengthMax && !mayBeLong(connection, view, start, start + size))) return 0
+    if (length < 0 || (length > this.deps.frameLengthMax && !mayBeLong(connection, view, start, start + size))) return 0
     return 4 + length - size
   }
 
@@ -218,7 +218,7 @@ export class RequestReader {
   /** Handles the frames in `bytes[start, end)`. Returns the start of the first frame that was not handled. */
   private handleFrames(connection: ClientConnection, bytes: Uint8Array, view: DataView, start: number, end: number): number {
     const { request, limits, router, times } = this
-    const { frameLengthMax, gate, leases, share } = this.parts
+    const { frameLengthMax, gate, leases, share } = this.deps
     const { pause, queue } = connection
     pause.remove(PauseReason.WRITE_WAITS)
     let at = start
@@ -229,7 +229,7 @@ export class RequestReader {
       const wordBytes = this.bytesOfWord(connection, length)
       if (wordBytes >= 0) {
         if (end - frameStart < wordBytes) break
-        answerWord(this.parts.words, this.parts.metrics, connection, length, bytes.slice(frameStart, end))
+        answerWord(this.deps.words, this.deps.metrics, connection, length, bytes.slice(frameStart, end))
         return end
       }
       if (length < 0 || (length > frameLengthMax && !mayBeLong(connection, view, at, end))) {
@@ -270,12 +270,12 @@ export class RequestReader {
   /** The open slot blocks the connection until the scheduler resumes it. */
   private yieldThread(connection: ClientConnection): void {
     const slot = connection.reserveSlot()
-    this.parts.share.resumeLater(() => slot.close())
+    this.deps.share.resumeLater(() => slot.close())
   }
 
   /** Updates the counters once per run of requests. */
   private countHandled({ statistics }: ClientConnection, count: number, bytes: number): void {
-    const { connections } = this.parts.metrics
+    const { connections } = this.deps.metrics
     this.times.handledCount += count
     connections.packetsReceived += count
     connections.bytesReceived += bytes
@@ -285,14 +285,14 @@ export class RequestReader {
   }
 
   private bytesOfWord(connection: ClientConnection, word: number): number {
-    return connection.state === ConnectionState.FRESH ? this.parts.words.bytesOf(word) : -1
+    return connection.state === ConnectionState.FRESH ? this.deps.words.bytesOf(word) : -1
   }
 
   private mayHandle(connection: ClientConnection): boolean {
     if (connection.state === ConnectionState.CONNECTING || !connection.isOpen) return false
     if (connection.hasGathered(OUTPUT_FLUSH_BYTES)) {
       connection.flush()
-      this.parts.share.flushed()
+      this.deps.share.flushed()
     }
     // No more replies are made while they cannot be sent.
     return !connection.isBlocked
@@ -306,7 +306,7 @@ export class RequestReader {
     if (size >= 4) {
       const word = view.getInt32(start)
       if (this.bytesOfWord(connection, word) >= 0) {
-        answerWord(this.parts.words, this.parts.metrics, connection, word, bytes.slice(start + 4, limit))
+        answerWord(this.deps.words, this.deps.metrics, connection, word, bytes.slice(start + 4, limit))
         return
       }
     }
@@ -343,7 +343,7 @@ export class RequestReader {
   private answerDeferred(connection: ClientConnection): void {
     const { queue } = connection
     const { deferredRead } = this
-    const { clock, gate, leases, share } = this.parts
+    const { clock, gate, leases, share } = this.deps
     const nowMs = clock.monotonicMs()
     // If the lease has ended, the replies to these reads are held in the output until it is renewed.
     if (!connection.isBlocked || queue.readsBeforeWrite > 0) leases.holds(connection, nowMs)
@@ -356,7 +356,7 @@ export class RequestReader {
           this.yieldThread(connection)
           return
         }
-      } else if (connection.unsentBytes > FORCED_REPLY_BYTES_MAX + LARGE_READS_MAX * this.parts.frameLengthMax) {
+      } else if (connection.unsentBytes > FORCED_REPLY_BYTES_MAX + LARGE_READS_MAX * this.deps.frameLengthMax) {
         connection.refuse('the replies to the reads between its writes have become too large. Send fewer reads at once')
         return
       }
@@ -413,7 +413,7 @@ function mayBeLong(connection: ClientConnection, view: DataView, at: number, end
 }
 
 function holdsWrites(queue: RequestQueue, { deferredReads }: RequestLimits): boolean {
-  return areReadsTooCostly(queue, deferredReads) || queue.partCount >= PARTS_BEFORE_WRITE_MAX
+  return areReadsTooCostly(queue, deferredReads) || queue.opCount >= OPS_BEFORE_WRITE_MAX
 }
 
 /** Whether the request at `start` is a write. */

@@ -23,7 +23,7 @@ import type { SessionJournal } from './session-journal.ts'
 import type { SessionService } from './session-service.ts'
 import type { WatchResumption } from './watch-resumption.ts'
 
-export interface RequestRouterParts {
+export interface RequestRouterDeps {
   readonly logger: Logger
   readonly metrics: ServerMetrics
   readonly authentication: Authentication
@@ -46,7 +46,7 @@ export interface RequestRouterParts {
 }
 
 export class RequestRouter {
-  private readonly parts: RequestRouterParts
+  private readonly deps: RequestRouterDeps
   private readonly limits: RequestLimits
   private readonly times: RequestTimes
   private readonly authentication: ClientAuthentication
@@ -56,14 +56,14 @@ export class RequestRouter {
   private readonly forwardedSync: number
   private isServing = true
 
-  constructor(parts: RequestRouterParts, limits: RequestLimits, times: RequestTimes) {
-    this.parts = parts
+  constructor(deps: RequestRouterDeps, limits: RequestLimits, times: RequestTimes) {
+    this.deps = deps
     this.limits = limits
     this.times = times
-    this.authentication = new ClientAuthentication(parts)
-    this.readReplies = readRepliesOf(parts.reads, parts.resumption, parts.metrics, parts.lastZxid)
-    this.lateAfterMs = parts.throttledOpWaitTimeMs > 0 ? parts.throttledOpWaitTimeMs : Number.POSITIVE_INFINITY
-    this.forwardedSync = parts.syncs === null ? NO_SYNC : Op.sync
+    this.authentication = new ClientAuthentication(deps)
+    this.readReplies = readRepliesOf(deps.reads, deps.resumption, deps.metrics, deps.lastZxid)
+    this.lateAfterMs = deps.throttledOpWaitTimeMs > 0 ? deps.throttledOpWaitTimeMs : Number.POSITIVE_INFINITY
+    this.forwardedSync = deps.syncs === null ? NO_SYNC : Op.sync
   }
 
   /** Stops handling requests. */
@@ -83,7 +83,7 @@ export class RequestRouter {
       return
     }
     const op = connection.hasKeeperFlags === true ? standsFor(request.op) : request.op
-    const { metrics } = this.parts
+    const { metrics } = this.deps
     metrics.requests.operations.count(op)
     if (metrics.pathSampler !== null) metrics.pathSampler.count(request)
     if (this.times.waitedMs > this.lateAfterMs && mayBeLate(op)) this.refuseLate(connection, request)
@@ -95,7 +95,7 @@ export class RequestRouter {
 
   private connect(connection: ClientConnection, request: RequestCursor): void {
     try {
-      this.parts.handshake.connect(connection, request.record)
+      this.deps.handshake.connect(connection, request.record)
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error
       connection.refuse(`a malformed connect request: ${error.message}`)
@@ -112,7 +112,7 @@ export class RequestRouter {
 
   /** Queues the request behind the connection's pending writes. */
   private defer(connection: ClientConnection, request: RequestCursor): void {
-    const { metrics, reads } = this.parts
+    const { metrics, reads } = this.deps
     const writeBytesMax = Math.max(metrics.flow.unapplied.bytes, this.limits.largestWriteCost)
     connection.queue.pushFrame(request, reads.costOf(connection, request, writeBytesMax))
     this.limits.deferredReads++
@@ -121,7 +121,7 @@ export class RequestRouter {
 
   /** Answers a request that was deferred. */
   answerDeferred(connection: ClientConnection, request: RequestCursor): void {
-    const { metrics, sessions } = this.parts
+    const { metrics, sessions } = this.deps
     const { nowMs } = this.times
     this.limits.deferredReads--
     request.readHeader()
@@ -141,7 +141,7 @@ export class RequestRouter {
   /** Answers a request that has waited too long with an error, keeping the order of replies. */
   private refuseLate(connection: ClientConnection, request: RequestCursor): void {
     if (!this.isServed(connection, request)) return
-    this.parts.metrics.throttle.throttledOps++
+    this.deps.metrics.throttle.throttledOps++
     const late = lateRequest(request)
     if (connection.queue.size === 0) this.answer(connection, late)
     else this.defer(connection, late)
@@ -160,7 +160,7 @@ export class RequestRouter {
   private forwardSync(connection: ClientConnection, request: RequestCursor): void {
     connection.queue.pushMark()
     request.sessionId = connection.session?.id ?? 0n
-    this.parts.syncs?.submitSync(connection, request)
+    this.deps.syncs?.submitSync(connection, request)
     this.limits.check()
   }
 
@@ -169,7 +169,7 @@ export class RequestRouter {
    */
   private isServed(connection: ClientConnection, { xid }: RequestCursor): boolean {
     if (connection.session === null || connection.session.isClosing) return false
-    return !this.parts.authentication.mandatory.isEnforced || this.authentication.isAdmitted(connection, xid)
+    return !this.deps.authentication.mandatory.isEnforced || this.authentication.isAdmitted(connection, xid)
   }
 
   // --- writes ----------------------------------------------------------------------------------
@@ -178,7 +178,7 @@ export class RequestRouter {
     const { xid } = request
     if (!this.authentication.isAdmitted(connection, xid)) return
     if (!isClientOp(op)) {
-      this.parts.logger.warn(`Closing ${connection.name}: it sent operation ${op}, which is not a client operation`)
+      this.deps.logger.warn(`Closing ${connection.name}: it sent operation ${op}, which is not a client operation`)
       this.authentication.writeHeader(connection, xid, -1, ErrorCode.UNIMPLEMENTED)
       connection.end()
       return
@@ -192,13 +192,13 @@ export class RequestRouter {
       return
     }
     if (session.isLocal && this.isAnsweredLocally(connection, session, request)) return
-    if (op === Op.closeSession) this.parts.sessions.close(connection, session, request)
+    if (op === Op.closeSession) this.deps.sessions.close(connection, session, request)
     else this.submit(connection, session.id, request)
     this.limits.check()
   }
 
   private submit(connection: ClientConnection, sessionId: bigint, request: RequestCursor): void {
-    const { audit, metrics, writes } = this.parts
+    const { audit, metrics, writes } = this.deps
     const cost = this.limits.admitWrite(request.frameLength, this.times.nowMs)
     connection.queue.pushMark(request.op === Op.multi ? estimateMultiParts(request.record) : 0, cost)
     request.sessionId = sessionId
@@ -216,7 +216,7 @@ export class RequestRouter {
 
   /** Answers a local session's closeSession or ephemeral create without a transaction. Returns false if the request needs one. */
   private isAnsweredLocally(connection: ClientConnection, session: Session<ClientConnection>, request: RequestCursor): boolean {
-    const { local, sessions } = this.parts
+    const { local, sessions } = this.deps
     if (request.op !== Op.closeSession) {
       const rule = local?.ephemerals ?? 'pass'
       const isEphemeral = rule !== 'pass' && makesEphemeral(request.op, request.record)

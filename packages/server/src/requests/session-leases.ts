@@ -51,7 +51,7 @@ interface Renewal {
   readonly waiting: readonly OutputSlot[]
 }
 
-export interface SessionLeasesParts {
+export interface SessionLeasesDeps {
   readonly tracker: SessionTracker<ClientConnection>
   readonly silent: SilentSessions
   /** Null if no other server can expire a session. Leases then only limit how long I/O threads answer on their own. */
@@ -72,7 +72,7 @@ export interface SessionLeasesParts {
 export class SessionLeases {
   /** Called for each request for a confirmation. Returns the function to call when it is confirmed. */
   onAsk: (() => () => void) | null = null
-  private readonly parts: SessionLeasesParts
+  private readonly deps: SessionLeasesDeps
   private grantor: LeaseGrantor | null
   /** The sessions for the next renewal, and the connections that wait for it. */
   private active: ClientSession[] = []
@@ -90,10 +90,10 @@ export class SessionLeases {
   private signTimer: TimerHandle | null = null
   private isStopped = false
 
-  constructor(parts: SessionLeasesParts) {
-    this.parts = parts
-    this.grantor = parts.grantor
-    if (parts.grantor !== null) this.scheduleInterval()
+  constructor(deps: SessionLeasesDeps) {
+    this.deps = deps
+    this.grantor = deps.grantor
+    if (deps.grantor !== null) this.scheduleInterval()
     else this.scheduleSign(FIRST_SIGN_MS)
   }
 
@@ -109,14 +109,14 @@ export class SessionLeases {
   /** The member has lost its leader. The renewals in flight stay unconfirmed. */
   detach(): void {
     this.grantor = NO_LEADER
-    this.parts.silent.detach()
+    this.deps.silent.detach()
     this.signTimer?.cancel()
   }
 
   /** The member has a leader again. One new renewal replaces the unconfirmed ones, which that leader has not seen. */
   attach(grantor: LeaseGrantor): void {
     this.grantor = grantor
-    this.parts.silent.attach(this.parts.loggedTimeouts, this.parts.clock.monotonicMs())
+    this.deps.silent.attach(this.deps.loggedTimeouts, this.deps.clock.monotonicMs())
     this.scheduleSign(FIRST_SIGN_MS)
     const { unconfirmed } = this
     this.unconfirmed = []
@@ -166,15 +166,15 @@ export class SessionLeases {
   }
 
   private timeoutOf({ id, timeoutMs }: ClientSession): number {
-    return Math.min(timeoutMs, this.parts.loggedTimeouts.get(id) ?? timeoutMs)
+    return Math.min(timeoutMs, this.deps.loggedTimeouts.get(id) ?? timeoutMs)
   }
 
   private scheduleInterval(): void {
-    this.timer = this.parts.timers.after(this.parts.intervalMs, () => {
+    this.timer = this.deps.timers.after(this.deps.intervalMs, () => {
       this.scheduleInterval()
       this.interval++
       this.closeUnconfirmed()
-      const { tracker, silent } = this.parts
+      const { tracker, silent } = this.deps
       // Silent sessions outlast their connections, so their renewals would pile up for as long as the member has no leader.
       if (this.grantor === NO_LEADER && tracker.size + this.active.length === 0) return
       // Renews even without active sessions, so that idle clients are disconnected in time if this server is cut off.
@@ -188,7 +188,7 @@ export class SessionLeases {
    * confirmations also tell a member without sessions whether its leader vouches for all members.
    */
   private scheduleSign(delayMs: number): void {
-    const { clock, timers, onCurrent } = this.parts
+    const { clock, timers, onCurrent } = this.deps
     if (onCurrent === undefined && this.grantor === null) return
     this.signTimer = timers.after(delayMs, () => {
       this.scheduleSign(HEARTBEAT_INTERVAL_MS)
@@ -200,7 +200,7 @@ export class SessionLeases {
 
   private confirm(sessions: readonly ClientSession[], confirmed: () => void): void {
     const { grantor } = this
-    const { clock, silent } = this.parts
+    const { clock, silent } = this.deps
     const askedMs = clock.monotonicMs()
     const echoed = this.onAsk?.()
     grantor?.confirm(sessions, (isVouchedFor) => {
@@ -214,14 +214,14 @@ export class SessionLeases {
   }
 
   private endSilences(): void {
-    const nowMs = this.parts.clock.monotonicMs()
-    for (const { id } of this.active) this.parts.silent.heard(id, nowMs)
+    const nowMs = this.deps.clock.monotonicMs()
+    for (const { id } of this.active) this.deps.silent.heard(id, nowMs)
   }
 
   private renewSoon(): void {
     if (this.isUrgent) return
     this.isUrgent = true
-    this.parts.timers.soon(() => {
+    this.deps.timers.soon(() => {
       const { waiting } = this
       this.waiting = []
       // A regular renewal may have reported these sessions meanwhile. That is harmless, because it is confirmed before this
@@ -231,7 +231,7 @@ export class SessionLeases {
   }
 
   private renew(waiting: readonly OutputSlot[], isUrgent: boolean): void {
-    const { clock } = this.parts
+    const { clock } = this.deps
     for (const session of this.active) session.isRenewalDue = false
     const sessions = this.active.filter(({ attachment }) => attachment !== null)
     const sentMs = clock.monotonicMs()
@@ -265,7 +265,7 @@ export class SessionLeases {
    * client may just have been idle.
    */
   private closeUnconfirmed(): void {
-    const { clock, intervalMs, tracker } = this.parts
+    const { clock, intervalMs, tracker } = this.deps
     const silentMs = (this.interval - (this.unconfirmed[0]?.interval ?? this.interval)) * intervalMs
     if (silentMs <= intervalMs) return
     const nowMs = clock.monotonicMs()

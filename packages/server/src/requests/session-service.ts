@@ -8,10 +8,10 @@ import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { WritePath } from '../writes/write-path.ts'
-import { type ConnectAttempt, ConnectQueue, type ConnectQueueParts } from './connect-queue.ts'
+import { type ConnectAttempt, ConnectQueue, type ConnectQueueDeps } from './connect-queue.ts'
 import { SessionExpiry } from './session-expiry.ts'
 import type { SessionJournal } from './session-journal.ts'
-import { SessionWaits, type SessionWaitsParts } from './session-waits.ts'
+import { SessionWaits, type WaitingSessionKeepaliveDeps } from './session-waits.ts'
 import { SessionWindow } from './session-window.ts'
 
 /** The leader's interface for a learner's questions about sessions. */
@@ -24,7 +24,7 @@ export interface SessionAuthority {
   reportWaiting(attempts: readonly ConnectAttempt[]): void
 }
 
-export interface SessionServiceParts extends SessionWaitsParts, ConnectQueueParts {
+export interface SessionServiceDeps extends WaitingSessionKeepaliveDeps, ConnectQueueDeps {
   /** Null unless this server is a member of an ensemble. */
   readonly silent: SilentSessions | null
   readonly logger: Logger
@@ -40,30 +40,30 @@ export class SessionService {
   readonly waits: SessionWaits
   readonly connects: ConnectQueue
   private readonly expiries: SessionWindow
-  private readonly parts: SessionServiceParts
+  private readonly deps: SessionServiceDeps
   /** The leader of a learner. Null if this server tracks all sessions itself, or has no leader. */
   authority: SessionAuthority | null = null
   isLeaderless: boolean
   readonly expiry: SessionExpiry
 
-  constructor(parts: SessionServiceParts) {
-    this.parts = parts
-    this.isLeaderless = parts.needsLeader
-    const { writes, sessionsPerCommit } = parts
-    this.connects = new ConnectQueue(Scheduler.of(parts), parts)
+  constructor(deps: SessionServiceDeps) {
+    this.deps = deps
+    this.isLeaderless = deps.needsLeader
+    const { writes, sessionsPerCommit } = deps
+    this.connects = new ConnectQueue(Scheduler.of(deps), deps)
     // Expiries must keep up with the new sessions of all members, whose clients may all have left.
     this.expiries = new SessionWindow(
       writes,
       () => sessionsPerCommit,
       () => this.reschedule(),
     )
-    this.waits = new SessionWaits(parts, this.connects, (attempts) => this.keepAlive(attempts))
+    this.waits = new SessionWaits(deps, this.connects, (attempts) => this.keepAlive(attempts))
     this.expiry = new SessionExpiry(
-      parts.tracker,
-      parts.clock,
-      parts.timers,
+      deps.tracker,
+      deps.clock,
+      deps.timers,
       (session, nowMs) => this.expired(session, nowMs),
-      parts.journal,
+      deps.journal,
     )
     this.expiry.room = () => this.expiries.room
   }
@@ -79,7 +79,7 @@ export class SessionService {
   /** Makes each expiry wait for the I/O threads. After a pause of the process, they may not have reported their last answers yet. */
   set afterReports(afterReports: (done: () => void) => void) {
     this.expiry.afterReports = afterReports
-    if (this.parts.local !== null) this.parts.local.afterReports = afterReports
+    if (this.deps.local !== null) this.deps.local.afterReports = afterReports
   }
 
   /** Starts expiring sessions. */
@@ -93,8 +93,8 @@ export class SessionService {
   }
 
   stop(): void {
-    this.parts.local?.stop()
-    this.parts.leases.stop()
+    this.deps.local?.stop()
+    this.deps.leases.stop()
     this.waits.stop()
     this.expiry.stop()
   }
@@ -108,7 +108,7 @@ export class SessionService {
     this.expiry.stop()
     this.expiries.clear()
     this.connects.clear()
-    this.parts.local?.clear()
+    this.deps.local?.clear()
     this.forgetUnconnected()
   }
 
@@ -121,7 +121,7 @@ export class SessionService {
 
   /** This also voids the expiries and closes that the lost leader has not committed. */
   private forgetUnconnected(): void {
-    const { tracker } = this.parts
+    const { tracker } = this.deps
     for (const session of [...tracker.sessions()]) {
       if (session.attachment?.isOpen === true) continue
       if (session.attachment !== null) this.disconnect(session.attachment)
@@ -136,44 +136,44 @@ export class SessionService {
     connection[how]()
     if (session?.attachment !== connection) return
     session.attachment = null
-    this.parts.silent?.disconnected(session, this.parts.clock.monotonicMs())
-    this.parts.journal?.gone(connection, session, 'server')
+    this.deps.silent?.disconnected(session, this.deps.clock.monotonicMs())
+    this.deps.journal?.gone(connection, session, 'server')
   }
 
   // --- creating and closing --------------------------------------------------------------------
 
   /** Counts queued attempts as activity of their sessions. */
   keepAlive(attempts: readonly ConnectAttempt[]): void {
-    const { tracker, clock } = this.parts
+    const { tracker, clock } = this.deps
     const resuming = attempts.filter(({ sessionId }) => sessionId !== 0n)
     if (this.authority === null) for (const { sessionId } of resuming) tracker.touchWaiting(sessionId, clock.monotonicMs())
     else if (resuming.length > 0) this.authority.reportWaiting(resuming)
   }
 
   createGlobal(connection: ClientConnection, sessionId: bigint, timeoutMs: number, isAnswered: boolean): void {
-    const { tracker, clock, writes } = this.parts
+    const { tracker, clock, writes } = this.deps
     const nowMs = clock.monotonicMs()
     const session = tracker.add(sessionId, timeoutMs, nowMs)
     session.owner = localOwner
     session.attachment = connection
     connection.session = session
     // The commit of the createSession confirms this lease before the client gets its response.
-    this.parts.leases.begin(session, nowMs)
-    this.parts.silent?.created(sessionId, nowMs)
+    this.deps.leases.begin(session, nowMs)
+    this.deps.silent?.created(sessionId, nowMs)
     writes.submitCreateSession(isAnswered ? connection : null, session, clock.nowMs(), nowMs)
     this.expiry.watch(session)
   }
 
   /** Turns a local session into a global one with the same id. The client's next write follows the createSession. */
   upgrade(connection: ClientConnection, session: Session<ClientConnection>): void {
-    this.parts.logger.info(`Upgrading session ${hexText(session.id)}`)
-    this.parts.local?.remove(session.id)
+    this.deps.logger.info(`Upgrading session ${hexText(session.id)}`)
+    this.deps.local?.remove(session.id)
     this.createGlobal(connection, session.id, session.timeoutMs, false)
   }
 
   /** Call after answering the closeSession of a local session. */
   closedLocally(connection: ClientConnection, session: Session<ClientConnection>): void {
-    this.parts.local?.remove(session.id)
+    this.deps.local?.remove(session.id)
     connection.session = null
     connection.isClosedByClient = true
     connection.endAfterQueue()
@@ -182,19 +182,19 @@ export class SessionService {
   /** The session's connection has closed. A learner stops tracking the session. */
   detached(session: Session<ClientConnection>): void {
     const { authority } = this
-    this.parts.silent?.disconnected(session, this.parts.clock.monotonicMs())
+    this.deps.silent?.disconnected(session, this.deps.clock.monotonicMs())
     if (authority === null || session.isLocal) return
     // Without new activity, a report would only delay the expiry of a silent client's session.
     if (session.isRenewalDue) authority.leftBehind(session.id, session.timeoutMs)
-    if (!session.isClosing) this.parts.tracker.remove(session.id)
+    if (!session.isClosing) this.deps.tracker.remove(session.id)
   }
 
   /** Handles a client's closeSession request. */
   close(connection: ClientConnection, session: Session<ClientConnection>, { xid, arrivedMs }: RequestCursor): void {
-    this.parts.tracker.markClosing(session)
+    this.deps.tracker.markClosing(session)
     connection.hasAskedToClose = true
     connection.queue.pushMark()
-    this.parts.writes.submitCloseSession(connection, session.id, xid, this.parts.clock.nowMs(), arrivedMs)
+    this.deps.writes.submitCloseSession(connection, session.id, xid, this.deps.clock.nowMs(), arrivedMs)
   }
 
   /**
@@ -202,8 +202,8 @@ export class SessionService {
    * the session is returned, for `Handshake.dismiss`.
    */
   closed(sessionId: bigint, requester: ClientConnection | null, reply: (() => void) | null): Session<ClientConnection> | null {
-    this.parts.silent?.forget(sessionId)
-    const session = this.parts.tracker.remove(sessionId)
+    this.deps.silent?.forget(sessionId)
+    const session = this.deps.tracker.remove(sessionId)
     if (requester !== null && reply !== null) {
       reply()
       requester.session = null
@@ -219,7 +219,7 @@ export class SessionService {
   // --- expiry ----------------------------------------------------------------------------------
 
   private expired(session: Session<ClientConnection>, nowMs: number): void {
-    const { clock, logger, metrics, writes, journal } = this.parts
+    const { clock, logger, metrics, writes, journal } = this.deps
     metrics.sessions.expired++
     journal?.expired(session, 'silence')
     logger.info(`Expiring session ${hexText(session.id)}, timeout of ${session.timeoutMs}ms exceeded`)
@@ -232,15 +232,15 @@ export class SessionService {
    * it.
    */
   expireEarly(sessionId: bigint, done: () => void): boolean {
-    const session = this.parts.tracker.get(BigInt.asIntN(64, sessionId))
+    const session = this.deps.tracker.get(BigInt.asIntN(64, sessionId))
     if (!this.expiry.isRunning || session === null || session.isClosing) return false
     this.expireNow(session, 'on request')
-    this.parts.writes.whenApplied(done)
+    this.deps.writes.whenApplied(done)
     return true
   }
 
   expireNow(session: Session<ClientConnection>, why: string): void {
-    const { tracker, clock, logger, metrics, writes, journal } = this.parts
+    const { tracker, clock, logger, metrics, writes, journal } = this.deps
     metrics.sessions.expired++
     journal?.expired(session, 'operator')
     logger.info(`Expiring session ${hexText(session.id)} ${why}`)

@@ -16,7 +16,7 @@ const CHECKS_PER_TIMEOUT_MIN = 4
 
 type ClientSession = Session<ClientConnection>
 
-export interface SessionWaitsParts {
+export interface WaitingSessionKeepaliveDeps {
   readonly leases: SessionLeases
   readonly tracker: SessionTracker<ClientConnection>
   /** If set, new sessions are local. Null if every session is global. */
@@ -27,7 +27,7 @@ export interface SessionWaitsParts {
 }
 
 export class SessionWaits {
-  private readonly parts: SessionWaitsParts
+  private readonly deps: WaitingSessionKeepaliveDeps
   private readonly connects: ConnectQueue
   private readonly onQueued: (attempts: readonly ConnectAttempt[]) => void
   /** By session id: the stand-in of the newest connection that waits for the leader's answer. */
@@ -35,15 +35,19 @@ export class SessionWaits {
   private timer: TimerHandle | null = null
 
   /** `onQueued` gets the attempts in `connects` that count as activity. */
-  constructor(parts: SessionWaitsParts, connects: ConnectQueue, onQueued: (attempts: readonly ConnectAttempt[]) => void) {
+  constructor(
+    deps: WaitingSessionKeepaliveDeps,
+    connects: ConnectQueue,
+    onQueued: (attempts: readonly ConnectAttempt[]) => void,
+  ) {
     this.connects = connects
     this.onQueued = onQueued
-    this.parts = parts
+    this.deps = deps
   }
 
   /** Call when a client connects. The timer runs until no session is left. */
   watch(): void {
-    const { timers, limits, tracker } = this.parts
+    const { timers, limits, tracker } = this.deps
     this.timer ??= timers.after(Math.max(limits.minMs, tracker.tickMs) / CHECKS_PER_TIMEOUT_MIN, () => this.check())
   }
 
@@ -65,7 +69,7 @@ export class SessionWaits {
   }
 
   private check(): void {
-    const { clock, tracker, local } = this.parts
+    const { clock, tracker, local } = this.deps
     const nowMs = clock.monotonicMs()
     const trackers = local === null ? [tracker] : [tracker, local.tracker]
     for (const own of trackers) for (const session of own.sessions()) if (this.excuse(session, nowMs)) own.touch(session, nowMs)
@@ -79,7 +83,7 @@ export class SessionWaits {
   private excuse(session: ClientSession, nowMs: number): boolean {
     const connection = session.attachment
     if (connection === null || session.isClosing || !noteWait(connection, session.timeoutMs, nowMs)) return false
-    this.parts.leases.heard(session, nowMs)
+    this.deps.leases.heard(session, nowMs)
     return true
   }
 }

@@ -1,7 +1,7 @@
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 
-export interface StaleRequestsParts {
+export interface StaleRequestsDeps {
   readonly metrics: ServerMetrics
   /** A request that waited for longer than its session's timeout is stale. */
   readonly isLatencyStale: boolean
@@ -11,20 +11,20 @@ export interface StaleRequestsParts {
 
 /** Detects requests that have waited longer than their session's timeout, and counts dropped requests. */
 export class StaleRequests {
-  private readonly parts: StaleRequestsParts
+  private readonly deps: StaleRequestsDeps
 
-  constructor(parts: StaleRequestsParts) {
-    this.parts = parts
+  constructor(deps: StaleRequestsDeps) {
+    this.deps = deps
   }
 
   /** Whether the connection's requests have waited longer than its session's timeout. */
   isStale({ session }: ClientConnection, waitedMs: number): boolean {
-    return this.parts.isLatencyStale && session !== null && waitedMs > session.timeoutMs
+    return this.deps.isLatencyStale && session !== null && waitedMs > session.timeoutMs
   }
 
   /** Drops stale requests and closes their connection, if configured to. Returns whether it did. */
   dropStale(connection: ClientConnection, waitedMs: number): boolean {
-    if (!this.parts.isStaleDropped || !this.isStale(connection, waitedMs)) return false
+    if (!this.deps.isStaleDropped || !this.isStale(connection, waitedMs)) return false
     const count = this.countDropped(connection)
     connection.dropInput()
     connection.refuse(`${count} requests waited for longer than the session's timeout`)
@@ -33,7 +33,7 @@ export class StaleRequests {
 
   /** Counts the buffered requests of a closing connection as dropped, and returns their number. */
   countDropped({ input }: ClientConnection): number {
-    const { throttle } = this.parts.metrics
+    const { throttle } = this.deps.metrics
     const count = input.countFrames()
     throttle.staleRequests += count
     throttle.staleRequestsDropped += count

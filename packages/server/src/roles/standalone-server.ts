@@ -17,7 +17,7 @@ import { Endpoints } from '../serving/endpoints.ts'
 import type { RestoreTarget } from '../serving/live-data-control.ts'
 import type { Replica } from '../serving/replica.ts'
 import { loadReplica } from '../serving/replica-start.ts'
-import type { RunningServer, ServerParts } from '../serving/running-server.ts'
+import type { RunningServer, ServerDeps } from '../serving/running-server.ts'
 import { ServingStack } from '../serving/serving-stack.ts'
 import { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { ServerMode } from '../telemetry/server-view.ts'
@@ -30,7 +30,7 @@ const STANDALONE_SERVER_ID = 1
 /** The pause between two attempts to save the only copy of the tree. */
 const SAVE_RETRY_MS = 1000
 
-export async function startStandaloneServer(config: ServerConfig, options: ServerParts): Promise<RunningServer> {
+export async function startStandaloneServer(config: ServerConfig, options: ServerDeps): Promise<RunningServer> {
   const metrics = new ServerMetrics(options.slowRequests, options.runtime)
   metrics.sideJobs.watch('audit log', options.auditLog)
   metrics.sideJobs.watch('session journal', options.journal)
@@ -60,7 +60,7 @@ interface Serving {
 class StandaloneServer implements RunningServer {
   readonly closed: Promise<Error | null>
   private readonly config: ServerConfig
-  private readonly options: ServerParts
+  private readonly options: ServerDeps
   private readonly metrics: ServerMetrics
   private readonly replica: Replica
   private readonly recovery: Recovery<Database>
@@ -71,13 +71,7 @@ class StandaloneServer implements RunningServer {
   private isStopRequested = false
   private settleClosed: (error: Error | null) => void = () => {}
 
-  constructor(
-    config: ServerConfig,
-    options: ServerParts,
-    metrics: ServerMetrics,
-    replica: Replica,
-    recovery: Recovery<Database>,
-  ) {
+  constructor(config: ServerConfig, options: ServerDeps, metrics: ServerMetrics, replica: Replica, recovery: Recovery<Database>) {
     this.config = config
     this.options = options
     this.metrics = metrics

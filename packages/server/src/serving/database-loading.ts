@@ -29,7 +29,7 @@ const MISMATCH_CAUSES =
   "Harmless causes are logs of Apache's server with non-ASCII paths, a large session that ended during a snapshot of Apache's server " +
   'or of tskeeper before 0.8.0, and a start that removed ephemeral nodes without a session.'
 
-export interface DatabaseParts {
+export interface DatabaseDeps {
   readonly config: ServerConfig
   readonly runtime: Runtime
   readonly logger: Logger
@@ -45,18 +45,18 @@ export interface LoadedDatabase extends Recovery<Database> {
 
 /** Loads the newest snapshot and replays the logs up to any damage. In an ensemble the replayed transactions also fill `window`. */
 export async function recoverDatabase(
-  parts: DatabaseParts,
+  deps: DatabaseDeps,
   directories: DataDirectories,
   window: CommittedWindow,
   record: DiskRecord | null,
 ): Promise<LoadedDatabase> {
-  const { config, runtime, logger } = parts
+  const { config, runtime, logger } = deps
   const entryLengthMax = config.juteMaxBuffer + config.juteMaxBufferExtraSize
   let area = byteAreaOf(new Uint8Array(0))
   let replayedTimeMs = 0
   const createFresh = (lacksFirstSnapshot: boolean): Database => {
     window.clear()
-    const database = newDatabase(parts)
+    const database = newDatabase(deps)
     database.createReservedNodes()
     // Nothing shows whether the lost snapshot had closed the root. That takes a super user, and Apache's server keeps no record.
     if (lacksFirstSnapshot && record !== null && config.superDigest !== null) closeSystemNodes(database)
@@ -68,7 +68,7 @@ export async function recoverDatabase(
     target: {
       createForSnapshot(): { database: Database; target: SnapshotTarget } {
         window.clear()
-        const database = newDatabase(parts)
+        const database = newDatabase(deps)
         return { database, target: new DatabaseRestorer(database) }
       },
       createFresh,
@@ -122,7 +122,7 @@ export function firstSnapshotWarning(database: Database): string {
 }
 
 /** Creates an empty database that reports to the server's log and metrics. */
-export function newDatabase({ config, runtime, metrics, logger, threads }: DatabaseParts): Database {
+export function newDatabase({ config, runtime, metrics, logger, threads }: DatabaseDeps): Database {
   const database = new Database({
     hashSeed: runtime.random.below(0x100000000) | 0,
     isDigestEnabled: config.isDigestEnabled,

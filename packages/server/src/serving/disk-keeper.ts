@@ -35,7 +35,7 @@ import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { ownMember } from '../config/own-member.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import { type SnapshotView } from '../telemetry/server-view.ts'
-import { type DatabaseParts, firstSnapshotWarning, lastTimeOf, recoverDatabase } from './database-loading.ts'
+import { type DatabaseDeps, firstSnapshotWarning, lastTimeOf, recoverDatabase } from './database-loading.ts'
 import { DiskUsage } from './disk-usage.ts'
 import { FileCheck } from './file-check.ts'
 import { RecordKeeper } from './record-keeper.ts'
@@ -55,7 +55,7 @@ export interface RepairedReplica {
   readonly isTreeOfDisk: boolean
 }
 
-export interface DiskKeeperParts extends DatabaseParts {
+export interface DiskIntegrityDeps extends DatabaseDeps {
   readonly ownFiles: OwnFiles
   /** Called when the disk has failed, or is no longer the server's own. The server must stop. */
   readonly onFailure: (error: Error) => void
@@ -78,7 +78,7 @@ export class DiskKeeper implements LogWatcher {
   readonly snapshotQueue: DiskQueue = new DiskQueue()
   readonly logQueue: DiskQueue
   readonly usage: { readonly data: DiskUsage; readonly log: DiskUsage }
-  private readonly parts: DiskKeeperParts
+  private readonly deps: DiskIntegrityDeps
   private readonly inspected: InspectedDisk
   private readonly check: FileCheck
   /** Null once the disk has been whole. */
@@ -93,12 +93,12 @@ export class DiskKeeper implements LogWatcher {
   /** For each log that has no name yet, the last zxid before it. */
   private readonly predecessors = new Map<number, number>()
 
-  constructor(parts: DiskKeeperParts, directories: DataDirectories, place: LogPlace) {
-    const { config, runtime, logger, metrics, ownFiles } = parts
+  constructor(deps: DiskIntegrityDeps, directories: DataDirectories, place: LogPlace) {
+    const { config, runtime, logger, metrics, ownFiles } = deps
     const { disk, clock } = runtime
     const own = config.isDistributed ? ownMember(config) : null
     const member = own && { id: own.id, isWithoutLog: own.role === 'observer' && !config.quorum.isObserverLogging }
-    this.parts = parts
+    this.deps = deps
     this.place = place
     this.logQueue = directories.logDirectory === directories.snapshotDirectory ? this.snapshotQueue : new DiskQueue()
     this.inspected = { disk, directories, member }
@@ -133,18 +133,18 @@ export class DiskKeeper implements LogWatcher {
 
   /** Says which other directory has taken the place of the server's own, or null. The server changes no file in it. */
   get swap(): string | null {
-    const foreign = this.parts.ownFiles.foreignDirectories()
+    const foreign = this.deps.ownFiles.foreignDirectories()
     return foreign.length === 0 ? null : swapText(foreign)
   }
 
   /** Loads as much as the files allow, and judges them. */
   async load(window: CommittedWindow): Promise<Recovery<Database>> {
-    const { config } = this.parts
+    const { config } = this.deps
     const { disk, directories, member } = this.inspected
     const swap = this.checkDirectories()
     if (swap !== null) throw swapError(swap)
     this.forgetFiles()
-    const recovery = await recoverDatabase(this.parts, directories, window, this.record.current)
+    const recovery = await recoverDatabase(this.deps, directories, window, this.record.current)
     const { database, damage, snapshotZxid } = recovery
     const isStarting = this.replica === null
     if (member !== null && isStarting) this.repairIdentity(recovery.lastZxid)
@@ -152,9 +152,9 @@ export class DiskKeeper implements LogWatcher {
     const findings = findingsOf(this.inspected, recovery, this.place?.doubt ?? null)
     const verdict = judgeDisk(this.record.current, findings, config.forceSync)
     this.verdict = verdict.kind === 'incomplete' ? { ...verdict, lastTimeMs: lastTimeOf(recovery) } : verdict
-    if (recovery.lacksFirstSnapshot) this.parts.logger.warn(firstSnapshotWarning(database))
+    if (recovery.lacksFirstSnapshot) this.deps.logger.warn(firstSnapshotWarning(database))
     const { loss } = this
-    this.parts.metrics.stateObserver?.judged(recovery.lastZxid, loss?.cause ?? null)
+    this.deps.metrics.stateObserver?.judged(recovery.lastZxid, loss?.cause ?? null)
     if (loss !== null) {
       this.record.freeze()
       if (member !== null && !wasIncomplete) this.report(`The data of this server are incomplete: ${lossText(loss)}`, loss.cause)
@@ -234,7 +234,7 @@ export class DiskKeeper implements LogWatcher {
 
   /** Call before all files are set aside. */
   forgetFiles(): void {
-    if (this.repair !== null) this.parts.metrics.sideJobs.succeeded('repair', this.parts.logger)
+    if (this.repair !== null) this.deps.metrics.sideJobs.succeeded('repair', this.deps.logger)
     this.repair = null
     this.check.clear()
   }
@@ -286,7 +286,7 @@ export class DiskKeeper implements LogWatcher {
   }
 
   synced(zxid: number): void {
-    this.parts.metrics.stateObserver?.synced(zxid)
+    this.deps.metrics.stateObserver?.synced(zxid)
     this.writtenZxid = zxid
     this.record.synced(zxid)
   }
@@ -299,7 +299,7 @@ export class DiskKeeper implements LogWatcher {
 
   private setAsideIfForeign(path: string): void {
     const { disk } = this.store
-    if (!disk.exists(path) || this.parts.ownFiles.has(path) || this.swap !== null) return
+    if (!disk.exists(path) || this.deps.ownFiles.has(path) || this.swap !== null) return
     const { snapshots, logs } = this.storedAmong([path])
     if (snapshots.length === 0 && (logs.length === 0 || firstZxidIn(disk, path) === null)) return
     const reason = { word: SWAPPED, text: 'the file was put there while the server was running, and the server needs its name' }
@@ -333,7 +333,7 @@ export class DiskKeeper implements LogWatcher {
   }
 
   private tickLater(onTick: () => void): void {
-    this.timer = this.parts.runtime.timers.after(TICK_MS, () => {
+    this.timer = this.deps.runtime.timers.after(TICK_MS, () => {
       this.tickLater(onTick)
       if (!this.isLooking) this.look(onTick)
       for (const usage of new Set(Object.values(this.usage))) usage.tick()
@@ -348,7 +348,7 @@ export class DiskKeeper implements LogWatcher {
       this.isLooking = false
       if (seemsChanged || this.repair !== null) {
         const swap = this.checkDirectories()
-        if (swap !== null && !this.isMemberWithHistory) return this.parts.onFailure(swapError(swap))
+        if (swap !== null && !this.isMemberWithHistory) return this.deps.onFailure(swapError(swap))
         this.checkFiles()
         if (swap === null) this.continueRepair()
       }
@@ -391,7 +391,7 @@ export class DiskKeeper implements LogWatcher {
   private keepOwnHistory(): void {
     const { disk, directories, member } = this.inspected
     const { snapshotDirectory } = directories
-    const { ownFiles, metrics } = this.parts
+    const { ownFiles, metrics } = this.deps
     const record = this.record.current
     if (member === null || record === null || !this.isMemberWithHistory) return
     const foreign = ownFiles.foreignDirectories()
@@ -442,9 +442,9 @@ export class DiskKeeper implements LogWatcher {
       [dataLogDir, logDirectory],
     ] as const) {
       const hasParent = disk.exists(parent)
-      if (disk.exists(directory) || !(hasParent || this.parts.config.dataDirAutocreate)) continue
+      if (disk.exists(directory) || !(hasParent || this.deps.config.dataDirAutocreate)) continue
       disk.makeDirectory(directory)
-      this.parts.logger.warn(`Created ${directory} again. To put other files in its place, stop the server first`)
+      this.deps.logger.warn(`Created ${directory} again. To put other files in its place, stop the server first`)
       disk.syncDirectory(parent)
       if (!hasParent) disk.syncDirectory(directoryOf(parent))
     }
@@ -455,7 +455,7 @@ export class DiskKeeper implements LogWatcher {
     const { replica, repair } = this
     if (repair === null || replica === null || !replica.isTreeOfDisk) return
     if (repair.isStored) return this.endRepair()
-    const warn = (): void => this.parts.metrics.sideJobs.failed('repair', this.parts.logger, UNSTORED)
+    const warn = (): void => this.deps.metrics.sideJobs.failed('repair', this.deps.logger, UNSTORED)
     if (!this.leaveLog(replica.log, repair)) return warn()
     if (replica.database.lastZxid < repair.zxid || replica.snapshots.isPending) return
     if (repair.isTried === true) warn()
@@ -470,7 +470,7 @@ export class DiskKeeper implements LogWatcher {
    * transactions after `keptZxid` go too, and the caller must write those again.
    */
   endRepair(keptZxid: number = Number.POSITIVE_INFINITY): void {
-    const { logger, metrics, ownFiles } = this.parts
+    const { logger, metrics, ownFiles } = this.deps
     const { repair } = this
     if (repair === null) return
     const paths = [...repair.paths, ...this.check.logsAfter(keptZxid)].filter((path) => ownFiles.has(path))
@@ -491,15 +491,15 @@ export class DiskKeeper implements LogWatcher {
       step()
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      this.parts.metrics.sideJobs.failed('repair', this.parts.logger, `The repair of the disk has failed: ${error.message}`)
+      this.deps.metrics.sideJobs.failed('repair', this.deps.logger, `The repair of the disk has failed: ${error.message}`)
     }
   }
 
   private report(what: string, why?: string): void {
     const text = why === undefined ? what : `${what}. Cause: ${why}`
-    this.parts.metrics.stateObserver?.repairing(text)
-    this.parts.logger.error(text)
-    this.parts.metrics.failures.noteDiskRepair(text, this.parts.runtime.clock.nowMs())
+    this.deps.metrics.stateObserver?.repairing(text)
+    this.deps.logger.error(text)
+    this.deps.metrics.failures.noteDiskRepair(text, this.deps.runtime.clock.nowMs())
   }
 
   stop(): void {
@@ -511,7 +511,7 @@ export class DiskKeeper implements LogWatcher {
   /** Call when the log has been closed without an error. */
   close(): void {
     const { record } = this
-    if (!this.parts.config.forceSync && this.loss === null) {
+    if (!this.deps.config.forceSync && this.loss === null) {
       this.attempt(() => {
         syncLogs(this.store.disk, this.store.directories, record.current?.floor ?? 0)
         record.synced(record.loggedZxid)

@@ -43,7 +43,7 @@ import type { ServingStack } from './serving-stack.ts'
 /** The wildcard address in an ensemble's configuration. */
 const ANY_ADDRESS = '0.0.0.0'
 
-export interface EndpointsParts {
+export interface EndpointsDeps {
   readonly config: ServerConfig
   readonly runtime: Runtime
   readonly logger: Logger
@@ -63,7 +63,7 @@ export class Endpoints implements WordService {
   readonly listener: ClientListener
   readonly view: LiveView
   readonly data: LiveDataControl
-  private readonly parts: EndpointsParts
+  private readonly deps: EndpointsDeps
   private readonly accessControl: AccessControl
   private readonly idle: IdleService
   readonly warnings: CountedWarnings
@@ -79,12 +79,12 @@ export class Endpoints implements WordService {
   private loadMeter: Promise<LoadMeter> | null = null
   private hasWarnedOfOpenRoot = false
 
-  constructor(parts: EndpointsParts) {
-    this.parts = parts
-    this.threads = parts.threads
-    const { config, runtime, logger, metrics, replica } = parts
+  constructor(deps: EndpointsDeps) {
+    this.deps = deps
+    this.threads = deps.threads
+    const { config, runtime, logger, metrics, replica } = deps
     if (this.threads !== null) this.threads.onTotals = (records, start) => addServedTotals(records, start, metrics)
-    this.authentication = new Authentication(readAuthOptions(config), logger, metrics.security, parts.sasl?.clients ?? null)
+    this.authentication = new Authentication(readAuthOptions(config), logger, metrics.security, deps.sasl?.clients ?? null)
     this.percentiles = new PercentileWindow(metrics, runtime.timers)
     this.pauses = pauseDetectorOf(config, runtime, logger, metrics)
     this.diskWatch = new DiskWatch(runtime, logger)
@@ -107,7 +107,7 @@ export class Endpoints implements WordService {
       replica,
       runtime,
       logger,
-      target: parts.restoreTarget,
+      target: deps.restoreTarget,
       nodeLengthMax: config.juteMaxBuffer + config.juteMaxBufferExtraSize,
     })
     this.data = data
@@ -125,7 +125,7 @@ export class Endpoints implements WordService {
         logger,
         view: this.view,
         data,
-        moveLeader: parts.moveLeader,
+        moveLeader: deps.moveLeader,
         console: this.console,
         loadMeter: () => (this.loadMeter ??= this.openLoadMeter()),
         scheduler: Scheduler.of(runtime),
@@ -156,7 +156,7 @@ export class Endpoints implements WordService {
   }
 
   private wordsOnly(onRefused: () => void): IdleService {
-    const { metrics, runtime } = this.parts
+    const { metrics, runtime } = this.deps
     return new IdleService({
       metrics,
       runtime,
@@ -168,7 +168,7 @@ export class Endpoints implements WordService {
   }
 
   private openConsole(log: RecentLog): ConsoleAccess {
-    const { config, runtime, metrics, replica } = this.parts
+    const { config, runtime, metrics, replica } = this.deps
     return {
       password: config.consolePassword ?? makeSecret(runtime.random),
       authentication: this.authentication,
@@ -183,16 +183,16 @@ export class Endpoints implements WordService {
   private async openLoadMeter(): Promise<LoadMeter> {
     const { LoadMeter } = await import('../admin/load-meter.ts')
     const { view, accessControl, threads, listener } = this
-    return new LoadMeter({ runtime: this.parts.runtime, view, accessControl, threads, listener })
+    return new LoadMeter({ runtime: this.deps.runtime, view, accessControl, threads, listener })
   }
 
   get clientPort(): number {
-    return this.parts.config.clientPort === null ? -1 : this.listener.port
+    return this.deps.config.clientPort === null ? -1 : this.listener.port
   }
 
   get consoleUrl(): string | null {
     const { console, ports } = this
-    return console === null || ports.adminPort === null ? null : consoleUrl(this.parts.config, ports.adminPort, console.password)
+    return console === null || ports.adminPort === null ? null : consoleUrl(this.deps.config, ports.adminPort, console.password)
   }
 
   get secureClientPort(): number {
@@ -214,7 +214,7 @@ export class Endpoints implements WordService {
   }
 
   private async listenForClients(): Promise<void> {
-    const { config, runtime, logger, metrics } = this.parts
+    const { config, runtime, logger, metrics } = this.deps
     const { clientPort, clientPortAddress, secureClientPort, secureClientPortAddress } = config
     const { listener, warnings } = this
     // Imported dynamically, so that servers without TLS do not load this code.
@@ -243,23 +243,23 @@ export class Endpoints implements WordService {
 
   /** Moves the client port to the address that a reconfiguration has assigned. */
   moveListener(host: string, port: number): void {
-    const { config, logger } = this.parts
+    const { config, logger } = this.deps
     if (config.clientPort === null && port !== 0 && port !== this.secureClientPort) {
       const problem = `The new configuration has the client address ${host}:${port}: restart this server to listen there`
-      this.parts.metrics.sideJobs.failed('client port', logger, problem)
+      this.deps.metrics.sideJobs.failed('client port', logger, problem)
       return
     }
     if (config.clientPort === null || (port === this.listener.port && host === config.clientPortAddress)) {
-      this.parts.metrics.sideJobs.succeeded('client port', logger)
+      this.deps.metrics.sideJobs.succeeded('client port', logger)
       return
     }
     this.listener.move(host === ANY_ADDRESS ? '' : host, port).then(
       () => {
         logger.info(`Clients are served on ${host}:${port} from now on`)
-        this.parts.metrics.sideJobs.succeeded('client port', logger)
+        this.deps.metrics.sideJobs.succeeded('client port', logger)
       },
       (error: unknown) =>
-        this.parts.metrics.sideJobs.failed(
+        this.deps.metrics.sideJobs.failed(
           'client port',
           logger,
           `Cannot listen for clients on ${host}:${port}: ${String(error)}`,
@@ -269,22 +269,22 @@ export class Endpoints implements WordService {
 
   /** Like `moveListener`, for the TLS port. A server that started without TLS needs a restart. */
   moveSecureListener({ host, port }: ClientAddress): void {
-    const { logger } = this.parts
+    const { logger } = this.deps
     const name = formatClient({ host: isAnyAddress(host) ? ANY_ADDRESS : host, port })
     if (name === this.secureAddress) return
     this.secureAddress = name
     if (this.tls === null) {
       const problem = `The new configuration has the TLS client address ${name}: restart this server to listen there`
-      this.parts.metrics.sideJobs.failed('TLS client port', logger, problem)
+      this.deps.metrics.sideJobs.failed('TLS client port', logger, problem)
       return
     }
     this.listener.moveSecurely(isAnyAddress(host) ? '' : host, port, this.tls.network).then(
       () => {
         logger.info(`TLS clients are served on ${name} from now on`)
-        this.parts.metrics.sideJobs.succeeded('TLS client port', logger)
+        this.deps.metrics.sideJobs.succeeded('TLS client port', logger)
       },
       (error: unknown) =>
-        this.parts.metrics.sideJobs.failed(
+        this.deps.metrics.sideJobs.failed(
           'TLS client port',
           logger,
           `Cannot listen for TLS clients on ${name}: ${String(error)}`,
@@ -303,7 +303,7 @@ export class Endpoints implements WordService {
   serve(stack: ServingStack, state: ServingState): void {
     this.listener.service = stack.service
     this.view.serve(stack, state)
-    const { database } = this.parts.replica
+    const { database } = this.deps.replica
     // If authentication is mandatory, I/O threads answer no reads, because the main thread must check each request.
     const isOpen = state === 'serving' && !this.authentication.mandatory.isEnforced
     if (isOpen) this.threads?.serve(database)
@@ -312,7 +312,7 @@ export class Endpoints implements WordService {
 
   /** Apache's 3.8 lacks these commands, so its sites had no reason to close the root. */
   private warnOfOpenRoot(): void {
-    const { config, runtime, logger } = this.parts
+    const { config, runtime, logger } = this.deps
     const commands = runtime.http === undefined ? [] : remoteBackupCommands(config)
     if (commands.length === 0 || !(config.skipAcl || this.view.openSystemNodes().isRootAdministered)) return
     this.hasWarnedOfOpenRoot = true
@@ -353,7 +353,7 @@ export class Endpoints implements WordService {
   bytesOf(code: number): number {
     const word = lookupWord(code)
     if (word !== null) return extraByteCount(word, this.view)
-    return code < 0 || code > this.parts.config.juteMaxBuffer || foreignProtocol(code) !== null ? 0 : -1
+    return code < 0 || code > this.deps.config.juteMaxBuffer || foreignProtocol(code) !== null ? 0 : -1
   }
 
   answer(connection: ClientConnection, code: number, rest: Uint8Array): string | SlicedText | null {
@@ -363,7 +363,7 @@ export class Endpoints implements WordService {
       this.warnings.warn(foreignProtocol(code) ?? 'length', connection.socket.remoteAddress, message)
       return null
     }
-    this.parts.logger.debug(`Processing ${word.name} command from ${connection.name}`)
+    this.deps.logger.debug(`Processing ${word.name} command from ${connection.name}`)
     connection.statistics.isProbe = word.name === 'srvr' || word.name === 'admn'
     this.view.asking = connection
     try {
@@ -387,7 +387,7 @@ export class Endpoints implements WordService {
     const protocol = foreignProtocol(code)
     switch (protocol) {
       case null:
-        return `a frame of ${code} bytes is not allowed; the limit (jute.maxbuffer) is ${this.parts.config.juteMaxBuffer}`
+        return `a frame of ${code} bytes is not allowed; the limit (jute.maxbuffer) is ${this.deps.config.juteMaxBuffer}`
       case 'plain text':
         return `it sent plain text that begins with ${JSON.stringify(startText(code))}, which is not a known four-letter word`
       case 'TLS':
@@ -400,7 +400,7 @@ export class Endpoints implements WordService {
   }
 
   send(connection: ClientConnection, text: SlicedText): void {
-    new LongAnswer(connection, text, Scheduler.of(this.parts.runtime)).start()
+    new LongAnswer(connection, text, Scheduler.of(this.deps.runtime)).start()
   }
 }
 

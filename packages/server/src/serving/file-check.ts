@@ -32,7 +32,7 @@ interface NeededFile {
   writtenAtMs: number
 }
 
-export interface FileCheckParts {
+export interface FileScrubberDeps {
   readonly runtime: Pick<Runtime, 'disk' | 'timers' | 'clock'>
   readonly ownFiles: OwnFiles
   readonly queueOf: (path: string) => DiskQueue
@@ -44,34 +44,34 @@ export interface FileCheckParts {
 
 export class FileCheck {
   snapshot: NeededFile | null = null
-  private readonly parts: FileCheckParts
+  private readonly deps: FileScrubberDeps
   private logs: NeededFile[] = []
   private startedMs = 0
   private isStopped = false
   private readonly pauses = new Map<TimerHandle, () => void>()
 
-  constructor(parts: FileCheckParts) {
-    this.parts = parts
+  constructor(deps: FileScrubberDeps) {
+    this.deps = deps
   }
 
   /** Forgets all files, because they are about to be moved or cut. */
   clear(): void {
     this.snapshot = null
     this.logs = []
-    this.parts.ownFiles.forgetAll()
+    this.deps.ownFiles.forgetAll()
   }
 
   /** The newest log stays needed, because it may be open, and a start reads it. */
   snapshotStored(path: string, zxid: number, mayBlock = true): void {
     const before = this.files
     this.logs = this.logs.filter((log) => log.lastZxid > zxid || log === this.logs.at(-1))
-    for (const file of before) if (!this.logs.includes(file)) this.parts.ownFiles.forget(file.path)
+    for (const file of before) if (!this.logs.includes(file)) this.deps.ownFiles.forget(file.path)
     this.snapshot = this.needed(path, zxid, mayBlock)
   }
 
   /** A new snapshot may have the name of the present one, and must not be taken for a foreign file. */
   expectSnapshot(path: string): void {
-    this.parts.ownFiles.unpin(path)
+    this.deps.ownFiles.unpin(path)
     if (this.snapshot?.path === path) this.snapshot.size = 0
   }
 
@@ -91,7 +91,7 @@ export class FileCheck {
   }
 
   private needed(path: string, lastZxid: number, mayBlock: boolean): NeededFile {
-    const file = { path, lastZxid, size: 0, writtenAtMs: this.parts.runtime.clock.nowMs() }
+    const file = { path, lastZxid, size: 0, writtenAtMs: this.deps.runtime.clock.nowMs() }
     if (mayBlock) runNow(this.identify(file))
     // Outside the queue, because a file that is replaced meanwhile would pass for the server's own.
     else runLater(this.identify(file), () => {})
@@ -99,9 +99,9 @@ export class FileCheck {
   }
 
   private *identify(file: NeededFile): DiskJob {
-    yield* this.parts.ownFiles.add(file.path)
+    yield* this.deps.ownFiles.add(file.path)
     file.size = Math.max((yield* this.sizeOf(file.path)) ?? 0, file.size)
-    file.writtenAtMs = (yield* orNull(ask(this.parts.runtime.disk, 'modifiedMs', file.path))) ?? file.writtenAtMs
+    file.writtenAtMs = (yield* orNull(ask(this.deps.runtime.disk, 'modifiedMs', file.path))) ?? file.writtenAtMs
   }
 
   private get files(): NeededFile[] {
@@ -111,7 +111,7 @@ export class FileCheck {
   /** -1 for a missing file; null if the disk does not tell. */
   private *sizeOf(path: string): DiskJob<number | null> {
     try {
-      return yield* ask(this.parts.runtime.disk, 'size', path)
+      return yield* ask(this.deps.runtime.disk, 'size', path)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       return error.code === 'ENOENT' ? -1 : null
@@ -120,7 +120,7 @@ export class FileCheck {
 
   /** Whether the directory or one of its files seems changed. Only `checkSizes` decides, since the server may move files meanwhile. */
   *seemsChanged(directory: string): DiskJob<boolean> {
-    const { ownFiles } = this.parts
+    const { ownFiles } = this.deps
     for (const file of this.files.filter(({ path }) => directoryOf(path) === directory)) {
       const known = file.size
       const size = (yield* this.sizeOf(file.path)) ?? known
@@ -134,11 +134,11 @@ export class FileCheck {
     for (const file of this.files) {
       const size = runNow(this.sizeOf(file.path)) ?? file.size
       // Before the first transaction there is nothing to lose, and an operator's first snapshot may have ACLs or nodes.
-      if (size > 0 && file.lastZxid === 0 && this.parts.writtenZxid() === 0) {
+      if (size > 0 && file.lastZxid === 0 && this.deps.writtenZxid() === 0) {
         file.size = size
-        if (!this.parts.ownFiles.has(file.path)) runNow(this.parts.ownFiles.add(file.path))
+        if (!this.deps.ownFiles.has(file.path)) runNow(this.deps.ownFiles.add(file.path))
       } else if (size < 0) this.reportGone(file, 'has been deleted')
-      else if (!this.parts.ownFiles.has(file.path)) this.reportGone(file, 'has been replaced by another file')
+      else if (!this.deps.ownFiles.has(file.path)) this.reportGone(file, 'has been replaced by another file')
       else if (size < file.size) this.report(file, `${file.path} has shrunk from ${file.size} to ${size} bytes`)
       else file.size = size
     }
@@ -150,18 +150,18 @@ export class FileCheck {
   }
 
   private reportGone(file: NeededFile, problem: string): void {
-    this.parts.ownFiles.forget(file.path)
+    this.deps.ownFiles.forget(file.path)
     this.report(file, `${file.path} ${problem}`)
   }
 
   private report(file: NeededFile, problem: string): void {
     if (this.snapshot === file) this.snapshot = null
     this.logs = this.logs.filter((log) => log !== file)
-    this.parts.onDamage(file.path, problem)
+    this.deps.onDamage(file.path, problem)
   }
 
   start(): void {
-    this.startedMs = this.parts.runtime.clock.monotonicMs()
+    this.startedMs = this.deps.runtime.clock.monotonicMs()
     void this.checkContents()
   }
 
@@ -175,7 +175,7 @@ export class FileCheck {
 
   private async checkContents(): Promise<void> {
     while (!this.isStopped) {
-      const uptimeMs = this.parts.runtime.clock.monotonicMs() - this.startedMs
+      const uptimeMs = this.deps.runtime.clock.monotonicMs() - this.startedMs
       await this.pause(Math.min(Math.max(uptimeMs / 10, PASS_PAUSE_MS_MIN), PASS_PAUSE_MS_MAX))
       for (const file of this.files) {
         if (!this.isNeeded(file)) continue
@@ -192,7 +192,7 @@ export class FileCheck {
   private pause(delayMs: number): Promise<void> {
     return new Promise((resolve) => {
       if (this.isStopped) return resolve()
-      const timer = this.parts.runtime.timers.after(delayMs, () => {
+      const timer = this.deps.runtime.timers.after(delayMs, () => {
         this.pauses.delete(timer)
         resolve()
       })
@@ -201,11 +201,11 @@ export class FileCheck {
   }
 
   private run<T>({ path }: NeededFile, job: DiskJob<T>): Promise<T> {
-    return this.parts.queueOf(path).promise(job)
+    return this.deps.queueOf(path).promise(job)
   }
 
   private async readSnapshot(file: NeededFile): Promise<null> {
-    const opened = await this.run(file, ask(this.parts.runtime.disk, 'open', file.path, 'read'))
+    const opened = await this.run(file, ask(this.deps.runtime.disk, 'open', file.path, 'read'))
     try {
       await loadSnapshotStream(this.slicesOf(file, opened), IGNORING_TARGET)
       return null
@@ -224,9 +224,9 @@ export class FileCheck {
   }
 
   private async readLog(file: NeededFile): Promise<string | null> {
-    const endZxid = Math.min(file.lastZxid, this.parts.writtenZxid())
+    const endZxid = Math.min(file.lastZxid, this.deps.writtenZxid())
     if (endZxid < 0) return null
-    const cursor = await this.run(file, LogCursor.open(this.parts.runtime.disk, file.path, ANY_ENTRY_LENGTH))
+    const cursor = await this.run(file, LogCursor.open(this.deps.runtime.disk, file.path, ANY_ENTRY_LENGTH))
     try {
       for (; cursor.zxid < endZxid && this.isNeeded(file); await this.pause(SLICE_PAUSE_MS)) {
         const from = cursor.nextOffset

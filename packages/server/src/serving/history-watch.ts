@@ -11,7 +11,7 @@ import { asOneCall } from '@tskeeper/storage/disk/disk-queue'
 import { readTextIfExists } from '@tskeeper/storage/disk/read-file'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { HistoryReadings } from '../telemetry/metrics/metric-readings.ts'
-import type { DiskKeeper, DiskKeeperParts } from './disk-keeper.ts'
+import type { DiskIntegrityDeps, DiskKeeper } from './disk-keeper.ts'
 
 /** The files that are left do not tell a young archive from one that has lost its oldest. This file does. */
 const START_FILE = 'archiveStart'
@@ -36,7 +36,7 @@ interface WatchedReplica {
 export class HistoryWatch {
   /** Resolves at the end of the latest search. */
   searched: Promise<void> = Promise.resolve()
-  private readonly parts: DiskKeeperParts
+  private readonly deps: DiskIntegrityDeps
   private readonly replica: WatchedReplica
   private readonly search: RestorableSearch
   private last: HistoryReadings | null = null
@@ -46,16 +46,16 @@ export class HistoryWatch {
   /** The content of `START_FILE`, which may be deleted together with the history. */
   private startText: string | null = null
 
-  constructor(parts: DiskKeeperParts, replica: WatchedReplica) {
+  constructor(deps: DiskIntegrityDeps, replica: WatchedReplica) {
     const { disk, directories } = replica.disk.store
-    this.parts = parts
+    this.deps = deps
     this.replica = replica
     this.search = new RestorableSearch({ disk, ...directories, journalDirectories: [] }, replica.disk.snapshotQueue)
   }
 
   /** Null without `history.retain`, and until the first search has ended. */
   read(): HistoryReadings | null {
-    const { config, runtime } = this.parts
+    const { config, runtime } = this.deps
     const isDue = config.historyRetainHours > 0 && this.state === 'idle' && runtime.clock.monotonicMs() >= this.restUntilMs
     if (isDue && this.replica.isTreeOfDisk) {
       this.state = 'searching'
@@ -72,11 +72,11 @@ export class HistoryWatch {
   }
 
   tick(): void {
-    if (this.parts.runtime.clock.monotonicMs() >= this.restUntilMs + UNASKED_MS) this.read()
+    if (this.deps.runtime.clock.monotonicMs() >= this.restUntilMs + UNASKED_MS) this.read()
   }
 
   private *update(): DiskJob {
-    const { config, runtime, metrics, logger } = this.parts
+    const { config, runtime, metrics, logger } = this.deps
     const { replica } = this
     const { isArchive } = config.quorum
     const { restoredAt } = replica.database
@@ -114,7 +114,7 @@ export class HistoryWatch {
 
   /** The first moment that this archive could restore since the last restore; Infinity if there was none yet. */
   private startMs(oldestMs: number | null, stored: string): number {
-    const { config, runtime } = this.parts
+    const { config, runtime } = this.deps
     const { restoredAt } = this.replica.database
     const [storedMs = 0, hours = 0, storedRestore] = (this.startText ?? stored).split(' ').map(Number)
     // A longer retention does not bring back what the shorter one has purged.

@@ -50,7 +50,7 @@ interface Delivery extends RestoreOptions {
   readonly onPlaced: (placed: PlacedBackup) => void
 }
 
-export interface LiveDataControlParts {
+export interface LiveBackupControlDeps {
   readonly replica: Replica
   readonly runtime: Runtime
   readonly logger: Logger
@@ -60,16 +60,16 @@ export interface LiveDataControlParts {
 }
 
 export class LiveDataControl implements DataControl {
-  private readonly parts: LiveDataControlParts
+  private readonly deps: LiveBackupControlDeps
   private isRestoring = false
   private restored: RestoredBackup | null = null
 
-  constructor(parts: LiveDataControlParts) {
-    this.parts = parts
+  constructor(deps: LiveBackupControlDeps) {
+    this.deps = deps
   }
 
   describe(): DataDescription {
-    const { database } = this.parts.replica
+    const { database } = this.deps.replica
     return {
       sessionIds: [...database.sessions.keys()],
       restoredAt: database.restoredAt,
@@ -78,12 +78,12 @@ export class LiveDataControl implements DataControl {
   }
 
   ephemeralMarks(): Steps<EphemeralMarks> {
-    return EphemeralMarks.of(this.parts.replica.database)
+    return EphemeralMarks.of(this.deps.replica.database)
   }
 
   async takeSnapshot(isKept = true): Promise<SnapshotFile> {
-    const { zxid, file } = await this.parts.replica.snapshots.take(isKept)
-    const queue = this.parts.replica.disk.snapshotQueue
+    const { zxid, file } = await this.deps.replica.snapshots.take(isKept)
+    const queue = this.deps.replica.disk.snapshotQueue
     const close = (): void => queue.run(ask(file, 'close'))
     const sizeBytes = await queue.promise(ask(file, 'size'))
     return {
@@ -106,7 +106,7 @@ export class LiveDataControl implements DataControl {
   }
 
   async restore(pieces: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> {
-    const { target } = this.parts
+    const { target } = this.deps
     return (
       target.handOver(pieces, options) ??
       (await this.restoreHere(pieces, { ...options, member: target.serverId, onPlaced: () => {} })).backupZxid
@@ -126,10 +126,10 @@ export class LiveDataControl implements DataControl {
 
   /** Loads the backup into a second tree. Fails if there is not enough memory for both trees. */
   private async load(pieces: AsyncIterable<Uint8Array>, target: SnapshotTarget): Promise<SnapshotSummary> {
-    const { memory } = this.parts.replica
+    const { memory } = this.deps.replica
     let loadedBytes = 0
     try {
-      return await loadSnapshotStream(this.inTurns(pieces), target, this.parts.nodeLengthMax, (count) => {
+      return await loadSnapshotStream(this.inTurns(pieces), target, this.deps.nodeLengthMax, (count) => {
         loadedBytes += count
         if (memory.takeSpare(count * MEMORY_PER_BYTE, loadedBytes * MEMORY_PER_BYTE)) return
         throw new RestoreRefusedError(
@@ -147,7 +147,7 @@ export class LiveDataControl implements DataControl {
   private async *inTurns(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     for await (const piece of pieces) {
       yield piece
-      await new Promise<void>((resolve) => this.parts.runtime.timers.soon(resolve))
+      await new Promise<void>((resolve) => this.deps.runtime.timers.soon(resolve))
     }
   }
 
@@ -155,7 +155,7 @@ export class LiveDataControl implements DataControl {
     pieces: AsyncIterable<Uint8Array>,
     { member, isAnew, ending, skippedEpochs, onPlaced }: Delivery,
   ): Promise<PlacedBackup> {
-    const { replica, runtime, logger, target } = this.parts
+    const { replica, runtime, logger, target } = this.deps
     const restorer = replica.newDatabaseToRestore()
     const { database } = restorer
     const { onDigestMismatch } = database

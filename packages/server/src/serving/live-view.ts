@@ -45,7 +45,7 @@ const HISTORY_WAIT_MS = 300
 const FILES_WAIT_MS = 1200
 const QUEUED_JOBS_MAX = 32
 
-export interface LiveViewParts {
+export interface LiveServerViewDeps {
   readonly config: ServerConfig
   readonly runtime: Runtime
   readonly metrics: ServerMetrics
@@ -95,7 +95,7 @@ export class LiveView implements ServerView, MetricReadings {
   traceMask: bigint = TRACE_MASK_DEFAULT
   /** The connection whose four-letter word is being answered. */
   asking: ClientConnection | null = null
-  private readonly parts: LiveViewParts
+  private readonly deps: LiveServerViewDeps
   /** In a directory's queue, a command's reads would wait for the syncs of the disk record and of snapshots. */
   private readonly reads = new DiskQueue()
   /** The objects that serve clients; null while the server serves none. */
@@ -104,9 +104,9 @@ export class LiveView implements ServerView, MetricReadings {
   private servingSinceMs = 0
   private madeInstanceId: string | null = null
 
-  constructor(parts: LiveViewParts) {
-    this.parts = parts
-    this.whitelist = new Whitelist(parts.config.fourLetterWordWhitelist.join(','), parts.config.isReadOnlyModeEnabled)
+  constructor(deps: LiveServerViewDeps) {
+    this.deps = deps
+    this.whitelist = new Whitelist(deps.config.fourLetterWordWhitelist.join(','), deps.config.isReadOnlyModeEnabled)
   }
 
   serve(stack: ServingStack, state: ServingState): void {
@@ -142,7 +142,7 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   get metrics(): ServerMetrics {
-    return this.parts.metrics
+    return this.deps.metrics
   }
 
   get readings(): MetricReadings {
@@ -150,31 +150,31 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   get lastZxid(): number {
-    return this.parts.replica.database.lastZxid
+    return this.deps.replica.database.lastZxid
   }
 
   get clientPort(): number {
-    return this.parts.config.clientPort === null ? -1 : this.parts.listener().port
+    return this.deps.config.clientPort === null ? -1 : this.deps.listener().port
   }
 
   get instanceId(): string {
-    this.madeInstanceId ??= makeSecret(this.parts.runtime.random)
+    this.madeInstanceId ??= makeSecret(this.deps.runtime.random)
     return this.madeInstanceId
   }
 
   get adminPlace(): AdminPlace | null {
-    const port = this.parts.adminPort()
-    const { tls, commandUrl: path } = this.parts.config.admin
+    const port = this.deps.adminPort()
+    const { tls, commandUrl: path } = this.deps.config.admin
     if (port === null) return null
     return { port, schemes: tls === null ? ['http'] : tls.isPlainAccepted ? ['https', 'http'] : ['https'], path }
   }
 
   get secureClientPort(): number {
-    return this.parts.listener().securePort
+    return this.deps.listener().securePort
   }
 
   get areClientPortsOpen(): boolean {
-    return this.parts.listener().isAccepting
+    return this.deps.listener().isAccepting
   }
 
   get awaitsRestore(): boolean {
@@ -182,7 +182,7 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   get clientAddress(): string {
-    const { clientPort, clientPortAddress } = this.parts.config
+    const { clientPort, clientPortAddress } = this.deps.config
     return clientPort === null ? '' : `${bracketedHost(clientPortAddress || ANY_ADDRESS)}:${this.clientPort}`
   }
 
@@ -191,11 +191,11 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   get isArchive(): boolean {
-    return this.parts.config.quorum.isArchive
+    return this.deps.config.quorum.isArchive
   }
 
   get histories(): ServerHistory[] {
-    const own = this.parts.replica.history.read()
+    const own = this.deps.replica.history.read()
     const archives = (this.leader?.archives ?? []).map((archive) => ({ ...archive, isArchive: true }))
     return own === null ? archives : [{ ...own, id: this.ensemble?.serverId ?? 0, isArchive: this.isArchive }, ...archives]
   }
@@ -206,13 +206,13 @@ export class LiveView implements ServerView, MetricReadings {
 
   get sessionConnectionCount(): number {
     let count = 0
-    for (let each = this.parts.listener().connections.oldest(); each !== null; each = each.nextInList)
+    for (let each = this.deps.listener().connections.oldest(); each !== null; each = each.nextInList)
       if (each.session !== null) count++
     return count
   }
 
   get aliveConnectionCount(): number {
-    return this.parts.listener().connections.size
+    return this.deps.listener().connections.size
   }
 
   get outstandingRequestCount(): number {
@@ -220,24 +220,24 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   get znodeCount(): number {
-    return this.parts.replica.database.tree.nodeCount + ROOT_ALIAS_COUNT
+    return this.deps.replica.database.tree.nodeCount + ROOT_ALIAS_COUNT
   }
 
   get watchCount(): number {
-    const { watches } = this.parts.replica.database
+    const { watches } = this.deps.replica.database
     return watches.dataCount + watches.childCount
   }
 
   get ephemeralCount(): number {
-    return this.parts.replica.database.tree.ephemerals.nodeCount
+    return this.deps.replica.database.tree.ephemerals.nodeCount
   }
 
   get approximateDataSizeBytes(): number {
-    return this.parts.replica.database.tree.dataBytes + ROOT_ALIAS_BYTES
+    return this.deps.replica.database.tree.dataBytes + ROOT_ALIAS_BYTES
   }
 
   get globalSessionCount(): number {
-    return this.parts.replica.database.sessions.size
+    return this.deps.replica.database.sessions.size
   }
 
   get localSessionCount(): number {
@@ -257,7 +257,7 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   *freeDiskBytes(): Generator<readonly [string, number]> {
-    const { config, runtime, replica } = this.parts
+    const { config, runtime, replica } = this.deps
     const directories =
       config.dataLogDir === config.dataDir ? { data: config.dataDir } : { data: config.dataDir, log: config.dataLogDir }
     for (const [key, directory] of Object.entries(directories)) {
@@ -269,16 +269,16 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   get diskPendingMs(): number {
-    return Math.floor(this.parts.runtime.disk.pending?.[0]?.durationMs ?? 0)
+    return Math.floor(this.deps.runtime.disk.pending?.[0]?.durationMs ?? 0)
   }
 
   get memory(): MemoryReading | null {
-    const { config, runtime } = this.parts
+    const { config, runtime } = this.deps
     return runtime.memory?.read(config.memoryLimitBytes > 0 ? config.memoryLimitBytes : null) ?? null
   }
 
   highSequenceCounters(): SequenceCounter[] {
-    return this.parts.replica.database.tree.sequences.high()
+    return this.deps.replica.database.tree.sequences.high()
   }
 
   refusedZxid(): RefusedZxid | null {
@@ -286,11 +286,11 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   oversizedLists(): OversizedList[] {
-    return this.parts.metrics.requests.oversizedLists.current(this.parts.replica.database)
+    return this.deps.metrics.requests.oversizedLists.current(this.deps.replica.database)
   }
 
   *quotas(): Generator<NamespaceQuota> {
-    for (const { path, limits, usage } of this.parts.replica.database.tree.quotas.all()) {
+    for (const { path, limits, usage } of this.deps.replica.database.tree.quotas.all()) {
       yield {
         namespace: path.split('/')[1] ?? '',
         countLimit: limits.countHardLimit > -1 ? limits.countHardLimit : limits.count,
@@ -302,18 +302,18 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   openSystemNodes(): OpenSystemNodes {
-    return findOpenSystemNodes(this.parts.replica.database)
+    return findOpenSystemNodes(this.deps.replica.database)
   }
 
   resetConnectionStats(): void {
-    for (const connection of this.parts.listener().connections) connection.statistics.reset()
+    for (const connection of this.deps.listener().connections) connection.statistics.reset()
   }
 
   /** Closes evenly spaced connections, for example every third, so that old and new clients are affected alike. */
   shedConnections(percentage: number): number {
     let shed = 0
     let share = 50
-    for (const connection of this.parts.listener().connections) {
+    for (const connection of this.deps.listener().connections) {
       share += percentage
       if (share < 100) continue
       share -= 100
@@ -324,7 +324,7 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   configurationText(): string {
-    const { config } = this.parts
+    const { config } = this.deps
     const facts = {
       clientPort: this.clientPort,
       secureClientPort: this.secureClientPort,
@@ -336,33 +336,33 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   dataDirectorySizeBytes(): number {
-    return this.parts.replica.disk.usage.data.size.read()
+    return this.deps.replica.disk.usage.data.size.read()
   }
 
   logDirectorySizeBytes(): number {
-    return this.parts.replica.disk.usage.log.size.read()
+    return this.deps.replica.disk.usage.log.size.read()
   }
 
   private within<T>(limitMs: number, promise: Promise<T>): Promise<T | null> {
     return new Promise((resolve, reject) => {
-      const timer = this.parts.runtime.timers.after(limitMs, () => resolve(null))
+      const timer = this.deps.runtime.timers.after(limitMs, () => resolve(null))
       promise.finally(() => timer.cancel()).then(resolve, reject)
     })
   }
 
   async awaitLogs(): Promise<void> {
-    await this.within(HUNG_MS, new Promise((resolve) => this.parts.replica.log.whenSynced(resolve)))
+    await this.within(HUNG_MS, new Promise((resolve) => this.deps.replica.log.whenSynced(resolve)))
   }
 
   async lookAtFiles<T>(job: DiskJob<T>): Promise<T | null> {
-    const { replica } = this.parts
+    const { replica } = this.deps
     replica.history.read()
     await this.within(HISTORY_WAIT_MS, replica.history.searched)
     return this.reads.size >= QUEUED_JOBS_MAX ? null : this.within(FILES_WAIT_MS, this.reads.promise(job))
   }
 
   lastSnapshot(): SnapshotView | null {
-    return this.parts.replica.disk.snapshot
+    return this.deps.replica.disk.snapshot
   }
 
   environment(): EnvironmentView {
@@ -371,7 +371,7 @@ export class LiveView implements ServerView, MetricReadings {
 
   connections(): Iterable<ConnectionView | null> {
     // Copy the list, because it changes while the answer is sent in slices.
-    return this.connectionViews([...this.parts.listener().connections], this.asking)
+    return this.connectionViews([...this.deps.listener().connections], this.asking)
   }
 
   private *connectionViews(
@@ -415,16 +415,16 @@ export class LiveView implements ServerView, MetricReadings {
     const { stack } = this
     const local = stack === null || stack.local === null ? null : bucketsOf(stack.local.tracker)
     if (this.role.isLearner) {
-      const sessions = [...this.parts.replica.database.sessions]
+      const sessions = [...this.deps.replica.database.sessions]
       return { kind: 'learner', global: sessions.map(([id, timeoutMs]) => ({ id, timeoutMs })), local }
     }
     return { kind: 'tracker', global: stack === null ? [] : bucketsOf(stack.tracker), local }
   }
 
   connectionExpiry(): readonly ExpiryBucket<ExpiringConnection>[] {
-    const { config } = this.parts
+    const { config } = this.deps
     const buckets = new Map<number, ExpiringConnection[]>()
-    for (const connection of this.parts.listener().connections) {
+    for (const connection of this.deps.listener().connections) {
       const { socket, session } = connection
       const silentUntilMs = connection.silentFromMs + (session?.timeoutMs ?? config.sessionlessConnectionTimeoutMs)
       const expiresAtMs = (Math.floor(silentUntilMs / CONNECTION_BUCKET_MS) + 1) * CONNECTION_BUCKET_MS
@@ -437,41 +437,41 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   get ephemeralOwnerCount(): number {
-    return this.parts.replica.database.tree.ephemerals.size
+    return this.deps.replica.database.tree.ephemerals.size
   }
 
   *ephemeralsBySession(): Generator<readonly [bigint, Iterable<string>]> {
-    const { tree } = this.parts.replica.database
+    const { tree } = this.deps.replica.database
     for (const [owner, nodes] of tree.ephemerals) yield [owner, tree.paths(nodes)]
   }
 
   watchTotals(): WatchTotals {
-    const { dataWatcherCount, dataPathCount, dataCount } = this.parts.replica.database.watches
+    const { dataWatcherCount, dataPathCount, dataCount } = this.deps.replica.database.watches
     return { connectionCount: dataWatcherCount, pathCount: dataPathCount, watchCount: dataCount }
   }
 
   *watchesBySession(): Generator<readonly [bigint, Iterable<string | null>] | null> {
-    for (const [watcher, paths] of this.parts.replica.database.watches.listing.dataWatchers()) {
+    for (const [watcher, paths] of this.deps.replica.database.watches.listing.dataWatchers()) {
       const id = sessionIdOf(watcher)
       yield id === null ? null : [id, paths]
     }
   }
 
   *watchesByPath(): Generator<readonly [string, Iterable<bigint | null>] | null> {
-    for (const watched of this.parts.replica.database.watches.listing.dataWatches())
+    for (const watched of this.deps.replica.database.watches.listing.dataWatches())
       yield watched === null ? null : [watched[0], sessionIdsOf(watched[1])]
   }
 
   presentDigests(): readonly DigestRecord[] {
-    return this.parts.replica.database.presentDigests()
+    return this.deps.replica.database.presentDigests()
   }
 
   get isDigestDifferent(): boolean {
-    return this.parts.replica.database.isDigestDifferent
+    return this.deps.replica.database.isDigestDifferent
   }
 
   digestHistory(): Iterable<DigestRecord> {
-    return this.parts.replica.database.digestHistory
+    return this.deps.replica.database.digestHistory
   }
 
   outstandingRequests(): Iterable<OutstandingRequestView> {
@@ -479,11 +479,11 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   nowMs(): number {
-    return this.parts.runtime.clock.nowMs()
+    return this.deps.runtime.clock.nowMs()
   }
 
   monotonicMs(): number {
-    return this.parts.runtime.clock.monotonicMs()
+    return this.deps.runtime.clock.monotonicMs()
   }
 }
 

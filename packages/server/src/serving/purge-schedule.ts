@@ -16,7 +16,7 @@ const HOUR_MS = 60 * 60 * 1000
 /** The delay after an interrupted purge. */
 const RETRY_MS = 60_000
 
-export interface PurgeParts {
+export interface PurgeDeps {
   readonly runtime: Runtime
   readonly config: ServerConfig
   readonly directories: DataDirectories
@@ -30,18 +30,18 @@ export interface PurgeParts {
 }
 
 export class PurgeSchedule {
-  private readonly parts: PurgeParts
+  private readonly deps: PurgeDeps
   private timer: TimerHandle | null = null
   private job: DiskJob | null = null
   /** The file whose removal may be in progress. */
   private removing: string | null = null
 
-  constructor(parts: PurgeParts) {
-    this.parts = parts
+  constructor(deps: PurgeDeps) {
+    this.deps = deps
   }
 
   start(): void {
-    const { config, logger, mayPurge } = this.parts
+    const { config, logger, mayPurge } = this.deps
     logger.info(`autopurge.snapRetainCount set to ${config.autopurgeSnapRetainCount}`)
     logger.info(`autopurge.purgeInterval set to ${config.autopurgePurgeIntervalHours}`)
     if (config.autopurgePurgeIntervalHours <= 0) return logger.info('Purge task is not scheduled.')
@@ -49,14 +49,14 @@ export class PurgeSchedule {
     this.rest()
   }
 
-  private rest(delayMs = this.parts.config.autopurgePurgeIntervalHours * HOUR_MS): void {
+  private rest(delayMs = this.deps.config.autopurgePurgeIntervalHours * HOUR_MS): void {
     this.job = null
     this.removing = null
-    this.timer = this.parts.runtime.timers.after(delayMs, () => this.begin())
+    this.timer = this.deps.runtime.timers.after(delayMs, () => this.begin())
   }
 
   private begin(): void {
-    const { queue, mayPurge, isReplacing } = this.parts
+    const { queue, mayPurge, isReplacing } = this.deps
     if (!mayPurge() || isReplacing()) return this.rest(RETRY_MS)
     const job = this.purge()
     const isCancelled = (): boolean => {
@@ -69,12 +69,12 @@ export class PurgeSchedule {
 
   /** No file disappears after this call. A removal in progress cannot be recalled, so it is completed, blocking. */
   interrupt(): void {
-    if (this.removing !== null) runNow(orNull(ask(this.parts.runtime.disk, 'remove', this.removing)))
+    if (this.removing !== null) runNow(orNull(ask(this.deps.runtime.disk, 'remove', this.removing)))
     if (this.job !== null) this.rest(RETRY_MS)
   }
 
   private *purge(): DiskJob {
-    const { runtime, config, directories, logger, metrics } = this.parts
+    const { runtime, config, directories, logger, metrics } = this.deps
     const { disk, clock } = runtime
     const onRemove = (path: string): void => {
       this.removing = path

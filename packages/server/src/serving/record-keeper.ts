@@ -15,7 +15,7 @@ import type { SideJobs } from '../runtime/side-jobs.ts'
 /** On a slow disk the record is synced less often, so that it takes at most this share of the time from the log. */
 const SYNC_SHARE = 0.05
 
-export interface RecordKeeperParts {
+export interface DiskRecordWriterDeps {
   readonly runtime: Pick<Runtime, 'disk' | 'clock'>
   readonly directories: DataDirectories
   readonly logger: Logger
@@ -39,7 +39,7 @@ interface Copy {
 export class RecordKeeper {
   /** The last transaction on the disk, synced or not. */
   loggedZxid = 0
-  private readonly parts: RecordKeeperParts
+  private readonly deps: DiskRecordWriterDeps
   private readonly copies: readonly Copy[]
   /** The record, apart from the log's progress since the last write. */
   private record: DiskRecord | null
@@ -49,9 +49,9 @@ export class RecordKeeper {
   /** False while the disk is incomplete. The record then keeps naming what was lost. */
   private isFollowing = false
 
-  constructor(parts: RecordKeeperParts, record: DiskRecord | null) {
-    this.parts = parts
-    this.copies = recordPaths(parts.directories).map((path) => ({ path, due: 'nothing', restUntilMs: Number.NEGATIVE_INFINITY }))
+  constructor(deps: DiskRecordWriterDeps, record: DiskRecord | null) {
+    this.deps = deps
+    this.copies = recordPaths(deps.directories).map((path) => ({ path, due: 'nothing', restUntilMs: Number.NEGATIVE_INFINITY }))
     this.record = record
     this.securedEpoch = record?.acceptedEpoch ?? 0
   }
@@ -135,7 +135,7 @@ export class RecordKeeper {
   *securePromise(): DiskJob {
     const [copy] = this.copies
     if (copy === undefined || this.securedEpoch >= (this.record?.acceptedEpoch ?? 0)) return
-    yield* orNull(overwriteRecord(this.parts.runtime.disk, copy.path, () => this.record, true))
+    yield* orNull(overwriteRecord(this.deps.runtime.disk, copy.path, () => this.record, true))
   }
 
   private differsFrom({ acceptedEpoch, currentEpoch }: Epochs): boolean {
@@ -166,7 +166,7 @@ export class RecordKeeper {
 
   /** Creates the missing files, while the server may still block. */
   start(): void {
-    if (this.record !== null) this.tryEach(({ path }) => openRecord(this.parts.runtime.disk, path).close())
+    if (this.record !== null) this.tryEach(({ path }) => openRecord(this.deps.runtime.disk, path).close())
     this.tick()
   }
 
@@ -184,12 +184,12 @@ export class RecordKeeper {
         if (failure !== null) this.report(copy, failure)
         else if (copy.due === 'sync' || (copy.isSettled && this.record?.isSettled === false)) this.write(false, [copy])
       }
-      this.parts.queueOf(copy.path).run(asOneCall(this.update(copy, isTick)), done, () => this.record === null)
+      this.deps.queueOf(copy.path).run(asOneCall(this.update(copy, isTick)), done, () => this.record === null)
     }
   }
 
   private *update(copy: Copy, isTick: boolean): DiskJob {
-    const { clock, disk } = this.parts.runtime
+    const { clock, disk } = this.deps.runtime
     if (isTick && !(yield* ask(disk, 'exists', copy.path))) copy.due = 'sync'
     const beganMs = clock.monotonicMs()
     const isSynced = copy.due === 'sync' || (isTick && beganMs >= copy.restUntilMs)
@@ -204,12 +204,12 @@ export class RecordKeeper {
     yield* overwriteRecord(disk, copy.path, latest, isSynced)
     if (isSynced) copy.restUntilMs = beganMs + (clock.monotonicMs() - beganMs) / SYNC_SHARE
     copy.hasFailed = false
-    if (!this.copies.some(({ hasFailed }) => hasFailed)) this.parts.sideJobs.succeeded('disk record', this.parts.logger)
+    if (!this.copies.some(({ hasFailed }) => hasFailed)) this.deps.sideJobs.succeeded('disk record', this.deps.logger)
   }
 
   private report(copy: Copy, failure: unknown): void {
     if (!(failure instanceof DiskError)) throw failure
-    const { sideJobs, logger } = this.parts
+    const { sideJobs, logger } = this.deps
     copy.isUnsynced = true
     copy.hasFailed = true
     this.securedEpoch = 0
@@ -229,7 +229,7 @@ export class RecordKeeper {
 
   private replace(copy: Copy): void {
     const record = this.current
-    if (record !== null) writeRecordNow(this.parts.runtime.disk, copy.path, record)
+    if (record !== null) writeRecordNow(this.deps.runtime.disk, copy.path, record)
     this.securedEpoch = record?.acceptedEpoch ?? 0
     copy.due = 'nothing'
     copy.isSettled = record?.isSettled === true

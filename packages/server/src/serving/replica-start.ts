@@ -12,16 +12,16 @@ import { MemoryGuard } from '../writes/memory-guard.ts'
 import { DiskKeeper } from './disk-keeper.ts'
 import { freeSpaceWhenFull } from './disk-space.ts'
 import { incompleteDataError } from './refusals.ts'
-import { Replica, type ReplicaParts } from './replica.ts'
+import { Replica, type ReplicaDeps } from './replica.ts'
 
 /**
  * Opens the directories and loads the database. Throws a `StartupError` if a standalone server's data are incomplete. A member
  * must look at `disk.loss`.
  */
 export async function loadReplica(
-  parts: ReplicaParts,
+  deps: ReplicaDeps,
 ): Promise<{ readonly replica: Replica; readonly recovery: Recovery<Database> }> {
-  const { config, runtime, logger, metrics } = parts
+  const { config, runtime, logger, metrics } = deps
   const place = checkLogPlace({
     ...runtime,
     directories: locateDirectories(config.dataDir, config.dataLogDir),
@@ -36,20 +36,20 @@ export async function loadReplica(
     logger,
   })
   const store: HistoryStore = { disk: runtime.disk, directories, clock: runtime.clock, logger }
-  freeSpaceWhenFull(config, store, parts.ownFiles)
+  freeSpaceWhenFull(config, store, deps.ownFiles)
   finishLineageChange(store)
   const beganMs = runtime.clock.monotonicMs()
   const window = new CommittedWindow(Math.max(config.quorum.committedLogCount, COMMITTED_ENTRIES_MIN))
   const { memory: meter, clock } = runtime
   const memory = new MemoryGuard({ meter, limitBytes: config.memoryLimitBytes, clock, logger, metrics: metrics.prep })
   window.roomOf = (heldBytes) => memory.windowRoom(heldBytes)
-  const disk = new DiskKeeper(parts, directories, place)
+  const disk = new DiskKeeper(deps, directories, place)
   const recovery = await disk.load(window)
   metrics.snapshots.databaseInitTimeMs.record(runtime.clock.monotonicMs() - beganMs)
   metrics.snapshots.startupSnapshotLoadTimeMs.record(recovery.snapshotLoadMs)
   metrics.snapshots.startupTxnsLoadTimeMs.record(recovery.replayMs)
   metrics.snapshots.startupTxnsLoaded.record(recovery.replayedCount)
-  const replica = new Replica(parts, disk, recovery, window, memory)
+  const replica = new Replica(deps, disk, recovery, window, memory)
   const { loss } = disk
   if (loss !== null && !config.isDistributed) {
     if (!isLossAccepted(replica, config)) throw incompleteDataError(store, loss, recovery, loss.cause === place.doubt)

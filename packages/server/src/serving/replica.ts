@@ -41,7 +41,7 @@ import { MemoryGuard, reserveOf } from '../writes/memory-guard.ts'
 import { ReceivedBatch } from '../writes/received-batch.ts'
 import { readableBytesMax, TooLongReports, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
 import { newDatabase } from './database-loading.ts'
-import { DiskKeeper, type DiskKeeperParts } from './disk-keeper.ts'
+import { type DiskIntegrityDeps, DiskKeeper } from './disk-keeper.ts'
 import { makeRoomForSnapshot } from './disk-space.ts'
 import { HistoryWatch } from './history-watch.ts'
 import { SnapshotService } from './snapshot-service.ts'
@@ -53,7 +53,7 @@ const EXTENDED_WINDOW_MS = 15_000
 export const OPEN_ROOT_ADVICE =
   'The root is open: everybody may change, download and replace all data. To close it, run "setAcl / world:anyone:r", and then "tskeeper doctor --security"'
 
-export interface ReplicaParts extends DiskKeeperParts {
+export interface ReplicaDeps extends DiskIntegrityDeps {
   /** Null if the journal is disabled. */
   readonly journal: Journal | null
 }
@@ -92,7 +92,7 @@ export class Replica {
    * stored.
    */
   isUnloaded = false
-  private readonly parts: ReplicaParts
+  private readonly deps: ReplicaDeps
   /** Set while the disk still holds the old lineage although the database already has a new one. */
   private replaced: ReplacedHistory | null = null
   /** The zxid in the name of the last snapshot that was loaded from the disk. */
@@ -105,9 +105,9 @@ export class Replica {
   readonly tooLongReports: TooLongReports
   readonly memory: MemoryGuard
 
-  constructor(parts: ReplicaParts, disk: DiskKeeper, recovery: Recovery<Database>, window: CommittedWindow, memory: MemoryGuard) {
+  constructor(deps: ReplicaDeps, disk: DiskKeeper, recovery: Recovery<Database>, window: CommittedWindow, memory: MemoryGuard) {
     const { directories } = disk.store
-    this.parts = parts
+    this.deps = deps
     this.disk = disk
     this.directories = directories
     this.database = recovery.database
@@ -115,10 +115,10 @@ export class Replica {
     this.window = window
     this.log = this.openLog()
     window.readableZxid = () => this.log.readableZxid
-    const { runtime, config, logger, metrics, onFailure } = parts
+    const { runtime, config, logger, metrics, onFailure } = deps
     this.tooLongReports = new TooLongReports(runtime.clock, logger)
     this.memory = memory
-    this.history = new HistoryWatch(parts, this)
+    this.history = new HistoryWatch(deps, this)
     this.snapshots = new SnapshotService({
       runtime,
       config,
@@ -206,7 +206,7 @@ export class Replica {
       onTick()
     })
     this.snapshots.purges.start()
-    if (this.parts.config.quorum.isArchive) this.history.read()
+    if (this.deps.config.quorum.isArchive) this.history.read()
   }
 
   /** The last zxid that a restart would find. */
@@ -237,7 +237,7 @@ export class Replica {
    * before those clients give up.
    */
   extendWindow(): void {
-    const { config, runtime } = this.parts
+    const { config, runtime } = this.deps
     if (!config.quorum.keepsConnections) return
     this.window.isExtended = true
     this.extensionTimer?.cancel()
@@ -255,7 +255,7 @@ export class Replica {
 
   /** Creates a preparer for the current database. */
   newPreparer(authentication: Authentication, reconfigAuthority?: ReconfigAuthority): Preparer {
-    const { config, logger, metrics, journal } = this.parts
+    const { config, logger, metrics, journal } = this.deps
     const preparer = new Preparer(this.database, {
       schemes: authentication.schemes,
       isAclSkipped: config.skipAcl,
@@ -285,7 +285,7 @@ export class Replica {
     const { database } = this
     for (const [owner, nodes] of [...database.tree.ephemerals]) {
       if (database.sessions.has(owner)) continue
-      this.parts.logger.warn(`Removing ${nodes.size} ephemeral nodes of the session ${hexText(owner)}, which no longer exists`)
+      this.deps.logger.warn(`Removing ${nodes.size} ephemeral nodes of the session ${hexText(owner)}, which no longer exists`)
       database.changes.deleteOwned(owner, database.lastZxid)
       // These deletions have no zxid of their own. A client that has seen `lastZxid` may have missed them, so it must not resume
       // from that zxid.
@@ -299,7 +299,7 @@ export class Replica {
   }
 
   private countSnapshots(zxidMax: number = Number.POSITIVE_INFINITY): number {
-    const files = listStoredFiles(this.parts.runtime.disk, this.directories.snapshotDirectory, SNAPSHOT_PREFIX)
+    const files = listStoredFiles(this.deps.runtime.disk, this.directories.snapshotDirectory, SNAPSHOT_PREFIX)
     return files.filter(({ zxid }) => zxid <= zxidMax).length
   }
 
@@ -312,7 +312,7 @@ export class Replica {
     if (this.hasRoomForTwo()) return
     this.snapshots.abandon()
     this.unload()
-    this.parts.runtime.memory?.collect?.()
+    this.deps.runtime.memory?.collect?.()
   }
 
   /**
@@ -320,7 +320,7 @@ export class Replica {
    * simulator replaces this method.
    */
   private hasRoomForTwo(): boolean {
-    const { config, runtime } = this.parts
+    const { config, runtime } = this.deps
     const reading = runtime.memory?.read(config.memoryLimitBytes > 0 ? config.memoryLimitBytes : null)
     return reading === undefined || reading.usedBytes <= reserveOf(reading.limitBytes)
   }
@@ -333,7 +333,7 @@ export class Replica {
     this.unloadedDigest = this.treeDigest
     const { lastZxid, lastTransactionZxid } = this
     this.takeUnapplied()
-    this.database = newDatabase(this.parts)
+    this.database = newDatabase(this.deps)
     this.database.createReservedNodes()
     this.database.lastZxid = lastZxid
     this.database.lastTransactionZxid = lastTransactionZxid
@@ -342,7 +342,7 @@ export class Replica {
 
   /** Returns an empty database, and the target that fills it from a snapshot. */
   newDatabaseToRestore(): { readonly database: Database; readonly target: SnapshotTarget } {
-    const database = newDatabase(this.parts)
+    const database = newDatabase(this.deps)
     return { database, target: new DatabaseRestorer(database) }
   }
 
@@ -360,7 +360,7 @@ export class Replica {
     // If the previous replacement was never written to disk, the files are older than the current database, and its zxid does not
     // apply to them.
     const isStored = this.replaced === null || this.replaced.isOfTree === true
-    const { config, runtime } = this.parts
+    const { config, runtime } = this.deps
     const isSameTree = config.isDigestEnabled && this.treeDigest === database.tree.digest.toBigInt()
     const find = config.quorum.isArchive ? archiveContinuationOf : continuationOf
     this.replace(database, reason, isStored ? find(runtime.disk, this.directories, ownZxid, database, isSameTree) : null)
@@ -368,7 +368,7 @@ export class Replica {
 
   /** Makes the leader's tree durable and calls `done`, or else calls `failed`. The caller must then `reload` before it votes. */
   storeLeaderSnapshot(done: () => void, failed: () => void): void {
-    const { config, runtime, metrics, logger } = this.parts
+    const { config, runtime, metrics, logger } = this.deps
     const { snapshotDirectory } = this.directories
     const bytes = snapshotBytesOf(this.database.tree)
     const giveUp = (reason: string): void => {
@@ -422,7 +422,7 @@ export class Replica {
 
   /** Gives a snapshot its final name. If it starts a new lineage, the old files are set aside in the same atomic step. */
   private publishSnapshot(unfinishedPath: string, name: string): void {
-    const { disk } = this.parts.runtime
+    const { disk } = this.deps.runtime
     const { snapshotDirectory } = this.directories
     const { replaced } = this
     const zxid = parseFileZxid(name, SNAPSHOT_PREFIX)
@@ -493,8 +493,8 @@ export class Replica {
   }
 
   private cutLogs(zxid: number, appliedZxid: number): boolean {
-    const { window, parts } = this
-    const entryLengthMax = parts.config.juteMaxBuffer + parts.config.juteMaxBufferExtraSize
+    const { window, deps } = this
+    const entryLengthMax = deps.config.juteMaxBuffer + deps.config.juteMaxBufferExtraSize
     // The leader may name a transaction that this server never had.
     const index = window.indexAfter(zxid) - 1
     const keptZxid = Math.max(lastHeldUpTo(zxid, this.heldZxids), index < 0 ? 0 : window.zxidAt(index))
@@ -504,7 +504,7 @@ export class Replica {
     } catch (error) {
       // The logs are read before anything is changed.
       if (!isDamage(error) || error instanceof DiskError) throw error
-      parts.logger.warn('The log cannot be truncated', { error })
+      deps.logger.warn('The log cannot be truncated', { error })
       return false
     }
   }
@@ -557,7 +557,7 @@ export class Replica {
       return null
     } catch (error) {
       const failure = asError(error)
-      this.parts.logger.error(
+      this.deps.logger.error(
         'The transaction log could not be closed. The next start checks that all acknowledged writes are on the disk',
         {
           error: failure,
@@ -568,7 +568,7 @@ export class Replica {
   }
 
   private openLog(): TxnLog {
-    const { config, runtime, logger, metrics, journal } = this.parts
+    const { config, runtime, logger, metrics, journal } = this.deps
     return new TxnLog({
       disk: runtime.disk,
       directory: this.directories.logDirectory,
@@ -594,7 +594,7 @@ export class Replica {
   }
 
   private watchMetrics(): void {
-    const { watches, requests } = this.parts.metrics
+    const { watches, requests } = this.deps.metrics
     this.database.watches.onFired = (type, watcherCount) => watches.fired(type, watcherCount)
     this.database.tree.onTtlNode = (isCreated) => {
       if (isCreated) requests.ttlNodesCreated++

@@ -42,7 +42,7 @@ export interface RunningServer {
 }
 
 /** The options of `startServer`, and the objects that must exist before the server is created. */
-export interface ServerParts extends StartOptions {
+export interface ServerDeps extends StartOptions {
   /** Null without a JAAS configuration file. */
   readonly sasl: Sasl | null
   /** Null if the configuration does not enable the audit log. */

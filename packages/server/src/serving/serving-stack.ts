@@ -22,7 +22,7 @@ import { LongReplies } from '../connections/long-replies.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import { ClientService } from '../requests/client-service.ts'
 import { ConnectionThrottle } from '../requests/connection-throttle.ts'
-import { Handshake, type HandshakeParts } from '../requests/handshake.ts'
+import { Handshake, type HandshakeDeps } from '../requests/handshake.ts'
 import { KeeperAnswers } from '../requests/keeper/keeper-answers.ts'
 import type { LocalSessions } from '../requests/local-sessions.ts'
 import { ReadAnswers } from '../requests/read-answers.ts'
@@ -42,7 +42,7 @@ import { CommitStage } from '../writes/commit-stage.ts'
 import { SESSION_LOAD } from '../writes/write-load.ts'
 import type { SyncPath, WritePath } from '../writes/write-path.ts'
 
-export interface ServingStackParts<Writes extends WritePath> {
+export interface ServingStackDeps<Writes extends WritePath> {
   readonly config: ServerConfig
   readonly runtime: Runtime
   readonly logger: Logger
@@ -72,7 +72,7 @@ export interface ServingStackParts<Writes extends WritePath> {
    * moved.
    */
   readonly onMoved?: (connection: ClientConnection) => void
-  /** See `CommitStageParts`. */
+  /** See `CommitStageDeps`. */
   readonly onReconfigured?: (connection: ClientConnection) => void
   /**
    * Returns the zxid of the newest proposal that a learner has received. If the disk is slow, this zxid is ahead of both the log
@@ -109,13 +109,13 @@ export class ServingStack<Writes extends WritePath = WritePath> {
   readonly local: LocalSessions | null
   private readonly cleanup: Cleanup
 
-  constructor(parts: ServingStackParts<Writes>) {
-    const { config, runtime, logger, metrics, authentication, database } = parts
+  constructor(deps: ServingStackDeps<Writes>) {
+    const { config, runtime, logger, metrics, authentication, database } = deps
     const { clock, timers } = runtime
     const scheduler = Scheduler.of(runtime)
-    const audit = parts.auditLog?.follow(database, authentication.schemes) ?? null
-    const sessionJournal = parts.journal === null ? null : new SessionJournal(parts.journal, authentication.schemes, clock)
-    this.local = parts.local
+    const audit = deps.auditLog?.follow(database, authentication.schemes) ?? null
+    const sessionJournal = deps.journal === null ? null : new SessionJournal(deps.journal, authentication.schemes, clock)
+    this.local = deps.local
     const changing: SliceFrame = { before: (nowMs) => this.service.committing(nowMs), after: () => this.service.committed() }
     this.cleanup = new Cleanup(database, scheduler, changing)
     database.watches.deferred.onWaiting = () => this.cleanup.wake()
@@ -131,11 +131,11 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       scheduler,
       frame: changing,
       onCleanupDue: () => this.cleanup.wake(),
-      onReconfigured: parts.onReconfigured,
+      onReconfigured: deps.onReconfigured,
       onSessionCreated: (connection, arrivedMs) => this.handshake.created(connection, arrivedMs),
       onSessionResumed: (id, zxid) => {
         const left = this.handshake.resumptionApplied(id, zxid)
-        if (left !== null) parts.onMoved?.(left)
+        if (left !== null) deps.onMoved?.(left)
         this.writes.forgetWritesOf?.(id)
       },
       onSessionClosed: (id, connection, reply) => {
@@ -144,33 +144,33 @@ export class ServingStack<Writes extends WritePath = WritePath> {
         this.cleanup.wake()
       },
     })
-    this.writes = parts.makeWrites(this.commits)
+    this.writes = deps.makeWrites(this.commits)
     const noteCurrent = (timeMs: number): void =>
-      parts.journal?.noteCurrent({
-        zxid: Math.max(database.lastZxid, parts.receivedZxid?.() ?? 0),
+      deps.journal?.noteCurrent({
+        zxid: Math.max(database.lastZxid, deps.receivedZxid?.() ?? 0),
         timeMs,
         // The start of an epoch would not show whether deleted logs had transactions.
-        committedZxid: Math.min(database.lastTransactionZxid, parts.heartbeatZxidMax?.() ?? Number.POSITIVE_INFINITY),
+        committedZxid: Math.min(database.lastTransactionZxid, deps.heartbeatZxidMax?.() ?? Number.POSITIVE_INFINITY),
       })
-    const needsLeader = parts.onMoved !== undefined
+    const needsLeader = deps.onMoved !== undefined
     const leases = new SessionLeases({
       tracker: this.tracker,
       silent: this.silent,
       grantor: needsLeader ? NO_LEADER : null,
       loggedTimeouts: database.sessions,
       intervalMs: Math.min(config.tickTimeMs / 2, config.minSessionTimeoutMs / 8),
-      onCurrent: parts.journal === null || parts.isReadOnly ? undefined : noteCurrent,
+      onCurrent: deps.journal === null || deps.isReadOnly ? undefined : noteCurrent,
       clock,
       timers,
     })
     this.leases = leases
-    const sessionParts: HandshakeParts = {
+    const sessionDeps: HandshakeDeps = {
       leases,
       tracker: this.tracker,
       silent: needsLeader ? this.silent : null,
       loggedTimeouts: database.sessions,
       limits: { minMs: config.minSessionTimeoutMs, maxMs: config.maxSessionTimeoutMs },
-      serverId: parts.serverId,
+      serverId: deps.serverId,
       clock,
       timers,
       logger,
@@ -180,24 +180,24 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       throttle: connectionThrottleOf(config, runtime),
       needsLeader,
       sessionsPerCommit: this.commits.loadMax / SESSION_LOAD,
-      memberCount: parts.memberCount,
+      memberCount: deps.memberCount,
       connectCount: () => this.commits.connectCount,
-      warnings: parts.warnings,
-      idsInUse: { has: (id) => this.tracker.has(id) || database.sessions.has(id) || parts.local?.tracker.has(id) === true },
-      local: parts.local,
-      isReadOnly: parts.isReadOnly,
+      warnings: deps.warnings,
+      idsInUse: { has: (id) => this.tracker.has(id) || database.sessions.has(id) || deps.local?.tracker.has(id) === true },
+      local: deps.local,
+      isReadOnly: deps.isReadOnly,
       lastZxid: () => database.lastZxid,
       awaitsRestore: () => config.awaitsRestore === true && isPristine(database),
       isFromLostRange: (zxid) => isFromLostRange(database, zxid),
     }
-    this.sessions = new SessionService(sessionParts)
-    this.handshake = new Handshake(sessionParts, this.sessions)
-    const { threads } = parts
+    this.sessions = new SessionService(sessionDeps)
+    this.handshake = new Handshake(sessionDeps, this.sessions)
+    const { threads } = deps
     if (threads !== null) this.sessions.afterReports = (done) => threads.afterReports(done)
     const { maxGetChildrenResponseCacheSize, skipAcl } = config
     const { readTraffic, oversizedLists } = metrics.requests
     const longReplies = new LongReplies(scheduler, logger)
-    const readParts = [
+    const readDeps = [
       database,
       authentication.schemes,
       skipAcl,
@@ -209,27 +209,27 @@ export class ServingStack<Writes extends WritePath = WritePath> {
         if (oversizedLists.record(list, clock.monotonicMs())) logger.warn(oversizedListWarning(list))
       },
     ] as const
-    const isKeeperOffered = parts.hasKeeperLeader ?? (() => !parts.isReadOnly)
+    const isKeeperOffered = deps.hasKeeperLeader ?? (() => !deps.isReadOnly)
     this.service = new ClientService({
       clock,
       timers: runtime.timers,
       // I/O threads send the events of their own clients.
-      fanOut: parts.threads === null ? (runtime.fanOut ?? null) : null,
+      fanOut: deps.threads === null ? (runtime.fanOut ?? null) : null,
       logger,
       metrics,
       authentication,
       audit,
       journal: sessionJournal,
       tracker: this.tracker,
-      reads: config.hasKeeperExtensions ? new KeeperAnswers(isKeeperOffered, ...readParts) : new ReadAnswers(...readParts),
+      reads: config.hasKeeperExtensions ? new KeeperAnswers(isKeeperOffered, ...readDeps) : new ReadAnswers(...readDeps),
       writes: this.writes,
       sessions: this.sessions,
       handshake: this.handshake,
-      resumption: new WatchResumption(database, authentication.schemes, skipAcl, () => parts.isBehindObserverMaster?.() !== true),
-      local: parts.local,
-      syncs: parts.syncsOf === null ? null : parts.syncsOf(this.writes),
-      words: parts.words,
-      warnings: parts.warnings,
+      resumption: new WatchResumption(database, authentication.schemes, skipAcl, () => deps.isBehindObserverMaster?.() !== true),
+      local: deps.local,
+      syncs: deps.syncsOf === null ? null : deps.syncsOf(this.writes),
+      words: deps.words,
+      warnings: deps.warnings,
       share: new FairShare(scheduler),
       gate: new TransactionGate(database, scheduler),
       leases,
@@ -239,17 +239,17 @@ export class ServingStack<Writes extends WritePath = WritePath> {
         this.cleanup.wake()
       },
       frameLengthMax: config.juteMaxBuffer,
-      outstandingLimit: parts.outstandingLimit,
-      writeRoom: parts.writeRoom,
+      outstandingLimit: deps.outstandingLimit,
+      writeRoom: deps.writeRoom,
       requestThrottleLimit: config.requestThrottleLimit,
       isLatencyStale: config.requestStaleLatencyCheck,
       isStaleDropped: config.requestThrottleDropStale,
       throttledOpWaitTimeMs: config.throttledOpWaitTimeMs,
       largeFrameThreshold: config.largeRequestThreshold,
       largeFrameBytesMax: config.largeRequestMaxBytes,
-      threads: parts.threads,
-      onEnding: parts.onEnding,
-      onClosed: parts.onClosed,
+      threads: deps.threads,
+      onEnding: deps.onEnding,
+      onClosed: deps.onClosed,
     })
   }
 

@@ -20,9 +20,9 @@ import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import { Priority, Scheduler, type Task, type TaskSteps } from '../runtime/scheduler.ts'
 import { giveUpRetained } from './disk-space.ts'
-import { type PurgeParts, PurgeSchedule } from './purge-schedule.ts'
+import { type PurgeDeps, PurgeSchedule } from './purge-schedule.ts'
 
-export interface SnapshotServiceParts extends PurgeParts {
+export interface SnapshotServiceDeps extends PurgeDeps {
   /** These two getters return the current database and log, because a leader's snapshot can replace both. */
   readonly database: () => Database
   readonly log: () => TxnLog
@@ -82,7 +82,7 @@ function isMishap(error: unknown): error is Error {
 
 export class SnapshotService {
   readonly purges: PurgeSchedule
-  private readonly parts: SnapshotServiceParts
+  private readonly deps: SnapshotServiceDeps
   private writer: SnapshotWriter | null = null
   /** The check of the disk that precedes a snapshot. */
   private check: DiskJob | null = null
@@ -102,9 +102,9 @@ export class SnapshotService {
   private waiting: SnapshotRequest[] = []
   private waitingForNext: SnapshotRequest[] = []
 
-  constructor(parts: SnapshotServiceParts) {
-    this.parts = parts
-    this.purges = new PurgeSchedule(parts)
+  constructor(deps: SnapshotServiceDeps) {
+    this.deps = deps
+    this.purges = new PurgeSchedule(deps)
   }
 
   get isWriting(): boolean {
@@ -118,26 +118,26 @@ export class SnapshotService {
 
   /** True from a failed periodic or start-up snapshot until one is stored. */
   get isOverdue(): boolean {
-    return this.parts.metrics.sideJobs.failures.has('snapshot')
+    return this.deps.metrics.sideJobs.failures.has('snapshot')
   }
 
   /** A lower bound for the size of a snapshot. Compression can shrink it to almost nothing. */
   get bytesMin(): number {
-    const { config, database } = this.parts
+    const { config, database } = this.deps
     return snapshotFormatOf(config.snapshotCompression) === 'plain' ? snapshotBytesOf(database().tree) : 0
   }
 
   /** Returns the options for a snapshot of the database in its current state. */
   writerOptions(
-    database: Database = this.parts.database(),
+    database: Database = this.deps.database(),
     source: SnapshotSource = beginSnapshot(database),
   ): SnapshotWriterOptions {
-    const { runtime, config, directories, logger } = this.parts
+    const { runtime, config, directories, logger } = this.deps
     return {
       disk: runtime.disk,
       directory: directories.snapshotDirectory,
       source,
-      queue: this.parts.queue,
+      queue: this.deps.queue,
       sliceBytes: Scheduler.of(runtime).limits.snapshotSliceBytes,
       format: snapshotFormatOf(config.snapshotCompression),
       isDigestWritten: config.isDigestEnabled,
@@ -149,18 +149,18 @@ export class SnapshotService {
 
   /** Writes the first snapshot of a new database, before the server serves clients. */
   writeFirst(): void {
-    const { runtime, directories, metrics } = this.parts
+    const { runtime, directories, metrics } = this.deps
     const beganMs = runtime.clock.monotonicMs()
-    const database = this.parts.database()
+    const database = this.deps.database()
     const path = writeFirstSnapshot(directories, this.writerOptions(database, beginBackup(database)))
-    this.parts.onStored(path, database.lastZxid)
+    this.deps.onStored(path, database.lastZxid)
     metrics.snapshots.writeTimeMs.record(runtime.clock.monotonicMs() - beganMs)
   }
 
   /** Call after each append. Starts a new log file and a snapshot if one is due. */
   appended(): void {
     if (!this.isDue()) return
-    if (this.parts.runtime.clock.monotonicMs() < this.restUntilMs) {
+    if (this.deps.runtime.clock.monotonicMs() < this.restUntilMs) {
       if (this.pauseTimer === null) this.awaitPause()
       return
     }
@@ -168,17 +168,17 @@ export class SnapshotService {
   }
 
   private isDue(): boolean {
-    const log = this.parts.log()
+    const log = this.deps.log()
     return !this.isPending && log.failure === null && log.isSnapshotDue()
   }
 
   /** Begins the due snapshot as soon as the writes pause. */
   private awaitPause(): void {
-    const { lastZxid } = this.parts.log()
-    this.pauseTimer = this.parts.runtime.timers.after(PAUSE_MS, () => {
+    const { lastZxid } = this.deps.log()
+    this.pauseTimer = this.deps.runtime.timers.after(PAUSE_MS, () => {
       this.pauseTimer = null
       if (!this.isDue()) return
-      const log = this.parts.log()
+      const log = this.deps.log()
       if (log.lastZxid !== lastZxid) {
         this.awaitPause()
         return
@@ -193,7 +193,7 @@ export class SnapshotService {
     if (this.check !== null) return
     const check = this.checking(rollsLog)
     const checked: Done = (error) => {
-      const log = this.parts.log()
+      const log = this.deps.log()
       this.check = null
       if (error !== null) return this.retryLater(error)
       if (log.failure !== null) return
@@ -201,15 +201,15 @@ export class SnapshotService {
       this.writeAfter(rollsLog ? log.lastZxid : 0, APPLY_WAIT_MS_MAX)
     }
     this.check = check
-    this.parts.queue.run(check, checked, () => this.check !== check)
+    this.deps.queue.run(check, checked, () => this.check !== check)
   }
 
   /** Waits for the tree to reach the end of the previous log, so that the newest snapshot and the newest log suffice. */
   private writeAfter(zxid: number, patienceMs: number): void {
     this.applyTimer?.cancel()
     this.applyTimer = null
-    if (this.writer === null && this.parts.database().lastZxid < zxid && patienceMs > 0) {
-      this.applyTimer = this.parts.runtime.timers.after(APPLY_WAIT_MS, () => this.writeAfter(zxid, patienceMs - APPLY_WAIT_MS))
+    if (this.writer === null && this.deps.database().lastZxid < zxid && patienceMs > 0) {
+      this.applyTimer = this.deps.runtime.timers.after(APPLY_WAIT_MS, () => this.writeAfter(zxid, patienceMs - APPLY_WAIT_MS))
       return
     }
     this.isWanted = true
@@ -222,12 +222,12 @@ export class SnapshotService {
   }
 
   private *checking(rollsLog: boolean, bytes: number = this.bytesMin): DiskJob {
-    const { disk } = this.parts.runtime
-    const { snapshotDirectory, logDirectory } = this.parts.directories
+    const { disk } = this.deps.runtime
+    const { snapshotDirectory, logDirectory } = this.deps.directories
     try {
       yield* requireRoom(disk, snapshotDirectory, bytes)
     } catch (error) {
-      if (!isFullDisk(error) || !giveUpRetained(this.parts.config, { ...this.parts, disk })) throw error
+      if (!isFullDisk(error) || !giveUpRetained(this.deps.config, { ...this.deps, disk })) throw error
       return yield* this.checking(rollsLog, bytes)
     }
     for (const directory of rollsLog ? [snapshotDirectory, logDirectory] : [snapshotDirectory]) {
@@ -241,8 +241,8 @@ export class SnapshotService {
   /** If `take` has requested the snapshot, it is an exact backup. */
   private write(): void {
     if (this.writer !== null) return
-    const { runtime, metrics, logger } = this.parts
-    const database = this.parts.database()
+    const { runtime, metrics, logger } = this.deps
+    const database = this.deps.database()
     const isBackup = this.waiting.length > 0
     if (isBackup && database.unfinished !== null) {
       database.onFinished = () => {
@@ -278,7 +278,7 @@ export class SnapshotService {
 
   /** The tree may be ahead of the log. A start that found only the snapshot would take the logs for those of an older history. */
   private awaitLog(done: Done): void {
-    this.parts.log().whenSynced(done)
+    this.deps.log().whenSynced(done)
   }
 
   /**
@@ -287,18 +287,18 @@ export class SnapshotService {
    */
   private *keepOrRemove(unfinishedPath: string, name: string, opened: DiskFile[]): DiskJob {
     const { writer } = this
-    const { disk } = this.parts.runtime
-    const { snapshotDirectory } = this.parts.directories
+    const { disk } = this.deps.runtime
+    const { snapshotDirectory } = this.deps.directories
     const files: DiskFile[] = []
     try {
       for (const _ of this.waiting) files.push(yield* ask(disk, 'open', unfinishedPath, 'read'))
       if (this.isWanted || this.waiting.some(({ isKept }) => isKept)) {
-        this.parts.makeWayFor(`${snapshotDirectory}/${name}`)
+        this.deps.makeWayFor(`${snapshotDirectory}/${name}`)
         yield* ask(disk, 'rename', unfinishedPath, `${snapshotDirectory}/${name}`)
         yield* ask(disk, 'syncDirectory', snapshotDirectory)
         if (this.writer !== writer) return
         this.stored()
-        this.parts.onStored(`${snapshotDirectory}/${name}`, parseFileZxid(name, SNAPSHOT_PREFIX))
+        this.deps.onStored(`${snapshotDirectory}/${name}`, parseFileZxid(name, SNAPSHOT_PREFIX))
       } else yield* ask(disk, 'remove', unfinishedPath)
       if (this.writer === writer) opened.push(...files.splice(0))
     } finally {
@@ -309,11 +309,11 @@ export class SnapshotService {
   private stored(): void {
     this.cancelRetry()
     this.retryMs = RETRY_MS_MIN
-    this.parts.metrics.sideJobs.succeeded('snapshot', this.parts.logger)
+    this.deps.metrics.sideJobs.succeeded('snapshot', this.deps.logger)
   }
 
   private failAlone(error: unknown): void {
-    const { metrics, logger } = this.parts
+    const { metrics, logger } = this.deps
     if (this.isWanted || !isMishap(error)) this.retryLater(error)
     if (!isMishap(error)) return
     if (this.waiting.length > 0) metrics.sideJobs.failed('backup', logger, `A backup failed: ${error.message}`)
@@ -325,7 +325,7 @@ export class SnapshotService {
       this.fail(error)
       return
     }
-    const { runtime, metrics, logger, log } = this.parts
+    const { runtime, metrics, logger, log } = this.deps
     metrics.sideJobs.failed('snapshot', logger, `A snapshot failed and will be tried again: ${error.message}`)
     this.cancelRetry()
     this.retryTimer = runtime.timers.after(this.retryMs, () => {
@@ -342,14 +342,14 @@ export class SnapshotService {
   }
 
   private start(writer: SnapshotWriter, isAwaited: () => boolean): void {
-    const scheduler = Scheduler.of(this.parts.runtime)
+    const scheduler = Scheduler.of(this.deps.runtime)
     const pauseMs = (): number => (isAwaited() ? 0 : scheduler.limits.snapshotPauseMs)
     this.writer = writer
     this.task = scheduler.run(snapshotSteps(writer, pauseMs), Priority.LOW)
   }
 
   private backupOf(database: Database): SnapshotSource {
-    const { memory } = this.parts
+    const { memory } = this.deps
     return beginBackup(database, (bytes, totalBytes) => (memory.takeSpare(bytes, totalBytes) ? null : memory.shortage))
   }
 
@@ -359,7 +359,7 @@ export class SnapshotService {
    */
   take(isKept = true): Promise<WrittenSnapshot> {
     return new Promise((resolve, reject) => {
-      if (this.parts.isReplacing()) {
+      if (this.deps.isReplacing()) {
         // The database may still lack transactions that the leader has not sent yet.
         reject(new Error('the data of this server are being replaced: try again when that is done'))
         return
@@ -392,7 +392,7 @@ export class SnapshotService {
     this.abandon()
     const awaitLog = (synced: Done): void => this.awaitLog(synced)
     const writer = new SnapshotWriter(
-      { ...this.writerOptions(), awaitLog, publish: this.parts.publish, isUrgent: true },
+      { ...this.writerOptions(), awaitLog, publish: this.deps.publish, isUrgent: true },
       (error) => {
         this.writer = null
         if (error === null) {
@@ -406,7 +406,7 @@ export class SnapshotService {
 
   private fail(cause: unknown): void {
     const reason = messageOf(cause)
-    this.parts.onFailure(
+    this.deps.onFailure(
       new StartupError(
         `a snapshot could not be written: ${reason}. Free some space or repair the disk, then restart: nothing acknowledged is lost`,
         EXIT_SNAPSHOT,

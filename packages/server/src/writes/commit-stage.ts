@@ -41,10 +41,10 @@ export class CommittedTransaction implements AnsweredRequest {
   xid = 0
   arrivedMs = 0
   /** The parts of a multi that are logged with another type; null if there are none. */
-  askedParts: readonly AskedPart[] | null = null
+  requestedOps: readonly AskedPart[] | null = null
 }
 
-export interface CommitStageParts {
+export interface CommitStageDeps {
   readonly database: Database
   readonly clock: Clock
   readonly metrics: ServerMetrics
@@ -74,15 +74,15 @@ export class CommitStage {
   isAuditing = true
   /** How many sessions have been opened or resumed so far, on any member. */
   connectCount = 0
-  private readonly parts: CommitStageParts
+  private readonly deps: CommitStageDeps
   private readonly replies: WriteReplies
   private task: Task | null = null
 
-  constructor(parts: CommitStageParts) {
-    this.parts = parts
-    const { limits } = parts.scheduler
-    this.loadMax = parts.audit === null ? limits.loadMax : limits.auditedLoadMax
-    this.replies = new WriteReplies(parts.database, parts.metrics)
+  constructor(deps: CommitStageDeps) {
+    this.deps = deps
+    const { limits } = deps.scheduler
+    this.loadMax = deps.audit === null ? limits.loadMax : limits.auditedLoadMax
+    this.replies = new WriteReplies(deps.database, deps.metrics)
   }
 
   /**
@@ -92,7 +92,7 @@ export class CommitStage {
    * continuation, and the caller must apply nothing else until then. A caller that cannot wait passes null.
    */
   apply(transaction: CommittedTransaction, inSteps: ((applying: Steps) => Steps) | null, nowMs: number): boolean {
-    const { database, scheduler, frame } = this.parts
+    const { database, scheduler, frame } = this.deps
     const { bytes, view, start, end, connection, op } = transaction
     assert(!this.isBusy, 'a transaction must not be applied while a long transaction is in progress')
     assert(
@@ -100,8 +100,8 @@ export class CommitStage {
       'a transaction must have the xid of the request that it answers',
     )
     frame.before(nowMs)
-    this.parts.metrics.flow.appliedBytes += end - start
-    this.expectResults(connection !== null && op === Op.multi, transaction.askedParts)
+    this.deps.metrics.flow.appliedBytes += end - start
+    this.expectResults(connection !== null && op === Op.multi, transaction.requestedOps)
     if (inSteps !== null && isLong(database.tree, changeCountOf(database.tree, view, start))) {
       this.isBusy = true
       this.task = scheduler.run(inSteps(this.applyInSteps(bytes.subarray(start, end), transaction)), Priority.HIGH, frame)
@@ -113,17 +113,17 @@ export class CommitStage {
 
   /** Begins the change ahead of `apply`. Requests that are answered in between need `nowMs` for their latency. */
   begin(nowMs: number): void {
-    this.parts.frame.before(nowMs)
+    this.deps.frame.before(nowMs)
   }
 
   /** Sends the replies and events so far, and resumes the connections that waited for them. */
   sendReplies(): void {
-    this.parts.frame.after()
+    this.deps.frame.after()
   }
 
   /** Runs `change`, which may change the tree without a transaction. */
   changing(change: () => void): void {
-    this.begin(this.parts.clock.monotonicMs())
+    this.begin(this.deps.clock.monotonicMs())
     change()
     this.sendReplies()
   }
@@ -134,16 +134,16 @@ export class CommitStage {
   }
 
   /** Tells the database whether to keep the results of a multi for its reply. */
-  private expectResults(isAnswered: boolean, askedParts: readonly AskedPart[] | null): void {
-    const { multi } = this.parts.database
+  private expectResults(isAnswered: boolean, requestedOps: readonly AskedPart[] | null): void {
+    const { multi } = this.deps.database
     const { multiResults } = this.replies
     if (isAnswered) multiResults.reset()
     multi.results = isAnswered ? multiResults : null
-    multi.askedParts = askedParts
+    multi.askedParts = requestedOps
   }
 
   private applyAtOnce({ bytes, view, start, end, hints, firstHint, hintEnd }: CommittedTransaction): void {
-    const { audit, database, metrics } = this.parts
+    const { audit, database, metrics } = this.deps
     if (audit !== null && this.isAuditing) audit.applying(bytes, view, start, end)
     database.apply(bytes, view, start, end, hints, firstHint, hintEnd)
     if (database.code === ErrorCode.OK) recordWriteTraffic(metrics.requests.writeTraffic, database.type, view, start)
@@ -151,14 +151,14 @@ export class CommitStage {
 
   /** Not a generator itself, because the database must be marked as `unfinished` before the first step runs. */
   private applyInSteps(bytes: Uint8Array, transaction: CommittedTransaction): Steps {
-    const { audit, database } = this.parts
+    const { audit, database } = this.deps
     const { view } = byteAreaOf(bytes)
     const before = audit !== null && this.isAuditing ? audit.applyingInSteps(bytes, view, 0, bytes.length) : null
     return this.finishAfter(database.applyInSteps(bytes, view, 0, bytes.length, before), view, transaction)
   }
 
   private *finishAfter(applying: Steps, view: DataView, transaction: CommittedTransaction): Steps {
-    const { audit, clock, database, metrics } = this.parts
+    const { audit, clock, database, metrics } = this.deps
     const { connection, op, xid } = transaction
     yield* applying
     if (database.type === Op.multi && database.code === ErrorCode.OK)
@@ -170,25 +170,25 @@ export class CommitStage {
 
   /** Audits and answers the transaction that was just applied at once. */
   finish(transaction: CommittedTransaction, nowMs: number): void {
-    const { audit } = this.parts
+    const { audit } = this.deps
     const { connection } = transaction
     if (audit !== null && connection !== null && this.isAuditing) audit.answered(connection, transaction.op, transaction.xid)
     this.finishAudited(connection, transaction, nowMs)
   }
 
   private finishAudited(connection: ClientConnection | null, request: CommittedTransaction, nowMs: number): void {
-    const { database } = this.parts
-    this.parts.metrics.flow.unapplied.left(database.appliedZxid)
+    const { database } = this.deps
+    this.deps.metrics.flow.unapplied.left(database.appliedZxid)
     if (database.tree.quotas.hasNewCount) this.awaitCount(connection)
-    if (database.tree.compaction.isDue) this.parts.onCleanupDue()
+    if (database.tree.compaction.isDue) this.deps.onCleanupDue()
     if (database.type === Op.createSession) this.connectCount++
-    if (database.type === Op.reconfig && connection !== null) this.parts.onReconfigured?.(connection)
+    if (database.type === Op.reconfig && connection !== null) this.deps.onReconfigured?.(connection)
     // Handle closeSession even if no local client sent it, because a learner has no other way to learn that a session has ended.
     if (database.type === Op.closeSession) this.sessionClosed(connection, request, nowMs)
     else if (database.type === Op.createSession && txnCxid(request.view, request.start) === RESUMPTION_CXID)
-      this.parts.onSessionResumed(database.sessionId, database.appliedZxid)
+      this.deps.onSessionResumed(database.sessionId, database.appliedZxid)
     else if (connection === null) return
-    else if (request.op === Op.createSession) this.parts.onSessionCreated(connection, request.arrivedMs)
+    else if (request.op === Op.createSession) this.deps.onSessionCreated(connection, request.arrivedMs)
     else this.replies.reply(connection, request, nowMs)
   }
 
@@ -198,20 +198,20 @@ export class CommitStage {
    */
   private awaitCount(connection: ClientConnection | null): void {
     const slot = connection?.reserveSlot()
-    this.parts.database.tree.quotas.afterCounts(() => slot?.close())
-    this.parts.onCleanupDue()
+    this.deps.database.tree.quotas.afterCounts(() => slot?.close())
+    this.deps.onCleanupDue()
   }
 
   /** A separate method, because V8 would otherwise allocate the closure's variables on every call of `finishAudited`. */
   private sessionClosed(connection: ClientConnection | null, request: AnsweredRequest, nowMs: number): void {
     const reply = connection === null ? null : (): void => this.replies.reply(connection, request, nowMs)
-    this.parts.onSessionClosed(this.parts.database.sessionId, connection, reply)
+    this.deps.onSessionClosed(this.deps.database.sessionId, connection, reply)
   }
 
   /** Answers a request that has no transaction. `body` is the reply without its header. */
   answer(connection: ClientConnection, request: AnsweredRequest, code: number, body: Uint8Array, nowMs: number): void {
     assert(!this.isBusy, 'a reply must not be sent while a long transaction is in progress')
-    if (code !== ErrorCode.OK) this.parts.audit?.answered(connection, request.op, request.xid, code)
+    if (code !== ErrorCode.OK) this.deps.audit?.answered(connection, request.op, request.xid, code)
     this.replies.replyWith(connection, request, code, body, nowMs)
   }
 }

@@ -22,7 +22,7 @@ export interface ContainerDeletions {
   whenApplied(done: () => void): void
 }
 
-export interface ContainerReaperParts {
+export interface ContainerReaperDeps {
   readonly database: Database
   readonly writes: ContainerDeletions
   readonly runtime: EventLoop
@@ -61,26 +61,26 @@ const SLEEP_MS_MIN = 5
 const RECOUNT_MS_MIN = 1_000
 
 export class ContainerReaper {
-  private readonly parts: ContainerReaperParts
+  private readonly deps: ContainerReaperDeps
   private task: Task | null = null
   /** The highest rate of new containers and TTL nodes from one pass to the next. */
   private createdPerMs = 0
 
-  constructor(parts: ContainerReaperParts) {
-    this.parts = parts
+  constructor(deps: ContainerReaperDeps) {
+    this.deps = deps
   }
 
   start(): void {
-    this.task = Scheduler.of(this.parts.runtime).run(this.reap(), Priority.NORMAL)
+    this.task = Scheduler.of(this.deps.runtime).run(this.reap(), Priority.NORMAL)
   }
 
   stop(): void {
     this.task?.cancel()
-    this.parts.metrics.containerBacklog = 0
+    this.deps.metrics.containerBacklog = 0
   }
 
   private *reap(): TaskSteps {
-    const { config, database, logger, metrics, runtime } = this.parts
+    const { config, database, logger, metrics, runtime } = this.deps
     let [leftCount, countedMs] = [populationOf(database.tree), runtime.clock.monotonicMs()]
     yield config.containerCheckIntervalMs
     for (;;) {
@@ -100,7 +100,7 @@ export class ContainerReaper {
 
   /** Returns the number of submitted deletes. */
   private *pass(beganMs: number): Work<number> {
-    const { config, database, runtime } = this.parts
+    const { config, database, runtime } = this.deps
     const { clock } = runtime
     const due = yield* this.search(beganMs)
     const searchedZxid = database.lastZxid
@@ -135,12 +135,12 @@ export class ContainerReaper {
 
   /** When to count the backlog again, after a search from `searchMs` until now. Counting gets a tenth of the time at most. */
   private recountTime(searchMs: number): number {
-    const nowMs = this.parts.runtime.clock.monotonicMs()
-    return nowMs + Math.max(this.parts.config.containerCheckIntervalMs, RECOUNT_MS_MIN, 10 * (nowMs - searchMs))
+    const nowMs = this.deps.runtime.clock.monotonicMs()
+    return nowMs + Math.max(this.deps.config.containerCheckIntervalMs, RECOUNT_MS_MIN, 10 * (nowMs - searchMs))
   }
 
   private submit(node: number, batch: Batch): void {
-    const { database, runtime, writes } = this.parts
+    const { database, runtime, writes } = this.deps
     const path = utf8Bytes(database.tree.path(node))
     const mzxid = database.tree.nodes.getNumber(node, NodeField.MZXID)
     writes.submitDeleteContainer(path, mzxid, runtime.clock.nowMs(), runtime.clock.monotonicMs())
@@ -149,11 +149,11 @@ export class ContainerReaper {
   }
 
   private *batchAfter(batch: Batch): Work<Batch> {
-    const { config, runtime } = this.parts
+    const { config, runtime } = this.deps
     yield* this.untilApplied()
     const restMs = batch.beganMs + BATCH_MIN / (SPARE_PER_MS + this.createdPerMs) - runtime.clock.monotonicMs()
     if (restMs >= 1 && !Number.isFinite(config.containerMaxPerMinute)) yield Math.floor(restMs)
-    const population = populationOf(this.parts.database.tree)
+    const population = populationOf(this.deps.database.tree)
     const createdCount = Math.max(0, population - batch.population + batch.count)
     return {
       countMax: Math.min(BATCH_MIN + 2 * createdCount, BATCH_MAX),
@@ -166,7 +166,7 @@ export class ContainerReaper {
 
   private *untilApplied(): Work<void> {
     let isApplied = false
-    this.parts.writes.whenApplied(() => (isApplied = true))
+    this.deps.writes.whenApplied(() => (isApplied = true))
     while (!isApplied) yield 1
   }
 
@@ -175,7 +175,7 @@ export class ContainerReaper {
    * delete them within its interval, or within a minute if that is longer.
    */
   private *search(beganMs: number): Work<NodeSet> {
-    const { config, database, metrics, runtime } = this.parts
+    const { config, database, metrics, runtime } = this.deps
     const due = new NodeSet()
     const nowMs = runtime.clock.nowMs()
     let count = 0
@@ -190,15 +190,15 @@ export class ContainerReaper {
 
   /** Clients may have used, changed or deleted the node since the search, and another node may have its number. */
   private isStillDue(node: number, searchedZxid: number): boolean {
-    const { tree } = this.parts.database
+    const { tree } = this.deps.database
     const isKnown = tree.containers.has(node) || tree.ttlNodes.has(node)
     return (
-      isKnown && tree.nodes.getNumber(node, NodeField.MZXID) <= searchedZxid && this.isDue(node, this.parts.runtime.clock.nowMs())
+      isKnown && tree.nodes.getNumber(node, NodeField.MZXID) <= searchedZxid && this.isDue(node, this.deps.runtime.clock.nowMs())
     )
   }
 
   private isDue(node: number, nowMs: number): boolean {
-    const { tree } = this.parts.database
+    const { tree } = this.deps.database
     if (tree.nodes.getInt(node, NodeField.CHILD_COUNT) !== 0) return false
     if (tree.containers.has(node)) return this.isContainerDue(node, nowMs)
     const ageMs = nowMs - tree.nodes.getNumber(node, NodeField.MTIME)
@@ -206,9 +206,9 @@ export class ContainerReaper {
   }
 
   private isContainerDue(node: number, nowMs: number): boolean {
-    const { nodes } = this.parts.database.tree
+    const { nodes } = this.deps.database.tree
     if (nodes.getInt(node, NodeField.PERSISTED_CVERSION) > 0) return true
-    const neverUsedIntervalMs = this.parts.config.containerMaxNeverUsedIntervalMs
+    const neverUsedIntervalMs = this.deps.config.containerMaxNeverUsedIntervalMs
     return neverUsedIntervalMs !== 0 && nowMs - nodes.getNumber(node, NodeField.MTIME) > neverUsedIntervalMs
   }
 }

@@ -53,7 +53,7 @@ export interface ForwardedRequest extends SentRequest, UnansweredRequest {
   /** The body of the reply to a sync, or to a refused write, which is queued with the syncs. Null for other writes. */
   echo: Uint8Array | null
   /** The parts of an answered multi that the leader has logged with another type, or null. */
-  askedParts: readonly AskedPart[] | null
+  requestedOps: readonly AskedPart[] | null
 }
 
 type RequestFacts = Pick<RequestCursor, 'sessionId' | 'xid' | 'op' | 'arrivedMs'>
@@ -181,7 +181,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
       recordLength: this.records.end - recordAt,
       largeBytes,
       echo,
-      askedParts: null,
+      requestedOps: null,
       isDoubted: false,
     }
   }
@@ -213,7 +213,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
   takeAnswered(view: DataView, start: number): ForwardedRequest | null {
     const write = this.unanswered.applyWrite(view, start)
     if (write === null) return null
-    if (write.op === Op.multi) write.askedParts = askedPartsOf(this.cursorAt(write).record)
+    if (write.op === Op.multi) write.requestedOps = askedPartsOf(this.cursorAt(write).record)
     return this.unanswered.takeOldest()
   }
 

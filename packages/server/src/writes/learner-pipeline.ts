@@ -37,7 +37,7 @@ export interface PacketFlow {
   throttle(isThrottled: boolean): void
 }
 
-export interface LearnerPipelineParts {
+export interface LearnerPipelineDeps {
   readonly database: Database
   readonly commits: CommitStage
   readonly log: TxnLog
@@ -60,7 +60,7 @@ export interface LearnerPipelineParts {
 }
 
 export class LearnerPipeline {
-  private readonly parts: LearnerPipelineParts
+  private readonly deps: LearnerPipelineDeps
   /** Transactions that are not applied or not logged yet. New ones go into the last batch until it is sealed. */
   private readonly received: ReceivedBatch[] = []
   private isLastSealed = true
@@ -86,16 +86,16 @@ export class LearnerPipeline {
   private onFlushed: (() => void) | null = null
   private onQuiet: (() => void) | null = null
   private readonly inSteps = (applying: Steps): Steps =>
-    this.resumeAfter(applying, this.toApply.batch, this.toApply.index - 1, this.answered, this.parts.times.commitMs())
+    this.resumeAfter(applying, this.toApply.batch, this.toApply.index - 1, this.answered, this.deps.times.commitMs())
 
-  constructor(parts: LearnerPipelineParts) {
-    this.parts = parts
-    this.received.push(parts.unapplied)
-    this.receivedCount = parts.unapplied.count
+  constructor(deps: LearnerPipelineDeps) {
+    this.deps = deps
+    this.received.push(deps.unapplied)
+    this.receivedCount = deps.unapplied.count
     this.toLog.position = this.receivedCount
     this.syncs = new LogSyncs({
-      log: parts.log,
-      metrics: parts.metrics.log,
+      log: deps.log,
+      metrics: deps.metrics.log,
       onSynced: (zxid) => this.synced(zxid),
       onFailure: (error) => this.fail(error),
     })
@@ -107,7 +107,7 @@ export class LearnerPipeline {
   receive(zxid: number, bytes: Uint8Array, start: number, end: number): void {
     if (this.isLastSealed) {
       const batch = this.syncs.takeSpare(this.spares) ?? new ReceivedBatch()
-      batch.receivedMs = this.parts.metrics.slowRequests?.clock.monotonicMs() ?? 0
+      batch.receivedMs = this.deps.metrics.slowRequests?.clock.monotonicMs() ?? 0
       batch.position = this.receivedCount
       this.received.push(batch)
       this.isLastSealed = false
@@ -126,17 +126,17 @@ export class LearnerPipeline {
     this.seal()
     this.append()
     this.throttle()
-    this.parts.times.chunkDone()
+    this.deps.times.chunkDone()
     // A long transaction still needs its batch, and its request is not answered yet. This method runs again when the flow resumes.
-    if (!this.parts.commits.isBusy) {
+    if (!this.deps.commits.isBusy) {
       this.dropDone()
-      this.parts.requests.tellWaiters()
+      this.deps.requests.tellWaiters()
     }
-    this.parts.commits.sendReplies()
+    this.deps.commits.sendReplies()
   }
 
   private throttle(): void {
-    const { flow, log, database } = this.parts
+    const { flow, log, database } = this.deps
     flow.throttle(log.isBacklogged(database.lastTransactionZxid))
   }
 
@@ -144,16 +144,16 @@ export class LearnerPipeline {
     const batch = this.received.at(-1)
     if (batch === undefined || this.isLastSealed) return
     this.isLastSealed = true
-    const { window, isAcknowledging, times } = this.parts
+    const { window, isAcknowledging, times } = this.deps
     for (let i = 0; i < batch.count; i++)
       window.append(batch.zxids[i] as number, batch.entries.bytes, batch.starts[i] as number, batch.ends[i] as number)
     if (isAcknowledging) times.proposed(batch)
-    window.commit(this.parts.database.lastZxid)
+    window.commit(this.deps.database.lastZxid)
   }
 
   private append(): void {
     if (this.hasFailed || this.toLogCount === 0) return
-    const { times, isLogging } = this.parts
+    const { times, isLogging } = this.deps
     if (isLogging) times.log.writing(this.toLogCount)
     while (this.toLogCount > 0) {
       const batch = this.toLog.seek()
@@ -167,24 +167,24 @@ export class LearnerPipeline {
     this.sync()
     if (!isLogging) return
     times.log.written()
-    this.parts.onAppended()
+    this.deps.onAppended()
   }
 
   private appendOf(batch: ReceivedBatch, from: number, to: number): void {
     const firstZxid = batch.zxids[from] as number
     const lastZxid = batch.zxids[to - 1] as number
-    const { flow } = this.parts.metrics
+    const { flow } = this.deps.metrics
     for (let i = from; i < to; i++) {
       const length = (batch.ends[i] as number) - (batch.starts[i] as number)
       flow.loggedBytes += length
       flow.unapplied.entered(length, lastZxid)
     }
     this.syncs.appended(lastZxid, to - from)
-    if (this.parts.isAcknowledging) this.addUnacknowledged(batch, from, to)
-    if (!this.parts.isLogging) return
+    if (this.deps.isAcknowledging) this.addUnacknowledged(batch, from, to)
+    if (!this.deps.isLogging) return
     try {
       const bytes = batch.logBytes(from, to)
-      this.parts.log.append(bytes, bytes.length, firstZxid, lastZxid, to - from, true)
+      this.deps.log.append(bytes, bytes.length, firstZxid, lastZxid, to - from, true)
     } catch (error) {
       this.fail(error)
     }
@@ -202,14 +202,14 @@ export class LearnerPipeline {
   }
 
   private beginSync(): void {
-    this.parts.times.log.syncing()
+    this.deps.times.log.syncing()
     this.syncs.begin()
   }
 
   private synced(zxid: number): void {
-    this.parts.times.log.synced()
+    this.deps.times.log.synced()
     this.sync()
-    if (!this.isStopped) this.parts.onSynced(zxid)
+    if (!this.isStopped) this.deps.onSynced(zxid)
     if (!this.syncs.isBusy) this.becomeIdle()
     this.throttle()
   }
@@ -244,7 +244,7 @@ export class LearnerPipeline {
       take(zxid)
     }
     const end = this.unacknowledgedFrom
-    this.parts.times.acknowledged(unacknowledgedCreatedMs, end - takenCount, end)
+    this.deps.times.acknowledged(unacknowledgedCreatedMs, end - takenCount, end)
     if (end * 2 < unacknowledged.length) return
     unacknowledged.splice(0, end)
     unacknowledgedCreatedMs.splice(0, end)
@@ -255,7 +255,7 @@ export class LearnerPipeline {
 
   /** Applies the next transaction, which must have this zxid. Answers the client if it is connected to this server. */
   apply(zxid: number, nowMs: number): void {
-    const { requests, commits, database, window, flow } = this.parts
+    const { requests, commits, database, window, flow } = this.deps
     const batch = this.nextToApply(zxid)
     const index = this.toApply.index - 1
     const { view } = batch.entries
@@ -287,7 +287,7 @@ export class LearnerPipeline {
    * one turn.
    */
   private yieldToEventLoop(): void {
-    const { flow } = this.parts
+    const { flow } = this.deps
     this.load = 0
     if (!flow.mayPause) return
     flow.pause()
@@ -298,8 +298,8 @@ export class LearnerPipeline {
     // Add the transaction to the window before its steps run. An observer that connects between the steps has missed the
     // broadcast, and gets the transaction from the window.
     this.seal()
-    this.parts.window.commit(zxid)
-    this.parts.flow.pause()
+    this.deps.window.commit(zxid)
+    this.deps.flow.pause()
   }
 
   private *resumeAfter(
@@ -316,11 +316,11 @@ export class LearnerPipeline {
       return
     }
     this.recordApplied(batch, index, request, nowMs)
-    this.parts.flow.resumeSoon()
+    this.deps.flow.resumeSoon()
   }
 
   private recordApplied(batch: ReceivedBatch, index: number, request: ForwardedRequest | null, nowMs: number): void {
-    const { metrics, times } = this.parts
+    const { metrics, times } = this.deps
     times.applied(batch.entries.view, batch.starts[index] as number, request?.arrivedMs ?? null)
     if (request === null) return
     const latencyMs = nowMs - request.arrivedMs
@@ -333,7 +333,7 @@ export class LearnerPipeline {
   /** Skips the next transaction, because the tree already contains it. */
   skip(zxid: number): void {
     this.nextToApply(zxid)
-    if (this.isLastSealed) this.parts.window.commit(zxid)
+    if (this.isLastSealed) this.deps.window.commit(zxid)
   }
 
   /** Passes the next transaction to apply to `read`. */
@@ -406,7 +406,7 @@ export class LearnerPipeline {
   private fail(error: unknown): void {
     if (this.hasFailed) return
     this.hasFailed = true
-    this.parts.onFailure(asError(error))
+    this.deps.onFailure(asError(error))
     if (this.isStopped) this.becomeQuiet()
   }
 }

@@ -4,7 +4,7 @@ import { assert, Ring } from '@tskeeper/protocol/basics'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
 import type { LogMetrics } from '../telemetry/metrics/server-metrics.ts'
 
-export interface LogSyncsParts {
+export interface LogSyncSchedulerDeps {
   readonly log: TxnLog
   readonly metrics: LogMetrics
   /** Called when a background sync has made the log durable up to this zxid. */
@@ -21,15 +21,15 @@ export class LogSyncs {
   appendedZxid = -1
   /** The last zxid that is durable. Never above `appendedZxid`. */
   syncedZxid = -1
-  private readonly parts: LogSyncsParts
+  private readonly deps: LogSyncSchedulerDeps
   /** The number of appended transactions that no sync covers yet. */
   private waitingCount = 0
   /** The syncs in progress, oldest first. */
   private readonly underWay = new Ring<{ readonly zxid: number; readonly count: number }>()
   private readonly ended = (error: Error | null): void => this.end(error)
 
-  constructor(parts: LogSyncsParts) {
-    this.parts = parts
+  constructor(deps: LogSyncSchedulerDeps) {
+    this.deps = deps
   }
 
   get isBusy(): boolean {
@@ -43,7 +43,7 @@ export class LogSyncs {
 
   /** Takes an empty batch whose buffer is free. A quorum can commit a batch before this server has written it. */
   takeSpare<Batch extends { readonly entries: { readonly bytes: Uint8Array } }>(spares: Batch[]): Batch | undefined {
-    const index = spares.findLastIndex(({ entries }) => !this.parts.log.borrows(entries.bytes))
+    const index = spares.findLastIndex(({ entries }) => !this.deps.log.borrows(entries.bytes))
     if (index === spares.length - 1) return spares.pop()
     return index < 0 ? undefined : spares.splice(index, 1)[0]
   }
@@ -53,7 +53,7 @@ export class LogSyncs {
     const count = this.waitingCount + extraCount
     const before = this.underWay.peek()
     if (before === null) return count > 0
-    return count >= before.count && this.parts.log.maySync
+    return count >= before.count && this.deps.log.maySync
   }
 
   /** Begins a background sync of the whole log. */
@@ -61,18 +61,18 @@ export class LogSyncs {
     this.underWay.push({ zxid: this.appendedZxid, count: this.waitingCount })
     this.waitingCount = 0
     try {
-      this.parts.log.sync(this.ended)
+      this.deps.log.sync(this.ended)
     } catch (error) {
-      this.parts.onFailure(error)
+      this.deps.onFailure(error)
     }
   }
 
   /** Syncs the whole log with a blocking call, unless that could be slow. Returns true if it did; `onSynced` is not called. */
   syncIfQuick(): boolean {
     try {
-      if (!this.parts.log.syncIfQuick()) return false
+      if (!this.deps.log.syncIfQuick()) return false
     } catch (error) {
-      this.parts.onFailure(error)
+      this.deps.onFailure(error)
       return false
     }
     this.waitingCount = 0
@@ -83,18 +83,18 @@ export class LogSyncs {
   /** The log reports syncs in the order in which they began. */
   private end(error: Error | null): void {
     if (error !== null) {
-      this.parts.onFailure(error)
+      this.deps.onFailure(error)
       return
     }
     const sync = this.underWay.shift()
     assert(sync !== null, 'the log must report each sync only once')
     this.reach(sync.zxid)
-    this.parts.onSynced(sync.zxid)
+    this.deps.onSynced(sync.zxid)
   }
 
   private reach(zxid: number): void {
     this.syncedZxid = zxid
-    this.parts.metrics.slowSyncs = this.parts.log.slowSyncCount
+    this.deps.metrics.slowSyncs = this.deps.log.slowSyncCount
   }
 }
 

@@ -45,7 +45,7 @@ const WINDOW_FREE_SHARE = 1 / 3
 /** A write in flight has copies for its resending, in its batch, in the window and in the buffers of links. */
 const WRITE_COPIES = 4
 
-export interface MemoryGuardParts {
+export interface MemoryGuardDeps {
   /** Without a meter, nothing is refused. */
   readonly meter: MemoryMeter | undefined
   /** 0 means the system's limit. A negative value disables the guard. */
@@ -63,7 +63,7 @@ interface Level extends MemoryReading {
 
 export class MemoryGuard implements MemoryRoom, RequestMemory {
   shortage = ''
-  private readonly parts: MemoryGuardParts
+  private readonly deps: MemoryGuardDeps
   /** For each kind of use, the bytes that may be allocated before the next measurement. */
   private dataCredit: number
   private spareCredit: number
@@ -85,9 +85,9 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
   /** The connections that hold buffers or watches, oldest first. */
   private readonly holders = new Set<MemoryHolder>()
 
-  constructor(parts: MemoryGuardParts) {
-    this.parts = parts
-    const credit = parts.meter === undefined || parts.limitBytes < 0 ? Number.POSITIVE_INFINITY : 0
+  constructor(deps: MemoryGuardDeps) {
+    this.deps = deps
+    const credit = deps.meter === undefined || deps.limitBytes < 0 ? Number.POSITIVE_INFINITY : 0
     this.dataCredit = credit
     this.spareCredit = credit
     this.bufferCredit = credit
@@ -109,7 +109,7 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
 
   /** The sizes of ACLs are summed instead of measured, because a heap measurement would include garbage. */
   takeAcl(bytes: number, heldBytes: number): boolean {
-    const { meter, limitBytes, logger, metrics } = this.parts
+    const { meter, limitBytes, logger, metrics } = this.deps
     if (limitBytes < 0) return true
     // Preparing and applying an ACL leaves garbage copies of it.
     this.dropped(bytes)
@@ -126,14 +126,14 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
   }
 
   private lookForData(): boolean {
-    const nowMs = this.parts.clock.monotonicMs()
+    const nowMs = this.deps.clock.monotonicMs()
     if (!this.isFull || nowMs - this.lookedMs >= LOOK_AGAIN_MS) {
       this.lookedMs = nowMs
       const room = this.measure(({ freeBytes }) => freeBytes, 1)
       this.dataCredit = Math.min(CREDIT_MAX, room.bytes)
       this.become(room.bytes <= 0, room.level)
     }
-    if (this.isFull) this.parts.metrics.outOfMemory++
+    if (this.isFull) this.deps.metrics.outOfMemory++
     return !this.isFull
   }
 
@@ -141,7 +141,7 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
     if (isFull === this.isFull) return
     this.isFull = isFull
     this.allowance = ALLOWANCE_BYTES
-    const { logger } = this.parts
+    const { logger } = this.deps
     if (isFull)
       logger.error(
         `The server refuses new data, since its memory is nearly used up: ${useOf(level)}. Delete znodes, or give it more memory`,
@@ -151,7 +151,7 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
 
   /** The bytes that the window of recent transactions may have, if it now has `heldBytes`. */
   windowRoom(heldBytes: number): number {
-    if (this.parts.meter === undefined || this.parts.limitBytes < 0) return Number.POSITIVE_INFINITY
+    if (this.deps.meter === undefined || this.deps.limitBytes < 0) return Number.POSITIVE_INFINITY
     const { level } = this.measure(({ freeBytes }) => freeBytes, MARGIN_BYTES)
     const bytes = (level.freeBytes - (level.mappedBytes ?? 0) + heldBytes) * WINDOW_FREE_SHARE
     return Math.max(level.limitBytes * WINDOW_SHARE_MIN, Math.min(level.limitBytes * WINDOW_SHARE_MAX, bytes))
@@ -168,7 +168,7 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
     this.garbageBytes += bytes
     this.spareCredit -= bytes
     if (this.spareCredit >= 0 || totalBytes <= REQUEST_BYTES_MIN) return true
-    const heapRoom = (): number => this.parts.meter?.heapRoomBytes?.() ?? Number.POSITIVE_INFINITY
+    const heapRoom = (): number => this.deps.meter?.heapRoomBytes?.() ?? Number.POSITIVE_INFINITY
     const room = this.measure((level) => Math.min(spareOf(level), heapRoom()), bytes)
     this.spareCredit = Math.min(CREDIT_MAX, room.bytes - bytes)
     if (this.spareCredit >= 0) return true
@@ -177,7 +177,7 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
   }
 
   refused(what: string): void {
-    this.parts.logger.warn(`The server has no memory for ${what}: ${this.shortage}`)
+    this.deps.logger.warn(`The server has no memory for ${what}: ${this.shortage}`)
   }
 
   dropped(bytes: number): void {
@@ -206,7 +206,7 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
     this.shortage = useOf(room.level)
     // Refuse while the memory of the last closed connection is not yet free. Otherwise a burst of new connections would allocate
     // memory faster than closing old ones frees it.
-    if (spareOf(room.level) < 0 && this.parts.clock.monotonicMs() - this.closedMs < FREED_AFTER_MS) return false
+    if (spareOf(room.level) < 0 && this.deps.clock.monotonicMs() - this.closedMs < FREED_AFTER_MS) return false
     this.bufferCredit = CREDIT_MAX
     if (heldBytes <= room.bytes) return true
     // Refuse the asking connection if its buffers would not fit even after closing all others.
@@ -245,7 +245,7 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
   }
 
   private close(holder: MemoryHolder, bytes: number, what: string): void {
-    this.closedMs = this.parts.clock.monotonicMs()
+    this.closedMs = this.deps.clock.monotonicMs()
     this.release(holder)
     this.dropped(bytes)
     holder.refuse(`its ${what} take ${Math.ceil(bytes / 1024)} KiB, and the server is short of memory: ${this.shortage}`)
@@ -262,14 +262,14 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
     const isShort = roomOf(level) < neededBytes || spareOf(level) < 0
     if (isShort && this.garbageBytes >= level.reserveBytes / 4) {
       this.garbageBytes = 0
-      this.parts.meter?.collect?.()
+      this.deps.meter?.collect?.()
       level = this.read()
     }
     return { bytes: roomOf(level), level }
   }
 
   private read(): Level {
-    const { limitBytes, meter } = this.parts
+    const { limitBytes, meter } = this.deps
     assert(meter !== undefined, 'measuring the memory requires a meter')
     const reading = meter.read(limitBytes === 0 ? null : limitBytes)
     const reserveBytes = reserveOf(reading.limitBytes)

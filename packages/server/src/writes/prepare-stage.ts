@@ -24,9 +24,9 @@ import type { SessionFacts } from './write-path.ts'
 import { type LongPreparation, type WaitingWrite, WriteQueue } from './write-queue.ts'
 
 /** The smallest size of one part of a multi: a header, a one-byte path and a version. */
-const PART_BYTES_MIN = 18
+const OP_BYTES_MIN = 18
 
-export interface PrepareStageParts {
+export interface PrepareStageDeps {
   readonly preparer: Preparer
   readonly clock: Clock
   readonly scheduler: Scheduler
@@ -46,15 +46,15 @@ export class PrepareStage {
   readonly queue: WriteQueue
   /** The size of the next submitted write if it counts as a large request, or else 0. */
   nextLargeBytes = 0
-  private readonly parts: PrepareStageParts
+  private readonly deps: PrepareStageDeps
   private readonly preparer: Preparer
   private readonly tree: DataTree
 
-  constructor(parts: PrepareStageParts) {
-    this.parts = parts
-    this.preparer = parts.preparer
-    this.tree = parts.preparer.view.tree
-    this.queue = new WriteQueue(parts.preparer, parts.scheduler, parts.loadMax)
+  constructor(deps: PrepareStageDeps) {
+    this.deps = deps
+    this.preparer = deps.preparer
+    this.tree = deps.preparer.view.tree
+    this.queue = new WriteQueue(deps.preparer, deps.scheduler, deps.loadMax)
   }
 
   /** The size in bytes of the large requests that are in the current batch or in the queue. */
@@ -66,13 +66,13 @@ export class PrepareStage {
 
   /** Prepares or queues a client's request. `connection` is null for the client of another server. */
   request(connection: ClientConnection | null, request: RequestCursor): void {
-    const isLongMulti = request.op === Op.multi && this.hasManyParts(request)
+    const isLongMulti = request.op === Op.multi && this.hasManyOps(request)
     if (isLongMulti || !this.queue.isOpen) this.requestLater(connection, request.copy(), isLongMulti)
     else this.prepareRequest(connection, request)
   }
 
-  private hasManyParts({ record }: RequestCursor): boolean {
-    return isLong(this.tree, record.remaining() / PART_BYTES_MIN) && isLong(this.tree, estimateMultiParts(record))
+  private hasManyOps({ record }: RequestCursor): boolean {
+    return isLong(this.tree, record.remaining() / OP_BYTES_MIN) && isLong(this.tree, estimateMultiParts(record))
   }
 
   private requestLater(connection: ClientConnection | null, request: RequestCursor, isLongMulti: boolean): void {
@@ -138,8 +138,8 @@ export class PrepareStage {
   private prepareRequest(connection: ClientConnection | null, request: RequestCursor): void {
     const { op, xid } = request
     const { preparer } = this
-    const { clock, metrics } = this.parts
-    if (op === Op.reconfig) this.parts.seal()
+    const { clock, metrics } = this.deps
+    if (op === Op.reconfig) this.deps.seal()
     const { entries, count } = this.gathering
     // Measure only the first write of a batch, because reading the clock costs as much as preparing a write.
     const beganMs = count === 0 ? clock.monotonicMs() : 0
@@ -147,13 +147,13 @@ export class PrepareStage {
     preparer.prepare(op, request, xid, request.timeMs, request.record, entries)
     if (count === 0) metrics.prep.processTimeMs.record(clock.monotonicMs() - beganMs)
     this.add(connection, request, start, false)
-    if (op === Op.multi && connection !== null) this.noteAskedParts()
+    if (op === Op.multi && connection !== null) this.recordRequestedOps()
     else if (op === Op.reconfig) this.sealReconfig()
   }
 
   private sealReconfig(): void {
     this.gathering.config = this.preparer.proposedConfig
-    this.parts.seal()
+    this.deps.seal()
   }
 
   /**
@@ -161,23 +161,23 @@ export class PrepareStage {
    * steps.
    */
   private *prepareLongMulti(connection: ClientConnection | null, request: RequestCursor): Steps {
-    const { clock, metrics } = this.parts
+    const { clock, metrics } = this.deps
     const { entries } = this.gathering
     const beganMs = clock.monotonicMs()
     const start = beginEntry(entries)
     yield* this.preparer.prepareMultiInSteps(request, request.xid, request.timeMs, request.record, entries)
     metrics.prep.processTimeMs.record(clock.monotonicMs() - beganMs)
     this.add(connection, request, start, true)
-    if (connection !== null) this.noteAskedParts()
+    if (connection !== null) this.recordRequestedOps()
   }
 
-  private noteAskedParts(): void {
-    const parts = this.preparer.askedParts
-    if (parts !== null) this.gathering.noteAskedParts(parts)
+  private recordRequestedOps(): void {
+    const ops = this.preparer.askedParts
+    if (ops !== null) this.gathering.recordRequestedOps(ops)
   }
 
   private *prepareSessionEnd(connection: ClientConnection | null, facts: WriteFacts, timeMs: number, isLongEnd: boolean): Steps {
-    const { clock, metrics } = this.parts
+    const { clock, metrics } = this.deps
     const { entries } = this.gathering
     const beganMs = clock.monotonicMs()
     const start = beginEntry(entries)
@@ -205,10 +205,10 @@ export class PrepareStage {
     queue.load += load
     gathering.largeRequestBytes += this.nextLargeBytes + queue.firstLargeBytes
     this.nextLargeBytes = 0
-    this.parts.metrics.prep.requestsQueued++
-    const { flow } = this.parts.metrics
+    this.deps.metrics.prep.requestsQueued++
+    const { flow } = this.deps.metrics
     flow.preparedBytes += entries.position - start
     flow.unapplied.entered(entries.position - start, preparer.lastZxid)
-    this.parts.onAdded()
+    this.deps.onAdded()
   }
 }

@@ -31,7 +31,7 @@ import type { SessionFacts, WritePath } from './write-path.ts'
 /** The maximum number of empty batches that are kept for reuse. */
 const SPARES_MAX = 8
 
-export interface ProposingPipelineParts {
+export interface ProposingPipelineDeps {
   readonly database: Database
   readonly preparer: Preparer
   readonly commits: CommitStage
@@ -49,7 +49,7 @@ export interface ProposingPipelineParts {
 }
 
 export class ProposingPipeline implements WritePath {
-  private readonly parts: ProposingPipelineParts
+  private readonly deps: ProposingPipelineDeps
   private readonly replication: Replication
   private readonly prepare: PrepareStage
   /** Complete batches that wait to be proposed. A reconfiguration has a batch of its own. */
@@ -81,26 +81,26 @@ export class ProposingPipeline implements WritePath {
   }
   private readonly inSteps = (applying: Steps): Steps => this.resumeAfter(applying)
 
-  constructor(parts: ProposingPipelineParts) {
-    this.parts = parts
-    this.replication = parts.replication
-    this.appliedZxid = parts.preparer.lastZxid
+  constructor(deps: ProposingPipelineDeps) {
+    this.deps = deps
+    this.replication = deps.replication
+    this.appliedZxid = deps.preparer.lastZxid
     this.committedZxid = this.appliedZxid
     this.proposedZxid = this.appliedZxid
     this.prepare = new PrepareStage({
-      ...parts,
-      scheduler: Scheduler.of(parts),
-      loadMax: parts.commits.loadMax,
+      ...deps,
+      scheduler: Scheduler.of(deps),
+      loadMax: deps.commits.loadMax,
       onAdded: () => this.scheduleFlush(),
       seal: () => this.seal(),
     })
     this.syncs = new LogSyncs({
-      log: parts.log,
-      metrics: parts.metrics.log,
+      log: deps.log,
+      metrics: deps.metrics.log,
       onSynced: (zxid) => this.synced(zxid),
       onFailure: (error) => this.fail(error),
     })
-    this.times = new ProposalTimes(parts.metrics, parts.clock, !parts.replication.isAlone)
+    this.times = new ProposalTimes(deps.metrics, deps.clock, !deps.replication.isAlone)
   }
 
   /** The zxid that the last submitted write has, or will have. */
@@ -132,7 +132,7 @@ export class ProposingPipeline implements WritePath {
   }
 
   *outstanding(): Generator<OutstandingRequestView> {
-    const nowMs = this.parts.clock.monotonicMs()
+    const nowMs = this.deps.clock.monotonicMs()
     for (const batch of [...this.proposed, ...this.sealed, this.prepare.gathering]) yield* outstandingOf(batch, nowMs)
     yield* this.prepare.queue.outstanding(nowMs)
   }
@@ -178,7 +178,7 @@ export class ProposingPipeline implements WritePath {
 
   /** Logs another createSession, which records that a client has resumed the session. */
   submitResumption(session: SessionFacts): void {
-    const { clock } = this.parts
+    const { clock } = this.deps
     if (this.mayPrepare()) this.prepare.createSession(null, session, RESUMPTION_CXID, clock.nowMs(), clock.monotonicMs())
   }
 
@@ -190,7 +190,7 @@ export class ProposingPipeline implements WritePath {
 
   /** A handover must not wait for this server's disk, and has a bounded number of writes left. */
   private throttle(): void {
-    this.prepare.queue.throttle(this.pauseCount > 0 || (!this.isClosed && this.parts.log.isBacklogged(this.committedZxid)))
+    this.prepare.queue.throttle(this.pauseCount > 0 || (!this.isClosed && this.deps.log.isBacklogged(this.committedZxid)))
   }
 
   /** Prepares no write until the returned function is called. */
@@ -241,7 +241,7 @@ export class ProposingPipeline implements WritePath {
   private scheduleFlush(): void {
     if (this.isFlushScheduled || !this.mayFlush()) return
     this.isFlushScheduled = true
-    this.parts.timers.soon(this.flushSoon)
+    this.deps.timers.soon(this.flushSoon)
   }
 
   private mayFlush(): boolean {
@@ -273,26 +273,26 @@ export class ProposingPipeline implements WritePath {
     if (!isSynced) this.sync()
     if (this.hasFailed) return
     times.logged(batch)
-    this.parts.onAppended()
+    this.deps.onAppended()
     if (isSynced) this.synced(batch.lastZxid)
   }
 
   /** Returns false if the log has failed. */
   private append({ entries, firstZxid, lastZxid, count }: WriteBatch): boolean {
     try {
-      this.parts.log.append(entries.bytes, entries.position, firstZxid, lastZxid, count, true)
+      this.deps.log.append(entries.bytes, entries.position, firstZxid, lastZxid, count, true)
     } catch (error) {
       this.fail(error)
       return false
     }
-    this.parts.metrics.flow.loggedBytes += entries.position
+    this.deps.metrics.flow.loggedBytes += entries.position
     this.syncs.appended(lastZxid, count)
     return true
   }
 
   /** True if the server has nothing to do but wait for this batch's sync. */
   private isLone(batch: WriteBatch): boolean {
-    return this.loneWrites.isLone(batch.count, this.parts.metrics.connections.packetsReceived) && this.proposed.length === 1
+    return this.loneWrites.isLone(batch.count, this.deps.metrics.connections.packetsReceived) && this.proposed.length === 1
   }
 
   private sync(): void {
@@ -300,7 +300,7 @@ export class ProposingPipeline implements WritePath {
   }
 
   private synced(zxid: number): void {
-    const nowMs = this.parts.clock.monotonicMs()
+    const nowMs = this.deps.clock.monotonicMs()
     this.times.synced(this.proposed, zxid, nowMs)
     // The disk works on the next batch while the server applies this one.
     if (this.replication.isAlone) this.flush(false)
@@ -313,7 +313,7 @@ export class ProposingPipeline implements WritePath {
   // --- committing ------------------------------------------------------------------------------
 
   /** Applies and answers all transactions up to `zxid`, which a quorum has synced. */
-  commit(zxid: number, nowMs: number = this.parts.clock.monotonicMs()): void {
+  commit(zxid: number, nowMs: number = this.deps.clock.monotonicMs()): void {
     assert(this.committedZxid < zxid && zxid <= this.proposedZxid, 'commits must follow the order of the proposals')
     this.committedZxid = zxid
     this.committedMs = nowMs
@@ -322,7 +322,7 @@ export class ProposingPipeline implements WritePath {
   }
 
   private applyCommitted(): void {
-    const { preparer, onCommitted } = this.parts
+    const { preparer, onCommitted } = this.deps
     let beganMs = this.committedMs
     for (let batch = this.proposed[0]; batch !== undefined; batch = this.proposed[0]) {
       if (!this.applyOf(batch)) return
@@ -342,7 +342,7 @@ export class ProposingPipeline implements WritePath {
 
   /** Applies the committed transactions of the batch. Returns false if one is applied in steps; `resumeAfter` then continues. */
   private applyOf(batch: WriteBatch): boolean {
-    const { commits, preparer } = this.parts
+    const { commits, preparer } = this.deps
     const { transaction } = this
     const lastZxid = Math.min(batch.lastZxid, this.committedZxid)
     // Steps are safe only while no other write is being prepared against the tree.
@@ -359,7 +359,7 @@ export class ProposingPipeline implements WritePath {
   }
 
   private *resumeAfter(applying: Steps): Steps {
-    const { database, preparer } = this.parts
+    const { database, preparer } = this.deps
     yield* applying
     while (preparer.view.applied(database.appliedZxid, changesPerStep(database.tree))) yield
     this.appliedZxid++
@@ -384,7 +384,7 @@ export class ProposingPipeline implements WritePath {
     this.appliedWaiters.clear()
     this.finishSteps()
     this.whenIdle(() => {
-      this.parts.preparer.view.applied(Number.POSITIVE_INFINITY)
+      this.deps.preparer.view.applied(Number.POSITIVE_INFINITY)
       done(this.unapplied())
     })
   }
@@ -398,7 +398,7 @@ export class ProposingPipeline implements WritePath {
 
   private finishSteps(): void {
     this.prepare.queue.stop()
-    this.parts.commits.finishSteps()
+    this.deps.commits.finishSteps()
   }
 
   private reportIdle(): void {
@@ -422,7 +422,7 @@ export class ProposingPipeline implements WritePath {
   private fail(error: unknown): void {
     this.hasFailed = true
     this.prepare.queue.stop()
-    this.parts.onFailure(asError(error))
+    this.deps.onFailure(asError(error))
     this.reportIdle()
   }
 }

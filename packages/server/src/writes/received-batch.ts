@@ -3,7 +3,7 @@ import { beginEntry, ENTRY_PREFIX_SIZE, endEntry } from '@tskeeper/storage/log/t
 import type { CommittedTransaction } from './commit-stage.ts'
 
 /** The facts about a transaction that only the member with the client's request knows. */
-type RequestDetails = Pick<CommittedTransaction, 'connection' | 'op' | 'xid' | 'arrivedMs' | 'askedParts'>
+type RequestDetails = Pick<CommittedTransaction, 'connection' | 'op' | 'xid' | 'arrivedMs' | 'requestedOps'>
 
 /** Transactions, encoded as log entries: those from one chunk of the leader's packets, or the unapplied end of the log. */
 export class ReceivedBatch {
@@ -54,7 +54,7 @@ export class ReceivedBatch {
     transaction.op = request?.op ?? Op.error
     transaction.xid = request?.xid ?? 0
     transaction.arrivedMs = request?.arrivedMs ?? 0
-    transaction.askedParts = request?.askedParts ?? null
+    transaction.requestedOps = request?.requestedOps ?? null
     return transaction
   }
 

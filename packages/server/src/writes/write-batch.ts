@@ -29,7 +29,7 @@ export class WriteBatch {
   readonly hints: ChangeHints = new ChangeHints()
   readonly hintEnds: number[] = []
   /** The `AskedPart`s of each multi, by its index in the batch. Has entries only for multis from local clients that have any. */
-  private readonly askedParts = new Map<number, readonly AskedPart[]>()
+  private readonly requestedOps = new Map<number, readonly AskedPart[]>()
   firstZxid = 0
   lastZxid = 0
   /** The monotonic time at which the batch was proposed. */
@@ -70,8 +70,8 @@ export class WriteBatch {
   }
 
   /** Records these parts for the multi that was added last. */
-  noteAskedParts(parts: readonly AskedPart[]): void {
-    this.askedParts.set(this.count - 1, parts)
+  recordRequestedOps(requested: readonly AskedPart[]): void {
+    this.requestedOps.set(this.count - 1, requested)
   }
 
   /** Fills in `transaction` with the write that has this zxid. */
@@ -90,7 +90,7 @@ export class WriteBatch {
     transaction.op = op
     transaction.xid = this.xids[index] as number
     transaction.arrivedMs = this.arrivedMs[index] as number
-    transaction.askedParts = op === Op.multi ? (this.askedParts.get(index) ?? null) : null
+    transaction.requestedOps = op === Op.multi ? (this.requestedOps.get(index) ?? null) : null
   }
 
   clear(): void {
@@ -99,7 +99,7 @@ export class WriteBatch {
     this.syncedMs = -1
     this.hints.clear()
     // `Map.clear` allocates a new table even if the map is empty.
-    if (this.askedParts.size > 0) this.askedParts.clear()
+    if (this.requestedOps.size > 0) this.requestedOps.clear()
     this.largeRequestBytes = 0
     this.load = 0
     this.isExclusive = false

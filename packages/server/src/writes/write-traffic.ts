@@ -8,31 +8,31 @@ import type { NamespaceTraffic } from '../telemetry/metrics/namespace-traffic.ts
  */
 export function recordWriteTraffic(traffic: NamespaceTraffic, type: number, view: DataView, start: number): void {
   const at = start + TXN_HEADER_SIZE
-  if (type === Op.multi) recordParts(traffic, view, at + 4, view.getInt32(at))
-  else recordPart(traffic, type, view, at)
+  if (type === Op.multi) recordOps(traffic, view, at + 4, view.getInt32(at))
+  else recordOp(traffic, type, view, at)
 }
 
 /** Like `recordWriteTraffic`, for a long multi at the start of `view`. Counts `step` parts in each step. */
 export function* recordMultiTraffic(traffic: NamespaceTraffic, view: DataView, step: number): Steps {
   let at = TXN_HEADER_SIZE + 4
   for (let left = view.getInt32(TXN_HEADER_SIZE); left > 0; left -= step) {
-    at = recordParts(traffic, view, at, Math.min(left, step))
+    at = recordOps(traffic, view, at, Math.min(left, step))
     yield
   }
 }
 
 /** Each part is an int type and a buffer with its record. Returns the position after the last counted part. */
-function recordParts(traffic: NamespaceTraffic, view: DataView, start: number, count: number): number {
+function recordOps(traffic: NamespaceTraffic, view: DataView, start: number, count: number): number {
   let at = start
   for (let i = 0; i < count; i++) {
-    recordPart(traffic, view.getInt32(at), view, at + 8)
+    recordOp(traffic, view.getInt32(at), view, at + 8)
     at += 8 + Math.max(view.getInt32(at + 4), 0)
   }
   return at
 }
 
 // The record begins with the path. Creates and setData continue with the data.
-function recordPart(traffic: NamespaceTraffic, type: number, view: DataView, at: number): void {
+function recordOp(traffic: NamespaceTraffic, type: number, view: DataView, at: number): void {
   switch (type) {
     case Op.setData:
     case Op.create:

@@ -175,7 +175,7 @@ function storeOn(disk: MemoryDisk) {
     due = action
     return { cancel() {} }
   }
-  const parts = {
+  const deps = {
     disk,
     logger: new RecordingLogger(),
     configPath: PATH,
@@ -187,9 +187,9 @@ function storeOn(disk: MemoryDisk) {
     onFailure: (error: Error) => expect.unreachable(error.message),
   }
   const { lastSeenMembership, dynamicConfigFile } = loadOn(disk)
-  const store = new MembershipStore(parts, membersOf(disk), lastSeenMembership)
+  const store = new MembershipStore(deps, membersOf(disk), lastSeenMembership)
   store.start(dynamicConfigFile === null)
-  return { store, sideJobs, logger: parts.logger, retry: () => due() }
+  return { store, sideJobs, logger: deps.logger, retry: () => due() }
 }
 
 function unwritable(code = 'ENOSPC') {

@@ -25,12 +25,12 @@ function countRequest(xid: number): Uint8Array {
   return out.toBytes()
 }
 
-function multiRequest(xid: number, partCount: number, data: Uint8Array | null = null): Uint8Array {
+function multiRequest(xid: number, opCount: number, data: Uint8Array | null = null): Uint8Array {
   const out = new ByteWriter()
   out.writeBytes(bareRequest(xid, Op.multi))
   writeMultiRequest(
     out,
-    upTo(partCount).map(() => ({ op: Op.setData, request: { path: '/a', data, version: -1 } })),
+    upTo(opCount).map(() => ({ op: Op.setData, request: { path: '/a', data, version: -1 } })),
   )
   return out.toBytes()
 }

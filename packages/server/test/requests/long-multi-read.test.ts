@@ -116,11 +116,11 @@ test.each([
   const writer = new Writer(server, random)
   writer.client.send(...['', '/zookeeper_limits', '/zookeeper_stats'].map((name) => createRequest(1, QUOTA + name)))
   for (let round = 0; round < 150; round++) {
-    const parts = Array.from({ length: 40 }, () => ({
+    const ops = Array.from({ length: 40 }, () => ({
       op: writer.pick([Op.getData, Op.getChildren]),
       request: { path: writer.pick(PATHS), watch: false },
     }))
-    const multiRead = request(Op.multiRead, (out) => writeMultiRequest(out, parts))
+    const multiRead = request(Op.multiRead, (out) => writeMultiRequest(out, ops))
     server.settle()
     tree.sliceNodes = 8192
     reader.send(multiRead)
@@ -144,8 +144,8 @@ test('a multiRead whose client has disconnected adds no work to later writes', a
   const early = vi.spyOn(LongMultiRead.prototype, 'beforeChange')
   const server = await VirtualServer.startSliced()
   const [reader, writer] = [server.connect(), server.connect()]
-  const parts = LEAVES.map((path) => ({ op: Op.getData, request: { path, watch: false } }))
-  reader.send(request(Op.multiRead, (out) => writeMultiRequest(out, parts)))
+  const ops = LEAVES.map((path) => ({ op: Op.getData, request: { path, watch: false } }))
+  reader.send(request(Op.multiRead, (out) => writeMultiRequest(out, ops)))
   reader.cut()
   server.settle()
   writer.send(createRequest(1, '/a'))
@@ -154,8 +154,8 @@ test('a multiRead whose client has disconnected adds no work to later writes', a
   await server.stop()
 })
 
-function multiReadOf(parts: readonly (readonly [number, string])[]): Uint8Array {
-  const reads = parts.map(([op, path]) => ({ op, request: { path, watch: false } }))
+function multiReadOf(ops: readonly (readonly [number, string])[]): Uint8Array {
+  const reads = ops.map(([op, path]) => ({ op, request: { path, watch: false } }))
   return request(Op.multiRead, (out) => writeMultiRequest(out, reads as Parameters<typeof writeMultiRequest>[1]))
 }
 
@@ -184,13 +184,13 @@ test.each(['start', 'startSliced'] as const)(
     const create = (path: string, size: number): Uint8Array =>
       request(Op.create, (out) => writeCreateRequest(out, { path, data: new Uint8Array(size), acl: OPEN_ACL, flags: 0 }))
     errorsOf(server, client, create('/a', 10), ...Array.from({ length: 10 }, (_, index) => create(`/a/n${index}`, index)))
-    const parts = [
+    const ops = [
       [Op.getChildren, '/a'],
       [Op.getData, '/missing'],
       [Op.getData, '/a'],
       [Op.getChildren, '/a/n0'],
     ] as const
-    const requests = ['/a/n0', '/a/n1', '/a/n0'].map((path) => multiReadOf([...parts, [Op.getData, path]]))
+    const requests = ['/a/n0', '/a/n1', '/a/n0'].map((path) => multiReadOf([...ops, [Op.getData, path]]))
     expect(errorsOf(server, client, ...requests)).toEqual([0, -8, 0])
     await server.stop()
   },

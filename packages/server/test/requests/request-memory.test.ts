@@ -62,8 +62,8 @@ function pathRequest(op: number, path: string, isWatched = false): Uint8Array {
 }
 
 function multiRead(megabytes: number): Uint8Array {
-  const parts = Array.from({ length: megabytes }, () => ({ op: Op.getData, request: { path: '/big', watch: false } }))
-  return request(Op.multiRead, (out) => writeMultiRequest(out, parts))
+  const ops = Array.from({ length: megabytes }, () => ({ op: Op.getData, request: { path: '/big', watch: false } }))
+  return request(Op.multiRead, (out) => writeMultiRequest(out, ops))
 }
 
 function create(path: string, data: Uint8Array | null, flags: number = CreateMode.persistent): void {

@@ -79,9 +79,9 @@ class Life {
   }
 
   async restart(settings: Readonly<Record<string, string>> = {}): Promise<Replica> {
-    const parts = { logger: new RecordingLogger(), metrics: new ServerMetrics(), timers: this.timers, clock: this.clock }
+    const deps = { logger: new RecordingLogger(), metrics: new ServerMetrics(), timers: this.timers, clock: this.clock }
     this.replica?.stop()
-    this.replica = (await openReplica(this.disk, true, { ...ARCHIVE, ...settings }, parts)).replica
+    this.replica = (await openReplica(this.disk, true, { ...ARCHIVE, ...settings }, deps)).replica
     return this.replica
   }
 

@@ -129,8 +129,8 @@ test('a restored backup replaces the old files, which are set aside, including a
   putLog(disk, 1, 5)
   putSnapshot(disk, 5)
   const timers = new ManualTimers()
-  const parts = { logger: new RecordingLogger(), metrics: new ServerMetrics(), timers }
-  const { replica } = await open(disk, true, {}, parts)
+  const deps = { logger: new RecordingLogger(), metrics: new ServerMetrics(), timers }
+  const { replica } = await open(disk, true, {}, deps)
   const { database } = replica.newDatabaseToRestore()
   database.createReservedNodes()
   const moments: MemoryDisk[] = []
@@ -141,7 +141,7 @@ test('a restored backup replaces the old files, which are set aside, including a
   disk.onChange = () => {}
   expect(files(disk)).toEqual(['snapshot.5'])
   expect(setAside(disk)).toEqual({ word: 'restore', names: ['log.1', 'snapshot.0', 'snapshot.5'] })
-  expect(parts.logger.text('warn')).toMatch(
+  expect(deps.logger.text('warn')).toMatch(
     /Set aside 2 snapshots and 1 transaction log up to zxid 0x5, because an operator restored a backup/,
   )
   replica.close()
@@ -338,11 +338,11 @@ test('digest mismatches during log replay are counted, and the first one is logg
   const replayed = async (digest: bigint): Promise<[count: number, warnings: number]> => {
     const disk = emptyDisk()
     putLog(disk, 1, 3, digest)
-    const parts = { logger: new RecordingLogger(), metrics: new ServerMetrics() }
-    await open(disk, false, { 'snapshot.trust.empty': 'true' }, parts)
+    const deps = { logger: new RecordingLogger(), metrics: new ServerMetrics() }
+    await open(disk, false, { 'snapshot.trust.empty': 'true' }, deps)
     return [
-      parts.metrics.failures.digestMismatches,
-      parts.logger.lines.filter((line) => line.includes('0x1 has a digest mismatch')).length,
+      deps.metrics.failures.digestMismatches,
+      deps.logger.lines.filter((line) => line.includes('0x1 has a digest mismatch')).length,
     ]
   }
   // First the digest of an empty tree, then a wrong one.

@@ -42,8 +42,7 @@ function request(xid: number, op: number, write: (out: ByteWriter) => void): Uin
   return out.toBytes()
 }
 
-const multi = (xid: number, parts: readonly MultiPart[]): Uint8Array =>
-  request(xid, Op.multi, (out) => writeMultiRequest(out, parts))
+const multi = (xid: number, ops: readonly MultiPart[]): Uint8Array => request(xid, Op.multi, (out) => writeMultiRequest(out, ops))
 const creates = (count: number, flags: CreateMode = CreateMode.persistent): MultiPart[] =>
   Array.from({ length: count }, (_, index) => ({
     op: index === 7 ? Op.create2 : Op.create,
@@ -124,8 +123,8 @@ test('a long multi whose last part fails leaves nothing behind', async () => {
 
 test('a malformed long multi fails without affecting the next write', async () => {
   const writer = await start()
-  const parts = creates(COUNT)
-  writer.send(multi(1, [...parts, { op: Op.getData, request: { path: '/m', watch: false } }]), createRequest(2, '/m/0'))
+  const ops = creates(COUNT)
+  writer.send(multi(1, [...ops, { op: Op.getData, request: { path: '/m', watch: false } }]), createRequest(2, '/m/0'))
   server.settle()
   expect(writer.takeReplies().map(({ err }) => err)).toEqual([ErrorCode.MARSHALLING_ERROR, ErrorCode.OK])
 })

@@ -23,7 +23,7 @@ import { DEFAULT_LIMITS, Scheduler } from '../../src/runtime/scheduler.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import { CommitStage } from '../../src/writes/commit-stage.ts'
 import { ForwardedRequests } from '../../src/writes/forwarded-requests.ts'
-import { applyEndOfLog, LearnerPipeline, type LearnerPipelineParts } from '../../src/writes/learner-pipeline.ts'
+import { applyEndOfLog, LearnerPipeline, type LearnerPipelineDeps } from '../../src/writes/learner-pipeline.ts'
 import { ProposingPipeline } from '../../src/writes/proposing-pipeline.ts'
 import { ReceivedBatch } from '../../src/writes/received-batch.ts'
 import { aloneReplication, type Replication } from '../../src/writes/replication.ts'
@@ -306,8 +306,8 @@ test.each(['leader', 'learner'])('a new %s sets the time before it answers a syn
   if (role === 'leader') applyEndOfLog(unapplied, commits, requests, 1500, () => {})
   else {
     const idle = { window: { commit() {} }, times: { applied() {} }, flow: { mayPause: false } }
-    const parts = { ...idle, database, commits, metrics, requests, unapplied } as unknown as LearnerPipelineParts
-    new LearnerPipeline(parts).apply(EPOCH_START + 1, 1500)
+    const deps = { ...idle, database, commits, metrics, requests, unapplied } as unknown as LearnerPipelineDeps
+    new LearnerPipeline(deps).apply(EPOCH_START + 1, 1500)
   }
 
   expect(answeredMs).toEqual([1500])

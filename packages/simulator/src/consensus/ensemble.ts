@@ -11,8 +11,8 @@ import { World } from '../world/world.ts'
 import { Disk, EMPTY, type Transaction, Transactions } from './history.ts'
 import { check, Ledger } from './ledger.ts'
 import { type Home, Member } from './member.ts'
-import type { EventName, Path, Shared, SyncFailure } from './parts.ts'
 import { addressOf, type Settings } from './settings.ts'
+import type { EventName, Path, Shared, SyncFailure } from './shared-context.ts'
 import type { Packet } from './wire.ts'
 
 /** A `Runtime` must have a disk, although the parts that run here use none. */

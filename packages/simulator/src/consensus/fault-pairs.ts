@@ -3,8 +3,8 @@
 
 import { EVENTUALLY_MS, expectCommit, quickMs } from './ending.ts'
 import type { Ensemble, Server } from './ensemble.ts'
-import type { EventName } from './parts.ts'
 import { type Feature, QUORUM_PORT } from './settings.ts'
+import type { EventName } from './shared-context.ts'
 
 /** With these, a majority of the first voters need not be a quorum. */
 const EXCLUDED: readonly Feature[] = ['groups', 'reconfiguration', 'replacement']

@@ -1,7 +1,7 @@
 import { type Leader, type LearnerLineage, LearnerSync, type SyncKind, type SyncSink } from '@tskeeper/core'
 import { QuorumPacketType } from '@tskeeper/protocol/server'
 import { EMPTY, encode, type Transaction } from './history.ts'
-import type { RoleHost } from './parts.ts'
+import type { RoleHost } from './shared-context.ts'
 import type { Wire } from './wire.ts'
 
 /** Synchronises one learner in small steps, between which the leader commits, evicts and purges. */

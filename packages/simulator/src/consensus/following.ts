@@ -13,7 +13,7 @@ import type { NetworkConnection } from '@tskeeper/server'
 import { Heartbeats, LeaderLivenessCheck, MasterSearch, ProposedConfigs } from '@tskeeper/server/internals'
 import { contains, EMPTY, encode, type Transaction } from './history.ts'
 import { check } from './ledger.ts'
-import type { RoleHost } from './parts.ts'
+import type { RoleHost } from './shared-context.ts'
 import { type Packet, Wire, type WireHost } from './wire.ts'
 
 export class Following implements LearnerEffects, WireHost {

@@ -18,8 +18,8 @@ import { DisloyalVoters, Heartbeats } from '@tskeeper/server/internals'
 import { Feeding } from './feeding.ts'
 import { contains, EMPTY, encode, type Transaction } from './history.ts'
 import { check } from './ledger.ts'
-import type { RoleHost } from './parts.ts'
 import { addressOf, QUORUM_PORT } from './settings.ts'
+import type { RoleHost } from './shared-context.ts'
 import { type Packet, Wire, type WireHost } from './wire.ts'
 
 const ABILITIES = { isTold: true, hasLeases: true }

@@ -22,9 +22,9 @@ import { Following } from './following.ts'
 import { contains, type Disk, type Transaction } from './history.ts'
 import { Leading } from './leading.ts'
 import { check } from './ledger.ts'
-import type { EventName, RoleHost, Shared, SyncFailure } from './parts.ts'
 import { Replica } from './replica.ts'
 import { addressOf, ELECTION_PORT } from './settings.ts'
+import type { EventName, RoleHost, Shared, SyncFailure } from './shared-context.ts'
 
 const HUNG_POLL_MS = 500
 

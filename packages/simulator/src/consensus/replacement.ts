@@ -5,8 +5,8 @@ import { addressText } from '@tskeeper/protocol/basics'
 import type { Ensemble, RunningReplacement, Server } from './ensemble.ts'
 import { contains, Disk, EMPTY, type Transaction } from './history.ts'
 import type { Leading } from './leading.ts'
-import type { EventName } from './parts.ts'
 import { ELECTION_PORT, QUORUM_PORT } from './settings.ts'
+import type { EventName } from './shared-context.ts'
 
 const POLL_MS = 50
 

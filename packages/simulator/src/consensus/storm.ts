@@ -4,8 +4,8 @@
 import type { Ensemble, Server } from './ensemble.ts'
 import { FAULTS } from './faults.ts'
 import type { Disk } from './history.ts'
-import { type EventName, JOIN_EVENTS } from './parts.ts'
 import { DISK_FAULTS, type FaultName } from './settings.ts'
+import { type EventName, JOIN_EVENTS } from './shared-context.ts'
 
 /** How long a fault lasts. The caller ends an `open` one. */
 type Span = 'moment' | 'deadline' | 'steps' | 'open'

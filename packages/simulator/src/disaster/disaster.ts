@@ -76,8 +76,8 @@ class Disaster {
       const machine = new Machine(world, `program${index}`, `10.0.1.${index}`)
       machine.boot()
       this.network.addMachine(machine)
-      const parts = { machine, network: this.network, random: world.forkRandom(), connectString, locks }
-      machine.after(0, () => this.programs.push(new Program(parts)))
+      const deps = { machine, network: this.network, random: world.forkRandom(), connectString, locks }
+      machine.after(0, () => this.programs.push(new Program(deps)))
     }
   }
 

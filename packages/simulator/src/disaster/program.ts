@@ -15,7 +15,7 @@ const SETTING = '/setting'
 const LOCK = '/lock'
 const WATCH_KINDS = ['one-shot', 'persistent'] as const
 
-export interface ProgramParts {
+export interface DisasterClientDeps {
   readonly machine: Machine
   readonly network: VirtualNetwork
   readonly random: SeededRandom
@@ -40,19 +40,19 @@ export class Program {
   /** The number of completed steps under the lock. */
   stepCount = 0
   expiryCount = 0
-  private readonly parts: ProgramParts
+  private readonly deps: DisasterClientDeps
   private beliefs: Beliefs
   private nameCount = 0
 
-  constructor(parts: ProgramParts) {
-    this.parts = parts
-    this.machine = parts.machine
+  constructor(deps: DisasterClientDeps) {
+    this.deps = deps
+    this.machine = deps.machine
     this.beliefs = this.begin()
     this.goOn()
   }
 
   private begin(): Beliefs {
-    const { machine, network, connectString } = this.parts
+    const { machine, network, connectString } = this.deps
     const runtime = machineClientRuntime(machine, network)
     const zk = new ZooKeeper(connectString, { runtime, sessionTimeoutMs: SESSION_TIMEOUT_MS })
     const beliefs: Beliefs = { zk, claims: new Map(), shown: new Map() }
@@ -85,14 +85,14 @@ export class Program {
   }
 
   private goOn(): void {
-    this.machine.after(10 + this.parts.random.below(150), () => {
+    this.machine.after(10 + this.deps.random.below(150), () => {
       const step = this.isResting ? Promise.resolve() : this.step(this.beliefs)
       void step.catch((error: unknown) => this.tolerate(error)).then(() => this.goOn())
     })
   }
 
   private async step({ zk, claims }: Beliefs): Promise<void> {
-    const { machine, random, locks } = this.parts
+    const { machine, random, locks } = this.deps
     const name = `${machine.name}-${++this.nameCount}`
     const [held] = [...claims].find(([, exists]) => exists) ?? []
     const path = held ?? `/${name}`

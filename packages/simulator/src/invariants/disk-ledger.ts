@@ -23,7 +23,7 @@ export interface DiskChange {
   readonly disk: MemoryDisk
 }
 
-export interface DiskLedgerParts {
+export interface DiskLedgerDeps {
   /** The voters' names, starting with server 1. */
   readonly voters: readonly string[]
   readonly hierarchy: Hierarchy | null
@@ -34,7 +34,7 @@ export interface DiskLedgerParts {
 }
 
 export class DiskLedger {
-  private readonly parts: DiskLedgerParts
+  private readonly deps: DiskLedgerDeps
   /** Servers whose disk is new to the ensemble, until they have a leader's history. */
   private readonly newcomers = new Map<string, DiskOrigin>()
   /** Servers that have not served since they got such a disk. They may still take it for new. */
@@ -47,8 +47,8 @@ export class DiskLedger {
    */
   private readonly epochsBefore = new Map<EpochFile, number>()
 
-  constructor(parts: DiskLedgerParts) {
-    this.parts = parts
+  constructor(deps: DiskLedgerDeps) {
+    this.deps = deps
   }
 
   /** The origin of the server's current data. */
@@ -58,7 +58,7 @@ export class DiskLedger {
 
   /** A voter that has never joined cannot be told from one that has lost its disk. */
   isNew(server: string): boolean {
-    return this.newcomers.has(server) || hasNeverJoined(this.parts.diskOf(server))
+    return this.newcomers.has(server) || hasNeverJoined(this.deps.diskOf(server))
   }
 
   /** Whether the server's data come from outside of this ensemble. */
@@ -78,7 +78,7 @@ export class DiskLedger {
 
   /** The damaged server serves, and has all transactions up to `heldUpTo` again. */
   healed(server: string, heldUpTo: number): void {
-    this.replaced({ server, origin: 'own', disk: this.parts.diskOf(server) }, heldUpTo)
+    this.replaced({ server, origin: 'own', disk: this.deps.diskOf(server) }, heldUpTo)
     this.unproven.delete(server)
   }
 
@@ -100,7 +100,7 @@ export class DiskLedger {
    * servers fail afterwards.
    */
   isSafe(changes: readonly DiskChange[], acknowledged: readonly number[]): boolean {
-    const { voters, diskOf, history } = this.parts
+    const { voters, diskOf, history } = this.deps
     const after = new Map(changes.map((change) => [change.server, change]))
     // Even all voters together cannot elect a leader that lacks what a damaged one has lost. So the others must have served.
     const hasDamage = voters.some((server) => (after.get(server)?.origin ?? this.originOf(server)) === 'damaged')
@@ -127,13 +127,13 @@ export class DiskLedger {
 
   /** The latest epoch that a quorum has, or had, on its disks. */
   private epochOfQuorum(file: EpochFile): number {
-    const { voters, hierarchy, diskOf } = this.parts
+    const { voters, hierarchy, diskOf } = this.deps
     const epochs = voters.map((server) => (this.newcomers.has(server) ? 0 : epochIn(diskOf(server), file)))
     return Math.max(this.epochsBefore.get(file) ?? 0, reachedByQuorum(epochs, hierarchy))
   }
 
   private isInEveryQuorum(holders: ReadonlySet<number>, newcomers: ReadonlySet<number>): boolean {
-    const { voters, hierarchy, areMembersChanged } = this.parts
+    const { voters, hierarchy, areMembersChanged } = this.deps
     const all = voters.map((_, index) => index + 1)
     // A run with reconfigurations may have removed any one voter. So also check each configuration that lacks one voter.
     const configurations =

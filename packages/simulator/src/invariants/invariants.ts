@@ -31,7 +31,7 @@ const DISK_CHECK_RATE = 0.03
 /** By this time after its election, a leader has heard from the other members. */
 const SETTLED_MS = 500
 
-export interface InvariantParts {
+export interface InvariantDeps {
   readonly world: World
   readonly scenario: Scenario
   readonly random: SeededRandom
@@ -67,18 +67,18 @@ export class Invariants implements Probe {
   private readonly readable: ReadableProposals
   /** The time at which the last leader got its quorum. */
   private establishedMs = 0
-  private readonly parts: InvariantParts
+  private readonly deps: InvariantDeps
 
-  constructor(parts: InvariantParts) {
-    this.parts = parts
-    this.kept = new KeptConnections(parts.world, parts.scenario, this.nodes, this.history)
-    const lifetimes = new SessionLifetimes(parts.world, parts.scenario, this.nodes)
+  constructor(deps: InvariantDeps) {
+    this.deps = deps
+    this.kept = new KeptConnections(deps.world, deps.scenario, this.nodes, this.history)
+    const lifetimes = new SessionLifetimes(deps.world, deps.scenario, this.nodes)
     this.connections = new ClientConnections(this.history, this.nodes, this.kept, lifetimes, (action) => this.check(action))
-    if (parts.scenario.settings?.isAudited === true) this.connections.audit = this.audit
+    if (deps.scenario.settings?.isAudited === true) this.connections.audit = this.audit
     this.kept.onResuming = (server) => this.onEvent('resumption', server)
-    this.readable = new ReadableProposals(parts.requestBytesMax)
-    this.disks = new DiskLedger({ ...parts, history: this.history })
-    this.damage = new DamageWatch(this.history, parts.diskOf)
+    this.readable = new ReadableProposals(deps.requestBytesMax)
+    this.disks = new DiskLedger({ ...deps, history: this.history })
+    this.damage = new DamageWatch(this.history, deps.diskOf)
     this.kept.reasons.wasDamaged = (server) => this.damage.wasDamaged(server)
     this.history.onCommitted = (transaction) => {
       this.keeper.committing(transaction)
@@ -93,7 +93,7 @@ export class Invariants implements Probe {
    */
   mayReplace(changes: readonly DiskChange[]): boolean {
     const { lastCommitted } = this.history
-    const lastOfOwn = changes.map(({ server, origin }) => (origin === 'own' ? lastDurable(this.parts.diskOf(server)) : 0))
+    const lastOfOwn = changes.map(({ server, origin }) => (origin === 'own' ? lastDurable(this.deps.diskOf(server)) : 0))
     return this.disks.isSafe(
       changes,
       lastOfOwn.filter((zxid) => zxid > lastCommitted),
@@ -105,16 +105,16 @@ export class Invariants implements Probe {
     const { server } = change
     this.epochs.forget(server)
     if (change.origin === 'foreign') this.votes.strangers.add(server)
-    this.disks.replaced(change, Math.max(lastDurable(this.parts.diskOf(server)), this.damage.heldBy(server)))
+    this.disks.replaced(change, Math.max(lastDurable(this.deps.diskOf(server)), this.damage.heldBy(server)))
     if (change.origin !== 'damaged') this.damage.diskReplaced(server)
   }
 
   /** Fails if a server deletes a file with transactions while its disk is not full, unless purging may. */
   removing(server: string, path: string): void {
-    const disk = this.parts.diskOf(server)
+    const disk = this.deps.diskOf(server)
     const isFull = disk.capacityBytes !== Number.POSITIVE_INFINITY
     if (isFull || this.damage.isDamaged(server, path) || !holdsTransactions(disk, path)) return
-    if (this.parts.scenario.settings?.isPurged === true && isSurplus(disk, path)) return
+    if (this.deps.scenario.settings?.isPurged === true && isSurplus(disk, path)) return
     this.fail(new Violation('histories are kept', `${server} removes ${path}, which holds transactions`))
   }
 
@@ -125,10 +125,10 @@ export class Invariants implements Probe {
   judged(server: string, lastZxid: number, loss: string | null): void {
     this.check(() => {
       if (loss === null) return this.damage.judgedWhole(server, lastZxid)
-      this.parts.note(server, 'finds its disk incomplete')
+      this.deps.note(server, 'finds its disk incomplete')
       this.damage.alarmed(server, `finds it incomplete: ${loss}`)
       // A start may need an old file, whose damage has not mattered so far.
-      this.diskReplaced({ server, origin: 'damaged', disk: this.parts.diskOf(server) })
+      this.diskReplaced({ server, origin: 'damaged', disk: this.deps.diskOf(server) })
     })
   }
 
@@ -146,11 +146,11 @@ export class Invariants implements Probe {
     if (vote === null) return
     this.onEvent('vote', server)
     if (this.isUnlogged(server)) this.epochs.mayFallBack(server)
-    this.check(() => this.votes.voted(server, vote, this.disks.isDamaged(server) ? null : this.parts.diskOf(server)))
+    this.check(() => this.votes.voted(server, vote, this.disks.isDamaged(server) ? null : this.deps.diskOf(server)))
   }
 
   audited(server: string, line: AuditLine): void {
-    this.check(() => this.audit.written(server, line, this.parts.scenario.traits.requestBytesMax !== null))
+    this.check(() => this.audit.written(server, line, this.deps.scenario.traits.requestBytesMax !== null))
   }
 
   proposed(server: string, epoch: number, transaction: TransactionBytes): void {
@@ -162,9 +162,9 @@ export class Invariants implements Probe {
   }
 
   established(server: string, epoch: number, lastZxid: number): void {
-    this.parts.note(server, `leads epoch ${epoch} from ${hexText(lastZxid)} on`)
+    this.deps.note(server, `leads epoch ${epoch} from ${hexText(lastZxid)} on`)
     this.onEvent('established', server)
-    this.establishedMs = this.parts.nowMs()
+    this.establishedMs = this.deps.nowMs()
     this.check(() => {
       if (this.disks.isForeign(server)) {
         throw new Violation(
@@ -172,7 +172,7 @@ export class Invariants implements Probe {
           `${server} leads epoch ${epoch} with the data of another installation`,
         )
       }
-      if (!this.damage.hasDamagedMarker(server)) this.epochs.look(server, this.parts.diskOf(server))
+      if (!this.damage.hasDamagedMarker(server)) this.epochs.look(server, this.deps.diskOf(server))
       this.history.established(server, epoch, lastZxid)
       this.kept.reasons.serving(server, epoch)
       this.replays.checkServer(server)
@@ -182,7 +182,7 @@ export class Invariants implements Probe {
   }
 
   beganAlone(server: string, lastZxid: number): void {
-    this.parts.note(server, `stands alone, from ${hexText(lastZxid)} on`)
+    this.deps.note(server, `stands alone, from ${hexText(lastZxid)} on`)
     this.check(() => {
       this.history.beganAlone(server, lastZxid)
       this.replays.checkServer(server)
@@ -190,7 +190,7 @@ export class Invariants implements Probe {
   }
 
   restored(server: string, before: number, backup: Backup): void {
-    this.parts.note(server, `has the data of a backup, at ${hexText(backup.database.lastZxid)}`)
+    this.deps.note(server, `has the data of a backup, at ${hexText(backup.database.lastZxid)}`)
     this.check(() => {
       checkBackup(this.nodes.model, backup.database, backup.zxid)
       this.history.restored(server, before, backup)
@@ -198,11 +198,11 @@ export class Invariants implements Probe {
   }
 
   committed(server: string, zxid: number): void {
-    this.parts.note(server, `commits ${hexText(zxid)}`)
+    this.deps.note(server, `commits ${hexText(zxid)}`)
     this.check(() => {
       this.history.leaderCommits(server, zxid)
       if (this.history.leaderOf(this.history.lastEpoch) === server && !this.damage.hasDamagedMarker(server))
-        this.votes.committing(server, this.parts.voters, this.parts.diskOf)
+        this.votes.committing(server, this.deps.voters, this.deps.diskOf)
       if (this.isDiskChecked()) this.checkQuorum(server, zxid)
     })
   }
@@ -236,7 +236,7 @@ export class Invariants implements Probe {
     this.onEvent('promise', server)
     if (this.disks.isDamaged(server)) this.epochs.mayFallBack(server)
     if (this.damage.hasDamagedMarker(server)) return
-    this.check(() => this.epochs.promised(server, this.parts.diskOf(server), leaderEpoch))
+    this.check(() => this.epochs.promised(server, this.deps.diskOf(server), leaderEpoch))
   }
 
   adopted(server: string, leaderEpoch: number, lastZxid: number): void {
@@ -249,7 +249,7 @@ export class Invariants implements Probe {
     this.onEvent('newleader', server)
     this.check(() => {
       this.damage.holds(server, this.mustStore(server, leaderEpoch, lastZxid) ? lastZxid : 0)
-      if (!this.damage.hasDamagedMarker(server)) this.epochs.adopted(server, this.parts.diskOf(server), leaderEpoch)
+      if (!this.damage.hasDamagedMarker(server)) this.epochs.adopted(server, this.deps.diskOf(server), leaderEpoch)
       this.checkHistory(server, leaderEpoch, lastZxid)
       if (this.isUnlogged(server)) this.epochs.mayFallBack(server)
     })
@@ -265,7 +265,7 @@ export class Invariants implements Probe {
 
   /** A server may not have noticed yet that its files are damaged. */
   private hasStored(server: string, zxid: number): boolean {
-    return isDurable(this.parts.diskOf(server), zxid) || (this.disks.isDamaged(server) && zxid <= this.damage.heldBy(server))
+    return isDurable(this.deps.diskOf(server), zxid) || (this.disks.isDamaged(server) && zxid <= this.damage.heldBy(server))
   }
 
   private checkHistory(server: string, leaderEpoch: number, lastZxid: number): void {
@@ -286,7 +286,7 @@ export class Invariants implements Probe {
   }
 
   serving(server: string, epoch: number): void {
-    this.parts.note(server, `serves in epoch ${epoch}`)
+    this.deps.note(server, `serves in epoch ${epoch}`)
     this.onEvent('serving', server)
     this.disks.unproven.delete(server)
     this.readable.serving(server, epoch)
@@ -303,13 +303,13 @@ export class Invariants implements Probe {
   }
 
   roleEnded(server: string, reason: string): void {
-    this.parts.note(server, `its role ends: ${reason}`)
+    this.deps.note(server, `its role ends: ${reason}`)
     this.readable.ended(server)
     this.kept.reasons.roleEnded(server)
     const [, id, promise, epoch] =
       /^server ([0-9]+) has promised epoch ([0-9]+) and cannot follow in epoch ([0-9]+)/.exec(reason) ?? []
     // Yielding is allowed for a leader without a quorum, and for a new leader that may not have heard from the other members yet.
-    const isSettled = this.parts.nowMs() - this.establishedMs >= SETTLED_MS
+    const isSettled = this.deps.nowMs() - this.establishedMs >= SETTLED_MS
     if (!isSettled || !this.disks.isForeign(`server ${id}`) || this.history.leaderOf(Number(epoch)) !== server) return
     // That promise went to a winner in this ensemble, which may be the other members' next leader.
     if (this.epochs.lastPromises.get(`server ${id}`) === Number(promise)) return
@@ -319,14 +319,14 @@ export class Invariants implements Probe {
   }
 
   private isDiskChecked(): boolean {
-    return this.parts.random.next() < DISK_CHECK_RATE
+    return this.deps.random.next() < DISK_CHECK_RATE
   }
 
   /** A quorum must have each committed transaction durably. */
   private checkQuorum(server: string, zxid: number): void {
     // A standalone server is its own quorum.
     if (epochOf(zxid) === 0) return this.checkHistory(server, 0, zxid)
-    const { voters, hierarchy } = this.parts
+    const { voters, hierarchy } = this.deps
     const had = (voter: string): boolean => this.hasStored(voter, zxid) || this.disks.hadBefore(voter, zxid)
     const ids = voters.flatMap((voter, index) => (had(voter) ? [index + 1] : []))
     if (isQuorum(new Set(ids), voters.length, hierarchy)) return
@@ -352,6 +352,6 @@ export class Invariants implements Probe {
    * behaviour.
    */
   private fail(error: unknown): void {
-    this.parts.onViolation(error)
+    this.deps.onViolation(error)
   }
 }

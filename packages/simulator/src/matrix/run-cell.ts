@@ -2,7 +2,7 @@
 
 import { Violation } from '../invariants/violation.ts'
 import type { AvailabilityReport } from '../run/availability.ts'
-import { type Outcome, type RunParts, simulate } from '../run/simulation.ts'
+import { type Outcome, type RunContext, simulate } from '../run/simulation.ts'
 import { EVENTS } from './catalogue.ts'
 import { type CellPlan, cellNamed, planCell } from './cells.ts'
 
@@ -32,9 +32,9 @@ export async function runCell({ cell, seed }: CellRun, onOutcome?: (outcome: Out
   const [first, second] = steps
   if (first !== undefined && second !== undefined && isRedundant(first, second))
     return { ...result, ineffective: [second.name], availability: null }
-  const onStart = (parts: RunParts): void => {
+  const onStart = (context: RunContext): void => {
     // The run goes on, to measure the outage and to check safety until the end.
-    parts.network.world.intercept = (error) => {
+    context.network.world.intercept = (error) => {
       if (!(error instanceof Violation && [...OUTAGE, LOST_SESSION].includes(error.invariant))) return false
       violations[error.invariant] ??= error.message
       return true

@@ -31,9 +31,9 @@ export const AVAILABILITY: readonly Mutant[] = [
     LeaderRole,
     'moveLeader',
     (original) =>
-      function (this: { lifeSigns: LifeSigns<object>; parts: { runtime: Runtime } }, ...args: unknown[]) {
+      function (this: { lifeSigns: LifeSigns<object>; deps: { runtime: Runtime } }, ...args: unknown[]) {
         this.lifeSigns.forbidFailover()
-        this.parts.runtime.disk.syncDirectory(DATA_DIRECTORY)
+        this.deps.runtime.disk.syncDirectory(DATA_DIRECTORY)
         return original.apply(this, args)
       },
   ),

@@ -14,7 +14,7 @@ interface LeaderFields {
 interface PipelineFields {
   readonly syncs: { readonly appendedZxid: number; syncedZxid: number }
   readonly isStopped: boolean
-  readonly parts: { readonly onSynced?: (zxid: number) => void }
+  readonly deps: { readonly onSynced?: (zxid: number) => void }
   readonly replication?: { readonly isAlone: boolean; synced(zxid: number): void }
 }
 
@@ -69,12 +69,12 @@ function withoutTransactions(own: Original): () => unknown {
 function acknowledgeAtOnce(own: Original): (...args: never[]) => unknown {
   return function (this: object & PipelineFields): void {
     own.call(this)
-    const { syncs, parts, replication } = this
+    const { syncs, deps, replication } = this
     if (this.isStopped || replication?.isAlone === true) return
     // Also deceives the pipeline's assertion, so that the simulator's own checks must find the bug.
     syncs.syncedZxid = syncs.appendedZxid
     replication?.synced(syncs.appendedZxid)
-    parts.onSynced?.(syncs.appendedZxid)
+    deps.onSynced?.(syncs.appendedZxid)
   }
 }
 

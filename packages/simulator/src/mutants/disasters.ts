@@ -28,8 +28,8 @@ export const DISASTERS: readonly Mutant[] = [
     Handshake,
     'connect',
     (own) =>
-      function (this: { readonly parts: object }, ...args: Parameters<Handshake['connect']>): void {
-        Object.assign(this.parts, { isFromLostRange: () => false })
+      function (this: { readonly deps: object }, ...args: Parameters<Handshake['connect']>): void {
+        Object.assign(this.deps, { isFromLostRange: () => false })
         own.apply(this, args)
       },
   ),

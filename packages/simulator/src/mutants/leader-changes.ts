@@ -57,9 +57,9 @@ export const LEADER_CHANGES: readonly Mutant[] = [
     LeaderRole,
     'stopPipeline',
     (own) =>
-      function (this: { readonly parts: { readonly clients: ClientSide } }, serving: unknown, done: () => void): void {
+      function (this: { readonly deps: { readonly clients: ClientSide } }, serving: unknown, done: () => void): void {
         own.call(this, serving, () => {
-          this.parts.clients.applyUnapplied()
+          this.deps.clients.applyUnapplied()
           done()
         })
       },

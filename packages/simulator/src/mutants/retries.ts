@@ -74,9 +74,9 @@ function resumeAtOnce(): () => void {
     Handshake,
     'takeUp',
     (own) =>
-      function (this: { readonly parts: { readonly writes: object } }, ...call: never[]): void {
+      function (this: { readonly deps: { readonly writes: object } }, ...call: never[]): void {
         whileReplaced(
-          this.parts.writes,
+          this.deps.writes,
           'whenApplied',
           (done: () => void) => done(),
           () => own.apply(this, call.slice(0, 3)),

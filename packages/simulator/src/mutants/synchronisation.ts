@@ -5,7 +5,7 @@ import { LeaderRole, LearnerRole, MemoryGuard, Replica, SnapshotService, SyncSen
 import { type Mutant, mutant } from './mutant.ts'
 
 interface LearnerRoleFields {
-  readonly parts: {
+  readonly deps: {
     readonly metrics: { readonly stateObserver: { adopted(epoch: number, zxid: number): void } | null }
     readonly epochs: { storeNow(name: string, epoch: number): void }
     readonly runtime: { readonly timers: { soon(callback: () => void): void } }
@@ -37,8 +37,8 @@ export const SYNCHRONISATION: readonly Mutant[] = [
     Replica,
     'storeLeaderSnapshot',
     (own) =>
-      function (this: Pick<LearnerRoleFields, 'parts'>, done: () => void): void {
-        own.call(this, done, () => this.parts.runtime.timers.soon(done))
+      function (this: Pick<LearnerRoleFields, 'deps'>, done: () => void): void {
+        own.call(this, done, () => this.deps.runtime.timers.soon(done))
       },
   ),
   mutant(
@@ -66,8 +66,8 @@ export const SYNCHRONISATION: readonly Mutant[] = [
     'flushLog',
     (own) =>
       function (this: LearnerRoleFields): void {
-        this.parts.metrics.stateObserver?.adopted(this.learner.leaderEpoch, this.historyEnd)
-        this.parts.epochs.storeNow('currentEpoch', this.learner.leaderEpoch)
+        this.deps.metrics.stateObserver?.adopted(this.learner.leaderEpoch, this.historyEnd)
+        this.deps.epochs.storeNow('currentEpoch', this.learner.leaderEpoch)
         own.call(this)
       },
   ),
@@ -78,7 +78,7 @@ export const SYNCHRONISATION: readonly Mutant[] = [
     'flushLog',
     () =>
       function (this: LearnerRoleFields): void {
-        this.parts.runtime.timers.soon(() => {
+        this.deps.runtime.timers.soon(() => {
           this.learner.logFlushed()
           this.releaseUnlessWaiting()
         })
@@ -91,7 +91,7 @@ export const SYNCHRONISATION: readonly Mutant[] = [
     'writeSnapshot',
     () =>
       function (this: LearnerRoleFields): void {
-        this.parts.runtime.timers.soon(() => {
+        this.deps.runtime.timers.soon(() => {
           this.learner.snapshotWritten()
           this.releaseUnlessWaiting()
         })

@@ -11,7 +11,7 @@ interface ConnectionFields {
 }
 
 interface IoThreadFields {
-  readonly parts: { readonly timers: Timers }
+  readonly deps: { readonly timers: Timers }
   carryOut: (id: number, kind: number, batch: ByteArea, start: number, end: number) => void
 }
 
@@ -39,7 +39,7 @@ export const THREADS: readonly Mutant[] = [
           void late.push([id, kind, byteAreaOf(bytes.slice(start, end)), 0, end - start])
         own.call(this)
         this.carryOut = carryOut
-        this.parts.timers.soon(() => {
+        this.deps.timers.soon(() => {
           for (const record of late) carryOut.apply(this, record)
         })
       },

@@ -12,7 +12,7 @@ export const UNCOMMITTED: readonly Mutant[] = [
     'truncate',
     (own) =>
       function (this: Replica, zxid: number): unknown {
-        const { disk } = (this as unknown as { parts: { runtime: Runtime } }).parts.runtime
+        const { disk } = (this as unknown as { deps: { runtime: Runtime } }).deps.runtime
         const directory = this.directories.snapshotDirectory
         const kept = disk
           .list(directory)

@@ -19,13 +19,13 @@ import { type Mutant, mutant } from './mutant.ts'
 const LENGTH_BYTES = 4
 
 interface ReaperFields {
-  readonly parts: { readonly database: Database }
+  readonly deps: { readonly database: Database }
 }
 
 interface AloneFields {
   readonly replication: { readonly isAlone: boolean }
-  readonly syncs: { parts: { readonly log: { readonly maySync: boolean; sync(done: (error: null) => void): void } } }
-  readonly parts: { readonly timers: { soon(callback: () => void): void } }
+  readonly syncs: { deps: { readonly log: { readonly maySync: boolean; sync(done: (error: null) => void): void } } }
+  readonly deps: { readonly timers: { soon(callback: () => void): void } }
 }
 
 interface SyncOfLog {
@@ -84,7 +84,7 @@ export const UNUSUAL: readonly Mutant[] = [
     'isDue',
     () =>
       function (this: ReaperFields, node: number): boolean {
-        return this.parts.database.tree.nodes.getInt(node, NodeField.CHILD_COUNT) === 0
+        return this.deps.database.tree.nodes.getInt(node, NodeField.CHILD_COUNT) === 0
       },
   ),
   {
@@ -101,11 +101,11 @@ export const UNUSUAL: readonly Mutant[] = [
     (own) =>
       function (this: object & AloneFields): void {
         const { syncs, replication } = this
-        const { parts } = syncs
-        const sync = (done: (error: null) => void): void => this.parts.timers.soon(() => done(null))
-        if (replication.isAlone) syncs.parts = { ...parts, log: { maySync: parts.log.maySync, sync } }
+        const { deps } = syncs
+        const sync = (done: (error: null) => void): void => this.deps.timers.soon(() => done(null))
+        if (replication.isAlone) syncs.deps = { ...deps, log: { maySync: deps.log.maySync, sync } }
         own.call(this)
-        syncs.parts = parts
+        syncs.deps = deps
       },
   ),
   mutant(
@@ -153,8 +153,8 @@ function makeUpReads(): () => void {
     Handshake,
     'connect',
     (own) =>
-      function (this: { readonly parts: { readonly isReadOnly: boolean } }, ...call: readonly [object, ...unknown[]]): void {
-        if (this.parts.isReadOnly) connections.add(call[0])
+      function (this: { readonly deps: { readonly isReadOnly: boolean } }, ...call: readonly [object, ...unknown[]]): void {
+        if (this.deps.isReadOnly) connections.add(call[0])
         own.apply(this, call)
       },
   )

@@ -27,7 +27,7 @@ const RETRY_MS = 100
 /** The playground may already observe its next run. */
 const UNOBSERVED: object = { stateObserver: undefined }
 
-export interface FilesParts {
+export interface FilesOracleDeps {
   readonly scenario: Scenario
   readonly nodes: readonly ServerNode[]
   /** Whether the disk has content that no server of this ensemble has written. */
@@ -43,19 +43,19 @@ interface Copies {
 }
 
 export class FilesOracle {
-  private readonly parts: FilesParts
+  private readonly deps: FilesOracleDeps
   private readonly random: SeededRandom
   private readonly copies: Copies[] = []
 
-  constructor(parts: FilesParts) {
-    this.parts = parts
-    this.random = new SeededRandom(parts.scenario.seed).fork('files')
+  constructor(deps: FilesOracleDeps) {
+    this.deps = deps
+    this.random = new SeededRandom(deps.scenario.seed).fork('files')
   }
 
   /** Copies each untampered disk as a power failure would leave it now. A copy has unlimited space and no faults. */
   copyDisks(moment: string): void {
     const { random } = this
-    const { nodes, isTampered, writes } = this.parts
+    const { nodes, isTampered, writes } = this.deps
     const servers = nodes
       .filter(({ machine }) => !isTampered(machine.name))
       .map(({ id, isAlone, disk }) => ({ id, isAlone, disk: disk.disk.clone() }))
@@ -70,8 +70,8 @@ export class FilesOracle {
   /** Call after the run's last event. Throws a `Violation`. */
   async judge(): Promise<void> {
     // The invariants attribute every report to the run's active process.
-    for (const { machine } of this.parts.nodes) machine.world.active = null
-    for (const copies of this.copies.splice(0)) await startCopies(this.parts.scenario, copies)
+    for (const { machine } of this.deps.nodes) machine.world.active = null
+    for (const copies of this.copies.splice(0)) await startCopies(this.deps.scenario, copies)
   }
 }
 

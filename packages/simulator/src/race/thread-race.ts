@@ -99,7 +99,7 @@ class Race {
     const { world, machine } = this
     const address = await this.startServers(world.seed % 2 === 1 ? [1] : [1, 2, 3])
     machine.boot()
-    const parts = {
+    const deps = {
       machine,
       network: this.network,
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
@@ -108,7 +108,7 @@ class Race {
     const onLost = (): void =>
       world.fail(new Violation('sessions live with their clients', 'a server without faults has closed a connection'))
     const connect = (): RawConnection =>
-      new RawConnection(parts, { address, session: NO_SESSION, lastZxidSeen: 0, isPassive: true, onLost })
+      new RawConnection(deps, { address, session: NO_SESSION, lastZxidSeen: 0, isPassive: true, onLost })
     const writer = connect()
     const readers = [true, false].flatMap((isWatching) => USERS.map((user) => ({ client: connect(), user, isWatching })))
     const clients = [writer, ...readers.map(({ client }) => client)]

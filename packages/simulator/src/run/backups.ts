@@ -6,7 +6,7 @@ import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
 import { Violation } from '../invariants/violation.ts'
 import type { ServerNode } from '../world/server-node.ts'
 
-export interface BackupsParts {
+export interface BackupOperatorDeps {
   readonly history: ReplicatedHistory
   readonly note: (who: string, what: string) => void
   readonly onError: (error: unknown) => void
@@ -23,12 +23,12 @@ export interface DataCommands {
 }
 
 export class Backups {
-  private readonly parts: BackupsParts
+  private readonly deps: BackupOperatorDeps
   /** For each unfinished command, the process that runs it. */
   private readonly running = new Set<{ readonly incarnation: { readonly isAlive: boolean } }>()
 
-  constructor(parts: BackupsParts) {
-    this.parts = parts
+  constructor(deps: BackupOperatorDeps) {
+    this.deps = deps
   }
 
   /** Whether a live server is still running a command. A restore that began with the last fault can end sessions after it. */
@@ -39,7 +39,7 @@ export class Backups {
   /** Creates a backup of this server's data. Returns a function that restores it through any server. */
   begin(from: ServerNode): (to: ServerNode) => void {
     const pieces: Uint8Array[] = []
-    const { restoreCount } = this.parts.history
+    const { restoreCount } = this.deps.history
     let zxid = -1
     this.command(from, 'the backup', async (data) => {
       const snapshot = await data.takeSnapshot()
@@ -49,7 +49,7 @@ export class Backups {
     })
     return (to) => {
       // Restore only committed data. A server without a quorum may have applied changes that were never committed.
-      if (zxid >= 0 && this.parts.history.isCommitted(zxid))
+      if (zxid >= 0 && this.deps.history.isCommitted(zxid))
         this.command(to, 'the restore', (data) => this.restore(data, pieces, restoreCount))
     }
   }
@@ -58,14 +58,14 @@ export class Backups {
   private async restore(data: DataCommands, pieces: readonly Uint8Array[], countBefore: number): Promise<string> {
     // Force the restore, because the backup may have the same content as the previous one.
     const zxid = await data.restore(inTurn(pieces), { isAnew: true, ending: 'changed' })
-    if (this.parts.history.restoreCount === countBefore)
+    if (this.deps.history.restoreCount === countBefore)
       throw new Violation('restores are whole', 'a restore succeeded, but the members still have their old data')
     return `brought back the data of 0x${zxid.toString(16)}`
   }
 
   /** Records a failure in the transcript, as an operator would see it. */
   private command(node: ServerNode, name: string, run: (data: DataCommands) => Promise<string>): void {
-    const { note, onError } = this.parts
+    const { note, onError } = this.deps
     const { machine, server } = node
     if (server === null) {
       note('operator', `${name} found no server`)

@@ -46,7 +46,7 @@ async function run(world: World): Promise<void> {
     const machine = new Machine(world, `client${index}`, `10.1.${index >> 8}.${index & 255}`)
     machine.boot()
     network.addMachine(machine)
-    const parts = { machine, network, sessionTimeoutMs: TIMEOUT_MS, onViolation: (error: unknown) => world.fail(error) }
+    const deps = { machine, network, sessionTimeoutMs: TIMEOUT_MS, onViolation: (error: unknown) => world.fail(error) }
     const client = { session: NO_SESSION, connection: null as RawConnection | null }
     // Some clients know only one server, and some send a request without waiting for the response.
     const known = index % 2 === 0 ? [random.pick(nodes)] : nodes
@@ -58,7 +58,7 @@ async function run(world: World): Promise<void> {
     const onLost = () =>
       machine.after(random.below(PATIENCE_MS), () => {
         const { address } = random.pick(known).machine
-        const connection = new RawConnection(parts, {
+        const connection = new RawConnection(deps, {
           address,
           session: client.session,
           lastZxidSeen: 0,

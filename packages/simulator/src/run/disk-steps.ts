@@ -24,7 +24,7 @@ const LOOK_INTERVAL_MS = 200
 /** A separate random stream decides which unsynced data survive. */
 const COPY_STREAM = 0xc0b1ed00
 
-export interface DiskStepsParts {
+export interface DiskFaultInjectorDeps {
   readonly world: World
   readonly network: VirtualNetwork
   readonly ensemble: Ensemble
@@ -41,17 +41,17 @@ interface Replacement {
 }
 
 export class DiskSteps {
-  private readonly parts: DiskStepsParts
+  private readonly deps: DiskFaultInjectorDeps
   private readonly random: SeededRandom
 
-  constructor(parts: DiskStepsParts) {
-    this.parts = parts
-    this.random = new SeededRandom(parts.world.seed * 4 + COPY_STREAM)
+  constructor(deps: DiskFaultInjectorDeps) {
+    this.deps = deps
+    this.random = new SeededRandom(deps.world.seed * 4 + COPY_STREAM)
   }
 
   /** Returns a function for the end of the fault. */
   begin(fault: DiskFault, restart: (node: ServerNode) => void): () => void {
-    const node = this.parts.ensemble.node(fault.server)
+    const node = this.deps.ensemble.node(fault.server)
     if (fault.kind === 'damage' || fault.kind === 'lost-logs' || fault.kind === 'deleted-files') {
       const state = fault.kind === 'damage' ? fault.state : 'kill'
       if (state !== 'running') node[state === 'kill' ? 'killProcess' : state]()
@@ -61,7 +61,7 @@ export class DiskSteps {
       }
     }
     // The invariants would not know the damage on a copy.
-    const sources = fault.kind === 'copied-disk' ? [node, this.parts.ensemble.node(fault.source)] : [node]
+    const sources = fault.kind === 'copied-disk' ? [node, this.deps.ensemble.node(fault.source)] : [node]
     if (fault.kind !== 'empty-disk' && sources.some((source) => this.wasDamaged(source))) return () => {}
     if (fault.kind === 'older-disk') {
       const copy = this.copyOf(node)
@@ -75,17 +75,17 @@ export class DiskSteps {
     this.replace(replacements)
     return () => {
       // Restart each server in a separate event, because only one process may act in an event.
-      for (const { node: each } of replacements) this.parts.world.after(0, () => restart(each))
+      for (const { node: each } of replacements) this.deps.world.after(0, () => restart(each))
     }
   }
 
   wasDamaged(node: ServerNode): boolean {
-    return this.parts.invariants.damage.wasDamaged(node.machine.name)
+    return this.deps.invariants.damage.wasDamaged(node.machine.name)
   }
 
   /** The member counts as one with a new disk until it has healed, so only a minority is damaged at a time. */
   private damage(node: ServerNode, fault: Damage): void {
-    const { invariants, note } = this.parts
+    const { invariants, note } = this.deps
     const server = node.machine.name
     const { disk } = node.disk
     const change = { server, origin: 'damaged', disk } as const
@@ -94,7 +94,7 @@ export class DiskSteps {
     if (isNew || node.logDirectory === null || !this.mayReplace([change]))
       return note(server, 'keeps its files: it is new, or may have the only copy of some data')
     invariants.diskReplaced(change)
-    this.parts.conditions.diskChanged(node, 'damaged')
+    this.deps.conditions.diskChanged(node, 'damaged')
     for (const harm of harmsOf(fault)) {
       const earlier = disk.clone()
       inflict(disk, harm, (path, before) => {
@@ -106,7 +106,7 @@ export class DiskSteps {
 
   /** From now on, checks the records, and notices when a damaged member has healed. */
   watch(): void {
-    const { world, ensemble, invariants, note } = this.parts
+    const { world, ensemble, invariants, note } = this.deps
     const { damage, disks } = invariants
     for (const { machine, server } of ensemble.nodes) {
       const { name } = machine
@@ -121,7 +121,7 @@ export class DiskSteps {
 
   /** Empties a disk whose damage is beyond the guarantees, because the server might vote as if it were whole. */
   beforeStart(node: ServerNode): void {
-    const { invariants, note } = this.parts
+    const { invariants, note } = this.deps
     const limit = this.wasDamaged(node) ? invariants.damage.limitOf(node.machine.name) : null
     if (limit === null) return
     note(node.machine.name, `cannot notice its loss: ${limit}`)
@@ -130,7 +130,7 @@ export class DiskSteps {
 
   /** Lets a server run standalone on a copy of its disk, while the others continue without it. */
   private stray(node: ServerNode, restart: (node: ServerNode) => void): () => void {
-    const { world, network, invariants } = this.parts
+    const { world, network, invariants } = this.deps
     const copy = this.copyOf(node)
     if (!this.replace([{ node, ...copy }])) return () => restart(node)
     const { history } = invariants
@@ -152,7 +152,7 @@ export class DiskSteps {
   }
 
   private replacementsFor(fault: DiskFault, node: ServerNode): Replacement[] {
-    const { ensemble, foreign, invariants } = this.parts
+    const { ensemble, foreign, invariants } = this.deps
     switch (fault.kind) {
       case 'foreign-disk': {
         const epoch = Math.max(0, Math.min(invariants.history.lastEpoch + fault.epochsAhead, foreign.length - 1))
@@ -174,12 +174,12 @@ export class DiskSteps {
     const disk = node.disk.disk.clone()
     const keptShare = this.random.next()
     disk.crash({ survives: () => this.random.next() < keptShare })
-    return { disk, origin: this.parts.invariants.disks.originOf(node.machine.name) }
+    return { disk, origin: this.deps.invariants.disks.originOf(node.machine.name) }
   }
 
   /** Returns false if the change would lose data forever. */
   private replace(replacements: readonly Replacement[]): boolean {
-    const { note } = this.parts
+    const { note } = this.deps
     const changes = replacements.map(changeOf)
     if (this.mayReplace(changes)) {
       this.put(replacements)
@@ -190,7 +190,7 @@ export class DiskSteps {
   }
 
   private mayReplace(changes: readonly DiskChange[]): boolean {
-    const { conditions, ensemble, invariants } = this.parts
+    const { conditions, ensemble, invariants } = this.deps
     const isChanged = (id: number): boolean => changes.some(({ server }) => server === ensemble.node(id).machine.name)
     // The invariants allow for one voter that has left, but not for a shrink to one.
     const isSoleVoter = conditions.read().lists.some(({ voters }) => voters.length === 1 && voters.every(isChanged))
@@ -201,12 +201,12 @@ export class DiskSteps {
     for (const replacement of replacements) {
       const { node, origin, disk } = replacement
       node.killProcess()
-      this.parts.invariants.diskReplaced(changeOf(replacement))
-      this.parts.conditions.diskChanged(node, origin)
+      this.deps.invariants.diskReplaced(changeOf(replacement))
+      this.deps.conditions.diskChanged(node, origin)
       node.replaceDisk(disk)
       // A new disk cannot show a forgotten `dataLogDir`, and the server would rightly refuse the setting later.
       node.logDirectory ??= LOG_DIRECTORY
-      this.parts.note(node.machine.name, `has another disk: ${DESCRIPTIONS[origin]}`)
+      this.deps.note(node.machine.name, `has another disk: ${DESCRIPTIONS[origin]}`)
     }
   }
 }

@@ -15,7 +15,7 @@ import type { DiskSteps } from './disk-steps.ts'
 import { ELECTION_PORT, type Ensemble, QUORUM_PORT } from './ensemble.ts'
 import { forgetLogs, outdateLogs } from './wrong-logs.ts'
 
-export interface FaultParts {
+export interface FaultInjectorDeps {
   readonly world: World
   readonly network: VirtualNetwork
   readonly ensemble: Ensemble
@@ -32,7 +32,7 @@ export interface FaultParts {
 export class Faults {
   /** The faults that needed a running process, and found none. */
   readonly missed: Fault[] = []
-  private readonly parts: FaultParts
+  private readonly deps: FaultInjectorDeps
   /** The lasting faults that have begun, with the functions that end them. */
   private readonly lasting = new Map<Fault, () => void>()
   /** The aimed faults that wait for their events. */
@@ -40,12 +40,12 @@ export class Faults {
   /** The server of the last fault that had one. */
   private lastServer: number | undefined
 
-  constructor(parts: FaultParts) {
-    this.parts = parts
+  constructor(deps: FaultInjectorDeps) {
+    this.deps = deps
   }
 
   schedule(faults: readonly Fault[]): void {
-    const { world } = this.parts
+    const { world } = this.deps
     for (const fault of faults) {
       world.after(fault.atMs, () => {
         if (fault.aim === undefined) return this.begin(this.targeted(fault, null))
@@ -57,7 +57,7 @@ export class Faults {
 
   /** Releases the first fault that waits for this event. */
   happened(event: ServerEvent, server: string): void {
-    const subject = this.parts.ensemble.named(server)
+    const subject = this.deps.ensemble.named(server)
     for (const fault of this.armed) {
       if (fault.aim?.event === event && (fault.aim.server ?? subject?.id) === subject?.id) return this.release(fault, subject)
     }
@@ -70,18 +70,18 @@ export class Faults {
 
   /** Restarts each server this long after it has exited by itself, as a service manager does. */
   supervise(restartMs: number): void {
-    for (const node of this.parts.ensemble.nodes) {
+    for (const node of this.deps.ensemble.nodes) {
       node.onFailure = () => {
         const { ending } = node
-        if (!node.isOutsider) this.parts.world.after(restartMs, () => node.ending === ending && this.restart(node))
+        if (!node.isOutsider) this.deps.world.after(restartMs, () => node.ending === ending && this.restart(node))
       }
     }
   }
 
   private release(fault: Fault, subject: ServerNode | null): void {
     if (!this.armed.delete(fault)) return
-    if (subject !== null) this.parts.note('fault', `aims at the ${fault.aim?.event} of ${subject.machine.name}`)
-    this.parts.world.after(fault.aim?.delayMs ?? 0, () => this.begin(this.targeted(fault, subject)))
+    if (subject !== null) this.deps.note('fault', `aims at the ${fault.aim?.event} of ${subject.machine.name}`)
+    this.deps.world.after(fault.aim?.delayMs ?? 0, () => this.begin(this.targeted(fault, subject)))
   }
 
   private targeted(fault: Fault, subject: ServerNode | null): Fault {
@@ -95,7 +95,7 @@ export class Faults {
 
   private idOf(target: NonNullable<Fault['target']>, subject: ServerNode | null): number | undefined {
     const withMode = (mode: string): number[] =>
-      this.parts.ensemble.nodes.filter(({ server }) => server?.mode === mode).map(({ id }) => id)
+      this.deps.ensemble.nodes.filter(({ server }) => server?.mode === mode).map(({ id }) => id)
     switch (target) {
       case 'subject':
         return subject?.id
@@ -114,13 +114,13 @@ export class Faults {
   /** Ends all faults: starts the servers that are down and repairs the network. */
   calm(): void {
     this.endLasting(() => true)
-    this.parts.network.mendAll()
-    for (const node of this.parts.ensemble.nodes) this.repair(node)
+    this.deps.network.mendAll()
+    for (const node of this.deps.ensemble.nodes) this.repair(node)
   }
 
   /** Repairs these servers, the links between them, and the name server. All other lasting faults stay. */
   heal(nodes: readonly ServerNode[]): void {
-    const { network } = this.parts
+    const { network } = this.deps
     for (const node of nodes) {
       this.endLasting((fault) => afflicts(fault, node) || fault.kind === 'no-name-server')
       this.repair(node)
@@ -146,14 +146,14 @@ export class Faults {
     node.disk.disk.capacityBytes = Number.POSITIVE_INFINITY
     Object.assign(node.disk.pace, HEALTHY_PACE)
     node.machine.resume()
-    this.parts.world.after(0, () => this.restart(node))
+    this.deps.world.after(0, () => this.restart(node))
   }
 
   private endLasting(isMeant: (fault: Fault) => boolean): void {
     for (const [fault, end] of this.lasting) {
       if (!isMeant(fault)) continue
       this.lasting.delete(fault)
-      this.parts.world.after(0, end)
+      this.deps.world.after(0, end)
     }
   }
 
@@ -161,16 +161,16 @@ export class Faults {
   restart(node: ServerNode): void {
     if (node.machine.isUp || [...this.lasting.keys()].some((fault) => fault.staysDown && afflicts(fault, node))) return
     if (node.ending !== null && SIDE_JOB_FAILURE.test(node.ending.message))
-      this.parts.world.fail(new Violation('recovery', `${node.machine.name} exited for a side job: ${node.ending.message}`))
-    this.parts.note(node.machine.name, node.ending === null ? 'starts' : `starts again; it ended with ${node.ending.message}`)
-    this.parts.disks.beforeStart(node)
-    if (!node.isOutsider || node.restoreConfigFile(this.parts.administrator?.away)) node.start()
-    else this.parts.note(node.machine.name, 'stays down: its configuration file cannot be written')
+      this.deps.world.fail(new Violation('recovery', `${node.machine.name} exited for a side job: ${node.ending.message}`))
+    this.deps.note(node.machine.name, node.ending === null ? 'starts' : `starts again; it ended with ${node.ending.message}`)
+    this.deps.disks.beforeStart(node)
+    if (!node.isOutsider || node.restoreConfigFile(this.deps.administrator?.away)) node.start()
+    else this.deps.note(node.machine.name, 'stays down: its configuration file cannot be written')
   }
 
   private begin(fault: Fault): void {
-    this.parts.note('fault', describe(fault))
-    const { world, service, availability } = this.parts
+    this.deps.note('fault', describe(fault))
+    const { world, service, availability } = this.deps
     if ('server' in fault) this.lastServer = fault.server
     if (this.misses(fault)) this.missed.push(fault)
     service.faultBegun(fault)
@@ -189,15 +189,15 @@ export class Faults {
 
   private misses(fault: Fault): boolean {
     if (!('server' in fault)) return false
-    const { machine, server } = this.parts.ensemble.node(fault.server)
+    const { machine, server } = this.deps.ensemble.node(fault.server)
     if (['kill', 'crash', 'power-off'].includes(fault.kind)) return !machine.isUp && fault.staysDown !== true
     return ['pause', 'stop', 'move-leader', 'backup'].includes(fault.kind) && (server === null || machine.isFrozen)
   }
 
   /** Declares the effects that the state of a machine does not show. */
   private limitStorage(fault: Fault): (() => void) | null {
-    const { ensemble } = this.parts
-    const { conditions } = this.parts.availability
+    const { ensemble } = this.deps
+    const { conditions } = this.deps.availability
     switch (fault.kind) {
       case 'full-disk':
         return conditions.limitStorage(ensemble.node(fault.server), fault.spareBytes >= START_BYTES ? 'epoch' : 'nothing')
@@ -212,7 +212,7 @@ export class Faults {
 
   /** Returns a function that ends the fault; null if it ends by itself. */
   private apply(fault: Fault): (() => void) | null {
-    const { ensemble, network, clients, availability } = this.parts
+    const { ensemble, network, clients, availability } = this.deps
     if ('holder' in fault) return availability.holders[fault.holder]?.begin(fault, fault.durationMs) ?? null
     switch (fault.kind) {
       case 'crash':
@@ -229,7 +229,7 @@ export class Faults {
       }
       case 'move-leader':
         ensemble.node(fault.server).moveLeader(fault.to === 0 ? null : fault.to, (outcome) => {
-          this.parts.note('operator', outcome instanceof Error ? outcome.message : `has made server ${outcome} the leader`)
+          this.deps.note('operator', outcome instanceof Error ? outcome.message : `has made server ${outcome} the leader`)
           if (!(outcome instanceof Error)) this.replied()
         })
         return null
@@ -241,19 +241,19 @@ export class Faults {
       case 'strayed-disk':
       case 'foreign-disk':
       case 'copied-disk':
-        return this.parts.disks.begin(fault, (node) => this.restart(node))
+        return this.deps.disks.begin(fault, (node) => this.restart(node))
       case 'blackout':
         for (const node of ensemble.nodes) node.crash()
         return () => {
           // Restart each server in a separate event, because only one process may act in an event.
-          for (const node of ensemble.nodes) this.parts.world.after(0, () => this.restart(node))
+          for (const node of ensemble.nodes) this.deps.world.after(0, () => this.restart(node))
         }
       case 'reconfigure':
-        this.parts.administrator?.sendAway([fault.server], fault.becomesObserver)
-        return () => this.parts.administrator?.bringBack([fault.server])
+        this.deps.administrator?.sendAway([fault.server], fault.becomesObserver)
+        return () => this.deps.administrator?.bringBack([fault.server])
       case 'shrink':
-        this.parts.administrator?.sendAway(fault.servers, false)
-        return () => this.parts.administrator?.bringBack(fault.servers)
+        this.deps.administrator?.sendAway(fault.servers, false)
+        return () => this.deps.administrator?.bringBack(fault.servers)
       case 'rolling-restart':
         this.restartOneByOne(fault.durationMs)
         return null
@@ -269,20 +269,20 @@ export class Faults {
         network.reset(ensemble.node(fault.from).machine.address, ensemble.node(fault.to).machine.address)
         return null
       case 'backup':
-        this.parts.backups.begin(ensemble.node(fault.server))
+        this.deps.backups.begin(ensemble.node(fault.server))
         return null
       case 'restore': {
-        const restore = this.parts.backups.begin(ensemble.node(fault.server))
+        const restore = this.deps.backups.begin(ensemble.node(fault.server))
         return () => restore(ensemble.node(fault.to))
       }
       case 'forgotten-logs':
-        if (this.parts.disks.wasDamaged(ensemble.node(fault.server))) return null
+        if (this.deps.disks.wasDamaged(ensemble.node(fault.server))) return null
         return forgetLogs(ensemble.node(fault.server), (node) => this.restart(node))
       case 'outdated-logs':
         return outdateLogs(
           ensemble.node(fault.server),
           (node) => this.restart(node),
-          (node) => this.parts.disks.wasDamaged(node),
+          (node) => this.deps.disks.wasDamaged(node),
         )
       case 'congestion':
         return this.congest(ensemble.node(fault.server), fault.growth, fault.durationMs)
@@ -325,7 +325,7 @@ export class Faults {
         node.crash()
         return start
       case 'power-off':
-        this.parts.network.unplug(node.machine.address)
+        this.deps.network.unplug(node.machine.address)
         node.crash()
         return start
       case 'kill':
@@ -340,8 +340,8 @@ export class Faults {
         return () => node.machine.resume()
       case 'crash-in-write':
         node.onCrashInWrite = () => {
-          this.parts.note(node.machine.name, 'the power fails in a write')
-          this.parts.world.after(fault.durationMs, start)
+          this.deps.note(node.machine.name, 'the power fails in a write')
+          this.deps.world.after(fault.durationMs, start)
         }
         node.crashInWrite(fault.change)
         return null
@@ -356,14 +356,14 @@ export class Faults {
       case 'throttle':
         return node.machine.throttle(fault.runMs, fault.stallMs)
       case 'unplug':
-        this.parts.network.unplug(node.machine.address)
-        return () => this.parts.network.plugIn(node.machine.address)
+        this.deps.network.unplug(node.machine.address)
+        return () => this.deps.network.plugIn(node.machine.address)
       case 'clock-jump':
         node.machine.wallOffsetMs += fault.jumpMs
         return null
       case 'full-memory':
-        this.parts.ensemble.outOfMemory.add(node.id)
-        return () => this.parts.ensemble.outOfMemory.delete(node.id)
+        this.deps.ensemble.outOfMemory.add(node.id)
+        return () => this.deps.ensemble.outOfMemory.delete(node.id)
       case 'slow-disk':
         Object.assign(pace, { syncMaxMs: fault.syncMs }, fault.callMs && { callMaxMs: fault.callMs, blocks: true })
         if (fault.isSteady === true) pace.syncMinMs = fault.syncMs
@@ -371,7 +371,7 @@ export class Faults {
       case 'hung-disk':
         node.disk.hang(
           fault.calls,
-          fault.isLasting === true ? this.parts.availability.untilMs + 1 : this.parts.world.nowMs + fault.durationMs,
+          fault.isLasting === true ? this.deps.availability.untilMs + 1 : this.deps.world.nowMs + fault.durationMs,
         )
         return null
       case 'failing-disk':
@@ -401,7 +401,7 @@ export class Faults {
 
   /** Restarts the servers one after the other, within `durationMs` in total. */
   private restartOneByOne(durationMs: number): void {
-    const { world, ensemble } = this.parts
+    const { world, ensemble } = this.deps
     const stepMs = durationMs / ensemble.nodes.length
     for (const [index, node] of ensemble.nodes.entries()) {
       world.after(index * stepMs, () => node.stop())
@@ -410,7 +410,7 @@ export class Faults {
   }
 
   private isolate({ roles, way }: Extract<Fault, { readonly kind: 'isolate' }>): () => void {
-    const { ensemble, note } = this.parts
+    const { ensemble, note } = this.deps
     const inside = roles.flatMap((role) => ensemble.nodes.find(({ server }) => server?.mode === role) ?? [])
     note('fault', `isolates ${inside.map(({ machine }) => machine.name).join(' and ') || 'no server'}`)
     if (way === 'pause' || way === 'hang') {
@@ -427,7 +427,7 @@ export class Faults {
   }
 
   private partition(servers: readonly number[], isOneWay: boolean): () => void {
-    const { ensemble } = this.parts
+    const { ensemble } = this.deps
     const ends: (() => void)[] = []
     for (const inside of ensemble.nodes) {
       if (!servers.includes(inside.id)) continue
@@ -441,7 +441,7 @@ export class Faults {
   }
 
   private cut(from: Machine, to: Machine, isOneWay: boolean): () => void {
-    const { network } = this.parts
+    const { network } = this.deps
     network.cut(from.address, to.address)
     if (!isOneWay) network.cut(to.address, from.address)
     return () => {
@@ -452,7 +452,7 @@ export class Faults {
 
   /** Keeps other servers from reaching this one as their leader. If it already leads, it continues. */
   private unreachable({ kind }: Fault, address: string): () => void {
-    const { network } = this.parts
+    const { network } = this.deps
     const set = (isWrong: boolean): void => {
       if (kind === 'taken-port') network.setTaken(address, QUORUM_PORT, isWrong)
       else network.setUnknown(address, isWrong)
@@ -462,7 +462,7 @@ export class Faults {
   }
 
   private congest({ machine }: ServerNode, growth: number, durationMs: number): () => void {
-    const { world } = this.parts
+    const { world } = this.deps
     const delay = (extraMs: number): unknown => this.atAllServers(({ address }) => this.slow(machine.address, address, extraMs))
     // Whatever is sent during the fault arrives by its end.
     for (let ms = 0; ms < durationMs; ms += CONGESTION_STEP_MS)
@@ -471,13 +471,13 @@ export class Faults {
   }
 
   private disconnect(client: Machine): void {
-    const { ensemble, network } = this.parts
+    const { ensemble, network } = this.deps
     for (const node of ensemble.nodes) network.reset(client.address, node.machine.address)
   }
 
   private flaky(client: Machine, extraMs: number, bytes: number): () => void {
     this.disconnect(client)
-    this.parts.network.breakNext(client.address, bytes)
+    this.deps.network.breakNext(client.address, bytes)
     return this.atAllServers(({ address }) => this.slow(client.address, address, extraMs))
   }
 
@@ -486,14 +486,14 @@ export class Faults {
   }
 
   private atAllServers(begin: (server: Machine) => () => void): () => void {
-    const ends = this.parts.ensemble.nodes.map(({ machine }) => begin(machine))
+    const ends = this.deps.ensemble.nodes.map(({ machine }) => begin(machine))
     return () => {
       for (const end of ends) end()
     }
   }
 
   private slow(from: string, to: string, extraMs: number): () => void {
-    const { network } = this.parts
+    const { network } = this.deps
     network.delay(from, to, extraMs)
     return () => network.delay(from, to, 0)
   }

@@ -14,7 +14,7 @@ import type { Transcript } from './transcript.ts'
 const LOOK_INTERVAL_MS = 100
 const CLIENT_TIMEOUT_MS = 4000
 
-export interface LivenessParts {
+export interface LivenessDeps {
   readonly network: VirtualNetwork
   readonly service: ServiceWatch
   readonly faults: Faults
@@ -22,10 +22,10 @@ export interface LivenessParts {
 }
 
 /** `ServiceWatch` limits the time for the election. `limitMs` is that for the write, which a slow leader outside the quorum can delay. */
-export async function proveLiveness(parts: LivenessParts, limitMs: number): Promise<void> {
-  const { network, service, faults, transcript } = parts
+export async function proveLiveness(deps: LivenessDeps, limitMs: number): Promise<void> {
+  const { network, service, faults, transcript } = deps
   const { world } = network
-  const quorum = chooseQuorum(parts)
+  const quorum = chooseQuorum(deps)
   if (quorum === null) return
   const names = quorum.map(({ machine }) => machine.name).join(', ')
   transcript.note(world.nowMs, 'faults', `stay, but the quorum of ${names} is healthy`)
@@ -42,7 +42,7 @@ export async function proveLiveness(parts: LivenessParts, limitMs: number): Prom
 }
 
 /** One of the smallest quorums, if possible one that needs no repair. Null if every quorum may wait for an operator. */
-function chooseQuorum({ network, service, faults }: LivenessParts): ServerNode[] | null {
+function chooseQuorum({ network, service, faults }: LivenessDeps): ServerNode[] | null {
   const quorums = service.quorums()
   const smallest = quorums.filter(({ length }) => length === quorums[0]?.length)
   const whole = smallest.filter((nodes) => service.areHealthy(nodes) && !nodes.some((node) => faults.isAfflicted(node)))

@@ -88,10 +88,10 @@ export interface SimulationOptions {
   /** Whether to build the tree of every zxid from the files of one server at the end. That takes longer than the run. */
   readonly isPastCompared?: boolean
   /** Called before the first event, for a viewer. It must not change the run. */
-  readonly onStart?: (parts: RunParts) => void
+  readonly onStart?: (deps: RunContext) => void
 }
 
-export interface RunParts {
+export interface RunContext {
   readonly network: VirtualNetwork
   readonly nodes: readonly ServerNode[]
   readonly clients: readonly Machine[]
@@ -204,7 +204,7 @@ class Simulation {
       const machine = machines[index] as Machine
       // A watch on the whole tree would hide lost events of one-shot watches. So only one client has it.
       const isFollowing = index === 0 && (scenario.settings?.isTreeWatched ?? scenario.seed % 2 === 1)
-      const parts = {
+      const deps = {
         machine,
         network,
         connectString,
@@ -224,7 +224,7 @@ class Simulation {
         note,
         onViolation,
       }
-      return new WorkloadClient(parts, plan)
+      return new WorkloadClient(deps, plan)
     })
     this.administrator = scenario.isReconfigEnabled ? this.makeAdministrator(network, note) : null
     const { ensemble, administrator, invariants } = this
@@ -391,7 +391,7 @@ class Simulation {
     this.pastTreeCount = await comparePastTrees(ensemble.node(1 + (scenario.seed % ensemble.nodes.length)), invariants.history)
   }
 
-  /** See `CountingParts`. */
+  /** See `CounterWorkloadDeps`. */
   private knowsOutcomes(servers: readonly string[], sessionId: bigint, zxid: number): boolean {
     const { traits, voterCount } = this.scenario
     const nodes = servers.map((server) =>

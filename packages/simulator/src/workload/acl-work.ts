@@ -5,10 +5,10 @@ import { SeededRandom } from '@tskeeper/core'
 import { Perm } from '@tskeeper/protocol/server'
 import { GUARDED_PATH } from '../invariants/model-comparison.ts'
 import { Violation } from '../invariants/violation.ts'
-import type { ClientParts } from './client-parts.ts'
+import type { WorkloadClientDeps } from './client-deps.ts'
 
 /** Gives the node an ACL of addresses, networks and perhaps the client's user. Everyone may change it again. */
-export async function guard({ hasLogins, nodes }: ClientParts, zk: ZooKeeper, choice: number): Promise<string> {
+export async function guard({ hasLogins, nodes }: WorkloadClientDeps, zk: ZooKeeper, choice: number): Promise<string> {
   const random = new SeededRandom(choice)
   const perms = (): number => random.pick([Perm.read, Perm.write, Perm.read | Perm.write])
   const ip = (id: string) => ({ scheme: 'ip', id, perms: perms() })
@@ -24,7 +24,7 @@ export async function guard({ hasLogins, nodes }: ClientParts, zk: ZooKeeper, ch
 }
 
 /** Writes the value, or reads the node if that is null. */
-export async function tryGuarded(parts: ClientParts, zk: ZooKeeper, value: string | null): Promise<string> {
+export async function tryGuarded(deps: WorkloadClientDeps, zk: ZooKeeper, value: string | null): Promise<string> {
   let [from, to] = [Number(zk.lastZxid), Number.POSITIVE_INFINITY]
   let isAdmitted = true
   try {
@@ -36,15 +36,15 @@ export async function tryGuarded(parts: ClientParts, zk: ZooKeeper, value: strin
   }
   const outcome = isAdmitted ? 'is admitted' : 'is refused'
   const perm = value === null ? Perm.read : Perm.write
-  const states = parts.nodes.model.between(GUARDED_PATH, from, to)
-  if (states.some((node) => node !== null && admits(parts, node.acl, perm) === isAdmitted)) return outcome
+  const states = deps.nodes.model.between(GUARDED_PATH, from, to)
+  if (states.some((node) => node !== null && admits(deps, node.acl, perm) === isAdmitted)) return outcome
   throw new Violation(
     'ACLs decide',
-    `${parts.machine.name} ${outcome} for the permission ${perm}, against the ACL of ${GUARDED_PATH}`,
+    `${deps.machine.name} ${outcome} for the permission ${perm}, against the ACL of ${GUARDED_PATH}`,
   )
 }
 
-function admits({ machine }: ClientParts, acl: string, perm: number): boolean {
+function admits({ machine }: WorkloadClientDeps, acl: string, perm: number): boolean {
   return acl.split(',').some((entry) => {
     const [scheme, id = '', ...rest] = entry.split(':')
     if ((Number(rest.at(-1)) & perm) === 0) return false

@@ -15,7 +15,7 @@ const DEADLINE_MS = 3000
 const JUDGED_DEADLINE_MS = 8000
 const RETRY_INTERVAL_MS = 200
 
-export interface AdministratorParts {
+export interface ReconfigClientDeps {
   readonly machine: Machine
   readonly network: VirtualNetwork
   readonly connectString: string
@@ -37,16 +37,16 @@ export class Administrator {
   isDone = true
   /** The servers that are away or about to return. */
   away: readonly number[] = []
-  private readonly parts: AdministratorParts
+  private readonly deps: ReconfigClientDeps
   private readonly zk: ZooKeeper
 
-  constructor(parts: AdministratorParts) {
-    this.parts = parts
-    const { machine, network, connectString } = parts
+  constructor(deps: ReconfigClientDeps) {
+    this.deps = deps
+    const { machine, network, connectString } = deps
     machine.boot()
     this.zk = new ZooKeeper(connectString, {
       runtime: machineClientRuntime(machine, network),
-      sessionTimeoutMs: parts.scenario.judgedMs === undefined ? SESSION_TIMEOUT_MS : parts.scenario.traits.sessionTimeoutMs,
+      sessionTimeoutMs: deps.scenario.judgedMs === undefined ? SESSION_TIMEOUT_MS : deps.scenario.traits.sessionTimeoutMs,
       renewSession: true,
     })
   }
@@ -76,7 +76,7 @@ export class Administrator {
       },
       (error: unknown) => {
         this.failed(error)
-        this.parts.machine.after(RETRY_INTERVAL_MS, () => this.bringBack(servers))
+        this.deps.machine.after(RETRY_INTERVAL_MS, () => this.bringBack(servers))
       },
     )
   }
@@ -85,7 +85,7 @@ export class Administrator {
    * Returns the request that gives the servers this role, or removes them. The request names the change or all members.
    */
   private changeTo(servers: readonly number[], role: 'participant' | 'observer' | null): Change {
-    const { voterCount, observerCount, traits } = this.parts.scenario
+    const { voterCount, observerCount, traits } = this.deps.scenario
     if (!traits.areMembersListed)
       return role === null ? { leaving: [...servers] } : { joining: servers.map((id) => memberLine(id, role)) }
     const members: string[] = []
@@ -99,20 +99,20 @@ export class Administrator {
 
   private async reconfigure(servers: readonly number[], role: 'participant' | 'observer' | null): Promise<void> {
     const change = this.changeTo(servers, role)
-    this.parts.note(this.parts.machine.name, `asks for ${JSON.stringify(change)}`)
-    const voters = Array.from({ length: this.parts.scenario.voterCount }, (_, index) => index + 1)
-    const settle = this.parts.onRequest(voters.filter((id) => role === 'participant' || !servers.includes(id)))
-    const deadlineMs = this.parts.scenario.judgedMs === undefined ? DEADLINE_MS : JUDGED_DEADLINE_MS
+    this.deps.note(this.deps.machine.name, `asks for ${JSON.stringify(change)}`)
+    const voters = Array.from({ length: this.deps.scenario.voterCount }, (_, index) => index + 1)
+    const settle = this.deps.onRequest(voters.filter((id) => role === 'participant' || !servers.includes(id)))
+    const deadlineMs = this.deps.scenario.judgedMs === undefined ? DEADLINE_MS : JUDGED_DEADLINE_MS
     const { stat } = await this.zk.reconfig({ ...change, deadlineMs }).catch((error: unknown) => {
       if (isZooKeeperError(error) && !error.mayHaveBeenApplied) settle(null)
       throw error
     })
-    this.parts.note(this.parts.machine.name, `${JSON.stringify(change)}: version ${stat.mzxid.toString(16)}`)
+    this.deps.note(this.deps.machine.name, `${JSON.stringify(change)}: version ${stat.mzxid.toString(16)}`)
     settle(voters.find((id) => this.zk.server?.startsWith(`${serverAddress(id)}:`)) ?? 0)
   }
 
   private failed(error: unknown): void {
-    if (!isZooKeeperError(error)) this.parts.onError(error)
-    else this.parts.note(this.parts.machine.name, `a change of members failed: ${error.code}`)
+    if (!isZooKeeperError(error)) this.deps.onError(error)
+    else this.deps.note(this.deps.machine.name, `a change of members failed: ${error.code}`)
   }
 }

@@ -4,7 +4,7 @@ import { type ByteWriter, ErrorCode, OPEN_ACL, Op, writeAcl } from '@tskeeper/pr
 import { Violation } from '../invariants/violation.ts'
 import type { Burst } from '../scenario/scenario.ts'
 import { serverAddress } from '../world/server-node.ts'
-import { NO_SESSION, RawConnection, type RawParts } from './raw-connection.ts'
+import { NO_SESSION, RawConnection, type RawConnectionDeps } from './raw-connection.ts'
 
 const INVARIANT = 'busy clients hurt nobody'
 const READ_PAUSE_MS = 250
@@ -13,17 +13,17 @@ const SILENCE_SHARE = 2 / 3
 
 /** A session on one server. It must keep its connection, and get replies without errors and without long gaps. */
 export class SteadySession {
-  private readonly parts: RawParts
+  private readonly deps: RawConnectionDeps
   private readonly server: number
   private readonly connection: RawConnection
   private waitingCount = 0
   /** The time of the last reply, or of the request that ended an idle time. */
   private waitingSinceMs = 0
 
-  constructor(parts: RawParts, server: number, onOpen: (session: SteadySession) => void) {
-    this.parts = parts
+  constructor(deps: RawConnectionDeps, server: number, onOpen: (session: SteadySession) => void) {
+    this.deps = deps
     this.server = server
-    this.connection = new RawConnection(parts, {
+    this.connection = new RawConnection(deps, {
       address: serverAddress(server),
       session: NO_SESSION,
       lastZxidSeen: 0,
@@ -37,7 +37,7 @@ export class SteadySession {
       out.writeString('/')
       out.writeBoolean(false)
     }
-    this.ask(Op.exists, record, waitMsMax, () => this.parts.machine.after(READ_PAUSE_MS, () => this.keepReading(waitMsMax)))
+    this.ask(Op.exists, record, waitMsMax, () => this.deps.machine.after(READ_PAUSE_MS, () => this.keepReading(waitMsMax)))
   }
 
   create(path: string, bytes: number, onDone: () => void): void {
@@ -49,11 +49,11 @@ export class SteadySession {
       for (const acl of OPEN_ACL) writeAcl(out, acl)
       out.writeInt(0)
     }
-    this.ask(Op.create, record, SILENCE_SHARE * this.parts.sessionTimeoutMs, onDone)
+    this.ask(Op.create, record, SILENCE_SHARE * this.deps.sessionTimeoutMs, onDone)
   }
 
   private ask(op: number, record: (out: ByteWriter) => void, waitMsMax: number, onDone: () => void): void {
-    const { world } = this.parts.network
+    const { world } = this.deps.network
     if (this.waitingCount++ === 0) this.waitingSinceMs = world.nowMs
     void this.connection.ask(op, record, ({ code }) => {
       const waitMs = Math.round(world.nowMs - this.waitingSinceMs)
@@ -66,15 +66,15 @@ export class SteadySession {
   }
 
   private fail(what: string): void {
-    this.parts.onViolation(new Violation(INVARIANT, `a client of server ${this.server} ${what}`))
+    this.deps.onViolation(new Violation(INVARIANT, `a client of server ${this.server} ${what}`))
   }
 }
 
 /** Connects a reader to each server, and the writers. Their writes must all have succeeded at `endMs`. */
-export function scheduleBurst(parts: RawParts, burst: Burst, serverCount: number, endMs: number): void {
-  const { machine, sessionTimeoutMs } = parts
+export function scheduleBurst(deps: RawConnectionDeps, burst: Burst, serverCount: number, endMs: number): void {
+  const { machine, sessionTimeoutMs } = deps
   const open = (server: number, onOpen: (session: SteadySession) => void): SteadySession =>
-    new SteadySession(parts, server, onOpen)
+    new SteadySession(deps, server, onOpen)
   let leftCount = burst.servers.length * burst.writeCount
   const write = (session: SteadySession, writer: number): void => {
     for (let index = 0; index < burst.writeCount; index++)
@@ -86,6 +86,6 @@ export function scheduleBurst(parts: RawParts, burst: Burst, serverCount: number
       open(server, (session) => machine.after(burst.waitMs, () => write(session, writer)))
   })
   machine.after(endMs, () => {
-    if (leftCount > 0) parts.onViolation(new Violation(INVARIANT, `${leftCount} writes of the burst have no reply yet`))
+    if (leftCount > 0) deps.onViolation(new Violation(INVARIANT, `${leftCount} writes of the burst have no reply yet`))
   })
 }

@@ -9,7 +9,7 @@ import { type Operation, type RoamingStep, SHARED_KEYS } from '../scenario/scena
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import { guard, tryGuarded } from './acl-work.ts'
 import { churn } from './churn-work.ts'
-import type { ClientParts } from './client-parts.ts'
+import type { WorkloadClientDeps } from './client-deps.ts'
 import { CountingWork } from './counting-work.ts'
 import { EventFollower } from './event-follower.ts'
 import { GuestWork } from './guest-work.ts'
@@ -55,7 +55,7 @@ export class WorkloadClient {
   /** Whether all operations of the plan have started. */
   isDone = false
   acknowledgedCount = 0
-  private readonly parts: ClientParts
+  private readonly deps: WorkloadClientDeps
   private readonly plan: readonly Operation[]
   private session: Session
   private sessionCount = 0
@@ -69,16 +69,16 @@ export class WorkloadClient {
   private readonly rawSessions: RoamingWork[] = []
   private pipeline: PipelineWork | null = null
 
-  constructor(parts: ClientParts, plan: readonly Operation[]) {
-    this.parts = parts
+  constructor(deps: WorkloadClientDeps, plan: readonly Operation[]) {
+    this.deps = deps
     this.plan = plan
-    this.name = parts.machine.name
-    parts.machine.boot()
+    this.name = deps.machine.name
+    deps.machine.boot()
     this.session = this.newSession()
-    this.tree = new TreeWork(parts.nodes, () => this.newValue())
-    this.counting = new CountingWork(parts, () => this.newValue())
-    this.keeper = new KeeperWork(parts, () => this.newValue())
-    this.guest = new GuestWork(parts, {
+    this.tree = new TreeWork(deps.nodes, () => this.newValue())
+    this.counting = new CountingWork(deps, () => this.newValue())
+    this.keeper = new KeeperWork(deps, () => this.newValue())
+    this.guest = new GuestWork(deps, {
       newValue: () => this.newValue(),
       createNode: (path, data, options) => this.createNode(path, data, options),
       setNode: (path) => this.set(this.session, path, -1),
@@ -121,7 +121,7 @@ export class WorkloadClient {
       await this.syncGet(session, this.sharedPath(0))
       return true
     } catch (error) {
-      if (!isZooKeeperError(error)) this.parts.onViolation(error)
+      if (!isZooKeeperError(error)) this.deps.onViolation(error)
       return false
     } finally {
       this.pendingCount--
@@ -139,44 +139,44 @@ export class WorkloadClient {
       this.isDone = true
       return
     }
-    this.parts.machine.after(operation.waitMs, () => {
+    this.deps.machine.after(operation.waitMs, () => {
       this.run(operation)
       this.next(index + 1)
     })
   }
 
   private newSession(): Session {
-    const { parts } = this
+    const { deps } = this
     const who = `${this.name}.${++this.sessionCount}`
-    const zk = new ZooKeeper(parts.connectString, {
-      runtime: machineClientRuntime(parts.machine, parts.network),
-      sessionTimeoutMs: parts.sessionTimeoutMs,
+    const zk = new ZooKeeper(deps.connectString, {
+      runtime: machineClientRuntime(deps.machine, deps.network),
+      sessionTimeoutMs: deps.sessionTimeoutMs,
       requestTimeoutMs: DEADLINE_MS,
-      retryWrites: parts.areWritesRetried,
-      auth: parts.hasLogins ? [{ scheme: 'digest', auth: `${this.name}:secret` }] : [],
-      ...(parts.areWatchesSplit ? { maxPacketBytes: SPLIT_REQUEST_BYTES } : {}),
+      retryWrites: deps.areWritesRetried,
+      auth: deps.hasLogins ? [{ scheme: 'digest', auth: `${this.name}:secret` }] : [],
+      ...(deps.areWatchesSplit ? { maxPacketBytes: SPLIT_REQUEST_BYTES } : {}),
     })
     const session = { zk, view: new SessionView(who) }
     zk.on('state', (change) => {
-      parts.note(who, `${change.state}${change.server === null ? '' : ` to ${change.server}`}`)
-      if (change.state === 'suspended') parts.calls.connectionLost(session.view)
+      deps.note(who, `${change.state}${change.server === null ? '' : ` to ${change.server}`}`)
+      if (change.state === 'suspended') deps.calls.connectionLost(session.view)
       if (change.state === 'expired') this.guard(() => this.expired(session))
     })
     zk.connect().catch(() => {})
-    if (parts.isFollowing) new EventFollower(who, parts.nodes).start(zk, (action) => this.guard(action))
+    if (deps.isFollowing) new EventFollower(who, deps.nodes).start(zk, (action) => this.guard(action))
     return session
   }
 
   private expired(session: Session): void {
     if (this.session === session) this.session = this.newSession()
-    this.parts.promises.expired(session.view, session.zk.sessionId)
+    this.deps.promises.expired(session.view, session.zk.sessionId)
   }
 
   private guard(action: () => void): void {
     try {
       action()
     } catch (error) {
-      this.parts.onViolation(error)
+      this.deps.onViolation(error)
     }
   }
 
@@ -187,10 +187,10 @@ export class WorkloadClient {
     this.pendingCount++
     this.carryOut(session, operation)
       .then(
-        (outcome) => this.parts.note(session.view.who, `${operation.kind} ${outcome}`),
+        (outcome) => this.deps.note(session.view.who, `${operation.kind} ${outcome}`),
         (error: unknown) => {
-          this.parts.note(session.view.who, `${operation.kind} failed: ${isZooKeeperError(error) ? error.code : String(error)}`)
-          if (!isZooKeeperError(error)) this.parts.onViolation(error)
+          this.deps.note(session.view.who, `${operation.kind} failed: ${isZooKeeperError(error) ? error.code : String(error)}`)
+          if (!isZooKeeperError(error)) this.deps.onViolation(error)
         },
       )
       .finally(() => {
@@ -230,18 +230,18 @@ export class WorkloadClient {
       case 'lock':
         return this.lock(session, operation.holdMs)
       case 'lease':
-        return holdLease(this.parts, session.zk, session.view.who, operation)
+        return holdLease(this.deps, session.zk, session.view.who, operation)
       case 'close':
         return this.close(session)
       case 'count':
         return this.counting.carryOut(session.zk, session.view, operation.write, operation.deadlineMs)
       case 'churn':
-        return churn(this, this.parts.nodes.model, operation.choice, operation.count)
+        return churn(this, this.deps.nodes.model, operation.choice, operation.count)
       case 'large-session':
-        return endLargeSession(this, this.parts.machine, `/large-${this.newValue().slice(1)}`, operation)
+        return endLargeSession(this, this.deps.machine, `/large-${this.newValue().slice(1)}`, operation)
       case 'pipeline':
         if (this.pipeline?.isClosed !== false)
-          this.pipeline = new PipelineWork(this.parts, this.newValue().slice(1), operation.choice % 2 === 0)
+          this.pipeline = new PipelineWork(this.deps, this.newValue().slice(1), operation.choice % 2 === 0)
         return this.pipeline.send(operation.choice)
       case 'keeper-burst':
         return this.keeper.burst(operation.choice)
@@ -263,11 +263,11 @@ export class WorkloadClient {
       case 'roam-sync-get':
         return this.roaming(operation).get(this.sharedPath(operation.key), operation.kind === 'roam-sync-get')
       case 'guard':
-        return guard(this.parts, session.zk, operation.choice)
+        return guard(this.deps, session.zk, operation.choice)
       case 'guarded-get':
-        return tryGuarded(this.parts, session.zk, null)
+        return tryGuarded(this.deps, session.zk, null)
       case 'guarded-set':
-        return tryGuarded(this.parts, session.zk, this.newValue())
+        return tryGuarded(this.deps, session.zk, this.newValue())
       case 'tree-cycle':
       case 'tree-quota':
       case 'tree-set':
@@ -280,7 +280,7 @@ export class WorkloadClient {
   }
 
   private roaming({ session = 0 }: RoamingStep): RoamingWork {
-    this.rawSessions[session] ??= new RoamingWork(this.parts, () => this.newValue())
+    this.rawSessions[session] ??= new RoamingWork(this.deps, () => this.newValue())
     return this.rawSessions[session]
   }
 
@@ -292,9 +292,9 @@ export class WorkloadClient {
     const value = this.newValue()
     const data = value.padEnd(length, '.')
     const path = `${isEphemeral ? '/e' : '/k'}-${value.slice(1)}`
-    const asked = this.parts.promises.asks(view, true)
+    const asked = this.deps.promises.asks(view, true)
     const options = { mode: isEphemeral ? 'ephemeral' : 'persistent' } as const
-    const { stat } = await (this.parts.hasLogins
+    const { stat } = await (this.deps.hasLogins
       ? this.createOwned(zk, path, data, options)
       : zk.createWithStat(path, data, options))
     this.wrote(asked, data, stat.czxid, isEphemeral ? [] : [path])
@@ -307,13 +307,13 @@ export class WorkloadClient {
     const created = await zk.createWithStat(path, data, { ...options, acl: OWNER_ACL }).catch((error: unknown) => {
       throw isZooKeeperError(error, 'INVALID_ACL') ? lost() : error
     })
-    if (this.parts.nodes.model.at(path, Number(created.stat.czxid))?.acl.includes(`digest:${this.name}:`) === false) throw lost()
+    if (this.deps.nodes.model.at(path, Number(created.stat.czxid))?.acl.includes(`digest:${this.name}:`) === false) throw lost()
     return created
   }
 
   private async set({ zk, view }: Session, path: string, version: number): Promise<string> {
     const data = this.newValue()
-    const asked = this.parts.promises.asks(view, true)
+    const asked = this.deps.promises.asks(view, true)
     const stat = await zk.set(path, data, { version })
     this.wrote(asked, data, stat.mzxid, SHARED_PATH.test(path) ? [path] : [])
     return `${path} ${data}`
@@ -326,7 +326,7 @@ export class WorkloadClient {
 
   private async createNode(path: string, data: string, options: CreateOptions): Promise<string> {
     const { zk, view } = this.session
-    const asked = this.parts.promises.asks(view, options.protected !== true)
+    const asked = this.deps.promises.asks(view, options.protected !== true)
     const created = await zk.createWithStat(path, data, options)
     this.wrote(asked, data, created.stat.czxid)
     return created.path
@@ -335,22 +335,22 @@ export class WorkloadClient {
   private async delete(session: Session): Promise<string> {
     const path = this.created.shift()
     if (path === undefined) return 'nothing'
-    this.parts.promises.lasting.delete(path)
+    this.deps.promises.lasting.delete(path)
     await this.deleteNode(session, path)
-    this.parts.promises.mustLast({ path, data: null, zxid: Number(session.zk.lastZxid) })
+    this.deps.promises.mustLast({ path, data: null, zxid: Number(session.zk.lastZxid) })
     return path
   }
 
   private async deleteNode({ zk, view }: Session, path: string): Promise<void> {
-    const asked = this.parts.promises.asks(view, true)
+    const asked = this.deps.promises.asks(view, true)
     await zk.delete(path)
     this.acknowledgedCount++
-    this.parts.promises.deleted(asked, path, Number(zk.lastZxid))
+    this.deps.promises.deleted(asked, path, Number(zk.lastZxid))
   }
 
   private async multi({ zk, view }: Session, paths: readonly string[], fails: boolean): Promise<string> {
     const data = this.newValue()
-    const asked = this.parts.promises.asks(view, true)
+    const asked = this.deps.promises.asks(view, true)
     let transaction = zk.transaction()
     for (const path of paths) transaction = transaction.set(path, data)
     if (fails) transaction = transaction.check(paths[0] as string, 1_000_000)
@@ -368,7 +368,7 @@ export class WorkloadClient {
   }
 
   private async syncGet(session: Session, path: string): Promise<string> {
-    const { newestAcknowledged } = this.parts.promises.asks(session.view, false)
+    const { newestAcknowledged } = this.deps.promises.asks(session.view, false)
     await session.zk.sync(path)
     // A sync applies only to the connection that it was sent on, and the read may be sent on a later connection.
     return this.get(session, path, { sinceSync: newestAcknowledged })
@@ -376,13 +376,13 @@ export class WorkloadClient {
 
   private async read({ zk, view }: Session, path: string, manner: ReadManner): Promise<NodeValue | null> {
     const { isWatched = false, isLinearizable = false } = manner
-    const { promises } = this.parts
+    const { promises } = this.deps
     const asked = promises.asks(view, false)
     const sinceSync = isLinearizable ? asked.newestAcknowledged : (manner.sinceSync ?? 0)
     const watch = { path, mzxid: -1, hasFired: false }
     const listener = (event: WatchEvent): void => {
       watch.hasFired = true
-      this.parts.note(view.who, `watch of ${path}: ${event.type}`)
+      this.deps.note(view.who, `watch of ${path}: ${event.type}`)
     }
     const value = await orNull(zk.get(path, { linearizable: isLinearizable, ...(isWatched ? { watch: listener } : {}) }))
     promises.read(asked, path, value === null ? null : seenNode(value), Number(zk.lastZxid), sinceSync)
@@ -391,7 +391,7 @@ export class WorkloadClient {
   }
 
   private async lock({ zk, view }: Session, holdMs: number): Promise<string> {
-    const { locks, machine } = this.parts
+    const { locks, machine } = this.deps
     const lease = await new RecipeShelf().lock(zk, LOCK_PATH).acquire({ deadlineMs: DEADLINE_MS })
     locks.granted(view.who, LOCK_PATH, lease)
     await new Promise<void>((resolve) => {
@@ -409,12 +409,12 @@ export class WorkloadClient {
 
   private wrote(asked: Asked, data: string, zxid: bigint, lastingPaths: readonly string[] = []): void {
     this.acknowledgedCount++
-    this.parts.promises.wrote(asked, data, Number(zxid))
-    for (const path of lastingPaths) this.parts.promises.mustLast({ path, data, zxid: Number(zxid) })
+    this.deps.promises.wrote(asked, data, Number(zxid))
+    for (const path of lastingPaths) this.deps.promises.mustLast({ path, data, zxid: Number(zxid) })
   }
 
   private sharedPath(key: number): string {
-    return `/r${key}`.padEnd(this.parts.areWatchesSplit ? SPLIT_PATH_LENGTH : 0, '-')
+    return `/r${key}`.padEnd(this.deps.areWatchesSplit ? SPLIT_PATH_LENGTH : 0, '-')
   }
 }
 

@@ -14,7 +14,7 @@ const CHILD_PREFIX = `${COUNTER_PATH}/n-`
 const WRONG_VERSION = 1_000_000
 const SEQUENTIAL = { mode: 'persistent-sequential' } as const
 
-export interface CountingParts {
+export interface CounterWorkloadDeps {
   readonly nodes: NodeHistory
   readonly calls: CallLedger
   /**
@@ -31,7 +31,7 @@ interface Write {
 }
 
 export class CountingWork {
-  private readonly parts: CountingParts
+  private readonly deps: CounterWorkloadDeps
   private readonly newValue: () => string
   /** The nodes that this client has created and not tried to delete. */
   private readonly created: string[] = []
@@ -40,13 +40,13 @@ export class CountingWork {
   /** The servers that each client has connected to, oldest first. */
   private readonly visited = new WeakMap<ZooKeeper, string[]>()
 
-  constructor(parts: CountingParts, newValue: () => string) {
-    this.parts = parts
+  constructor(deps: CounterWorkloadDeps, newValue: () => string) {
+    this.deps = deps
     this.newValue = newValue
   }
 
   async carryOut(zk: ZooKeeper, view: SessionView, kind: CountingWrite, deadlineMs: number | null): Promise<string> {
-    const { nodes, calls } = this.parts
+    const { nodes, calls } = this.deps
     const { mark, code, start } = this.writeOf(kind)
     const hasCounter = nodes.exists(COUNTER_PATH)
     if (!hasCounter) zk.create(COUNTER_PATH).catch(() => {})
@@ -86,7 +86,7 @@ export class CountingWork {
     seenZxid: number,
     used: readonly string[],
   ): void {
-    if (server === null || !this.parts.knowsOutcomes([...used, server], sessionId, seenZxid)) return
+    if (server === null || !this.deps.knowsOutcomes([...used, server], sessionId, seenZxid)) return
     throw new Violation('outcomes are known', `${who} has no outcome for ${mark}, although ${server} can know it`)
   }
 

@@ -7,7 +7,7 @@ import type { SessionView } from '../invariants/client-promises.ts'
 import { QUEUE_PATH } from '../invariants/queue-watch.ts'
 import type { Operation } from '../scenario/scenario.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
-import type { ClientParts } from './client-parts.ts'
+import type { WorkloadClientDeps } from './client-deps.ts'
 import { RecipeShelf } from './recipe-shelf.ts'
 
 const LEADER_PATH = '/leader'
@@ -33,7 +33,7 @@ export interface GuestSession {
 }
 
 export class GuestWork {
-  private readonly parts: ClientParts
+  private readonly deps: WorkloadClientDeps
   private readonly host: GuestHost
   private readonly recipes = new RecipeShelf()
   private nodeCount = 0
@@ -41,8 +41,8 @@ export class GuestWork {
   private readonly reaped: string[] = []
   private readonly children: string[] = []
 
-  constructor(parts: ClientParts, host: GuestHost) {
-    this.parts = parts
+  constructor(deps: WorkloadClientDeps, host: GuestHost) {
+    this.deps = deps
     this.host = host
   }
 
@@ -116,12 +116,12 @@ export class GuestWork {
     // meanwhile.
     const path = await this.recipes.queue(zk, QUEUE_PATH).put(this.host.newValue())
     if (path === null) return 'an entry that is gone already'
-    this.parts.queue.put(path)
+    this.deps.queue.put(path)
     return path
   }
 
   private async take({ zk, view }: GuestSession, workMs: number): Promise<string> {
-    const { queue } = this.parts
+    const { queue } = this.deps
     const entry = await this.recipes.queue(zk, QUEUE_PATH).poll()
     if (entry === null) return 'nothing'
     queue.taken(view.who, entry)
@@ -148,7 +148,7 @@ export class GuestWork {
 
   private async select({ zk, view, deadlineMs }: GuestSession, holdMs: number): Promise<string> {
     const end = new AbortController()
-    const deadline = this.parts.machine.after(deadlineMs, () => end.abort())
+    const deadline = this.deps.machine.after(deadlineMs, () => end.abort())
     let outcome = 'gives up'
     const lead = async (term: Lease): Promise<void> => {
       outcome = await this.holdTerm(view, term, holdMs)
@@ -161,7 +161,7 @@ export class GuestWork {
   }
 
   private async holdTerm({ who }: SessionView, term: Lease, holdMs: number): Promise<string> {
-    const { locks } = this.parts
+    const { locks } = this.deps
     locks.granted(who, LEADER_PATH, term)
     await this.pause(holdMs)
     return `token ${term.fencingToken.toString(16)}`
@@ -171,7 +171,7 @@ export class GuestWork {
     // Use a value that is not unique. The recipe may repeat its write, and the checks report a unique value that is written
     // twice.
     await this.recipes.publish(zk, path, 'setting', deadlineMs)
-    this.parts.nodes.keep(path)
+    this.deps.nodes.keep(path)
     return path
   }
 
@@ -184,7 +184,7 @@ export class GuestWork {
   /** Deletes notices as soon as they appear, possibly before their creators have received the reply to the create. */
   private async clearBoard({ zk }: GuestSession, holdMs: number, parent = 'kept'): Promise<string> {
     const end = new AbortController()
-    this.parts.machine.after(holdMs, () => end.abort())
+    this.deps.machine.after(holdMs, () => end.abort())
     let count = 0
     for await (const { value } of zk.observeChildren(BOARD_PATH, { signal: end.signal })) {
       const names = value?.children ?? []
@@ -197,7 +197,7 @@ export class GuestWork {
 
   private pause(delayMs: number): Promise<void> {
     return new Promise((resolve) => {
-      this.parts.machine.after(delayMs, resolve)
+      this.deps.machine.after(delayMs, resolve)
     })
   }
 
@@ -205,7 +205,7 @@ export class GuestWork {
 
   /** Uses a new local session, because creating a global one needs a quorum. */
   private async readOnlyGet(path: string): Promise<string> {
-    const { machine, network, connectString, sessionTimeoutMs, history } = this.parts
+    const { machine, network, connectString, sessionTimeoutMs, history } = this.deps
     const runtime = machineClientRuntime(machine, network)
     const reader = new ZooKeeper(connectString, { runtime, sessionTimeoutMs, readOnly: true })
     try {

@@ -17,7 +17,7 @@ import {
 } from '@tskeeper/protocol/server'
 import { hasParts, type KeeperRequest, nameOf, type Part, type Result } from '../invariants/keeper-model.ts'
 import { text } from '../invariants/transaction.ts'
-import type { ClientParts } from './client-parts.ts'
+import type { WorkloadClientDeps } from './client-deps.ts'
 import { NO_SESSION, RawConnection, type RawReply } from './raw-connection.ts'
 
 const OPEN_ACL = [{ perms: Perm.all, scheme: 'world', id: 'anyone' }]
@@ -27,16 +27,16 @@ export class KeeperSession {
   isUsable = true
   /** Settles when the server has announced the extensions, or the connection is lost. */
   readonly ready: Promise<void>
-  private readonly parts: ClientParts
+  private readonly deps: WorkloadClientDeps
   private readonly connection: RawConnection
 
-  constructor(parts: ClientParts, address: string) {
-    this.parts = parts
+  constructor(deps: WorkloadClientDeps, address: string) {
+    this.deps = deps
     let becomeReady = (): void => {}
     this.ready = new Promise((resolve) => {
       becomeReady = resolve
     })
-    this.connection = new RawConnection(parts, {
+    this.connection = new RawConnection(deps, {
       address,
       session: NO_SESSION,
       lastZxidSeen: 0,
@@ -58,7 +58,7 @@ export class KeeperSession {
   ask(request: KeeperRequest): Promise<void> {
     const { op, parts } = request
     const xid = this.connection.xid + 1
-    this.parts.keeper.asked(this.id, xid, request)
+    this.deps.keeper.asked(this.id, xid, request)
     const writeRecord = (out: ByteWriter): void => {
       for (const part of parts) {
         if (hasParts(op)) writeMultiHeader(out, { type: part.type, done: false, err: -1 })
@@ -76,7 +76,7 @@ export class KeeperSession {
   }
 
   private check(xid: number, request: KeeperRequest, { zxid, code, body }: RawReply): void {
-    const { keeper, note, machine } = this.parts
+    const { keeper, note, machine } = this.deps
     const results = code === ErrorCode.OK ? readResults(body, request) : [{ code }]
     note(machine.name, `${nameOf(request)}: ${results.map((result) => result.code).join(' ')}`)
     if (body.remaining() > 0) throw new Error(`the reply to ${nameOf(request)} has ${body.remaining()} bytes too many`)

@@ -6,7 +6,7 @@ import { CreateMode, KeeperOp, Op, Perm, type Stat } from '@tskeeper/protocol/se
 import { hasParts, isRead, type KeeperRequest, type Part, tryWrite } from '../invariants/keeper-model.ts'
 import { deletion } from '../invariants/transaction.ts'
 import { parentOf, type Stamp, type TreeModel } from '../invariants/tree-model.ts'
-import type { ClientParts } from './client-parts.ts'
+import type { WorkloadClientDeps } from './client-deps.ts'
 import { KeeperSession, READ_OPTION_COUNTS } from './keeper-session.ts'
 
 const ROOT = '/house'
@@ -25,20 +25,20 @@ const ANY_STAT: Stat = {
 }
 
 export class KeeperWork {
-  private readonly parts: ClientParts
+  private readonly deps: WorkloadClientDeps
   private readonly newValue: () => string
   private session: KeeperSession | null = null
 
-  constructor(parts: ClientParts, newValue: () => string) {
-    this.parts = parts
+  constructor(deps: WorkloadClientDeps, newValue: () => string) {
+    this.deps = deps
     this.newValue = newValue
   }
 
   /** Sends several requests at once, and sometimes closes the session behind them. */
   async burst(choice: number): Promise<string> {
     const random = new SeededRandom(choice)
-    const server = random.pick(this.parts.connectString.split(','))
-    if (this.session?.isUsable !== true) this.session = new KeeperSession(this.parts, server.replace(/:.*/, ''))
+    const server = random.pick(this.deps.connectString.split(','))
+    if (this.session?.isUsable !== true) this.session = new KeeperSession(this.deps, server.replace(/:.*/, ''))
     const { session } = this
     await session.ready
     if (!session.isUsable) return 'has no connection'
@@ -71,7 +71,7 @@ export class KeeperWork {
 
   /** Guesses the tree and the zxid that the next write will meet, so that conditions on uncommitted state often hold. */
   private foresee(sessionId: bigint): { model: TreeModel; stamp: Stamp } {
-    const { history, nodes } = this.parts
+    const { history, nodes } = this.deps
     const model = nodes.model.copy()
     let zxid = history.lastCommitted + 1
     for (let next = history.transactions.get(zxid); next !== undefined; next = history.transactions.get(++zxid)) {
@@ -105,7 +105,7 @@ export class KeeperWork {
     const likely = paths.filter((one) => model.at(needsNode ? one : parentOf(one)) !== null)
     const path = random.pick(likely.length > 0 && chance(0.8) ? likely : paths)
     // Some conditions describe the committed tree, which pending writes may have outdated.
-    const stat = (chance(0.25) ? this.parts.nodes.model : model).at(path)?.stat ?? ANY_STAT
+    const stat = (chance(0.25) ? this.deps.nodes.model : model).at(path)?.stat ?? ANY_STAT
     const field = random.pick(Object.keys(ANY_STAT)) as keyof Stat
     const [value, error] = [stat[field], chance(0.3) ? random.pick([-1, 1]) : 0]
     return {

@@ -3,13 +3,13 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import { type Lease, MultiLock, ReadWriteLock } from '@tskeeper/recipes'
 import type { Operation } from '../scenario/scenario.ts'
-import type { ClientParts } from './client-parts.ts'
+import type { WorkloadClientDeps } from './client-deps.ts'
 import { RecipeShelf } from './recipe-shelf.ts'
 
 const WAIT = { deadlineMs: 8000 }
 
 export async function holdLease(
-  { locks, machine }: ClientParts,
+  { locks, machine }: WorkloadClientDeps,
   zk: ZooKeeper,
   who: string,
   { way, keys, holdMs }: Extract<Operation, { readonly kind: 'lease' }>,

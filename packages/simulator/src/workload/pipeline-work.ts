@@ -5,7 +5,7 @@ import { internalChecks, isZooKeeperError, type OperationOptions, type Stat, Zoo
 import { SeededRandom } from '@tskeeper/core'
 import { type Call, DeliveryOrder } from '../invariants/delivery-order.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
-import type { ClientParts } from './client-parts.ts'
+import type { WorkloadClientDeps } from './client-deps.ts'
 
 const DEADLINE_MS = 20_000
 /** The async functions that a program may have between a call and its use of the result. */
@@ -19,19 +19,19 @@ const USERS_ACL = [
 
 export class PipelineWork {
   isClosed = false
-  private readonly parts: ClientParts
+  private readonly deps: WorkloadClientDeps
   private readonly path: string
   private readonly zk: ZooKeeper
   private readonly order: DeliveryOrder
   private userCount = 0
 
-  constructor(parts: ClientParts, name: string, retryWrites: boolean) {
-    this.parts = parts
+  constructor(deps: WorkloadClientDeps, name: string, retryWrites: boolean) {
+    this.deps = deps
     this.path = `/pipeline-${name}`
-    this.order = new DeliveryOrder(`the pipeline ${name}`, retryWrites, parts.onViolation)
-    this.zk = new ZooKeeper(parts.connectString, {
-      runtime: machineClientRuntime(parts.machine, parts.network),
-      sessionTimeoutMs: parts.sessionTimeoutMs,
+    this.order = new DeliveryOrder(`the pipeline ${name}`, retryWrites, deps.onViolation)
+    this.zk = new ZooKeeper(deps.connectString, {
+      runtime: machineClientRuntime(deps.machine, deps.network),
+      sessionTimeoutMs: deps.sessionTimeoutMs,
       requestTimeoutMs: DEADLINE_MS,
       renewSession: true,
       retryWrites,
@@ -44,7 +44,7 @@ export class PipelineWork {
   async send(choice: number): Promise<string> {
     const { zk, order, path } = this
     const random = new SeededRandom(choice)
-    const calls: Promise<unknown>[] = this.parts.nodes.exists(path) ? [] : [zk.create(path)]
+    const calls: Promise<unknown>[] = this.deps.nodes.exists(path) ? [] : [zk.create(path)]
     for (let left = 3 + random.below(10); left > 0; left--) calls.push(this.call(random))
     this.isClosed = random.below(15) === 0
     // If the connection breaks meanwhile, `close` resolves a few microtasks before the calls of `retryWrites` reject.
@@ -93,7 +93,7 @@ export class PipelineWork {
     if (dice > 1) return {}
     if (dice === 0) return { deadlineMs: Math.ceil(delayMs) }
     const controller = new AbortController()
-    this.parts.machine.after(delayMs, () => controller.abort())
+    this.deps.machine.after(delayMs, () => controller.abort())
     return { signal: controller.signal }
   }
 
@@ -112,7 +112,7 @@ export class PipelineWork {
   }
 
   private aclOf({ aversion }: Stat): string {
-    const states = this.parts.nodes.model.between(this.path, 0, Number.POSITIVE_INFINITY)
+    const states = this.deps.nodes.model.between(this.path, 0, Number.POSITIVE_INFINITY)
     return states.find((node) => node?.stat.aversion === aversion)?.acl ?? ''
   }
 }

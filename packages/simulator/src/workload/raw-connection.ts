@@ -7,9 +7,9 @@ import { Frames, REFUSALS } from '../invariants/client-connections.ts'
 import { Violation } from '../invariants/violation.ts'
 import { VirtualTransport } from '../world/machine-client-runtime.ts'
 import { CLIENT_PORT } from '../world/server-node.ts'
-import type { ClientParts } from './client-parts.ts'
+import type { WorkloadClientDeps } from './client-deps.ts'
 
-export type RawParts = Pick<ClientParts, 'machine' | 'network' | 'sessionTimeoutMs' | 'onViolation'>
+export type RawConnectionDeps = Pick<WorkloadClientDeps, 'machine' | 'network' | 'sessionTimeoutMs' | 'onViolation'>
 
 export interface SessionKey {
   readonly sessionId: bigint
@@ -47,7 +47,7 @@ export class RawConnection {
   /** The xid of the last request. The next one gets the following number. */
   xid = 0
   eventCount = 0
-  private readonly parts: RawParts
+  private readonly deps: RawConnectionDeps
   private readonly options: RawOptions
   private readonly transport: TransportConnection
   /** The requests that wait for a reply, in their order. */
@@ -58,13 +58,13 @@ export class RawConnection {
   private isRetired = false
   private isLost = false
 
-  constructor(parts: RawParts, options: RawOptions) {
-    this.parts = parts
+  constructor(deps: RawConnectionDeps, options: RawOptions) {
+    this.deps = deps
     this.options = options
     const { address, session, lastZxidSeen } = options
     const frames = new Frames()
-    const handshake = { ...session, protocolVersion: 0, lastZxidSeen, timeoutMs: parts.sessionTimeoutMs, readOnly: false }
-    this.transport = new VirtualTransport(parts.machine, parts.network).connect(
+    const handshake = { ...session, protocolVersion: 0, lastZxidSeen, timeoutMs: deps.sessionTimeoutMs, readOnly: false }
+    this.transport = new VirtualTransport(deps.machine, deps.network).connect(
       { host: address, address, port: CLIENT_PORT, tls: null },
       {
         onOpen: () => {
@@ -76,7 +76,7 @@ export class RawConnection {
           try {
             for (const frame of frames.add(bytes.subarray(0, length))) if (!this.isLost) this.received(frame)
           } catch (error) {
-            parts.onViolation(error)
+            deps.onViolation(error)
           }
         },
         onDrain: () => {},
@@ -140,7 +140,7 @@ export class RawConnection {
 
   /** Pings, and gives up a server that has been silent for a session timeout. */
   private beat(): void {
-    this.parts.machine.after(this.parts.sessionTimeoutMs / 4, () => {
+    this.deps.machine.after(this.deps.sessionTimeoutMs / 4, () => {
       if (this.isLost || ++this.silentBeats > 4) return this.lose()
       if (this.isOpen && !this.isRetired) {
         this.addRequest(Xid.ping, Op.ping)
@@ -181,7 +181,7 @@ export class RawConnection {
     if (xid === Xid.notification || (xid === Xid.ping && !this.options.isPassive)) return
     const first = this.waiting.shift()
     if (first?.xid !== xid)
-      throw new Violation('session order', `${this.parts.machine.name} gets reply ${xid} instead of ${first?.xid}`)
+      throw new Violation('session order', `${this.deps.machine.name} gets reply ${xid} instead of ${first?.xid}`)
     first.check({ zxid, code, body })
     if (REFUSALS.has(code) && !this.options.isPassive) this.lose()
     first.done()

@@ -4,7 +4,7 @@
 import { CreateMode, ErrorCode, OPEN_ACL, Op, readStat, writeCreateRequest } from '@tskeeper/protocol/server'
 import { SessionView } from '../invariants/client-promises.ts'
 import { text } from '../invariants/transaction.ts'
-import type { ClientParts } from './client-parts.ts'
+import type { WorkloadClientDeps } from './client-deps.ts'
 import { NO_SESSION, RawConnection, type RawReply } from './raw-connection.ts'
 
 const NO_CONNECTION = 'has no connection'
@@ -16,27 +16,27 @@ interface Visit {
 }
 
 export class RoamingWork {
-  private readonly parts: ClientParts
+  private readonly deps: WorkloadClientDeps
   private readonly newValue: () => string
   private session = NO_SESSION
   private current: Visit | null = null
   private abandoned: Visit | null = null
 
-  constructor(parts: ClientParts, newValue: () => string) {
-    this.parts = parts
+  constructor(deps: WorkloadClientDeps, newValue: () => string) {
+    this.deps = deps
     this.newValue = newValue
   }
 
   /** Abandons the connection without telling its server, and resumes the session at `server`. With `timeoutMs` it sends no pings. */
   connect(server: number, timeoutMs?: number): Promise<string> {
-    const { parts, current } = this
-    const address = (parts.connectString.split(',')[server - 1] as string).replace(/:.*/, '')
-    const view = new SessionView(`${parts.machine.name} at server ${server}`)
+    const { deps, current } = this
+    const address = (deps.connectString.split(',')[server - 1] as string).replace(/:.*/, '')
+    const view = new SessionView(`${deps.machine.name} at server ${server}`)
     view.lastSeen = current?.view.lastSeen ?? 0
     if (current !== null) this.abandon(current)
     return new Promise((resolve) => {
       const connection = new RawConnection(
-        { ...parts, sessionTimeoutMs: timeoutMs ?? parts.sessionTimeoutMs },
+        { ...deps, sessionTimeoutMs: timeoutMs ?? deps.sessionTimeoutMs },
         {
           address,
           session: this.session,
@@ -58,7 +58,7 @@ export class RoamingWork {
     if (!connection.isOpen) return connection.lose()
     this.abandoned = visit
     connection.retire()
-    this.parts.machine.after(this.parts.sessionTimeoutMs / 2, () => connection.lose())
+    this.deps.machine.after(this.deps.sessionTimeoutMs / 2, () => connection.lose())
   }
 
   die(): Promise<string> {
@@ -92,13 +92,13 @@ export class RoamingWork {
   setLate(path: string): Promise<string> {
     const { abandoned, current } = this
     const data = this.newValue()
-    if (abandoned !== null && abandoned.connection.sessionId === current?.connection.sessionId) this.parts.nodes.forbid(data)
+    if (abandoned !== null && abandoned.connection.sessionId === current?.connection.sessionId) this.deps.nodes.forbid(data)
     return this.write(abandoned, path, data)
   }
 
   private async write(visit: Visit | null, path: string, data: string): Promise<string> {
     if (visit?.connection.isOpen !== true) return NO_CONNECTION
-    const { promises } = this.parts
+    const { promises } = this.deps
     const asked = promises.asks(visit.view, true)
     let outcome = 'has no reply'
     const reply = visit.connection.ask(
@@ -122,7 +122,7 @@ export class RoamingWork {
   async get(path: string, isSynced: boolean): Promise<string> {
     if (this.current?.connection.isOpen !== true) return NO_CONNECTION
     const { connection, view } = this.current
-    const { promises } = this.parts
+    const { promises } = this.deps
     const asked = promises.asks(view, false)
     let sinceSync = 0
     let outcome = 'has no reply'

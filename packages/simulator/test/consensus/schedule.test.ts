@@ -2,10 +2,10 @@ import { epochStart, SeededRandom } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
 import { Ensemble } from '../../src/consensus/ensemble.ts'
 import { EMPTY } from '../../src/consensus/history.ts'
-import { JOIN_EVENTS } from '../../src/consensus/parts.ts'
 import { PLANTED_BUGS } from '../../src/consensus/planted-bugs.ts'
 import { runSchedule } from '../../src/consensus/schedule.ts'
 import { drawSettings } from '../../src/consensus/settings.ts'
+import { JOIN_EVENTS } from '../../src/consensus/shared-context.ts'
 
 function seeds(count: number): number[] {
   return Array.from({ length: count }, (_, index) => index + 1)

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
 import { isZooKeeperError } from '@tskeeper/client'
-import { type Part, type Role, TOP, until } from '../../../recipes/test/table/roles.ts'
+import { type Role, type RunningRecipe, TOP, until } from '../../../recipes/test/table/roles.ts'
 import { Lab, type Program, SESSION_MS } from './lab.ts'
 import type { Trouble } from './troubles.ts'
 
@@ -44,7 +44,7 @@ function hasCode(error: unknown, codes: readonly string[]): boolean {
 
 class Trial {
   private striking: Promise<void> | null = null
-  private successor: { readonly program: Program; readonly part: Part; readonly nodes: Promise<string[]> } | null = null
+  private successor: { readonly program: Program; readonly part: RunningRecipe; readonly nodes: Promise<string[]> } | null = null
   private readonly lab: Lab
   private readonly role: Role
   private readonly trouble: Trouble
@@ -81,7 +81,7 @@ class Trial {
     )
   }
 
-  private async use(part: Part): Promise<void> {
+  private async use(part: RunningRecipe): Promise<void> {
     await this.call('work', part.work?.(1))
     await this.lab.pass(0.4 * SESSION_MS)
     await this.judge(part)
@@ -119,7 +119,7 @@ class Trial {
     return until(this.lab.operator, isKept, rule)
   }
 
-  private async judge(part: Part): Promise<void> {
+  private async judge(part: RunningRecipe): Promise<void> {
     const { role, trouble, program, striking } = this
     await this.recover()
     const hasEnded = (): boolean => part.hasEnded?.() === true
@@ -139,7 +139,7 @@ class Trial {
     return this.program.log.some((line) => line.includes(TOP))
   }
 
-  private async succeed(first: Part): Promise<void> {
+  private async succeed(first: RunningRecipe): Promise<void> {
     const token = first.lease?.()?.fencingToken
     const program = await this.lab.start()
     const part = await this.role.open({ ...program.stage, wait: { ...program.stage.wait, deadlineMs: 60 * SESSION_MS } })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { EXTRAS } from '../../src/cli/variation.ts'
-import { type RunParts, simulate } from '../../src/run/simulation.ts'
+import { type RunContext, simulate } from '../../src/run/simulation.ts'
 import { scenarioWith } from '../../src/scenario/generator.ts'
 import { SERVER_EVENTS } from '../../src/scenario/scenario.ts'
 
@@ -55,7 +55,7 @@ test(
 )
 
 test('purging removes the first log, and the run passes', async () => {
-  let nodes: RunParts['nodes'] = []
+  let nodes: RunContext['nodes'] = []
   const { failure } = await simulate(
     { ...scenarioWith(1, 'purging'), snapCount: 6, calmMs: 4000 },
     { onStart: (parts) => ({ nodes } = parts) },

@@ -39,7 +39,7 @@ const KEPT_BYTES_MAX = 4 * 1024 * 1024
 /** Enough for two syncs and the entries that gather meanwhile. */
 const SPARES_MAX = 3
 
-export interface OpenLogParts {
+export interface OpenLogDeps {
   readonly firstZxid: number
   readonly create: () => DiskJob<DiskFile>
   readonly run: (job: DiskJob, done: Done<void>) => void
@@ -70,7 +70,7 @@ export class OpenLog {
   /** Everything before this offset is in the file. */
   writtenTo = 0
 
-  private readonly parts: OpenLogParts
+  private readonly deps: OpenLogDeps
   /** The offset of the next entry. */
   private position: number = LOG_HEADER_SIZE
   /** Everything before this offset is durable, or with `forceSync=no`, written. */
@@ -90,9 +90,9 @@ export class OpenLog {
   private readonly samples = new Uint8Array(SAMPLES_MAX * SAMPLE_BYTES)
   private readonly sampleEnds: number[] = []
 
-  constructor(parts: OpenLogParts) {
-    this.parts = parts
-    this.firstZxid = parts.firstZxid
+  constructor(deps: OpenLogDeps) {
+    this.deps = deps
+    this.firstZxid = deps.firstZxid
     this.nextWrite().add(logHeader(), true)
   }
 
@@ -116,7 +116,7 @@ export class OpenLog {
   }
 
   append(bytes: Uint8Array, isLent: boolean): void {
-    const step = this.parts.growthBytes
+    const step = this.deps.growthBytes
     if (step > 0 && this.position + GROWTH_MARGIN_BYTES >= this.size)
       this.size = this.position > this.size ? Math.floor((this.position + step) / step) * step : this.size + step
     this.nextWrite().add(bytes, isLent)
@@ -129,7 +129,7 @@ export class OpenLog {
   }
 
   private nextWrite(): PendingWrite {
-    this.gathering ??= this.parts.spares.pop() ?? new PendingWrite()
+    this.gathering ??= this.deps.spares.pop() ?? new PendingWrite()
     return this.gathering
   }
 
@@ -144,7 +144,7 @@ export class OpenLog {
   private writeNext(): void {
     if (this.writes.size === 0) return
     const { write, done } = this.writes.at(0)
-    if (this.file === null) return this.parts.run(this.create(), (error) => (error === null ? this.writeNext() : done(error)))
+    if (this.file === null) return this.deps.run(this.create(), (error) => (error === null ? this.writeNext() : done(error)))
     if (this.writeDurably(write, done)) return
     let remaining = 2
     const ended: Done<void> = (error) => {
@@ -170,12 +170,12 @@ export class OpenLog {
    * such a sync, so the disk must be fast.
    */
   private writeDurably(write: PendingWrite, done: Done<void>): boolean {
-    const { parts, writtenTo } = this
+    const { deps, writtenTo } = this
     const { bytes, length } = write
-    if (length === 0 || length > DURABLE_WRITE_BYTES_MAX || !parts.isSyncForced || !parts.wasLastSyncQuick()) return false
-    if (parts.mayBlock() || !this.isAllWrittenDurable() || this.needsPadding(writtenTo + length, length)) return false
+    if (length === 0 || length > DURABLE_WRITE_BYTES_MAX || !deps.isSyncForced || !deps.wasLastSyncQuick()) return false
+    if (deps.mayBlock() || !this.isAllWrittenDurable() || this.needsPadding(writtenTo + length, length)) return false
     const synced: Done<void> = (error) => {
-      const failure = parts.answered() ?? error
+      const failure = deps.answered() ?? error
       if (failure !== null) return done(failure)
       this.written(write)
       this.syncedTo = this.writtenTo
@@ -192,7 +192,7 @@ export class OpenLog {
 
   private finishWrite(write: PendingWrite): void {
     this.writes.shift()
-    if (this.parts.spares.length < SPARES_MAX) this.parts.spares.push(write)
+    if (this.deps.spares.length < SPARES_MAX) this.deps.spares.push(write)
     this.writeNext()
   }
 
@@ -205,19 +205,19 @@ export class OpenLog {
     if (gathering.length > 0) opened.write(gathering.bytes, 0, gathering.length, this.writtenTo)
     const padding = this.pad(this.written(gathering))
     if (padding !== null) opened.write(ZEROS, 0, padding.length, padding.position)
-    if (this.parts.isSyncForced) opened.datasyncNow()
+    if (this.deps.isSyncForced) opened.datasyncNow()
     this.syncedTo = this.writtenTo
   }
 
   private *create(): DiskJob {
-    this.file = yield* this.parts.create()
+    this.file = yield* this.deps.create()
   }
 
   private write(bytes: Uint8Array, length: number, position: number, done: Done<void>): void {
-    const { opened, parts } = this
+    const { opened, deps } = this
     if (length === 0) return done(null)
     try {
-      if (!parts.mayBlock()) return opened.writeLater(bytes, 0, length, position, (error) => done(parts.answered() ?? error))
+      if (!deps.mayBlock()) return opened.writeLater(bytes, 0, length, position, (error) => done(deps.answered() ?? error))
       opened.write(bytes, 0, length, position)
     } catch (error) {
       return done(asError(error))
@@ -239,12 +239,12 @@ export class OpenLog {
   }
 
   private syncWritten(done: Done<void>): void {
-    const { writtenTo, parts } = this
+    const { writtenTo, deps } = this
     const synced: Done<void> = (error) => {
       if (error === null) this.syncedTo = Math.max(this.syncedTo, writtenTo)
-      done(parts.answered() ?? error)
+      done(deps.answered() ?? error)
     }
-    if (!parts.isSyncForced) return synced(null)
+    if (!deps.isSyncForced) return synced(null)
     try {
       this.opened.datasync(synced)
     } catch (error) {
@@ -274,7 +274,7 @@ export class OpenLog {
       return { length: 1, position: size - 1 }
     }
     const from = Math.max(zeroedTo, writtenTo)
-    const cut = zeroedTo === 0 ? Math.floor(this.parts.draw * (ZERO_CHUNK_BYTES - 2 * ZEROS_AHEAD_MIN_BYTES)) : 0
+    const cut = zeroedTo === 0 ? Math.floor(this.deps.draw * (ZERO_CHUNK_BYTES - 2 * ZEROS_AHEAD_MIN_BYTES)) : 0
     this.zeroedTo = Math.min(from + ZERO_CHUNK_BYTES - cut, size)
     return { length: this.zeroedTo - from, position: from }
   }

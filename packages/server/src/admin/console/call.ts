@@ -11,7 +11,7 @@ import { Refused } from './refused.ts'
 import { checkedPath, type RequestBody } from './request-body.ts'
 import { jsonResponse } from './responses.ts'
 
-export interface ConsoleParts extends ConsoleAccess, Omit<AdminContext, 'console' | 'data' | 'memory'> {
+export interface ConsoleDeps extends ConsoleAccess, Omit<AdminContext, 'console' | 'data' | 'memory'> {
   readonly historyAdmission: HistoryAdmission
   /** Counts wrong user passwords. Wrong console passwords are counted separately. */
   readonly wrongPasswords: WrongPasswords

@@ -6,7 +6,7 @@ import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../runtime/http.ts'
 import { clientAddress } from '../http/admission.ts'
 import type { Refusal } from './api.ts'
-import type { Call, CallHandler, Calls, ConsoleParts } from './call.ts'
+import type { Call, CallHandler, Calls, ConsoleDeps } from './call.ts'
 import type { ConsoleSession } from './console-sessions.ts'
 import { EditRequests } from './edit-requests.ts'
 import { embeddedPage } from './embedded-page.ts'
@@ -27,8 +27,8 @@ import { describeVisit, type VisitParts, visitCalls } from './visit-calls.ts'
 const CONSOLE_PREFIX = '/console'
 
 /** Handles `/console` and all paths below it. */
-export function consoleHandler(parts: ConsoleParts): HttpHandler {
-  const console = new Console(parts)
+export function consoleHandler(deps: ConsoleDeps): HttpHandler {
+  const console = new Console(deps)
   return (request) => {
     const path = request.path.slice(CONSOLE_PREFIX.length)
     // The page's relative URLs need the trailing slash.
@@ -41,27 +41,27 @@ const API_PREFIX = 'api/'
 const BODY_BYTES_MAX = 16 * 1024
 
 export class Console {
-  private readonly parts: VisitParts
+  private readonly deps: VisitParts
   private readonly entrance: SignIn
   private readonly link: MemberLink | null
   /** The API calls that need a signed-in operator. */
   readonly calls: Calls
 
-  constructor(parts: ConsoleParts) {
-    const notes = parts.config.consolePassword === null ? null : new SignedNotes(parts.password, parts.runtime.clock)
-    const edits = new EditRequests(parts)
-    this.parts = { ...parts, hostName: parts.view.environment().hostName, edits, notes }
-    this.entrance = new SignIn(parts, notes)
-    this.link = notes === null ? null : new MemberLink(parts, notes)
-    const members = new Members(parts, this.link)
+  constructor(deps: ConsoleDeps) {
+    const notes = deps.config.consolePassword === null ? null : new SignedNotes(deps.password, deps.runtime.clock)
+    const edits = new EditRequests(deps)
+    this.deps = { ...deps, hostName: deps.view.environment().hostName, edits, notes }
+    this.entrance = new SignIn(deps, notes)
+    this.link = notes === null ? null : new MemberLink(deps, notes)
+    const members = new Members(deps, this.link)
     this.calls = {
-      ...visitCalls(this.parts),
-      ...treeCalls(parts),
+      ...visitCalls(this.deps),
+      ...treeCalls(deps),
       ...edits.calls,
-      ...serverCalls(parts, members),
-      ...historyCalls(parts, members),
-      ...restoreCalls(parts, members, edits),
-      ...leaderCalls(parts, edits),
+      ...serverCalls(deps, members),
+      ...historyCalls(deps, members),
+      ...restoreCalls(deps, members, edits),
+      ...leaderCalls(deps, edits),
     }
   }
 
@@ -79,7 +79,7 @@ export class Console {
   }
 
   private answerFile(name: string): HttpResponse {
-    const file = readPageFile(this.parts.runtime.disk, name)
+    const file = readPageFile(this.deps.runtime.disk, name)
     if (file === null) return textResponse(404, 'There is no such file.\n')
     const caching = file.isImmutable ? 'public, max-age=31536000, immutable' : 'no-cache'
     return response(200, file.type, file.bytes, { 'Cache-Control': caching })
@@ -94,7 +94,7 @@ export class Console {
     const body = method === 'POST' ? await readBody(request, this.bodyBytesMax(await this.entrance.findSession(request))) : {}
     if (name === 'POST sign-in') {
       const begun = await this.entrance.signIn(request, textOf(body, 'password'))
-      return jsonResponse(200, describeVisit(this.parts, begun.consoleSession), { 'Set-Cookie': begun.cookie })
+      return jsonResponse(200, describeVisit(this.deps, begun.consoleSession), { 'Set-Cookie': begun.cookie })
     }
     // The session may have ended while the body was being read.
     const consoleSession = await this.entrance.findSession(request)
@@ -102,7 +102,7 @@ export class Console {
     if (name === 'POST sign-out') return jsonResponse(200, {}, { 'Set-Cookie': this.entrance.signOut(request, consoleSession) })
     const handle = this.calls[name]
     if (handle === undefined) throw new Refused('bad request', `Unknown console call: ${name}.`)
-    const call = { consoleSession, query, body, remoteAddress: clientAddress(request, this.parts), ended }
+    const call = { consoleSession, query, body, remoteAddress: clientAddress(request, this.deps), ended }
     return method === 'GET' ? this.whileEntitled(handle, call, name !== 'GET live') : handle(call)
   }
 
@@ -141,7 +141,7 @@ export class Console {
 
   /** Before sign-in a body holds only a password. Afterwards it may hold a node's data, which base64 makes a third longer. */
   private bodyBytesMax(consoleSession: ConsoleSession | null): number {
-    return BODY_BYTES_MAX + (consoleSession === null ? 0 : Math.ceil((this.parts.config.juteMaxBuffer * 4) / 3))
+    return BODY_BYTES_MAX + (consoleSession === null ? 0 : Math.ceil((this.deps.config.juteMaxBuffer * 4) / 3))
   }
 }
 

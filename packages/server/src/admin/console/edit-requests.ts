@@ -4,7 +4,7 @@ import { type Identity, whoAmI } from '@tskeeper/core'
 import { type Acl, CreateMode, parsePerms, utf8Bytes } from '@tskeeper/protocol/server'
 import { withoutSecretNames } from '../../security/auth/digest-provider.ts'
 import type { CreateNodeReply } from './api.ts'
-import { type Call, type CallHandler, type Calls, type ConsoleParts, inquiryOf, json, pathOf } from './call.ts'
+import { type Call, type CallHandler, type Calls, type ConsoleDeps, inquiryOf, json, pathOf } from './call.ts'
 import { Refused } from './refused.ts'
 import { bytesOf, checkedPath, numberOf, type RequestBody, textOf } from './request-body.ts'
 import { type Editor, type Seen, TreeEditor } from './tree-editor.ts'
@@ -13,16 +13,16 @@ import { requireLogin, treeOf } from './visible-tree.ts'
 
 export class EditRequests {
   readonly editor: TreeEditor
-  private readonly parts: ConsoleParts
+  private readonly deps: ConsoleDeps
 
-  constructor(parts: ConsoleParts) {
-    this.parts = parts
-    this.editor = new TreeEditor({ ...parts, timers: parts.runtime.timers, pause: () => parts.scheduler.pause() })
+  constructor(deps: ConsoleDeps) {
+    this.deps = deps
+    this.editor = new TreeEditor({ ...deps, timers: deps.runtime.timers, pause: () => deps.scheduler.pause() })
   }
 
   /** Whether an operator with these identities may edit: see `VisitReply.editing`. */
   stateFor(identities: readonly Identity[]): 'on' | 'off' | 'unknown' {
-    const { accessControl, config } = this.parts
+    const { accessControl, config } = this.deps
     if (!config.isConsoleEditAllowed) return 'off'
     return accessControl.areKnown(identities) ? 'on' : 'unknown'
   }
@@ -39,7 +39,7 @@ export class EditRequests {
       this.editor.setAcl(editor, pathIn(call.body), this.aclOf(call), seenIn(call.body)),
     ),
     'GET deletion': json((call) => {
-      const reader = treeOf(this.parts, inquiryOf(call))
+      const reader = treeOf(this.deps, inquiryOf(call))
       requireLogin(reader.access)
       return this.editor.forecastDeletion(reader, pathOf(call.query))
     }),
@@ -51,7 +51,7 @@ export class EditRequests {
   /** Wraps `act` in a handler that requires a serving server and an operator who may edit. */
   edit(act: (editor: Editor, call: Call, reader: TreeReader) => Promise<unknown>): CallHandler {
     return json(async (call) => {
-      const reader = treeOf(this.parts, inquiryOf(call))
+      const reader = treeOf(this.deps, inquiryOf(call))
       requireLogin(reader.access)
       return (await act(this.editorOf(call), call, reader)) ?? {}
     })
@@ -63,7 +63,7 @@ export class EditRequests {
       throw new Refused('not allowed', 'Editing is disabled: console.edit.enabled is false in the configuration.')
     if (state === 'unknown')
       throw new Refused('not allowed', 'To change nodes, sign in as a user whom an ACL names, or as the super user.')
-    const users = whoAmI(withoutSecretNames(identities), this.parts.authentication.schemes).map(
+    const users = whoAmI(withoutSecretNames(identities), this.deps.authentication.schemes).map(
       ({ user, authScheme }) => user || authScheme,
     )
     return { identities, remoteAddress, name: [...new Set(users)].join(', ') }
@@ -81,7 +81,7 @@ export class EditRequests {
       const { perms } = parsePerms(textOf(entry, 'permissions'))
       if (typeof entry['password'] !== 'string') return { scheme, id, perms }
       const data = utf8Bytes(`${id}:${entry['password']}`)
-      const shown = this.parts.authentication.authenticate(scheme, data, { remoteAddress })
+      const shown = this.deps.authentication.authenticate(scheme, data, { remoteAddress })
       const identity = shown?.find((each) => each.scheme === scheme)
       if (identity === undefined) throw new Refused('bad request', `This server does not know the scheme ${scheme}.`)
       return { ...identity, perms }

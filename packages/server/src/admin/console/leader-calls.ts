@@ -1,12 +1,12 @@
 // The API call that makes another member the leader.
 
 import { type LeaderMove, LeaderMoveError, STANDALONE_TEXT } from '../leader-control.ts'
-import type { Calls, ConsoleParts } from './call.ts'
+import type { Calls, ConsoleDeps } from './call.ts'
 import type { EditRequests } from './edit-requests.ts'
 import { Refused } from './refused.ts'
 import { numberOf } from './request-body.ts'
 
-export function leaderCalls({ config, moveLeader, logger }: ConsoleParts, edits: EditRequests): Calls {
+export function leaderCalls({ config, moveLeader, logger }: ConsoleDeps, edits: EditRequests): Calls {
   return {
     'POST move-leader': edits.edit(async ({ name, remoteAddress }, { body }, { access }): Promise<LeaderMove> => {
       // The console must not allow more than the admin command does.

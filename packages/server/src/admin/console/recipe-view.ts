@@ -15,8 +15,8 @@ const NAMES_MAX = 100_000
 /** The names listed between two pauses: about a millisecond of work. */
 const SLICE_NAMES = 1000
 
-export async function describeRecipe(path: string, nowMs: number, parts: SearchParts): Promise<RecipeReply> {
-  const source = new TreeSource(path, parts)
+export async function describeRecipe(path: string, nowMs: number, deps: SearchParts): Promise<RecipeReply> {
+  const source = new TreeSource(path, deps)
   const reader = new RecipeReader(source, LISTED_MAX)
   const names = (await source.list(path)) ?? []
   const recipe =
@@ -35,18 +35,18 @@ class TreeSource implements RecipeSource {
   isPartlyHidden = false
   isTooLarge = false
   private readonly top: string
-  private readonly parts: SearchParts
+  private readonly deps: SearchParts
   /** The nodes that have been read. */
   private readonly revealed = new Set<string>()
   private listedCount = 0
 
-  constructor(top: string, parts: SearchParts) {
+  constructor(top: string, deps: SearchParts) {
     this.top = top
-    this.parts = parts
+    this.deps = deps
   }
 
   async list(path: string): Promise<readonly string[] | null> {
-    const { tree, reader } = this.parts
+    const { tree, reader } = this.deps
     const node = this.find(path)
     if (node === 0) return []
     this.isPartlyHidden ||= node === null
@@ -72,7 +72,7 @@ class TreeSource implements RecipeSource {
   }
 
   async node(path: string, textLengthMax?: number): Promise<NodeFacts | 'unreadable' | null> {
-    const { tree } = this.parts
+    const { tree } = this.deps
     const { nodes } = tree
     const node = this.find(path)
     if (node === 0) return null
@@ -88,8 +88,8 @@ class TreeSource implements RecipeSource {
   }
 
   async pause(): Promise<void> {
-    await this.parts.pause()
-    if (this.parts.ended.aborted) throw new Refused('not allowed', 'The request has ended.')
+    await this.deps.pause()
+    if (this.deps.ended.aborted) throw new Refused('not allowed', 'The request has ended.')
   }
 
   /** ACLs may have changed during the pauses. */
@@ -102,7 +102,7 @@ class TreeSource implements RecipeSource {
 
   /** Returns 0 if the node is missing, and null if the operator may not read it, or may not know whether it exists. */
   private find(path: string): number | null {
-    const { reader } = this.parts
+    const { reader } = this.deps
     const node = reader.find(path)
     const isBelow = this.top === '/' || path.startsWith(`${this.top}/`)
     if (node !== 0 && !reader.mayRead(node)) return null

@@ -1,7 +1,7 @@
 // The API calls for the status, sessions, log and configuration of this server and of all members.
 
 import type { MemberReplies } from './api.ts'
-import { type Calls, type ConsoleParts, inquiryOf, json } from './call.ts'
+import { type Calls, type ConsoleDeps, inquiryOf, json } from './call.ts'
 import { describeConfiguration } from './configuration-view.ts'
 import { LiveFeed } from './live-feed.ts'
 import type { Members } from './members/members.ts'
@@ -20,8 +20,8 @@ const GATHERED: readonly (keyof MemberReplies)[] = [
   'restorable',
 ]
 
-export function serverCalls(parts: ConsoleParts, members: Members): Calls {
-  const { config, view, runtime, series } = parts
+export function serverCalls(deps: ConsoleDeps, members: Members): Calls {
+  const { config, view, runtime, series } = deps
   const feed = new LiveFeed(series, () => members.survey(), runtime.timers)
   return {
     'GET live': ({ ended }) => {
@@ -29,13 +29,13 @@ export function serverCalls(parts: ConsoleParts, members: Members): Calls {
       return feedResponse(feed.follow(ended))
     },
     'GET configuration': json(() => describeConfiguration(config, view)),
-    'GET sessions': json((call) => OWN_REPLIES.sessions(parts, inquiryOf(call))),
+    'GET sessions': json((call) => OWN_REPLIES.sessions(deps, inquiryOf(call))),
     'GET session': json(async (call) => {
-      const session = await OWN_REPLIES.session(parts, inquiryOf(call))
+      const session = await OWN_REPLIES.session(deps, inquiryOf(call))
       if (session === null) throw new Refused('no such node', 'This session has ended.')
       return session
     }),
-    'GET log': json((call) => OWN_REPLIES.log(parts, inquiryOf(call))),
+    'GET log': json((call) => OWN_REPLIES.log(deps, inquiryOf(call))),
     ...Object.fromEntries(GATHERED.map((name) => [`GET members/${name}`, json((call) => members.gather(name, call))])),
   }
 }

@@ -18,7 +18,7 @@ import type {
 } from './api.ts'
 import type { TreeReader } from './tree-reader.ts'
 
-export interface SessionListParts {
+export interface SessionListDeps {
   readonly view: ServerView
   readonly database: Database
   readonly connections: Iterable<ClientConnection>
@@ -44,29 +44,29 @@ interface FoundRow {
   readonly weight: number
 }
 
-export function listSessions(parts: SessionListParts, filter: string, order: SessionOrder): SessionsReply {
-  const rows = gatherRows(parts)
+export function listSessions(deps: SessionListDeps, filter: string, order: SessionOrder): SessionsReply {
+  const rows = gatherRows(deps)
   const wanted = filter.trim().toLowerCase()
   const found: FoundRow[] = []
   for (const row of rows) {
     if (wanted === '' || addressOf(row).includes(wanted) || hexText(row.id).includes(wanted))
-      found.push({ row, weight: weightOf(parts, row, order) })
+      found.push({ row, weight: weightOf(deps, row, order) })
   }
   found.sort((left, right) => right.weight - left.weight)
-  const requests = Array.from(parts.view.outstandingRequests()).sort((left, right) => right.ageMs - left.ageMs)
+  const requests = Array.from(deps.view.outstandingRequests()).sort((left, right) => right.ageMs - left.ageMs)
   return {
     total: rows.length,
-    localCount: rows.length - parts.database.sessions.size,
-    watchCount: parts.view.readings.watchCount,
+    localCount: rows.length - deps.database.sessions.size,
+    watchCount: deps.view.readings.watchCount,
     hereCount: rows.filter(({ connection }) => connection !== null).length,
     foundCount: found.length,
-    sessions: found.slice(0, SESSIONS_MAX).map(({ row }) => sessionView(parts, row)),
-    outstandingCount: parts.view.readings.outstandingRequestCount,
+    sessions: found.slice(0, SESSIONS_MAX).map(({ row }) => sessionView(deps, row)),
+    outstandingCount: deps.view.readings.outstandingRequestCount,
     requests: requests.slice(0, REQUESTS_MAX).map(
       ({ sessionId, opcode, path, zxid, ageMs }): RequestView => ({
         session: hexText(sessionId),
         operation: operationWord(opcode),
-        path: path !== null && parts.tree.access.mayKnow(path) ? path : null,
+        path: path !== null && deps.tree.access.mayKnow(path) ? path : null,
         zxid: zxid > 0 ? zxid : null,
         ageMs,
       }),
@@ -76,26 +76,26 @@ export function listSessions(parts: SessionListParts, filter: string, order: Ses
 
 /** Returns null for an unknown session. A session can have a million paths, so `pause` is called to yield to the event loop. */
 export async function describeSession(
-  parts: SessionListParts,
+  deps: SessionListDeps,
   id: string,
   pause: () => Promise<void>,
 ): Promise<SessionReply | null> {
   const wanted = parseId(id)
-  const row = gatherRows(parts).find((candidate) => candidate.id === wanted)
+  const row = gatherRows(deps).find((candidate) => candidate.id === wanted)
   if (row === undefined) return null
-  const { tree, watches } = parts.database
-  const session = sessionView(parts, row)
+  const { tree, watches } = deps.database
+  const session = sessionView(deps, row)
   const watched = row.connection === null ? [] : watches.listing.pathsOf(row.connection)
   return {
     session,
-    ephemerals: await pathsView(parts.tree, tree.paths(tree.ephemerals.get(row.id) ?? []), pause),
-    watches: await pathsView(parts.tree, watched, pause),
+    ephemerals: await pathsView(deps.tree, tree.paths(tree.ephemerals.get(row.id) ?? []), pause),
+    watches: await pathsView(deps.tree, watched, pause),
   }
 }
 
-export function findAddresses(parts: SessionListParts, ids: readonly string[]): SessionAddresses {
+export function findAddresses(deps: SessionListDeps, ids: readonly string[]): SessionAddresses {
   const wanted = new Set(ids.map(parseId))
-  const rows = gatherRows(parts).filter(({ id }) => wanted.has(id))
+  const rows = gatherRows(deps).filter(({ id }) => wanted.has(id))
   return Object.fromEntries(rows.map((row) => [hexText(row.id), addressOf(row).replace(/^\//, '') || null]))
 }
 
@@ -111,7 +111,7 @@ export function sessionOfWatcher(connections: Iterable<ClientConnection>): (watc
 }
 
 /** All global sessions, and the local sessions of this server. */
-function gatherRows({ connections, database }: SessionListParts): Row[] {
+function gatherRows({ connections, database }: SessionListDeps): Row[] {
   const rows: Row[] = []
   const here = new Set<bigint>()
   for (const connection of connections) {
@@ -129,7 +129,7 @@ function addressOf({ connection }: Row): string {
 }
 
 /** The sort key of a session; higher values come first. */
-function weightOf({ database }: SessionListParts, { id, connection }: Row, order: SessionOrder): number {
+function weightOf({ database }: SessionListDeps, { id, connection }: Row, order: SessionOrder): number {
   if (order === 'ephemerals') return database.tree.ephemerals.get(id)?.size ?? 0
   // Sessions of other servers have no statistics here, so they come last.
   if (connection === null) return -Number.MAX_VALUE
@@ -146,7 +146,7 @@ function weightOf({ database }: SessionListParts, { id, connection }: Row, order
   }
 }
 
-function sessionView({ database, view }: SessionListParts, { id, connection, timeoutMs }: Row): SessionView {
+function sessionView({ database, view }: SessionListDeps, { id, connection, timeoutMs }: Row): SessionView {
   return {
     id: hexText(id),
     timeoutMs,

@@ -3,7 +3,7 @@
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { HttpRequest } from '../../runtime/http.ts'
 import { WrongPasswords } from '../wrong-passwords.ts'
-import type { ConsoleParts } from './call.ts'
+import type { ConsoleDeps } from './call.ts'
 import { type ConsoleSession, ConsoleSessions, IDLE_MS_MAX } from './console-sessions.ts'
 import { Refused } from './refused.ts'
 import type { SignedNotes } from './signed-notes.ts'
@@ -26,7 +26,7 @@ export class SignIn {
   /** Resumed sessions that have signed out since the restart. Their cookies are still correctly signed, but must be refused. */
   private readonly endedIds = new Set<string>()
 
-  constructor({ password, runtime, logger }: ConsoleParts, notes: SignedNotes | null) {
+  constructor({ password, runtime, logger }: ConsoleDeps, notes: SignedNotes | null) {
     this.logger = logger
     this.consoleSessions = new ConsoleSessions(password, runtime.clock, runtime.random)
     this.wrongPasswords = new WrongPasswords(runtime.clock)

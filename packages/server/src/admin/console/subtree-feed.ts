@@ -8,7 +8,7 @@ import type { Access } from '../../security/auth/access.ts'
 import type { ChangeKind, ChangesEvent, TreeChange } from './api.ts'
 import { InnerClient, type InnerClientOwner, InnerConnectionLost, type TakeClient } from './inner-client.ts'
 
-export interface SubtreeFeedParts {
+export interface SubtreeFeedDeps {
   readonly takeClient: TakeClient
   readonly database: () => Database
   readonly access: Access
@@ -32,18 +32,18 @@ export async function* followSubtree(
   path: string,
   who: InnerClientOwner,
   ended: AbortSignal,
-  parts: SubtreeFeedParts,
+  deps: SubtreeFeedDeps,
 ): AsyncGenerator<string> {
   try {
-    yield* follow(path, who, ended, parts)
+    yield* follow(path, who, ended, deps)
   } catch (error) {
     // The page reconnects, and then gets an error message if there is no leader.
     if (!(error instanceof InnerConnectionLost)) throw error
   }
 }
 
-async function* follow(path: string, who: InnerClientOwner, ended: AbortSignal, parts: SubtreeFeedParts): AsyncGenerator<string> {
-  const { takeClient, access, clock, timers } = parts
+async function* follow(path: string, who: InnerClientOwner, ended: AbortSignal, deps: SubtreeFeedDeps): AsyncGenerator<string> {
+  const { takeClient, access, clock, timers } = deps
   const waiting: TreeChange[] = []
   let missedCount = 0
   let wake = (): void => {}
@@ -74,7 +74,7 @@ async function* follow(path: string, who: InnerClientOwner, ended: AbortSignal, 
         continue
       }
       if (waiting.length > 0) {
-        const event = visibleEvent(waiting.splice(0), missedCount, path, parts)
+        const event = visibleEvent(waiting.splice(0), missedCount, path, deps)
         missedCount = 0
         if (event.changes.length + event.missedCount > 0) yield eventText(event)
         continue
@@ -101,7 +101,7 @@ function visibleEvent(
   changes: readonly TreeChange[],
   missedCount: number,
   top: string,
-  { database, access }: SubtreeFeedParts,
+  { database, access }: SubtreeFeedDeps,
 ): ChangesEvent {
   const deleted = new Set<string>()
   const shown: TreeChange[] = []

@@ -2,7 +2,7 @@
 
 import type { HttpResponse } from '../../runtime/http.ts'
 import type { ChildrenReply, NodeReply, RecipeReply, SearchReply } from './api.ts'
-import { type Call, type Calls, type ConsoleParts, inquiryOf, json, pathOf, wholeNumber } from './call.ts'
+import { type Call, type Calls, type ConsoleDeps, inquiryOf, json, pathOf, wholeNumber } from './call.ts'
 import { describeRecipe } from './recipe-view.ts'
 import { Refused } from './refused.ts'
 import { feedResponse, response } from './responses.ts'
@@ -18,26 +18,26 @@ const DATA_BYTES_SHOWN = 64 * 1024
 /** Concurrent searches are limited, because each one takes time from clients. */
 const SEARCHES_MAX = 4
 
-export function treeCalls(parts: ConsoleParts): Calls {
+export function treeCalls(deps: ConsoleDeps): Calls {
   const searches = { count: 0 }
   return {
-    'GET children': json((call) => readChildren(parts, call)),
-    'GET node': json((call) => readNode(parts, call)),
-    'GET recipe': json((call) => readRecipe(parts, call)),
-    'GET search': json((call) => search(parts, call, searches)),
-    'GET changes': (call) => openSubtreeFeed(parts, call),
-    'GET export': (call) => download(parts, call),
+    'GET children': json((call) => readChildren(deps, call)),
+    'GET node': json((call) => readNode(deps, call)),
+    'GET recipe': json((call) => readRecipe(deps, call)),
+    'GET search': json((call) => search(deps, call, searches)),
+    'GET changes': (call) => openSubtreeFeed(deps, call),
+    'GET export': (call) => download(deps, call),
   }
 }
 
-async function readChildren(parts: ConsoleParts, call: Call): Promise<ChildrenReply> {
+async function readChildren(deps: ConsoleDeps, call: Call): Promise<ChildrenReply> {
   const { query } = call
-  const tree = treeOf(parts, inquiryOf(call))
+  const tree = treeOf(deps, inquiryOf(call))
   const path = pathOf(query)
   const node = findReadable(tree, path)
   const limit = Math.min(wholeNumber(query.get('limit'), CHILDREN_MAX), CHILDREN_MAX)
   const request = { after: query.get('after') ?? '', filter: query.get('filter') ?? '', limit }
-  const page = await tree.children(node, request, () => parts.scheduler.pause())
+  const page = await tree.children(node, request, () => deps.scheduler.pause())
   if (page === null) throw noSuchNode(path)
   // The ACL may have changed during the pauses.
   findReadable(tree, path)
@@ -52,42 +52,42 @@ async function readChildren(parts: ConsoleParts, call: Call): Promise<ChildrenRe
   }
 }
 
-function readNode(parts: ConsoleParts, call: Call): NodeReply {
+function readNode(deps: ConsoleDeps, call: Call): NodeReply {
   const { query } = call
-  const tree = treeOf(parts, inquiryOf(call))
+  const tree = treeOf(deps, inquiryOf(call))
   const path = pathOf(query)
   return tree.node(path, findReadable(tree, path), wholeNumber(query.get('bytes'), DATA_BYTES_SHOWN))
 }
 
-function readRecipe(parts: ConsoleParts, call: Call): Promise<RecipeReply> {
-  const reader = treeOf(parts, inquiryOf(call))
+function readRecipe(deps: ConsoleDeps, call: Call): Promise<RecipeReply> {
+  const reader = treeOf(deps, inquiryOf(call))
   const path = pathOf(call.query)
   findReadable(reader, path)
-  const walking = { tree: parts.database().tree, reader, pause: () => parts.scheduler.pause(), ended: call.ended }
-  return describeRecipe(path, parts.runtime.clock.nowMs(), walking)
+  const walking = { tree: deps.database().tree, reader, pause: () => deps.scheduler.pause(), ended: call.ended }
+  return describeRecipe(path, deps.runtime.clock.nowMs(), walking)
 }
 
-async function search(parts: ConsoleParts, call: Call, searches: { count: number }): Promise<SearchReply> {
+async function search(deps: ConsoleDeps, call: Call, searches: { count: number }): Promise<SearchReply> {
   const { query, ended } = call
   const text = query.get('text') ?? ''
   if (text === '') throw new Refused('bad request', 'There is nothing to search for.')
-  const reader = treeOf(parts, inquiryOf(call))
+  const reader = treeOf(deps, inquiryOf(call))
   requireLogin(reader.access)
   if (searches.count >= SEARCHES_MAX) throw new Refused('busy', 'Too many searches are running. Try again in a moment.')
   searches.count++
   try {
-    return await searchTree(text, { tree: parts.database().tree, reader, pause: () => parts.scheduler.pause(), ended })
+    return await searchTree(text, { tree: deps.database().tree, reader, pause: () => deps.scheduler.pause(), ended })
   } finally {
     searches.count--
   }
 }
 
-function openSubtreeFeed(parts: ConsoleParts, call: Call): HttpResponse {
+function openSubtreeFeed(deps: ConsoleDeps, call: Call): HttpResponse {
   const { query, remoteAddress, ended } = call
-  const { takeClient, runtime, database } = parts
+  const { takeClient, runtime, database } = deps
   const { identities } = call.consoleSession
   const path = pathOf(query)
-  const tree = treeOf(parts, inquiryOf(call))
+  const tree = treeOf(deps, inquiryOf(call))
   findReadable(tree, path)
   const body = followSubtree(path, { identities, remoteAddress }, ended, {
     takeClient,
@@ -98,12 +98,12 @@ function openSubtreeFeed(parts: ConsoleParts, call: Call): HttpResponse {
   return feedResponse(body)
 }
 
-function download(parts: ConsoleParts, call: Call): HttpResponse {
+function download(deps: ConsoleDeps, call: Call): HttpResponse {
   const { query, ended } = call
-  const reader = treeOf(parts, inquiryOf(call))
+  const reader = treeOf(deps, inquiryOf(call))
   const path = pathOf(query)
   findReadable(reader, path)
   const name = path.slice(path.lastIndexOf('/') + 1).replace(/[^\w.-]/g, '_') || 'tree'
-  const body = exportTree(path, { tree: parts.database().tree, reader, pause: () => parts.scheduler.pause(), ended })
+  const body = exportTree(path, { tree: deps.database().tree, reader, pause: () => deps.scheduler.pause(), ended })
   return response(200, 'application/jsonl', body, { 'Content-Disposition': `attachment; filename="${name}.jsonl"` })
 }

@@ -54,7 +54,7 @@ export interface Seen {
   readonly czxid: number | null
 }
 
-export interface TreeEditorParts {
+export interface TreeEditorDeps {
   readonly takeClient: TakeClient
   readonly database: () => Database
   readonly timers: Timers
@@ -82,15 +82,15 @@ interface Guard extends ExpectedStat {
 }
 
 export class TreeEditor {
-  private readonly parts: TreeEditorParts
+  private readonly deps: TreeEditorDeps
 
-  constructor(parts: TreeEditorParts) {
-    this.parts = parts
+  constructor(deps: TreeEditorDeps) {
+    this.deps = deps
   }
 
   /** Creates a node with its parent's ACL. Returns its path, including the sequence number of a sequential node. */
   async create(editor: Editor, path: string, data: Uint8Array, flags: number): Promise<string> {
-    const { acls, tree } = this.parts.database()
+    const { acls, tree } = this.deps.database()
     const parent = tree.findPath(parentPath(path))
     if (parent === 0) throw new Refused('no such node', `The parent node ${parentPath(path)} does not exist.`)
     const acl = withoutTemporaryEntries(acls.list(tree.nodes.getInt(parent, NodeField.ACL_ID)))
@@ -132,7 +132,7 @@ export class TreeEditor {
       const request = { path, data, version: target.version }
       // The ACL is part of the check, because another one may have readers whom the operator has not accepted.
       const guard = { ...request, czxid: BigInt(target.czxid), aversion: target.aversion }
-      const hasRoom = (data?.length ?? 0) + 2 * utf8Bytes(path).length + GUARD_BYTES <= this.parts.config.juteMaxBuffer
+      const hasRoom = (data?.length ?? 0) + 2 * utf8Bytes(path).length + GUARD_BYTES <= this.deps.config.juteMaxBuffer
       if (!hasRoom) check((await this.ask(editor, Op.setData, (out) => writeSetDataRequest(out, request))).code, path)
       else check((await this.connect(editor, (client) => commit(client, guard, [{ op: Op.setData, request }]))).code, path)
     } else
@@ -142,7 +142,7 @@ export class TreeEditor {
 
   /** Keeps the servers from deleting a container or TTL node with its value. Returns false if they refuse that. */
   async pin(editor: Editor, path: string): Promise<boolean> {
-    const { tree } = this.parts.database()
+    const { tree } = this.deps.database()
     const node = tree.findPath(path)
     const kind = node === 0 ? null : tree.nodes.kind(node)
     if (kind !== NodeField.KIND_CONTAINER && kind !== NodeField.KIND_TTL) return true
@@ -151,7 +151,7 @@ export class TreeEditor {
       await this.create(editor, pin, new Uint8Array(0), CreateMode.persistent).catch((error: unknown) => {
         if (!(error instanceof Refused)) throw error
       })
-    return this.parts.database().tree.findPath(pin) !== 0
+    return this.deps.database().tree.findPath(pin) !== 0
   }
 
   /** Recreates a node, and raises its own and its parent's sequence counters so that no sequential name is issued twice. */
@@ -162,7 +162,7 @@ export class TreeEditor {
     zxid: number,
   ): Promise<void> {
     const { path } = request
-    const { tree } = this.parts.database()
+    const { tree } = this.deps.database()
     const parent = tree.findPath(parentPath(path))
     const afterName = counterAfterName(baseName(path))
     // If the name is sequential, the parent's sequence counter must be above its number. That already holds for a parent that
@@ -170,8 +170,8 @@ export class TreeEditor {
     const isParentNew = parent !== 0 && tree.nodes.getNumber(parent, NodeField.CZXID) > zxid
     const isParentBehind = isParentNew && tree.nodes.getInt(parent, NodeField.PERSISTED_CVERSION) + 1 < afterName
     const raises = [
-      ...(isParentBehind ? raiseParts(parentPath(path), afterName) : []),
-      ...(counter > 0 ? raiseParts(path, counter) : []),
+      ...(isParentBehind ? raiseCounterOps(parentPath(path), afterName) : []),
+      ...(counter > 0 ? raiseCounterOps(path, counter) : []),
     ]
     if (raises.length === 0)
       return check((await this.ask(editor, Op.create, (out) => writeCreateRequest(out, request))).code, path)
@@ -201,7 +201,7 @@ export class TreeEditor {
     { count, version, czxid: seenZxid }: Seen & { readonly count: number },
   ): Promise<void> {
     const top = reader.find(path)
-    const czxid = top === 0 ? 0 : this.parts.database().tree.nodes.getNumber(top, NodeField.CZXID)
+    const czxid = top === 0 ? 0 : this.deps.database().tree.nodes.getNumber(top, NodeField.CZXID)
     // A check needs the permission read, which the deletion of a single node does not.
     const guard = top !== 0 && reader.mayRead(top) ? { path, version, czxid: BigInt(czxid) } : null
     const { paths } = await this.subtree(reader, path)
@@ -217,12 +217,12 @@ export class TreeEditor {
         // The list has parents first, so delete in reverse order.
         for (const all of batchesOf(paths.toReversed())) {
           // Sessions end meanwhile, and servers delete the containers that earlier batches have emptied.
-          const batch = all.filter((each) => this.parts.database().tree.findPath(each) !== 0)
+          const batch = all.filter((each) => this.deps.database().tree.findPath(each) !== 0)
           if (batch.length === 0) continue
-          const parts = batch.map(
+          const ops = batch.map(
             (each): MultiPart => ({ op: Op.delete, request: { path: each, version: each === path ? version : -1 } }),
           )
-          const { code, index } = await commit(client, guard, parts)
+          const { code, index } = await commit(client, guard, ops)
           check(code, batch[index] ?? path, deletedCount === 0 && count > 1 ? 'Nothing is deleted. ' : '')
           deletedCount += batch.length
         }
@@ -241,7 +241,7 @@ export class TreeEditor {
 
   /** The paths of a node and all its descendants, parents first. */
   private async subtree(reader: TreeReader, path: string): Promise<{ paths: string[]; ephemeralCount: number }> {
-    const { tree } = this.parts.database()
+    const { tree } = this.deps.database()
     const top = reader.find(path)
     if (top === 0) throw new Refused('no such node', `There is no node ${path}.`)
     const paths: string[] = []
@@ -261,7 +261,7 @@ export class TreeEditor {
           )
         // Advance before the pause. The walk handles the deletion of its next node during the pause.
         walk.advance()
-        if (paths.length % SLICE_NODES === 0) await this.parts.pause()
+        if (paths.length % SLICE_NODES === 0) await this.deps.pause()
       }
     } finally {
       walk.close()
@@ -270,7 +270,7 @@ export class TreeEditor {
   }
 
   private refuseReplaced(path: string, seenZxid: number | null): void {
-    const { tree } = this.parts.database()
+    const { tree } = this.deps.database()
     const node = tree.findPath(path)
     if (node !== 0 && seenZxid !== null && tree.nodes.getNumber(node, NodeField.CZXID) !== seenZxid)
       check(ErrorCode.BAD_VERSION, path)
@@ -281,7 +281,7 @@ export class TreeEditor {
     write(record)
     // The server would close the connection on an oversized request, and the operator would not know the outcome.
     const length = REQUEST_HEADER_BYTES + record.position
-    const { juteMaxBuffer } = this.parts.config
+    const { juteMaxBuffer } = this.deps.config
     if (length > juteMaxBuffer)
       throw new Refused(
         'too long',
@@ -291,7 +291,7 @@ export class TreeEditor {
   }
 
   private async connect<Result>(editor: Editor, act: (client: InnerClient) => Promise<Result>): Promise<Result> {
-    const { takeClient, timers } = this.parts
+    const { takeClient, timers } = this.deps
     try {
       return await InnerClient.use(takeClient, editor, timers, act)
     } catch (error) {
@@ -304,18 +304,18 @@ export class TreeEditor {
   }
 
   private tell({ name, remoteAddress }: Editor, action: string): void {
-    this.parts.logger.info(`Console: ${name} at ${remoteAddress} ${action}`)
+    this.deps.logger.info(`Console: ${name} at ${remoteAddress} ${action}`)
   }
 }
 
 /**
- * Commits the parts if the node is as `guard` says. A leader of an earlier release or of Apache's checks only the version. Returns
+ * Commits the ops if the node is as `guard` says. A leader of an earlier release or of Apache's checks only the version. Returns
  * the first error and the index of its part, which is -1 for the guard.
  */
 async function commit(
   client: InnerClient,
   guard: Guard | null,
-  parts: readonly MultiPart[],
+  ops: readonly MultiPart[],
 ): Promise<{ code: number; index: number }> {
   const probe: MultiPart = { op: Op.check, request: { path: '/', version: CHECK_STAT_PROBE_VERSION } }
   const hasIdentity = guard !== null && (await commit(client, null, [probe])).code === ErrorCode.BAD_ARGUMENTS
@@ -326,7 +326,7 @@ async function commit(
       out.writeInt(guard.version)
       if (hasIdentity) writeExpectedStat(out, guard)
     }
-    writeMultiRequest(out, parts)
+    writeMultiRequest(out, ops)
   })
   if (code !== ErrorCode.OK) return { code, index: -1 }
   // All results of a failed multi are errors.
@@ -340,7 +340,7 @@ async function commit(
  * The multi operations that raise a sequence counter to `counter + 1`. The last one fails unless the leader has raised the
  * counter.
  */
-function raiseParts(parent: string, counter: number): MultiPart[] {
+function raiseCounterOps(parent: string, counter: number): MultiPart[] {
   const child = childPath(parent, counterChildName(counter))
   const pair = (flags: number, created: string): MultiPart[] => [
     { op: Op.create, request: { path: child, data: null, acl: OPEN_ACL, flags } },

@@ -27,7 +27,7 @@ import type {
 import { type ChildPage, type ChildPageRequest, pageOfChildren } from './child-page.ts'
 import { Refused } from './refused.ts'
 
-export interface TreeReaderParts {
+export interface TreeReaderDeps {
   readonly database: Database
   readonly access: Access
   /** Returns a watcher's session id; null if its connection has no session yet. */
@@ -36,37 +36,37 @@ export interface TreeReaderParts {
 
 export class TreeReader {
   readonly access: Access
-  private readonly parts: TreeReaderParts
+  private readonly deps: TreeReaderDeps
 
-  constructor(parts: TreeReaderParts) {
-    this.parts = parts
-    this.access = parts.access
+  constructor(deps: TreeReaderDeps) {
+    this.deps = deps
+    this.access = deps.access
   }
 
   /** Returns 0 if the node does not exist. */
   find(path: string): number {
-    return this.parts.database.find(path)
+    return this.deps.database.find(path)
   }
 
   /** Throws `Refused` if a restore or a leader's snapshot has replaced the tree during a long read. */
   mayRead(node: number): boolean {
-    if (!this.access.isCurrent(this.parts.database))
+    if (!this.access.isCurrent(this.deps.database))
       throw new Refused('not serving', 'The server replaced its data during this request. Try again.')
     return this.access.mayReadNode(node)
   }
 
   /** Returns null if the node is deleted before the page is complete. */
   children(node: number, request: ChildPageRequest, pause: () => Promise<void>): Promise<ChildPage | null> {
-    return pageOfChildren(this.parts.database.tree, node, request, pause)
+    return pageOfChildren(this.deps.database.tree, node, request, pause)
   }
 
   countChildren(node: number): number {
-    return this.parts.database.tree.nodes.getInt(node, NodeField.CHILD_COUNT)
+    return this.deps.database.tree.nodes.getInt(node, NodeField.CHILD_COUNT)
   }
 
   /** Returns null if the child does not exist. */
   child(parent: string, name: string): ChildView | null {
-    const { nodes } = this.parts.database.tree
+    const { nodes } = this.deps.database.tree
     const node = this.find(childPath(parent, name))
     if (node === 0) return null
     if (!this.mayRead(node)) return { name, facts: null }
@@ -82,7 +82,7 @@ export class TreeReader {
 
   /** Describes a node, with at most `dataLengthMax` bytes of its data. The caller must have checked read access. */
   node(path: string, node: number, dataLengthMax: number): NodeReply {
-    const { tree } = this.parts.database
+    const { tree } = this.deps.database
     const kind = KINDS[tree.nodes.kind(node)] ?? 'persistent'
     const data = tree.data(node)
     return {
@@ -98,7 +98,7 @@ export class TreeReader {
   }
 
   private stat(node: number): StatView {
-    const { nodes } = this.parts.database.tree
+    const { nodes } = this.deps.database.tree
     const owner = nodes.kind(node) === NodeField.KIND_EPHEMERAL ? nodes.getLong(node, NodeField.OWNER) : 0n
     return {
       czxid: nodes.getNumber(node, NodeField.CZXID),
@@ -117,7 +117,7 @@ export class TreeReader {
 
   /** Like `getACL`, masks password hashes unless the operator has the admin permission. */
   private acl(node: number): AclEntryView[] {
-    const { database } = this.parts
+    const { database } = this.deps
     const list = database.acls.list(database.tree.nodes.getInt(node, NodeField.ACL_ID))
     const isAdmin = this.access.isGranted(list, Perm.admin)
     return aclView(isAdmin ? list : maskAcl(list))
@@ -127,12 +127,12 @@ export class TreeReader {
     const first: WatchesView['first'][number][] = []
     let total = 0
     const add = (watcher: Watcher, at: string, kinds: WatchKind[]): void => {
-      const session = this.parts.sessionOf(watcher)
+      const session = this.deps.sessionOf(watcher)
       if (session === null || kinds.length === 0) return
       total++
       if (first.length < WATCHES_MAX) first.push({ session: hexText(session), path: at, kinds })
     }
-    const { watches } = this.parts.database
+    const { watches } = this.deps.database
     for (const [watcher, data, child] of watches.listing.watchersAt(path)) add(watcher, path, kindsOf(data, child))
     for (let above = path; above !== '/'; ) {
       above = parentPath(above)
@@ -142,7 +142,7 @@ export class TreeReader {
   }
 
   private quota(path: string): QuotaView | null {
-    const nearest = this.parts.database.tree.quotas.nearest(path)
+    const nearest = this.deps.database.tree.quotas.nearest(path)
     if (nearest === null) return null
     // Show the quota only if a client could read it from the two quota nodes.
     const isHidden = (name: string): boolean => !this.access.maySee(`${ReservedPath.quota}${nearest.path}/${name}`)

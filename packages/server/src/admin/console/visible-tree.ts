@@ -1,13 +1,13 @@
 // Access to the tree with an operator's permissions.
 
 import type { Access } from '../../security/auth/access.ts'
-import type { ConsoleParts, Inquiry } from './call.ts'
+import type { ConsoleDeps, Inquiry } from './call.ts'
 import { Refused } from './refused.ts'
 import { sessionOfWatcher } from './session-list.ts'
 import { TreeReader } from './tree-reader.ts'
 
-export function treeOf(parts: ConsoleParts, { identities, remoteAddress }: Inquiry): TreeReader {
-  const { view, accessControl, database, connections } = parts
+export function treeOf(deps: ConsoleDeps, { identities, remoteAddress }: Inquiry): TreeReader {
+  const { view, accessControl, database, connections } = deps
   if (view.servingState === 'not serving')
     throw new Refused('not serving', 'The server has no leader at the moment: its tree may be stale and is not shown.')
   return new TreeReader({

@@ -3,7 +3,7 @@
 import { addIdentity, hasScheme, whoAmI } from '@tskeeper/core'
 import { SERVER_VERSION } from '../../config/version.ts'
 import type { PassReply, VisitReply } from './api.ts'
-import { type Call, type Calls, type ConsoleParts, json } from './call.ts'
+import { type Call, type Calls, type ConsoleDeps, json } from './call.ts'
 import type { ConsoleSession } from './console-sessions.ts'
 import type { EditRequests } from './edit-requests.ts'
 import { Refused } from './refused.ts'
@@ -13,44 +13,44 @@ import type { SignedNotes } from './signed-notes.ts'
 const IDENTITIES_MAX = 16
 const CREDENTIALS_LENGTH_MAX = 16 * 1024
 
-export interface VisitParts extends ConsoleParts {
+export interface VisitParts extends ConsoleDeps {
   readonly hostName: string
   readonly edits: EditRequests
   readonly notes: SignedNotes | null
 }
 
-export function visitCalls(parts: VisitParts): Calls {
+export function visitCalls(deps: VisitParts): Calls {
   return {
-    'GET visit': json(({ consoleSession }) => describeVisit(parts, consoleSession)),
+    'GET visit': json(({ consoleSession }) => describeVisit(deps, consoleSession)),
     'GET pass': json(
-      async ({ query }): Promise<PassReply> => ({ pass: (await parts.notes?.write('pass', query.get('host') ?? '')) ?? null }),
+      async ({ query }): Promise<PassReply> => ({ pass: (await deps.notes?.write('pass', query.get('host') ?? '')) ?? null }),
     ),
-    'POST identity': json((call) => addUser(parts, call)),
+    'POST identity': json((call) => addUser(deps, call)),
     'POST forget-identities': json(({ consoleSession }) => {
       consoleSession.identities = []
       consoleSession.credentials = []
       for (const call of consoleSession.calls) if (call.isPersonal) call.stop()
-      return describeVisit(parts, consoleSession)
+      return describeVisit(deps, consoleSession)
     }),
   }
 }
 
-export function describeVisit(parts: VisitParts, consoleSession: ConsoleSession): VisitReply {
-  const { authentication, view } = parts
+export function describeVisit(deps: VisitParts, consoleSession: ConsoleSession): VisitReply {
+  const { authentication, view } = deps
   return {
     version: SERVER_VERSION,
-    hostName: parts.hostName,
+    hostName: deps.hostName,
     serverId: view.ensemble?.serverId ?? null,
     identities: whoAmI(consoleSession.identities, authentication.schemes).map(({ authScheme, user }) => ({
       scheme: authScheme ?? '',
       user: user ?? '',
     })),
     isAclSkipped: authentication.isAclSkipped,
-    editing: parts.edits.stateFor(consoleSession.identities),
+    editing: deps.edits.stateFor(consoleSession.identities),
   }
 }
 
-function addUser(parts: VisitParts, call: Call): VisitReply {
+function addUser(deps: VisitParts, call: Call): VisitReply {
   const user = textOf(call.body, 'user')
   const password = textOf(call.body, 'password')
   const { remoteAddress, consoleSession } = call
@@ -60,7 +60,7 @@ function addUser(parts: VisitParts, call: Call): VisitReply {
       'bad request',
       `User and password have ${credentials.length} characters; the limit is ${CREDENTIALS_LENGTH_MAX}.`,
     )
-  const { accessControl, authentication, wrongPasswords } = parts
+  const { accessControl, authentication, wrongPasswords } = deps
   const wait = wrongPasswords.refusalOf(remoteAddress)
   if (wait !== null) throw new Refused('too many attempts', wait)
   const added = accessControl.logInVisitor(credentials, remoteAddress)
@@ -74,5 +74,5 @@ function addUser(parts: VisitParts, call: Call): VisitReply {
   if (identities.length > IDENTITIES_MAX) throw new Refused('bad request', 'Too many users: remove the current ones first.')
   consoleSession.identities = identities
   consoleSession.credentials = [...new Set([...consoleSession.credentials, credentials])]
-  return describeVisit(parts, consoleSession)
+  return describeVisit(deps, consoleSession)
 }

@@ -34,11 +34,11 @@ export function adminRoutes(context: AdminContext): RouteTable {
     { prefix: '/health', rule: 'public', load: async () => (await import('./health.ts')).healthHandler(context) },
   ]
   if (console !== null) {
-    const parts = { ...context, ...console, historyAdmission, wrongPasswords: admission.wrongPasswords }
+    const deps = { ...context, ...console, historyAdmission, wrongPasswords: admission.wrongPasswords }
     routes.push({
       prefix: '/console',
       rule: 'console',
-      load: async () => (await import('../console/console.ts')).consoleHandler(parts),
+      load: async () => (await import('../console/console.ts')).consoleHandler(deps),
     })
     // Redirects `/` to the console.
     routes.push({ prefix: '/', rule: 'public', load: async () => leadToConsole })

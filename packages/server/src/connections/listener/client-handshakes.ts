@@ -3,7 +3,7 @@ import type { HandshakeGate } from '../../runtime/tls.ts'
 import type { SecurityMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { ClientListener } from './client-listener.ts'
 
-export interface ClientHandshakesParts {
+export interface TlsHandshakeLimiterDeps {
   readonly listener: Pick<ClientListener, 'admits'>
   readonly metrics: SecurityMetrics
   readonly warnings: CountedWarnings
@@ -13,15 +13,15 @@ export interface ClientHandshakesParts {
 
 /** Limits TLS handshakes. A handshake is expensive, so a client that would be refused afterwards is refused before it. */
 export class ClientHandshakes implements HandshakeGate {
-  private readonly parts: ClientHandshakesParts
+  private readonly deps: TlsHandshakeLimiterDeps
   private readonly countByAddress: Map<string, number> = new Map()
 
-  constructor(parts: ClientHandshakesParts) {
-    this.parts = parts
+  constructor(deps: TlsHandshakeLimiterDeps) {
+    this.deps = deps
   }
 
   begin(address: string): boolean {
-    const { listener, metrics, warnings, countMax } = this.parts
+    const { listener, metrics, warnings, countMax } = this.deps
     if (countMax > 0 && metrics.tlsHandshakesOutstanding >= countMax) {
       metrics.tlsHandshakesExceeded++
       const message = `Too many TLS handshakes - max is ${countMax} (netty.server.outstandingHandshake.limit): refused /${address}`
@@ -36,7 +36,7 @@ export class ClientHandshakes implements HandshakeGate {
   }
 
   end(address: string, error: Error | null): void {
-    const { metrics, warnings } = this.parts
+    const { metrics, warnings } = this.deps
     const count = (this.countByAddress.get(address) ?? 1) - 1
     if (count > 0) this.countByAddress.set(address, count)
     else this.countByAddress.delete(address)

@@ -13,7 +13,7 @@ import { ClientConnection, ConnectionState } from './client-connection.ts'
 import { ConnectionList } from './connection-list.ts'
 import type { DescriptorBudget } from './descriptor-budget.ts'
 
-export interface ClientListenerParts {
+export interface ClientListenerDeps {
   readonly runtime: Runtime
   readonly logger: Logger
   readonly warnings: CountedWarnings
@@ -52,7 +52,7 @@ export class ClientListener {
   /** The open connections whose clients have closed their side, oldest first. */
   private readonly left: Set<ClientConnection> = new Set()
   private readonly onLeft = (connection: ClientConnection): void => void this.left.add(connection)
-  private readonly parts: ClientListenerParts
+  private readonly deps: ClientListenerDeps
   private readonly countByAddress: Map<string, number> = new Map()
   private listener: Listener | null = null
   /** The listener of the TLS port. */
@@ -66,12 +66,12 @@ export class ClientListener {
   private readonly ceiling: DescriptorCeiling
   private shortageWarnedMs = Number.NEGATIVE_INFINITY
 
-  constructor(parts: ClientListenerParts) {
-    this.parts = parts
-    this.service = parts.service
-    this.network = parts.runtime.network
-    this.ceiling = { descriptor: parts.descriptors.ceiling, refused: new Int32Array(new SharedArrayBuffer(4)) }
-    parts.metrics.connections.descriptorsMax = parts.descriptors.clientsMax
+  constructor(deps: ClientListenerDeps) {
+    this.deps = deps
+    this.service = deps.service
+    this.network = deps.runtime.network
+    this.ceiling = { descriptor: deps.descriptors.ceiling, refused: new Int32Array(new SharedArrayBuffer(4)) }
+    deps.metrics.connections.descriptorsMax = deps.descriptors.clientsMax
   }
 
   get port(): number {
@@ -127,7 +127,7 @@ export class ClientListener {
 
   private bind(network: Network, host: string, port: number, ready: (error: Error | null) => void): Listener {
     if (this.sweepTimer === null) this.scheduleSweep()
-    const { hasKeepAlive, backlog } = this.parts
+    const { hasKeepAlive, backlog } = this.deps
     return network.listen(
       { host, port, backlog, keepAlive: hasKeepAlive, ceiling: this.ceiling },
       (socket) => this.accept(socket),
@@ -139,7 +139,7 @@ export class ClientListener {
    * Whether the limits allow another client from this address, which has `comingCount` handshakes pending. A refusal is logged.
    */
   admits(address: string, comingCount: number): boolean {
-    const { warnings, metrics, connectionsPerAddressMax, connectionsMax } = this.parts
+    const { warnings, metrics, connectionsPerAddressMax, connectionsMax } = this.deps
     const count = (this.countByAddress.get(address) ?? 0) + comingCount
     if (connectionsPerAddressMax > 0 && count >= connectionsPerAddressMax && !this.closeLeft(address)) {
       metrics.connections.rejected++
@@ -176,7 +176,7 @@ export class ClientListener {
 
   /** Counts and logs refusals, including the sockets that the listeners have closed at the descriptor ceiling. */
   private reportShortage(refusedCount: number): void {
-    const { runtime, logger, metrics, descriptors } = this.parts
+    const { runtime, logger, metrics, descriptors } = this.deps
     const count = refusedCount + Atomics.exchange(this.ceiling.refused, 0, 0)
     if (count === 0) return
     metrics.connections.rejected += count
@@ -197,7 +197,7 @@ export class ClientListener {
 
   /** Adds a client. If `identities` is null, they are derived from its address and certificate. */
   take(socket: NetworkConnection, identities: readonly Identity[] | null): void {
-    const { runtime, authentication, memory, descriptors, surplusService } = this.parts
+    const { runtime, authentication, memory, descriptors, surplusService } = this.deps
     const address = socket.remoteAddress
     if (!this.admits(address, 0)) {
       socket.destroy()
@@ -217,7 +217,7 @@ export class ClientListener {
   /** Logs whether native handles are in use. They are undocumented, so the server uses them only on tested versions of Node. */
   private logSocketKind(isNative: boolean): void {
     this.isSocketKindLogged = true
-    this.parts.logger.debug(
+    this.deps.logger.debug(
       isNative
         ? 'Clients are served on native handles'
         : 'Clients are served on ordinary sockets, which takes more time and memory: this runtime has no native handles that this release was tested with',
@@ -234,7 +234,7 @@ export class ClientListener {
 
   private keepBriefly(connection: ClientConnection): void {
     this.ending.add(connection)
-    const { probesMax } = this.parts.descriptors
+    const { probesMax } = this.deps.descriptors
     const oldest = this.ending.size > probesMax ? this.ending.oldest() : null
     if (oldest === null) return
     this.ending.delete(oldest)
@@ -262,7 +262,7 @@ export class ClientListener {
   }
 
   private countOpen({ remoteAddress: address, encryption }: NetworkConnection, difference: number): void {
-    const { connections } = this.parts.metrics
+    const { connections } = this.deps.metrics
     if (encryption !== undefined && encryption.peerCertificate !== null) return
     if (address.startsWith('127.') || address === '::1') connections.plainLocalOpen += difference
     else connections.plainRemoteOpen += difference
@@ -271,16 +271,16 @@ export class ClientListener {
   // One periodic scan for idle connections replaces a timer per connection. Its precision equals that of the expiry buckets in
   // Apache's server.
   private scheduleSweep(): void {
-    this.sweepTimer = this.parts.runtime.timers.after(this.parts.sessionlessTimeoutMs, () => {
-      const firedMs = this.parts.runtime.clock.monotonicMs()
-      this.parts.afterReports(() => this.sweep(firedMs))
+    this.sweepTimer = this.deps.runtime.timers.after(this.deps.sessionlessTimeoutMs, () => {
+      const firedMs = this.deps.runtime.clock.monotonicMs()
+      this.deps.afterReports(() => this.sweep(firedMs))
       this.reportShortage(0)
       this.scheduleSweep()
     })
   }
 
   private sweep(nowMs: number): void {
-    const { metrics, warnings, sessionlessTimeoutMs } = this.parts
+    const { metrics, warnings, sessionlessTimeoutMs } = this.deps
     for (const connection of this.connections) {
       const allowedMs = connection.session?.timeoutMs ?? sessionlessTimeoutMs
       if (nowMs - connection.silentFromMs < allowedMs) continue

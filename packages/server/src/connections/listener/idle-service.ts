@@ -8,7 +8,7 @@ import { IDLE_FRAME_LENGTH_MAX } from './kept-input.ts'
 import { ReplyFlusher } from './reply-flusher.ts'
 import { answerWord, type WordService } from './word-service.ts'
 
-export interface IdleServiceParts {
+export interface NotServingServiceDeps {
   readonly metrics: ServerMetrics
   readonly runtime: Pick<Runtime, 'clock' | 'timers'>
   readonly words: WordService
@@ -21,23 +21,23 @@ export interface IdleServiceParts {
 export class IdleService implements ConnectionService {
   readonly isInLongTransaction = false
   readonly flusher: ReplyFlusher
-  private readonly parts: IdleServiceParts
+  private readonly deps: NotServingServiceDeps
 
-  constructor(parts: IdleServiceParts) {
-    this.parts = parts
-    this.flusher = new ReplyFlusher(parts.metrics, parts.runtime, null)
+  constructor(deps: NotServingServiceDeps) {
+    this.deps = deps
+    this.flusher = new ReplyFlusher(deps.metrics, deps.runtime, null)
   }
 
   received(connection: ClientConnection, bytes: Uint8Array, _view: DataView, length: number): void {
     if (!connection.isOpen) return
-    connection.lastHeardMs = this.parts.runtime.clock.monotonicMs()
+    connection.lastHeardMs = this.deps.runtime.clock.monotonicMs()
     connection.input.append(bytes, 0, length)
     this.handleInput(connection, false)
   }
 
   /** `isCut` means that the input has ended, so a word is answered even if its argument is incomplete. */
   private handleInput(connection: ClientConnection, isCut: boolean): void {
-    const { metrics, words } = this.parts
+    const { metrics, words } = this.deps
     const { bytes, view, start, size, limit } = connection.input
     if (size < 4) return
     const first = view.getInt32(start)
@@ -49,7 +49,7 @@ export class IdleService implements ConnectionService {
     } else if (first < 0 || first > IDLE_FRAME_LENGTH_MAX) {
       connection.destroy()
     } else if (size - 4 >= first) {
-      this.parts.onRefused()
+      this.deps.onRefused()
       connection.destroy()
     }
   }
@@ -76,11 +76,11 @@ export class IdleService implements ConnectionService {
   }
 
   ending(connection: ClientConnection): void {
-    this.parts.onEnding(connection)
+    this.deps.onEnding(connection)
   }
 
   closed(connection: ClientConnection): void {
-    this.parts.onClosed(connection)
+    this.deps.onClosed(connection)
   }
 
   mayRead(): boolean {

@@ -34,7 +34,7 @@ export class RequestQueue {
   /** What the writes have taken from the `WriteBudget`. */
   writeCost = 0
   /** The total number of parts of the multis in the queue. */
-  partCount = 0
+  opCount = 0
   /** Previous identities of the client, each with the number of queued reads that must use them. Nearly always empty. */
   private readonly earlierIdentities: { count: number; readonly identities: readonly Identity[] }[] = []
 
@@ -47,14 +47,14 @@ export class RequestQueue {
     return this.bytes.length
   }
 
-  /** Adds a write. For a multi, `partCount` is its number of parts. */
-  pushMark(partCount = 0, cost = 0): void {
+  /** Adds a write. For a multi, `opCount` is its number of parts. */
+  pushMark(opCount = 0, cost = 0): void {
     this.writeCost += cost
     this.writeCount++
-    this.partCount += partCount
+    this.opCount += opCount
     this.readsBeforeWrite = this.frameCount
     this.reserve(MARK_BYTES)
-    this.view.setInt32(this.tail, MARK - partCount)
+    this.view.setInt32(this.tail, MARK - opCount)
     this.view.setInt32(this.tail + 4, cost)
     this.tail += MARK_BYTES
     this.size++
@@ -93,7 +93,7 @@ export class RequestQueue {
     const cost = this.view.getInt32(this.head + 4)
     this.writeCost -= cost
     this.writeCount--
-    this.partCount -= MARK - this.view.getInt32(this.head)
+    this.opCount -= MARK - this.view.getInt32(this.head)
     this.advance(MARK_BYTES)
     return cost
   }
@@ -140,7 +140,7 @@ export class RequestQueue {
     this.writeCount = 0
     this.writeCost = 0
     this.readsBeforeWrite = 0
-    this.partCount = 0
+    this.opCount = 0
   }
 
   private advance(length: number): void {

@@ -46,7 +46,7 @@ const State = {
 type State = (typeof State)[keyof typeof State]
 
 /** The state that all connections of a thread share. */
-export interface IoConnectionParts {
+export interface IoConnectionDeps {
   readonly reads: SharedReads
   /** The clock that all threads share, for leases. */
   readonly nowMs: () => number
@@ -75,7 +75,7 @@ const request = new RequestCursor()
 export class IoConnection implements ConnectionHandler {
   readonly id: number
   private readonly socket: NetworkConnection
-  private readonly parts: IoConnectionParts
+  private readonly deps: IoConnectionDeps
   private readonly input = new KeptInput()
   private readonly output: IoOutput
   readonly permit: ReadPermit = new ReadPermit()
@@ -106,11 +106,11 @@ export class IoConnection implements ConnectionHandler {
   /** The client has been active, and the main thread does not know it yet. */
   private isReportDue = false
 
-  constructor(id: number, socket: NetworkConnection, parts: IoConnectionParts) {
+  constructor(id: number, socket: NetworkConnection, deps: IoConnectionDeps) {
     this.id = id
     this.socket = socket
-    this.parts = parts
-    this.output = new IoOutput(socket, parts.buffers)
+    this.deps = deps
+    this.output = new IoOutput(socket, deps.buffers)
     socket.handler = this
   }
 
@@ -133,7 +133,7 @@ export class IoConnection implements ConnectionHandler {
   }
 
   private noteActivity(): void {
-    if (!this.isReportDue) this.parts.active(this)
+    if (!this.isReportDue) this.deps.active(this)
     this.isReportDue = true
   }
 
@@ -147,7 +147,7 @@ export class IoConnection implements ConnectionHandler {
 
   private begin(chunkBytes: number): void {
     this.isHandling = true
-    this.parts.share.begin(this, this.parts.clock.monotonicMs(), chunkBytes)
+    this.deps.share.begin(this, this.deps.clock.monotonicMs(), chunkBytes)
   }
 
   private get hasYielded(): boolean {
@@ -156,7 +156,7 @@ export class IoConnection implements ConnectionHandler {
 
   private yieldThread(): void {
     this.readPause.add(PauseReason.SHARE_USED)
-    this.parts.share.resumeLater(() => this.onTurn())
+    this.deps.share.resumeLater(() => this.onTurn())
   }
 
   private onTurn(): void {
@@ -176,7 +176,7 @@ export class IoConnection implements ConnectionHandler {
 
   /** Returns the start of the first frame that was not handled, because it is incomplete or the connection must wait. */
   private handleFrames(bytes: Uint8Array, view: DataView, start: number, end: number): number {
-    const isLeased = this.parts.nowMs() < this.permit.leaseEndMs
+    const isLeased = this.deps.nowMs() < this.permit.leaseEndMs
     let at = start
     // The frames from `forwardFrom` to `at` go to the main thread. They fit into one record, because all frames after a forwarded
     // frame are forwarded too.
@@ -185,16 +185,16 @@ export class IoConnection implements ConnectionHandler {
       const length = view.getInt32(at)
       const next = at + 4 + length
       const isTooLong =
-        length > this.parts.frameLengthMax && !(this.parts.hasKeeperExtensions && mayBeKeeperMultiRead(view, at, end))
+        length > this.deps.frameLengthMax && !(this.deps.hasKeeperExtensions && mayBeKeeperMultiRead(view, at, end))
       // With a very high `jute.maxbuffer`, the beginning of another protocol would pass as a length.
       this.isRaw = length < 0 || isTooLong || (!this.permit.isGiven && foreignProtocol(length) !== null)
       if (this.isRaw || next > end) break
       // Without a permit, frames are only forwarded. So a connect request does not wait here.
-      if (this.parts.share.isTurnFull && this.permit.isGiven) {
-        this.parts.share.enqueue(this, this.readPause)
+      if (this.deps.share.isTurnFull && this.permit.isGiven) {
+        this.deps.share.enqueue(this, this.readPause)
         break
       }
-      if (this.parts.share.isUsedUp()) {
+      if (this.deps.share.isUsedUp()) {
         this.yieldThread()
         break
       }
@@ -224,7 +224,7 @@ export class IoConnection implements ConnectionHandler {
   private bytesToAnnounce(view: DataView, at: number, end: number): number {
     if (end - at < 4) return 0
     const length = view.getInt32(at)
-    const mayBeRefused = length > this.parts.frameLengthMax || (length > IDLE_FRAME_LENGTH_MAX && !this.permit.isGiven)
+    const mayBeRefused = length > this.deps.frameLengthMax || (length > IDLE_FRAME_LENGTH_MAX && !this.permit.isGiven)
     return mayBeRefused ? Math.min(end - at, HEADER_BYTES) : 0
   }
 
@@ -235,7 +235,7 @@ export class IoConnection implements ConnectionHandler {
   /** Returns false if the main thread must answer the request. */
   private answer(): boolean {
     if (!this.permit.isGiven || !isSharedRead(request.op)) return false
-    const { reads, held, share } = this.parts
+    const { reads, held, share } = this.deps
     if (held.bytes > HELD_BYTES_MAX) return false
     const out = this.output.buffer()
     if (!reads.answer(request, out, this.permit)) {
@@ -267,8 +267,8 @@ export class IoConnection implements ConnectionHandler {
   }
 
   private send(kind: number, bytes?: Uint8Array, start?: number, end?: number): void {
-    this.parts.toMain.add(this.id, kind, bytes, start, end)
-    this.parts.changed()
+    this.deps.toMain.add(this.id, kind, bytes, start, end)
+    this.deps.changed()
   }
 
   onEnd(): void {
@@ -284,12 +284,12 @@ export class IoConnection implements ConnectionHandler {
   onClose(): void {
     this.state = State.CLOSED
     this.reportReads()
-    this.parts.held.bytes -= this.reportedBytes
+    this.deps.held.bytes -= this.reportedBytes
     this.input.drop()
     this.output.drop()
-    this.parts.garbage.add(this.reportedBytes)
+    this.deps.garbage.add(this.reportedBytes)
     this.send(ToMain.CLOSED)
-    this.parts.closed(this)
+    this.deps.closed(this)
   }
 
   // --- from the main thread --------------------------------------------------------------------
@@ -364,7 +364,7 @@ export class IoConnection implements ConnectionHandler {
     const heldBytes = this.input.bytes.length + this.output.heldBytes
     const bytes = heldBytes < HELD_BYTES_MIN ? 0 : heldBytes
     if (bytes === this.reportedBytes || this.state === State.CLOSED) return
-    this.parts.held.bytes += bytes - this.reportedBytes
+    this.deps.held.bytes += bytes - this.reportedBytes
     if (bytes > this.reportedBytes) this.unaccountedCount++
     this.reportedBytes = bytes
     const record = new DataView(new ArrayBuffer(8))
@@ -382,7 +382,7 @@ export class IoConnection implements ConnectionHandler {
     const { readPause, socket, state } = this
     readPause.set(PauseReason.REPLIES_UNREAD, this.output.isBlocked)
     readPause.set(PauseReason.INPUT_UNREAD, this.unreadBytes > UNREAD_BYTES_MAX)
-    const isUnapproved = this.unaccountedCount > 0 && this.parts.held.bytes > HELD_BYTES_MAX
+    const isUnapproved = this.unaccountedCount > 0 && this.deps.held.bytes > HELD_BYTES_MAX
     // Blocked output already bounds the input, and a stalled main thread must not keep a slow reader's pings unread.
     readPause.set(PauseReason.MEMORY_UNAPPROVED, isUnapproved && !this.output.isBlocked)
     if (state === State.OPEN) readPause.apply(socket, this.input.size)

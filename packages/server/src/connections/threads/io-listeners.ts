@@ -5,7 +5,7 @@ import type { Listener, Network, NetworkConnection } from '../../runtime/network
 import type { HandshakeGate, SecureNetwork, TlsOptions, TlsRuntime } from '../../runtime/tls.ts'
 import { handshakeBytes, type ListenOrder, type MessageWay, type ThreadMessage, ToMain } from './thread-messages.ts'
 
-export interface IoListenersParts {
+export interface IoListenersDeps {
   readonly network: Network
   /** Without it, TLS is unavailable. */
   readonly tls?: TlsRuntime
@@ -16,7 +16,7 @@ export interface IoListenersParts {
 }
 
 export class IoListeners {
-  private readonly parts: IoListenersParts
+  private readonly deps: IoListenersDeps
   /** By listener id. The value is null while the listener waits for TLS to be set up. */
   private readonly listeners: Map<number, Listener | null> = new Map()
   private secure: Promise<SecureNetwork | null> = Promise.resolve(null)
@@ -28,19 +28,19 @@ export class IoListeners {
       new Promise((resolve) => {
         this.lastQuestion = (this.lastQuestion + 1) | 0
         this.questions.set(this.lastQuestion, resolve)
-        this.parts.tell(this.lastQuestion, ToMain.ASK_HANDSHAKE, handshakeBytes(address, null))
+        this.deps.tell(this.lastQuestion, ToMain.ASK_HANDSHAKE, handshakeBytes(address, null))
       }),
-    end: (address, error) => this.parts.tell(0, ToMain.HANDSHAKE, handshakeBytes(address, error)),
+    end: (address, error) => this.deps.tell(0, ToMain.HANDSHAKE, handshakeBytes(address, error)),
   }
 
-  constructor(parts: IoListenersParts) {
-    this.parts = parts
+  constructor(deps: IoListenersDeps) {
+    this.deps = deps
   }
 
   /** Sets or renews the TLS options. The main thread has already validated them. */
   encrypt(options: TlsOptions): void {
     this.secure = this.secure.then((secure) => {
-      if (secure === null) return this.parts.tls?.secure(options, this.gate) ?? null
+      if (secure === null) return this.deps.tls?.secure(options, this.gate) ?? null
       secure.renew(options)
       return secure
     })
@@ -53,7 +53,7 @@ export class IoListeners {
 
   listen(order: ListenOrder): void {
     if (order.encryption === 'never') {
-      this.open(order, this.parts.network)
+      this.open(order, this.deps.network)
       return
     }
     this.listeners.set(order.listener, null)
@@ -66,8 +66,8 @@ export class IoListeners {
   private open({ listener, ...options }: ListenOrder, network: Network): void {
     const opened = network.listen(
       { ...options, isShared: true },
-      (socket) => this.parts.accept(listener, socket),
-      (error, boundPort) => this.parts.toMain.post({ kind: 'listening', listener, port: boundPort, error }, []),
+      (socket) => this.deps.accept(listener, socket),
+      (error, boundPort) => this.deps.toMain.post({ kind: 'listening', listener, port: boundPort, error }, []),
     )
     this.listeners.set(listener, opened)
   }
@@ -75,7 +75,7 @@ export class IoListeners {
   close(listener: number): void {
     this.listeners.get(listener)?.close(() => {})
     this.listeners.delete(listener)
-    this.parts.toMain.post({ kind: 'closed' }, [])
+    this.deps.toMain.post({ kind: 'closed' }, [])
   }
 
   closeAll(): void {

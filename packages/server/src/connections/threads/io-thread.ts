@@ -9,8 +9,8 @@ import type { ThreadEngine } from '../../runtime/threads.ts'
 import { PathSampler } from '../../telemetry/top/path-sampler.ts'
 import { FairShare } from '../fair-share.ts'
 import { OutputPool } from '../listener/output-pool.ts'
-import { IoConnection, type IoConnectionParts } from './io-connection.ts'
-import { IoListeners, type IoListenersParts } from './io-listeners.ts'
+import { IoConnection, type IoConnectionDeps } from './io-connection.ts'
+import { IoListeners, type IoListenersDeps } from './io-listeners.ts'
 import { SharedGarbage } from './shared-garbage.ts'
 import { SharedReads } from './shared-reads.ts'
 import { type MainMessage, openedBytes, ToMain, ToThread } from './thread-messages.ts'
@@ -34,7 +34,7 @@ export interface IoThreadData {
   readonly reportIntervalMs: number
 }
 
-export interface IoThreadParts extends IoThreadData, Pick<IoListenersParts, 'network' | 'tls' | 'toMain'> {
+export interface IoThreadDeps extends IoThreadData, Pick<IoListenersDeps, 'network' | 'tls' | 'toMain'> {
   readonly timers: Timers
   readonly scheduler: Scheduler
   readonly engine: ThreadEngine
@@ -43,8 +43,8 @@ export interface IoThreadParts extends IoThreadData, Pick<IoListenersParts, 'net
 }
 
 export class IoThread {
-  private readonly parts: IoThreadParts
-  private readonly connectionParts: IoConnectionParts
+  private readonly deps: IoThreadDeps
+  private readonly connectionDeps: IoConnectionDeps
   private readonly connections: Map<number, IoConnection> = new Map()
   private readonly listeners: IoListeners
   private readonly records = new RecordWriter()
@@ -54,27 +54,27 @@ export class IoThread {
   private lastId = 0
   private isPosting = false
 
-  constructor(parts: IoThreadParts) {
-    this.parts = parts
-    const version = new TreeVersionReader(parts.version)
-    this.reads = new SharedReads(version, () => this.catchUp(), parts.childrenCacheSize, parts.scheduler.limits.sliceNodes)
-    this.garbage = new SharedGarbage(parts.engine.collectSoon)
+  constructor(deps: IoThreadDeps) {
+    this.deps = deps
+    const version = new TreeVersionReader(deps.version)
+    this.reads = new SharedReads(version, () => this.catchUp(), deps.childrenCacheSize, deps.scheduler.limits.sliceNodes)
+    this.garbage = new SharedGarbage(deps.engine.collectSoon)
     this.listeners = new IoListeners({
-      ...parts,
+      ...deps,
       tell: (id, kind, bytes) => this.tell(id, kind, bytes),
       accept: (listener, socket) => this.accept(listener, socket),
     })
-    this.connectionParts = {
+    this.connectionDeps = {
       reads: this.reads,
-      nowMs: parts.engine.nowMs,
-      clock: parts.scheduler.clock,
-      share: new FairShare(parts.scheduler),
+      nowMs: deps.engine.nowMs,
+      clock: deps.scheduler.clock,
+      share: new FairShare(deps.scheduler),
       buffers: new OutputPool(),
       held: { bytes: 0 },
       garbage: this.garbage,
       toMain: this.records,
-      frameLengthMax: Math.min(parts.frameLengthMax, WORD_MIN - 1),
-      hasKeeperExtensions: parts.hasKeeperExtensions === true,
+      frameLengthMax: Math.min(deps.frameLengthMax, WORD_MIN - 1),
+      hasKeeperExtensions: deps.hasKeeperExtensions === true,
       changed: () => this.postSoon(),
       active: (connection) => this.reportSoon(connection),
       closed: (connection) => this.connections.delete(connection.id),
@@ -110,12 +110,12 @@ export class IoThread {
     }
     // The main thread expires the sessions that the report omits, so pings in the sockets and in the queue go first. This turn's poll
     // may have preceded a pause of the process. Only the next turn's is certain to follow the request.
-    const { timers } = this.parts
-    timers.soon(() => timers.soon(() => this.connectionParts.share.afterQueued(report)))
+    const { timers } = this.deps
+    timers.soon(() => timers.soon(() => this.connectionDeps.share.afterQueued(report)))
   }
 
   private catchUp(): void {
-    for (let message = this.parts.nextMessage(); message !== null; message = this.parts.nextMessage()) this.receive(message)
+    for (let message = this.deps.nextMessage(); message !== null; message = this.deps.nextMessage()) this.receive(message)
   }
 
   private takeBatch(structure: readonly StructureChange[], records: Uint8Array): void {
@@ -128,7 +128,7 @@ export class IoThread {
         this.listeners.handshakeDecided(id, kind === ToThread.ALLOW_HANDSHAKE)
       else this.carryOut(id, kind, batch, start, end)
     })
-    returnBatch(records, this.parts.toMain)
+    returnBatch(records, this.deps.toMain)
   }
 
   private carryOut(id: number, kind: number, batch: ByteArea, start: number, end: number): void {
@@ -160,7 +160,7 @@ export class IoThread {
     do this.lastId = (this.lastId + 1) | 0
     while (this.connections.has(this.lastId))
     const id = this.lastId
-    this.connections.set(id, new IoConnection(id, socket, this.connectionParts))
+    this.connections.set(id, new IoConnection(id, socket, this.connectionDeps))
     this.tell(id, ToMain.OPENED, openedBytes(listener, socket))
   }
 
@@ -177,10 +177,10 @@ export class IoThread {
 
   /** Sends the records of one turn as a single message, unless the batch grows large. */
   private postSoon(): void {
-    if (this.records.byteCount > this.parts.scheduler.limits.threadBatchBytes) this.post()
+    if (this.records.byteCount > this.deps.scheduler.limits.threadBatchBytes) this.post()
     if (this.isPosting) return
     this.isPosting = true
-    this.parts.timers.soon(() => {
+    this.deps.timers.soon(() => {
       this.isPosting = false
       if (!this.records.isEmpty) this.post()
     })
@@ -188,11 +188,11 @@ export class IoThread {
 
   private post(): void {
     const records = this.records.take()
-    this.parts.toMain.post({ kind: 'batch', records }, [records.buffer])
+    this.deps.toMain.post({ kind: 'batch', records }, [records.buffer])
   }
 
   private reportSoon(connection: IoConnection): void {
-    if (this.unreported.length === 0) this.parts.timers.after(this.parts.reportIntervalMs, () => this.report())
+    if (this.unreported.length === 0) this.deps.timers.after(this.deps.reportIntervalMs, () => this.report())
     this.unreported.push(connection)
   }
 

@@ -38,7 +38,7 @@ import { newTreeVersionMemory, TreeVersion } from './tree-version.ts'
 /** How long connections may take to close after the server has stopped. */
 const CLOSE_WAIT_MS = 2000
 
-export interface IoThreadsParts {
+export interface IoThreadsDeps {
   readonly launcher: ThreadLauncher
   readonly program: URL
   readonly count: number
@@ -68,7 +68,7 @@ interface ThreadState {
 }
 
 export class IoThreads implements Network {
-  private readonly parts: IoThreadsParts
+  private readonly deps: IoThreadsDeps
   private readonly threads: readonly ThreadState[]
   private readonly version: TreeVersion
   private readonly listeners: SharedListeners
@@ -78,7 +78,7 @@ export class IoThreads implements Network {
    * the two readings makes the result earlier. A converted lease can therefore end too early, but never too late.
    */
   private readonly toThreadTime = (mainMs: number): number =>
-    this.parts.launcher.engine.nowMs() + (mainMs - this.parts.clock.monotonicMs())
+    this.deps.launcher.engine.nowMs() + (mainMs - this.deps.clock.monotonicMs())
   private readonly batchBytesMax: number
   private hasServed = false
   private isPosting = false
@@ -89,19 +89,19 @@ export class IoThreads implements Network {
   /** Receives a thread's encoded `ServedTotals`, which begin at `start`. */
   onTotals: (records: Uint8Array, start: number) => void = () => {}
 
-  constructor(parts: IoThreadsParts) {
-    this.parts = parts
-    this.batchBytesMax = Scheduler.of(parts).limits.threadBatchBytes
+  constructor(deps: IoThreadsDeps) {
+    this.deps = deps
+    this.batchBytesMax = Scheduler.of(deps).limits.threadBatchBytes
     const version = newTreeVersionMemory()
     this.version = new TreeVersion(version)
-    const { engine } = parts.launcher
+    const { engine } = deps.launcher
     this.garbage = new SharedGarbage(engine.collectSoon)
-    this.listeners = new SharedListeners(parts.network, parts.count, (message) => this.tellAll(message))
-    const { frameLengthMax, hasKeeperExtensions = false, childrenCacheSize, reportIntervalMs } = parts
+    this.listeners = new SharedListeners(deps.network, deps.count, (message) => this.tellAll(message))
+    const { frameLengthMax, hasKeeperExtensions = false, childrenCacheSize, reportIntervalMs } = deps
     const data: IoThreadData = { version, frameLengthMax, hasKeeperExtensions, childrenCacheSize, reportIntervalMs }
-    this.threads = Array.from({ length: parts.count }, () => {
+    this.threads = Array.from({ length: deps.count }, () => {
       const thread: ThreadState = {
-        thread: parts.launcher.launch(parts.program, data, (message) => this.receive(thread, message as ThreadMessage)),
+        thread: deps.launcher.launch(deps.program, data, (message) => this.receive(thread, message as ThreadMessage)),
         connections: new Map(),
         records: new RecordWriter(),
         structure: [],
@@ -192,7 +192,7 @@ export class IoThreads implements Network {
   /** Returns a network whose accepted connections the I/O threads encrypt. See `TlsRuntime`. */
   async secure(options: TlsOptions, gate: HandshakeGate): Promise<SecureNetwork> {
     // The main thread creates a TLS network too. It reports invalid options at once, and opens the outgoing connections.
-    const own = await this.parts.tls.secure(options, gate)
+    const own = await this.deps.tls.secure(options, gate)
     this.gate = gate
     this.tellAll({ kind: 'tls', options })
     return {
@@ -214,7 +214,7 @@ export class IoThreads implements Network {
     handler: ConnectionHandler,
     ready: (error: Error | null, connection: NetworkConnection | null) => void,
   ): ConnectionAttempt {
-    return this.parts.network.connect(options, handler, ready)
+    return this.deps.network.connect(options, handler, ready)
   }
 
   private receive(from: ThreadState, message: ThreadMessage): void {
@@ -265,7 +265,7 @@ export class IoThreads implements Network {
       id,
       opened,
       from.records,
-      this.parts.timers,
+      this.deps.timers,
       () => this.postSoon(from),
       this.toThreadTime,
     )
@@ -282,7 +282,7 @@ export class IoThreads implements Network {
     if (changed.records.byteCount > this.batchBytesMax) postBatch(changed)
     if (this.isPosting) return
     this.isPosting = true
-    this.parts.timers.soon(() => {
+    this.deps.timers.soon(() => {
       this.isPosting = false
       this.postAll()
     })
@@ -296,7 +296,7 @@ export class IoThreads implements Network {
   stop(): void {
     this.stopServing()
     for (const each of this.threads) {
-      each.stopTimer ??= this.parts.timers.after(CLOSE_WAIT_MS, () => each.thread.stop())
+      each.stopTimer ??= this.deps.timers.after(CLOSE_WAIT_MS, () => each.thread.stop())
       this.endIfIdle(each)
     }
   }

@@ -16,9 +16,9 @@ import {
 } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
 import type { LateList } from '../../connections/long-replies.ts'
-import { MultiReadPart, PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-part.ts'
+import { MultiReadOpCursor, PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-format.ts'
 import { ReadAnswers } from '../read-answers.ts'
-import { KeeperList, type KeeperListParts, ListBudget } from './keeper-list.ts'
+import { type ClickHouseListReplyDeps, KeeperList, ListBudget } from './keeper-list.ts'
 
 /** The numbers that ClickHouse gives to the features. Flag n is the bit 0x80 >> (n % 8) of byte n / 8. */
 const FEATURES = {
@@ -35,11 +35,11 @@ const FLAGS = Uint8Array.of(FLAG_BITS >> 8, FLAG_BITS & 0xff)
 /** The flags are no stored node, so their Stat has only a length. */
 const FLAGS_STAT = new Uint8Array(STAT_BYTES).with(NodeField.DATA_LENGTH + 3, FLAGS.length)
 
-const PART_OPS = [Op.exists, Op.getData, Op.getChildren, Op.getChildren2, KeeperOp.filteredList, KeeperOp.listWithData]
+const MULTI_READ_OPCODES = [Op.exists, Op.getData, Op.getChildren, Op.getChildren2, KeeperOp.filteredList, KeeperOp.listWithData]
 /** One slice of a multiRead answers so many parts that each may visit only this share of a slice's nodes. */
 const LISTS_PER_SLICE = 256
 /** More than the 65,409 rows of a block, which ClickHouse reads with one request. Each part may have to be answered during a write. */
-const PARTS_MAX = 100_000
+const OPS_MAX = 100_000
 /** The values of a block, at 16 KB each. The memory guard can refuse less. */
 const REPLY_BYTES_MAX = 1024 * 1024 * 1024
 /**
@@ -47,7 +47,7 @@ const REPLY_BYTES_MAX = 1024 * 1024 * 1024
  * third of a second; the requests that need more fail. The unit is one child of a list.
  */
 const EARLY_WORK_MAX = 1_500_000
-const WORK_PER_PART = 50
+const WORK_PER_OP = 50
 const BYTES_PER_WORK = 64
 /** `PayloadLimit` expects the header of each part, and one that ends the reply. */
 const TWO_HEADERS_BYTES = 18
@@ -58,8 +58,8 @@ export class KeeperAnswers extends ReadAnswers {
   /** The work on early answers since a long reply last took a step, which happens in every turn of the event loop. */
   private earlyWork = 0
 
-  constructor(isOffered: () => boolean, ...parts: ConstructorParameters<typeof ReadAnswers>) {
-    super(...parts)
+  constructor(isOffered: () => boolean, ...args: ConstructorParameters<typeof ReadAnswers>) {
+    super(...args)
     this.isOffered = isOffered
   }
 
@@ -91,7 +91,7 @@ export class KeeperAnswers extends ReadAnswers {
     const limit = bytesMax > 0 ? new PayloadLimit(bytesMax) : null
     limit?.addOverhead(-TWO_HEADERS_BYTES)
     const budget = new ListBudget(this.multiReadBytesMax, memory)
-    const list = this.beginList(node, part, identities, { budget, limit, partType: null }, false)
+    const list = this.beginList(node, part, identities, { budget, limit, opType: null }, false)
     const check = (bodyBytes: number): number =>
       budget.code || list.code || this.checkMultiReadSize(bodyBytes, limit, this.multiReadBytesMax)
     if (list.isComplete && check(list.byteCount) !== ErrorCode.OK) return check(list.byteCount)
@@ -109,17 +109,17 @@ export class KeeperAnswers extends ReadAnswers {
     const begin = out.position
     const budget = new ListBudget(this.multiReadBytesMax, connection.memory)
     const code = this.multiRead(connection, input, out, {
-      ops: PART_OPS,
+      ops: MULTI_READ_OPCODES,
       readsChildren: true,
-      partsMax: Math.max(PARTS_MAX, this.limits.juteMaxBuffer / MultiReadPart.BYTES_MIN),
+      opCountMax: Math.max(OPS_MAX, this.limits.juteMaxBuffer / MultiReadOpCursor.BYTES_MIN),
       replyBytesMax: Math.max(REPLY_BYTES_MAX, this.multiReadBytesMax),
       hasFailed: () => budget.code !== ErrorCode.OK,
       answer: (part, identities, limit, to, isEarly) => {
         if (isEarly && this.earlyWork > EARLY_WORK_MAX) budget.code = ErrorCode.MARSHALLING_ERROR
         if (budget.code !== ErrorCode.OK) return null
         const { position } = to
-        const late = this.answerPart(part, identities, { budget, limit }, to, isEarly)
-        if (isEarly) this.earlyWork += WORK_PER_PART + (to.position - position) / BYTES_PER_WORK
+        const late = this.handleOp(part, identities, { budget, limit }, to, isEarly)
+        if (isEarly) this.earlyWork += WORK_PER_OP + (to.position - position) / BYTES_PER_WORK
         return late
       },
     })
@@ -136,10 +136,10 @@ export class KeeperAnswers extends ReadAnswers {
     return code
   }
 
-  private answerPart(
-    part: MultiReadPart,
+  private handleOp(
+    part: MultiReadOpCursor,
     identities: readonly Identity[],
-    { budget, limit }: Pick<KeeperListParts, 'budget' | 'limit'>,
+    { budget, limit }: Pick<ClickHouseListReplyDeps, 'budget' | 'limit'>,
     out: ByteWriter,
     isEarly: boolean,
   ): LateList | null {
@@ -148,11 +148,11 @@ export class KeeperAnswers extends ReadAnswers {
     const node = tree.find(view, pathStart, pathLength)
     const code = this.refusalOf(part, node, identities)
     // Keeper answers a filtered list with the type of the list whose reply it shares.
-    const partType = op === KeeperOp.filteredList ? Op.getChildren2 : op
+    const opType = op === KeeperOp.filteredList ? Op.getChildren2 : op
     if (code === ErrorCode.OK && op !== Op.exists && op !== Op.getData)
-      return this.writeList(this.beginList(node, part, identities, { budget, limit, partType }, isEarly), part, out)
+      return this.writeList(this.beginList(node, part, identities, { budget, limit, opType }, isEarly), part, out)
     const begin = out.position
-    writeMultiHeader(out, partType, false, code)
+    writeMultiHeader(out, opType, false, code)
     const hasData = code === ErrorCode.OK && op === Op.getData
     const dataBytes = hasData ? Math.max(tree.nodes.getInt(node, NodeField.DATA_LENGTH), 0) : 0
     if (hasData) tree.nodes.writeData(node, out)
@@ -164,7 +164,7 @@ export class KeeperAnswers extends ReadAnswers {
     return null
   }
 
-  private refusalOf({ filter, wantsStats, wantsData }: MultiReadPart, node: number, identities: readonly Identity[]): number {
+  private refusalOf({ filter, wantsStats, wantsData }: MultiReadOpCursor, node: number, identities: readonly Identity[]): number {
     if (filter < ListFilter.all || filter > ListFilter.ephemeral) return ErrorCode.BAD_ARGUMENTS
     if (node === 0) return ErrorCode.NO_NODE
     if (!this.mayRead(node, identities)) return ErrorCode.NO_AUTH
@@ -178,13 +178,13 @@ export class KeeperAnswers extends ReadAnswers {
   /** A short list is completed at once. So is an early one of up to a slice, because a request may leave only few lists open. */
   private beginList(
     node: number,
-    part: MultiReadPart,
+    part: MultiReadOpCursor,
     identities: readonly Identity[],
-    shared: Pick<KeeperListParts, 'budget' | 'limit' | 'partType'>,
+    shared: Pick<ClickHouseListReplyDeps, 'budget' | 'limit' | 'opType'>,
     isEarly: boolean,
   ): KeeperList {
     const { tree } = this.database
-    shared.limit?.addPart(part.op !== Op.getChildren)
+    shared.limit?.addOp(part.op !== Op.getChildren)
     const list = new KeeperList(node, part, { ...shared, tree, mayRead: (child) => this.mayRead(child, identities) })
     const countMax = isEarly ? tree.sliceNodes : tree.sliceNodes / LISTS_PER_SLICE
     const count = tree.nodes.getInt(node, NodeField.CHILD_COUNT)
@@ -195,7 +195,7 @@ export class KeeperAnswers extends ReadAnswers {
   }
 
   /** Appends a complete list, and returns any other. Counts it as read traffic. */
-  private writeList(list: KeeperList, { view, pathStart, pathLength }: MultiReadPart, out: ByteWriter): LateList | null {
+  private writeList(list: KeeperList, { view, pathStart, pathLength }: MultiReadOpCursor, out: ByteWriter): LateList | null {
     if (!list.isComplete) {
       const path = new DataView(new Uint8Array(view.buffer, view.byteOffset + pathStart, pathLength).slice().buffer)
       return { list, onComplete: () => this.traffic.record(path, 0, pathLength, pathLength + list.byteCount) }

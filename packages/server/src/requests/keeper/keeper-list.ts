@@ -6,7 +6,7 @@ import { ByteWriter, ErrorCode, KeeperOp, ListFilter, Op } from '@tskeeper/proto
 import { PIECE_BYTES } from '../../connections/long-list.ts'
 import type { LongPart } from '../../connections/long-replies.ts'
 import { HELD_BYTES_MIN, type RequestMemory } from '../../runtime/process-memory.ts'
-import { type MultiReadPart, type PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-part.ts'
+import { type MultiReadOpCursor, type PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-format.ts'
 
 /** Copying a child takes as long as visiting this many nodes. */
 const NODES_PER_CHILD = 4
@@ -40,13 +40,13 @@ export class ListBudget {
   }
 }
 
-export interface KeeperListParts {
+export interface ClickHouseListReplyDeps {
   readonly tree: DataTree
   readonly budget: ListBudget
   readonly limit: PayloadLimit | null
   readonly mayRead: (node: number) => boolean
   /** The type for the header of a part of a multiRead; null for a request of its own, which has no such header. */
-  readonly partType: number | null
+  readonly opType: number | null
 }
 
 /** A walk that also meets a node before its data or Stat changes. */
@@ -62,7 +62,7 @@ export class KeeperList implements LongPart {
   isComplete = false
   /** NOAUTH once a child that the client may not read was met. */
   code: number = ErrorCode.OK
-  private readonly parts: KeeperListParts
+  private readonly deps: ClickHouseListReplyDeps
   private readonly filter: number
   private readonly op: number
   private readonly prefixLength: number
@@ -75,9 +75,9 @@ export class KeeperList implements LongPart {
   /** Children are being copied during a write. */
   private isEarly = true
 
-  constructor(node: number, { op, filter, wantsStats, wantsData }: MultiReadPart, parts: KeeperListParts) {
-    const { tree, budget } = parts
-    this.parts = parts
+  constructor(node: number, { op, filter, wantsStats, wantsData }: MultiReadOpCursor, deps: ClickHouseListReplyDeps) {
+    const { tree, budget } = deps
+    this.deps = deps
     this.filter = filter
     this.op = op
     this.stats = wantsStats ? new Vector() : null
@@ -92,21 +92,21 @@ export class KeeperList implements LongPart {
 
   /** The caller chooses between this and `open` before the tree changes. */
   completeNow(isEarly: boolean): void {
-    const { children, parts } = this
+    const { children, deps } = this
     this.isEarly = isEarly
-    for (let child = children.take(); child !== 0 && parts.budget.code === ErrorCode.OK; child = children.take()) this.add(child)
+    for (let child = children.take(); child !== 0 && deps.budget.code === ErrorCode.OK; child = children.take()) this.add(child)
     this.finish()
   }
 
   /** Lets `step` build the list. */
   open(): void {
-    const { tree, budget } = this.parts
+    const { tree, budget } = this.deps
     budget.openCount++
     this.walk = new ContentWalk(tree, this.children, (child) => this.add(child))
   }
 
   step(): void {
-    const { tree, budget } = this.parts
+    const { tree, budget } = this.deps
     const bytesMax = this.byteCount + PIECE_BYTES
     this.isEarly = false
     for (let left = tree.sliceNodes / NODES_PER_CHILD; left > 0 && !this.isComplete && this.byteCount < bytesMax; left--)
@@ -121,12 +121,12 @@ export class KeeperList implements LongPart {
     if (this.walk === null) return
     this.walk.close()
     this.walk = null
-    this.parts.budget.openCount--
+    this.deps.budget.openCount--
   }
 
   private add(child: number): void {
     const { names, stats, data } = this
-    const { tree, budget, limit, mayRead } = this.parts
+    const { tree, budget, limit, mayRead } = this.deps
     const { nodes } = tree
     const kind = nodes.kind(child) === NodeField.KIND_EPHEMERAL ? ListFilter.ephemeral : ListFilter.persistent
     if (this.code !== ErrorCode.OK || (this.filter !== ListFilter.all && this.filter !== kind)) {
@@ -150,10 +150,10 @@ export class KeeperList implements LongPart {
 
   private finish(): void {
     const { pieces, code, op } = this
-    const { partType, limit } = this.parts
+    const { opType, limit } = this.deps
     this.leave()
     const out = new ByteWriter(2 * STAT_BYTES)
-    if (partType !== null) writeMultiHeader(out, partType, false, code)
+    if (opType !== null) writeMultiHeader(out, opType, false, code)
     if (code === ErrorCode.OK) {
       this.names.moveTo(out, pieces)
       if (op !== Op.getChildren) out.writeBytes(this.parentStat)

@@ -6,7 +6,7 @@ import { asError, COUNTER_EXHAUSTED, counterOf, hexText, isEpochStart } from '@t
 import type { ByteWriter } from '@tskeeper/protocol/server'
 import { continuationOf } from '@tskeeper/storage/directory/earlier-lineage'
 import { writeArchiveReport } from './link/archive-packets.ts'
-import type { MemberParts } from './member-parts.ts'
+import type { MemberDeps } from './member-deps.ts'
 import type { OwnLineage } from './own-lineage.ts'
 
 /** The backoff after a refusal grows long, because each attempt may cost the leader a snapshot. */
@@ -38,7 +38,7 @@ export class Archive {
   pauseMs = 0
   /** The last transaction on this server's disk, while it follows a leader. */
   private syncedZxid = 0
-  private readonly parts: Omit<MemberParts, 'endpoints'>
+  private readonly deps: Omit<MemberDeps, 'endpoints'>
   private readonly lineage: OwnLineage
   private verdict: LeaderVerdict = 'wait'
   /** Undefined for a leader that does not know archives. */
@@ -46,8 +46,8 @@ export class Archive {
   /** The tree that a snapshot is about to replace. It may be unloaded by the time that the snapshot has arrived. */
   private origin: TreeOrigin | null = null
 
-  constructor(parts: Omit<MemberParts, 'endpoints'>, lineage: OwnLineage) {
-    this.parts = parts
+  constructor(deps: Omit<MemberDeps, 'endpoints'>, lineage: OwnLineage) {
+    this.deps = deps
     this.lineage = lineage
   }
 
@@ -66,7 +66,7 @@ export class Archive {
 
   /** Call with the history id in LEADERINFO. Like the next two methods, it returns the reason to leave the leader, or null. */
   leaderGreeted(leadersId: number | undefined): string | null {
-    const { replica, membership, serverId } = this.parts
+    const { replica, membership, serverId } = this.deps
     if (membership.committed.voters.has(serverId))
       return this.refuse('the list of members gives it a vote', `Make the line server.${serverId} that of an archive again`)
     const lastZxid = replica.disk.loss?.missingZxid ?? replica.lastTransactionZxid
@@ -81,7 +81,7 @@ export class Archive {
   }
 
   snapshotBegins(): void {
-    const { database, lastTransactionZxid } = this.parts.replica
+    const { database, lastTransactionZxid } = this.deps.replica
     this.origin = { ...originOf(database), lastZxid: lastTransactionZxid }
   }
 
@@ -91,13 +91,13 @@ export class Archive {
       // The leader may give up before UPTODATE brings the id. Without it, each further attempt would need another snapshot.
       if (refusal === null) this.lineage.adoptId(this.leadersId ?? this.lineage.id)
     } catch (error) {
-      this.parts.onFailure(asError(error))
+      this.deps.onFailure(asError(error))
     }
     return refusal
   }
 
   private judge(database: Database): string | null {
-    const { runtime, replica, logger } = this.parts
+    const { runtime, replica, logger } = this.deps
     const own = this.origin ?? originOf(replica.database)
     const outcome = judgeSnapshot(own, originOf(database), this.verdict)
     if (outcome === 'restored' || own.lastZxid <= 0) return null
@@ -122,7 +122,7 @@ export class Archive {
   }
 
   private get startOver(): string {
-    return `To archive the present ensemble, stop this server, move ${this.parts.replica.directories.snapshotDirectory} away and start it`
+    return `To archive the present ensemble, stop this server, move ${this.deps.replica.directories.snapshotDirectory} away and start it`
   }
 
   synchronised(): void {
@@ -132,7 +132,7 @@ export class Archive {
 
   writeReport(out: ByteWriter): void {
     // Also under a leader that takes no report, so that the start of the history is recorded before files can be lost.
-    const history = this.parts.replica.history.read() ?? { gaps: [] }
+    const history = this.deps.replica.history.read() ?? { gaps: [] }
     if (this.leadersId !== undefined) writeArchiveReport(out, this.syncedZxid, history)
   }
 }

@@ -12,7 +12,7 @@ import type { TimerHandle } from '../../runtime/runtime.ts'
 import { ServingStack } from '../../serving/serving-stack.ts'
 import { ForwardedRequests, type RequestSender } from '../../writes/forwarded-requests.ts'
 import { applyEndOfLog } from '../../writes/learner-pipeline.ts'
-import { localSessionsOf, type MemberParts, outstandingLimitOf, stackPartsOf } from './member-parts.ts'
+import { localSessionsOf, type MemberDeps, outstandingLimitOf, stackDepsOf } from './member-deps.ts'
 
 /** The longest time for which a stopping member waits for its clients to close their side. */
 const CLOSE_WAIT_MS = 100
@@ -27,13 +27,13 @@ export interface ClientLeader {
   readonly grantor: LeaseGrantor
   /** Null if this server leads. */
   readonly authority: SessionAuthority | null
-  /** See `ServingStackParts`. */
+  /** See `ServingStackDeps`. */
   readonly receivedZxid?: () => number
 }
 
 export class ClientSide {
   readonly kept: KeptConnections
-  private readonly parts: MemberParts
+  private readonly deps: MemberDeps
   /** Null until a role needs it, and after the database was replaced. */
   private current: ServingStack<ForwardedRequests> | null = null
   private leader: ClientLeader | null = null
@@ -47,20 +47,20 @@ export class ClientSide {
   /** The connections whose reply waits only for this server's disk, each with the reason to close it afterwards. */
   private readonly awaitingDisk = new Map<ClientConnection, NotKept | null>()
 
-  constructor(parts: MemberParts) {
-    this.parts = parts
+  constructor(deps: MemberDeps) {
+    this.deps = deps
     const effects: ConnectionEffects = {
       hasClients: () => this.hasClients,
-      isLogSyncing: () => this.parts.replica.log.isSyncing,
-      hasSession: (sessionId) => parts.replica.database.sessions.has(sessionId),
+      isLogSyncing: () => this.deps.replica.log.isSyncing,
+      hasSession: (sessionId) => deps.replica.database.sessions.has(sessionId),
       closeAll: (reason) => this.closeAll(reason),
       closeEach: (reasonOf) => this.closeEach(reasonOf),
       startTimer: (delayMs) => {
-        this.leaderlessTimer = parts.runtime.timers.after(delayMs, () => this.kept.timerFired())
+        this.leaderlessTimer = deps.runtime.timers.after(delayMs, () => this.kept.timerFired())
       },
     }
-    this.kept = new KeptConnections(effects, parts.config.quorum.keepsConnections)
-    parts.replica.onReplacing = () => this.discard()
+    this.kept = new KeptConnections(effects, deps.config.quorum.keepsConnections)
+    deps.replica.onReplacing = () => this.discard()
   }
 
   get stack(): ServingStack<ForwardedRequests> {
@@ -77,21 +77,21 @@ export class ClientSide {
   }
 
   private makeStack(): ServingStack<ForwardedRequests> {
-    const { parts } = this
-    const { areLocalSessionsEnabled, areLocalSessionsUpgraded } = parts.config.quorum
+    const { deps } = this
+    const { areLocalSessionsEnabled, areLocalSessionsUpgraded } = deps.config.quorum
     return new ServingStack({
-      ...stackPartsOf(parts),
+      ...stackDepsOf(deps),
       onMoved: (connection) => this.moved(connection),
       onReconfigured: (connection) => this.holdReply(connection),
       receivedZxid: () => this.leader?.receivedZxid?.() ?? 0,
-      heartbeatZxidMax: () => (parts.config.forceSync ? Number.POSITIVE_INFINITY : parts.replica.log.readableZxid),
+      heartbeatZxidMax: () => (deps.config.forceSync ? Number.POSITIVE_INFINITY : deps.replica.log.readableZxid),
       isBehindObserverMaster: () => this.kept.servedTerm?.isBehindObserverMaster === true,
       hasKeeperLeader: () => this.kept.servedTerm?.hasKeeper === true,
-      local: areLocalSessionsEnabled ? localSessionsOf(parts, areLocalSessionsUpgraded ? 'upgrade' : 'refuse') : null,
+      local: areLocalSessionsEnabled ? localSessionsOf(deps, areLocalSessionsUpgraded ? 'upgrade' : 'refuse') : null,
       isReadOnly: false,
-      outstandingLimit: () => outstandingLimitOf(parts),
+      outstandingLimit: () => outstandingLimitOf(deps),
       syncsOf: (writes) => writes,
-      makeWrites: (commits) => new ForwardedRequests(commits, parts.runtime.clock, parts.metrics.slowRequests),
+      makeWrites: (commits) => new ForwardedRequests(commits, deps.runtime.clock, deps.metrics.slowRequests),
     })
   }
 
@@ -102,8 +102,8 @@ export class ClientSide {
     const slot = connection.reserveSlot()
     this.reconfigs.set(slot, connection)
     // A member may keep its role although the directory of its configuration hangs. Silence then makes the client move.
-    const { initLimit, tickTimeMs } = this.parts.config
-    answerPingsEarly(this.parts, connection, slot, initLimit * tickTimeMs)
+    const { initLimit, tickTimeMs } = this.deps.config
+    answerPingsEarly(this.deps, connection, slot, initLimit * tickTimeMs)
     // During a synchronisation, the activation follows the transaction. `attach` then continues.
     if (this.leader !== null) this.awaitActivation(slot, connection, this.leader)
   }
@@ -113,7 +113,7 @@ export class ClientSide {
    * role ends, because it may never have a leader again.
    */
   private awaitActivation(slot: OutputSlot, connection: ClientConnection, { grantor }: ClientLeader): void {
-    const { membership, serverId, runtime } = this.parts
+    const { membership, serverId, runtime } = this.deps
     const release = (): void => {
       const reason = this.awaitingDisk.get(connection)
       this.awaitingDisk.delete(connection)
@@ -134,7 +134,7 @@ export class ClientSide {
     const { current, leader } = this
     this.leader = null
     if (current !== null && leader !== null && !this.isStopping) {
-      this.parts.endpoints.refuseNewClients()
+      this.deps.endpoints.refuseNewClients()
       current.writes.detach()
       current.leases.detach()
     }
@@ -146,7 +146,7 @@ export class ClientSide {
   private moved(connection: ClientConnection): void {
     if (this.leader === null) this.close(connection, 'moved')
     else {
-      this.parts.endpoints.warnings.closed('info', connection, `Closing ${connection.name}: ${NOT_KEPT.moved}`)
+      this.deps.endpoints.warnings.closed('info', connection, `Closing ${connection.name}: ${NOT_KEPT.moved}`)
       connection.destroy()
     }
   }
@@ -159,7 +159,7 @@ export class ClientSide {
   }
 
   private closeEach(reasonOf: (connection: ClientConnection, isConnecting: boolean) => NotKept | null): void {
-    for (const connection of this.parts.endpoints.listener.connections) {
+    for (const connection of this.deps.endpoints.listener.connections) {
       const isConnecting = connection.state === ConnectionState.CONNECTING
       const reason =
         connection.isOpen && (isConnecting || connection.session !== null) ? reasonOf(connection, isConnecting) : null
@@ -170,7 +170,7 @@ export class ClientSide {
   }
 
   private close(connection: ClientConnection, reason: NotKept, how?: 'end'): void {
-    const { metrics } = this.parts
+    const { metrics } = this.deps
     if (this.awaitingDisk.has(connection) && this.postponeClose(connection, reason)) return
     if (connection.isOpen) {
       metrics.connections.notKept++
@@ -185,7 +185,7 @@ export class ClientSide {
    * sees this connection. Returns false if the connection must close now.
    */
   private postponeClose(connection: ClientConnection, reason: NotKept): boolean {
-    const { membership, runtime } = this.parts
+    const { membership, runtime } = this.deps
     const leftMs = membership.progressMs + HUNG_CALL_MS - runtime.clock.monotonicMs()
     if (reason === 'moved' || reason === 'disk' || (reason === 'leaderless' && leftMs <= 0)) return false
     this.awaitingDisk.set(connection, reason)
@@ -203,7 +203,7 @@ export class ClientSide {
   /** Closes all connections, and releases the database. */
   drop(): void {
     const { current } = this
-    const { endpoints } = this.parts
+    const { endpoints } = this.deps
     this.current = null
     this.leader = null
     this.kept.detach(true)
@@ -224,20 +224,20 @@ export class ClientSide {
 
   /** Applies the end of the log, and answers the writes in it. It must be committed, unless no client is connected. */
   applyUnapplied(): void {
-    const { replica, runtime, onFailure } = this.parts
+    const { replica, runtime, onFailure } = this.deps
     const { commits, writes } = this.stack
     applyEndOfLog(replica.takeUnapplied(), commits, writes, runtime.clock.monotonicMs(), onFailure)
   }
 
   /** Serves the clients under this leader, whose history the member has applied. */
   attach(leader: ClientLeader): void {
-    const { config, endpoints, metrics, replica, runtime } = this.parts
+    const { config, endpoints, metrics, replica, runtime } = this.deps
     const { stack } = this
     const { authority, grantor, sender, term } = leader
     const isServing = authority === null ? config.quorum.leaderServes : !config.quorum.isArchive
     this.kept.attach(term, { isServing, hasKeeper: config.hasKeeperExtensions })
     if (config.hasKeeperExtensions && !term.hasKeeper)
-      this.parts.logger.warn(
+      this.deps.logger.warn(
         "Not announcing Keeper's extensions to ClickHouse, because the leader or observer master lacks them. Run tskeeper 0.4.0 or later with keeper.extensions=true on all members",
       )
     this.leaderlessTimer?.cancel()
@@ -260,7 +260,7 @@ export class ClientSide {
     if (keptCount === 0 && this.closedCounts.size === 0) return
     const closedCount = [...this.closedCounts.values()].reduce((sum, count) => sum + count, 0)
     const reasons = [...this.closedCounts].map(([reason, count]) => `; ${count} because ${NOT_KEPT[reason]}`).join('')
-    this.parts.logger.info(`Client connections at the change of leader: ${keptCount} kept, ${closedCount} closed${reasons}`)
+    this.deps.logger.info(`Client connections at the change of leader: ${keptCount} kept, ${closedCount} closed${reasons}`)
     this.closedCounts.clear()
   }
 
@@ -277,7 +277,7 @@ export class ClientSide {
 
   /** Closes the connections after their last replies. A reset could make a client discard replies that it has not read yet. */
   endConnections(done: () => void): void {
-    const { endpoints, runtime } = this.parts
+    const { endpoints, runtime } = this.deps
     const connections = [...endpoints.listener.connections].filter(({ session }) => session !== null)
     endpoints.stopServing()
     for (const connection of connections) connection.end()

@@ -16,7 +16,7 @@ export interface ConfigurationFiles {
   onProgress?: () => void
 }
 
-export interface EnsembleMembershipParts {
+export interface EnsembleMembershipDeps {
   readonly serverId: number
   readonly isReconfigEnabled: boolean
   /** An archive stays an observer, whatever a list says. */
@@ -48,34 +48,34 @@ export class EnsembleMembership {
   endsRole = false
   /** The monotonic time at which storing a configuration last made progress. */
   progressMs = 0
-  private readonly parts: EnsembleMembershipParts
+  private readonly deps: EnsembleMembershipDeps
 
-  constructor(committed: QuorumVerifier, lastSeen: QuorumVerifier, role: MemberRole, parts: EnsembleMembershipParts) {
+  constructor(committed: QuorumVerifier, lastSeen: QuorumVerifier, role: MemberRole, deps: EnsembleMembershipDeps) {
     this.committed = committed
     this.lastSeen = lastSeen
-    this.role = parts.isArchive === true ? 'observer' : role
-    this.parts = parts
-    if (parts.files !== null) parts.files.onProgress = () => (this.progressMs = parts.clock.monotonicMs())
+    this.role = deps.isArchive === true ? 'observer' : role
+    this.deps = deps
+    if (deps.files !== null) deps.files.onProgress = () => (this.progressMs = deps.clock.monotonicMs())
   }
 
   /** Calls back, perhaps at once, when both configurations are durable. */
   whenStored(onStored: () => void): void {
-    const { files } = this.parts
+    const { files } = this.deps
     if (files?.whenIdle === undefined) onStored()
     else files.whenIdle(onStored)
   }
 
   /** Stores the last proposed configuration. */
   keepProposed(config: QuorumVerifier): void {
-    if (!this.parts.isReconfigEnabled || config.version <= this.lastSeen.version) return
-    this.parts.files?.proposed(config)
+    if (!this.deps.isReconfigEnabled || config.version <= this.lastSeen.version) return
+    this.deps.files?.proposed(config)
     this.lastSeen = config
-    this.parts.onProposed()
+    this.deps.onProposed()
   }
 
   /** Drops the proposed configuration if it is newer than both the committed one and `known`, the leader's configuration. */
   dropProposed(known: QuorumVerifier): void {
-    const { isReconfigEnabled, files, onProposed } = this.parts
+    const { isReconfigEnabled, files, onProposed } = this.deps
     const newest = known.version > this.committed.version ? known : this.committed
     if (!isReconfigEnabled || newest.version >= this.lastSeen.version) return
     if (newest === this.committed) files?.nextDone()
@@ -106,29 +106,29 @@ export class EnsembleMembership {
     zxid: number,
     restartsElection: boolean,
   ): ReconfigOutcome {
-    const { serverId, isReconfigEnabled, files } = this.parts
+    const { serverId, isReconfigEnabled, files } = this.deps
     const state = {
       isReconfigEnabled,
       sid: serverId,
       role: this.role,
       committed: this.committed,
       lastSeen: this.lastSeen,
-      currentLeader: this.parts.currentLeader(),
+      currentLeader: this.deps.currentLeader(),
     }
     const outcome = processReconfig(state, config, suggestedLeader, zxid, restartsElection)
     this.committed = outcome.committed
     this.lastSeen = outcome.lastSeen
-    if (this.parts.isArchive !== true) this.role = outcome.role
+    if (this.deps.isArchive !== true) this.role = outcome.role
     if (outcome.isNewer) files?.activated(outcome.committed)
     if (outcome.isNextDone) files?.nextDone()
     if (outcome.writesConfigNode) this.writeConfigNode()
-    this.parts.onChanged(outcome)
+    this.deps.onChanged(outcome)
     return outcome
   }
 
   /** Writes the committed configuration to /zookeeper/config. */
   writeConfigNode(): void {
-    const { replica, clock, changeTree } = this.parts
+    const { replica, clock, changeTree } = this.deps
     changeTree(() => {
       const { membership, version } = this.committed
       replica.database.setConfig(formatMembership(membership), version, clock.nowMs())

@@ -6,14 +6,14 @@ import type { Runtime, TimerHandle } from '../../runtime/runtime.ts'
  */
 const LATE_BEATS = 3
 
-interface HeartbeatParts {
+interface HeartbeatDeps {
   readonly runtime: Pick<Runtime, 'clock' | 'timers'>
   readonly journal: { noteDelay(delayMs: number): void } | null
 }
 
 /** The timer that drives a role's state machine. It detects from late heartbeats that the process was paused. */
 export class Heartbeats {
-  private readonly parts: HeartbeatParts
+  private readonly deps: HeartbeatDeps
   private readonly intervalMs: number
   private readonly beat: () => void
   private timer: TimerHandle | null = null
@@ -21,17 +21,17 @@ export class Heartbeats {
   private beatMs = 0
   private delayedMs = Number.NEGATIVE_INFINITY
 
-  constructor(parts: HeartbeatParts, intervalMs: number, beat: () => void) {
-    this.parts = parts
+  constructor(deps: HeartbeatDeps, intervalMs: number, beat: () => void) {
+    this.deps = deps
     this.intervalMs = intervalMs
     this.beat = beat
   }
 
   start(): void {
-    const { clock, timers } = this.parts.runtime
+    const { clock, timers } = this.deps.runtime
     this.beatMs = clock.monotonicMs()
     this.timer = timers.after(this.intervalMs, () => {
-      this.parts.journal?.noteDelay(clock.monotonicMs() - this.beatMs - this.intervalMs)
+      this.deps.journal?.noteDelay(clock.monotonicMs() - this.beatMs - this.intervalMs)
       this.delayedMs = this.lastDelayMs()
       this.start()
       this.beat()
@@ -44,7 +44,7 @@ export class Heartbeats {
 
   /** Returns the monotonic time at which the last pause ended, or the current time if a heartbeat is overdue. */
   lastDelayMs(): number {
-    const nowMs = this.parts.runtime.clock.monotonicMs()
+    const nowMs = this.deps.runtime.clock.monotonicMs()
     return nowMs - this.beatMs > this.intervalMs * LATE_BEATS ? nowMs : this.delayedMs
   }
 }

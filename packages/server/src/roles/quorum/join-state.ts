@@ -8,7 +8,7 @@ import type { Timers } from '../../runtime/runtime.ts'
 import type { ElectionService } from './election/election-service.ts'
 import type { LeadingPort } from './leader/leading-port.ts'
 import type { NewDiskPermission } from './new-disk-permission.ts'
-import type { Role } from './role-parts.ts'
+import type { Role } from './role.ts'
 
 /** How often a waiting server checks whether the situation has changed, for example because of an operator's permission. */
 const CHECK_INTERVAL_MS = 1000
@@ -16,7 +16,7 @@ const CONTRADICTION =
   'The history of this server contradicts that of the elected server. If a quorum follows the elected server, this server sets its data aside and gets a copy from the leader. ' +
   'If the members are evenly divided, no server serves clients until an operator decides: stop the server with the wrong data, move its version-2 directory away and start it'
 
-export interface JoinStateParts {
+export interface JoinStateDeps {
   readonly timers: Timers
   readonly logger: Logger
   readonly dataDir: string
@@ -27,17 +27,17 @@ export interface JoinStateParts {
 }
 
 export class JoinState {
-  private readonly parts: JoinStateParts
+  private readonly deps: JoinStateDeps
   /** The last warning about a new disk. An operator may give up the servers that it names, so each change is logged. */
   private toldWaiting = ''
   private isWatching = false
 
-  constructor(parts: JoinStateParts) {
-    this.parts = parts
+  constructor(deps: JoinStateDeps) {
+    this.deps = deps
   }
 
   reportConflict(data: ForeignData): void {
-    const { logger, dataDir } = this.parts
+    const { logger, dataDir } = this.deps
     if (data.kind === 'outside') {
       logger.warn(
         `This server stays outside the ensemble: its data are of another history than that of the quorum in epoch ${data.leaderEpoch}. Nothing was changed. ` +
@@ -59,7 +59,7 @@ export class JoinState {
 
   /** Starts polling for an operator's permission, and logging what the server waits for. Call when an election begins. */
   watch(): void {
-    const { member, permission } = this.parts
+    const { member, permission } = this.deps
     // Only a search can accept a loss, and each may end before the interval with a winner that cannot lead without this disk.
     this.checkAfter(!mayLead(member.disk) && permission.isGranted() ? 0 : CHECK_INTERVAL_MS)
   }
@@ -67,7 +67,7 @@ export class JoinState {
   private checkAfter(delayMs: number): void {
     if (this.isWatching) return
     this.isWatching = true
-    this.parts.timers.after(delayMs, () => this.check())
+    this.deps.timers.after(delayMs, () => this.check())
   }
 
   unwatch(): void {
@@ -77,7 +77,7 @@ export class JoinState {
   private check(): void {
     if (!this.isWatching) return
     this.isWatching = false
-    const { member, election } = this.parts
+    const { member, election } = this.deps
     if (!member.takeApproval()) {
       const { disk } = member
       const { awaitedVoters } = election().machine
@@ -88,13 +88,13 @@ export class JoinState {
   }
 
   private tellWaiting(text: string): void {
-    if (text !== this.toldWaiting) this.parts.logger.warn(`No leader yet: this server waits for ${text}`)
+    if (text !== this.toldWaiting) this.deps.logger.warn(`No leader yet: this server waits for ${text}`)
     this.toldWaiting = text
   }
 
   /** Explains to operators what this server waits for. Returns null if it serves or the reason is unknown. */
   waitingFor(role: Role | null): string | null {
-    const { disk, pause } = this.parts.member
+    const { disk, pause } = this.deps.member
     if (pause.outsideOf !== null) {
       return (
         `an operator: its data are of another history than those of the quorum that serves in epoch ${pause.outsideOf}. ` +
@@ -107,11 +107,11 @@ export class JoinState {
       return (
         "the other members to elect a leader: this server's data is incomplete or does not belong to the ensemble. " +
         'If the others are no quorum and have the right data, stop it, move its version-2 directory away and start it. ' +
-        `To let it count anyway, create the file ${this.parts.permission.path}`
+        `To let it count anyway, create the file ${this.deps.permission.path}`
       )
     }
-    const { port } = this.parts
-    const election = this.parts.election()
+    const { port } = this.deps
+    const election = this.deps.election()
     if (election.machine.awaitedVoters !== null) return this.newDiskText(election.machine.awaitedVoters)
     const silent = election.machine.silentVoters
     const own = port.problem === null ? '' : `. This server does not stand for election: ${port.problem}`
@@ -124,17 +124,17 @@ export class JoinState {
   }
 
   private lossText(loss: DiskLoss): string {
-    const silent = this.parts.election().machine.silentVoters
+    const silent = this.deps.election().machine.silentVoters
     return (
       `a leader with all data${silent.length === 0 ? '' : `, and has not heard from ${serverNames(silent)}`}: its own disk is incomplete, and ${lossText(loss)}. ` +
-      `First check that its disks are mounted, and start absent members. If no member has the data, as after restoring copies of all, continue with what is there: create the file ${this.parts.permission.path}, or restart with ${acceptanceOf(loss)}. Begin with the member that lacks the fewest. A backup, or a folder in set-aside, can be restored afterwards`
+      `First check that its disks are mounted, and start absent members. If no member has the data, as after restoring copies of all, continue with what is there: create the file ${this.deps.permission.path}, or restart with ${acceptanceOf(loss)}. Begin with the member that lacks the fewest. A backup, or a folder in set-aside, can be restored afterwards`
     )
   }
 
   private newDiskText(awaited: readonly number[]): string {
     return (
       `${awaited.length === 0 ? 'a server with the data of the ensemble' : serverNames(awaited)}: its own disk is new, the ensemble has a history, and they may have the only copy of acknowledged writes. ` +
-      `To go on without them, and lose such writes, create the file ${this.parts.permission.path}`
+      `To go on without them, and lose such writes, create the file ${this.deps.permission.path}`
     )
   }
 }

@@ -2,7 +2,7 @@
 
 import { type LeaderMove, LeaderMoveError } from '../../admin/leader-control.ts'
 import type { Timers } from '../../runtime/runtime.ts'
-import type { Role } from './role-parts.ts'
+import type { Role } from './role.ts'
 
 /** The time within which the member must serve under the next leader. */
 const PATIENCE_MS = 15_000

@@ -4,25 +4,25 @@ import { type Leader, LifeSigns } from '@tskeeper/core'
 import type { TimerHandle } from '../../runtime/runtime.ts'
 import { writeLifeSign } from './link/master-packets.ts'
 import type { QuorumLink } from './link/quorum-link.ts'
-import type { RoleParts } from './role-parts.ts'
+import type { RoleDeps } from './role.ts'
 
 export function makeLifeSigns(
-  parts: RoleParts,
+  deps: RoleDeps,
   leader: Leader<QuorumLink>,
   resign: (reason: string) => void,
 ): LifeSigns<QuorumLink> {
-  const { minSessionTimeoutMs, tickTimeMs, quorum } = parts.config
+  const { minSessionTimeoutMs, tickTimeMs, quorum } = deps.config
   const settings = {
-    serverId: parts.serverId,
+    serverId: deps.serverId,
     leaderSilenceLimitMs: quorum.leaderSilenceLimitMs,
     minSessionTimeoutMs,
     tickTimeMs,
   }
   let timer: TimerHandle | null = null
   const signs = new LifeSigns(settings, leader, {
-    abilitiesOf: (link) => parts.limits.of(link),
+    abilitiesOf: (link) => deps.limits.of(link),
     startTimer: (delayMs) => {
-      timer = parts.runtime.timers.after(delayMs, () => signs.intervalPassed())
+      timer = deps.runtime.timers.after(delayMs, () => signs.intervalPassed())
     },
     cancelTimer: () => timer?.cancel(),
     sendSign: (link, isFailoverAllowed, isUnheard) => {

@@ -26,7 +26,7 @@ const LOGS_MAX = 8
 /** The most bytes of a log to scan, because other servers wait for the result. Transactions beyond that count as unknown. */
 const SCANNED_BYTES_MAX = 64 * 1024 * 1024
 
-export interface OwnLineageParts {
+export interface LocalHistoryDeps {
   readonly window: CommittedWindow
   readonly disk: Disk
   readonly logDirectory: string
@@ -45,20 +45,20 @@ export class OwnLineage {
   refusedTruncation: Joining | null = null
   /** The lineage id; 0 if the ensemble has none. */
   id: number
-  private readonly parts: OwnLineageParts
+  private readonly deps: LocalHistoryDeps
   /** Where the last scan has reached the limit. A learner's marks are close together, and must not each repeat that scan. */
   private scanLimit: { readonly path: string; readonly zxid: number } | null = null
   /** The results of `lookUpMarks`, while its callback runs. */
   private lookedUp: ReadonlyMap<number, OwnTransaction> | null = null
 
-  constructor(parts: OwnLineageParts) {
-    this.parts = parts
-    this.id = readLineageId(parts.disk, parts.snapshotDirectory)
+  constructor(deps: LocalHistoryDeps) {
+    this.deps = deps
+    this.id = readLineageId(deps.disk, deps.snapshotDirectory)
   }
 
   /** Durably sets the lineage id; 0 removes it. */
   adoptId(id: number): void {
-    const { disk, snapshotDirectory, record } = this.parts
+    const { disk, snapshotDirectory, record } = this.deps
     if (id === this.id) return
     const write = (): void => writeLineageId(disk, snapshotDirectory, id)
     if (record === undefined) write()
@@ -68,7 +68,7 @@ export class OwnLineage {
 
   /** Runs a lookup without blocking. `take` is called at once if memory has the answer, and never if the link closes first. */
   runFor<T>(link: QuorumLink, job: DiskJob<T>, take: (result: T) => void): void {
-    this.parts.queue.run(job, (error, result) => {
+    this.deps.queue.run(job, (error, result) => {
       if (error !== null) throw error
       if (link.isOpen) take(result as T)
     })
@@ -109,14 +109,14 @@ export class OwnLineage {
    * other's last zxid, which decides the comparison.
    */
   private isCloseTo(zxid: number): boolean {
-    const { window } = this.parts
+    const { window } = this.deps
     if (window.size === 0) return false
     const lastZxid = window.zxidAt(window.size - 1)
     return epochOf(zxid) === epochOf(lastZxid) && Math.abs(zxid - lastZxid) < window.size
   }
 
   private *collectMarks(): DiskJob<TransactionMark[]> {
-    const { window, disk, logDirectory } = this.parts
+    const { window, disk, logDirectory } = this.deps
     const marks = window.size === 0 ? yield* this.marksOfLastLog() : this.marksInMemory()
     const oldest = marks.at(-1)?.zxid ?? 0
     const older = (yield* storedFiles(disk, logDirectory, LOG_PREFIX)).filter(({ zxid }) => zxid < oldest)
@@ -131,7 +131,7 @@ export class OwnLineage {
 
   /** The last transaction; null if there is none. */
   *lastMark(): DiskJob<TransactionMark | null> {
-    const { window } = this.parts
+    const { window } = this.deps
     const logged = window.size === 0 ? yield* this.fromDisk(this.marksOfLastLog(), []) : []
     // A transaction may have come meanwhile.
     return window.size === 0 ? (logged[0] ?? null) : this.markAt(window.size - 1)
@@ -145,7 +145,7 @@ export class OwnLineage {
   }
 
   private marksInMemory(): TransactionMark[] {
-    const { window } = this.parts
+    const { window } = this.deps
     const marks: TransactionMark[] = []
     for (let distance = 0; distance < window.size && marks.length < MARKS_MAX; distance = distance * 2 + 1) {
       marks.push(this.markAt(window.size - 1 - distance))
@@ -154,7 +154,7 @@ export class OwnLineage {
   }
 
   private markAt(index: number): TransactionMark {
-    const { window } = this.parts
+    const { window } = this.deps
     return { zxid: window.zxidAt(index), fingerprint: fingerprintOf(window.chunkAt(index), window.startAt(index)) }
   }
 
@@ -167,17 +167,17 @@ export class OwnLineage {
   private *find(zxid: number): DiskJob<OwnTransaction> {
     const own = yield* this.fromDisk(this.lookUp(zxid), 'unknown')
     // A transaction that a damaged log has lost is no sign of another history.
-    return own === 'absent' && lastHeldUpTo(zxid, this.parts.heldZxids()) === zxid ? 'unknown' : own
+    return own === 'absent' && lastHeldUpTo(zxid, this.deps.heldZxids()) === zxid ? 'unknown' : own
   }
 
   private inMemory(zxid: number): number | null {
-    const { window } = this.parts
+    const { window } = this.deps
     const index = window.indexAfter(zxid) - 1
     return index >= 0 && window.zxidAt(index) === zxid ? this.markAt(index).fingerprint : null
   }
 
   private *lookUp(zxid: number): DiskJob<OwnTransaction> {
-    const { window, disk, logDirectory } = this.parts
+    const { window, disk, logDirectory } = this.deps
     if (window.indexAfter(zxid) > 0) return this.inMemory(zxid) ?? 'absent'
     const file = selectLogFiles(yield* storedFiles(disk, logDirectory, LOG_PREFIX), zxid)[0]
     if (file === undefined || file.zxid > zxid) return (yield* this.isKeptFromTheBeginning()) ? 'absent' : 'unknown'
@@ -199,19 +199,19 @@ export class OwnLineage {
       return yield* read
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      this.parts.logger.warn('Cannot compare the history of this server with that of other members', { error })
+      this.deps.logger.warn('Cannot compare the history of this server with that of other members', { error })
       return otherwise
     }
   }
 
   /** True if the initial snapshot of the empty database still exists. In that case no log has been deleted or set aside. */
   private *isKeptFromTheBeginning(): DiskJob<boolean> {
-    const { disk, snapshotDirectory } = this.parts
+    const { disk, snapshotDirectory } = this.deps
     return (yield* storedFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX))[0]?.zxid === 0
   }
 
   private *marksOfLastLog(): DiskJob<TransactionMark[]> {
-    const { disk, logDirectory } = this.parts
+    const { disk, logDirectory } = this.deps
     const newest = (yield* storedFiles(disk, logDirectory, LOG_PREFIX)).at(-1)
     const marks: TransactionMark[] = []
     if (newest === undefined) return marks
@@ -228,7 +228,7 @@ export class OwnLineage {
    * limit.
    */
   private *scan(path: string, take: (mark: TransactionMark) => boolean): DiskJob<boolean> {
-    const { disk, entryLengthMax, logger } = this.parts
+    const { disk, entryLengthMax, logger } = this.deps
     try {
       const reader = yield* LogCursor.open(disk, path, entryLengthMax)
       try {

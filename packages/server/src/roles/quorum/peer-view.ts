@@ -6,7 +6,7 @@ import type { RoleView } from '../../serving/live-view.ts'
 import type { Contact, EnsemblePhase, EnsembleView } from '../../telemetry/server-view.ts'
 import type { EnsembleMembership } from './ensemble-membership.ts'
 import { observerViewOf } from './feeding/observer-link.ts'
-import type { Role } from './role-parts.ts'
+import type { Role } from './role.ts'
 
 export interface PeerFacts {
   readonly serverId: number

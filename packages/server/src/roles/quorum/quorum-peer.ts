@@ -1,5 +1,5 @@
 // A running member of an ensemble. `MemberLifecycle` in the core decides; this class carries out its effects on the parts in
-// `peer-parts.ts`. The data and the clients stay when a role ends.
+// `peer-components.ts`. The data and the clients stay when a role ends.
 
 import {
   type Duty,
@@ -19,22 +19,22 @@ import type { Endpoints } from '../../serving/endpoints.ts'
 import type { RoleView } from '../../serving/live-view.ts'
 import type { Replica } from '../../serving/replica.ts'
 import { acceptLoss, loadReplica } from '../../serving/replica-start.ts'
-import type { RunningServer, ServerParts } from '../../serving/running-server.ts'
+import type { RunningServer, ServerDeps } from '../../serving/running-server.ts'
 import { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { ServerMode } from '../../telemetry/server-view.ts'
 import { LeaderRole } from './leader/leader-role.ts'
 import { LearnerRole } from './learner/learner-role.ts'
-import { type PeerHost, PeerParts, type PeerStart } from './peer-parts.ts'
+import { PeerComponents, type PeerHost, type PeerStart } from './peer-components.ts'
 import { peerViewOf } from './peer-view.ts'
 import { ReadOnlyService } from './read-only-service.ts'
-import { orFail, type Role, reportViolation, SERVER_STOPS, store } from './role-parts.ts'
+import { orFail, type Role, reportViolation, SERVER_STOPS, store } from './role.ts'
 
 /** The delay before a server without a leader enters read-only mode, if that is enabled. It is at least one tick. */
 const READ_ONLY_DELAY_MS = 2000
 /** The longest time for which a stopping server waits for other members, to answer its clients and to hand over. */
 const STOP_PATIENCE_MS = 2000
 
-export async function startQuorumPeer(config: ServerConfig, options: ServerParts): Promise<RunningServer> {
+export async function startQuorumPeer(config: ServerConfig, options: ServerDeps): Promise<RunningServer> {
   const metrics = new ServerMetrics(options.slowRequests, options.runtime)
   metrics.sideJobs.watch('audit log', options.auditLog)
   metrics.sideJobs.watch('session journal', options.journal)
@@ -59,10 +59,10 @@ export async function startQuorumPeer(config: ServerConfig, options: ServerParts
 class QuorumPeer implements RunningServer, PeerHost {
   readonly closed: Promise<Error | null>
   private readonly config: ServerConfig
-  private readonly options: ServerParts
+  private readonly options: ServerDeps
   private readonly metrics: ServerMetrics
   private readonly replica: Replica
-  private readonly parts: PeerParts
+  private readonly components: PeerComponents
   private readonly endpoints: Endpoints
   readonly member: MemberLifecycle
   role: Role | null = null
@@ -85,9 +85,9 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.closed = new Promise((resolve) => {
       this.settleClosed = resolve
     })
-    this.parts = new PeerParts(start, this)
-    this.member = this.parts.member
-    this.endpoints = this.parts.endpoints
+    this.components = new PeerComponents(start, this)
+    this.member = this.components.member
+    this.endpoints = this.components.endpoints
     this.endpoints.view.role = this.roleView()
   }
 
@@ -111,32 +111,32 @@ class QuorumPeer implements RunningServer, PeerHost {
     const { view } = this.endpoints
     // With leaderServes=no, a leader serves no clients but still has a mode.
     const isLeadingOnly = !this.config.quorum.leaderServes && view.leader !== null
-    const isArchiving = !this.parts.policy.servesClients && this.role?.contact != null
+    const isArchiving = !this.components.policy.servesClients && this.role?.contact != null
     return view.servingState === 'not serving' && !isLeadingOnly && !isArchiving ? null : view.mode
   }
 
   get servingRole(): Role | null {
-    return this.member.phase === 'stopping' || this.mode === null || !this.parts.policy.servesClients ? null : this.role
+    return this.member.phase === 'stopping' || this.mode === null || !this.components.policy.servesClients ? null : this.role
   }
 
   expireSession(sessionId: bigint, done: () => void): boolean {
     return this.role?.leadership?.expireSession(sessionId, done) ?? false
   }
 
-  readonly moveLeader: MoveLeader = (targetId) => this.parts.moves.move(targetId)
+  readonly moveLeader: MoveLeader = (targetId) => this.components.moves.move(targetId)
 
   async start(): Promise<void> {
-    const { membership, serverId, newDiskPermission } = this.parts
+    const { membership, serverId, newDiskPermission } = this.components
     membership.writeConfigNode()
     await new Promise<void>((resolve) => {
       this.settleLoaded = resolve
       this.member.start()
     })
-    await this.parts.awaitClientAddress()
+    await this.components.awaitClientAddress()
     await this.endpoints.listen()
     this.endpoints.startMeasuring()
     this.replica.startUpkeep(() => newDiskPermission.poll(this.replica.disk.snapshotQueue, () => this.role?.contact != null))
-    this.parts.membershipStore?.retry()
+    this.components.membershipStore?.retry()
     this.options.peerTls?.start(this.metrics)
     this.options.logger.info(
       `Server ${serverId} of ${membership.committed.membership.members.size}, clients on port ${this.clientPort}, last zxid 0x${this.replica.database.lastZxid.toString(16)}`,
@@ -158,7 +158,7 @@ class QuorumPeer implements RunningServer, PeerHost {
   }
 
   storeCurrentEpoch(epoch: number): void {
-    if (this.store(() => this.parts.epochs.storeNow('currentEpoch', epoch))) this.member.epochStored()
+    if (this.store(() => this.components.epochs.storeNow('currentEpoch', epoch))) this.member.epochStored()
   }
 
   acceptLoss(): void {
@@ -176,8 +176,8 @@ class QuorumPeer implements RunningServer, PeerHost {
 
   quarantine(reason: string): void {
     this.afterLoading(this.replica.setHistoryAside(reason), () => {
-      this.parts.epochs.forgetHistory()
-      this.parts.lineage.adoptId(0)
+      this.components.epochs.forgetHistory()
+      this.components.lineage.adoptId(0)
     })
   }
 
@@ -200,7 +200,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.metrics.quorum.lookings++
     this.lookingSinceMs = this.options.runtime.clock.monotonicMs()
     this.endpoints.view.role = this.roleView()
-    this.parts.joinState.watch()
+    this.components.joinState.watch()
     if (this.config.isReadOnlyModeEnabled && hasData) this.awaitReadOnly()
   }
 
@@ -209,7 +209,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     const observer = this.metrics.stateObserver
     if (observer === null) return
     const { window, log, lastZxid, isUnloaded } = this.replica
-    const { epochs, membership } = this.parts
+    const { epochs, membership } = this.components
     observer.assume(this.role === null, 'the last role has ended')
     observer.assume(!log.isSyncing, 'the log is synced between roles')
     observer.assume(!isUnloaded, 'the tree is loaded between roles')
@@ -224,11 +224,11 @@ class QuorumPeer implements RunningServer, PeerHost {
 
   /** Enters read-only mode if the election takes long. */
   private awaitReadOnly(): void {
-    if (this.readOnly !== null || !this.parts.policy.servesClients) return
+    if (this.readOnly !== null || !this.components.policy.servesClients) return
     this.pause?.cancel()
     const delayMs = Math.max(READ_ONLY_DELAY_MS, this.config.tickTimeMs)
     this.pause = this.options.runtime.timers.after(delayMs, () => {
-      this.readOnly = new ReadOnlyService(this.parts.makeRoleParts())
+      this.readOnly = new ReadOnlyService(this.components.makeRoleDeps())
       this.endpoints.view.role = { ...this.roleView(), mode: 'read-only', isLearner: false }
     })
   }
@@ -244,7 +244,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     // It may move the client port, which must be open by then. The first election brings the configuration again.
     if (!this.config.reconfigEnabled || this.member.isStarting) return false
     const config = makeQuorumVerifier(membership)
-    if (!orFail({ onFailure: (error) => this.fail(error) }, () => this.parts.membership.adopt(config), false)) return false
+    if (!orFail({ onFailure: (error) => this.fail(error) }, () => this.components.membership.adopt(config), false)) return false
     this.member.configurationAdopted()
     return true
   }
@@ -257,7 +257,7 @@ class QuorumPeer implements RunningServer, PeerHost {
   }
 
   startRole(state: PeerState, leaderId: number): void {
-    const { serverId, membership, joinState } = this.parts
+    const { serverId, membership, joinState } = this.components
     const isLeading = state === PeerState.leading
     this.endReadOnly()
     joinState.unwatch()
@@ -265,10 +265,10 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.assumeAtRest()
     this.metrics.stateObserver?.assume(!isLeading || membership.committed.voters.has(serverId), 'only a voter leads')
     this.metrics.stateObserver?.assume(isLeading === (leaderId === serverId), 'exactly the elected server leads')
-    const parts = this.parts.makeRoleParts()
+    const deps = this.components.makeRoleDeps()
     const isObserver = state === PeerState.observing
-    const make = (): Role => (isLeading ? new LeaderRole(parts) : new LearnerRole({ ...parts, leaderId, isObserver }))
-    this.role = orFail(parts, make, null)
+    const make = (): Role => (isLeading ? new LeaderRole(deps) : new LearnerRole({ ...deps, leaderId, isObserver }))
+    this.role = orFail(deps, make, null)
     this.endpoints.view.role = this.roleView(state)
     this.role?.start()
   }
@@ -277,13 +277,13 @@ class QuorumPeer implements RunningServer, PeerHost {
   private roleView(state: PeerState = PeerState.looking): RoleView {
     const { role } = this
     const { leaderId } = this.member
-    const { serverId, membership, joinState, policy } = this.parts
+    const { serverId, membership, joinState, policy } = this.components
     const waitingFor = (): string | null => policy.waitingFor ?? joinState.waitingFor(role)
     return peerViewOf({ serverId, isArchive: this.config.quorum.isArchive, membership, state, role, leaderId, waitingFor })
   }
 
   reportConflict(data: ForeignData): void {
-    this.parts.joinState.reportConflict(data)
+    this.components.joinState.reportConflict(data)
   }
 
   report(text: string): void {
@@ -300,12 +300,12 @@ class QuorumPeer implements RunningServer, PeerHost {
 
   serve(epoch: number, duty: Duty): void {
     const { metrics, replica } = this
-    const { joinState, epochs, serverId, newDiskPermission } = this.parts
+    const { joinState, epochs, serverId, newDiskPermission } = this.components
     const leader = this.member.leaderId ?? serverId
     metrics.quorum.unavailableTimeMs.record(this.sinceLookingMs())
     if (this.role?.leadership) metrics.quorum.leaderUnavailableTimeMs.record(this.sinceLookingMs())
     joinState.synchronised()
-    this.parts.policy.synchronised()
+    this.components.policy.synchronised()
     if (!this.store(() => newDiskPermission.use()) || !this.store(() => replica.disk.claim(serverId))) return
     metrics.stateObserver?.assume(
       epoch === epochs.current && epoch === epochs.accepted,
@@ -316,8 +316,8 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.options.journal?.note({ event: 'joined', leader, epoch })
     metrics.sideJobs.succeeded("leader's snapshot", this.options.logger)
     if (duty === 'snapshot' || replica.snapshots.isOverdue) replica.snapshots.begin()
-    this.parts.replacement.synchronised(epoch)
-    this.parts.moves.synchronised(leader)
+    this.components.replacement.synchronised(epoch)
+    this.components.moves.synchronised(leader)
   }
 
   /** The leader accepts writes from the next turn on. */
@@ -333,14 +333,14 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.metrics.stateObserver?.assume(this.role !== null, 'a role ends once')
     this.role = null
     if (this.member.phase === 'stopping') return this.settleStopped()
-    this.parts.replacement.roleEnded()
+    this.components.replacement.roleEnded()
     this.member.roleEnded()
   }
 
   // --- configurations --------------------------------------------------------------------------
 
   configurationChanged(outcome: ReconfigOutcome): void {
-    const { client = null, secureClient = null } = outcome.committed.member(this.parts.serverId) ?? {}
+    const { client = null, secureClient = null } = outcome.committed.member(this.components.serverId) ?? {}
     if (outcome.rebindsClientPort && client !== null) this.endpoints.moveListener(client.host, client.port)
     if (secureClient !== null) this.endpoints.moveSecureListener(secureClient)
     this.member.configurationChanged(outcome)
@@ -363,7 +363,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.endReadOnly()
     this.endpoints.stop()
     const { role } = this
-    const { clients, election } = this.parts
+    const { clients, election } = this.components
     if (role !== null) {
       const patience = this.options.runtime.timers.after(STOP_PATIENCE_MS, () => role.end(SERVER_STOPS))
       await new Promise<void>((resolve) => {
@@ -380,11 +380,11 @@ class QuorumPeer implements RunningServer, PeerHost {
   }
 
   private close(): void {
-    const { joinState, leadingPort, election, replacement, clients, moves } = this.parts
+    const { joinState, leadingPort, election, replacement, clients, moves } = this.components
     joinState.unwatch()
     leadingPort.stop()
     election.stop()
-    this.parts.membershipStore?.stop()
+    this.components.membershipStore?.stop()
     this.options.peerTls?.stop()
     clients.drop()
     moves.stop()

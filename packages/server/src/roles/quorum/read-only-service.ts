@@ -4,23 +4,23 @@
 import { ServingStack } from '../../serving/serving-stack.ts'
 import { applyEndOfLog } from '../../writes/learner-pipeline.ts'
 import { ReadOnlyPath } from '../../writes/read-only-path.ts'
-import { localSessionsOf, stackPartsOf } from './member-parts.ts'
-import type { RoleParts } from './role-parts.ts'
+import { localSessionsOf, stackDepsOf } from './member-deps.ts'
+import type { RoleDeps } from './role.ts'
 
 export class ReadOnlyService {
-  private readonly parts: RoleParts
+  private readonly deps: RoleDeps
   private readonly stack: ServingStack<ReadOnlyPath>
 
-  constructor(parts: RoleParts) {
-    this.parts = parts
-    const { config, runtime, logger, endpoints, clients } = parts
+  constructor(deps: RoleDeps) {
+    this.deps = deps
+    const { config, runtime, logger, endpoints, clients } = deps
     clients.closeAll('readOnly')
     clients.drop()
     this.stack = new ServingStack({
-      ...stackPartsOf(parts),
+      ...stackDepsOf(deps),
       // Clients cannot change anything, and the end of the log may never be committed.
       auditLog: null,
-      local: localSessionsOf(parts, 'pass'),
+      local: localSessionsOf(deps, 'pass'),
       isReadOnly: true,
       outstandingLimit: () => config.globalOutstandingLimit,
       syncsOf: (path) => path,
@@ -28,14 +28,14 @@ export class ReadOnlyService {
     })
     // Clients of this mode accept data that may never be committed, and may already have seen the end of the log on another server.
     // These transactions have no outcome yet, so they answer no request and are not audited.
-    applyEndOfLog(parts.replica.takeUnapplied(), this.stack.commits, null, runtime.clock.monotonicMs(), parts.onFailure)
+    applyEndOfLog(deps.replica.takeUnapplied(), this.stack.commits, null, runtime.clock.monotonicMs(), deps.onFailure)
     endpoints.serve(this.stack, 'read-only')
     // Tools wait for this line, which Apache's server logs.
     logger.info('Read-only server started')
   }
 
   stop(): void {
-    const { endpoints } = this.parts
+    const { endpoints } = this.deps
     endpoints.stopServing()
     this.stack.service.stop()
     this.stack.sessions.stop()

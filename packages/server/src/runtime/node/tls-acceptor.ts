@@ -22,7 +22,7 @@ const HANDSHAKE_RECORD = 0x16
 /** The most intermediate CAs that are cached. Real deployments have fewer. */
 const REMEMBERED_MAX = 8
 
-export interface TlsAcceptorParts {
+export interface TlsAcceptorDeps {
   readonly options: TlsOptions
   readonly gate: HandshakeGate
   /** Called after a successful handshake. The client's certificate, if any, has been verified. */
@@ -32,7 +32,7 @@ export interface TlsAcceptorParts {
 }
 
 export class TlsAcceptor {
-  private readonly parts: TlsAcceptorParts
+  private readonly deps: TlsAcceptorDeps
   private readonly server: TlsServer
   private trust: PeerTrust
   /** The handshakes in progress, by address and port. */
@@ -42,9 +42,9 @@ export class TlsAcceptor {
   private isClosed = false
 
   /** Throws if the options are invalid. */
-  constructor(parts: TlsAcceptorParts) {
-    this.parts = parts
-    const { options } = parts
+  constructor(deps: TlsAcceptorDeps) {
+    this.deps = deps
+    const { options } = deps
     this.trust = new PeerTrust(options, 'client')
     this.server = createTlsServer({
       ...contextOptions(options),
@@ -82,8 +82,8 @@ export class TlsAcceptor {
     this.queue.accepted()
     // A half-close during the handshake counts as a disconnect. Half-open connections are allowed again after the handshake.
     socket.allowHalfOpen = false
-    if (this.parts.acceptPlain === null) void this.encrypt(socket)
-    else this.detect(socket, this.parts.acceptPlain)
+    if (this.deps.acceptPlain === null) void this.encrypt(socket)
+    else this.detect(socket, this.deps.acceptPlain)
   }
 
   /** Detects TLS by the first byte. A client that sends nothing in time is treated as unencrypted. */
@@ -105,7 +105,7 @@ export class TlsAcceptor {
       socket.off('error', ignore)
     }
     const forget = (): void => clearTimeout(timer)
-    const timer = setTimeout(decide, this.parts.options.detectionTimeoutMs)
+    const timer = setTimeout(decide, this.deps.options.detectionTimeoutMs)
     socket.on('error', ignore)
     socket.on('close', forget)
     socket.on('readable', decide)
@@ -115,7 +115,7 @@ export class TlsAcceptor {
     const address = peerAddress(socket.remoteAddress)
     const endpoint = endpointOf(socket)
     socket.on('error', () => {})
-    if (!(await this.parts.gate.begin(address))) {
+    if (!(await this.deps.gate.begin(address))) {
       socket.destroy()
       return
     }
@@ -125,7 +125,7 @@ export class TlsAcceptor {
     const gone = (): void => this.conclude(endpoint, socket.errored ?? new Error('the client has disconnected'))
     socket.once('close', gone)
     if (socket.destroyed) gone()
-    else this.queue.add(socket, this.parts.options.handshakeTimeoutMs, (input) => this.begin(socket, input))
+    else this.queue.add(socket, this.deps.options.handshakeTimeoutMs, (input) => this.begin(socket, input))
   }
 
   private begin(socket: Socket, input: Buffer): void {
@@ -141,11 +141,11 @@ export class TlsAcceptor {
     if (handshake === undefined) return
     this.handshakes.delete(endpoint)
     this.queue.ended(handshake.socket)
-    this.parts.gate.end(handshake.address, error)
+    this.deps.gate.end(handshake.address, error)
   }
 
   private async admit(socket: TLSSocket): Promise<void> {
-    const { options, acceptSecure } = this.parts
+    const { options, acceptSecure } = this.deps
     socket.allowHalfOpen = true
     // Until a connection takes over the socket, an error without a listener would end the process.
     socket.on('error', () => {})

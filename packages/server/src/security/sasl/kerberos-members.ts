@@ -14,7 +14,7 @@ const CHECK_MIN_MS = 1000
 /** Tickets are checked at least this often, because they are lost if the library's process restarts. */
 const CHECK_MAX_MS = 60_000
 
-export interface KerberosMembersParts {
+export interface KerberosMembersDeps {
   readonly library: KerberosLibrary
   /** Null if this server does not log in to the others with Kerberos. */
   readonly credentials: KerberosCredentials | null
@@ -36,13 +36,13 @@ interface Host {
 }
 
 export class KerberosMembers {
-  private readonly parts: KerberosMembersParts
+  private readonly deps: KerberosMembersDeps
   private readonly hosts = new Map<string, Host>()
   private hostsOf: () => readonly string[] = () => []
   private isClosed = false
 
-  constructor(parts: KerberosMembersParts) {
-    this.parts = parts
+  constructor(deps: KerberosMembersDeps) {
+    this.deps = deps
   }
 
   /** See `PeerAuthentication.followMembers`. */
@@ -69,7 +69,7 @@ export class KerberosMembers {
   }
 
   connect(credentials: KerberosCredentials, host: string): ConnectingExchange {
-    const { library } = this.parts
+    const { library } = this.deps
     let service = ''
     let exchange: ReturnType<KerberosLibrary['initiate']> | null = null
     return {
@@ -89,7 +89,7 @@ export class KerberosMembers {
   }
 
   private async serviceOf(host: string): Promise<string> {
-    const { servicePrincipal } = this.parts
+    const { servicePrincipal } = this.deps
     const [, name, realm = ''] = HOST_PATTERN.exec(servicePrincipal) ?? []
     if (name === undefined) return servicePrincipal
     // A server outside the configuration announces its own host, and must not choose the service of a ticket.
@@ -114,12 +114,12 @@ export class KerberosMembers {
   }
 
   private async lookUp(host: string, fallback: string): Promise<string> {
-    return (await this.parts.canonicalName?.(host)) ?? fallback
+    return (await this.deps.canonicalName?.(host)) ?? fallback
   }
 
   /** Renews the host's ticket if it is due, and repeats while the host belongs to a member. */
   private async check(host: string, state: Host): Promise<void> {
-    const { library, credentials, timers, logger } = this.parts
+    const { library, credentials, timers, logger } = this.deps
     const isCurrent = (): boolean => this.hosts.get(host) === state
     let waitMs = CHECK_MAX_MS
     try {

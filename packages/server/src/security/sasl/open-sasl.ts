@@ -15,7 +15,7 @@ import { type KerberosLogin, kerberosLoginOf, type Login, loginOf, usersOf } fro
 import { type Acceptor, type ConnectingExchange, RepeatedFailures } from './mechanism.ts'
 import { NameRules } from './name-rules.ts'
 import { KerberosSections } from './open-kerberos.ts'
-import { PeerExchanges, type PeerExchangesParts } from './peer-exchanges.ts'
+import { PeerExchanges, type PeerSaslAuthenticatorDeps } from './peer-exchanges.ts'
 import type { Sasl } from './sasl.ts'
 
 const SUPER_USER = 'super'
@@ -203,7 +203,7 @@ class SaslSetUp {
 }
 
 interface Learner {
-  readonly connect: PeerExchangesParts['connect']
+  readonly connect: PeerSaslAuthenticatorDeps['connect']
   /** The user and the mechanism, for the log. */
   readonly description: string
 }

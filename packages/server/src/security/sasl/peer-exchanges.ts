@@ -13,7 +13,7 @@ import { type Acceptor, attempt, type ConnectingExchange, type RepeatedFailures,
 import type { PeerAuthentication, PeerOutcome } from './peer-authentication.ts'
 import { PeerPackets } from './peer-packets.ts'
 
-export interface PeerExchangesParts {
+export interface PeerSaslAuthenticatorDeps {
   readonly settings: Pick<QuorumSaslSettings, 'learnerRequires' | 'serverRequires'>
   /** Starts this server's login to the member at `host`. */
   readonly connect: (host: string) => ConnectingExchange
@@ -27,18 +27,18 @@ export interface PeerExchangesParts {
 }
 
 export class PeerExchanges implements PeerAuthentication {
-  private readonly parts: PeerExchangesParts
+  private readonly deps: PeerSaslAuthenticatorDeps
 
-  constructor(parts: PeerExchangesParts) {
-    this.parts = parts
+  constructor(deps: PeerSaslAuthenticatorDeps) {
+    this.deps = deps
   }
 
   followMembers(hostsOf: () => readonly string[]): void {
-    this.parts.members?.follow(hostsOf)
+    this.deps.members?.follow(hostsOf)
   }
 
   connected(connection: NetworkConnection, host: string, timeoutMs: number, done: (outcome: PeerOutcome) => void): void {
-    const { settings, connect, timers } = this.parts
+    const { settings, connect, timers } = this.deps
     if (!settings.learnerRequires) {
       done({ failure: null, rest: NO_BYTES, isEnded: false })
       return
@@ -80,7 +80,7 @@ export class PeerExchanges implements PeerAuthentication {
   }
 
   accepted(connection: NetworkConnection, first: Uint8Array, timeoutMs: number, done: (outcome: PeerOutcome) => void): void {
-    const { settings, accept, timers, logger } = this.parts
+    const { settings, accept, timers, logger } = this.deps
     const exchange = accept(() => !packets.isOver)
     const fail = (reason: string, isEnded: boolean): void => {
       const rest = packets.stop()
@@ -117,7 +117,7 @@ export class PeerExchanges implements PeerAuthentication {
   }
 
   private failure(failure: string): { failure: string; isRepeat: boolean } {
-    return { failure, isRepeat: this.parts.failures?.isRepeat(failure) ?? false }
+    return { failure, isRepeat: this.deps.failures?.isRepeat(failure) ?? false }
   }
 }
 

@@ -26,7 +26,7 @@ const AUDIENCES: Readonly<Record<CertificateUse, string>> = {
   metrics: 'metrics clients',
 }
 
-export interface CertificateWatchParts {
+export interface CertificateMonitorDeps {
   readonly use: CertificateUse
   readonly settings: TlsSettings
   readonly clock: Clock
@@ -36,13 +36,13 @@ export interface CertificateWatchParts {
 }
 
 export class CertificateWatch {
-  private readonly parts: CertificateWatchParts
+  private readonly deps: CertificateMonitorDeps
   private own: readonly X509Certificate[] = []
   private trusted: readonly X509Certificate[] = []
   private timer: TimerHandle | null = null
 
-  constructor(parts: CertificateWatchParts) {
-    this.parts = parts
+  constructor(deps: CertificateMonitorDeps) {
+    this.deps = deps
   }
 
   /** Starts watching these certificates instead of any earlier ones. */
@@ -51,7 +51,7 @@ export class CertificateWatch {
     const read = (pem: string): X509Certificate => new X509Certificate(pem)
     this.own = (identity?.certificates.match(/-----BEGIN[^]+?-----END.*/g) ?? []).map(read)
     this.trusted = authorities?.map(read) ?? []
-    const { use, metrics, logger } = this.parts
+    const { use, metrics, logger } = this.deps
     if (versionMax === 'TLSv1.3' && excludesTls13(ciphers)) {
       const problem = `No suite in ${settingPrefix}ciphersuites fits both the certificate for ${AUDIENCES[use]} and the enabled versions`
       logger.warn(`${problem}, so all suites of TLS 1.3 are accepted: add one, such as TLS_AES_256_GCM_SHA384`)
@@ -70,7 +70,7 @@ export class CertificateWatch {
   }
 
   private warnDaily(): void {
-    const { use, settings, logger } = this.parts
+    const { use, settings, logger } = this.deps
     const { keyStore, trustStore, isReloaded } = settings
     const ending = this.own.filter((certificate) => this.daysLeft(certificate) < WARNED_DAYS)
     if (ending.length > 0) {
@@ -82,7 +82,7 @@ export class CertificateWatch {
     const trusted = this.trusted.filter((certificate) => this.daysLeft(certificate) < WARNED_DAYS)
     if (trusted.length > 0)
       logger.warn(`A trusted certificate ${this.list(trusted)}; it is in ${trustStore.key}.location=${trustStore.path}`)
-    this.timer = this.parts.timers.after(DAY_MS, () => this.warnDaily())
+    this.timer = this.deps.timers.after(DAY_MS, () => this.warnDaily())
   }
 
   /** Formats certificates in order of expiry: "expires in 2 days (CN=zk1, on 2026-12-24)". */
@@ -100,7 +100,7 @@ export class CertificateWatch {
   }
 
   private daysLeft(certificate: X509Certificate): number {
-    return Math.floor((endOf(certificate) - this.parts.clock.nowMs()) / DAY_MS)
+    return Math.floor((endOf(certificate) - this.deps.clock.nowMs()) / DAY_MS)
   }
 }
 

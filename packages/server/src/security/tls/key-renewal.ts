@@ -7,7 +7,7 @@ import type { SecureNetwork } from '../../runtime/tls.ts'
 import type { CertificateWatch } from './certificate-watch.ts'
 import { loadTlsOptions } from './key-material.ts'
 
-export interface KeyRenewalParts {
+export interface CertificateReloaderDeps {
   readonly settings: TlsSettings
   readonly disk: Disk
   readonly timers: Timers
@@ -26,14 +26,14 @@ const INTERVAL_MS = 10_000
 export class KeyRenewal {
   /** Why the present files are not in use, or null. */
   problem: string | null = null
-  private readonly parts: KeyRenewalParts
+  private readonly deps: CertificateReloaderDeps
   private readonly paths: readonly string[]
   private contents: string
   private timer: TimerHandle | null = null
 
-  constructor(parts: KeyRenewalParts) {
-    this.parts = parts
-    const { keyStore, trustStore } = parts.settings
+  constructor(deps: CertificateReloaderDeps) {
+    this.deps = deps
+    const { keyStore, trustStore } = deps.settings
     const pathsOf = ({ path, passwordPath }: StoreSettings): (string | null)[] => [path, passwordPath]
     this.paths = [...pathsOf(keyStore), ...pathsOf(trustStore)].filter((path) => path !== null)
     this.contents = runNow(this.read())
@@ -41,8 +41,8 @@ export class KeyRenewal {
 
   /** Does nothing unless reloading is enabled. */
   start(): void {
-    if (!this.parts.settings.isReloaded) return
-    this.timer = this.parts.timers.after(INTERVAL_MS, () =>
+    if (!this.deps.settings.isReloaded) return
+    this.timer = this.deps.timers.after(INTERVAL_MS, () =>
       runLater(this.read(), (_error, contents = this.contents) => {
         if (this.timer === null) return
         if (contents !== this.contents) this.reload(contents)
@@ -59,7 +59,7 @@ export class KeyRenewal {
   /** Blocks, but the files have just been read. */
   private reload(contents: string): void {
     this.contents = contents
-    const { settings, disk, logger, network, watch } = this.parts
+    const { settings, disk, logger, network, watch } = this.deps
     try {
       const options = loadTlsOptions(settings, disk)
       network.renew(options)
@@ -77,7 +77,7 @@ export class KeyRenewal {
   private *read(): DiskJob<string> {
     let contents = ''
     for (const path of this.paths) {
-      const bytes = yield* orNull(ask(this.parts.disk, 'readFile', path))
+      const bytes = yield* orNull(ask(this.deps.disk, 'readFile', path))
       contents += `${bytes === null ? 'missing' : Buffer.from(bytes).toString('base64')} `
     }
     return contents

@@ -35,7 +35,7 @@ interface Side {
   readonly options: TlsOptions
 }
 
-interface PeerTlsParts {
+interface PeerTlsDeps {
   readonly runtime: Runtime
   readonly logger: Logger
   readonly warnings: CountedWarnings
@@ -46,12 +46,12 @@ interface PeerTlsParts {
 export class PeerTls {
   /** The network for all connections between servers. */
   readonly network: Network
-  private readonly parts: PeerTlsParts
+  private readonly deps: PeerTlsDeps
   private readonly running: (KeyRenewal | CertificateWatch)[] = []
 
-  private constructor(network: Network, parts: PeerTlsParts) {
+  private constructor(network: Network, deps: PeerTlsDeps) {
     this.network = network
-    this.parts = parts
+    this.deps = deps
   }
 
   /** Rejects with a `StartupError` if the settings or files are unusable. */
@@ -76,7 +76,7 @@ export class PeerTls {
 
   /** Starts watching for certificate expiry and, if reloading is enabled, for changed files. */
   start({ security: metrics, sideJobs }: ServerMetrics): void {
-    const { runtime, logger, sides } = this.parts
+    const { runtime, logger, sides } = this.deps
     for (const { use, settings, network, options } of sides) {
       const watch = new CertificateWatch({ use, settings, ...runtime, logger, metrics })
       watch.watch(options)
@@ -89,7 +89,7 @@ export class PeerTls {
 
   stop(): void {
     for (const task of this.running.splice(0)) task.stop()
-    this.parts.warnings.stop()
+    this.deps.warnings.stop()
   }
 }
 

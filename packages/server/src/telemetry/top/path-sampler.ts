@@ -8,7 +8,7 @@ export const PATH_BYTES_MAX = 512
 /** The average gap grows by one after this many requests. */
 const REQUESTS_PER_GAP = 256
 /** A part of a multi begins with int type, boolean done and int error. */
-const PART_HEADER_BYTES = 9
+const OP_HEADER_BYTES = 9
 /** The checks at the start of a multi are only its conditions. Up to this many are skipped. */
 const CHECKS_MAX = 16
 
@@ -65,11 +65,11 @@ function pathOf({ op, frameStart, record: { bytes, view, end } }: SampledRequest
   let at = frameStart + 8
   if (op === Op.multi || op === Op.multiRead) {
     for (let left = CHECKS_MAX; left > 0 && intAt(at) === Op.check; left--) {
-      const next = at + PART_HEADER_BYTES + 4 + Math.max(intAt(at + PART_HEADER_BYTES), 0) + 4
+      const next = at + OP_HEADER_BYTES + 4 + Math.max(intAt(at + OP_HEADER_BYTES), 0) + 4
       if (intAt(next) < 0) break
       at = next
     }
-    at += PART_HEADER_BYTES
+    at += OP_HEADER_BYTES
   } else if (!BEGINS_WITH_PATH.has(op) && standsFor(op) === op) return null
   const length = intAt(at)
   if (length < 0 || at + 4 + length > end) return null

@@ -8,7 +8,7 @@ import type { ExporterAnswer, ExporterData, Trace } from './trace.ts'
 /** The total time allowed for an export. The exporter's own timeout only detects silence, not a response that trickles in. */
 const ANSWER_WITHIN_MS = 60_000
 
-export interface ExporterThreadParts {
+export interface ExporterThreadDeps {
   readonly threads: Threads
   readonly timers: Timers
   /** The URL of the thread's program. */
@@ -18,16 +18,16 @@ export interface ExporterThreadParts {
 
 /** Allows one call at a time. Each call resolves with an error message, or with null on success. */
 export class ExporterThread {
-  private readonly parts: ExporterThreadParts
+  private readonly deps: ExporterThreadDeps
   private thread: Thread | null = null
   private settle: ((problem: string | null) => void) | null = null
 
-  constructor(parts: ExporterThreadParts) {
-    this.parts = parts
+  constructor(deps: ExporterThreadDeps) {
+    this.deps = deps
   }
 
   async start(): Promise<string | null> {
-    const { threads, module, data } = this.parts
+    const { threads, module, data } = this.deps
     try {
       const thread = threads.start(module, 'traces', data, {
         message: (answer) => {
@@ -62,7 +62,7 @@ export class ExporterThread {
 
   private answer(): Promise<string | null> {
     return new Promise((resolve) => {
-      const timer = this.parts.timers.after(ANSWER_WITHIN_MS, () => this.stop(`no answer within ${ANSWER_WITHIN_MS} ms`))
+      const timer = this.deps.timers.after(ANSWER_WITHIN_MS, () => this.stop(`no answer within ${ANSWER_WITHIN_MS} ms`))
       this.settle = (problem) => {
         timer.cancel()
         this.settle = null

@@ -141,7 +141,7 @@ export class AuditTrail {
   }
 
   private *succeeded({ client, changes }: AuditedRequest): Steps {
-    const paths = this.database.type === Op.multi ? this.pathsOfParts() : [this.pathAt(this.start + TXN_HEADER_SIZE)].values()
+    const paths = this.database.type === Op.multi ? this.pathsOfOps() : [this.pathAt(this.start + TXN_HEADER_SIZE)].values()
     const step = changesPerStep(this.database.tree)
     let count = 0
     for (const change of changes) {
@@ -157,7 +157,7 @@ export class AuditTrail {
   }
 
   /** Yields the path of each part of the current multi, with which its record begins. Null for a check, which has changed nothing. */
-  private *pathsOfParts(): Generator<string | null, undefined> {
+  private *pathsOfOps(): Generator<string | null, undefined> {
     const { transaction } = this
     transaction.position = this.start + TXN_HEADER_SIZE
     for (let left = transaction.readCount(8); left > 0; left--) {

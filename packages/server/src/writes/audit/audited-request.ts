@@ -60,17 +60,17 @@ export function isAudited(op: number): boolean {
  * Any other request has exactly one, even if it is malformed.
  */
 export function changesOf(op: number, input: ByteReader): Iterable<AuditedChange | null> {
-  if (op === Op.multi) return partsOf(new ByteReader(new Uint8Array(input.bytes.subarray(input.position, input.end))))
+  if (op === Op.multi) return opsOf(new ByteReader(new Uint8Array(input.bytes.subarray(input.position, input.end))))
   try {
     return [changeOf(standsFor(op), input)]
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error
-    return [partOf(standsFor(op), { path: null })]
+    return [opOf(standsFor(op), { path: null })]
   }
 }
 
 /** Decodes lazily, because a multi may have tens of thousands of parts. */
-function* partsOf(input: ByteReader): Generator<AuditedChange | null> {
+function* opsOf(input: ByteReader): Generator<AuditedChange | null> {
   try {
     for (let header = readMultiHeader(input); !header.done; header = readMultiHeader(input)) {
       const start = input.position
@@ -88,23 +88,23 @@ function changeOf(op: number, input: ByteReader): AuditedChange | null {
     case Op.create:
     case Op.create2:
     case Op.createContainer:
-      return partOf(op, readCreateRequest(input))
+      return opOf(op, readCreateRequest(input))
     case Op.createTTL:
-      return partOf(op, readCreateTtlRequest(input))
+      return opOf(op, readCreateTtlRequest(input))
     case Op.delete:
     case Op.setData:
       // Only the path is logged, so the data, which may be large, is not read.
-      return partOf(op, { path: input.readString() })
+      return opOf(op, { path: input.readString() })
     case Op.setACL: {
       const { path, acl } = readSetAclRequest(input)
       return { operation: 'setAcl', znode: path, znodeType: null, acl: acl === null ? null : aclText(acl) }
     }
     default:
-      return partOf(op, { path: null })
+      return opOf(op, { path: null })
   }
 }
 
-function partOf(op: number, request: { readonly path: string | null; readonly flags?: number }): AuditedChange | null {
+function opOf(op: number, request: { readonly path: string | null; readonly flags?: number }): AuditedChange | null {
   const operation = OPERATIONS.get(op)
   if (operation === undefined) return null
   const { path, flags } = request

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
-import { describeSession, type SessionListParts } from '../../../src/admin/console/session-list.ts'
+import { describeSession, type SessionListDeps } from '../../../src/admin/console/session-list.ts'
 import { FakeServerView } from '../fake-server-view.ts'
 import { SampleTree } from './sample-tree.ts'
 
 const SECRET = [{ scheme: 'digest', id: 'u:h', perms: 31 }]
 
-function partsOf(tree: SampleTree): SessionListParts {
+function partsOf(tree: SampleTree): SessionListDeps {
   return { view: new FakeServerView(), database: tree.database, connections: [], tree: tree.readBy() }
 }
 
@@ -34,8 +34,8 @@ test('for a session with many nodes, the first are listed and the rest counted, 
 })
 
 test('an unknown session is not described', async () => {
-  const parts = partsOf(new SampleTree())
+  const deps = partsOf(new SampleTree())
   const pause = (): Promise<void> => Promise.resolve()
-  expect(await describeSession(parts, '0x5', pause)).toBeNull()
-  expect(await describeSession(parts, 'x', pause)).toBeNull()
+  expect(await describeSession(deps, '0x5', pause)).toBeNull()
+  expect(await describeSession(deps, 'x', pause)).toBeNull()
 })

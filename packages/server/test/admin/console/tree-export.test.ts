@@ -10,9 +10,9 @@ async function exportWhileClosing(closed: string): Promise<string[]> {
   const data = 'x'.repeat(70_000)
   const sample = new SampleTree().add('/a').add('/a/b').add('/a/b/1', { data }).add('/a/b/2', { data }).add('/other')
   const pause = async (): Promise<void> => sample.setAcl(closed, CLOSED)
-  const parts = { tree: sample.database.tree, reader: sample.readBy(), pause, ended: new AbortController().signal }
+  const deps = { tree: sample.database.tree, reader: sample.readBy(), pause, ended: new AbortController().signal }
   let text = ''
-  for await (const piece of exportTree('/a', parts)) text += piece
+  for await (const piece of exportTree('/a', deps)) text += piece
   return text
     .trim()
     .split('\n')
@@ -48,9 +48,9 @@ test('an export pauses while it skips unreadable nodes', async () => {
   for (let index = 0; index < 5000; index++) sample.add(`/a/${index}`, { acl: CLOSED })
   let pauseCount = 0
   const pause = async (): Promise<void> => void pauseCount++
-  const parts = { tree: sample.database.tree, reader: sample.readBy(), pause, ended: new AbortController().signal }
+  const deps = { tree: sample.database.tree, reader: sample.readBy(), pause, ended: new AbortController().signal }
   let text = ''
-  for await (const piece of exportTree('/a', parts)) text += piece
+  for await (const piece of exportTree('/a', deps)) text += piece
   expect(text.match(/"path":"[^"]*"/g)).toEqual(['"path":"/"', '"path":"/open"'])
   expect(pauseCount).toBeGreaterThanOrEqual(2)
 })

@@ -23,7 +23,7 @@ function historyOf(zxids: readonly number[], disk = new MemoryDisk(), held = zxi
   if (!disk.exists(DIRECTORY)) disk.makeDirectory(DIRECTORY)
   const window = new CommittedWindow()
   for (const zxid of zxids) window.append(zxid, transaction(zxid), 0, 32)
-  const parts = {
+  const deps = {
     window,
     queue: new DiskQueue(),
     disk,
@@ -33,7 +33,7 @@ function historyOf(zxids: readonly number[], disk = new MemoryDisk(), held = zxi
     logger: silentLogger,
     heldZxids: () => held,
   }
-  return new OwnLineage(parts)
+  return new OwnLineage(deps)
 }
 
 test('the marks start with the last transaction, followed by earlier ones at growing distances', () => {

@@ -1,7 +1,7 @@
 import { parseAnswerLine } from '@tskeeper/history/answer-text'
 import { combineAnswers, isWhole } from '@tskeeper/history/combined-answer'
 import type { Question } from '@tskeeper/history/question'
-import { type Call, type ConsoleParts, inquiryOf } from '../call.ts'
+import { type Call, type ConsoleDeps, inquiryOf } from '../call.ts'
 import type { Members } from '../members/members.ts'
 import { type Item, itemOf, ownAnswer } from './ask-history.ts'
 
@@ -11,13 +11,13 @@ import { type Item, itemOf, ownAnswer } from './ask-history.ts'
  * time.
  */
 export async function askEnsemble<Ask extends 'page' | 'version' | 'story'>(
-  parts: ConsoleParts,
+  deps: ConsoleDeps,
   members: Members,
   question: Question & { readonly ask: Ask },
   call: Call,
 ): Promise<Item<Ask> & { readonly isUnreached: boolean }> {
-  let answer = await ownAnswer(parts, question, inquiryOf(call))
-  if (!isWhole(question, answer) && parts.view.ensemble !== null) {
+  let answer = await ownAnswer(deps, question, inquiryOf(call))
+  if (!isWhole(question, answer) && deps.view.ensemble !== null) {
     const query = new URLSearchParams({ question: JSON.stringify(question) })
     const { answers } = await members.gather('past', { ...call, query }, { skipsSelf: true })
     answer = combineAnswers(question, [answer, ...answers.map(({ reply }) => reply.map(parseAnswerLine))])

@@ -2,7 +2,7 @@ import { maskAcl } from '@tskeeper/core'
 import { answerLine, parseAnswerLine } from '@tskeeper/history/answer-text'
 import type { Answer } from '@tskeeper/history/combined-answer'
 import type { AnswerItem, Question } from '@tskeeper/history/question'
-import type { ConsoleParts, Inquiry } from '../call.ts'
+import type { ConsoleDeps, Inquiry } from '../call.ts'
 import { Refused } from '../refused.ts'
 import { checkedPath } from '../request-body.ts'
 import { requireLogin } from '../visible-tree.ts'
@@ -17,22 +17,22 @@ export type Item<Ask extends ShortAsk> = Extract<AnswerItem, { readonly item: As
 
 /** Queries this server's history with the operator's permissions. Throws `Refused`. */
 export async function askHistory<Ask extends ShortAsk>(
-  parts: ConsoleParts,
+  deps: ConsoleDeps,
   question: Question & { readonly ask: Ask },
   inquiry: Inquiry,
 ): Promise<Item<Ask>> {
-  return itemOf(question.ask, await ownAnswer(parts, question, inquiry))
+  return itemOf(question.ask, await ownAnswer(deps, question, inquiry))
 }
 
 /** Answers a history query from another member, as lines. */
-export async function answerMember(parts: ConsoleParts, inquiry: Inquiry): Promise<string[]> {
+export async function answerMember(deps: ConsoleDeps, inquiry: Inquiry): Promise<string[]> {
   const question = JSON.parse(inquiry.query.get('question') ?? '') as Question
   if (question.ask !== 'page' && question.ask !== 'version' && question.ask !== 'story')
     throw new Refused('bad request', 'A member may only ask for a page, a version or a story.')
   checkedPath(question.path)
   if (question.ask === 'page' && !(question.countMax <= PAGE_CHANGES && question.dataBytesMax <= NODE_DATA_BYTES))
     throw new Refused('bad request', `A page has at most ${PAGE_CHANGES} changes, with ${NODE_DATA_BYTES} bytes of data each.`)
-  return (await ownAnswer(parts, question, inquiry)).map((each) => answerLine(withoutHashes(each)))
+  return (await ownAnswer(deps, question, inquiry)).map((each) => answerLine(withoutHashes(each)))
 }
 
 /** Removes an ACL that contains password hashes. Knowing the console's password must not be enough to read them. */
@@ -45,7 +45,7 @@ function withoutHashes(item: AnswerItem): AnswerItem {
 
 /** Queries this server. If it cannot answer now, the result is a failure item, so that the caller can try other members. */
 export async function ownAnswer(
-  { historyAdmission, accessControl }: ConsoleParts,
+  { historyAdmission, accessControl }: ConsoleDeps,
   question: Question,
   { identities, remoteAddress, ended }: Inquiry,
 ): Promise<Answer> {

@@ -8,7 +8,7 @@ import { entriesBySession } from '@tskeeper/history/session-clients'
 import { storyPieces } from '@tskeeper/history/story-text'
 import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import type { AbsentMember, HistoryReply, StoryReply, TimelineReply } from '../api.ts'
-import { type Call, type Calls, type ConsoleParts, inquiryOf, json, neededNumber, pathOf } from '../call.ts'
+import { type Call, type Calls, type ConsoleDeps, inquiryOf, json, neededNumber, pathOf } from '../call.ts'
 import type { Members } from '../members/members.ts'
 import { askEnsemble } from './ask-ensemble.ts'
 import { askHistory, NODE_DATA_BYTES, PAGE_CHANGES } from './ask-history.ts'
@@ -18,20 +18,20 @@ import { changeView } from './past-views.ts'
 /** The page shows only one line of data for each change in a subtree. */
 const SUBTREE_DATA_BYTES = 256
 
-export function historyCalls(parts: ConsoleParts, members: Members): Calls {
+export function historyCalls(deps: ConsoleDeps, members: Members): Calls {
   return {
-    'GET history': json((call) => readHistory(parts, members, call)),
-    'GET story': json((call) => readStory(parts, members, call)),
-    'GET timeline': json((call) => readTimeline(parts, members, call)),
+    'GET history': json((call) => readHistory(deps, members, call)),
+    'GET story': json((call) => readStory(deps, members, call)),
+    'GET timeline': json((call) => readTimeline(deps, members, call)),
   }
 }
 
-async function readHistory(parts: ConsoleParts, members: Members, call: Call): Promise<HistoryReply> {
+async function readHistory(deps: ConsoleDeps, members: Members, call: Call): Promise<HistoryReply> {
   const { query } = call
   const isRecursive = query.get('scope') === 'subtree'
   const limits = { countMax: PAGE_CHANGES, dataBytesMax: isRecursive ? SUBTREE_DATA_BYTES : NODE_DATA_BYTES }
-  const request = { path: pathOf(query), isRecursive, start: startOf(parts, query), ...limits }
-  const { page, isUnreached } = await askEnsemble(parts, members, { ask: 'page', ...request }, call)
+  const request = { path: pathOf(query), isRecursive, start: startOf(deps, query), ...limits }
+  const { page, isUnreached } = await askEnsemble(deps, members, { ask: 'page', ...request }, call)
   const sessions = page.changes.map(({ sessionId }) => hexText(sessionId))
   const { entries, absent } = sessions.length === 0 ? { entries: [], absent: [] } : await gatherJournals(members, call, sessions)
   const noted = entriesBySession(entries)
@@ -45,7 +45,7 @@ async function readHistory(parts: ConsoleParts, members: Members, call: Call): P
   }
 }
 
-function startOf({ view, runtime }: ConsoleParts, query: URLSearchParams): ChangePageRequest['start'] {
+function startOf({ view, runtime }: ConsoleDeps, query: URLSearchParams): ChangePageRequest['start'] {
   if (query.has('zxid')) return { zxid: neededNumber(query, 'zxid'), part: neededNumber(query, 'part') }
   if (query.has('untilMs')) return { timeMs: neededNumber(query, 'untilMs') }
   // A member without a leader does not know the last zxid of its ensemble.
@@ -54,14 +54,14 @@ function startOf({ view, runtime }: ConsoleParts, query: URLSearchParams): Chang
   return { zxid: view.lastZxid }
 }
 
-async function readStory(parts: ConsoleParts, members: Members, call: Call): Promise<StoryReply> {
+async function readStory(deps: ConsoleDeps, members: Members, call: Call): Promise<StoryReply> {
   const { query } = call
-  const start = startOf(parts, query)
+  const start = startOf(deps, query)
   // The first zxid of an epoch belongs to no transaction, so a query up to it would report a gap in the logs. Query without an
   // end in that case.
   const isNow = 'zxid' in start && !query.has('zxid')
   const until = isNow && isEpochStart(start.zxid) ? null : start
-  const { story, isUnreached } = await askEnsemble(parts, members, { ask: 'story', path: pathOf(query), until }, call)
+  const { story, isUnreached } = await askEnsemble(deps, members, { ask: 'story', path: pathOf(query), until }, call)
   const { entries } = await gatherJournals(members, call, story.session === null ? [] : [hexText(story.session.id)])
   // `entries` already includes this server's journal. Clear the journal data in the story, so that they do not appear twice.
   const pieces = storyPieces(withJournal({ ...story, clients: [], troubles: [] }, entries))
@@ -70,15 +70,15 @@ async function readStory(parts: ConsoleParts, members: Members, call: Call): Pro
   }
 }
 
-async function readTimeline(parts: ConsoleParts, members: Members, call: Call): Promise<TimelineReply> {
-  const sinceMs = parts.runtime.clock.nowMs() - neededNumber(call.query, 'spanMs')
-  const { past } = await askHistory(parts, { ask: 'ensemble', sinceMs }, inquiryOf(call))
+async function readTimeline(deps: ConsoleDeps, members: Members, call: Call): Promise<TimelineReply> {
+  const sinceMs = deps.runtime.clock.nowMs() - neededNumber(call.query, 'spanMs')
+  const { past } = await askHistory(deps, { ask: 'ensemble', sinceMs }, inquiryOf(call))
   const { entries, absent } = await gatherJournals(
     members,
     call,
     past.expiries.map(({ session }) => session),
   )
-  return { ...ensembleEvents({ past, entries, sinceMs, tickTimeMs: parts.config.tickTimeMs }), absent }
+  return { ...ensembleEvents({ past, entries, sinceMs, tickTimeMs: deps.config.tickTimeMs }), absent }
 }
 
 /** The journal entries of all members about themselves and about these sessions, sorted by time. */

@@ -7,7 +7,7 @@ import type { NodeShape, NodeVersion } from '@tskeeper/history/node-version'
 import { hexText } from '@tskeeper/protocol/basics'
 import { DELIBERATELY_OPEN_ACL, isOpenAcl, Perm, parentPath, withoutTemporaryEntries } from '@tskeeper/protocol/server'
 import type { ChangePlace, NodeReply, RestorationReply, VersionReply } from '../api.ts'
-import { type Call, type Calls, type ConsoleParts, inquiryOf, json, neededNumber, pathOf } from '../call.ts'
+import { type Call, type Calls, type ConsoleDeps, inquiryOf, json, neededNumber, pathOf } from '../call.ts'
 import type { EditRequests } from '../edit-requests.ts'
 import type { Members } from '../members/members.ts'
 import { Refused } from '../refused.ts'
@@ -24,23 +24,23 @@ interface VersionPlace extends ChangePlace {
 const NEW_READERS = 'may show the data to users who could not read this version.'
 const NOT_PINNED = 'The node is now a container or TTL node, and the servers refuse a pin. So they may delete it with its value.'
 
-export function restoreCalls(parts: ConsoleParts, members: Members, edits: EditRequests): Calls {
+export function restoreCalls(deps: ConsoleDeps, members: Members, edits: EditRequests): Calls {
   return {
     'GET version': json(async (call): Promise<VersionReply> => {
-      const { data } = await readVersion(parts, members, call, placeOf(call), false)
+      const { data } = await readVersion(deps, members, call, placeOf(call), false)
       return { data: base64Of(data) }
     }),
     'GET restoration': json(async (call): Promise<RestorationReply> => {
       const place = placeOf(call)
-      const node = presentNode(parts, call, place.path)
-      const version = await readVersion(parts, members, call, place, !hasSameAcl(parts, place))
+      const node = presentNode(deps, call, place.path)
+      const version = await readVersion(deps, members, call, place, !hasSameAcl(deps, place))
       const data = base64Of(version.data)
-      const warning = newReadersWarning(parts, call, place, version)
+      const warning = newReadersWarning(deps, call, place, version)
       const readers = warning === null ? {} : ({ warning, hasNewReaders: true } as const)
       if (node !== null) return { data, present: { data: node.data, mzxid: node.stat.mzxid }, shape: null, ...readers }
       const shape = restorableShape(version, place.path)
       const shown = { kind: shape.kind, acl: aclView(maskAcl(shape.acl)) }
-      return { data, present: null, shape: shown, ...warningOf(parts, call, place.path, shape), ...readers }
+      return { data, present: null, shape: shown, ...warningOf(deps, call, place.path, shape), ...readers }
     }),
     'POST restore': edits.edit(async (editor, call) => {
       const { body } = call
@@ -48,11 +48,11 @@ export function restoreCalls(parts: ConsoleParts, members: Members, edits: EditR
       const zxid = numberOf(body, 'zxid')
       const seenZxid = body['mzxid'] === null ? null : numberOf(body, 'mzxid')
       const place = { path, zxid, part: numberOf(body, 'part') }
-      const version = await readVersion(parts, members, call, place, seenZxid === null || !hasSameAcl(parts, place))
-      const node = presentNode(parts, call, path)
+      const version = await readVersion(deps, members, call, place, seenZxid === null || !hasSameAcl(deps, place))
+      const node = presentNode(deps, call, path)
       // Compare the mzxid, because a node that was deleted and recreated can have the same version again.
       if ((node?.stat.mzxid ?? null) !== seenZxid) throw new Refused('conflict', `Somebody has changed ${path} meanwhile.`)
-      const warning = body['acceptsNewReaders'] === true ? null : newReadersWarning(parts, call, place, version)
+      const warning = body['acceptsNewReaders'] === true ? null : newReadersWarning(deps, call, place, version)
       if (warning !== null)
         throw new Refused('conflict', `Nothing is changed. ${warning} Reload the preview to restore it anyway.`)
       const past = { path, zxid, data: version.data }
@@ -62,45 +62,41 @@ export function restoreCalls(parts: ConsoleParts, members: Members, edits: EditR
         return !needsPin || (await edits.editor.pin(editor, path)) ? {} : { warning: NOT_PINNED }
       }
       const shape = restorableShape(version, path)
-      const reply = warningOf(parts, call, path, shape)
-      await edits.editor.restore(
-        editor,
-        past,
-        wouldInherit(parts, path, shape) ? { ...shape, acl: DELIBERATELY_OPEN_ACL } : shape,
-      )
+      const reply = warningOf(deps, call, path, shape)
+      await edits.editor.restore(editor, past, wouldInherit(deps, path, shape) ? { ...shape, acl: DELIBERATELY_OPEN_ACL } : shape)
       return reply
     }),
   }
 }
 
 /** Whether the node has had one ACL since before this version. That saves a search of the logs for the version's ACL. */
-function hasSameAcl({ accessControl }: ConsoleParts, { path, zxid }: VersionPlace): boolean {
+function hasSameAcl({ accessControl }: ConsoleDeps, { path, zxid }: VersionPlace): boolean {
   const { tree } = accessControl.database()
   const node = tree.findPath(path)
   return node !== 0 && tree.nodes.getInt(node, NodeField.AVERSION) === 0 && tree.nodes.getNumber(node, NodeField.CZXID) < zxid
 }
 
 /** Warns if the operator can write the data under an ACL that has, or may have, gained readers since this version. */
-function newReadersWarning(parts: ConsoleParts, call: Call, place: VersionPlace, { shape }: NodeVersion): string | null {
-  const { tree, acls } = parts.accessControl.database()
+function newReadersWarning(deps: ConsoleDeps, call: Call, place: VersionPlace, { shape }: NodeVersion): string | null {
+  const { tree, acls } = deps.accessControl.database()
   const node = tree.findPath(place.path)
   if (node === 0)
     return shape?.isOverwritten === true && hasNewReaders(shape.acl, shape.lastAcl ?? []) ? `The last ACL ${NEW_READERS}` : null
   const acl = acls.list(tree.nodes.getInt(node, NodeField.ACL_ID))
-  const mayWrite = !hasSameAcl(parts, place) && treeOf(parts, inquiryOf(call)).access.isGranted(acl, Perm.write)
+  const mayWrite = !hasSameAcl(deps, place) && treeOf(deps, inquiryOf(call)).access.isGranted(acl, Perm.write)
   return mayWrite && hasNewReaders(shape?.acl ?? [], acl) ? `The present ACL ${NEW_READERS}` : null
 }
 
-function wouldInherit({ config }: ConsoleParts, path: string, { acl }: NodeShape): boolean {
+function wouldInherit({ config }: ConsoleDeps, path: string, { acl }: NodeShape): boolean {
   return isOpenAcl(acl) && config.inheritingPaths.some((above) => path.startsWith(`${above}/`))
 }
 
 /** Warns if `acl.inherit` will close a node that was open. */
-function warningOf(parts: ConsoleParts, call: Call, path: string, shape: NodeShape): Pick<RestorationReply, 'warning'> {
-  const { tree, acls } = parts.accessControl.database()
+function warningOf(deps: ConsoleDeps, call: Call, path: string, shape: NodeShape): Pick<RestorationReply, 'warning'> {
+  const { tree, acls } = deps.accessControl.database()
   const parent = tree.findPath(parentPath(path))
-  if (parent === 0 || !wouldInherit(parts, path, shape)) return {}
-  const { access } = treeOf(parts, inquiryOf(call))
+  if (parent === 0 || !wouldInherit(deps, path, shape)) return {}
+  const { access } = treeOf(deps, inquiryOf(call))
   if (access.isGranted(acls.list(tree.nodes.getInt(parent, NodeField.ACL_ID)), Perm.admin)) return {}
   return {
     warning: `The node was open, but stays closed. It inherits the ACL of ${parentPath(path)} (acl.inherit), because you lack the permission admin there.`,
@@ -112,20 +108,20 @@ function placeOf({ query }: Call): VersionPlace {
 }
 
 async function readVersion(
-  parts: ConsoleParts,
+  deps: ConsoleDeps,
   members: Members,
   call: Call,
   place: VersionPlace,
   needsShape: boolean,
 ): Promise<NodeVersion> {
-  const { version } = await askEnsemble(parts, members, { ask: 'version', ...place, needsShape }, call)
+  const { version } = await askEnsemble(deps, members, { ask: 'version', ...place, needsShape }, call)
   if (version !== null) return version
   throw new Refused('no such node', `The history has no version ${hexText(place.zxid)} of ${place.path} that you may read.`)
 }
 
 /** Returns null if the node does not exist but its parent does. Throws `Refused` if the parent is missing too. */
-function presentNode(parts: ConsoleParts, call: Call, path: string): NodeReply | null {
-  const tree = treeOf(parts, inquiryOf(call))
+function presentNode(deps: ConsoleDeps, call: Call, path: string): NodeReply | null {
+  const tree = treeOf(deps, inquiryOf(call))
   requireLogin(tree.access)
   if (tree.find(path) !== 0) return tree.node(path, findReadable(tree, path), Number.POSITIVE_INFINITY)
   if (tree.find(parentPath(path)) === 0)

@@ -11,7 +11,7 @@ import type { Network } from '../../../runtime/network.ts'
 import type { Runtime } from '../../../runtime/runtime.ts'
 import { isLoopback } from '../../../security/auth/ip-provider.ts'
 import { WrongPasswords } from '../../wrong-passwords.ts'
-import type { ConsoleParts } from '../call.ts'
+import type { ConsoleDeps } from '../call.ts'
 import { makeSecret } from '../console-access.ts'
 import { exchange, type PortAddress } from '../exchange.ts'
 import { Refused } from '../refused.ts'
@@ -44,17 +44,17 @@ const SLOW_TIMEOUT_MS = 10_000
 const AGE_MS_MAX = 5 * 60_000
 
 export class MemberLink {
-  private readonly parts: ConsoleParts
+  private readonly deps: ConsoleDeps
   private readonly notes: SignedNotes
   private readonly network: AdminNetwork
   /** Separate from the sign-in counter, so that a member with a different password does not lock operators out. */
   private readonly wrongPasswords: WrongPasswords
 
-  constructor(parts: ConsoleParts, notes: SignedNotes) {
-    this.parts = parts
+  constructor(deps: ConsoleDeps, notes: SignedNotes) {
+    this.deps = deps
     this.notes = notes
-    this.wrongPasswords = new WrongPasswords(parts.runtime.clock)
-    this.network = new AdminNetwork(parts.config.admin.tls, parts.runtime)
+    this.wrongPasswords = new WrongPasswords(deps.runtime.clock)
+    this.network = new AdminNetwork(deps.config.admin.tls, deps.runtime)
   }
 
   /** Rejects with `Refused` if the member refuses the query, and with another error if it cannot be reached. */
@@ -64,7 +64,7 @@ export class MemberLink {
     question: MemberQuestion<Name>,
     ended: AbortSignal,
   ): Promise<Replies[Name]> {
-    const { random, clock, timers } = this.parts.runtime
+    const { random, clock, timers } = this.deps.runtime
     const envelope: Envelope = { ...question, nonce: makeSecret(random), sentMs: clock.nowMs() }
     const body = JSON.stringify({ sealed: await this.notes.seal(`question to ${id}`, JSON.stringify(envelope), random) })
     // With HTTP/1.0 the response is not chunked, and ends when the connection closes.
@@ -84,7 +84,7 @@ export class MemberLink {
   }
 
   async answer(request: HttpRequest): Promise<HttpResponse> {
-    const { view, runtime } = this.parts
+    const { view, runtime } = this.deps
     const sealed = textOf(await readBody(request, QUESTION_BYTES_MAX), 'sealed')
     const opened = view.ensemble === null ? null : await this.notes.unseal(`question to ${view.ensemble.serverId}`, sealed)
     const wait = this.wrongPasswords.refusalOf(request.remoteAddress)
@@ -102,7 +102,7 @@ export class MemberLink {
     { name, query, credentials, visitorAddress, sentMs }: Envelope,
     { remoteAddress: memberAddress, ended }: HttpRequest,
   ): Promise<Outcome<unknown>> {
-    const { accessControl, runtime } = this.parts
+    const { accessControl, runtime } = this.deps
     const ageMs = Math.abs(runtime.clock.nowMs() - sentMs)
     if (ageMs > AGE_MS_MAX)
       return { refusal: `Its clock differs by ${Math.round(ageMs / 1000)} s; the limit is ${AGE_MS_MAX / 1000} s.` }
@@ -112,7 +112,7 @@ export class MemberLink {
     const identities = credentials.flatMap((each) => accessControl.logInVisitor(each, remoteAddress))
     try {
       return {
-        reply: await OWN_REPLIES[name](this.parts, { query: new URLSearchParams(query), identities, remoteAddress, ended }),
+        reply: await OWN_REPLIES[name](this.deps, { query: new URLSearchParams(query), identities, remoteAddress, ended }),
       }
     } catch (error) {
       if (!(error instanceof Refused)) throw error

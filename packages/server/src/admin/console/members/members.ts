@@ -4,7 +4,7 @@
 import type { Member } from '@tskeeper/core'
 import { addressText } from '@tskeeper/protocol/basics'
 import type { AbsentMember, Gathered, MemberAnswer, MemberStatus, Overview } from '../api.ts'
-import { type Call, type ConsoleParts, inquiryOf } from '../call.ts'
+import { type Call, type ConsoleDeps, inquiryOf } from '../call.ts'
 import { surveyEnsemble } from '../ensemble-survey.ts'
 import type { PortAddress } from '../exchange.ts'
 import { NoAnswerError } from '../exchange.ts'
@@ -23,20 +23,20 @@ const PERSONAL: ReadonlySet<keyof Replies> = new Set(['sessions', 'session', 'wa
 type Result<Name extends keyof Replies> = MemberAnswer<Replies[Name]> | AbsentMember
 
 export class Members {
-  private readonly parts: ConsoleParts
+  private readonly deps: ConsoleDeps
   /** Null unless `console.password` is set. */
   private readonly link: MemberLink | null
   private last: { readonly overview: Overview; readonly endedMs: number } | null = null
   private surveying: Promise<Overview> | null = null
 
-  constructor(parts: ConsoleParts, link: MemberLink | null) {
-    this.parts = parts
+  constructor(deps: ConsoleDeps, link: MemberLink | null) {
+    this.deps = deps
     this.link = link
   }
 
   /** Surveys the members. Concurrent callers share one survey. */
   survey(): Promise<Overview> {
-    const { view, runtime } = this.parts
+    const { view, runtime } = this.deps
     this.surveying ??= surveyEnsemble(view, runtime).then((overview) => {
       this.last = { overview, endedMs: runtime.clock.monotonicMs() }
       this.surveying = null
@@ -50,7 +50,7 @@ export class Members {
     call: Call,
     { skipsSelf = false }: { readonly skipsSelf?: boolean } = {},
   ): Promise<Gathered<Replies[Name]>> {
-    const { view, runtime } = this.parts
+    const { view, runtime } = this.deps
     const { last } = this
     const isFresh = last !== null && runtime.clock.monotonicMs() - last.endedMs < SURVEY_AGE_MS_MAX
     const { members } = isFresh ? last.overview : await this.survey()
@@ -64,9 +64,9 @@ export class Members {
   }
 
   private async askSelf<Name extends keyof Replies>(name: Name, call: Call): Promise<Result<Name>> {
-    const server = this.parts.view.ensemble?.serverId ?? null
+    const server = this.deps.view.ensemble?.serverId ?? null
     try {
-      return { server, reply: await OWN_REPLIES[name](this.parts, inquiryOf(call)) }
+      return { server, reply: await OWN_REPLIES[name](this.deps, inquiryOf(call)) }
     } catch (error) {
       if (!(error instanceof Refused) || error.code === 'bad request') throw error
       return { server, state: 'refusing', problem: error.message }
@@ -82,7 +82,7 @@ export class Members {
     const {
       view: { ensemble },
       config,
-    } = this.parts
+    } = this.deps
     const absent = (state: AbsentMember['state'], problem: string): AbsentMember => ({ server: member.id, state, problem })
     if (status.state === 'silent') return absent(status.isHanging ? 'hanging' : 'down', status.problem ?? '')
     if (status.report?.software.startsWith('tskeeper') === false)

@@ -2,11 +2,11 @@
 
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
 import type { MemberReplies, SessionOrder } from '../api.ts'
-import { type ConsoleParts, type Inquiry, pathOf } from '../call.ts'
+import { type ConsoleDeps, type Inquiry, pathOf } from '../call.ts'
 import { answerMember, askHistory } from '../history/ask-history.ts'
 import { sampleOf } from '../live-feed.ts'
 import { Refused } from '../refused.ts'
-import { describeSession, findAddresses, listSessions, type SessionListParts } from '../session-list.ts'
+import { describeSession, findAddresses, listSessions, type SessionListDeps } from '../session-list.ts'
 import { findReadable, requireLogin, treeOf } from '../visible-tree.ts'
 
 export interface Replies extends MemberReplies {
@@ -20,45 +20,41 @@ const ENTRIES_MAX = 1000
 
 /** The handlers by query name. They may throw `Refused`. */
 export const OWN_REPLIES: {
-  readonly [Name in keyof Replies]: (parts: ConsoleParts, inquiry: Inquiry) => Replies[Name] | Promise<Replies[Name]>
+  readonly [Name in keyof Replies]: (deps: ConsoleDeps, inquiry: Inquiry) => Replies[Name] | Promise<Replies[Name]>
 } = {
   samples: ({ series }) => Array.from(series.all(), sampleOf),
   restorable: ({ view }) => view.readings.histories ?? [],
   log: ({ log }) => ({ lines: log.lines() }),
-  sessions(parts, inquiry) {
+  sessions(deps, inquiry) {
     const { query } = inquiry
-    return listSessions(
-      sessionParts(parts, inquiry),
-      query.get('filter') ?? '',
-      (query.get('order') ?? 'latency') as SessionOrder,
-    )
+    return listSessions(sessionDeps(deps, inquiry), query.get('filter') ?? '', (query.get('order') ?? 'latency') as SessionOrder)
   },
-  session: (parts, inquiry) =>
-    describeSession(sessionParts(parts, inquiry), inquiry.query.get('id') ?? '', () => parts.scheduler.pause()),
-  addresses: (parts, inquiry) => findAddresses(sessionParts(parts, inquiry), inquiry.query.get('ids')?.split(' ') ?? []),
-  watches(parts, inquiry) {
-    const tree = treeOf(parts, inquiry)
+  session: (deps, inquiry) =>
+    describeSession(sessionDeps(deps, inquiry), inquiry.query.get('id') ?? '', () => deps.scheduler.pause()),
+  addresses: (deps, inquiry) => findAddresses(sessionDeps(deps, inquiry), inquiry.query.get('ids')?.split(' ') ?? []),
+  watches(deps, inquiry) {
+    const tree = treeOf(deps, inquiry)
     const path = pathOf(inquiry.query)
     findReadable(tree, path)
     return tree.watches(path)
   },
-  async top(parts, inquiry) {
-    const { access } = treeOf(parts, inquiry)
+  async top(deps, inquiry) {
+    const { access } = treeOf(deps, inquiry)
     requireLogin(access)
-    const report = await (await parts.loadMeter()).report(access)
+    const report = await (await deps.loadMeter()).report(access)
     if (report === 'too many callers') throw new Refused('busy', 'Too many callers are waiting for a measurement.')
     if (report === null) throw new Refused('not serving', 'It lost its leader, or replaced its data, while it measured.')
     return report
   },
   past: answerMember,
-  async journal(parts, inquiry) {
-    if (!parts.config.isJournalKept) throw new Refused('no history', 'It keeps no journal: history.journal=false.')
+  async journal(deps, inquiry) {
+    if (!deps.config.isJournalKept) throw new Refused('no history', 'It keeps no journal: history.journal=false.')
     const sessions = inquiry.query.get('sessions')?.split(' ') ?? []
-    return (await askHistory(parts, { ask: 'journal', sessions, countMax: ENTRIES_MAX }, inquiry)).entries
+    return (await askHistory(deps, { ask: 'journal', sessions, countMax: ENTRIES_MAX }, inquiry)).entries
   },
 }
 
-function sessionParts(parts: ConsoleParts, inquiry: Inquiry): SessionListParts {
-  const { view, database, connections } = parts
-  return { view, database: database(), connections: connections(), tree: treeOf(parts, inquiry) }
+function sessionDeps(deps: ConsoleDeps, inquiry: Inquiry): SessionListDeps {
+  const { view, database, connections } = deps
+  return { view, database: database(), connections: connections(), tree: treeOf(deps, inquiry) }
 }

@@ -3,7 +3,7 @@
 import {
   type ElectionConfiguration,
   type ElectionEffects,
-  type ElectionPart,
+  type ElectionParticipation,
   FastLeaderElection,
   knowsOfLostData,
   type Member,
@@ -163,7 +163,7 @@ export class ElectionService {
   }
 
   /** Begins a round; `decided` reports its end. */
-  lookForLeader(lastZxid: number, currentEpoch: number, part?: ElectionPart): void {
+  lookForLeader(lastZxid: number, currentEpoch: number, part?: ElectionParticipation): void {
     this.logger.info('LOOKING')
     this.logger.info(`Looking for a leader, with last zxid 0x${lastZxid.toString(16)} and epoch ${currentEpoch}`)
     this.mayBeSuccessor = part !== undefined && knowsOfLostData(part.disk)

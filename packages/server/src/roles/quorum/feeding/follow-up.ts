@@ -20,7 +20,7 @@ const PIECE_BYTES = 128 * 1024
 /** The most bytes of the log that are skipped in one turn, because the learner has their transactions. */
 const SKIPPED_BYTES_MAX = 1024 * 1024
 
-export interface FollowUpParts {
+export interface CatchUpStreamDeps {
   readonly log: LogTailOptions
   readonly timers: Timers
   readonly link: QuorumLink
@@ -38,16 +38,16 @@ export interface FollowUpParts {
 }
 
 export class FollowUp {
-  private readonly parts: FollowUpParts
+  private readonly deps: CatchUpStreamDeps
   private tail: LogTail | null = null
 
-  constructor(parts: FollowUpParts) {
-    this.parts = parts
+  constructor(deps: CatchUpStreamDeps) {
+    this.deps = deps
   }
 
   /** Streams the next part. No other packets may be written to the link until `onCaughtUp`. */
   proceed(): void {
-    const { link, sync, onCaughtUp } = this.parts
+    const { link, sync, onCaughtUp } = this.deps
     if (!link.isOpen) {
       this.close()
       return
@@ -70,7 +70,7 @@ export class FollowUp {
    * flushes.
    */
   private writePiece(out: ByteWriter): boolean {
-    const { sync, timers, writeTo, onProgress } = this.parts
+    const { sync, timers, writeTo, onProgress } = this.deps
     writeTo(out)
     try {
       if (sync.isBehindWindow) this.sendFromLog()
@@ -85,11 +85,11 @@ export class FollowUp {
   }
 
   private get needsLoad(): boolean {
-    return this.parts.sync.isBehindWindow && (this.tail?.entry ?? null) === null
+    return this.deps.sync.isBehindWindow && (this.tail?.entry ?? null) === null
   }
 
   private load(): void {
-    const { log, sync, timers, link } = this.parts
+    const { log, sync, timers, link } = this.deps
     // DIFF or TRUNC need not wait for the disk.
     link.flushLater()
     this.tail ??= new LogTail(log, sync.lastQueued)
@@ -102,7 +102,7 @@ export class FollowUp {
 
   private sendFromLog(): void {
     const { tail } = this
-    const { sync } = this.parts
+    const { sync } = this.deps
     // If the window evicts the remaining transactions before they are sent, reading from the log resumes.
     for (let share = 0; tail?.entry && sync.isBehindWindow && share < 1; tail.advance()) {
       const { zxid, buffer, start, end } = tail.entry
@@ -113,7 +113,7 @@ export class FollowUp {
 
   private fail(error: unknown): void {
     this.close()
-    if (this.parts.link.isOpen) this.parts.onFailed(`its missing transactions cannot be read: ${messageOf(error)}`)
+    if (this.deps.link.isOpen) this.deps.onFailed(`its missing transactions cannot be read: ${messageOf(error)}`)
   }
 
   private close(): void {

@@ -20,7 +20,7 @@ const QUESTION_BYTES = 12
 
 type ProbeType = typeof QuorumPacketType.ping | typeof QuorumPacketType.revalidate
 
-export interface ProbeParts {
+export interface PacketLimitProbeDeps {
   readonly link: Pick<QuorumLink, 'out' | 'flushLater'>
   readonly type: ProbeType
   /** The packet size to test. */
@@ -34,30 +34,30 @@ export interface ProbeParts {
 }
 
 export class LimitProbe {
-  private readonly parts: ProbeParts
+  private readonly deps: PacketLimitProbeDeps
   private step: 'short' | 'long' | 'done' = 'short'
 
   /** Sends the first packet. The link must be past UPTODATE. */
-  constructor(parts: ProbeParts) {
-    this.parts = parts
+  constructor(deps: PacketLimitProbeDeps) {
+    this.deps = deps
     this.send(QUESTION_BYTES)
   }
 
   /** True if the packet is an answer to the probe. */
   take({ type, zxid, authStart }: QuorumPacketSpan, view: DataView): boolean {
-    if (type !== this.parts.type || zxid !== PROBE_ZXID) return false
+    if (type !== this.deps.type || zxid !== PROBE_ZXID) return false
     const { step } = this
     this.step = step === 'short' && view.getInt32(authStart) < 0 ? 'long' : 'done'
-    if (step === 'long') this.parts.onRead()
+    if (step === 'long') this.deps.onRead()
     else if (this.step === 'long') {
-      this.send(this.parts.bytes)
-      this.parts.onSent()
+      this.send(this.deps.bytes)
+      this.deps.onSent()
     }
     return true
   }
 
   private send(dataBytes: number): void {
-    const { link, type } = this.parts
+    const { link, type } = this.deps
     const start = beginDataPacket(link.out, type, PROBE_ZXID)
     link.out.writeBytes(new Uint8Array(dataBytes))
     endPacketData(link.out, start)

@@ -9,7 +9,7 @@ import { ByteReader, QuorumPacketType, readLearnerInfoData } from '@tskeeper/pro
 import type { ServerConfig } from '../../../config/server-config.ts'
 import { readableBytesMax } from '../../../writes/transaction-limits.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
-import { LimitProbe, type ProbeParts } from './limit-probe.ts'
+import { LimitProbe, type PacketLimitProbeDeps } from './limit-probe.ts'
 
 /** A larger probe would block the link for too long. */
 const PROBE_BYTES_MAX = 64 * 1024 * 1024
@@ -94,7 +94,7 @@ export class MemberLimits {
   /** Starts to probe a server that has not announced its limit. Returns null if a probe would not help. */
   probe(
     server: string,
-    { link, type, onSent, onRead }: Pick<ProbeParts, 'link' | 'type'> & Partial<ProbeParts>,
+    { link, type, onSent, onRead }: Pick<PacketLimitProbeDeps, 'link' | 'type'> & Partial<PacketLimitProbeDeps>,
   ): LimitProbe | null {
     if (this.probeBytes === 0 || this.unproven.has(server)) return null
     return new LimitProbe({

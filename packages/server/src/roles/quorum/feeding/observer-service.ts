@@ -35,7 +35,7 @@ import {
   writeUpToDate,
 } from '../link/master-packets.ts'
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
-import { learnerQueueOf, type RoleParts } from '../role-parts.ts'
+import { learnerQueueOf, type RoleDeps } from '../role.ts'
 import { isIntroduction } from './member-limits.ts'
 import type { ObserverLink } from './observer-link.ts'
 import { beginSynchronisation, recordSyncs } from './sync-sender.ts'
@@ -69,7 +69,7 @@ export interface ObserverUpstream {
 
 export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLink> {
   readonly lineage: OwnLineageView
-  private readonly parts: RoleParts
+  private readonly deps: RoleDeps
   private readonly upstream: ObserverUpstream
   private readonly master: ObserverMaster<QuorumLink>
   private readonly links = new Set<QuorumLink>()
@@ -77,11 +77,11 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
   private readonly shared = new ByteWriter(4096)
   private readonly listeners: Listener[]
 
-  constructor(parts: RoleParts, upstream: ObserverUpstream, epoch: number, port: number) {
-    this.parts = parts
-    this.lineage = parts.lineage
+  constructor(deps: RoleDeps, upstream: ObserverUpstream, epoch: number, port: number) {
+    this.deps = deps
+    this.lineage = deps.lineage
     this.upstream = upstream
-    const { config, membership, runtime, logger, serverId } = parts
+    const { config, membership, runtime, logger, serverId } = deps
     this.master = new ObserverMaster<QuorumLink>(
       {
         epoch,
@@ -108,7 +108,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
   }
 
   private accept(connection: NetworkConnection): void {
-    const { config, runtime } = this.parts
+    const { config, runtime } = this.deps
     const link = new QuorumLink(connection, this, runtime.timers, config.juteMaxBuffer + config.juteMaxBufferExtraSize)
     link.traffic = new LinkTraffic(runtime.clock.nowMs())
     this.links.add(link)
@@ -153,7 +153,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
   /** Records that the session has moved to the follower itself. */
   takenUpHere(sessionId: bigint): void {
     // An observer may have kept a connection of any existing session from an earlier epoch.
-    this.sessions.takenUpHere(sessionId, this.parts.replica.database.sessions.has(sessionId))
+    this.sessions.takenUpHere(sessionId, this.deps.replica.database.sessions.has(sessionId))
   }
 
   /** True if one of the observers serves this session. */
@@ -174,10 +174,10 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
     const dataEnd = dataStart + Math.max(dataLength, 0)
     if (type === QuorumPacketType.ackEpoch) {
       const deliver = (data: Uint8Array): unknown => this.master.packet(link, type, zxid, data, 0, data.length)
-      return this.parts.lineage.lookUpMarks(link, bytes.subarray(dataStart, dataEnd), deliver)
+      return this.deps.lineage.lookUpMarks(link, bytes.subarray(dataStart, dataEnd), deliver)
     }
     const isForShell = this.master.packet(link, type, zxid, bytes, dataStart, dataEnd)
-    if (isIntroduction(type) && link.isOpen) this.parts.limits.greeted(link, bytes.subarray(dataStart, dataEnd), true)
+    if (isIntroduction(type) && link.isOpen) this.deps.limits.greeted(link, bytes.subarray(dataStart, dataEnd), true)
     if (!isForShell) return
     const reader = new ByteReader(bytes)
     reader.reset(bytes, view, dataStart, dataEnd)
@@ -231,7 +231,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
       this.upstream.askForLeases(() => answerValidity(link, zxid, sessionId, NOT_VALID))
       return false
     }
-    this.parts.metrics.quorum.revalidationsForLearners++
+    this.deps.metrics.quorum.revalidationsForLearners++
     this.sessions.takenUp(sessionId, link)
     this.upstream.movedAway(sessionId)
     this.upstream.awaitRevalidation(sessionId, (answer) => answerValidity(link, zxid, sessionId, answer))
@@ -251,17 +251,17 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
   }
 
   linkClosed(link: QuorumLink, reason: string): void {
-    this.parts.logger.warn(`The link to the observer ${this.master.sidOf(link) ?? link.name} is gone: ${reason}`)
+    this.deps.logger.warn(`The link to the observer ${this.master.sidOf(link) ?? link.name} is gone: ${reason}`)
     this.links.delete(link)
-    this.sessions.linkClosed(link, this.parts.replica.database.sessions)
+    this.sessions.linkClosed(link, this.deps.replica.database.sessions)
     this.master.linkClosed(link)
   }
 
   // --- ObserverMasterEffects -------------------------------------------------------------------
 
   sendLeaderInfo(link: QuorumLink, zxid: number): void {
-    const { upstream, parts } = this
-    parts.lineage.runFor(link, parts.lineage.lastMark(), (lastTransaction) => {
+    const { upstream, deps } = this
+    deps.lineage.runFor(link, deps.lineage.lastMark(), (lastTransaction) => {
       writeLeaderInfo(link.out, zxid, {
         readableBytes: upstream.requestBytesMax,
         lastTransaction,
@@ -275,21 +275,21 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
   }
 
   synchronise(link: QuorumLink, learner: LearnerLineage): void {
-    beginSynchronisation(this.parts, this.master, link, learner, false)
+    beginSynchronisation(this.deps, this.master, link, learner, false)
   }
 
   synchronising(kind: SyncKind, count: number): void {
-    recordSyncs(this.parts.metrics.quorum, kind, count)
+    recordSyncs(this.deps.metrics.quorum, kind, count)
   }
 
   sendNewLeader(link: QuorumLink, zxid: number, config: QuorumVerifier): void {
-    link.queue = learnerQueueOf(this.parts, this.master.sidOf(link))
+    link.queue = learnerQueueOf(this.deps, this.master.sidOf(link))
     writeNewLeader(link.out, zxid, config)
     link.flushLater()
   }
 
   sendUpToDate(link: QuorumLink, { knowsFingerprints }: LearnerLineage): void {
-    writeUpToDate(link.out, knowsFingerprints ? this.parts.lineage.id : null)
+    writeUpToDate(link.out, knowsFingerprints ? this.deps.lineage.id : null)
     link.flushLater()
   }
 
@@ -299,9 +299,9 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
   }
 
   closeLink(link: QuorumLink, reason: string): void {
-    this.parts.logger.warn(`Closing the link to the observer ${link.name}: ${reason}`)
+    this.deps.logger.warn(`Closing the link to the observer ${link.name}: ${reason}`)
     this.links.delete(link)
-    this.sessions.linkClosed(link, this.parts.replica.database.sessions)
+    this.sessions.linkClosed(link, this.deps.replica.database.sessions)
     link.close()
   }
 }

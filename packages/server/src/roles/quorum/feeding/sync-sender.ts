@@ -31,7 +31,7 @@ import { readableBytesMax } from '../../../writes/transaction-limits.ts'
 import { writeLifeSign, writeTruncation } from '../link/master-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 import { snapshotPump } from '../link/snapshot-stream.ts'
-import type { RoleParts } from '../role-parts.ts'
+import type { RoleDeps } from '../role.ts'
 import { FollowUp } from './follow-up.ts'
 import { adviceOn, type MemberLimit } from './member-limits.ts'
 
@@ -42,7 +42,7 @@ const UNREADABLE_LOG = 'The log cannot be read for a learner, which gets a snaps
 /** The state machine that synchronises a learner: that of a leader, or of a follower that feeds observers. */
 export type SyncMaster = Pick<Leader<QuorumLink>, 'beginSync' | 'handedOver' | 'close' | 'progressed' | 'sidOf'>
 
-export interface SyncSenderParts {
+export interface SyncSenderDeps {
   readonly leader: SyncMaster
   readonly replica: Replica
   readonly disk: Disk
@@ -66,7 +66,7 @@ export interface SyncSenderParts {
 
 /** Starts to synchronise a learner from this member's data. A participant also gets the uncommitted proposals. */
 export function beginSynchronisation(
-  { config, replica, runtime, logger, metrics, limits, lineage, membership }: RoleParts,
+  { config, replica, runtime, logger, metrics, limits, lineage, membership }: RoleDeps,
   leader: SyncMaster,
   link: QuorumLink,
   learner: LearnerLineage,
@@ -80,7 +80,7 @@ export function beginSynchronisation(
   const isOtherTree = learner.relation === 'other' || mayDifferInRoot(learner, ownRoot, replica.lastTransactionZxid)
   // A snapshot would leave a gap in an archive, so it is avoided as for a learner with clients, and the log has no limit.
   const isForArchive = isArchive(membership.committed.member(leader.sidOf(link) ?? -1))
-  const parts: SyncSenderParts = {
+  const deps: SyncSenderDeps = {
     leader,
     replica,
     disk: runtime.disk,
@@ -96,7 +96,7 @@ export function beginSynchronisation(
     transactionAt: (zxid, known) => (learner.knowsFingerprints ? (known ?? lineage.transactionAt(zxid)) : 'unknown'),
   }
   link.window = replica.window
-  new SyncSender(parts, link, learner.zxid, isParticipant).start()
+  new SyncSender(deps, link, learner.zxid, isParticipant).start()
 }
 
 /** Records the number of synchronisations of this kind that are in progress. */
@@ -106,7 +106,7 @@ export function recordSyncs(quorum: QuorumMetrics, kind: SyncKind, count: number
 }
 
 export class SyncSender implements SyncSink {
-  private readonly parts: SyncSenderParts
+  private readonly deps: SyncSenderDeps
   private readonly link: QuorumLink
   private readonly learnerZxid: number
   private readonly isParticipant: boolean
@@ -125,18 +125,18 @@ export class SyncSender implements SyncSink {
   /** The monotonic time at which the current measurement of the link ends. */
   private periodEndMs = Number.NEGATIVE_INFINITY
 
-  constructor(parts: SyncSenderParts, link: QuorumLink, learnerZxid: number, isParticipant: boolean) {
-    this.parts = parts
+  constructor(deps: SyncSenderDeps, link: QuorumLink, learnerZxid: number, isParticipant: boolean) {
+    this.deps = deps
     this.link = link
     this.learnerZxid = learnerZxid
     this.isParticipant = isParticipant
-    this.window = parts.replica.window
+    this.window = deps.replica.window
     this.out = this.opening
     this.sync = new LearnerSync(this.window, learnerZxid, this)
   }
 
   start(): void {
-    const { replica, snapshotSizeFactor, learnerLimit, isSnapshotForced } = this.parts
+    const { replica, snapshotSizeFactor, learnerLimit, isSnapshotForced } = this.deps
     const { lastZxid, lastTransactionZxid: lastProcessed } = replica
     const { hasClients } = learnerLimit
     // The window must not move on while the log is read.
@@ -150,7 +150,7 @@ export class SyncSender implements SyncSink {
     replica.learnerReads.run(this.offerLog(tail), (error, isUsable) => {
       tail.close()
       if (!this.link.isOpen) return
-      if (error !== null) this.parts.logger.warn(UNREADABLE_LOG, { error })
+      if (error !== null) this.deps.logger.warn(UNREADABLE_LOG, { error })
       this.sync.endOfLog(isUsable === true, replica.lastTransactionZxid)
       this.finish()
     })
@@ -165,7 +165,7 @@ export class SyncSender implements SyncSink {
       writeTruncation(
         this.out,
         zxid,
-        this.parts.transactionAt(zxid, zxid === this.shared.zxid ? this.shared.fingerprint : undefined),
+        this.deps.transactionAt(zxid, zxid === this.shared.zxid ? this.shared.fingerprint : undefined),
       )
   }
 
@@ -190,13 +190,13 @@ export class SyncSender implements SyncSink {
   // --- the log on disk -------------------------------------------------------------------------
 
   private get logOptions(): LogTailOptions {
-    const { disk, replica, entryLengthMax } = this.parts
+    const { disk, replica, entryLengthMax } = this.deps
     return { disk, directory: replica.directories.logDirectory, log: replica.log, entryLengthMax }
   }
 
   /** Offers the log's entries to the plan until it needs no more. Returns false if the log is too long, or may have a gap. */
   private *offerLog(tail: LogTail): DiskJob<boolean> {
-    const { disk, replica, learnerLimit } = this.parts
+    const { disk, replica, learnerLimit } = this.deps
     const snapshots = yield* storedFiles(disk, replica.directories.snapshotDirectory, SNAPSHOT_PREFIX)
     this.bytesMax = yield* this.logBytesMax(snapshots.at(-1))
     let bytesLeft = this.bytesMax
@@ -225,7 +225,7 @@ export class SyncSender implements SyncSink {
   }
 
   private *logBytesMax(newest: StoredFile | undefined): DiskJob<number> {
-    const { disk, snapshotSizeFactor, learnerLimit } = this.parts
+    const { disk, snapshotSizeFactor, learnerLimit } = this.deps
     if (snapshotSizeFactor === 0) return Number.POSITIVE_INFINITY
     const shareBytes = newest === undefined ? 0 : Math.floor((yield* ask(disk, 'size', newest.path)) * snapshotSizeFactor)
     // A snapshot would close the learner's connections, so it gets as much as the window can hold, even if a snapshot is smaller.
@@ -234,29 +234,29 @@ export class SyncSender implements SyncSink {
 
   /** Whether nothing is missing before an epoch's first entry. The zxids alone would not show that an earlier file has lost its end. */
   private isVouchedFor(lastZxid: number, { zxid, offset }: LogCursor, snapshots: readonly StoredFile[]): DiskJob<boolean> {
-    const { directories, disk: keeper } = this.parts.replica
+    const { directories, disk: keeper } = this.deps.replica
     const logEnds = keeper.record.current?.logEnds
-    const gaps = new EpochGaps(this.parts.disk, directories.snapshotDirectory, logEnds, snapshots)
+    const gaps = new EpochGaps(this.deps.disk, directories.snapshotDirectory, logEnds, snapshots)
     return gaps.areJoined(lastZxid, zxid, offset === LOG_HEADER_SIZE)
   }
 
   private pause(resume: () => void): void {
     const { link } = this
-    this.parts.leader.progressed(link)
+    this.deps.leader.progressed(link)
     // The learner leaves a leader that is silent for `initLimit`. Apache's accept no packet before DIFF, TRUNC or SNAP.
-    if (this.parts.learnerLimit.hasLeases) {
+    if (this.deps.learnerLimit.hasLeases) {
       writeLifeSign(link.out, 0, true, false)
       link.flushLater()
     }
-    this.parts.scheduler.defer(resume, Priority.LOW)
+    this.deps.scheduler.defer(resume, Priority.LOW)
   }
 
   // --- handing over ----------------------------------------------------------------------------
 
   private finish(): void {
-    if (this.sync.kind !== 'snap' && this.longestBytes > this.parts.learnerLimit.bytes) this.avoidLongTransactions()
-    if (this.parts.learnerLimit.hasClients && this.plannedBytes > this.bytesMax) this.planSnapshot()
-    const { leader, logger, replica, metrics } = this.parts
+    if (this.sync.kind !== 'snap' && this.longestBytes > this.deps.learnerLimit.bytes) this.avoidLongTransactions()
+    if (this.deps.learnerLimit.hasClients && this.plannedBytes > this.bytesMax) this.planSnapshot()
+    const { leader, logger, replica, metrics } = this.deps
     const { link, sync } = this
     const kind = sync.kind ?? 'snap'
     if (!leader.beginSync(link, kind)) return
@@ -280,7 +280,7 @@ export class SyncSender implements SyncSink {
    * exceeds its packet limit.
    */
   private avoidLongTransactions(): void {
-    const { learnerLimit, logger } = this.parts
+    const { learnerLimit, logger } = this.deps
     logger.warn(
       `A transaction of ${this.longestBytes} bytes is too long for ${learnerLimit.owner}, whose limit is ${learnerLimit.bytes} bytes, so it gets a snapshot instead. ${adviceOn(learnerLimit)}`,
     )
@@ -288,14 +288,14 @@ export class SyncSender implements SyncSink {
   }
 
   private planSnapshot(): void {
-    const { replica } = this.parts
+    const { replica } = this.deps
     this.discard()
     this.sync = new LearnerSync(this.window, this.learnerZxid, this)
     this.sync.start({ lastProcessed: replica.lastTransactionZxid, isSnapshotForced: true, isLogAllowed: false })
   }
 
   private streamSnapshot(): void {
-    const { leader, replica, timers } = this.parts
+    const { leader, replica, timers } = this.deps
     const { link } = this
     const source = this.beginSnapshot()
     const zxid = replica.database.lastTransactionZxid
@@ -310,7 +310,7 @@ export class SyncSender implements SyncSink {
   }
 
   private followUp(): FollowUp {
-    const { leader, timers } = this.parts
+    const { leader, timers } = this.deps
     const { link, sync } = this
     return new FollowUp({
       log: this.logOptions,
@@ -327,7 +327,7 @@ export class SyncSender implements SyncSink {
   }
 
   private pieceSent(): void {
-    const { leader, scheduler, handOverMs } = this.parts
+    const { leader, scheduler, handOverMs } = this.deps
     leader.progressed(this.link)
     const nowMs = scheduler.clock.monotonicMs()
     if (nowMs < this.periodEndMs) return
@@ -339,7 +339,7 @@ export class SyncSender implements SyncSink {
    * Warns about node data that an Apache learner may be unable to read. tskeeper learners read data of any size in a snapshot.
    */
   private beginSnapshot(): SnapshotSource {
-    const { learnerLimit, logger, replica } = this.parts
+    const { learnerLimit, logger, replica } = this.deps
     if (learnerLimit.isTold) return beginSnapshot(replica.database)
     let isReported = false
     return beginSnapshot(replica.database, learnerLimit.bytes, (path, dataBytes) => {
@@ -352,10 +352,10 @@ export class SyncSender implements SyncSink {
   }
 
   private handOver(): void {
-    const { leader } = this.parts
+    const { leader } = this.deps
     const { link } = this
     this.out = link.out
-    this.parts.metrics.stateObserver?.assume(
+    this.deps.metrics.stateObserver?.assume(
       !this.sync.isBehindWindow,
       'the window has all that a learner lacks when it gets live packets',
     )

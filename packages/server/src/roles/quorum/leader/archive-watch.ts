@@ -5,27 +5,27 @@ import { ArchiveLag, isArchive } from '@tskeeper/core'
 import type { ByteReader } from '@tskeeper/protocol/server'
 import type { ArchiveReadings, HistoryReadings } from '../../../telemetry/metrics/metric-readings.ts'
 import { readArchiveReport } from '../link/archive-packets.ts'
-import type { RoleParts } from '../role-parts.ts'
+import type { RoleDeps } from '../role.ts'
 
 export class ArchiveWatch {
-  private readonly parts: RoleParts
+  private readonly deps: RoleDeps
   private readonly sinceMs: number
   private readonly reports = new Map<number, { readonly lag: ArchiveLag; readonly history: HistoryReadings }>()
 
-  constructor(parts: RoleParts) {
-    this.parts = parts
-    this.sinceMs = parts.runtime.clock.monotonicMs()
+  constructor(deps: RoleDeps) {
+    this.deps = deps
+    this.sinceMs = deps.runtime.clock.monotonicMs()
   }
 
   reported(serverId: number, syncedZxid: number, data: ByteReader): void {
-    const { replica, runtime } = this.parts
+    const { replica, runtime } = this.deps
     const lag = this.reports.get(serverId)?.lag ?? new ArchiveLag(this.sinceMs)
     lag.reported(syncedZxid, replica.database.lastTransactionZxid, runtime.clock.monotonicMs())
     this.reports.set(serverId, { lag, history: readArchiveReport(data) })
   }
 
   get readings(): ArchiveReadings[] {
-    const { membership, replica, runtime } = this.parts
+    const { membership, replica, runtime } = this.deps
     return [...membership.committed.membership.members.values()].filter(isArchive).map(({ id }) => {
       const { lag = new ArchiveLag(this.sinceMs), history = { gaps: [] } } = this.reports.get(id) ?? {}
       const lagMs = Math.round(lag.durationMs(runtime.clock.monotonicMs()))

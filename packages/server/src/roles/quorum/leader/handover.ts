@@ -5,26 +5,26 @@ import type { TimerHandle } from '../../../runtime/runtime.ts'
 import type { ProposingPipeline } from '../../../writes/proposing-pipeline.ts'
 import { sendSuccessor } from '../link/handover-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
-import type { RoleParts } from '../role-parts.ts'
+import type { RoleDeps } from '../role.ts'
 
 /** An operator's request is the function that takes its refusal. */
 export type LeaderHandover = Handover<QuorumLink, (reason: string) => void>
 
 /** `end` ends the role. */
 export function makeHandover(
-  parts: RoleParts,
+  deps: RoleDeps,
   leader: Leader<QuorumLink>,
   pipeline: ProposingPipeline,
   end: (reason: string) => void,
   lastAckMs: (link: QuorumLink) => number,
 ): LeaderHandover {
-  const { timers } = parts.runtime
-  const { keepsConnections, areLocalSessionsEnabled } = parts.config.quorum
+  const { timers } = deps.runtime
+  const { keepsConnections, areLocalSessionsEnabled } = deps.config.quorum
   let timer: TimerHandle | null = null
-  const handover: LeaderHandover = new Handover(parts.serverId, leader, {
-    knowsHandover: (link) => parts.limits.of(link).knowsHandover,
+  const handover: LeaderHandover = new Handover(deps.serverId, leader, {
+    knowsHandover: (link) => deps.limits.of(link).knowsHandover,
     closesConnections: (link) =>
-      link === null ? !keepsConnections || areLocalSessionsEnabled : parts.limits.of(link).closesConnections === true,
+      link === null ? !keepsConnections || areLocalSessionsEnabled : deps.limits.of(link).closesConnections === true,
     isOpen: (link) => link.isOpen,
     isDrained: () => pipeline.inProcess === 0,
     lastAckMs,
@@ -37,7 +37,7 @@ export function makeHandover(
     awaitDrain: () => pipeline.whenIdle(() => handover.progressed()),
     nameSuccessor: (successorId, links) => {
       for (const link of links) sendSuccessor(link, successorId)
-      parts.member.successorNamed(successorId)
+      deps.member.successorNamed(successorId)
     },
     // Deferred, because the caller may be in the middle of a commit.
     resign: (reason) => timers.soon(() => end(reason)),

@@ -34,7 +34,7 @@ import { Heartbeats } from '../heartbeats.ts'
 import { makeLifeSigns } from '../life-signs.ts'
 import { writeLeaderInfo, writeNewLeader, writePing, writeSyncAnswer, writeUpToDate } from '../link/master-packets.ts'
 import { type QuorumLink, TRUSTED_LENGTH_MAX } from '../link/quorum-link.ts'
-import { type Leadership, type Role, type RoleParts, reportViolation, SERVER_STOPS, store, storeEpoch } from '../role-parts.ts'
+import { type Leadership, type Role, type RoleDeps, reportViolation, SERVER_STOPS, store, storeEpoch } from '../role.ts'
 import { LeaderServing } from './leader-serving.ts'
 import { DisloyalVoters } from './leader-timeouts.ts'
 import { LearnerConnections } from './learner-connections.ts'
@@ -51,7 +51,7 @@ type Phase =
 
 export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   readonly lineage: OwnLineageView
-  private readonly parts: RoleParts
+  private readonly deps: RoleDeps
   private readonly leader: Leader<QuorumLink>
   private readonly links: LearnerConnections
   private phase: Phase = { name: 'binding', serving: null }
@@ -62,26 +62,26 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   /** See `Extension`. */
   private readonly unloggedEpoch: number | undefined
 
-  constructor(parts: RoleParts) {
-    this.parts = parts
-    this.lineage = parts.lineage
-    const { config, membership, epochs, replica } = parts
-    this.unloggedEpoch = parts.clients.kept.unloggedEpochAfter(epochs.current)
+  constructor(deps: RoleDeps) {
+    this.deps = deps
+    this.lineage = deps.lineage
+    const { config, membership, epochs, replica } = deps
+    this.unloggedEpoch = deps.clients.kept.unloggedEpochAfter(epochs.current)
     this.leader = new Leader<QuorumLink>(
       {
-        sid: parts.serverId,
-        acceptedEpoch: parts.member.skip.epochToExceed,
+        sid: deps.serverId,
+        acceptedEpoch: deps.member.skip.epochToExceed,
         currentEpoch: epochs.current,
         lastZxid: replica.lastZxid,
         hasTransactions: replica.lastTransactionZxid > 0,
-        disk: parts.member.disk,
+        disk: deps.member.disk,
         restore: restoreMarkOf(replica.database),
         committed: membership.committed,
         lastSeen: membership.lastSeen,
         isReconfigEnabled: config.reconfigEnabled,
         replacements: Replacements.inTree(() => replica.database),
         tickTimeMs: config.tickTimeMs,
-        aheadBackoff: parts.member.pause.aheadBackoff,
+        aheadBackoff: deps.member.pause.aheadBackoff,
         initLimitTicks: config.initLimit,
         syncLimitTicks: config.syncLimit,
         snapshotSyncsMax: config.quorum.snapshotSyncsMax,
@@ -89,13 +89,13 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       },
       this,
     )
-    this.heartbeats = new Heartbeats(parts, this.leader.heartbeatMs, () => {
+    this.heartbeats = new Heartbeats(deps, this.leader.heartbeatMs, () => {
       this.serving?.checkMembers()
-      if (this.leader.awaitsApproval && parts.newDiskPermission.isGranted()) this.leader.approveNewDisks()
+      if (this.leader.awaitsApproval && deps.newDiskPermission.isGranted()) this.leader.approveNewDisks()
       this.leader.heartbeat()
     })
-    this.lifeSigns = makeLifeSigns(parts, this.leader, (reason) => this.end(reason))
-    this.links = new LearnerConnections(parts, this.leader, this.lifeSigns, this)
+    this.lifeSigns = makeLifeSigns(deps, this.leader, (reason) => this.end(reason))
+    this.links = new LearnerConnections(deps, this.leader, this.lifeSigns, this)
   }
 
   get serving(): LeaderServing | null {
@@ -115,7 +115,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   get hasAdoptedEpoch(): boolean {
-    return this.parts.epochs.current === this.leader.epoch
+    return this.deps.epochs.current === this.leader.epoch
   }
 
   get isAnswered(): boolean {
@@ -127,7 +127,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const { leader } = this
     const joining = leader.synchronisingSids()
     const heard = this.links.all.flatMap((link) => (leader.isHeard(link) ? (leader.sidOf(link) ?? []) : []))
-    return { epoch: this.parts.epochs.current, masterId: null, learnerIds: heard.filter((id) => !joining.includes(id)) }
+    return { epoch: this.deps.epochs.current, masterId: null, learnerIds: heard.filter((id) => !joining.includes(id)) }
   }
 
   get leaderReadings(): LeaderReadings | null {
@@ -136,7 +136,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const sids = forwarding.map((link) => this.leader.sidOf(link))
     const syncedFollowerCount = sids.filter((sid) => sid !== null && committed.voters.has(sid)).length
     return {
-      uptimeMs: this.parts.runtime.clock.monotonicMs() - this.phase.sinceMs,
+      uptimeMs: this.deps.runtime.clock.monotonicMs() - this.phase.sinceMs,
       learnerCount: this.links.all.length,
       observerCount: this.observerLinks.length,
       syncedFollowerCount,
@@ -153,12 +153,11 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   get obstacle(): string | null {
-    if (this.parts.epochs.isStoring) return 'its disk, which has not stored an epoch yet'
-    if (this.phase.name === 'over' && this.parts.replica.log.isSyncing)
-      return 'its disk, which has not finished a sync of the log'
+    if (this.deps.epochs.isStoring) return 'its disk, which has not stored an epoch yet'
+    if (this.phase.name === 'over' && this.deps.replica.log.isSyncing) return 'its disk, which has not finished a sync of the log'
     const { obstacle, phase, awaitsApproval } = this.leader
     if (phase !== 'newLeader' || !awaitsApproval) return obstacle
-    return `${obstacle}. To go on without them, and risk losing writes, create the file ${this.parts.newDiskPermission.path}`
+    return `${obstacle}. To go on without them, and risk losing writes, create the file ${this.deps.newDiskPermission.path}`
   }
 
   expireSession(sessionId: bigint, done: () => void): boolean {
@@ -166,7 +165,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   moveLeader(targetId: number | null, refuse: (reason: string) => void): void {
-    const { diskProbe } = this.parts
+    const { diskProbe } = this.deps
     if (this.phase.name !== 'serving') return refuse('the leader is not serving')
     // If the role ends meanwhile, the asking member reports the next leader.
     diskProbe.run(PROBE_MS, () => {
@@ -176,7 +175,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   finish(): void {
     // The handover commits and answers the accepted writes of all members.
-    this.parts.clients.finishRequests(() => {})
+    this.deps.clients.finishRequests(() => {})
     if (this.phase.name !== 'serving') this.end(SERVER_STOPS)
     else this.phase.serving.handover.begin(SERVER_STOPS, true)
   }
@@ -186,48 +185,48 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   listening(): void {
-    const { runtime, config, joinLimitMs, member, serverId } = this.parts
+    const { runtime, config, joinLimitMs, member, serverId } = this.deps
     const backoff = member.pause.backoffOf(serverId)
     const disloyalVoters = new DisloyalVoters(runtime.clock, config.quorum.epochWaitMs, joinLimitMs, backoff)
     this.phase = { name: 'gathering', serving: null, disloyalVoters }
     this.heartbeats.start()
-    if (this.leader.expectEmptyDisks(this.parts.newDiskIds()))
+    if (this.leader.expectEmptyDisks(this.deps.newDiskIds()))
       runtime.timers.after(EMPTY_DISK_WAIT_MS, () => this.leader.stopExpecting())
     this.leader.start()
   }
 
   voterLooks(serverId: number): void {
     if (this.phase.name !== 'gathering') return
-    const { committed } = this.parts.membership
+    const { committed } = this.deps.membership
     // Do not give up while a quorum is being synchronised, which can take long.
     if (this.leader.isQuorumJoining) return
     const reason = this.phase.disloyalVoters.reasonToEnd(serverId, committed)
     if (reason === null) return
-    this.parts.metrics.quorum.leadingQuitForDisloyalVoter++
-    this.parts.member.pause.leaderGivenUp(this.parts.serverId)
+    this.deps.metrics.quorum.leadingQuitForDisloyalVoter++
+    this.deps.member.pause.leaderGivenUp(this.deps.serverId)
     this.end(reason)
   }
 
   leaderMissed(serverId: number): void {
     // Deferred, because the election is the caller, and ending the role would re-enter it.
-    if (this.leader.awaitsVoter(serverId)) this.parts.runtime.timers.soon(() => this.voterLooks(serverId))
-    else if (this.leader.needsAbsentVoter) this.parts.member.announceWin()
+    if (this.leader.awaitsVoter(serverId)) this.deps.runtime.timers.soon(() => this.voterLooks(serverId))
+    else if (this.leader.needsAbsentVoter) this.deps.member.announceWin()
   }
 
   end(reason: string): void {
-    this.parts.metrics.stateObserver?.roleEnded(reason)
+    this.deps.metrics.stateObserver?.roleEnded(reason)
     if (this.phase.name === 'over') return
-    this.parts.logger.warn(`LEADING is over: ${reason}`)
-    this.parts.journal?.note({ event: 'looking', why: reason })
+    this.deps.logger.warn(`LEADING is over: ${reason}`)
+    this.deps.journal?.note({ event: 'looking', why: reason })
     this.closeAll()
     const { serving } = this
-    if (serving === null) this.parts.onEnded()
-    else this.stopPipeline(serving, () => this.parts.onEnded())
+    if (serving === null) this.deps.onEnded()
+    else this.stopPipeline(serving, () => this.deps.onEnded())
   }
 
   private stopPipeline({ pipeline }: LeaderServing, done: () => void): void {
     pipeline.stop((unapplied) => {
-      this.parts.replica.keepUnapplied(unapplied)
+      this.deps.replica.keepUnapplied(unapplied)
       done()
     })
   }
@@ -239,16 +238,16 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   endAfter(reason: string, act: () => void): void {
     if (this.phase.name !== 'serving') return
     const { serving } = this.phase
-    this.parts.metrics.stateObserver?.roleEnded(reason)
-    this.parts.logger.warn(`LEADING is over: ${reason}`)
+    this.deps.metrics.stateObserver?.roleEnded(reason)
+    this.deps.logger.warn(`LEADING is over: ${reason}`)
     this.lifeSigns.forbidFailover()
     this.stopServing()
     for (const link of this.links.all) link.hold()
     this.stopPipeline(serving, () => {
       act()
-      this.parts.onEnding(this.heartbeats.lastDelayMs())
+      this.deps.onEnding(this.heartbeats.lastDelayMs())
       this.links.closeAll()
-      this.parts.onEnded()
+      this.deps.onEnded()
     })
   }
 
@@ -260,7 +259,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   private closeAll(): void {
     this.stopServing()
-    this.parts.onEnding(this.heartbeats.lastDelayMs())
+    this.deps.onEnding(this.heartbeats.lastDelayMs())
     this.links.closeAll()
   }
 
@@ -271,7 +270,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     this.lifeSigns.stop()
     this.links.stopListening()
     this.serving?.stop()
-    this.parts.clients.detach()
+    this.deps.clients.detach()
   }
 
   // --- LeaderEffects ---------------------------------------------------------------------------
@@ -279,65 +278,65 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   /** Checks an invariant that guards stored data. If it is violated, no further effect follows. */
   private holds(isTrue: boolean, invariant: string): boolean {
     if (isTrue) return true
-    reportViolation(this.parts, invariant)
+    reportViolation(this.deps, invariant)
     this.leader.stop()
     this.resign('an invariant does not hold', 0)
     return false
   }
 
   persistAcceptedEpoch(epoch: number): void {
-    const { epochs, metrics, replica } = this.parts
+    const { epochs, metrics, replica } = this.deps
     metrics.stateObserver?.assume(epoch > epochOf(replica.lastZxid), 'a new epoch is later than all in the log')
     if (!this.holds(epoch > epochs.accepted, 'a new epoch is later than the accepted one')) return
     const stored = (): void => this.leader.epochStored()
-    storeEpoch(this.parts, 'acceptedEpoch', epoch, stored, () => this.lifeSigns.diskWorks())
+    storeEpoch(this.deps, 'acceptedEpoch', epoch, stored, () => this.lifeSigns.diskWorks())
   }
 
   persistCurrentEpoch(epoch: number): void {
-    const { epochs, clients, replica } = this.parts
+    const { epochs, clients, replica } = this.deps
     const isDue = this.phase.name === 'gathering' && epoch === epochs.accepted
     if (!this.holds(isDue, 'a leader adopts the epoch that it has accepted, before it serves')) return
     // An operator may have let a server lead that was waiting for a leader's data. To a restart, an epoch without a snapshot is a loss.
-    if (!store(this.parts, () => replica.hasSnapshot() || replica.snapshots.writeFirst())) return
+    if (!store(this.deps, () => replica.hasSnapshot() || replica.snapshots.writeFirst())) return
     const stored = (): void => {
       clients.kept.adopt(this.termOf(epoch))
       this.leader.epochStored()
     }
-    storeEpoch(this.parts, 'currentEpoch', epoch, stored, () => this.lifeSigns.diskWorks())
+    storeEpoch(this.deps, 'currentEpoch', epoch, stored, () => this.lifeSigns.diskWorks())
   }
 
   closeRoot(): void {
-    const { database, snapshots } = this.parts.replica
+    const { database, snapshots } = this.deps.replica
     if (firstRootOf(database) !== 'open') return
     this.report(
       'This server lacks the data folder of "tskeeper init", which another member has. The root is closed on all members',
     )
     closeFirstRoot(database)
-    store(this.parts, () => snapshots.writeFirst())
+    store(this.deps, () => snapshots.writeFirst())
   }
 
   private termOf(epoch: number): LeaderTerm {
-    const hasKeeper = this.parts.config.hasKeeperExtensions
+    const hasKeeper = this.deps.config.hasKeeperExtensions
     return { epoch, unloggedEpoch: this.unloggedEpoch ?? epoch, isBehindObserverMaster: false, hasKeeper }
   }
 
   adoptLastSeen(config: QuorumVerifier): void {
-    store(this.parts, () => this.parts.membership.keepProposed(config))
+    store(this.deps, () => this.deps.membership.keepProposed(config))
   }
 
   sendLeaderInfo(link: QuorumLink, zxid: number): void {
-    this.parts.metrics.stateObserver?.assume(
-      epochOf(zxid) <= this.parts.epochs.accepted,
+    this.deps.metrics.stateObserver?.assume(
+      epochOf(zxid) <= this.deps.epochs.accepted,
       'an epoch is durable before it is announced',
     )
-    const { lineage } = this.parts
+    const { lineage } = this.deps
     lineage.runFor(link, lineage.lastMark(), (lastTransaction) => this.greet(link, zxid, lastTransaction))
   }
 
   private greet(link: QuorumLink, zxid: number, lastTransaction: TransactionMark | null): void {
     const { unloggedEpoch } = this
-    const features = { hasLeases: true, knowsHandover: true, hasKeeper: this.parts.config.hasKeeperExtensions, unloggedEpoch }
-    const aclInherit = this.parts.config.inheritingPaths.join()
+    const features = { hasLeases: true, knowsHandover: true, hasKeeper: this.deps.config.hasKeeperExtensions, unloggedEpoch }
+    const aclInherit = this.deps.config.inheritingPaths.join()
     // An archive must wait until this server serves. A voter needs the id before, to store it with the history that it adopts.
     const isVoter = this.leader.committed.voters.has(this.leader.sidOf(link) ?? -1)
     const historyId = isVoter || this.phase.name === 'serving' ? this.lineage.id : 0
@@ -346,7 +345,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   synchronise(link: QuorumLink, learner: LearnerLineage): void {
-    if (!this.holds(this.parts.epochs.current === this.leader.epoch, 'only a leader with a quorum changes the data of others'))
+    if (!this.holds(this.deps.epochs.current === this.leader.epoch, 'only a leader with a quorum changes the data of others'))
       return
     if (!this.holds(learner.relation !== 'other' || this.serving !== null, 'only a serving leader replaces a diverged log'))
       return
@@ -355,7 +354,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
         `Server ${this.leader.sidOf(link)} came with another history, up to 0x${learner.zxid.toString(16)}: it gets a copy of the leader's data, and sets its own aside in its data directory`,
       )
     }
-    beginSynchronisation(this.parts, this.leader, link, learner, !this.links.isObserver(link))
+    beginSynchronisation(this.deps, this.leader, link, learner, !this.links.isObserver(link))
   }
 
   proposeNoOp(): void {
@@ -363,7 +362,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   adoptedEpochOf(sid: number): number {
-    return this.parts.adoptedEpochOf(sid)
+    return this.deps.adoptedEpochOf(sid)
   }
 
   reportOutsider(sid: number, adoptedEpoch: number, epoch: number): void {
@@ -377,15 +376,15 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   madeRoom(): void {
-    this.parts.member.pause.madeRoom()
+    this.deps.member.pause.madeRoom()
   }
 
   outvoted(sids: readonly number[]): void {
-    this.parts.member.foreignData({ kind: 'outvoted', sids })
+    this.deps.member.foreignData({ kind: 'outvoted', sids })
   }
 
   synchronising(kind: SyncKind, count: number): void {
-    recordSyncs(this.parts.metrics.quorum, kind, count)
+    recordSyncs(this.deps.metrics.quorum, kind, count)
   }
 
   sendNewLeader(link: QuorumLink, zxid: number, config: QuorumVerifier): void {
@@ -396,11 +395,11 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   sendUpToDate(link: QuorumLink, { knowsFingerprints }: LearnerLineage): void {
-    this.parts.metrics.stateObserver?.assume(
+    this.deps.metrics.stateObserver?.assume(
       this.phase.name === 'serving' && this.lineage.id !== 0,
       'a leader serves, and has a history id, before its learners do',
     )
-    writeUpToDate(link.out, knowsFingerprints ? this.parts.lineage.id : null)
+    writeUpToDate(link.out, knowsFingerprints ? this.deps.lineage.id : null)
     this.lifeSigns.learnerJoins()
     this.links.probeLimit(link)
     link.flushLater()
@@ -420,13 +419,13 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   activate(config: QuorumVerifier, designatedLeader: number): void {
-    store(this.parts, () => this.parts.membership.activate(config, designatedLeader, config.version))
+    store(this.deps, () => this.deps.membership.activate(config, designatedLeader, config.version))
   }
 
   established(zxid: number): void {
-    const { config, replica, clients, runtime, logger, lineage } = this.parts
-    this.parts.metrics.stateObserver?.established(replica, this.leader.epoch)
-    if (this.parts.member.skip.begins(this.leader.epoch)) {
+    const { config, replica, clients, runtime, logger, lineage } = this.deps
+    this.deps.metrics.stateObserver?.established(replica, this.leader.epoch)
+    if (this.deps.member.skip.begins(this.leader.epoch)) {
       this.end('a quorum has the restored data, and the ensemble now skips the epochs that their clients may have seen')
       return
     }
@@ -435,7 +434,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     if (this.phase.name === 'over') return
     if (replica.lastTransactionZxid === 0 && firstRootOf(replica.database) === 'open') logger.info(OPEN_ROOT_ADVICE)
     replica.database.endOverlap(replica.lastTransactionZxid)
-    this.parts.metrics.stateObserver?.assume(
+    this.deps.metrics.stateObserver?.assume(
       replica.unapplied.zxids.length === 0 && replica.lastZxid < zxid,
       'a leader has applied its whole log before its epoch begins',
     )
@@ -443,11 +442,11 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const sinceMs = runtime.clock.monotonicMs()
     if (
       lineage.id === 0 &&
-      !store(this.parts, () => lineage.adoptId(this.leader.learnersHistoryId || newLineageId(runtime.random)))
+      !store(this.deps, () => lineage.adoptId(this.leader.learnersHistoryId || newLineageId(runtime.random)))
     )
       return
     const serving = new LeaderServing(
-      this.parts,
+      this.deps,
       this.leader,
       zxid,
       (batch) => this.propose(batch),
@@ -455,7 +454,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       (link) => this.links.lastAckMs(link),
     )
     this.phase = { name: 'serving', serving, sinceMs }
-    this.parts.member.synchronised(this.leader.epoch, false)
+    this.deps.member.synchronised(this.leader.epoch, false)
     if (this.phase.name !== 'serving') return
     // After a process pause the leader sends a PING at once. Session expiry is delayed by one tick, so that the learners' answers
     // can report the sessions that were active during the pause.
@@ -467,7 +466,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   /** Reports the batch to the state machine and sends it to the learners. The pipeline calls this at the end of the turn. */
   private propose(batch: WriteBatch): void {
     const { leader } = this
-    this.parts.metrics.stateObserver?.proposed(leader.epoch, batch)
+    this.deps.metrics.stateObserver?.proposed(leader.epoch, batch)
     if (batch.config === null) leader.proposed(batch.lastZxid)
     else leader.reconfigProposed(batch.lastZxid, batch.config)
     this.links.proposed(batch)
@@ -475,27 +474,27 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   commit(zxid: number): void {
-    this.parts.metrics.stateObserver?.assume(this.phase.name === 'serving', 'only a serving leader commits')
-    this.parts.metrics.stateObserver?.assume(
-      zxid <= (this.parts.replica.window.lastZxid ?? 0),
+    this.deps.metrics.stateObserver?.assume(this.phase.name === 'serving', 'only a serving leader commits')
+    this.deps.metrics.stateObserver?.assume(
+      zxid <= (this.deps.replica.window.lastZxid ?? 0),
       'the window has each proposal until its commit',
     )
-    this.parts.metrics.stateObserver?.committed(zxid)
+    this.deps.metrics.stateObserver?.committed(zxid)
     this.serving?.broadcast.commit(zxid)
     this.serving?.commit(zxid)
   }
 
   commitReconfig(zxid: number, config: QuorumVerifier, designatedLeader: number): void {
-    this.parts.metrics.stateObserver?.committed(zxid)
-    store(this.parts, () => this.parts.membership.activate(config, designatedLeader, zxid))
+    this.deps.metrics.stateObserver?.committed(zxid)
+    store(this.deps, () => this.deps.membership.activate(config, designatedLeader, zxid))
     this.serving?.broadcast.commitReconfig(zxid, designatedLeader)
     this.serving?.commit(zxid)
-    if (designatedLeader !== this.parts.serverId && this.phase.name === 'serving')
+    if (designatedLeader !== this.deps.serverId && this.phase.name === 'serving')
       this.serving?.handover.retire(`the new configuration makes server ${designatedLeader} the leader`, this.links.all)
   }
 
   askOracle(): boolean {
-    return this.parts.oracle?.isAllowed() ?? false
+    return this.deps.oracle?.isAllowed() ?? false
   }
 
   answerSync(link: QuorumLink | null): void {
@@ -508,17 +507,17 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   report(text: string): void {
-    this.parts.logger.warn(text)
+    this.deps.logger.warn(text)
   }
 
   closeLink(link: QuorumLink, reason: string): void {
-    this.parts.logger.warn(`Closing the link to ${link.name}: ${reason}`)
+    this.deps.logger.warn(`Closing the link to ${link.name}: ${reason}`)
     this.links.close(link)
   }
 
   resign(reason: string, promisedEpoch: number): void {
-    this.parts.member.skip.heardPromise(promisedEpoch)
+    this.deps.member.skip.heardPromise(promisedEpoch)
     // Deferred, because ending the role may call back into the state machine.
-    this.parts.runtime.timers.soon(() => this.end(reason))
+    this.deps.runtime.timers.soon(() => this.end(reason))
   }
 }

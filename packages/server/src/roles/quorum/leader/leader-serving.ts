@@ -29,8 +29,8 @@ import type { WriteBatch } from '../../../writes/write-batch.ts'
 import { PROBE_MS } from '../disk-probe.ts'
 import { adviceOn, type MemberLimit } from '../feeding/member-limits.ts'
 import { QuorumLink } from '../link/quorum-link.ts'
-import { idByteOf } from '../member-parts.ts'
-import type { RoleParts } from '../role-parts.ts'
+import { idByteOf } from '../member-deps.ts'
+import type { RoleDeps } from '../role.ts'
 import { ArchiveWatch } from './archive-watch.ts'
 import { type LeaderHandover, makeHandover } from './handover.ts'
 import { LearnerBroadcast } from './learner-broadcast.ts'
@@ -51,7 +51,7 @@ export class LeaderServing {
   readonly requests: LearnerRequests
   readonly handover: LeaderHandover
   readonly archives: ArchiveWatch
-  private readonly parts: RoleParts
+  private readonly deps: RoleDeps
   private readonly authority: LeaderReconfigAuthority
   private readonly leader: Leader<QuorumLink>
   private readonly reaper: ContainerReaper
@@ -69,23 +69,23 @@ export class LeaderServing {
 
   /** The first transaction follows `zxid`. `propose` sends a batch to the learners, at the end of the turn in which the leader prepared it. */
   constructor(
-    parts: RoleParts,
+    deps: RoleDeps,
     leader: Leader<QuorumLink>,
     zxid: number,
     propose: (batch: WriteBatch) => void,
     resign: (reason: string) => void,
     lastAckMs: (link: QuorumLink) => number,
   ) {
-    this.parts = parts
+    this.deps = deps
     this.leader = leader
-    this.archives = new ArchiveWatch(parts)
-    const { config, replica, endpoints, runtime, metrics } = parts
+    this.archives = new ArchiveWatch(deps)
+    const { config, replica, endpoints, runtime, metrics } = deps
     this.authority = this.makeReconfigAuthority()
     const preparer = replica.newPreparer(endpoints.authentication, config.reconfigEnabled ? this.authority : undefined)
     this.preparer = preparer
     this.diskCheck = new OwnDiskCheck(leader, replica.log, runtime.timers, resign, (reason) => this.handover.begin(reason, true))
     this.diskCheck.synced(zxid)
-    const { stack } = parts.clients
+    const { stack } = deps.clients
     this.stack = stack
     this.isVouching = stack.silent.isVouchedFor
     this.checkMembers()
@@ -103,17 +103,17 @@ export class LeaderServing {
         stack.writes.unanswered.answerReleased()
         this.sendReplies()
       },
-      onFailure: parts.onFailure,
+      onFailure: deps.onFailure,
     })
     this.pipeline = pipeline
-    this.handover = makeHandover(parts, leader, pipeline, resign, lastAckMs)
+    this.handover = makeHandover(deps, leader, pipeline, resign, lastAckMs)
     this.broadcast = new LearnerBroadcast(
       { audience: leader, window: replica.window, metrics, isProposalDue: () => pipeline.isFlushDue },
       zxid,
     )
     const creatorIds = this.unlistedCreatorIds()
-    this.joins = new JoinedServers(parts.serverId, leader, function* () {
-      for (const id of parts.heardIds) if (!isArchive(leader.lastSeen.member(id))) yield id
+    this.joins = new JoinedServers(deps.serverId, leader, function* () {
+      for (const id of deps.heardIds) if (!isArchive(leader.lastSeen.member(id))) yield id
       yield* creatorIds
     })
     this.requests = new LearnerRequests({
@@ -121,29 +121,29 @@ export class LeaderServing {
       tracker: stack.tracker,
       clock: runtime.clock,
       metrics,
-      readableBytesOf: (link) => parts.limits.of(link).bytes,
+      readableBytesOf: (link) => deps.limits.of(link).bytes,
       onSync: (link) => this.requestSync(link),
       // A learner with leases may answer a PING before its clients are attached to this leader, but asks for leases only afterwards.
       confirm: (link, confirmed) => {
         this.joined(link)
         if (leader.committed.member(link.learnerId ?? -1) !== null) this.confirm(link, confirmed)
         // A removed member answers its reconfig after this confirmation: see `ClientSide.awaitActivation`.
-        else parts.membership.whenStored(() => this.isStopped || this.confirm(link, confirmed))
+        else deps.membership.whenStored(() => this.isStopped || this.confirm(link, confirmed))
       },
       // One without leases has closed all its connections before it came.
       onReport: (link) => {
-        if (!parts.limits.of(link).hasLeases) this.joined(link)
+        if (!deps.limits.of(link).hasLeases) this.joined(link)
       },
       onResumed: (session) => void this.logResumption(session),
       mayBeLocalElsewhere: (sessionId) =>
-        config.quorum.areLocalSessionsEnabled && creatorOf(sessionId) !== idByteOf(parts.serverId),
+        config.quorum.areLocalSessionsEnabled && creatorOf(sessionId) !== idByteOf(deps.serverId),
       onTouched: () => stack.sessions.reschedule(),
     })
     this.reaper = new ContainerReaper({
       database: replica.database,
       writes: pipeline,
       runtime,
-      logger: parts.logger,
+      logger: deps.logger,
       metrics,
       config,
     })
@@ -151,7 +151,7 @@ export class LeaderServing {
 
   /** Applies and answers all transactions up to `zxid`. */
   commit(zxid: number): void {
-    this.parts.replica.window.commit(zxid)
+    this.deps.replica.window.commit(zxid)
     this.pipeline.commit(zxid)
   }
 
@@ -167,8 +167,8 @@ export class LeaderServing {
   private logResumption(session: Session<ClientConnection>): boolean {
     if (!this.pipeline.mayPrepare()) return false
     const learnerId = session.owner instanceof QuorumLink ? session.owner.learnerId : null
-    const timeoutMs = this.joins.timeoutToLog(learnerId ?? this.parts.serverId, session.timeoutMs)
-    if (!this.parts.config.quorum.keepsConnections && timeoutMs <= session.createdTimeoutMs) return true
+    const timeoutMs = this.joins.timeoutToLog(learnerId ?? this.deps.serverId, session.timeoutMs)
+    if (!this.deps.config.quorum.keepsConnections && timeoutMs <= session.createdTimeoutMs) return true
     session.createdTimeoutMs = Math.max(session.createdTimeoutMs, timeoutMs)
     this.pipeline.submitResumption(session)
     return true
@@ -185,7 +185,7 @@ export class LeaderServing {
     this.stack.writes.unanswered.releaseSync()
     if (this.isSendScheduled) return
     this.isSendScheduled = true
-    this.parts.runtime.timers.soon(() => {
+    this.deps.runtime.timers.soon(() => {
       this.isSendScheduled = false
       this.sendReplies()
     })
@@ -201,7 +201,7 @@ export class LeaderServing {
   beginRoundSoon(): void {
     if (this.isRoundScheduled) return
     this.isRoundScheduled = true
-    this.parts.runtime.timers.soon(() => {
+    this.deps.runtime.timers.soon(() => {
       this.isRoundScheduled = false
       if (!this.isStopped) this.leader.beginRound()
     })
@@ -212,13 +212,13 @@ export class LeaderServing {
   }
 
   private joined(link: QuorumLink): void {
-    if (link.learnerId !== null) this.joins.joined(link.learnerId, link, this.parts.runtime.clock.monotonicMs())
+    if (link.learnerId !== null) this.joins.joined(link.learnerId, link, this.deps.runtime.clock.monotonicMs())
   }
 
   /** The servers that have created one of the sessions, but are not members that may serve clients. */
   private unlistedCreatorIds(): Set<number> {
     const ids = new Set<number>()
-    for (const sessionId of this.parts.replica.database.sessions.keys()) ids.add(creatorOf(sessionId))
+    for (const sessionId of this.deps.replica.database.sessions.keys()) ids.add(creatorOf(sessionId))
     for (const member of this.leader.lastSeen.membership.members.values()) if (!isArchive(member)) ids.delete(idByteOf(member.id))
     return ids
   }
@@ -235,7 +235,7 @@ export class LeaderServing {
 
   /** Call when a member has connected or left. */
   checkMembers(): void {
-    const { config, limits, serverId } = this.parts
+    const { config, limits, serverId } = this.deps
     const { lastSeen } = this.leader
     const { voters } = lastSeen
     const observers = [...lastSeen.observers].filter((id) => !isArchive(lastSeen.member(id)))
@@ -248,10 +248,10 @@ export class LeaderServing {
 
   /** Limits transactions to a size that every member can read. */
   private limitTransactions(): void {
-    const { limits, replica, logger } = this.parts
+    const { limits, replica, logger } = this.deps
     const limit = limits.smallest(this.leader)
     if (limit.bytes === this.limit?.bytes && limit.owner === this.limit.owner) return
-    const ownBytes = readableBytesMax(this.parts.config)
+    const ownBytes = readableBytesMax(this.deps.config)
     if (limit.bytes < ownBytes)
       logger.warn(
         `Transactions larger than ${transactionBytesMaxOf(limit.bytes)} bytes are refused, because of ${limit.owner}. This server's own limit is ${transactionBytesMaxOf(ownBytes)}. ${adviceOn(limit)}`,
@@ -271,29 +271,29 @@ export class LeaderServing {
       isRemote: false,
       confirm: (_sessions, confirmed) => this.confirm(null, confirmed),
       carry: (silences) => {
-        const nowMs = this.parts.runtime.clock.monotonicMs()
+        const nowMs = this.deps.runtime.clock.monotonicMs()
         for (const silence of silences) stack.tracker.carry(silence, localOwner, nowMs)
         stack.sessions.reschedule()
       },
     }
-    this.parts.clients.attach({ term, sender: this.makeSender(), grantor, authority: null })
+    this.deps.clients.attach({ term, sender: this.makeSender(), grantor, authority: null })
     stack.sessions.expiresFromMs = expiresFromMs
     stack.tracker.unheardUntilMs = (owner) => this.unheardUntilMs(owner)
     stack.tracker.onWaiting = (id) => {
-      stack.silent.heard(id, this.parts.runtime.clock.monotonicMs())
+      stack.silent.heard(id, this.deps.runtime.clock.monotonicMs())
       this.requests.announceWait(id)
     }
     stack.sessions.start()
     this.reaper.start()
     this.diskCheck.start()
-    const { replica } = this.parts
+    const { replica } = this.deps
     // A learner gets the zxid of a new epoch only with a transaction, and would refuse the returning clients until then.
     if (replica.lastTransactionZxid < replica.database.restoredAt) this.proposeNoOp()
   }
 
   /** Proposes a delete that fails, which members of every release and Apache's can log. */
   proposeNoOp(): void {
-    const { runtime } = this.parts
+    const { runtime } = this.deps
     this.pipeline.submitDeleteContainer(utf8Bytes(ReservedPath.config), 0, runtime.clock.nowMs(), runtime.clock.monotonicMs())
   }
 
@@ -327,11 +327,11 @@ export class LeaderServing {
   }
 
   private makeReplication(startZxid: number, propose: (batch: WriteBatch) => void): Replication {
-    const { leader, parts, stack } = this
-    const { window } = parts.replica
+    const { leader, deps, stack } = this
+    const { window } = deps.replica
     return {
       isAlone: false,
-      zxidMax: startZxid + Scheduler.of(parts.runtime).limits.epochLength,
+      zxidMax: startZxid + Scheduler.of(deps.runtime).limits.epochLength,
       // A closing session accepts no more writes, but those from before its closeSession may be submitted again.
       checkSession: (session) => {
         if (session === null) return ErrorCode.SESSION_EXPIRED
@@ -357,7 +357,7 @@ export class LeaderServing {
   }
 
   private postponesReconfig(request: RequestCursor): boolean {
-    const { diskProbe, replica } = this.parts
+    const { diskProbe, replica } = this.deps
     if (!this.preparer.mayReconfigure(request)) return false
     if (this.skipsEpochs()) return true
     const limitMs = this.needsOwnDisk(request) ? Math.min(NEEDED_DISK_MS + replica.log.lastSyncMs, HUNG_MS) : PROBE_MS
@@ -382,7 +382,7 @@ export class LeaderServing {
 
   /** The member that sent the reconfig sends it again to the next leader, whose epoch exceeds the one that this server accepts. */
   private skipsEpochs(): boolean {
-    const { epochs, logger } = this.parts
+    const { epochs, logger } = this.deps
     const epoch = epochToExceed(this.leader.lastSeen, this.pipeline.lastZxid + 1)
     if (epoch === null) return false
     try {
@@ -399,7 +399,7 @@ export class LeaderServing {
 
   private makeReconfigAuthority(): LeaderReconfigAuthority {
     const { leader } = this
-    const { config, diskProbe } = this.parts
+    const { config, diskProbe } = this.deps
     return new LeaderReconfigAuthority(
       {
         get committed(): QuorumVerifier {
@@ -411,7 +411,7 @@ export class LeaderServing {
         isQuorumSynced: (next) => leader.isQuorumSynced(next, !diskProbe.isOverdue),
         isDiskUnwritable: () => {
           const { problem } = diskProbe
-          if (problem !== null) this.parts.logger.warn(`A reconfig is refused: ${problem}`)
+          if (problem !== null) this.deps.logger.warn(`A reconfig is refused: ${problem}`)
           return problem !== null
         },
       },

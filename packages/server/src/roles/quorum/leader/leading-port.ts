@@ -7,7 +7,7 @@ import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
 /** The retry interval is short, because this server may have the newest data and be the only possible leader. */
 const RETRY_MS = 1000
 
-export interface LeadingPortParts {
+export interface QuorumPortGuardDeps {
   readonly runtime: Pick<Runtime, 'network' | 'timers'>
   readonly logger: Logger
   readonly serverId: number
@@ -20,22 +20,22 @@ export interface LeadingPortParts {
 export class LeadingPort {
   /** The reason why this server is not a candidate in elections, or null. */
   problem: string | null = null
-  private readonly parts: LeadingPortParts
+  private readonly deps: QuorumPortGuardDeps
   private timer: TimerHandle | null = null
 
-  constructor(parts: LeadingPortParts) {
-    this.parts = parts
+  constructor(deps: QuorumPortGuardDeps) {
+    this.deps = deps
   }
 
   /** Call when this server was elected but could not listen. */
   failed(problem: string): void {
     if (problem !== this.problem)
-      this.parts.logger.warn(
+      this.deps.logger.warn(
         `${problem}: this server lets others lead and tries again every second. See which program has the port (ss -ltnp), and whether the name in the server's own line resolves to an address of this machine`,
       )
     this.problem = problem
     this.timer?.cancel()
-    this.timer = this.parts.runtime.timers.after(RETRY_MS, () => this.tryPorts())
+    this.timer = this.deps.runtime.timers.after(RETRY_MS, () => this.tryPorts())
   }
 
   stop(): void {
@@ -44,7 +44,7 @@ export class LeadingPort {
 
   /** Tries to bind each address. One success is enough to lead. */
   private tryPorts(): void {
-    const { runtime, serverId, listensOnAllAddresses, configuration } = this.parts
+    const { runtime, serverId, listensOnAllAddresses, configuration } = this.deps
     const addresses = configuration().member(serverId)?.addresses ?? []
     let waiting = addresses.length
     let reason = 'the configuration does not name this server'
@@ -78,7 +78,7 @@ export class LeadingPort {
 
   private succeeded(): void {
     this.problem = null
-    this.parts.logger.info('The port for learners can be bound again: this server stands for election')
-    this.parts.onFree()
+    this.deps.logger.info('The port for learners can be bound again: this server stands for election')
+    this.deps.onFree()
   }
 }

@@ -16,7 +16,7 @@ export interface BroadcastAudience {
   readonly observing: readonly QuorumLink[]
 }
 
-export interface LearnerBroadcastParts {
+export interface LearnerBroadcastDeps {
   readonly audience: BroadcastAudience
   readonly window: CommittedWindow
   readonly metrics: ServerMetrics
@@ -25,19 +25,19 @@ export interface LearnerBroadcastParts {
 }
 
 export class LearnerBroadcast {
-  private readonly parts: LearnerBroadcastParts
+  private readonly deps: LearnerBroadcastDeps
   private readonly shared = new ByteWriter(16 * 1024)
   /** Last zxid whose COMMIT was sent. */
   private sentCommit: number
 
   /** The learners already know that everything up to `lastCommitted` is committed. */
-  constructor(parts: LearnerBroadcastParts, lastCommitted: number) {
-    this.parts = parts
+  constructor(deps: LearnerBroadcastDeps, lastCommitted: number) {
+    this.deps = deps
     this.sentCommit = lastCommitted
   }
 
   propose(batch: WriteBatch): void {
-    const { forwarding } = this.parts.audience
+    const { forwarding } = this.deps.audience
     if (forwarding.length === 0) return
     const { shared } = this
     shared.reset()
@@ -46,7 +46,7 @@ export class LearnerBroadcast {
       const start = batch.starts[i] as number
       const end = batch.ends[i] as number
       writeDataPacket(shared, QuorumPacketType.proposal, batch.firstZxid + i, bytes, start, end)
-      this.parts.metrics.quorum.proposalSizes.record(end - start)
+      this.deps.metrics.quorum.proposalSizes.record(end - start)
     }
     this.send(forwarding, batch.count)
   }
@@ -62,28 +62,28 @@ export class LearnerBroadcast {
   commitReconfig(zxid: number, designatedLeader: number): void {
     this.shared.reset()
     writeActivation(this.shared, zxid, designatedLeader)
-    this.send(this.parts.audience.forwarding, 1)
+    this.send(this.deps.audience.forwarding, 1)
     this.sendInforms(zxid, designatedLeader)
     this.sentCommit = zxid
   }
 
   private sendCommits(zxid: number): void {
-    const { forwarding } = this.parts.audience
+    const { forwarding } = this.deps.audience
     if (forwarding.length === 0) return
     const { shared } = this
     shared.reset()
     shared.ensure((zxid - this.sentCommit) * COMMIT_PACKET_SIZE)
     for (let next = this.sentCommit + 1; next <= zxid; next++) writeBarePacket(shared, QuorumPacketType.commit, next)
-    if (this.parts.isProposalDue()) this.sendLater(forwarding, zxid - this.sentCommit)
+    if (this.deps.isProposalDue()) this.sendLater(forwarding, zxid - this.sentCommit)
     else this.send(forwarding, zxid - this.sentCommit)
   }
 
   private sendInforms(zxid: number, designatedLeader: number | null): void {
-    const { audience, window } = this.parts
+    const { audience, window } = this.deps
     if (audience.observing.length === 0) return
     const { shared } = this
     shared.reset()
-    this.parts.metrics.stateObserver?.assume(
+    this.deps.metrics.stateObserver?.assume(
       window.lastEvicted <= this.sentCommit,
       'observers are informed before the window drops a transaction',
     )

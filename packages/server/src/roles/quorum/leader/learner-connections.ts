@@ -13,7 +13,7 @@ import { BackupPacketType } from '../link/backup-packets.ts'
 import { dataOf, HandoverPacketType, sendRefusal } from '../link/handover-packets.ts'
 import { AcknowledgementProbe, LinkTraffic } from '../link/link-metrics.ts'
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
-import { learnerQueueOf, type Role, type RoleParts } from '../role-parts.ts'
+import { learnerQueueOf, type Role, type RoleDeps } from '../role.ts'
 import { BackupReceiver, leaderGone } from './backup-receiver.ts'
 import type { LeaderServing } from './leader-serving.ts'
 
@@ -43,7 +43,7 @@ interface OwningRole extends Pick<Role, 'moveLeader' | 'end'> {
 }
 
 export class LearnerConnections implements LinkHost {
-  private readonly parts: RoleParts
+  private readonly deps: RoleDeps
   private readonly leader: Leader<QuorumLink>
   private readonly lifeSigns: LifeSigns<QuorumLink>
   private readonly role: OwningRole
@@ -53,8 +53,8 @@ export class LearnerConnections implements LinkHost {
   private readonly listeners: Listener[] = []
   private isAccepting = true
 
-  constructor(parts: RoleParts, leader: Leader<QuorumLink>, lifeSigns: LifeSigns<QuorumLink>, role: OwningRole) {
-    this.parts = parts
+  constructor(deps: RoleDeps, leader: Leader<QuorumLink>, lifeSigns: LifeSigns<QuorumLink>, role: OwningRole) {
+    this.deps = deps
     this.leader = leader
     this.lifeSigns = lifeSigns
     this.role = role
@@ -79,7 +79,7 @@ export class LearnerConnections implements LinkHost {
   }
 
   listen(): void {
-    const { config, membership, serverId, logger } = this.parts
+    const { config, membership, serverId, logger } = this.deps
     const addresses = membership.committed.member(serverId)?.addresses ?? []
     if (addresses.length === 0) {
       this.role.end('the configuration does not name this server')
@@ -90,7 +90,7 @@ export class LearnerConnections implements LinkHost {
     let boundCount = 0
     let problem = ''
     for (const { host, quorumPort } of addresses) {
-      const listener = this.parts.runtime.network.listen(
+      const listener = this.deps.runtime.network.listen(
         { host: config.quorum.listensOnAllAddresses ? '' : host, port: quorumPort, backlog: -1, keepAlive: false },
         (connection) => this.accept(connection),
         (error) => {
@@ -103,7 +103,7 @@ export class LearnerConnections implements LinkHost {
             this.role.listening()
             return
           }
-          this.parts.onPortProblem(problem)
+          this.deps.onPortProblem(problem)
           this.role.end('this server cannot listen for learners on any of its addresses')
         },
       )
@@ -116,7 +116,7 @@ export class LearnerConnections implements LinkHost {
       connection.destroy()
       return
     }
-    const { config, runtime } = this.parts
+    const { config, runtime } = this.deps
     const link = new QuorumLink(connection, this, runtime.timers, config.juteMaxBuffer + config.juteMaxBufferExtraSize)
     this.links.set(link, { isObserver: false, ackedZxid: -1, hasAsked: false, hasAnswered: false, probe: null, limitProbe: null })
     this.leader.linkOpened(link)
@@ -124,10 +124,10 @@ export class LearnerConnections implements LinkHost {
 
   /** Starts the metrics for a learner that receives live packets from now on. */
   measure(link: QuorumLink): void {
-    const { metrics, runtime } = this.parts
+    const { metrics, runtime } = this.deps
     const facts = this.links.get(link)
     const sid = this.leader.sidOf(link)
-    link.queue = learnerQueueOf(this.parts, sid)
+    link.queue = learnerQueueOf(this.deps, sid)
     if (facts?.isObserver === false)
       facts.probe = new AcknowledgementProbe(runtime.clock, metrics.quorum.ackLatencyMs.get(String(sid)))
   }
@@ -137,7 +137,7 @@ export class LearnerConnections implements LinkHost {
   }
 
   probeLimit(link: QuorumLink): void {
-    const { limits } = this.parts
+    const { limits } = this.deps
     const facts = this.links.get(link)
     if (facts === undefined || limits.of(link).isTold) return
     const onRead = (): void => {
@@ -184,7 +184,7 @@ export class LearnerConnections implements LinkHost {
     }
     if (type === QuorumPacketType.observerInfo) {
       facts.isObserver = true
-      link.traffic = new LinkTraffic(this.parts.runtime.clock.nowMs())
+      link.traffic = new LinkTraffic(this.deps.runtime.clock.nowMs())
     }
     if (type === HandoverPacketType.move && this.leader.isInBroadcast(link)) {
       const data = dataOf(packet, bytes)
@@ -198,7 +198,7 @@ export class LearnerConnections implements LinkHost {
     if (type === BackupPacketType.begin) {
       this.links.delete(link)
       this.leader.linkClosed(link)
-      this.backups.set(link, new BackupReceiver(link, this.parts.endpoints.data, packet, bytes))
+      this.backups.set(link, new BackupReceiver(link, this.deps.endpoints.data, packet, bytes))
       return
     }
     this.deliverAck(link, facts)
@@ -207,12 +207,12 @@ export class LearnerConnections implements LinkHost {
     const dataEnd = dataStart + Math.max(dataLength, 0)
     if (type === QuorumPacketType.ackEpoch) {
       const deliver = (data: Uint8Array): unknown => this.leader.packet(link, type, zxid, data, 0, data.length)
-      return this.parts.lineage.lookUpMarks(link, bytes.subarray(dataStart, dataEnd), deliver)
+      return this.deps.lineage.lookUpMarks(link, bytes.subarray(dataStart, dataEnd), deliver)
     }
     const isForShell = this.leader.packet(link, type, zxid, bytes, dataStart, dataEnd)
     if (isIntroduction(type) && link.isOpen) {
       link.learnerId = this.leader.sidOf(link)
-      this.parts.limits.greeted(link, bytes.subarray(dataStart, dataEnd), facts.isObserver)
+      this.deps.limits.greeted(link, bytes.subarray(dataStart, dataEnd), facts.isObserver)
       this.role.serving?.checkMembers()
     }
     if (isForShell && link.isOpen) this.role.serving?.requests.serve(link, packet, bytes, view)
@@ -249,8 +249,8 @@ export class LearnerConnections implements LinkHost {
       backup.fail(new Error(`the backup is incomplete: ${reason}`))
       return
     }
-    this.parts.logger.warn(`The link to server ${this.leader.sidOf(link) ?? link.name} is gone: ${reason}`)
-    if (this.leader.isInBroadcast(link)) this.parts.replica.extendWindow()
+    this.deps.logger.warn(`The link to server ${this.leader.sidOf(link) ?? link.name} is gone: ${reason}`)
+    if (this.leader.isInBroadcast(link)) this.deps.replica.extendWindow()
     this.links.delete(link)
     this.leader.linkClosed(link)
     this.role.serving?.handover.progressed()

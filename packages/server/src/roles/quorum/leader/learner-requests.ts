@@ -29,7 +29,7 @@ const CONFIRMATION_SIZE = 17
 const WAIT_SIZE = 8
 const NO_IDENTITIES: readonly Identity[] = []
 
-export interface LearnerRequestsParts {
+export interface LearnerRequestsDeps {
   readonly pipeline: ProposingPipeline
   readonly tracker: SessionTracker<ClientConnection>
   readonly clock: Clock
@@ -50,7 +50,7 @@ export interface LearnerRequestsParts {
 }
 
 export class LearnerRequests {
-  private readonly parts: LearnerRequestsParts
+  private readonly deps: LearnerRequestsDeps
   /** Reused for each forwarded write. */
   private readonly forwarded = new RequestCursor()
   /** Reads the data of the current packet. In a REQUEST, the data ends with the request's record. */
@@ -61,8 +61,8 @@ export class LearnerRequests {
   /** For each learner that asks for leases: the waiting sessions that it has not been told of. */
   private readonly untoldWaits = new Map<QuorumLink, Set<bigint>>()
 
-  constructor(parts: LearnerRequestsParts) {
-    this.parts = parts
+  constructor(deps: LearnerRequestsDeps) {
+    this.deps = deps
   }
 
   /** Serves a REQUEST, REVALIDATE or PING. Throws `DecodeError` for invalid data. */
@@ -75,29 +75,29 @@ export class LearnerRequests {
   }
 
   private request(link: QuorumLink, packet: QuorumPacketSpan, bytes: Uint8Array, view: DataView): void {
-    const { reader, forwarded, parts } = this
+    const { reader, forwarded, deps } = this
     forwarded.sessionId = reader.readLong()
     forwarded.xid = reader.readInt()
     forwarded.op = reader.readInt()
     if (forwarded.op === Op.sync) {
-      parts.onSync(link)
+      deps.onSync(link)
       return
     }
     forwarded.identities = this.identitiesOf(packet, bytes, view)
-    forwarded.timeMs = parts.clock.nowMs()
-    forwarded.arrivedMs = parts.clock.monotonicMs()
+    forwarded.timeMs = deps.clock.nowMs()
+    forwarded.arrivedMs = deps.clock.monotonicMs()
     this.submit(link, forwarded)
   }
 
   /** Submits the write of another server's client. `owner` is the link over which it came. */
   submit(owner: SessionOwner, request: RequestCursor): void {
-    const { pipeline, tracker } = this.parts
+    const { pipeline, tracker } = this.deps
     if (!pipeline.mayPrepare()) return
     const { sessionId, op, xid, timeMs, arrivedMs } = request
     if (op === Op.createSession) {
       const createdTimeoutMs = request.record.readInt()
       tracker.add(sessionId, createdTimeoutMs, arrivedMs).owner = owner
-      this.parts.onTouched()
+      this.deps.onTouched()
       pipeline.submitCreateSession(null, { id: sessionId, createdTimeoutMs }, timeMs, arrivedMs)
     } else if (op === Op.closeSession) {
       const session = tracker.get(sessionId)
@@ -116,7 +116,7 @@ export class LearnerRequests {
 
   /** An unknown session may also be a global one that has ended. Nothing would ever delete a new ephemeral node of either kind. */
   private mayBeFromLocalSession({ sessionId, op, record }: RequestCursor): boolean {
-    if (!this.parts.mayBeLocalElsewhere(sessionId)) return false
+    if (!this.deps.mayBeLocalElsewhere(sessionId)) return false
     const { position } = record
     const isEphemeral = makesEphemeral(op, record)
     record.position = position
@@ -150,21 +150,21 @@ export class LearnerRequests {
    * it could otherwise mistake an old write for one from the new connection, whose xids may start again.
    */
   private revalidate(link: QuorumLink, zxid: number): void {
-    const { pipeline, tracker, clock, metrics } = this.parts
+    const { pipeline, tracker, clock, metrics } = this.deps
     const sessionId = this.reader.readLong()
     const timeoutMs = this.reader.readInt()
     const answer = (revalidation: Revalidation): void => answerValidity(link, zxid, sessionId, revalidation)
     if (sessionId === LEASE_QUESTION) {
       if (this.reader.remaining() > 0) this.carried(link)
-      this.parts.confirm(link, (isValid) => answer({ isValid, resumptionZxid: 0, waitingIds: this.takeWaits(link) }))
+      this.deps.confirm(link, (isValid) => answer({ isValid, resumptionZxid: 0, waitingIds: this.takeWaits(link) }))
       return
     }
     metrics.quorum.revalidationsForLearners++
     const session = tracker.get(sessionId)
     // From now on the leader accepts requests of the session only over this link.
-    if (session !== null && tracker.resume(session, timeoutMs, link, clock.monotonicMs())) this.parts.onResumed(session)
+    if (session !== null && tracker.resume(session, timeoutMs, link, clock.monotonicMs())) this.deps.onResumed(session)
     const resumptionZxid = pipeline.lastZxid
-    this.parts.onTouched()
+    this.deps.onTouched()
     pipeline.whenApplied(() => {
       if (session === null) answer(NOT_VALID)
       else if (!session.isClosing) answer({ isValid: true, resumptionZxid })
@@ -182,24 +182,24 @@ export class LearnerRequests {
   private takeWaits(link: QuorumLink): bigint[] {
     const { untoldWaits } = this
     const ids = [...(untoldWaits.get(link) ?? [])]
-    const countMax = Math.floor((this.parts.readableBytesOf(link) - CONFIRMATION_SIZE) / WAIT_SIZE)
+    const countMax = Math.floor((this.deps.readableBytesOf(link) - CONFIRMATION_SIZE) / WAIT_SIZE)
     untoldWaits.set(link, new Set(ids.splice(countMax)))
     for (const other of untoldWaits.keys()) if (!other.isOpen) untoldWaits.delete(other)
     return ids
   }
 
   private carried(link: QuorumLink): void {
-    const { reader, parts } = this
-    const nowMs = parts.clock.monotonicMs()
-    while (reader.remaining() >= SILENCE_SIZE) parts.tracker.carry([reader.readLong(), reader.readNumber()], link, nowMs)
-    parts.onTouched()
+    const { reader, deps } = this
+    const nowMs = deps.clock.monotonicMs()
+    while (reader.remaining() >= SILENCE_SIZE) deps.tracker.carry([reader.readLong(), reader.readNumber()], link, nowMs)
+    deps.onTouched()
   }
 
   /** Refreshes the sessions that were active on the learner since its last report. */
   private touched(link: QuorumLink): void {
-    const { tracker, clock } = this.parts
+    const { tracker, clock } = this.deps
     const nowMs = clock.monotonicMs()
-    this.parts.onReport?.(link)
+    this.deps.onReport?.(link)
     const isWaiting = isWaitingReport(this.reader)
     while (this.reader.remaining() >= TOUCH_SIZE) {
       const session = tracker.get(this.reader.readLong())

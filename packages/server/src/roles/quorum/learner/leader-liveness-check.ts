@@ -1,7 +1,7 @@
 import { LeaderLiveness, LIFE_SIGN_INTERVAL_MS, type QuorumVerifier } from '@tskeeper/core'
 import type { TimerHandle, Timers } from '../../../runtime/runtime.ts'
 
-export interface LeaderLivenessParts {
+export interface LeaderLivenessDeps {
   readonly timers: Timers
   readonly serverId: number
   /** The silence after which this server considers the leader lost. */
@@ -20,18 +20,18 @@ export interface LeaderLivenessParts {
  * leader's signs of life allow early failover. Apache's leaders send no signs of life.
  */
 export class LeaderLivenessCheck {
-  private readonly parts: LeaderLivenessParts
+  private readonly deps: LeaderLivenessDeps
   private readonly liveness: LeaderLiveness
   private timer: TimerHandle | null = null
 
-  constructor(parts: LeaderLivenessParts) {
-    this.parts = parts
-    this.liveness = new LeaderLiveness(parts.serverId, parts.limitMs)
+  constructor(deps: LeaderLivenessDeps) {
+    this.deps = deps
+    this.liveness = new LeaderLiveness(deps.serverId, deps.limitMs)
   }
 
   /** Starts watching a newly elected leader, which may be silent for up to `limitMs`. */
   awaitLeader(limitMs: number): void {
-    if (this.parts.limitMs > 0) this.start(limitMs)
+    if (this.deps.limitMs > 0) this.start(limitMs)
   }
 
   heard(): void {
@@ -41,7 +41,7 @@ export class LeaderLivenessCheck {
   signed(isFailoverAllowed: boolean, isUnheard: boolean): void {
     this.liveness.signed(isUnheard)
     if (!isFailoverAllowed) this.stop()
-    else if (this.timer === null && this.parts.limitMs > 0) this.start(this.parts.limitMs)
+    else if (this.timer === null && this.deps.limitMs > 0) this.start(this.deps.limitMs)
   }
 
   /** Records that another voter has lost the leader. */
@@ -62,17 +62,17 @@ export class LeaderLivenessCheck {
   }
 
   private schedule(): void {
-    this.timer = this.parts.timers.after(LIFE_SIGN_INTERVAL_MS, () => {
+    this.timer = this.deps.timers.after(LIFE_SIGN_INTERVAL_MS, () => {
       this.schedule()
-      if (!this.parts.isListening()) return
+      if (!this.deps.isListening()) return
       this.liveness.intervalPassed()
       if (!this.liveness.isMissed) return
-      this.parts.report()
+      this.deps.report()
       this.judge()
     })
   }
 
   private judge(): void {
-    if (this.liveness.isGivenUp(this.parts.verifier())) this.parts.onGivenUp()
+    if (this.liveness.isGivenUp(this.deps.verifier())) this.deps.onGivenUp()
   }
 }

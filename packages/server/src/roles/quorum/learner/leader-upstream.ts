@@ -24,7 +24,7 @@ import {
 } from '../link/learner-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 import type { LearnerServing } from './learner-serving.ts'
-import type { MasterSearchParts } from './master-search.ts'
+import type { LearnerMasterConnectorDeps } from './master-search.ts'
 
 /** Connect requests arrive one in a turn. A socket write for each would slow down the accepting of the next. */
 const WAITING_REPORT_DELAY_MS = 20
@@ -54,43 +54,43 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   /** The callback for the leader's refusal of the last `moveLeader`. */
   private refuseMove: ((reason: string) => void) | null = null
   private readonly learner: UpstreamLearner
-  private readonly parts: MasterSearchParts
+  private readonly deps: LearnerMasterConnectorDeps
   /**
    * For each session, the callbacks of its unanswered revalidations, oldest first. An entry is null if the client is connected to
    * this server rather than to an observer.
    */
   private readonly questions = new Map<bigint, (((answer: Revalidation) => void) | null)[]>()
 
-  constructor(parts: MasterSearchParts, learner: UpstreamLearner) {
-    this.parts = parts
+  constructor(deps: LearnerMasterConnectorDeps, learner: UpstreamLearner) {
+    this.deps = deps
     this.learner = learner
-    this.requestBytesMax = parts.config.silentReadableBytes
+    this.requestBytesMax = deps.config.silentReadableBytes
   }
 
   /** Takes the limits from the leader's LEADERINFO. `extension` is null if it contained only the epoch. */
   leaderGreeted(extension: Extension | null): void {
-    this.requestBytesMax = extension?.readableBytes ?? this.parts.config.silentReadableBytes
+    this.requestBytesMax = extension?.readableBytes ?? this.deps.config.silentReadableBytes
     this.isLimitTold = extension !== null
     this.areSyncsConfirmed = extension?.hasLeases === true
     this.knowsHandover = extension?.knowsHandover === true
     this.hasKeeper = extension?.hasKeeper === true
     this.unloggedEpoch = extension?.unloggedEpoch
     this.aclInherit = extension?.aclInherit ?? ''
-    const own = this.parts.config.inheritingPaths.join()
+    const own = this.deps.config.inheritingPaths.join()
     if (own === this.aclInherit) return
-    this.parts.logger.error(
+    this.deps.logger.error(
       `acl.inherit is ${own || 'not set'} on this server, but ${this.aclInherit || 'not set or not supported'} on its leader. ` +
         "The leader's setting decides which new nodes stay open. Run tskeeper 0.5.0 or later with the same acl.inherit on all members",
     )
   }
 
   termOf(epoch: number): LeaderTerm {
-    const isBehindObserverMaster = this.parts.isObserver && this.parts.config.quorum.observerMasterPort !== null
+    const isBehindObserverMaster = this.deps.isObserver && this.deps.config.quorum.observerMasterPort !== null
     return { epoch, unloggedEpoch: this.unloggedEpoch ?? epoch, isBehindObserverMaster, hasKeeper: this.hasKeeper }
   }
 
   probeLimit(masterId: string, link: QuorumLink): void {
-    const { limits } = this.parts
+    const { limits } = this.deps
     // Large requests need not wait for the probe's answer. If the leader cannot read the probe, it closes the link and never sees
     // those requests.
     const onSent = (): void => {
@@ -142,7 +142,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   }
 
   tooLong(sessionId: bigint, op: number, bytes: number): void {
-    this.parts.replica.tooLongReports.notForwarded(sessionId, op, bytes, this.requestBytesMax)
+    this.deps.replica.tooLongReports.notForwarded(sessionId, op, bytes, this.requestBytesMax)
   }
 
   submitCreateSession(_connection: ClientConnection | null, { id, createdTimeoutMs }: SessionFacts): void {
@@ -198,7 +198,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   reportWaiting(attempts: readonly ConnectAttempt[]): void {
     const link = this.openLink()
     if (link === null) return
-    const { sessions } = this.parts.replica.database
+    const { sessions } = this.deps.replica.database
     const report = new TouchedSessions()
     report.add(WAITING_REPORT, 0)
     // A leader that reads an ordinary report adopts the timeout, which must not undercut the lease of an older connection.
@@ -206,7 +206,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     writeSessionReport(link.out, 0, report)
     if (this.isReportDelayed) return
     this.isReportDelayed = true
-    this.parts.runtime.timers.after(WAITING_REPORT_DELAY_MS, () => {
+    this.deps.runtime.timers.after(WAITING_REPORT_DELAY_MS, () => {
       this.isReportDelayed = false
       this.openLink()?.flushLater()
     })
@@ -228,7 +228,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     if (link === null || this.learner.serving === null) return
     this.reportSessions()
     this.expectAnswer(LEASE_QUESTION, ({ isValid, waitingIds = [] }) => {
-      const nowMs = this.parts.runtime.clock.monotonicMs()
+      const nowMs = this.deps.runtime.clock.monotonicMs()
       for (const id of waitingIds) this.learner.serving?.stack.silent.heard(id, nowMs)
       confirmed(isValid)
     })

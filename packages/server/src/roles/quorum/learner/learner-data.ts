@@ -4,24 +4,24 @@ import { type Database, firstRootOf } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import type { FirstRoot } from '@tskeeper/protocol/server'
 import { OPEN_ROOT_ADVICE } from '../../../serving/replica.ts'
-import { store } from '../role-parts.ts'
+import { store } from '../role.ts'
 import type { LearnerServing } from './learner-serving.ts'
-import type { MasterSearchParts } from './master-search.ts'
+import type { LearnerMasterConnectorDeps } from './master-search.ts'
 
-export function installSnapshot(parts: MasterSearchParts, database: Database, formerRoot: FirstRoot | undefined): void {
+export function installSnapshot(deps: LearnerMasterConnectorDeps, database: Database, formerRoot: FirstRoot | undefined): void {
   // The snapshot is fuzzy: it contains parts of transactions that this server has yet to receive. Digests cannot match before
   // those are applied.
   database.compareDigestsFrom(Number.POSITIVE_INFINITY)
-  store(parts, () => parts.replica.replaceDatabase(database))
-  parts.logger.info(`Took the leader's snapshot of 0x${database.lastZxid.toString(16)}`)
+  store(deps, () => deps.replica.replaceDatabase(database))
+  deps.logger.info(`Took the leader's snapshot of 0x${database.lastZxid.toString(16)}`)
   if (formerRoot === 'closed' && firstRootOf(database) === 'open')
-    parts.logger.warn(`The leader's tree replaces the closed root of "tskeeper init". ${OPEN_ROOT_ADVICE}`)
+    deps.logger.warn(`The leader's tree replaces the closed root of "tskeeper init". ${OPEN_ROOT_ADVICE}`)
 }
 
 /** Syncs the log, reloads a database that does not match it, and reports the end of the role. */
-export function settleData(parts: MasterSearchParts, serving: LearnerServing | null, isDatabaseBroken: boolean): void {
-  const { replica } = parts
-  const finish = isDatabaseBroken || replica.isUnloaded ? (): void => reload(parts) : parts.onEnded
+export function settleData(deps: LearnerMasterConnectorDeps, serving: LearnerServing | null, isDatabaseBroken: boolean): void {
+  const { replica } = deps
+  const finish = isDatabaseBroken || replica.isUnloaded ? (): void => reload(deps) : deps.onEnded
   if (serving === null) finish()
   else
     serving.pipeline.stop((unapplied) => {
@@ -30,7 +30,7 @@ export function settleData(parts: MasterSearchParts, serving: LearnerServing | n
     })
 }
 
-function reload({ replica, onEnded, onFailure }: MasterSearchParts): void {
+function reload({ replica, onEnded, onFailure }: LearnerMasterConnectorDeps): void {
   replica.reload().then(
     () => {
       replica.dropOrphanedEphemerals()

@@ -11,7 +11,7 @@ import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { readableBytesMax } from '../../../writes/transaction-limits.ts'
 import { writeAckEpoch, writeLearnerInfo } from '../link/learner-packets.ts'
 import { type QuorumLink } from '../link/quorum-link.ts'
-import type { MasterSearchParts } from './master-search.ts'
+import type { LearnerMasterConnectorDeps } from './master-search.ts'
 
 type Comparison = Pick<HistoryFacts, 'agreement' | 'marks'>
 
@@ -20,7 +20,7 @@ export class LearnerIntroduction {
   /** The root of this server before the synchronisation. */
   readonly firstRoot: FirstRoot | undefined
   readonly joining: Joining
-  private readonly parts: MasterSearchParts
+  private readonly deps: LearnerMasterConnectorDeps
   /** The leader's last transaction when the link began, or null if the leader did not send it. */
   private leadersLast: TransactionMark | null = null
   /** Only tskeeper leaders compare lineages. */
@@ -30,15 +30,15 @@ export class LearnerIntroduction {
   private comparison: Comparison | null = null
   private onCompared: (() => void) | null = null
 
-  constructor(parts: MasterSearchParts) {
-    this.joining = { leaderId: parts.leaderId, currentEpoch: parts.epochs.current }
-    this.parts = parts
-    this.firstRoot = firstRootOf(parts.replica.database)
+  constructor(deps: LearnerMasterConnectorDeps) {
+    this.joining = { leaderId: deps.leaderId, currentEpoch: deps.epochs.current }
+    this.deps = deps
+    this.firstRoot = firstRootOf(deps.replica.database)
   }
 
   writeLearnerInfo(out: ByteWriter, zxid: number, hasAdoptedEpoch: boolean): void {
-    const { isObserver, serverId, membership, config, clients } = this.parts
-    const told = this.parts.policy.introduce(zxid, membership.committed.version)
+    const { isObserver, serverId, membership, config, clients } = this.deps
+    const told = this.deps.policy.introduce(zxid, membership.committed.version)
     const flags = { hasClients: clients.hasClients, hasAdoptedEpoch, closesConnections: !config.quorum.keepsConnections }
     writeLearnerInfo(out, isObserver, told.zxid, serverId, told.version, readableBytesMax(config), flags)
   }
@@ -47,14 +47,14 @@ export class LearnerIntroduction {
   leaderGreeted(link: QuorumLink, extension: Extension | null): void {
     this.leadersLast = extension?.lastTransaction ?? null
     this.comparesHistories = extension !== null
-    this.parts.lineage.runFor(link, this.compare(), (comparison) => {
+    this.deps.lineage.runFor(link, this.compare(), (comparison) => {
       this.comparison = comparison
       this.onCompared?.()
     })
   }
 
   private *compare(): DiskJob<Comparison> {
-    const { lineage } = this.parts
+    const { lineage } = this.deps
     const agreement = this.leadersLast === null ? 'unknown' : yield* lineage.agreementWith(this.leadersLast)
     return { agreement, marks: yield* lineage.latestMarks(this.leadersLast?.zxid) }
   }
@@ -66,13 +66,13 @@ export class LearnerIntroduction {
 
   /** Whether an operator has approved the disk since ACKEPOCH, which alone can tell the leader. */
   get isOutdated(): boolean {
-    return !this.isWaiting && !this.wasApproved && this.parts.newDiskPermission.isGranted()
+    return !this.isWaiting && !this.wasApproved && this.deps.newDiskPermission.isGranted()
   }
 
   sendAckEpoch(link: QuorumLink, lastZxid: number, epoch: number): void {
     this.onCompared = this.comparison === null ? () => this.sendAckEpoch(link, lastZxid, epoch) : null
     if (this.comparison === null) return
-    const { newDiskPermission, lineage, member, admission, policy } = this.parts
+    const { newDiskPermission, lineage, member, admission, policy } = this.deps
     const { agreement, marks } = this.comparison
     if (agreement === 'other') member.foreignData({ kind: 'contradicted' })
     this.wasApproved = newDiskPermission.isGranted()

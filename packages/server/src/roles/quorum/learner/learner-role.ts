@@ -19,13 +19,13 @@ import { LinkQueue } from '../link/link-metrics.ts'
 import { isLifeSign, isUnheard } from '../link/master-packets.ts'
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
 import { SnapshotReceiver } from '../link/snapshot-stream.ts'
-import { type Role, reportViolation, SERVER_STOPS, store, storeEpoch } from '../role-parts.ts'
+import { type Role, reportViolation, SERVER_STOPS, store, storeEpoch } from '../role.ts'
 import { LeaderLivenessCheck } from './leader-liveness-check.ts'
 import { LeaderUpstream, type UpstreamLearner } from './leader-upstream.ts'
 import { installSnapshot, settleData } from './learner-data.ts'
 import { LearnerIntroduction } from './learner-introduction.ts'
 import { LearnerServing } from './learner-serving.ts'
-import { MasterSearch, type MasterSearchParts } from './master-search.ts'
+import { type LearnerMasterConnectorDeps, MasterSearch } from './master-search.ts'
 import { ProposedConfigs } from './proposed-configs.ts'
 import { refusalOf, unknownTypeOf } from './transaction-types.ts'
 
@@ -51,7 +51,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   link: QuorumLink | null = null
   syncKind: SyncKind = 'diff'
   private phase: Phase = { name: 'connecting', serving: null }
-  private readonly parts: MasterSearchParts
+  private readonly deps: LearnerMasterConnectorDeps
   private readonly name: string
   private readonly learner: Learner
   private readonly search: MasterSearch
@@ -68,50 +68,50 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   /** 0 unless the leader has told it in LEADERINFO. */
   private leadersHistoryId = 0
 
-  constructor(parts: MasterSearchParts) {
-    this.parts = parts
-    this.name = parts.isObserver ? 'OBSERVING' : 'FOLLOWING'
-    const { config, epochs, replica } = parts
-    this.upstream = new LeaderUpstream(parts, this)
-    this.introduction = new LearnerIntroduction(parts)
-    this.search = new MasterSearch(parts, this.name, {
+  constructor(deps: LearnerMasterConnectorDeps) {
+    this.deps = deps
+    this.name = deps.isObserver ? 'OBSERVING' : 'FOLLOWING'
+    const { config, epochs, replica } = deps
+    this.upstream = new LeaderUpstream(deps, this)
+    this.introduction = new LearnerIntroduction(deps)
+    this.search = new MasterSearch(deps, this.name, {
       found: (connection) => this.connected(connection),
       failed: (reason) => {
-        parts.member.joinFailed()
+        deps.member.joinFailed()
         this.end(reason)
       },
     })
-    this.configs = new ProposedConfigs(parts)
+    this.configs = new ProposedConfigs(deps)
     this.liveness = new LeaderLivenessCheck({
-      timers: parts.runtime.timers,
-      serverId: parts.serverId,
-      limitMs: parts.isObserver ? 0 : config.quorum.leaderSilenceLimitMs,
-      verifier: () => parts.membership.committed,
+      timers: deps.runtime.timers,
+      serverId: deps.serverId,
+      limitMs: deps.isObserver ? 0 : config.quorum.leaderSilenceLimitMs,
+      verifier: () => deps.membership.committed,
       isListening: () =>
         this.serving?.flow.isPaused !== true &&
         this.link?.isThrottled !== true &&
         !this.introduction.isWaiting &&
         (this.phase.name === 'loading' || !this.learner.isWaiting),
-      report: () => parts.reportLeaderMissed(),
+      report: () => deps.reportLeaderMissed(),
       // Deferred, because the election is the caller, and ending the role would re-enter it.
-      onGivenUp: () => parts.runtime.timers.soon(() => this.giveLeaderUp()),
+      onGivenUp: () => deps.runtime.timers.soon(() => this.giveLeaderUp()),
     })
     this.learner = new Learner(
       {
-        isObserver: parts.isObserver,
+        isObserver: deps.isObserver,
         acceptedEpoch: epochs.accepted,
         currentEpoch: epochs.current,
         lastZxid: replica.lastTransactionZxid,
-        isFirstSnapshotNeeded: !replica.hasSnapshot() || parts.member.needsSnapshot,
+        isFirstSnapshotNeeded: !replica.hasSnapshot() || deps.member.needsSnapshot,
         tickTimeMs: config.tickTimeMs,
         initLimitTicks: config.initLimit,
         syncLimitTicks: config.syncLimit,
       },
       this,
     )
-    this.heartbeats = new Heartbeats(parts, this.learner.heartbeatMs, () => {
+    this.heartbeats = new Heartbeats(deps, this.learner.heartbeatMs, () => {
       if (this.serving?.flow.isPaused !== true) this.learner.heartbeat()
-      else this.deafAtMs = parts.runtime.clock.monotonicMs()
+      else this.deafAtMs = deps.runtime.clock.monotonicMs()
       this.observers?.heartbeat()
       const awaitsData = this.learner.stage === 'operation' && !this.learner.isWaiting
       if (awaitsData && this.introduction.isOutdated) this.end('this server connects again, to tell its leader of the approval')
@@ -144,7 +144,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
 
   get observerMasterId(): string | null {
     const { masterId } = this.search
-    return this.parts.isObserver && masterId >= 0 ? String(masterId) : null
+    return this.deps.isObserver && masterId >= 0 ? String(masterId) : null
   }
 
   get contact(): Contact | null {
@@ -172,8 +172,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
 
   private giveLeaderUp(): void {
     if (this.phase.name === 'over') return
-    this.parts.member.leaderGivenUp()
-    const { config, leaderId, joinLimitMs } = this.parts
+    this.deps.member.leaderGivenUp()
+    const { config, leaderId, joinLimitMs } = this.deps
     if (this.hasJoined)
       this.end(`a quorum has had no two-way contact with the leader for ${config.quorum.leaderSilenceLimitMs} ms`)
     else this.end(`server ${leaderId} was elected, but a quorum has not heard from it for ${joinLimitMs} ms`)
@@ -184,16 +184,16 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   finish(): void {
-    this.parts.clients.finishRequests(() => this.parts.runtime.timers.soon(() => this.end(SERVER_STOPS)))
+    this.deps.clients.finishRequests(() => this.deps.runtime.timers.soon(() => this.end(SERVER_STOPS)))
   }
 
   start(): void {
-    this.liveness.awaitLeader(this.parts.joinLimitMs)
+    this.liveness.awaitLeader(this.deps.joinLimitMs)
     this.search.start()
   }
 
   private connected(connection: NetworkConnection): void {
-    const { config, runtime, metrics } = this.parts
+    const { config, runtime, metrics } = this.deps
     this.link = new QuorumLink(connection, this, runtime.timers, config.juteMaxBuffer + config.juteMaxBufferExtraSize)
     this.link.queue = new LinkQueue(runtime.clock, metrics.quorum.learnerRequestQueueSize, null)
     this.heartbeats.start()
@@ -203,14 +203,14 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   end(reason: string): void {
-    this.parts.metrics.stateObserver?.roleEnded(reason)
+    this.deps.metrics.stateObserver?.roleEnded(reason)
     if (this.phase.name === 'over') return
-    this.parts.logger.warn(`${this.name} is over: ${reason}`)
-    this.parts.journal?.note({ event: 'looking', why: reason })
+    this.deps.logger.warn(`${this.name} is over: ${reason}`)
+    this.deps.journal?.note({ event: 'looking', why: reason })
     const { name } = this.phase
     this.closeAll()
     // During a truncation, `cut` finishes the role later.
-    if (name !== 'truncating') settleData(this.parts, this.serving, this.isDatabaseBroken)
+    if (name !== 'truncating') settleData(this.deps, this.serving, this.isDatabaseBroken)
   }
 
   abandon(): void {
@@ -224,11 +224,11 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.enter({ name: 'over', serving, hasJoined })
     this.learner.stop()
     serving?.stack.commits.finishSteps()
-    this.parts.onEnding(Math.max(this.heartbeats.lastDelayMs(), this.deafAtMs))
+    this.deps.onEnding(Math.max(this.heartbeats.lastDelayMs(), this.deafAtMs))
     this.search.cancel()
     this.heartbeats.stop()
     this.liveness.stop()
-    this.parts.clients.detach()
+    this.deps.clients.detach()
     observers?.stop()
     this.link?.close()
   }
@@ -257,7 +257,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     if (type === HandoverPacketType.refused) this.upstream.moveRefused(data.readString() ?? '')
     else if (type === HandoverPacketType.successor) {
       const successor = data.readNumber()
-      this.parts.member.successorNamed(successor)
+      this.deps.member.successorNamed(successor)
       this.leave(`the leader hands over to server ${successor}`, false, null)
     } else return false
     return true
@@ -271,7 +271,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.introduction.leaderGreeted(this.openedLink(), extension)
     this.upstream.leaderGreeted(extension)
     this.leadersHistoryId = extension?.historyId ?? 0
-    return !this.isRefused(this.parts.policy.leaderGreeted(extension?.historyId))
+    return !this.isRefused(this.deps.policy.leaderGreeted(extension?.historyId))
   }
 
   /** Leaves before the next packet if there is a reason to. */
@@ -293,8 +293,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     const { receiver } = this.phase
     this.learner.progressed()
     const used = receiver.receive(bytes, start, end)
-    if (used < 0 || this.isRefused(this.parts.policy.snapshotLoaded(receiver.database))) return used
-    installSnapshot(this.parts, receiver.database, this.introduction.firstRoot)
+    if (used < 0 || this.isRefused(this.deps.policy.snapshotLoaded(receiver.database))) return used
+    installSnapshot(this.deps, receiver.database, this.introduction.firstRoot)
     this.enter({ name: 'greeted', serving: null })
     // So far the snapshot is only in memory.
     this.isDatabaseBroken = true
@@ -308,8 +308,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       this.heartbeats.stop()
       return
     }
-    this.parts.logger.warn(`The link to the leader is gone: ${reason}`)
-    if (!this.hasJoined) this.parts.member.joinFailed()
+    this.deps.logger.warn(`The link to the leader is gone: ${reason}`)
+    if (!this.hasJoined) this.deps.member.joinFailed()
     this.learner.linkClosed()
   }
 
@@ -328,15 +328,15 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   /** Checks an invariant that guards stored data. If it is violated, no further effect follows. */
   private holds(isTrue: boolean, invariant: string): boolean {
     if (isTrue) return true
-    reportViolation(this.parts, invariant)
+    reportViolation(this.deps, invariant)
     this.learner.stop()
     return !this.isRefused('an invariant does not hold')
   }
 
   persistAcceptedEpoch(epoch: number): void {
     this.link?.hold()
-    if (this.holds(epoch > this.parts.epochs.accepted, 'the accepted epoch only rises'))
-      storeEpoch(this.parts, 'acceptedEpoch', epoch, () => this.epochStored())
+    if (this.holds(epoch > this.deps.epochs.accepted, 'the accepted epoch only rises'))
+      storeEpoch(this.deps, 'acceptedEpoch', epoch, () => this.epochStored())
   }
 
   private epochStored(): void {
@@ -348,43 +348,42 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     const isOnDisk = this.phase.name === 'syncing' && !this.isDatabaseBroken
     this.link?.hold()
     if (!this.holds(isOnDisk, 'a learner adopts an epoch only with its tree on disk')) return
-    this.parts.metrics.stateObserver?.adopted(epoch, this.historyEnd)
-    this.parts.policy.synced(this.historyEnd)
-    const { lineage, clients } = this.parts
+    this.deps.metrics.stateObserver?.adopted(epoch, this.historyEnd)
+    this.deps.policy.synced(this.historyEnd)
+    const { lineage, clients } = this.deps
     // UPTODATE brings the id, but may never come. The id of a replaced history must not stay with the leader's data.
-    if (lineage.id !== 0 && this.leadersHistoryId !== 0 && !store(this.parts, () => lineage.adoptId(this.leadersHistoryId)))
-      return
-    storeEpoch(this.parts, 'currentEpoch', epoch, () => {
+    if (lineage.id !== 0 && this.leadersHistoryId !== 0 && !store(this.deps, () => lineage.adoptId(this.leadersHistoryId))) return
+    storeEpoch(this.deps, 'currentEpoch', epoch, () => {
       clients.kept.adopt(this.upstream.termOf(epoch))
       this.epochStored()
     })
   }
 
   private get historyEnd(): number {
-    return this.learner.lastUnapplied ?? this.parts.replica.database.lastZxid
+    return this.learner.lastUnapplied ?? this.deps.replica.database.lastZxid
   }
 
   sendAckEpoch(lastZxid: number, epoch: number): void {
-    if (!this.holds(lastZxid === this.parts.replica.lastTransactionZxid, 'a learner reports the end of its log')) return
-    this.parts.clients.kept.catchUp()
-    this.parts.metrics.stateObserver?.promised(this.learner.leaderEpoch)
+    if (!this.holds(lastZxid === this.deps.replica.lastTransactionZxid, 'a learner reports the end of its log')) return
+    this.deps.clients.kept.catchUp()
+    this.deps.metrics.stateObserver?.promised(this.learner.leaderEpoch)
     this.introduction.sendAckEpoch(this.openedLink(), lastZxid, epoch)
   }
 
   sendAck(zxid: number): void {
     // The ACK of UPTODATE promises nothing. The tree may by then have later commits that are not synced here.
     if (this.learner.stage !== 'broadcast')
-      this.parts.metrics.stateObserver?.historyAcknowledged(this.learner.leaderEpoch, this.historyEnd)
+      this.deps.metrics.stateObserver?.historyAcknowledged(this.learner.leaderEpoch, this.historyEnd)
     writeBarePacket(this.openedLink().out, QuorumPacketType.ack, zxid)
     this.link?.flushLater()
   }
 
   acknowledge(afterZxid: number, lastZxid: number): void {
-    this.parts.metrics.stateObserver?.assume(
-      this.hasJoined && epochOf(lastZxid) === this.parts.epochs.accepted,
+    this.deps.metrics.stateObserver?.assume(
+      this.hasJoined && epochOf(lastZxid) === this.deps.epochs.accepted,
       'a follower acknowledges only proposals of the epoch that it has last promised',
     )
-    this.parts.metrics.stateObserver?.acknowledged(lastZxid)
+    this.deps.metrics.stateObserver?.acknowledged(lastZxid)
     const out = this.openedLink().out
     this.serving?.pipeline.takeLogged(afterZxid, lastZxid, (zxid) => writeBarePacket(out, QuorumPacketType.ack, zxid))
     this.link?.flush()
@@ -393,43 +392,43 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   // --- LearnerEffects: what takes time ---------------------------------------------------------
 
   loadSnapshot(zxid: number): void {
-    this.parts.lineage.refusedTruncation = null
-    this.parts.policy.snapshotBegins()
-    this.parts.replica.makeRoomForTree()
-    const { database, target } = this.parts.replica.newDatabaseToRestore()
+    this.deps.lineage.refusedTruncation = null
+    this.deps.policy.snapshotBegins()
+    this.deps.replica.makeRoomForTree()
+    const { database, target } = this.deps.replica.newDatabaseToRestore()
     this.enter({ name: 'loading', serving: null, receiver: new SnapshotReceiver(database, target, zxid) })
     this.syncKind = 'snap'
     this.link?.readRaw()
   }
 
   truncateLog(zxid: number, fingerprint: number | null): void {
-    this.parts.metrics.stateObserver?.assume(
-      this.phase.name === 'greeted' && !this.parts.replica.log.isSyncing,
+    this.deps.metrics.stateObserver?.assume(
+      this.phase.name === 'greeted' && !this.deps.replica.log.isSyncing,
       'nothing writes to a log that is truncated',
     )
-    if (this.isRefused(this.parts.policy.truncationRequested(zxid))) return
+    if (this.isRefused(this.deps.policy.truncationRequested(zxid))) return
     this.link?.hold()
-    const own = fingerprint === null ? 'unknown' : this.parts.lineage.transactionAt(zxid)
+    const own = fingerprint === null ? 'unknown' : this.deps.lineage.transactionAt(zxid)
     if (own !== 'unknown' && own !== fingerprint) {
       const reason = `the leader has a different transaction with the zxid 0x${zxid.toString(16)}`
-      this.parts.member.foreignData({ kind: 'replaced', reason })
+      this.deps.member.foreignData({ kind: 'replaced', reason })
       this.leaveForSnapshot(reason)
       return
     }
     this.enter({ name: 'truncating', serving: null })
     this.syncKind = 'trunc'
-    this.parts.replica.truncate(zxid).then(
+    this.deps.replica.truncate(zxid).then(
       (isCut) => this.cut(zxid, isCut),
-      (error: unknown) => this.parts.onFailure(asError(error)),
+      (error: unknown) => this.deps.onFailure(asError(error)),
     )
   }
 
   private cut(zxid: number, isCut: boolean): void {
-    const { lastTransactionZxid } = this.parts.replica
+    const { lastTransactionZxid } = this.deps.replica
     this.enter({ name: 'greeted', serving: null })
     this.isDatabaseBroken = false
-    if (!isCut) this.parts.lineage.refusedTruncation = this.introduction.joining
-    if (this.phase.name === 'over') settleData(this.parts, null, false)
+    if (!isCut) this.deps.lineage.refusedTruncation = this.introduction.joining
+    if (this.phase.name === 'over') settleData(this.deps, null, false)
     else if (!isCut) {
       this.leaveForSnapshot(
         `the leader requested a truncation after 0x${zxid.toString(16)}, but the remaining files cannot reproduce that state`,
@@ -449,15 +448,15 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   adoptHistoryId(historyId: number): void {
-    store(this.parts, () => this.parts.lineage.adoptId(historyId))
+    store(this.deps, () => this.deps.lineage.adoptId(historyId))
   }
 
   reportOutsider(leaderEpoch: number): void {
-    this.parts.member.foreignData({ kind: 'outside', leaderEpoch })
+    this.deps.member.foreignData({ kind: 'outside', leaderEpoch })
   }
 
   writeSnapshot(): void {
-    const { replica } = this.parts
+    const { replica } = this.deps
     this.link?.hold()
     const stored = (): void => {
       if (this.phase.name === 'syncing') this.phase.hasWrittenSnapshot = true
@@ -469,13 +468,13 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   joinTimedOut(): void {
-    this.parts.member.joinFailed()
+    this.deps.member.joinFailed()
   }
 
   /** The tree is only in memory, so the member drops it. If most members fail like this, they elect one of their own. */
   private snapshotFailed(): void {
     if (this.phase.name === 'over') return
-    this.parts.member.joinFailed()
+    this.deps.member.joinFailed()
     this.leave("this server cannot store its leader's snapshot", true, null)
   }
 
@@ -496,28 +495,28 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   // --- LearnerEffects: synchronisation and broadcast -------------------------------------------
 
   beginSync(): readonly number[] {
-    this.parts.metrics.stateObserver?.assume(
-      this.phase.name === 'greeted' && !this.parts.replica.isUnloaded,
+    this.deps.metrics.stateObserver?.assume(
+      this.phase.name === 'greeted' && !this.deps.replica.isUnloaded,
       'a role has one pipeline, on a loaded tree',
     )
-    const { zxids } = this.parts.replica.unapplied
-    this.parts.membership.writeConfigNode()
-    const serving = new LearnerServing(this.parts, this.learner, this.openedLink())
+    const { zxids } = this.deps.replica.unapplied
+    this.deps.membership.writeConfigNode()
+    const serving = new LearnerServing(this.deps, this.learner, this.openedLink())
     this.enter({ name: 'syncing', serving, hasWrittenSnapshot: false })
     return zxids
   }
 
   receive(zxid: number, bytes: Uint8Array, start: number, end: number): void {
-    if (!this.parts.isObserver) this.parts.metrics.quorum.learnerProposalsReceived++
+    if (!this.deps.isObserver) this.deps.metrics.quorum.learnerProposalsReceived++
     // The buffers of a long difference are too many to be reused.
-    if (!this.hasJoined) this.parts.replica.memory.dropped(end - start)
+    if (!this.hasJoined) this.deps.replica.memory.dropped(end - start)
     const unknownType = unknownTypeOf(bytes, start, end)
     if (unknownType === null) this.serving?.pipeline.receive(zxid, bytes, start, end)
-    else this.parts.onFailure(refusalOf(zxid, unknownType))
+    else this.deps.onFailure(refusalOf(zxid, unknownType))
   }
 
   log(): void {
-    this.parts.metrics.stateObserver?.assume(this.serving !== null, 'a learner logs only through its pipeline')
+    this.deps.metrics.stateObserver?.assume(this.serving !== null, 'a learner logs only through its pipeline')
     this.serving?.pipeline.logNext()
   }
 
@@ -530,27 +529,27 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   isTreeObserved(): boolean {
-    const { clients, replica, auditLog } = this.parts
+    const { clients, replica, auditLog } = this.deps
     return clients.hasClients || replica.snapshots.isWriting || auditLog !== null
   }
 
   isPromotedWithoutLog(): boolean {
-    const { isObserver, config, membership, serverId } = this.parts
+    const { isObserver, config, membership, serverId } = this.deps
     return isObserver && !config.quorum.isObserverLogging && membership.lastSeen.voters.has(serverId)
   }
 
   backlogBytesMax(): number {
-    return this.parts.replica.window.limitBytes
+    return this.deps.replica.window.limitBytes
   }
 
   dropClients(reason: 'backlog' | 'replaced'): void {
-    this.parts.clients.closeAll(reason)
+    this.deps.clients.closeAll(reason)
   }
 
   applyUnobserved(zxid: number): void {
-    const { clients, replica } = this.parts
+    const { clients, replica } = this.deps
     const { commits } = clients.stack
-    this.parts.metrics.stateObserver?.assume(
+    this.deps.metrics.stateObserver?.assume(
       clients.stack.tracker.size === 0,
       'no client sees a transaction that may be truncated',
     )
@@ -561,7 +560,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   serve(): void {
-    const { clients, replica, runtime, metrics, isObserver } = this.parts
+    const { clients, replica, runtime, metrics, isObserver } = this.deps
     const { phase } = this
     assert(phase.name === 'syncing', 'a learner must be synchronised before it serves')
     const { serving } = phase
@@ -573,16 +572,16 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     syncTimeMs.record(runtime.clock.monotonicMs() - this.connectedMs)
     // All transactions that overlap the snapshot were sent before UPTODATE, so digests are valid from the next one on.
     replica.database.endOverlap(this.learner.lastReceivedZxid)
-    this.parts.member.synchronised(this.learner.leaderEpoch, phase.hasWrittenSnapshot)
+    this.deps.member.synchronised(this.learner.leaderEpoch, phase.hasWrittenSnapshot)
     // That call writes to the disk, and may have failed.
     if (this.phase.name === 'over') return
-    this.upstream.probeLimit(this.observerMasterId ?? String(this.parts.leaderId), this.openedLink())
+    this.upstream.probeLimit(this.observerMasterId ?? String(this.deps.leaderId), this.openedLink())
     if (clients.stack.writes.unanswered.hasWritesAt(this.learner.leaderEpoch)) this.upstream.sendSync(0n)
     else this.serveClients(serving)
   }
 
   private serveClients(serving: LearnerServing): void {
-    const { clients, logger, replica } = this.parts
+    const { clients, logger, replica } = this.deps
     const { upstream, learner } = this
     const phase: Phase = { name: 'serving', serving, observers: null }
     this.enter(phase)
@@ -593,16 +592,16 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       authority: upstream,
       receivedZxid: () => learner.lastReceivedZxid,
     })
-    const port = this.parts.config.quorum.observerMasterPort
-    if (port !== null && !this.parts.isObserver)
-      phase.observers = new ObserverService(this.parts, upstream, learner.leaderEpoch, port)
+    const port = this.deps.config.quorum.observerMasterPort
+    if (port !== null && !this.deps.isObserver)
+      phase.observers = new ObserverService(this.deps, upstream, learner.leaderEpoch, port)
     logger.info(`${this.name} in epoch ${this.learner.leaderEpoch}, last zxid 0x${replica.database.lastZxid.toString(16)}`)
   }
 
   sendPingReply(zxid: number): void {
     if (this.serving === null) return
     writeSessionReport(this.openedLink().out, zxid, this.serving.touched)
-    this.parts.policy.writeReport(this.openedLink().out)
+    this.deps.policy.writeReport(this.openedLink().out)
   }
 
   releaseSync(): void {
@@ -616,17 +615,17 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   report(text: string): void {
-    this.parts.logger.warn(text)
+    this.deps.logger.warn(text)
   }
 
   leave(reason: string, isDatabaseBroken: boolean, exitStatus: number | null): void {
     // While a snapshot is still arriving, the old tree is intact.
     this.isDatabaseBroken = isDatabaseBroken && this.phase.name !== 'loading'
     if (exitStatus !== null) {
-      this.parts.onFailure(new StartupError(reason, exitStatus))
+      this.deps.onFailure(new StartupError(reason, exitStatus))
       return
     }
     // Deferred, because ending the role may call back into the state machine or the link.
-    this.parts.runtime.timers.soon(() => this.end(reason))
+    this.deps.runtime.timers.soon(() => this.end(reason))
   }
 }

@@ -10,22 +10,22 @@ import { LearnerTimes } from '../../../writes/learner-times.ts'
 import type { ObserverService } from '../feeding/observer-service.ts'
 import { LEASE_QUESTION, TouchedSessions } from '../link/learner-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
-import type { MasterSearchParts } from './master-search.ts'
+import type { LearnerMasterConnectorDeps } from './master-search.ts'
 
 export class LearnerServing {
   readonly stack: ServingStack<ForwardedRequests>
   readonly pipeline: LearnerPipeline
   readonly flow: LinkFlow
   readonly touched: TouchedSessions = new TouchedSessions()
-  private readonly parts: MasterSearchParts
+  private readonly deps: LearnerMasterConnectorDeps
   private readonly times: LearnerTimes
 
-  constructor(parts: MasterSearchParts, learner: Learner, link: QuorumLink) {
-    const { config, runtime, metrics, replica, isObserver } = parts
-    this.parts = parts
+  constructor(deps: LearnerMasterConnectorDeps, learner: Learner, link: QuorumLink) {
+    const { config, runtime, metrics, replica, isObserver } = deps
+    this.deps = deps
     this.times = new LearnerTimes(metrics, runtime.clock)
     this.flow = new LinkFlow(link, runtime.timers)
-    this.stack = parts.clients.stack
+    this.stack = deps.clients.stack
     this.pipeline = new LearnerPipeline({
       database: replica.database,
       commits: this.stack.commits,
@@ -39,11 +39,11 @@ export class LearnerServing {
       isAcknowledging: !isObserver,
       isLogging: !isObserver || config.quorum.isObserverLogging,
       onSynced: (zxid) => {
-        parts.policy.synced(zxid)
+        deps.policy.synced(zxid)
         learner.logged(zxid)
       },
       onAppended: () => replica.snapshots.appended(),
-      onFailure: (error) => parts.onFailure(error),
+      onFailure: (error) => deps.onFailure(error),
     })
   }
 
@@ -63,7 +63,7 @@ export class LearnerServing {
     // applies several transactions without reading a packet.
     stack.commits.finishSteps()
     const nowMs = times.commitMs()
-    this.parts.metrics.quorum.learnerCommitsReceived++
+    this.deps.metrics.quorum.learnerCommitsReceived++
     if (observers !== null) {
       pipeline.peek((bytes, start, end) => observers.inform(zxid, designatedLeader, bytes, start, end))
       times.informed()

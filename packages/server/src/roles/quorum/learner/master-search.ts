@@ -4,7 +4,7 @@ import type { Member, MemberAddress } from '@tskeeper/core'
 import type { NetworkConnection } from '../../../runtime/network.ts'
 import type { TimerHandle } from '../../../runtime/runtime.ts'
 import { LeaderConnection } from '../link/leader-connection.ts'
-import type { RoleParts } from '../role-parts.ts'
+import type { RoleDeps } from '../role.ts'
 
 /**
  * The number of retries to reach a new leader that is not listening yet. The pauses between them add up to about five times the
@@ -18,12 +18,12 @@ const LEADER_PAUSE_COUNT = 8
 const EARLY_ENDS_MAX = 6
 const FIRST_EARLY_PAUSE_MS = 5
 
-export interface MasterSearchParts extends RoleParts {
+export interface LearnerMasterConnectorDeps extends RoleDeps {
   readonly leaderId: number
   readonly isObserver: boolean
 }
 
-type SearchParts = Pick<MasterSearchParts, 'config' | 'runtime' | 'logger' | 'membership' | 'leaderId' | 'isObserver'>
+type SearchDeps = Pick<LearnerMasterConnectorDeps, 'config' | 'runtime' | 'logger' | 'membership' | 'leaderId' | 'isObserver'>
 
 /** For each search, `MasterSearch` calls either `found` or `failed`. */
 export interface MasterSearchOutcome {
@@ -34,7 +34,7 @@ export interface MasterSearchOutcome {
 export class MasterSearch {
   /** The server to which the learner has connected, -1 before. */
   masterId = -1
-  private readonly parts: SearchParts
+  private readonly deps: SearchDeps
   /** The name of the role, for logs. */
   private readonly name: string
   private readonly outcome: MasterSearchOutcome
@@ -43,14 +43,14 @@ export class MasterSearch {
   private pause: TimerHandle | null = null
   private earlyEnds = 0
 
-  constructor(parts: SearchParts, name: string, outcome: MasterSearchOutcome) {
-    this.parts = parts
+  constructor(deps: SearchDeps, name: string, outcome: MasterSearchOutcome) {
+    this.deps = deps
     this.name = name
     this.outcome = outcome
   }
 
   start(): void {
-    const { config, runtime, isObserver } = this.parts
+    const { config, runtime, isObserver } = this.deps
     const delayMs = isObserver ? config.quorum.observerReconnectDelayMs : 0
     if (delayMs <= 0) this.begin()
     else this.pause = runtime.timers.after(runtime.random.below(delayMs), () => this.begin())
@@ -59,7 +59,7 @@ export class MasterSearch {
   /** Reconnects after a connection closed before the leader sent anything. Returns false if that has happened too often. */
   retry(): boolean {
     if (this.earlyEnds >= EARLY_ENDS_MAX) return false
-    this.pause = this.parts.runtime.timers.after(FIRST_EARLY_PAUSE_MS * 2 ** this.earlyEnds++, () => this.start())
+    this.pause = this.deps.runtime.timers.after(FIRST_EARLY_PAUSE_MS * 2 ** this.earlyEnds++, () => this.start())
     return true
   }
 
@@ -69,7 +69,7 @@ export class MasterSearch {
   }
 
   private begin(): void {
-    const { membership, leaderId } = this.parts
+    const { membership, leaderId } = this.deps
     const masters = this.mastersToTry()
     if (masters !== null) {
       this.tryMasters(masters)
@@ -89,7 +89,7 @@ export class MasterSearch {
     pauseCount: number,
     failed: (reason: string) => void,
   ): void {
-    const { config, runtime, logger } = this.parts
+    const { config, runtime, logger } = this.deps
     logger.info(`${this.name}: connecting to server ${target.id}`)
     const limitMs = config.tickTimeMs * (config.quorum.connectToLearnerMasterLimit || config.initLimit)
     const pauses = { longestMs: config.quorum.leaderConnectDelayMs, count: pauseCount }
@@ -105,7 +105,7 @@ export class MasterSearch {
 
   /** Returns the observer masters in random order, or null if this server connects to the leader directly. */
   private mastersToTry(): Member[] | null {
-    const { config, isObserver, membership, runtime } = this.parts
+    const { config, isObserver, membership, runtime } = this.deps
     // Only the leader sends old logs, and measures the lag of an archive.
     if (!isObserver || config.quorum.isArchive || config.quorum.observerMasterPort === null) return null
     const masters: Member[] = []
@@ -118,7 +118,7 @@ export class MasterSearch {
 
   private tryMasters(masters: readonly Member[]): void {
     const [next, ...others] = masters
-    const port = this.parts.config.quorum.observerMasterPort
+    const port = this.deps.config.quorum.observerMasterPort
     if (next === undefined || port === null) {
       this.outcome.failed('no observer master can be reached')
       return

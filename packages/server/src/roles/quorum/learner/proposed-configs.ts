@@ -1,22 +1,22 @@
 import { type ConfigEffects, ConfigError, makeQuorumVerifier, parseMembershipText, type QuorumVerifier } from '@tskeeper/core'
 import { ByteReader, DecodeError, TXN_HEADER_SIZE, utf8Read } from '@tskeeper/protocol/server'
-import { orFail, type RoleParts, store } from '../role-parts.ts'
+import { orFail, type RoleDeps, store } from '../role.ts'
 
-type ConfigParts = Pick<RoleParts, 'config' | 'membership' | 'onFailure'>
+type ConfigDeps = Pick<RoleDeps, 'config' | 'membership' | 'onFailure'>
 
 /**
  * The configurations that a leader has proposed to a learner. Each is stored durably on arrival, and looked up by zxid when it is
  * committed.
  */
 export class ProposedConfigs implements ConfigEffects {
-  private readonly parts: ConfigParts
+  private readonly deps: ConfigDeps
   private readonly byZxid = new Map<number, QuorumVerifier>()
   /** The last seen configuration may be newer than this one, if the leader has since proposed a reconfiguration. */
   private fromNewLeader: QuorumVerifier | null = null
   private designatedLeader: number | null = null
 
-  constructor(parts: ConfigParts) {
-    this.parts = parts
+  constructor(deps: ConfigDeps) {
+    this.deps = deps
   }
 
   /**
@@ -29,7 +29,7 @@ export class ProposedConfigs implements ConfigEffects {
     this.fromNewLeader = config
     let newest = config
     for (const proposed of this.byZxid.values()) if (proposed.version > newest.version) newest = proposed
-    if (this.keep(config)) store(this.parts, () => this.parts.membership.dropProposed(newest))
+    if (this.keep(config)) store(this.deps, () => this.deps.membership.dropProposed(newest))
   }
 
   /**
@@ -51,12 +51,12 @@ export class ProposedConfigs implements ConfigEffects {
     const config = this.byZxid.get(zxid)
     this.byZxid.delete(zxid)
     this.designatedLeader = designatedLeader
-    return config !== undefined && orFail(this.parts, () => this.parts.membership.activate(config, designatedLeader, zxid), true)
+    return config !== undefined && orFail(this.deps, () => this.deps.membership.activate(config, designatedLeader, zxid), true)
   }
 
   activateLastSeen(): boolean {
     const config = this.fromNewLeader
-    return config !== null && orFail(this.parts, () => this.parts.membership.activate(config, null, config.version), true)
+    return config !== null && orFail(this.deps, () => this.deps.membership.activate(config, null, config.version), true)
   }
 
   /** Call for each applied transaction. Returns the leader that it designates, or null unless it is a reconfiguration. */
@@ -69,7 +69,7 @@ export class ProposedConfigs implements ConfigEffects {
   /** Throws `DecodeError` for an invalid configuration, which closes the link like any other malformed packet. */
   private parse(bytes: Uint8Array, start: number, end: number): QuorumVerifier {
     try {
-      return makeQuorumVerifier(parseMembershipText(utf8Read(bytes, start, end), this.parts.config.quorum.isMultiAddressEnabled))
+      return makeQuorumVerifier(parseMembershipText(utf8Read(bytes, start, end), this.deps.config.quorum.isMultiAddressEnabled))
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error
       throw new DecodeError(`an invalid configuration: ${error.message}`, start)
@@ -77,7 +77,7 @@ export class ProposedConfigs implements ConfigEffects {
   }
 
   private keep(config: QuorumVerifier): boolean {
-    const { membership } = this.parts
-    return config.version <= membership.lastSeen.version || store(this.parts, () => membership.keepProposed(config))
+    const { membership } = this.deps
+    return config.version <= membership.lastSeen.version || store(this.deps, () => membership.keepProposed(config))
   }
 }

@@ -10,8 +10,8 @@ const EXIT_UNKNOWN_TRANSACTION = 1
  */
 export function unknownTypeOf(bytes: Uint8Array, start: number, end: number): number | null {
   const type = readInt(bytes, start + TXN_TYPE_AT)
-  if (type === Op.multi) return unknownPartOf(bytes, start + TXN_HEADER_SIZE, end)
-  const isKnown = isPartType(type) || type === Op.createSession || type === Op.closeSession || type === Op.error
+  if (type === Op.multi) return unknownOpOf(bytes, start + TXN_HEADER_SIZE, end)
+  const isKnown = isMultiOpType(type) || type === Op.createSession || type === Op.closeSession || type === Op.error
   return isKnown ? null : type
 }
 
@@ -25,20 +25,20 @@ export function refusalOf(zxid: number, unknownType: number): StartupError {
 }
 
 /** The parts of a multi, from `at` on: int count, then int type, int length and the record of each part. */
-function unknownPartOf(bytes: Uint8Array, at: number, end: number): number | null {
+function unknownOpOf(bytes: Uint8Array, at: number, end: number): number | null {
   if (end - at < 4) throw new DecodeError('a multi without the number of its parts', at)
   let place = at + 4
   for (let left = readInt(bytes, at); left > 0; left--) {
     const length = end - place < 8 ? -1 : readInt(bytes, place + 4)
     if (length < 0 || length > end - place - 8) throw new DecodeError('a multi with a truncated part', place)
     const type = readInt(bytes, place)
-    if (!isPartType(type) && type !== Op.error) return type
+    if (!isMultiOpType(type) && type !== Op.error) return type
     place += 8 + length
   }
   return null
 }
 
-function isPartType(type: number): boolean {
+function isMultiOpType(type: number): boolean {
   switch (type) {
     case Op.create:
     case Op.create2:

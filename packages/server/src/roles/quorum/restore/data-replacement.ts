@@ -34,8 +34,8 @@ import { Priority, Scheduler, type TaskSteps } from '../../../runtime/scheduler.
 import type { RestoreTarget } from '../../../serving/live-data-control.ts'
 import { snapshotSteps } from '../../../serving/snapshot-service.ts'
 import type { KeptEpochs } from '../kept-epochs.ts'
-import type { MemberParts } from '../member-parts.ts'
-import { type Leadership, orFail, type Role } from '../role-parts.ts'
+import type { MemberDeps } from '../member-deps.ts'
+import { type Leadership, orFail, type Role } from '../role.ts'
 import { sendBackup } from './backup-sender.ts'
 
 /** The interval at which the leader checks whether its followers have answered. */
@@ -58,7 +58,7 @@ const NO_ROOM = 'the disk of the leader has no room for the backup in addition t
 const LOST = 'the members elected another leader meanwhile, and kept their previous data: try again'
 
 /** The member whose data is replaced. The methods return its current state. */
-export interface ReplacedMember extends Omit<MemberParts, 'endpoints'> {
+export interface ReplacedMember extends Omit<MemberDeps, 'endpoints'> {
   readonly epochs: KeptEpochs
   /** The largest packet data, in bytes. */
   readonly packetLengthMax: number

@@ -6,9 +6,9 @@ import type { QueueWatch } from '../invariants/queue-watch.ts'
 import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
 import type { Machine } from '../world/machine.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
-import type { CountingParts } from './counting-work.ts'
+import type { CounterWorkloadDeps } from './counting-work.ts'
 
-export interface ClientParts extends CountingParts {
+export interface WorkloadClientDeps extends CounterWorkloadDeps {
   readonly machine: Machine
   readonly network: VirtualNetwork
   readonly connectString: string

@@ -11,12 +11,12 @@ import type { MemberLimits } from './feeding/member-limits.ts'
 import type { ObserverLink } from './feeding/observer-link.ts'
 import type { KeptEpochs } from './kept-epochs.ts'
 import { LinkQueue } from './link/link-metrics.ts'
-import type { MemberParts } from './member-parts.ts'
+import type { MemberDeps } from './member-deps.ts'
 import type { NewDiskPermission } from './new-disk-permission.ts'
 import type { OwnLineage } from './own-lineage.ts'
 
 /** The dependencies of a role. */
-export interface RoleParts extends MemberParts {
+export interface RoleDeps extends MemberDeps {
   readonly member: MemberLifecycle
   readonly clients: ClientSide
   readonly policy: MemberPolicy
@@ -104,36 +104,36 @@ export interface Role {
  * Runs a disk operation. If it throws, the server fails and this function returns `otherwise`. A `DecodeError` is rethrown,
  * because malformed bytes are the fault of the peer that sent them.
  */
-export function orFail<T>(parts: Pick<RoleParts, 'onFailure'>, action: () => T, otherwise: T): T {
+export function orFail<T>(deps: Pick<RoleDeps, 'onFailure'>, action: () => T, otherwise: T): T {
   try {
     return action()
   } catch (error) {
     if (error instanceof DecodeError) throw error
-    parts.onFailure(asError(error))
+    deps.onFailure(asError(error))
     return otherwise
   }
 }
 
 /** Like `orFail`, for a write without a result. Returns false if it has failed, which has ended the role. */
-export function store(parts: Pick<RoleParts, 'onFailure'>, write: () => void): boolean {
-  return orFail(parts, write, null) !== null
+export function store(deps: Pick<RoleDeps, 'onFailure'>, write: () => void): boolean {
+  return orFail(deps, write, null) !== null
 }
 
 /** Stores an epoch without blocking. `stored` follows even if the role has ended, unless the disk has failed. */
 export function storeEpoch(
-  parts: RoleParts,
+  deps: RoleDeps,
   name: keyof Epochs,
   epoch: number,
   stored: () => void,
   onProgress: () => void = () => {},
 ): void {
-  store(parts, () =>
-    parts.epochs.storeLater(name, epoch, onProgress, (error) => (error === null ? stored() : parts.onFailure(error))),
+  store(deps, () =>
+    deps.epochs.storeLater(name, epoch, onProgress, (error) => (error === null ? stored() : deps.onFailure(error))),
   )
 }
 
 /** Reports a bug that was caught before it could harm stored data. The caller ends the role. */
-export function reportViolation({ metrics, logger }: Pick<RoleParts, 'metrics' | 'logger'>, invariant: string): void {
+export function reportViolation({ metrics, logger }: Pick<RoleDeps, 'metrics' | 'logger'>, invariant: string): void {
   metrics.stateObserver?.assume(false, invariant)
   logger.error(
     `An invariant does not hold: ${invariant}. This server leaves its role to protect its data. Please report this bug`,
@@ -141,7 +141,7 @@ export function reportViolation({ metrics, logger }: Pick<RoleParts, 'metrics' |
 }
 
 /** Creates the queue metrics for the link to the learner `sid`. */
-export function learnerQueueOf({ metrics, runtime }: RoleParts, sid: number | null): LinkQueue {
+export function learnerQueueOf({ metrics, runtime }: RoleDeps, sid: number | null): LinkQueue {
   const key = String(sid)
   return new LinkQueue(runtime.clock, metrics.quorum.learnerQueueSize.get(key), metrics.quorum.learnerQueueTimeMs.get(key))
 }

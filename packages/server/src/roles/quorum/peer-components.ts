@@ -23,7 +23,7 @@ import type { Runtime } from '../../runtime/runtime.ts'
 import { Endpoints } from '../../serving/endpoints.ts'
 import type { Replica } from '../../serving/replica.ts'
 import { isLossAccepted } from '../../serving/replica-start.ts'
-import type { ServerParts } from '../../serving/running-server.ts'
+import type { ServerDeps } from '../../serving/running-server.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import { Archive, type MemberPolicy, ORDINARY_MEMBER } from './archive.ts'
 import { ClientSide } from './client-side.ts'
@@ -38,11 +38,11 @@ import { LeadingPort } from './leader/leading-port.ts'
 import { LeaderMoves, type MovingMember } from './leader-moves.ts'
 import { AuthenticatedNetwork } from './link/authenticated-network.ts'
 import { MemberAddresses } from './link/member-addresses.ts'
-import type { MemberParts } from './member-parts.ts'
+import type { MemberDeps } from './member-deps.ts'
 import { NewDiskPermission } from './new-disk-permission.ts'
 import { OwnLineage } from './own-lineage.ts'
 import { DataReplacement } from './restore/data-replacement.ts'
-import type { Role, RoleParts } from './role-parts.ts'
+import type { Role, RoleDeps } from './role.ts'
 
 /**
  * The oracle's permission must last this many ticks before a server leads alone. Right after startup the wait is `initLimit`
@@ -53,7 +53,7 @@ const LONE_PATIENCE_TICKS = 2
 /** The state of a member when its process starts. */
 export interface PeerStart {
   readonly config: ServerConfig
-  readonly options: ServerParts
+  readonly options: ServerDeps
   readonly metrics: ServerMetrics
   readonly replica: Replica
   readonly recovery: Recovery<Database>
@@ -71,7 +71,7 @@ export interface PeerHost extends MemberEffects, MovingMember {
   fail(error: Error): void
 }
 
-export class PeerParts implements MemberFacts {
+export class PeerComponents implements MemberFacts {
   readonly member: MemberLifecycle
   readonly replica: Replica
   readonly serverId: number
@@ -131,7 +131,7 @@ export class PeerParts implements MemberFacts {
       entryLengthMax: config.juteMaxBuffer + config.juteMaxBufferExtraSize,
       logger,
     })
-    this.policy = config.quorum.isArchive ? new Archive(this.makeMemberParts(), this.lineage) : ORDINARY_MEMBER
+    this.policy = config.quorum.isArchive ? new Archive(this.makeMemberDeps(), this.lineage) : ORDINARY_MEMBER
     const isApproved = start.isNewDiskApproved || isLossAccepted(replica, config)
     this.newDiskPermission = new NewDiskPermission(runtime.disk, directories, logger, isApproved)
     this.leadingPort = new LeadingPort({
@@ -164,7 +164,7 @@ export class PeerParts implements MemberFacts {
       restoreTarget: this.replacement,
       moveLeader: (targetId) => this.moves.move(targetId),
     })
-    this.clients = new ClientSide({ ...this.makeMemberParts(), endpoints: this.endpoints })
+    this.clients = new ClientSide({ ...this.makeMemberDeps(), endpoints: this.endpoints })
     const { oraclePath } = config.quorum
     this.oracle = oraclePath === null ? null : new Oracle(oraclePath, runtime.disk, logger)
     this.election = this.makeElection()
@@ -210,7 +210,7 @@ export class PeerParts implements MemberFacts {
     for (const { host } of ownMember(config).addresses) if (hosts.includes(host)) await this.addresses.known(host)
   }
 
-  private makeMemberParts(): Omit<MemberParts, 'endpoints'> {
+  private makeMemberDeps(): Omit<MemberDeps, 'endpoints'> {
     const { serverId, membership, linkRuntime: runtime } = this
     const { config, options, metrics, replica } = this.start
     const { logger, auditLog, journal } = options
@@ -219,10 +219,10 @@ export class PeerParts implements MemberFacts {
   }
 
   /** Returns the dependencies of a new role. */
-  makeRoleParts(): RoleParts {
+  makeRoleDeps(): RoleDeps {
     const { host, election, member } = this
     return {
-      ...this.makeMemberParts(),
+      ...this.makeMemberDeps(),
       endpoints: this.endpoints,
       member,
       clients: this.clients,
@@ -292,7 +292,7 @@ export class PeerParts implements MemberFacts {
     const { host } = this
     const { config } = this.start
     return new DataReplacement({
-      ...this.makeMemberParts(),
+      ...this.makeMemberDeps(),
       epochs: this.epochs,
       packetLengthMax: config.juteMaxBuffer,
       initLimitMs: config.tickTimeMs * config.initLimit,
@@ -354,7 +354,7 @@ function membershipStoreOf(
 ): MembershipStore | null {
   const { configPath, dataDir, membership } = config
   if (!config.reconfigEnabled || configPath === null || membership === null) return null
-  const parts = {
+  const deps = {
     ...options.runtime,
     logger: options.logger,
     sideJobs: metrics.sideJobs,
@@ -364,7 +364,7 @@ function membershipStoreOf(
     servingLog: () => (host.role?.hasAdoptedEpoch ? replica.log : null),
     onFailure: (error: Error) => host.fail(error),
   }
-  const store = new MembershipStore(parts, membership, config.lastSeenMembership)
+  const store = new MembershipStore(deps, membership, config.lastSeenMembership)
   store.start(config.dynamicConfigFile === null)
   return store
 }

@@ -5,14 +5,14 @@ import { type EphemeralRule, LocalSessions } from '../../requests/local-sessions
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { Endpoints } from '../../serving/endpoints.ts'
 import type { Replica } from '../../serving/replica.ts'
-import type { ServingStackParts } from '../../serving/serving-stack.ts'
+import type { ServingStackDeps } from '../../serving/serving-stack.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { AuditLog } from '../../writes/audit/audit-log.ts'
 import type { WritePath } from '../../writes/write-path.ts'
 import type { EnsembleMembership } from './ensemble-membership.ts'
 
 /** The dependencies that a member's client side shares with its roles. */
-export interface MemberParts {
+export interface MemberDeps {
   readonly config: ServerConfig
   readonly runtime: Runtime
   readonly logger: Logger
@@ -28,7 +28,7 @@ export interface MemberParts {
 }
 
 /** Creates the store for sessions that only this server knows. */
-export function localSessionsOf({ config, runtime, logger, metrics }: MemberParts, ephemerals: EphemeralRule): LocalSessions {
+export function localSessionsOf({ config, runtime, logger, metrics }: MemberDeps, ephemerals: EphemeralRule): LocalSessions {
   const { clock, timers } = runtime
   return new LocalSessions({
     tickMs: config.tickTimeMs,
@@ -43,10 +43,10 @@ export function localSessionsOf({ config, runtime, logger, metrics }: MemberPart
 }
 
 /** Returns the dependencies of a `ServingStack` that are the same in read-only mode. */
-export function stackPartsOf(
-  parts: MemberParts,
-): Omit<ServingStackParts<WritePath>, 'outstandingLimit' | 'local' | 'isReadOnly' | 'syncsOf' | 'makeWrites'> {
-  const { config, runtime, logger, metrics, replica, endpoints, auditLog, journal, serverId } = parts
+export function stackDepsOf(
+  deps: MemberDeps,
+): Omit<ServingStackDeps<WritePath>, 'outstandingLimit' | 'local' | 'isReadOnly' | 'syncsOf' | 'makeWrites'> {
+  const { config, runtime, logger, metrics, replica, endpoints, auditLog, journal, serverId } = deps
   const { authentication, listener } = endpoints
   return {
     config,
@@ -59,7 +59,7 @@ export function stackPartsOf(
     database: replica.database,
     serverId: idByteOf(serverId),
     writeRoom: () => replica.memory.writeRoom(),
-    memberCount: () => parts.membership.committed.membership.members.size,
+    memberCount: () => deps.membership.committed.membership.members.size,
     warnings: endpoints.warnings,
     words: endpoints,
     threads: endpoints.threads,
@@ -69,7 +69,7 @@ export function stackPartsOf(
 }
 
 /** Returns this member's share of `globalOutstandingLimit`, so that the followers together cannot overload the leader. */
-export function outstandingLimitOf({ config, membership }: MemberParts): number {
+export function outstandingLimitOf({ config, membership }: MemberDeps): number {
   const voterCount = membership.committed.voters.size
   return voterCount > 2
     ? Math.max(1, Math.floor(config.globalOutstandingLimit / (voterCount - 1)))

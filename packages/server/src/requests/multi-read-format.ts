@@ -8,7 +8,7 @@ export const STAT_BYTES = 68
 const MULTI_HEADER_BYTES = 9
 
 /** A cursor over the parts of a request. It points into the request's bytes. */
-export class MultiReadPart {
+export class MultiReadOpCursor {
   /** The shortest part: a header, an empty path and the watch flag. */
   static readonly BYTES_MIN = 14
   op = 0
@@ -44,7 +44,7 @@ export class MultiReadPart {
 }
 
 /** The number of parts of a multiRead; -1 unless every part has one of `ops` and a non-null path. */
-export function countParts(input: ByteReader, part: MultiReadPart, ops: readonly number[]): number {
+export function countMultiReadOps(input: ByteReader, part: MultiReadOpCursor, ops: readonly number[]): number {
   const begin = input.position
   let count = 0
   for (; part.read(input); count++) if (!ops.includes(part.op) || part.pathLength < 0) return -1
@@ -63,7 +63,7 @@ export class PayloadLimit {
   }
 
   /** Call for each answered part. After its header comes an int: the error code, the data's length or the number of children. */
-  addPart(hasStat: boolean): void {
+  addOp(hasStat: boolean): void {
     this.overheadBytes += MULTI_HEADER_BYTES + 4 + (hasStat ? STAT_BYTES : 0)
   }
 
@@ -76,7 +76,7 @@ export class PayloadLimit {
   }
 }
 
-export function partsPerSlice(tree: DataTree): number {
+export function opsPerSlice(tree: DataTree): number {
   return Math.ceil(tree.sliceNodes / NODES_PER_CHANGE)
 }
 
