@@ -347,7 +347,7 @@ byte losses;
 #else
 #define IS_COVERED(l) (IS_QUORUM(acks[l]) && (acks[l] == ALL || !IS_QUORUM((ALL & ~acks[l]) | doubtful[l])))
 #endif
-// DiskFence.answeredSince and ReachableVoters.haveOthersAnswered.
+// DiskFence.repliedSince and ReachableVoters.haveOthersReplied.
 #if defined(WITHOUT_ANSWERS_ARE_FRESH)
 #define IS_UNOPPOSED(s, l) ((noted[l] | ONLY(l) | ONLY(s)) == ALL)
 #elif defined(WITHOUT_EVERY_VOTER_ANSWERS)
@@ -578,7 +578,7 @@ active proctype ensemble() {
             promise(); printf("%d promises epoch %d to %d\n", other, accepted[one], one)
           :: leaderOf[other] == one && HAS(linked & ~serving, other) && phase[one] != PROMISES && IS_ADMITTED(other, one) ->
             synchronise(); printf("%d synchronises with %d\n", other, one)
-          // ReachableVoters.haveOthersAnswered. An admitted disk may answer a heartbeat before it has stored its history.
+          // ReachableVoters.haveOthersReplied. An admitted disk may answer a heartbeat before it has stored its history.
           :: else ->
             hearAll();
             counts = phase[one] == LEADING && HAS(heard & linked, other) && RANK(other) == 0;

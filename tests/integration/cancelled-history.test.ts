@@ -82,7 +82,7 @@ test('a query of the console stops when its caller gives up, as a closed tab or 
   const [cookie] = (await fetch(`${server.adminUrl}/console/api/sign-in`, signIn)).headers.get('set-cookie')?.split(';') ?? []
   const request = `GET /console/api/story?path=/ HTTP/1.0\r\nHost: ${HOST}:${portOf(server)}\r\nCookie: ${cookie}\r\n\r\n`
   const caller = new AbortController()
-  const limits = { timeoutMs: 600_000, answerBytesMax: 1000, ended: caller.signal }
+  const limits = { timeoutMs: 600_000, replyBytesMax: 1000, ended: caller.signal }
   const answer = exchange(nodeRuntime(), { host: HOST, port: portOf(server) }, request, limits)
   await until(() => threads.running.size === 1, 'the query runs')
   caller.abort()

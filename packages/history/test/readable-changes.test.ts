@@ -3,11 +3,11 @@
 import { type Acl, Op, type TxnBody } from '@tskeeper/protocol/server'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { answer } from '../src/answer.ts'
-import { answerLine } from '../src/answer-text.ts'
 import { type ChangePage, type ChangePlace, readChangePage } from '../src/change-page.ts'
 import type { Question } from '../src/question.ts'
 import type { ListInForce, Reader } from '../src/readable-changes.ts'
+import { formatResultLine } from '../src/result-json.ts'
+import { answer } from '../src/run-query.ts'
 import { directoryWith, transaction } from './sample-directory.ts'
 
 const LOCKED = [{ perms: 31, scheme: 'digest', id: 'ops:HASH' }]
@@ -46,7 +46,7 @@ test.each(QUESTIONS)(
       transaction(3, 1n, setAcl('/a', OPEN)),
     ])
     let text = ''
-    for await (const item of answer(source, question, readerWith())) text += answerLine(item)
+    for await (const item of answer(source, question, readerWith())) text += formatResultLine(item)
     expect(text).toContain('ops:x')
     for (const hidden of ['HASH', btoa('secret'), '4242']) expect(text).not.toContain(hidden)
   },

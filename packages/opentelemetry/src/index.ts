@@ -10,13 +10,13 @@ import { SpanMaker } from './span-maker.ts'
 if (parentPort !== null) serve(parentPort, workerData as ExporterData)
 
 function serve(port: NonNullable<typeof parentPort>, { endpoint, resource }: ExporterData): void {
-  const answer = (problem: string | null): void => port.postMessage({ problem } satisfies ExporterAnswer)
+  const reply = (problem: string | null): void => port.postMessage({ problem } satisfies ExporterAnswer)
   const maker = new SpanMaker(resource)
   const exporter = new OTLPTraceExporter({ url: endpoint })
   port.on('message', (traces: readonly Trace[]) => {
-    exporter.export(maker.spansOf(traces), ({ error }) => answer(error === undefined ? null : problemOf(error)))
+    exporter.export(maker.spansOf(traces), ({ error }) => reply(error === undefined ? null : problemOf(error)))
   })
-  answer(null)
+  reply(null)
 }
 
 /** `code` is an HTTP status or a system error code. The message is empty if all addresses of a host refuse the connection. */

@@ -229,7 +229,7 @@ test.each([100, 600, 1800, 1900, 2000])('the leader stays while all calls take u
 })
 
 test('planted bug: a leader drops followers that are no slower than itself', async () => {
-  plant(Leader, 'diskAnswered', () => () => {})
+  plant(Leader, 'diskResponded', () => () => {})
   expect(await leadersLostToSlowDisks(2000)).not.toEqual([])
 })
 

@@ -17,8 +17,8 @@ export async function eventually<T>(
 ): Promise<T> {
   const deadlineMs = monotonicMs() + patienceMs
   for (;;) {
-    const answer = await ask()
-    if (answer !== null) return answer
+    const result = await ask()
+    if (result !== null) return result
     if (monotonicMs() > deadlineMs) throw new Error(`${describe()} after ${patienceMs} ms`)
     await new Promise((resolve) => setTimeout(resolve, pollMs))
   }

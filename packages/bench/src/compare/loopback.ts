@@ -31,9 +31,9 @@ export async function tryRequest(
     const served = (async (): Promise<number> => {
       await control.open()
       await request(control)
-      const answeredMs = performance.now()
+      const repliedMs = performance.now()
       await control.close()
-      return answeredMs
+      return repliedMs
     })()
     return await Promise.race([served, timeout])
   } catch {
@@ -46,7 +46,7 @@ export async function tryRequest(
 }
 
 /** The answer to a four-letter word, empty if there is none. */
-export function fourLetterAnswer(port: number, word: string): Promise<string> {
+export function fourLetterReply(port: number, word: string): Promise<string> {
   return new Promise((resolve) => {
     let text = ''
     const socket = connect({ host: HOST, port }, () => socket.write(word))

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { freePort } from '../harness/ports.ts'
-import { fourLetterAnswer, HOST, sleep } from './loopback.ts'
+import { fourLetterReply, HOST, sleep } from './loopback.ts'
 import { type ExtraConfig, type LoadedServer, MeasuredServer } from './measured-server.ts'
 import { proportionalMb, residentMb } from './process-sampler.ts'
 import type { Target } from './target.ts'
@@ -81,7 +81,7 @@ export class MeasuredEnsemble implements LoadedServer {
     const deadlineMs = performance.now() + LEADER_TIMEOUT_MS
     while (performance.now() < deadlineMs) {
       for (const member of this.members) {
-        if (/^Mode: leader$/m.test(await fourLetterAnswer(member.port, 'srvr'))) return member
+        if (/^Mode: leader$/m.test(await fourLetterReply(member.port, 'srvr'))) return member
       }
       await sleep(POLL_INTERVAL_MS)
     }

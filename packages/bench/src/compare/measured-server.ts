@@ -88,8 +88,8 @@ export class MeasuredServer implements LoadedServer {
     if (group === null) throw new Error(`${this.name} is not running`)
     const startedMs = performance.now()
     for (;;) {
-      const answeredMs = await tryRead(this.port, path)
-      if (answeredMs !== null) return answeredMs
+      const repliedMs = await tryRead(this.port, path)
+      if (repliedMs !== null) return repliedMs
       if (group.exitStatus !== null)
         throw new Error(`${this.name} exited before it served requests; its log ends with:\n${group.logTail()}`)
       if (performance.now() - startedMs > START_TIMEOUT_MS) {

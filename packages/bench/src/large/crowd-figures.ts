@@ -59,16 +59,16 @@ async function timed(crowds: readonly ChildProcess[], step: CrowdStep, cause: ()
   await ask(crowds, step)
   await sleep(QUIET_MS)
   const startedMs = performance.now()
-  const [endedMs] = await Promise.all([Promise.all(crowds.map(answerOf)).then(() => performance.now()), cause()])
+  const [endedMs] = await Promise.all([Promise.all(crowds.map(replyOf)).then(() => performance.now()), cause()])
   return endedMs - startedMs
 }
 
 async function ask(crowds: readonly ChildProcess[], step: CrowdStep): Promise<void> {
   for (const crowd of crowds) crowd.send(step)
-  await Promise.all(crowds.map(answerOf))
+  await Promise.all(crowds.map(replyOf))
 }
 
-function answerOf(crowd: ChildProcess): Promise<void> {
+function replyOf(crowd: ChildProcess): Promise<void> {
   return new Promise((resolve, reject) => {
     const fail = (): void => reject(new Error('a process of clients has failed; its error is above'))
     crowd.once('exit', fail).once('message', () => {

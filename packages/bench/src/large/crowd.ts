@@ -53,7 +53,7 @@ class Crowd implements SessionHandler {
     else if (step === 'watch') {
       const frame = readFrame(RequestType.exists, this.plan.path, true)
       for (const session of this.sessions) send(session, frame)
-    } else answer()
+    } else replyToParent()
   }
 
   onReady(session: Session): void {
@@ -98,7 +98,7 @@ class Crowd implements SessionHandler {
 
   private finishOne(step: CrowdStep): void {
     if (step !== this.step) throw new Error(`a client finished the step "${step}" during "${this.step}"`)
-    if (--this.waiting === 0) answer()
+    if (--this.waiting === 0) replyToParent()
   }
 
   /** Spreads the pings evenly, as independent clients would. */
@@ -116,7 +116,7 @@ function send(session: Session, frame: Buffer): void {
   session.flush()
 }
 
-function answer(): void {
+function replyToParent(): void {
   process.send?.('done')
 }
 

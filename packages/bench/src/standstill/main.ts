@@ -4,7 +4,7 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { choiceOption, numberOption, readCommandLine, wholeFrom } from '../command-line.ts'
-import { fourLetterAnswer, HOST, sleep } from '../compare/loopback.ts'
+import { fourLetterReply, HOST, sleep } from '../compare/loopback.ts'
 import { MeasuredServer } from '../compare/measured-server.ts'
 import { scratchDirectory } from '../compare/scratch-directory.ts'
 import { parseTarget } from '../compare/target.ts'
@@ -130,7 +130,7 @@ const top = scratchDirectory('bench-standstill')
 
 const members = await startMembers(top, settings.at === 'standalone' ? 1 : 3)
 const modes = await Promise.all(
-  members.map(async ({ server }) => /^Mode: (\w+)$/m.exec(await fourLetterAnswer(server.port, 'srvr'))?.[1]),
+  members.map(async ({ server }) => /^Mode: (\w+)$/m.exec(await fourLetterReply(server.port, 'srvr'))?.[1]),
 )
 const asked = members[modes.indexOf(settings.at)]
 if (asked === undefined) throw new Error(`no server has the mode ${settings.at}; the modes are ${modes.join(', ')}`)

@@ -13,7 +13,7 @@ import {
   writeCreateRequest,
   writeMultiRequest,
 } from '@tskeeper/protocol/server'
-import { fourLetterAnswer, HOST, sleep } from '../compare/loopback.ts'
+import { fourLetterReply, HOST, sleep } from '../compare/loopback.ts'
 import { BulkClient } from './bulk-client.ts'
 
 export interface Stage {
@@ -255,7 +255,7 @@ async function gather({ port, sessions }: Stage, parent: string, timeoutMs?: num
 }
 
 async function connectionCount(port: number): Promise<number> {
-  return Number(/^Connections: (\d+)$/m.exec(await fourLetterAnswer(port, 'srvr'))?.[1])
+  return Number(/^Connections: (\d+)$/m.exec(await fourLetterReply(port, 'srvr'))?.[1])
 }
 
 async function until(what: string, isTrue: () => Promise<boolean>): Promise<void> {

@@ -54,8 +54,8 @@ export async function forecastOf(server: URL, caller: Caller, hasMarks = false):
 /** A server cannot ask the TLS ports of other members. This adds what those among `servers` report about themselves. */
 export async function withOwnReports(forecast: Forecast, servers: readonly URL[], caller: Caller): Promise<Forecast> {
   if (servers.length === 1 || forecast.members.every(({ state }) => state !== 'unknown')) return forecast
-  const answers = await Promise.all(servers.map((server) => forecastOf(server, caller).catch(() => null)))
-  const own = answers.flatMap((answer) => answer?.members.find(({ id }) => id === answer.server_id) ?? [])
+  const replies = await Promise.all(servers.map((server) => forecastOf(server, caller).catch(() => null)))
+  const own = replies.flatMap((reply) => reply?.members.find(({ id }) => id === reply.server_id) ?? [])
   return { ...forecast, members: forecast.members.map((member) => own.find(({ id }) => id === member.id) ?? member) }
 }
 

@@ -4,7 +4,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import type { Backup } from '@tskeeper/server/internal/backup'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
-import { type AdminAnswer, askAdmin, withProgress } from '../connect/admin-client.ts'
+import { type AdminResponse, askAdmin, withProgress } from '../connect/admin-client.ts'
 import { type Forecast, forecastOf } from './forecast.ts'
 import type { RestoreArguments } from './restore-options.ts'
 import { beforeStopSignal } from './work-directory.ts'
@@ -36,16 +36,16 @@ export async function upload(
   using _ = beforeStopSignal(() => environment.error(isSent() ? `${unknownText(before)}\n` : 'Nothing was changed.\n'))
   const skip = given.skippedEpochs === null ? '' : `&skip_epochs=${given.skippedEpochs}`
   const command = `restore?anew=true&end_sessions=${given.ending}${skip}`
-  const answer = await askAdmin(server, command, given.connector, pieces()).catch((failure: unknown): AdminAnswer => {
+  const reply = await askAdmin(server, command, given.connector, pieces()).catch((failure: unknown): AdminResponse => {
     if (!(failure instanceof CommandError)) throw failure
     if (sentBytes === 0) return { status: 0, error: failure.message, fields: {} }
     const when = isSent() ? 'before its answer' : 'during the upload'
     return { status: STATUS_UNCLEAR_MIN, error: `the connection to ${server.host} broke ${when}`, fields: {} }
   })
-  if (answer.error === null && 'command' in answer.fields) return
+  if (reply.error === null && 'command' in reply.fields) return
   // A proxy may have answered in the server's place.
   const [status, error] =
-    answer.error === null ? [STATUS_UNCLEAR_MIN, `${server.host} sent no result`] : [answer.status, answer.error]
+    reply.error === null ? [STATUS_UNCLEAR_MIN, `${server.host} sent no result`] : [reply.status, reply.error]
   if (!isSent() || status < STATUS_UNCLEAR_MIN || CLEAR_REFUSAL.test(error))
     throw new CommandError(`The backup was not restored: ${error}`)
   environment.error(`The restore was not confirmed: ${error}\n`)

@@ -32,7 +32,7 @@ export interface Caller {
   onRefusal?(): void
 }
 
-export interface AdminAnswer {
+export interface AdminResponse {
   readonly status: number
   /** The error message, or null if the command succeeded. */
   readonly error: string | null
@@ -57,8 +57,8 @@ export function hostPortOf({ hostname, port, protocol }: URL): { readonly host: 
 }
 
 /** Sends an admin command. Throws a `CommandError` if there is no response, or if `signal` aborts. */
-export async function askAdmin(...request: Parameters<typeof requestAdmin>): Promise<AdminAnswer> {
-  return readAnswer(request[0], await requestAdmin(...request))
+export async function askAdmin(...request: Parameters<typeof requestAdmin>): Promise<AdminResponse> {
+  return readAdminResponse(request[0], await requestAdmin(...request))
 }
 
 /** Like `askAdmin`, but leaves the body of the response to the caller. */
@@ -75,7 +75,7 @@ export async function requestAdmin(
   const headers = body === null ? {} : { 'content-type': 'application/octet-stream' }
   const options = { method: body === null ? 'GET' : 'POST', headers, ...(signal === undefined ? {} : { signal }) }
   return exchange(await openRequest(url, caller, options), body).catch((error: unknown) => {
-    throw noAnswer(server, error)
+    throw noResponseError(server, error)
   })
 }
 
@@ -87,7 +87,9 @@ export async function openRequest(
 ): Promise<ClientRequest> {
   const signal = AbortSignal.any([AbortSignal.timeout(CONNECT_TIMEOUT_MS), ...(options.signal ? [options.signal] : [])])
   const secure = await caller.secure(url, signal).catch((error: Error & { readonly kind?: string }) => {
-    throw error.kind === 'unreachable' ? noAnswer(url, error) : new CommandError(`No HTTPS with ${url.host}: ${error.message}`)
+    throw error.kind === 'unreachable'
+      ? noResponseError(url, error)
+      : new CommandError(`No HTTPS with ${url.host}: ${error.message}`)
   })
   try {
     const headers = { ...options.headers, host: url.host, authorization: caller.authorization(url, secure !== null) }
@@ -103,7 +105,7 @@ export async function openRequest(
   }
 }
 
-export function noAnswer({ host }: URL, error: unknown): CommandError {
+export function noResponseError({ host }: URL, error: unknown): CommandError {
   const reason = error instanceof Error ? reasonOf(error) : String(error)
   if (error instanceof Error && 'advice' in error && /hang up|alert|ECONNRESET|EPIPE/.test(reason))
     return new CommandError(`${host} closes the connection after the TLS handshake (${reason}). ${String(error.advice)}`)
@@ -136,12 +138,12 @@ async function send(request: ClientRequest, body: Body): Promise<void> {
   request.end()
 }
 
-export async function readAnswer(server: URL, response: IncomingMessage): Promise<AdminAnswer> {
+export async function readAdminResponse(server: URL, response: IncomingMessage): Promise<AdminResponse> {
   const pieces: Buffer[] = []
   try {
     for await (const piece of response) pieces.push(piece as Buffer)
   } catch (error) {
-    throw noAnswer(server, error)
+    throw noResponseError(server, error)
   }
   const text = Buffer.concat(pieces).toString('utf8')
   const status = response.statusCode ?? 0

@@ -12,7 +12,7 @@ const TIMEOUT_MS = 5000
 export type ClientAddress = Omit<HostPort, 'isSecure'> & { readonly isSecure: boolean }
 
 /** The result of sending a four-letter word. */
-export interface ServerAnswer {
+export interface FourLetterResult {
   /** The connection was established, including the TLS handshake if there was one. */
   readonly isConnected: boolean
   /** Empty if the server sent nothing. */
@@ -22,7 +22,7 @@ export interface ServerAnswer {
 }
 
 /** Sends a four-letter word. Never rejects. `tls` applies only to a secure address. */
-export async function askServer(address: ClientAddress, word: string, tls: ConnectionOptions = {}): Promise<ServerAnswer> {
+export async function askServer(address: ClientAddress, word: string, tls: ConnectionOptions = {}): Promise<FourLetterResult> {
   const { host, port, isSecure } = address
   const socket: Socket = isSecure ? (await import('node:tls')).connect({ ...tls, host, port }) : connect(port, host)
   return new Promise((resolve) => {

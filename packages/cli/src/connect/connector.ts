@@ -20,10 +20,10 @@ import { askOverTls, connectTls, refusalAdvice, TlsError } from './tls-connectio
 const NO_LOGIN = 'ip'
 const BUSY_TLS_TIMEOUT_MS = 20_000
 
-export interface WordAnswer {
+export interface FourLetterReply {
   /** Empty if there is no answer. */
   readonly text: string
-  /** See `ServerAnswer`. */
+  /** See `FourLetterResult`. */
   readonly isDropped?: boolean
   readonly tlsError?: TlsError
 }
@@ -113,31 +113,31 @@ export class Connector extends ConnectSettings implements Caller {
   }
 
   /** Sends a four-letter word. It holds no secret, so a port of unknown kind is tried with and without TLS. */
-  async askWord(address: HostPort, word: string): Promise<WordAnswer> {
+  async askWord(address: HostPort, word: string): Promise<FourLetterReply> {
     if (!this.hasTls) return askServer({ ...address, isSecure: false }, word)
     const name = addressText(address)
     const known = address.isSecure ?? this.protocols.get(name)
     // The wrong protocol leaves a warning in the server's log, so the likelier one comes first.
     const isTlsFirst = this.pem.cert !== null || this.target['client-configuration'] !== undefined
-    let answer: WordAnswer = { text: '' }
+    let reply: FourLetterReply = { text: '' }
     for (const isSecure of known === undefined ? [isTlsFirst, !isTlsFirst] : [known]) {
       // A TLS port waits for a fifth byte before it closes the connection.
       const next = isSecure
         ? await askOverTls(address, word, await this.usableTls())
         : await askServer({ ...address, isSecure }, known === undefined ? `${word}\n` : word)
-      answer = {
-        ...answer,
+      reply = {
+        ...reply,
         ...(next instanceof TlsError ? { tlsError: next } : typeof next === 'string' ? { text: next } : next),
       }
-      if (answer.text === '') continue
+      if (reply.text === '') continue
       this.protocols.set(name, isSecure)
-      if (answer.tlsError?.kind === 'refused') this.warn(`${name} is asked in plain text, because ${answer.tlsError.message}`)
+      if (reply.tlsError?.kind === 'refused') this.warn(`${name} is asked in plain text, because ${reply.tlsError.message}`)
       break
     }
     // A port that closes a plain connection is alive. After a failover, its TLS handshakes wait behind those of returning clients.
-    if (answer.isDropped !== true || answer.tlsError?.kind !== 'unreachable') return answer
+    if (reply.isDropped !== true || reply.tlsError?.kind !== 'unreachable') return reply
     const late = await askOverTls(address, word, await this.usableTls(), BUSY_TLS_TIMEOUT_MS)
-    if (late instanceof TlsError) return { ...answer, tlsError: late }
+    if (late instanceof TlsError) return { ...reply, tlsError: late }
     this.protocols.set(name, true)
     return { text: late }
   }

@@ -79,8 +79,8 @@ export async function whyPlainFails(servers: string): Promise<string | null> {
     // A TLS port waits for a fifth byte before it closes the connection.
     const { isConnected, isDropped, text } = await askServer({ ...address, isSecure: false }, 'srvr\n')
     if (!isConnected && !isDropped) return []
-    const answer = /\w/.test(text) ? null : await (await import('./tls-connection.ts')).askOverTls(address, 'srvr', {})
-    return typeof answer === 'string' || answer?.kind === 'refused' ? [addressText(address)] : [null]
+    const reply = /\w/.test(text) ? null : await (await import('./tls-connection.ts')).askOverTls(address, 'srvr', {})
+    return typeof reply === 'string' || reply?.kind === 'refused' ? [addressText(address)] : [null]
   })
   const names = (await Promise.all(probes)).flat()
   if (names.length === 0 || names.includes(null)) return null
@@ -104,10 +104,10 @@ export async function settleTls(settings: ConnectSettings, target: SessionTarget
   type Failure = { readonly name: string; readonly problem: string | null } | null
   /** Rejects unless TLS works: with null for a server that is down, and without a problem for a port that may be used plainly. */
   const probe = async (address: HostPort): Promise<void> => {
-    const answer = await askOverTls(address, 'srvr', tls)
-    if (typeof answer === 'string') return
+    const reply = await askOverTls(address, 'srvr', tls)
+    if (typeof reply === 'string') return
     const fail = (problem: string | null): Promise<void> => Promise.reject<void>({ name: addressText(address), problem })
-    if (answer.kind !== 'no TLS') return answer.kind === 'refused' ? fail(answer.message) : Promise.reject<void>(null)
+    if (reply.kind !== 'no TLS') return reply.kind === 'refused' ? fail(reply.message) : Promise.reject<void>(null)
     const { text } = await askServer({ ...address, isSecure: false }, 'srvr')
     // A proxy in front of a restarting server is silent, too, and the client waits for that.
     if (!['report', 'not serving'].includes(parseSrvrAnswer(text).kind))

@@ -203,21 +203,21 @@ class Comparison {
 /** Runs the interactive mode until the last level has been printed or the input ends. */
 async function converse(comparison: Comparison, output: LineOutput, input: Readable): Promise<void> {
   const lines = createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY })
-  const answers = lines[Symbol.asyncIterator]()
+  const replies = lines[Symbol.asyncIterator]()
   const depthMax = comparison.levelCount - 1
   let depth = 0
   while (depth <= depthMax) {
     output.write(`Current depth is ${depth}\n${PROMPT}`)
     output.flush()
-    const { value: answer, done } = await answers.next()
+    const { value: reply, done } = await replies.next()
     if (done === true) break
     comparison.tellThresholds()
-    const wanted = parseInteger(answer)
-    if (answer === '') comparison.compareLevel(depth++)
-    else if (answer.startsWith('/')) comparison.compareBelow(answer)
+    const wanted = parseInteger(reply)
+    if (reply === '') comparison.compareLevel(depth++)
+    else if (reply.startsWith('/')) comparison.compareBelow(reply)
     else if (wanted === null) {
       output.write(
-        `Input ${answer} is not valid. Depth must be in range [0, ${depthMax}]. Path must be an absolute path which starts with '/'.\n`,
+        `Input ${reply} is not valid. Depth must be in range [0, ${depthMax}]. Path must be an absolute path which starts with '/'.\n`,
       )
     } else if (wanted < 0 || wanted > depthMax) {
       output.write(`Depth must be in range [0, ${depthMax}]\n`)

@@ -1,7 +1,7 @@
 // Queries several running servers, one after another until the combined answer is complete. Then asks all of them for the journal
 // entries of the sessions involved.
 
-import { type Answer, combineAnswers, isWhole } from '@tskeeper/history/combined-answer'
+import { type Answer, combineAnswers, isWhole } from '@tskeeper/history/combine-results'
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
 import { withJournal } from '@tskeeper/history/node-story'
 import type { PastNode } from '@tskeeper/history/past-tree'
@@ -37,23 +37,23 @@ export async function askMembers(
     }
   }
   const askInTurn = async (asked: Question): Promise<Answer> => {
-    const answers: Answer[] = []
+    const responses: Answer[] = []
     for (const admin of admins.filter((each) => !absent.has(each))) {
       const items = await askOne(admin, asked)
       if (items === null) continue
-      answers.push(items)
-      if (isWhole(asked, combineAnswers(asked, answers))) break
+      responses.push(items)
+      if (isWhole(asked, combineAnswers(asked, responses))) break
     }
-    if (answers.length === 0) throw new CommandError([...absent.values()].map(({ message }) => message).join('\n'))
-    return combineAnswers(asked, answers)
+    if (responses.length === 0) throw new CommandError([...absent.values()].map(({ message }) => message).join('\n'))
+    return combineAnswers(asked, responses)
   }
-  let answer = await askInTurn(question)
-  if (question.ask === 'difference' && !hasMoments(answer)) answer = (await compareTrees(question, askInTurn)) ?? answer
+  let response = await askInTurn(question)
+  if (question.ask === 'difference' && !hasMoments(response)) response = (await compareTrees(question, askInTurn)) ?? response
   const entries: ServerEntry[] = []
-  const sessions = answer.flatMap(
+  const sessions = response.flatMap(
     (each) => (each.item === 'story' ? each.story.session : each.item === 'session' && each.session) || [],
   )
-  if (sessions.length > 0 || answer.some(({ item }) => item === 'story')) {
+  if (sessions.length > 0 || response.some(({ item }) => item === 'story')) {
     const path = ('path' in question && question.path) || '/'
     const journal = { ask: 'journal', sessions: sessions.map(({ id }) => hexText(id)), path } as const
     const replies = await Promise.all(admins.filter((admin) => !absent.has(admin)).map((admin) => askOne(admin, journal)))
@@ -62,7 +62,7 @@ export async function askMembers(
   }
   for (const { message } of absent.values()) warn(message)
   // Replace the client details in the answer with those from `entries`, which combines the journals of all reachable members.
-  return answer.map((each) => {
+  return response.map((each) => {
     if (each.item === 'story') return { ...each, story: withJournal({ ...each.story, clients: [], troubles: [] }, entries) }
     if (each.item !== 'session') return each
     const clients = clientsOf(hexText(each.session.id), entries)
@@ -70,8 +70,8 @@ export async function askMembers(
   })
 }
 
-function hasMoments(answer: Answer): boolean {
-  return answer.every((each) => each.item !== 'failure' && (each.item !== 'moment' || each.moment.missing === null))
+function hasMoments(response: Answer): boolean {
+  return response.every((each) => each.item !== 'failure' && (each.item !== 'moment' || each.moment.missing === null))
 }
 
 /**
@@ -87,9 +87,9 @@ async function compareTrees(
   const nodes = { from: new Map<string, PastNode>(), to: new Map<string, PastNode>() }
   const denied = new Set<string>()
   for (const name of ['from', 'to'] as const) {
-    const answer = await askInTurn({ ask: 'tree', path: top, isDeep: true, at: name === 'from' ? from : to })
-    if (!hasMoments(answer)) return null
-    for (const each of answer) {
+    const response = await askInTurn({ ask: 'tree', path: top, isDeep: true, at: name === 'from' ? from : to })
+    if (!hasMoments(response)) return null
+    for (const each of response) {
       if (each.item === 'node') nodes[name].set(each.path, each.node)
       else if (each.item === 'denied') denied.add(each.path)
       else if (each.item === 'tree') trees.push(each)

@@ -1,11 +1,11 @@
 // Sends a history query to the admin port of a running server.
 
 import type { ClientRequest, IncomingMessage } from 'node:http'
-import { parseAnswerLine } from '@tskeeper/history/answer-text'
 import type { AnswerItem, Question } from '@tskeeper/history/question'
+import { parseAnswerLine } from '@tskeeper/history/result-json'
 import { textLines } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
-import { adminAddress, type Caller, noAnswer, openRequest, readAnswer } from '../connect/admin-client.ts'
+import { adminAddress, type Caller, noResponseError, openRequest, readAdminResponse } from '../connect/admin-client.ts'
 
 const PREFIX = '/history'
 /**
@@ -33,11 +33,11 @@ export async function* askServer(admin: string, question: Question, caller: Call
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       request.on('response', resolve)
-      request.on('error', (error) => reject(noAnswer(url, error)))
+      request.on('error', (error) => reject(noResponseError(url, error)))
     })
     if (response.statusCode !== 200) {
       // Apache's servers and older releases answer this route with an error page instead of JSON.
-      const { status, fields } = await readAnswer(url, response)
+      const { status, fields } = await readAdminResponse(url, response)
       const guess = `status ${status}. Is it the admin port of a tskeeper server that supports history queries?`
       throw new CommandError(`${url.host} does not answer: ${typeof fields['error'] === 'string' ? fields['error'] : guess}`)
     }

@@ -1,11 +1,11 @@
 // Runs a history query against a data directory or a running server. Both give answers in the same format.
 
-import { answer } from '@tskeeper/history/answer'
-import type { Answer } from '@tskeeper/history/combined-answer'
+import type { Answer } from '@tskeeper/history/combine-results'
 import type { Moment, ResolvedMoment } from '@tskeeper/history/moment'
 import { isIncomplete } from '@tskeeper/history/node-story'
 import { type PastNode, PastTree } from '@tskeeper/history/past-tree'
 import type { AnswerItem, Question } from '@tskeeper/history/question'
+import { answer } from '@tskeeper/history/run-query'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'

@@ -10,7 +10,7 @@ import { parseOptions } from '../command/option-parser.ts'
 import { type AccessValues, pathOnServer } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
-import { type Answer, CommandCall, contextAlone, LOGIN_ADVICE, optionLines, type ReadCommand } from '../shell/command.ts'
+import { CommandCall, type CommandResult, contextAlone, LOGIN_ADVICE, optionLines, type ReadCommand } from '../shell/command.ts'
 import { getAclCommand } from '../shell/commands/access.ts'
 import { getCommand, lsCommand, statCommand } from '../shell/commands/read.ts'
 import { exportCommand } from '../shell/commands/transfer.ts'
@@ -109,7 +109,12 @@ function isDeep(call: CommandCall): boolean {
 
 const DEEP_COMMANDS: ReadonlySet<string> = new Set(['tree', 'find', 'du', 'export'])
 
-function print({ out, err, json, exitCode }: Answer, isJson: boolean, output: LineOutput, environment: Environment): number {
+function print(
+  { out, err, json, exitCode }: CommandResult,
+  isJson: boolean,
+  output: LineOutput,
+  environment: Environment,
+): number {
   if (isJson) {
     if (json !== null) output.write(`${JSON.stringify(json)}\n`)
     return exitCode ?? 0

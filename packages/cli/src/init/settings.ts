@@ -77,13 +77,13 @@ export async function askSettings(members: readonly MemberFacts[], connector: Co
     const lines = parseProperties(Buffer.from(text))
     return [{ lines, settings: mergeSettings(lines, properties), isComplete: flags['error'] === null }]
   })
-  const answers = (await Promise.all(requests)).flat()
+  const replies = (await Promise.all(requests)).flat()
   // An incomplete answer would hide that all members have a flag.
-  const hasFlags = answers.some(({ isComplete }) => isComplete)
+  const hasFlags = replies.some(({ isComplete }) => isComplete)
   return {
-    running: answers.filter(({ isComplete }) => isComplete || !hasFlags).map(({ settings }) => settings),
+    running: replies.filter(({ isComplete }) => isComplete || !hasFlags).map(({ settings }) => settings),
     hasFlags,
-    fileKeys: answers.flatMap(({ lines }) => [...mergeSettings(lines, []).keys()]),
+    fileKeys: replies.flatMap(({ lines }) => [...mergeSettings(lines, []).keys()]),
   }
 }
 

@@ -86,10 +86,10 @@ export async function lookAt(
     URL.parse(`${known.protocol}//${addressText({ host: member.addresses[0]?.host ?? '', port: adminPort })}${known.pathname}`)
   const listed = view.members.find((each) => each.id === id)?.place
   const client = place.client ?? listed?.client ?? null
-  const answer = await askMember({ ...place, client, admin }, connector, false)
-  if (answer.hasOtherId)
+  const reply = await askMember({ ...place, client, admin }, connector, false)
+  if (reply.hasOtherId)
     throw new CommandError(`The server at the address of server ${id} has another id. Check the address and its myid`)
-  const facts = { ...answer, name: `server ${id}`, id, address: '', isNamed: false, closedPorts: [] }
+  const facts = { ...reply, name: `server ${id}`, id, address: '', isNamed: false, closedPorts: [] }
   const members = [...view.members.filter((each) => each.id !== id), facts]
   return standingOf({ members, membership: next }).members.at(-1)
 }

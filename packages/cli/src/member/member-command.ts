@@ -341,8 +341,8 @@ class Job {
 
   /** The operator may have started the server with another file than the one in its folder. Returns false if that is unknown. */
   private async compareSettings(newcomer: View['members']): Promise<boolean> {
-    const answer = await askSettings(newcomer, this.connector)
-    const [own] = answer.running
+    const reply = await askSettings(newcomer, this.connector)
+    const [own] = reply.running
     if (own === undefined) return false
     const others = this.view.members.filter(({ id }) => id !== this.id)
     const { running, hasFlags } = await askSettings(others, this.connector)
@@ -351,7 +351,7 @@ class Job {
       throw new CommandError(
         `Stop server ${this.id} now: it differs from the members in ${missing.join(', ')}. Start it from its new folder`,
       )
-    return hasFlags && answer.hasFlags
+    return hasFlags && reply.hasFlags
   }
 
   private requireLeader(): void {

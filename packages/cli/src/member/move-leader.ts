@@ -3,7 +3,7 @@
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { type AdminAnswer, askAdmin } from '../connect/admin-client.ts'
+import { type AdminResponse, askAdmin } from '../connect/admin-client.ts'
 import { RIGHTS_ADVICE, SERVER_OPTIONS, targetOf } from '../connect/options.ts'
 import { type AdminTarget, adminTarget, checkDefaultServer } from '../survey/find-ensemble.ts'
 
@@ -33,12 +33,12 @@ export async function runMoveLeader(args: readonly string[], environment: Enviro
   const server = await chooseServer(target, environment)
   if (target.isDefault) await checkDefaultServer(server, target.connector, 'move-leader')
   const command = id === null ? 'move_leader' : `move_leader?id=${id}`
-  const answer = await askAdmin(server, command, target.connector, [], AbortSignal.timeout(MOVE_MS)).catch((error: unknown) => {
+  const reply = await askAdmin(server, command, target.connector, [], AbortSignal.timeout(MOVE_MS)).catch((error: unknown) => {
     if (!(error instanceof CommandError)) throw error
     throw new CommandError(`${error.message}. The leader may have moved: check it with tskeeper status`)
   })
-  const { previous_leader_id: previousId, leader_id: leaderId } = answer.fields
-  if (typeof previousId !== 'number' || typeof leaderId !== 'number') throw new CommandError(failureText(server, answer))
+  const { previous_leader_id: previousId, leader_id: leaderId } = reply.fields
+  if (typeof previousId !== 'number' || typeof leaderId !== 'number') throw new CommandError(failureText(server, reply))
   if (given.values.json) environment.out(`${JSON.stringify({ previousLeaderId: previousId, leaderId })}\n`)
   else
     environment.out(
@@ -55,14 +55,14 @@ export async function runMoveLeader(args: readonly string[], environment: Enviro
  */
 async function chooseServer({ servers, connector }: AdminTarget, environment: Environment): Promise<URL> {
   const failures: string[] = []
-  const found: (AdminAnswer & { readonly server: URL })[] = []
+  const found: (AdminResponse & { readonly server: URL })[] = []
   for (const server of servers) {
     try {
-      const answer = await askAdmin(server, 'leader', connector.anonymous, null, AbortSignal.timeout(PROBE_MS))
+      const reply = await askAdmin(server, 'leader', connector.anonymous, null, AbortSignal.timeout(PROBE_MS))
       // Other programs often have the default port, and must not get the login.
-      if (answer.fields['command'] !== 'leader') connector.trust(server, false)
-      found.push({ ...answer, server })
-      if (answer.fields['is_leader'] === true) break
+      if (reply.fields['command'] !== 'leader') connector.trust(server, false)
+      found.push({ ...reply, server })
+      if (reply.fields['is_leader'] === true) break
     } catch (error) {
       if (!(error instanceof CommandError)) throw error
       failures.push(error.message)
@@ -74,7 +74,7 @@ async function chooseServer({ servers, connector }: AdminTarget, environment: En
   return chosen.server
 }
 
-function failureText({ host }: URL, { status, error }: AdminAnswer): string {
+function failureText({ host }: URL, { status, error }: AdminResponse): string {
   if (status === 401 || status === 403) return `${host} refuses: ${error}. Moving the leader ${RIGHTS_ADVICE}`
   // Servers without the command either reject the method, or report the unknown name with the status 200 or 404.
   if (status === 200 || status === 404 || status === 405)

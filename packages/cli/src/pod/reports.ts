@@ -36,9 +36,9 @@ async function readReport(pod: PodSettings, id: number): Promise<Report | null> 
   const origin = `http://${id === pod.id ? '127.0.0.1' : hostOf(pod, id)}:${pod.adminPort}`
   const ask = (path: string, name: string) => askAdmin(new URL(path, origin), name, PLAIN, null, AbortSignal.timeout(TIMEOUT_MS))
   try {
-    const answer = await ask('/health', 'member')
+    const reply = await ask('/health', 'member')
     // Release 0.2.0 reports the same fields, except for the intent, in its diagnosis.
-    return parseReport(pod, id, (answer.status === 404 ? await ask(COMMANDS_PREFIX, 'diagnosis') : answer).fields)
+    return parseReport(pod, id, (reply.status === 404 ? await ask(COMMANDS_PREFIX, 'diagnosis') : reply).fields)
   } catch (error) {
     // The pod is not running yet, or has no address.
     if (error instanceof CommandError) return null

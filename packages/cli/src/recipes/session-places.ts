@@ -41,11 +41,11 @@ export async function findSessionPlaces(settings: ConnectSettings, ownSession: b
     // The members announce their admin ports. A guess could reach any service, and its timeout would delay the answer.
     const named = (await clientAddresses(settings.servers, 'A server')).map((client) => ({ id: null, client, admin: null }))
     const { members } = await askEnsemble({ places: named, membership: null, known: [], areAdminsNamed: true }, connector)
-    const answers = await Promise.all(members.map((member) => connectionsOf(member, connector)))
-    const gaps = answers.filter((answer) => typeof answer === 'string')
+    const replies = await Promise.all(members.map((member) => connectionsOf(member, connector)))
+    const gaps = replies.filter((reply) => typeof reply === 'string')
     const all = members.flatMap((member, index) => {
-      const answer = answers[index] ?? []
-      return typeof answer === 'string' ? [] : answer.map((connection) => ({ member, ...connection }))
+      const reply = replies[index] ?? []
+      return typeof reply === 'string' ? [] : reply.map((connection) => ({ member, ...connection }))
     })
     // A client that has moved may still be listed at its former member, so the newer connection wins.
     all.sort((left, right) => (left.established ?? 0) - (right.established ?? 0))

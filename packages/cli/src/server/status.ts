@@ -4,7 +4,7 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import { configuredDirectory, readKeys } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { type LaunchSettings } from '../command/launch-settings.ts'
-import { askServer, type ClientAddress, type ServerAnswer } from '../connect/ask-server.ts'
+import { askServer, type ClientAddress, type FourLetterResult } from '../connect/ask-server.ts'
 import { findClientPort } from './client-port-search.ts'
 
 /** The reply of a server that is starting, stopping or looking for a leader. Its next line gives the reason. */
@@ -20,10 +20,10 @@ export async function status(settings: LaunchSettings, environment: Environment)
   for (const line of search.lines) environment.out(`${line}\n`)
   const { address } = search
   if (address === null) return 1
-  const answer = await askMode(address, settings, environment)
-  const mode = answer.text.split('\n').find((line) => line.startsWith('Mode: '))
+  const reply = await askMode(address, settings, environment)
+  const mode = reply.text.split('\n').find((line) => line.startsWith('Mode: '))
   if (mode === undefined) {
-    const reason = answer.isDropped === true ? limitHint(address, settings, environment) : explain(answer, address)
+    const reason = reply.isDropped === true ? limitHint(address, settings, environment) : explain(reply, address)
     environment.out(`Error contacting service. ${reason}\n`)
     return 1
   }
@@ -31,20 +31,20 @@ export async function status(settings: LaunchSettings, environment: Environment)
   return 0
 }
 
-async function askMode(address: ClientAddress, settings: LaunchSettings, environment: Environment): Promise<ServerAnswer> {
+async function askMode(address: ClientAddress, settings: LaunchSettings, environment: Environment): Promise<FourLetterResult> {
   if (!address.isSecure) return askServer(address, 'srvr')
   const { tlsIdentities } = await import('./tls-identities.ts')
-  let answer: ServerAnswer = { isConnected: false, text: '' }
+  let reply: FourLetterResult = { isConnected: false, text: '' }
   for await (const identity of tlsIdentities(settings, environment)) {
     const next = await askServer(address, 'srvr', identity)
-    answer = { ...next, isConnected: answer.isConnected || next.isConnected }
-    if (answer.text !== '') break
+    reply = { ...next, isConnected: reply.isConnected || next.isConnected }
+    if (reply.text !== '') break
   }
-  return answer
+  return reply
 }
 
 /** The reason that follows "Error contacting service.", a sentence that scripts match. */
-function explain({ isConnected, text }: ServerAnswer, { port, isSecure }: ClientAddress): string {
+function explain({ isConnected, text }: FourLetterResult, { port, isSecure }: ClientAddress): string {
   if (text.startsWith(NOT_SERVING)) {
     const reason = text.slice(NOT_SERVING.length).trim()
     return `The server runs, but serves no clients at the moment. ${reason === '' ? 'It is starting or stopping.' : reason}`

@@ -1,7 +1,7 @@
 // The shell's built-in commands, which control the session and the shell instead of nodes.
 
 import { ShellError } from '../command/shell-error.ts'
-import { type Answer, type CommandCall, optionLines, type ShellCommand } from './command.ts'
+import { type CommandCall, type CommandResult, optionLines, type ShellCommand } from './command.ts'
 import { serverCommands } from './command-table.ts'
 import type { History } from './history.ts'
 
@@ -23,7 +23,7 @@ export interface Builtin extends Omit<ShellCommand, 'run' | 'options'> {
   readonly needsSession: boolean
   /** Whether the command also prints `Not connected` if there is no live session. */
   readonly tellsSession?: boolean
-  readonly run: (call: CommandCall, shell: ShellControl) => Promise<Answer>
+  readonly run: (call: CommandCall, shell: ShellControl) => Promise<CommandResult>
 }
 
 const quit: Builtin = {
@@ -140,7 +140,7 @@ export function commandNames(): string[] {
   return [...serverCommands, ...builtins].map((command) => command.name).sort()
 }
 
-async function help(call: CommandCall): Promise<Answer> {
+async function help(call: CommandCall): Promise<CommandResult> {
   const [name] = call.words
   if (name === undefined) return { out: [...usageText(), '', extrasText()], json: { commands: commandNames() } }
   const command = [...serverCommands, ...builtins].find((candidate) => candidate.name === name)
@@ -151,22 +151,22 @@ async function help(call: CommandCall): Promise<Answer> {
   return { out: lines, json: { name, synopsis: command.synopsis, purpose: command.purpose } }
 }
 
-async function printWatches(call: CommandCall, shell: ShellControl): Promise<Answer> {
+async function printWatches(call: CommandCall, shell: ShellControl): Promise<CommandResult> {
   const [wanted] = call.words
-  const json = (): Answer['json'] => ({ printwatches: shell.printsWatches })
+  const json = (): CommandResult['json'] => ({ printwatches: shell.printsWatches })
   if (wanted === undefined) return { out: [`printwatches is ${shell.printsWatches ? 'on' : 'off'}`], json: json() }
   shell.printsWatches = wanted === 'on'
   return { json: json() }
 }
 
-async function redo(call: CommandCall, shell: ShellControl): Promise<Answer> {
+async function redo(call: CommandCall, shell: ShellControl): Promise<CommandResult> {
   const [text] = call.words
   if (text === undefined) return { json: null }
   const line = shell.history.redo(call.intOf(text), (entered) => entered.trim().split(/\s+/)[0] === 'redo')
   return { json: null, exitCode: await shell.runLine(line) }
 }
 
-async function version(): Promise<Answer> {
+async function version(): Promise<CommandResult> {
   // Imported on demand, so that the shell starts without loading the server's code.
   const { BUILT_ON, COMPATIBLE_RELEASE, SERVER_VERSION } = await import('../command/version.ts')
   const name = `${COMPATIBLE_RELEASE}-tskeeper.${SERVER_VERSION}`

@@ -1,4 +1,4 @@
-// The interface of a shell command: its options, and a function that returns an `Answer`. The shell prints the answer as text or
+// The interface of a shell command: its options, and a function that returns an `CommandResult`. The shell prints the answer as text or
 // as JSON.
 
 import type { AuthCredentials, OperationOptions, WatchFn, ZooKeeper } from '@tskeeper/client'
@@ -11,7 +11,7 @@ import type { JsonValue } from '../text/json-values.ts'
 import type { Paint } from './terminal.ts'
 
 /** The result of a command. */
-export interface Answer {
+export interface CommandResult {
   /** Lines for stdout. */
   readonly out?: readonly string[]
   /** Lines for stderr. Apache's shell also prints some success messages there. */
@@ -55,7 +55,7 @@ export interface CommandContext extends NodeContext {
 }
 
 /** Runs a command. */
-export type RunCommand = (call: CommandCall, context: CommandContext) => Promise<Answer>
+export type RunCommand = (call: CommandCall, context: CommandContext) => Promise<CommandResult>
 
 /** A row of the table of commands. */
 export interface ShellCommand {
@@ -83,12 +83,12 @@ export interface ShellCommand {
 
 /** A command that also works on a past tree. */
 export interface ReadCommand extends ShellCommand {
-  readonly run: (call: CommandCall, context: ReadContext) => Promise<Answer>
+  readonly run: (call: CommandCall, context: ReadContext) => Promise<CommandResult>
 }
 
 /** A command that also works without the shell. */
 export interface NodeCommand extends ShellCommand {
-  readonly run: (call: CommandCall, context: NodeContext) => Promise<Answer>
+  readonly run: (call: CommandCall, context: NodeContext) => Promise<CommandResult>
 }
 
 export const LOGIN_ADVICE = "To log in, set TSKEEPER_AUTH='digest user:password'"

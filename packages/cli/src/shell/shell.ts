@@ -8,7 +8,7 @@ import { ShellError } from '../command/shell-error.ts'
 import { describeFailure } from '../text/error-text.ts'
 import type { JsonValue } from '../text/json-values.ts'
 import { type Builtin, builtins, extrasText, type ShellControl, usageText } from './builtins.ts'
-import { type Answer, CommandCall, type CommandContext, type ShellCommand } from './command.ts'
+import { CommandCall, type CommandContext, type CommandResult, type ShellCommand } from './command.ts'
 import { olderSpellings, serverCommands } from './command-table.ts'
 import { History } from './history.ts'
 import { eventText, type ShellSession, type ShownEvent } from './shell-session.ts'
@@ -163,10 +163,10 @@ export class Shell implements ShellControl {
     this.isUnderstood = true
     // `quit` returns the exit code of the previous command.
     const before = this.lastExitCode
-    const answer = await builtin.run(call, this)
-    this.printAnswer(answer, isJson)
+    const result = await builtin.run(call, this)
+    this.printAnswer(result, isJson)
     if (builtin.tellsSession === true && !session.isAlive && !isJson) this.options.output.out('Not connected\n')
-    return this.hasEnded ? before : (answer.exitCode ?? 0)
+    return this.hasEnded ? before : (result.exitCode ?? 0)
   }
 
   private refuse(name: string, isJson: boolean): number {
@@ -199,14 +199,14 @@ export class Shell implements ShellControl {
       const context = this.context(running.signal, isJson, cleanups)
       // The arguments were checked above, so that usage errors do not wait for a connection.
       await this.options.session.ready(path ?? '/', running.signal)
-      const answer = await command.run(call, context)
-      this.printAnswer(answer, isJson)
+      const result = await command.run(call, context)
+      this.printAnswer(result, isJson)
       // The next line may delete what this one was to save.
       if (!this.options.isAlone && printsData(command, call) && this.options.environment.outFailure?.()) {
         this.options.output.error(`The result of ${command.name} is lost, so no further line is run\n`)
         this.hasEnded = true
       }
-      return answer.exitCode ?? 0
+      return result.exitCode ?? 0
     } catch (error) {
       throw describeFailure(error, path)
     } finally {
@@ -237,14 +237,14 @@ export class Shell implements ShellControl {
     }
   }
 
-  private printAnswer(answer: Answer, isJson: boolean): void {
+  private printAnswer(result: CommandResult, isJson: boolean): void {
     const { output } = this.options
     if (isJson) {
-      if (answer.json !== null) output.out(`${JSON.stringify(answer.json)}\n`)
+      if (result.json !== null) output.out(`${JSON.stringify(result.json)}\n`)
       return
     }
-    if (answer.err !== undefined && answer.err.length > 0) output.error(`${answer.err.join('\n')}\n`)
-    if (answer.out !== undefined && answer.out.length > 0) output.out(`${answer.out.join('\n')}\n`)
+    if (result.err !== undefined && result.err.length > 0) output.error(`${result.err.join('\n')}\n`)
+    if (result.out !== undefined && result.out.length > 0) output.out(`${result.out.join('\n')}\n`)
   }
 
   private printFailure(failure: ShellError, isJson: boolean): void {

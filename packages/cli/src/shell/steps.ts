@@ -1,6 +1,6 @@
 import { isZooKeeperError } from '@tskeeper/client'
 import { ShellError } from '../command/shell-error.ts'
-import { describeFailure, LOST_ANSWER } from '../text/error-text.ts'
+import { describeFailure, LOST_REPLY_TEXT } from '../text/error-text.ts'
 
 /** Records the changes of a command so far, such as "deleted 3 of 9 nodes". Each call replaces the previous text. */
 export type NoteChanges = (changes: string) => void
@@ -14,10 +14,10 @@ export async function inSteps<T>(path: string, run: (note: NoteChanges) => Promi
     })
   } catch (error) {
     const failure = describeFailure(error, path)
-    if (isZooKeeperError(failure.cause) && failure.cause.mayHaveBeenApplied) lines.push(LOST_ANSWER)
+    if (isZooKeeperError(failure.cause) && failure.cause.mayHaveBeenApplied) lines.push(LOST_REPLY_TEXT)
     if (lines.length === 0) throw failure
     const { code, paths, exitCode, cause } = failure
-    const hint = failure.hint === LOST_ANSWER ? null : failure.hint
+    const hint = failure.hint === LOST_REPLY_TEXT ? null : failure.hint
     const details = { code, path: failure.path, exitCode, hint, cause, ...(paths === null ? {} : { paths }) }
     throw new ShellError([failure.message, ...lines].join('\n'), details)
   }

@@ -69,17 +69,17 @@ class EnsembleMeter {
   }
 
   async measure(stopped?: AbortSignal): Promise<Top> {
-    const answers = await Promise.all(
+    const replies = await Promise.all(
       this.members.map(async (member) => ({ id: member.id, address: member.address, ...(await this.ask(member, stopped)) })),
     )
-    const reports = answers.flatMap((answer) => ('report' in answer ? [answer.report] : []))
-    const absent = answers.flatMap(({ id, address, ...answer }): AbsentMember[] =>
-      'problem' in answer ? [{ id, address, problem: answer.problem }] : [],
+    const reports = replies.flatMap((reply) => ('report' in reply ? [reply.report] : []))
+    const absent = replies.flatMap(({ id, address, ...reply }): AbsentMember[] =>
+      'problem' in reply ? [{ id, address, problem: reply.problem }] : [],
     )
-    const members = answers.filter((answer) => 'report' in answer).map(({ id, address }) => ({ id, address }))
+    const members = replies.filter((reply) => 'report' in reply).map(({ id, address }) => ({ id, address }))
     if (reports.length > 0) return { members, absent, ...this.viewer.next(reports) }
     const error = new NoReportError(absent.map(({ problem }) => shownText(problem)).join('\n'))
-    error.isLoginRefused = answers.some((answer) => 'status' in answer && REFUSED_LOGIN.includes(answer.status))
+    error.isLoginRefused = replies.some((reply) => 'status' in reply && REFUSED_LOGIN.includes(reply.status))
     throw error
   }
 

@@ -14,7 +14,7 @@ import {
   type Place,
   placeOfMember,
 } from '../connect/member-places.ts'
-import { announcementAt, askMember, type MemberAnswer } from './ask-member.ts'
+import { announcementAt, askMember, type MemberProbeResult } from './ask-member.ts'
 import { type ClosedPort, type EnsembleFacts, isServing, type MemberFacts } from './facts.ts'
 
 export interface Start {
@@ -50,75 +50,75 @@ export async function askEnsemble(start: Start, connector: Connector): Promise<E
 
 async function search(start: Start, connector: Connector): Promise<Ensemble> {
   const isTlsRequired = start.areAdminsNamed && start.places.some(({ admin }) => admin?.protocol === 'https:')
-  const ask = (place: Place): Promise<MemberAnswer> => askMember(place, connector, isTlsRequired)
+  const ask = (place: Place): Promise<MemberProbeResult> => askMember(place, connector, isTlsRequired)
   const identified = await Promise.all(
     start.places.map(async (place) => identify(await withoutOtherServer(await ask(place), place, start), start)),
   )
   const membership = (await prevailing(identified.flatMap((each) => each.membership ?? []))) ?? start.membership
-  if (membership === null) return { members: identified.map(({ answer }) => memberFacts(answer, null, true)), membership }
-  const checked = async (answer: MemberAnswer, place: Place, own: Membership | null): Promise<MemberAnswer> => {
-    const reason = await whyForeign(answer, own, membership)
-    if (reason === null) return answer
-    if (start.acceptsAnyList && own !== null) return { ...answer, isAdminVerified: false }
-    const { diagnosis, isAdminVerified } = answer
+  if (membership === null) return { members: identified.map(({ answer: reply }) => memberFacts(reply, null, true)), membership }
+  const checked = async (reply: MemberProbeResult, place: Place, own: Membership | null): Promise<MemberProbeResult> => {
+    const reason = await whyForeign(reply, own, membership)
+    if (reason === null) return reply
+    if (start.acceptsAnyList && own !== null) return { ...reply, isAdminVerified: false }
+    const { diagnosis, isAdminVerified } = reply
     // A wrong guess of the admin port says nothing about the server at the client port.
-    const isGuess = !isAdminVerified && diagnosis !== null && diagnosis.client_port !== answer.place.client?.port
-    const address = isGuess ? answer.place.admin?.host : addressOf(answer.place)
+    const isGuess = !isAdminVerified && diagnosis !== null && diagnosis.client_port !== reply.place.client?.port
+    const address = isGuess ? reply.place.admin?.host : addressOf(reply.place)
     const adminProblem = `the server at ${address} belongs to another ensemble: ${reason}`
-    const client = isGuess ? answer.client : { kind: 'unasked' as const }
+    const client = isGuess ? reply.client : { kind: 'unasked' as const }
     return { place, client, diagnosis: null, adminProblem, clockAheadMs: null, isAdminVerified: false }
   }
   const first = await Promise.all(
-    identified.map(({ answer, membership: own }, index) => checked(answer, start.places[index] ?? answer.place, own)),
+    identified.map(({ answer: reply, membership: own }, index) => checked(reply, start.places[index] ?? reply.place, own)),
   )
   // A named address may be another name of a member, a tunnel, or a balancer that leads to another member each time. So the members
   // are also asked at their own addresses, unless they were named by those or by their admin ports.
-  const isDirect = ({ place }: MemberAnswer, index: number): boolean => {
+  const isDirect = ({ place }: MemberProbeResult, index: number): boolean => {
     const { id, client } = start.places[index] ?? place
     return id !== null || client === null || [...membership.members.values()].some((member) => isAt(member, client))
   }
   const direct = first.filter(isDirect)
-  const aliases = first.filter((answer) => !direct.includes(answer))
-  const known = [...first.flatMap((answer) => knownPlace(answer, membership)), ...start.known]
+  const aliases = first.filter((reply) => !direct.includes(reply))
+  const known = [...first.flatMap((reply) => knownPlace(reply, membership)), ...start.known]
   const places = membersElsewhere(
     membership,
-    direct.map((answer) => ({ ...answer.place, id: idOf(answer) })),
+    direct.map((reply) => ({ ...reply.place, id: idOf(reply) })),
   ).filter((member) => !isArchive(member) || start.asksArchives || aliases.some((each) => idOf(each) === member.id))
   const found = await Promise.all(
     places.map(async (member) => {
       const place = placeOfMember(member, known, start.areAdminsNamed)
       if (isTlsRequired && place.admin !== null) place.admin.protocol = 'https:'
-      const answer = await ask(place)
-      return checked(answer, place, listOf(answer))
+      const reply = await ask(place)
+      return checked(reply, place, listOf(reply))
     }),
   )
   const isValid = await areAddressesValid(first, found, membership, known, connector)
-  const others = found.map((answer) => {
-    const alias = aliases.find((each) => idOf(each) === idOf(answer))
-    const isNamed = answer.instance !== undefined && aliases.some(({ instance }) => instance === answer.instance)
-    if (alias !== undefined && !isBetter(answer, alias, isValid)) return memberFacts(alias, memberAt(alias, membership), true)
+  const others = found.map((reply) => {
+    const alias = aliases.find((each) => idOf(each) === idOf(reply))
+    const isNamed = reply.instance !== undefined && aliases.some(({ instance }) => instance === reply.instance)
+    if (alias !== undefined && !isBetter(reply, alias, isValid)) return memberFacts(alias, memberAt(alias, membership), true)
     // A named TLS port must not be forgotten, or a session would take the plain port.
     const client = alias?.place.client ?? null
     const tls = client !== null && connector.speaksTls(addressText(client)) && { secure: client }
     return memberFacts(
-      { ...answer, place: { ...answer.place, ...tls }, isAdminVerified: answer.isAdminVerified && isValid },
-      memberAt(answer, membership),
+      { ...reply, place: { ...reply.place, ...tls }, isAdminVerified: reply.isAdminVerified && isValid },
+      memberAt(reply, membership),
       isNamed || alias !== undefined,
     )
   })
   // A second name of a member is left out.
-  const strangers = aliases.filter((answer) => memberAt(answer, membership) === null)
-  const named = [...direct, ...strangers].map((answer) => memberFacts(answer, memberAt(answer, membership), true))
+  const strangers = aliases.filter((reply) => memberAt(reply, membership) === null)
+  const named = [...direct, ...strangers].map((reply) => memberFacts(reply, memberAt(reply, membership), true))
   const members = await Promise.all([...named, ...others].map((facts) => withPorts(facts, membership)))
   return { members: members.toSorted((left, right) => (left.id ?? 0) - (right.id ?? 0)), membership }
 }
 
-function idOf({ diagnosis, place }: MemberAnswer): number | null {
+function idOf({ diagnosis, place }: MemberProbeResult): number | null {
   return diagnosis?.server_id ?? place.id
 }
 
 /** Whether a member's answer at its own address should replace its answer at the address that the user named. */
-function isBetter(own: MemberAnswer, alias: MemberAnswer, areAddressesRight: boolean): boolean {
+function isBetter(own: MemberProbeResult, alias: MemberProbeResult, areAddressesRight: boolean): boolean {
   if (alias.instance !== undefined && !areAddressesRight) return false
   return (
     own.diagnosis !== null || (alias.diagnosis === null && (own.client.kind === 'report' || own.client.kind === 'not serving'))
@@ -129,26 +129,29 @@ function isBetter(own: MemberAnswer, alias: MemberAnswer, areAddressesRight: boo
  * Servers on one machine often have the same admin port in their files, and the first to start gets it. So the server at the
  * configured port must have a client port of the file or, since the file may have been edited, belong to the file's ensemble.
  */
-async function withoutOtherServer(answer: MemberAnswer, place: Place, { membership }: Start): Promise<MemberAnswer> {
-  const { diagnosis, instance } = answer
-  if (!place.isAdminConfigured || diagnosis === null || instance !== undefined || hasPortOf(place, diagnosis)) return answer
-  const list = listOf(answer)
-  if (list !== null && membership !== null && (await isSameEnsemble(list, membership, place.id))) return answer
-  const client = place.client === null ? { kind: 'unasked' as const } : answer.client
+async function withoutOtherServer(reply: MemberProbeResult, place: Place, { membership }: Start): Promise<MemberProbeResult> {
+  const { diagnosis, instance } = reply
+  if (!place.isAdminConfigured || diagnosis === null || instance !== undefined || hasPortOf(place, diagnosis)) return reply
+  const list = listOf(reply)
+  if (list !== null && membership !== null && (await isSameEnsemble(list, membership, place.id))) return reply
+  const client = place.client === null ? { kind: 'unasked' as const } : reply.client
   const adminProblem = `${place.admin?.host} belongs to another server`
   return { place, client, diagnosis: null, adminProblem, clockAheadMs: null, isAdminVerified: false }
 }
 
-async function identify(answer: MemberAnswer, start: Start): Promise<{ answer: MemberAnswer; membership: Membership | null }> {
-  const { diagnosis, client, place } = answer
-  if (diagnosis !== null) return { answer, membership: listOf(answer) }
+async function identify(
+  reply: MemberProbeResult,
+  start: Start,
+): Promise<{ answer: MemberProbeResult; membership: Membership | null }> {
+  const { diagnosis, client, place } = reply
+  if (diagnosis !== null) return { answer: reply, membership: listOf(reply) }
   const isMember = client.kind === 'report' && ['leader', 'follower', 'observer'].includes(client.report.mode)
   const read = isMember && place.client !== null ? await start.readMembership?.(addressText(place.client)) : null
-  if (read == null) return { answer, membership: null }
-  return { answer: { ...answer, place: { ...place, id: place.id ?? read.id } }, membership: read.membership }
+  if (read == null) return { answer: reply, membership: null }
+  return { answer: { ...reply, place: { ...place, id: place.id ?? read.id } }, membership: read.membership }
 }
 
-function listOf({ diagnosis }: MemberAnswer): Membership | null {
+function listOf({ diagnosis }: MemberProbeResult): Membership | null {
   return diagnosis?.membership == null ? null : parseMembershipText(diagnosis.membership, true)
 }
 
@@ -165,9 +168,9 @@ async function prevailing(lists: readonly Membership[]): Promise<Membership | nu
 }
 
 /** Why the server that has answered is not the member that its id or address suggests. `own` is its list of members. */
-async function whyForeign(answer: MemberAnswer, own: Membership | null, membership: Membership): Promise<string | null> {
-  const { client, hasOtherId } = answer
-  const member = memberAt(answer, membership)
+async function whyForeign(reply: MemberProbeResult, own: Membership | null, membership: Membership): Promise<string | null> {
+  const { client, hasOtherId } = reply
+  const member = memberAt(reply, membership)
   if (member === null) return null
   if (hasOtherId === true) return 'it has another id'
   if (client.kind === 'report' && client.report.mode === 'standalone' && membership.members.size > 1) return 'it runs standalone'
@@ -203,28 +206,28 @@ async function isSameEnsemble(one: Membership, other: Membership, id: number | n
  * as localhost may lead to another one. The test: a named member is also found at its address in the membership.
  */
 async function areAddressesValid(
-  named: readonly MemberAnswer[],
-  found: readonly MemberAnswer[],
+  named: readonly MemberProbeResult[],
+  found: readonly MemberProbeResult[],
   membership: Membership,
   known: readonly KnownPlace[],
   connector: Connector,
 ): Promise<boolean> {
-  const results = named.map(async (answer) => {
-    const instance = answer.instance ?? answer.diagnosis?.instance
+  const results = named.map(async (reply) => {
+    const instance = reply.instance ?? reply.diagnosis?.instance
     if (found.length === 0 || found.some((each) => instance !== undefined && each.instance === instance)) return true
-    const member = memberAt(answer, membership)
+    const member = memberAt(reply, membership)
     const place = member === null ? null : placeOfMember(member, known, true)
     const client = place?.client ?? (connector.hasTls ? place?.secure : null) ?? null
-    if (client === null || answer.client.kind === 'silent' || found.some((each) => idOf(each) === member?.id)) return false
-    if (answer.place.client !== null && addressText(client) === addressText(answer.place.client)) return true
+    if (client === null || reply.client.kind === 'silent' || found.some((each) => idOf(each) === member?.id)) return false
+    if (reply.place.client !== null && addressText(client) === addressText(reply.place.client)) return true
     return instance !== undefined && (await announcementAt(client, connector))?.instance === instance
   })
   return (await Promise.all(results)).includes(true)
 }
 
-function knownPlace(answer: MemberAnswer, { members }: Membership): KnownPlace[] {
-  const { place, diagnosis } = answer
-  const id = idOf(answer)
+function knownPlace(reply: MemberProbeResult, { members }: Membership): KnownPlace[] {
+  const { place, diagnosis } = reply
+  const id = idOf(reply)
   const host =
     id === null
       ? undefined
@@ -236,7 +239,7 @@ function knownPlace(answer: MemberAnswer, { members }: Membership): KnownPlace[]
   return [{ id, host, clientPort: diagnosis?.secure_client_port ?? -1, adminPort, isTlsOnly: true, admin: place.admin }]
 }
 
-function memberAt({ place, diagnosis }: MemberAnswer, { members }: Membership): Member | null {
+function memberAt({ place, diagnosis }: MemberProbeResult, { members }: Membership): Member | null {
   const id = diagnosis?.server_id ?? place.id
   if (id !== null) return members.get(id) ?? null
   // The line of an archive has no client port, so it matches every port of its host.
@@ -261,9 +264,9 @@ function addressOf({ client, admin }: Place): string | undefined {
   return client === null ? admin?.host : addressText(client)
 }
 
-function memberFacts(answer: MemberAnswer, member: Member | null, isNamed: boolean): MemberFacts {
-  const { place, diagnosis } = answer
+function memberFacts(reply: MemberProbeResult, member: Member | null, isNamed: boolean): MemberFacts {
+  const { place, diagnosis } = reply
   const id = member?.id ?? diagnosis?.server_id ?? null
   const address = addressOf(place) ?? member?.addresses[0]?.host ?? ''
-  return { ...answer, name: id === null ? `the server at ${address}` : `server ${id}`, id, address, isNamed, closedPorts: [] }
+  return { ...reply, name: id === null ? `the server at ${address}` : `server ${id}`, id, address, isNamed, closedPorts: [] }
 }

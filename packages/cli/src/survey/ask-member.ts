@@ -7,7 +7,7 @@ import { askAdmin, hostPortOf } from '../connect/admin-client.ts'
 import { problemAt } from '../connect/ask-server.ts'
 import type { Connector } from '../connect/connector.ts'
 import { type HostPort, type Place } from '../connect/member-places.ts'
-import { type ClientPortAnswer, type Diagnosis, type MemberFacts, TLS_ADVICE } from './facts.ts'
+import { type ClientPortStatus, type Diagnosis, type MemberFacts, TLS_ADVICE } from './facts.ts'
 
 const ADMIN_TIMEOUT_MS = 5000
 const USUAL_ADMIN_PORT = '8080'
@@ -16,7 +16,7 @@ const WITHOUT_ANNOUNCEMENT = /^(ZooKeeper |tskeeper 0\.[123]\.)/
 const SAYS_NOTHING = `it accepts the connection but sends nothing. Either the server is hung, or this is a TLS port, in which case pass ${TLS_ADVICE}`
 const DROPS = `it closes the connection at once. The server is probably at maxCnxns or maxClientCnxns, or this is a TLS port. Pass ${TLS_ADVICE}`
 
-export type MemberAnswer = Pick<MemberFacts, 'place' | 'client' | 'isAdminVerified'> &
+export type MemberProbeResult = Pick<MemberFacts, 'place' | 'client' | 'isAdminVerified'> &
   Examination & {
     /** The instance that the client port has announced. */
     readonly instance?: string
@@ -32,35 +32,35 @@ interface Announcement {
 }
 
 /** With `isTlsRequired`, an admin port that the user has not named is used only over HTTPS. */
-export async function askMember(place: Place, connector: Connector, isTlsRequired: boolean): Promise<MemberAnswer> {
+export async function askMember(place: Place, connector: Connector, isTlsRequired: boolean): Promise<MemberProbeResult> {
   const { client, secure } = place
   if (client !== null) return askByClientPort(place, client, connector, isTlsRequired)
   if (secure === undefined) return askByAdminPort(place, connector)
   const overTls = connector.hasTls ? await askByClientPort({ ...place, client: secure }, secure, connector, isTlsRequired) : null
   if (overTls !== null && (overTls.diagnosis !== null || overTls.client.kind !== 'silent')) return overTls
-  const answer = await askByAdminPort(place, connector)
-  if (answer.diagnosis !== null || place.isAdminConfigured) return answer
+  const reply = await askByAdminPort(place, connector)
+  if (reply.diagnosis !== null || place.isAdminConfigured) return reply
   // The guess of the admin port may be wrong. So the member is down only if its TLS port is closed, and otherwise unknown.
   const problem = await problemAt(secure.host, secure.port)
-  if (problem !== null) return { ...answer, place: { ...place, client: secure }, client: { kind: 'silent', problem } }
+  if (problem !== null) return { ...reply, place: { ...place, client: secure }, client: { kind: 'silent', problem } }
   if (overTls?.client.kind === 'silent') connector.warn(`${addressText(secure)} cannot be asked: ${overTls.client.problem}`)
-  return { ...answer, adminProblem: null }
+  return { ...reply, adminProblem: null }
 }
 
-async function askByAdminPort(place: Place, connector: Connector): Promise<MemberAnswer> {
+async function askByAdminPort(place: Place, connector: Connector): Promise<MemberProbeResult> {
   const { id, admin } = place
   const examined = await examine(admin, connector, (diagnosis) => id === null || id === diagnosis.server_id)
   const port = examined.diagnosis?.client_port ?? -1
   const client = admin !== null && port > 0 ? { host: hostPortOf(admin).host, port } : null
-  const answer = client === null ? { kind: 'unasked' as const } : await askClientPort(client, connector)
+  const reply = client === null ? { kind: 'unasked' as const } : await askClientPort(client, connector)
   // Without an id, the address can only come from the user.
   const isAdminVerified = id === null || isConfigured(place, examined)
   // If the admin port is forwarded, the number of the client port may lead to another server, which must get no session.
   const instance = examined.diagnosis?.instance
-  const isCheckable = client !== null && instance !== undefined && answer.kind !== 'silent'
+  const isCheckable = client !== null && instance !== undefined && reply.kind !== 'silent'
   if (isCheckable && (await announcementAt(client, connector))?.instance !== instance)
     return { ...examined, place: { ...place, client: null }, client: { kind: 'unasked' }, isAdminVerified }
-  return { ...examined, place: { ...place, client }, client: answer, isAdminVerified }
+  return { ...examined, place: { ...place, client }, client: reply, isAdminVerified }
 }
 
 function isConfigured({ isAdminConfigured }: Place, { diagnosis }: Examination): boolean {
@@ -72,7 +72,7 @@ async function askByClientPort(
   client: HostPort,
   connector: Connector,
   isTlsRequired: boolean,
-): Promise<MemberAnswer> {
+): Promise<MemberProbeResult> {
   const { id, admin: guess } = place
   const seen: Diagnosis[] = []
   const ask = (admin: URL | null, isWanted: (diagnosis: Diagnosis) => boolean): Promise<Examination> =>
@@ -83,14 +83,14 @@ async function askByClientPort(
   const isPlausible = ({ server_id: serverId, client_port: plain, secure_client_port: secure }: Diagnosis): boolean =>
     id === null ? client.port === plain || client.port === secure : id === serverId
   // A `server.N` line may name the TLS port, which answers four-letter words only over TLS.
-  const byGuess = (examined: Examination, answer: ClientPortAnswer): MemberAnswer => {
+  const byGuess = (examined: Examination, reply: ClientPortStatus): MemberProbeResult => {
     const isSecure = client.port === examined.diagnosis?.secure_client_port
-    const isUnasked = isSecure && answer.kind === 'silent'
-    if (isUnasked && connector.hasTls) connector.warn(`${addressText(client)} cannot be asked: ${answer.problem}`)
+    const isUnasked = isSecure && reply.kind === 'silent'
+    if (isUnasked && connector.hasTls) connector.warn(`${addressText(client)} cannot be asked: ${reply.problem}`)
     return {
       ...examined,
       place,
-      client: isUnasked ? { kind: 'unasked' } : answer,
+      client: isUnasked ? { kind: 'unasked' } : reply,
       isAdminVerified: isConfigured(place, examined),
     }
   }
@@ -98,13 +98,12 @@ async function askByClientPort(
   const usual = guess?.port === USUAL_ADMIN_PORT ? await ask(guess, isPlausible) : null
   const isSecure = client.port === usual?.diagnosis?.secure_client_port
   if (isSecure && !connector.hasTls) return byGuess(usual, { kind: 'unasked' })
-  const answer = await askClientPort(isSecure ? { ...client, isSecure } : client, connector)
-  const mayAnnounce =
-    answer.kind === 'report' ? !WITHOUT_ANNOUNCEMENT.test(answer.report.software) : answer.kind === 'not serving'
+  const reply = await askClientPort(isSecure ? { ...client, isSecure } : client, connector)
+  const mayAnnounce = reply.kind === 'report' ? !WITHOUT_ANNOUNCEMENT.test(reply.report.software) : reply.kind === 'not serving'
   const announced = mayAnnounce ? await announcementAt(client, connector) : null
-  if (announced === null) return byGuess(usual ?? (await ask(guess, isPlausible)), answer)
+  if (announced === null) return byGuess(usual ?? (await ask(guess, isPlausible)), reply)
   const { instance } = announced
-  if (announced.admin === null) return { ...byGuess(unexamined('its admin server is not running'), answer), instance }
+  if (announced.admin === null) return { ...byGuess(unexamined('its admin server is not running'), reply), instance }
 
   // Port numbers prove nothing where ports are forwarded, as to containers. Only the instance does.
   const isSame = ({ instance: other, server_id: serverId }: Diagnosis): boolean =>
@@ -120,10 +119,10 @@ async function askByClientPort(
     }
     if (admin.protocol === 'http:' && urls[0]?.protocol === 'https:')
       connector.warn(`${admin.host} is asked over HTTP, in plain text, which --require-tls would forbid. ${problem}`)
-    return { ...examined, place: { ...place, admin }, client: answer, isAdminVerified: true, instance }
+    return { ...examined, place: { ...place, admin }, client: reply, isAdminVerified: true, instance }
   }
   const hasOtherId = seen.some((diagnosis) => diagnosis.instance === instance && !isSame(diagnosis))
-  return { ...byGuess(unexamined(problem ?? 'its admin port has no HTTPS'), answer), instance, hasOtherId }
+  return { ...byGuess(unexamined(problem ?? 'its admin port has no HTTPS'), reply), instance, hasOtherId }
 }
 
 function adminUrls(host: string, admin: AdminPlace, isTlsRequired: boolean): URL[] {
@@ -150,7 +149,7 @@ export async function announcementAt(client: HostPort, connector: Connector): Pr
   }
 }
 
-export async function askClientPort(client: HostPort, connector: Connector): Promise<ClientPortAnswer> {
+export async function askClientPort(client: HostPort, connector: Connector): Promise<ClientPortStatus> {
   const problem = await problemAt(client.host, client.port)
   if (problem !== null) return { kind: 'silent', problem }
   const { text, isDropped, tlsError } = await connector.askWord(client, 'srvr')
@@ -168,14 +167,14 @@ export async function examine(
   const askedMs = Date.now()
   try {
     const { fields, error } = await askAdmin(admin, 'diagnosis', anonymous, null, AbortSignal.timeout(ADMIN_TIMEOUT_MS))
-    const answeredMs = Date.now()
+    const repliedMs = Date.now()
     if (error !== null || typeof fields['limits'] !== 'object')
       return unexamined(
         `${admin.host} answers, but returns no diagnosis (${error ?? 'it runs other software or an older release'})`,
       )
     const diagnosis = fields as unknown as Diagnosis
     if (!isWanted(diagnosis)) return unexamined(`${admin.host} belongs to another server`)
-    return { diagnosis, adminProblem: null, clockAheadMs: aheadMs(diagnosis.time, askedMs, answeredMs) }
+    return { diagnosis, adminProblem: null, clockAheadMs: aheadMs(diagnosis.time, askedMs, repliedMs) }
   } catch (cause) {
     if (cause instanceof CommandError) return unexamined(cause.message)
     throw cause
@@ -215,7 +214,7 @@ function unexamined(adminProblem: string | null): Examination {
  * A lower bound on how far the server's clock is ahead (positive) or behind (negative). The server read `timeMs` at an unknown
  * point between the request and the response.
  */
-function aheadMs(timeMs: number, askedMs: number, answeredMs: number): number {
+function aheadMs(timeMs: number, askedMs: number, repliedMs: number): number {
   if (timeMs < askedMs) return timeMs - askedMs
-  return Math.max(timeMs - answeredMs, 0)
+  return Math.max(timeMs - repliedMs, 0)
 }

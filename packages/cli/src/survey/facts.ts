@@ -29,7 +29,7 @@ export interface MemberFacts {
   readonly isNamed: boolean
   /** The user named the admin port, or it has proved to belong to the server at the client port. */
   readonly isAdminVerified: boolean
-  readonly client: ClientPortAnswer
+  readonly client: ClientPortStatus
   /** Null for Apache's servers and older releases, and if the admin port does not answer. */
   readonly diagnosis: Diagnosis | null
   /** Why there is no diagnosis. */
@@ -41,7 +41,7 @@ export interface MemberFacts {
 }
 
 /** `silent`: the port does not answer. `unasked`: the member has no plain client port, or the port is unknown. */
-export type ClientPortAnswer = SrvrAnswer | { readonly kind: 'silent'; readonly problem: string } | { readonly kind: 'unasked' }
+export type ClientPortStatus = SrvrAnswer | { readonly kind: 'silent'; readonly problem: string } | { readonly kind: 'unasked' }
 
 export interface ClosedPort {
   readonly address: string

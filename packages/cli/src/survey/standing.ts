@@ -52,8 +52,8 @@ export async function measure(ensemble: Ensemble, connector: Connector): Promise
   const first = ensemble.members.map(readingOf)
   const leaders = await Promise.all(first.map(async (each) => (each.role === 'leader' ? readAgain(each, connector) : each)))
   const readings = await Promise.all(leaders.map(async (each) => (each.role === 'leader' ? each : readAgain(each, connector))))
-  const answers = await Promise.all(readings.map(({ facts }) => withDigests(facts, connector)))
-  return standingOf({ ...ensemble, members: answers }, await followerCountOf(answers, connector))
+  const replies = await Promise.all(readings.map(({ facts }) => withDigests(facts, connector)))
+  return standingOf({ ...ensemble, members: replies }, await followerCountOf(replies, connector))
 }
 
 /** Asks the newest leader for its number of followers. Null if it names them instead, or does not tell. */

@@ -29,7 +29,7 @@ const plainTexts: Readonly<Record<string, string>> = {
   RECONFIG_DISABLED: 'KeeperErrorCode = Reconfig is disabled',
 }
 
-export const LOST_ANSWER = 'The answer to a request was lost: its change may have been made'
+export const LOST_REPLY_TEXT = 'The answer to a request was lost: its change may have been made'
 
 /** Converts an error to a `ShellError`. `path` is used if the error has none. */
 export function describeFailure(error: unknown, path: string | null): ShellError {
@@ -43,7 +43,7 @@ export function failureAbout(error: unknown, path: string | null): ShellError {
   if (!isZooKeeperError(error)) throw error
   const text = failureText(error, path)
   // The client's own message already says that the outcome is unknown.
-  const hint = error.mayHaveBeenApplied && text !== error.message ? LOST_ANSWER : null
+  const hint = error.mayHaveBeenApplied && text !== error.message ? LOST_REPLY_TEXT : null
   return new ShellError(text, { code: error.code, path, hint, cause: error })
 }
 

@@ -51,7 +51,7 @@ export class AuthList {
   }
 
   /** Handles the reply to the oldest unanswered credential. Returns false if the server refused it. */
-  answer(wireCode: number): boolean {
+  onReply(wireCode: number): boolean {
     const entry = this.#unanswered.shift()
     if (wireCode !== 0) return false
     if (this.#presentedCount > 0) this.#presentedCount--

@@ -76,7 +76,7 @@ export function keptXids({ random }: ClientRuntime): Xids {
 }
 
 /** A repeatable request that had no reply when its connection closed. */
-export interface Unanswered {
+export interface InterruptedRequest {
   readonly request: AnyRequest
   /** Whether it is a write that a server may have received. */
   readonly isInDoubt: boolean
@@ -107,7 +107,7 @@ export class Connection implements TransportHandler {
   target: TransportTarget | null = null
   /** Whether the server accepted the connection but closed it without answering the handshake. */
   wasTurnedAway = false
-  #hasNoAnswer = true
+  #hasNoReply = true
   /** False if a read-only server has resumed the session: the quorum hears nothing of it, and lets it expire. */
   #extendsSession = true
   /**
@@ -153,7 +153,7 @@ export class Connection implements TransportHandler {
 
   /** Whether no server has answered the handshake yet. */
   get isUnanswered(): boolean {
-    return this.#hasNoAnswer
+    return this.#hasNoReply
   }
 
   /** How many requests have been handed to the transport. */
@@ -200,8 +200,8 @@ export class Connection implements TransportHandler {
    * Returns the repeatable requests that await a reply, and fails the others. The result includes writes whose callers have
    * given up, because their outcomes show how far the server got.
    */
-  takeUnanswered(cause: Error): Unanswered[] {
-    const taken: Unanswered[] = []
+  takeUnanswered(cause: Error): InterruptedRequest[] {
+    const taken: InterruptedRequest[] = []
     // An old server that closes the connection after an unknown operation keeps no outcomes.
     for (let index = 0; this.unknown === null && index < this.#pending.size; index++) {
       const request = this.#pending.at(index)
@@ -374,7 +374,7 @@ export class Connection implements TransportHandler {
 
   #becomeReady(grant: SessionGrant): void {
     this.#phase = 'ready'
-    this.#hasNoAnswer = false
+    this.#hasNoReply = false
     this.#timer?.cancel()
     this.#timer = null
     this.#timeoutMs = grant.timeoutMs

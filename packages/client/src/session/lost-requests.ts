@@ -15,7 +15,7 @@ import { ByteReader, ErrorCode } from '@tskeeper/protocol'
 import type { HostPort } from '../connect-string.ts'
 import type { ZooKeeperError } from '../errors.ts'
 import { askOutcomes, fenceWrite, type Outcomes } from '../operations/session-operations.ts'
-import type { Connection, Unanswered } from './connection.ts'
+import type { Connection, InterruptedRequest } from './connection.ts'
 import type { LastZxid } from './last-zxid.ts'
 import { type AnyRequest, type Operation, ownRequest, RequestStatus } from './request.ts'
 
@@ -30,7 +30,7 @@ export class LostRequests {
   readonly #mayFindOther: (tried: readonly HostPort[]) => boolean
   readonly #onRecovered: (repeated: AnyRequest[]) => void
   /** In the order of the calls. */
-  #lost: Unanswered[] = []
+  #lost: InterruptedRequest[] = []
   /** The writes in doubt that have no outcome yet, by xid and in the order of the calls. */
   readonly #doubts = new Map<number, AnyRequest>()
   /** Each write in doubt that was applied has a higher zxid than this. */
@@ -120,11 +120,11 @@ export class LostRequests {
   /** Asks the question, and ignores the outcomes in the answer. `first` is the call that waits for the answer. */
   #probe(connection: Connection, first: AnyRequest | null): void {
     this.#isQuestionDue = false
-    const answered = (outcomes: Outcomes | null): void => {
+    const onReply = (outcomes: Outcomes | null): void => {
       this.#canFenceCurrent = outcomes !== null
       this.#finish(true)
     }
-    this.#send(connection, askOutcomes, this.#lastZxid.value, answered, first)
+    this.#send(connection, askOutcomes, this.#lastZxid.value, onReply, first)
   }
 
   /** `hadGap` says that the server lacks records from after the last write that had an outcome. */

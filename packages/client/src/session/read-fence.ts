@@ -49,13 +49,13 @@ export class ReadFence {
 
   #probe(): void {
     this.#isProbing = true
-    const answered = (isConfirmed: boolean): void => {
+    const onReply = (isConfirmed: boolean): void => {
       this.#isProbing = false
       this.#operation = isConfirmed ? fenceSync : fenceWrite
       this.#onProbed()
     }
     // If the probe fails, fall back to the no-op write, which works as a fence on every server.
-    this.#connection.send(ownRequest(fenceSync, undefined, answered, () => answered(false)))
+    this.#connection.send(ownRequest(fenceSync, undefined, onReply, () => onReply(false)))
   }
 
   #writeFence(operation: Operation<undefined, unknown>): void {

@@ -5,7 +5,7 @@ import type { Dialer } from './dialer.ts'
 
 const INTERVAL_MS_MIN = 100
 const INTERVAL_MS_MAX = 60_000
-const ANSWER_MS_MAX = 1_000
+const REPLY_TIMEOUT_MS = 1_000
 
 const QUESTION = encode('isro')
 
@@ -51,28 +51,28 @@ export class ReadOnlyProbe {
     this.#dialer.resolve(server, ([target]) => {
       if (this.#isStopped) return
       if (target === undefined) return this.#schedule()
-      let answer = ''
-      const limit = this.#runtime.timers.after(ANSWER_MS_MAX, () => connection.destroy())
+      let reply = ''
+      const limit = this.#runtime.timers.after(REPLY_TIMEOUT_MS, () => connection.destroy())
       const connection = this.#runtime.transport.connect(target, {
         onOpen: () => connection.write(QUESTION, QUESTION.length),
         onData: (bytes, _view, length) => {
-          for (let i = 0; i < length && answer.length < 8; i++) answer += String.fromCharCode(bytes[i] ?? 0)
-          if (answer.startsWith('rw')) connection.destroy()
+          for (let i = 0; i < length && reply.length < 8; i++) reply += String.fromCharCode(bytes[i] ?? 0)
+          if (reply.startsWith('rw')) connection.destroy()
         },
         onDrain: () => undefined,
         onClose: () => {
           limit.cancel()
           this.#connection = null
-          this.#answered(server, answer)
+          this.#onReply(server, reply)
         },
       })
       this.#connection = connection
     })
   }
 
-  #answered(server: HostPort, answer: string): void {
+  #onReply(server: HostPort, reply: string): void {
     if (this.#isStopped) return
-    if (answer.startsWith('rw')) this.#found(server)
+    if (reply.startsWith('rw')) this.#found(server)
     else this.#schedule()
   }
 }

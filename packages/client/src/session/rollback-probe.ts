@@ -146,14 +146,14 @@ class RollbackProbe implements ConnectionOwner {
     const leave = (): void => {
       if (connection.isOpen) connection.send(ownRequest(closeSession, undefined, ended, ended))
     }
-    const answered = (): void => {
+    const onReply = (): void => {
       this.#stage = 'answered'
       leave()
     }
     const commit = (): void => {
-      if (connection.isOpen) connection.send(ownRequest(fenceWrite, undefined, answered, leave))
+      if (connection.isOpen) connection.send(ownRequest(fenceWrite, undefined, onReply, leave))
     }
-    const synced = (): void => (this.#lastZxid.value >> 32n < this.#seenEpoch ? commit() : answered())
+    const synced = (): void => (this.#lastZxid.value >> 32n < this.#seenEpoch ? commit() : onReply())
     connection.send(new Request(sync, null, '/', undefined, null, synced, commit) as unknown as AnyRequest)
   }
 

@@ -53,8 +53,8 @@ export class SaslLogin {
     this.#firstAttemptAt ??= this.#settings.runtime.clock.monotonicMs()
     let mechanism = this.#mechanism
     const { host, port } = connection.server
-    const send = (token: Token): void => connection.send(ownRequest(sasl, token, answered, refused))
-    const answered = (reply: Token): void =>
+    const send = (token: Token): void => connection.send(ownRequest(sasl, token, onReply, refused))
+    const onReply = (reply: Token): void =>
       this.#takeToken(
         attempt,
         () => (attempt.exchange ?? mechanism).step(reply),

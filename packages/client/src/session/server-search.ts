@@ -327,9 +327,9 @@ export class ServerSearch {
         // A slow TLS handshake predicts a slow answer. A slow TCP handshake only shows that SYNs were lost.
         const isSlow = socket.target.tls !== null && durationMs >= FIRST_ATTEMPT_MS
         const predictedMs = isSlow ? Math.min(2 * durationMs, this.#shareMs / attempt.addressCount) : 0
-        const answerMs = answerTimeoutMs(this.#limitMs(attempt), this.#shareMs, durationMs, predictedMs)
-        const isShort = attempt.endMs - this.#nowMs < answerMs - ATTEMPT_MS_MIN
-        if (isShort && this.#usesLateResults) this.#limit(attempt, connection, answerMs)
+        const replyMs = replyTimeoutMs(this.#limitMs(attempt), this.#shareMs, durationMs, predictedMs)
+        const isShort = attempt.endMs - this.#nowMs < replyMs - ATTEMPT_MS_MIN
+        if (isShort && this.#usesLateResults) this.#limit(attempt, connection, replyMs)
       },
     })
   }
@@ -423,7 +423,7 @@ function attemptTimeoutMs({ addressCount, sessionTimeoutMs, roundsFailed, deadli
  * Returns the minimum time for the answer to a connect request, however much of the attempt the lookup and the handshake have used.
  * Once attempts have grown to `shareMs`, the lookup does not count.
  */
-function answerTimeoutMs(attemptMs: number, shareMs: number, handshakeMs: number, predictedMs: number): number {
+function replyTimeoutMs(attemptMs: number, shareMs: number, handshakeMs: number, predictedMs: number): number {
   const restMs = shareMs - handshakeMs
   return Math.max(attemptMs / 2, attemptMs < shareMs ? Math.min(predictedMs, restMs) : restMs)
 }

@@ -499,7 +499,7 @@ export class Session implements ConnectionOwner, ServerUser {
   }
 
   onAuthReply(_connection: Connection, wireCode: number): void {
-    if (this.#auth.answer(wireCode)) return
+    if (this.#auth.onReply(wireCode)) return
     this.#failAuth(new ZooKeeperError('AUTH_FAILED', 'the server refused the credentials', { wireCode }))
   }
 

@@ -66,17 +66,17 @@ export class WatchRenewal {
   #send(connection: Connection, batch: WatchBatch): void {
     const failed = (error: ZooKeeperError): void => this.#failed(connection, batch, error)
     const body = { relativeZxid: this.#relativeZxid, batch }
-    const answered = (): void => {
+    const onReply = (): void => {
       if (!isPersistent(batch) && --this.#unsetOneShotCount === 0) this.#watches.oneShotZxid = null
       this.#settled()
     }
-    connection.send(ownRequest(isPersistent(batch) ? setWatches2 : setWatches, body, answered, failed))
+    connection.send(ownRequest(isPersistent(batch) ? setWatches2 : setWatches, body, onReply, failed))
   }
 
   #resume(connection: Connection, batch: WatchBatch, point: ResumePoint | null): void {
     const watches = this.#watches
     const watchers = watches.pause(batch)
-    const answered = (missed: MissedEvents | null): void => {
+    const onReply = (missed: MissedEvents | null): void => {
       watches.unpause(watchers)
       // Until the last batch is set, some watches are ahead of others, so there is no common resume point.
       watches.position.lose()
@@ -91,7 +91,7 @@ export class WatchRenewal {
       this.#failed(connection, batch, error)
     }
     const relativeZxid = point === null ? this.#relativeZxid : encodeResumePoint(point.since)
-    connection.send(ownRequest(setWatches2, { relativeZxid, batch }, answered, failed))
+    connection.send(ownRequest(setWatches2, { relativeZxid, batch }, onReply, failed))
   }
 
   #failed(connection: Connection, batch: WatchBatch, error: ZooKeeperError): void {

@@ -63,7 +63,7 @@ export class EventPosition {
     // Changes of the configuration node are not ordered with transactions.
     if (serverPath === ReservedPath.config) return
     if (zxid <= 0n) {
-      this.#blindAfter = this.#answered(replyZxid)
+      this.#blindAfter = this.#lastRepliedZxid(replyZxid)
       return
     }
     if (zxid !== this.#eventZxid) this.#told = []
@@ -75,13 +75,13 @@ export class EventPosition {
   hold(replyZxid: bigint): void {
     if (!this.#isFollowing) return
     this.#isFollowing = false
-    const since = this.#answered(replyZxid)
+    const since = this.#lastRepliedZxid(replyZxid)
     if (since <= this.#blindAfter) return
     if (since >= this.#eventZxid) this.point = { since, told: [] }
     else if (this.#told.length <= TOLD_COUNT_MAX) this.point = { since: this.#eventZxid - 1n, told: [...this.#told] }
   }
 
-  #answered(replyZxid: bigint): bigint {
+  #lastRepliedZxid(replyZxid: bigint): bigint {
     return replyZxid > this.#pingZxid ? replyZxid : this.#pingZxid
   }
 }

@@ -13,7 +13,7 @@ import type { DatabaseState } from './database-state.ts'
 const OutcomeField = { SESSION: 16, XID: 24, CODE: 28, ACL_COUNT: 32, ACL_IDS: 36 } as const
 
 /** One answer searches at most this many pages, so that a question cannot keep the server busy. */
-const PAGES_PER_ANSWER = 16
+const PAGES_PER_REPLY = 16
 
 export class WriteOutcomes {
   private readonly database: DatabaseState
@@ -83,7 +83,7 @@ export class WriteOutcomes {
    * Writes the answer to a session's question for its outcomes after `since`. A session's password follows from its id, so the
    * caller may be a stranger. It gets a created path only if `mayKnowChildren` accepts the ACL that the parent had.
    */
-  answer(sessionId: bigint, since: number, mayKnowChildren: (parentAcl: AclList) => boolean, out: ByteWriter): void {
+  buildReply(sessionId: bigint, since: number, mayKnowChildren: (parentAcl: AclList) => boolean, out: ByteWriter): void {
     const { database } = this
     const { recent } = database
     if (recent.pageCountMax === 0 || !database.sessions.has(sessionId) || since > database.lastZxid) return
@@ -95,7 +95,7 @@ export class WriteOutcomes {
     const pages = recent.pages.filter((page) => page.lastOutcomeZxid > after)
     for (const [index, page] of pages.entries()) {
       const isAnyWritten = writeOutcomes(page, sessionId, after, mayKnowChildren, out)
-      if (index + 1 === pages.length || (!isAnyWritten && index + 1 < PAGES_PER_ANSWER)) continue
+      if (index + 1 === pages.length || (!isAnyWritten && index + 1 < PAGES_PER_REPLY)) continue
       out.view.setBigInt64(restAt, BigInt(page.lastOutcomeZxid))
       return
     }

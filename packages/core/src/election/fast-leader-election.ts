@@ -56,10 +56,10 @@ const INBOX_SIZE_MAX = 100
  * During a search, a server answers each observer or unknown server at most once in this many milliseconds. A peer in a newer
  * round may mistake the answer for a late vote and reply to it. Without the pause, the two would exchange messages forever.
  */
-const ANSWER_INTERVAL_MS = 100
+const REPLY_INTERVAL_MS = 100
 
-/** Limits the size of `answeredAtMs`, because peers outside the configuration choose their own ids. */
-const ANSWERED_COUNT_MAX = 1000
+/** Limits the size of `repliedAtMs`, because peers outside the configuration choose their own ids. */
+const REPLIED_COUNT_MAX = 1000
 
 const DEFAULT_PARTICIPATION: ElectionParticipation = { isElectorOnly: false, disk: INTACT_DISK, isApproved: false }
 
@@ -101,7 +101,7 @@ export class FastLeaderElection {
   private supporters: ReadonlySet<number> = new Set()
   private readonly peers = new HeardVoters()
   private readonly inbox: Ring<Received> = new Ring()
-  private readonly answeredAtMs = new Map<number, number>()
+  private readonly repliedAtMs = new Map<number, number>()
   /** When the server last sent its proposal, or opened links for it. `intervalMs` later it sends the proposal again. */
   private toldAtMs = 0
   private searchBegunMs = 0
@@ -328,7 +328,7 @@ export class FastLeaderElection {
     if (this.isStopped) return
     if (this.peerState === PeerState.looking && this.isReplacedBy(notification)) return
     if (!this.electorate.voters.has(from)) {
-      this.answerStranger(from, nowMs)
+      this.replyToNonVoter(from, nowMs)
       return
     }
     if (!isPeerState(notification.state)) return
@@ -337,12 +337,12 @@ export class FastLeaderElection {
     if (notification.state === PeerState.leading && notification.leader === from) this.announced = notification
     if (from === this.partner()) this.partnerAbsence.reset()
     if (this.peerState !== PeerState.looking) {
-      if (notification.state === PeerState.looking) this.answerLooking(from)
+      if (notification.state === PeerState.looking) this.replyToLooking(from)
       else if (this.isReplacing(from, notification)) this.effects.leaderReplaced(from)
       return
     }
     if (notification.state === PeerState.looking && this.passedOver.voterLooks(from, nowMs)) this.withdrawFromPassedOver(nowMs)
-    if (notification.state === PeerState.looking && this.isBehind(notification)) this.answerLate(from)
+    if (notification.state === PeerState.looking && this.isBehind(notification)) this.replyLate(from)
     this.peers.absent.delete(from)
     const { leader, zxid, electionEpoch: round, peerEpoch, version, state } = notification
     this.receive({ from, vote: { leader, zxid, round, peerEpoch, version, state } })
@@ -455,12 +455,12 @@ export class FastLeaderElection {
   }
 
   /** The votes of observers and of servers that are not members do not count, but the answer tells these servers which leader to follow. */
-  private answerStranger(from: number, nowMs: number): void {
+  private replyToNonVoter(from: number, nowMs: number): void {
     if (this.peerState === PeerState.looking) {
-      const answeredAtMs = this.answeredAtMs.get(from)
-      if (answeredAtMs !== undefined && nowMs - answeredAtMs < ANSWER_INTERVAL_MS) return
-      if (this.answeredAtMs.size === ANSWERED_COUNT_MAX) this.answeredAtMs.clear()
-      this.answeredAtMs.set(from, nowMs)
+      const repliedAtMs = this.repliedAtMs.get(from)
+      if (repliedAtMs !== undefined && nowMs - repliedAtMs < REPLY_INTERVAL_MS) return
+      if (this.repliedAtMs.size === REPLIED_COUNT_MAX) this.repliedAtMs.clear()
+      this.repliedAtMs.set(from, nowMs)
     }
     this.effects.send(from, this.notificationOf(this.outcome, this.roundNumber))
   }
@@ -489,12 +489,12 @@ export class FastLeaderElection {
   }
 
   /** Tells a voter in an earlier round about the current round. Non-voters skip this, because their votes do not count. */
-  private answerLate(from: number): void {
+  private replyLate(from: number): void {
     if (this.phase === 'idle' || !this.electorate.voters.has(this.serverId)) return
     this.effects.send(from, this.notificationOf(this.proposal, this.roundNumber))
   }
 
-  private answerLooking(from: number): void {
+  private replyToLooking(from: number): void {
     this.effects.send(from, this.notificationOf(this.outcome, this.outcome.round))
     if (this.peerState === PeerState.leading) this.effects.voterLooking(from)
   }

@@ -119,7 +119,7 @@ export class Broadcast<Link extends object> {
     // If the write is not proposed yet, a quorum will acknowledge it after this sync. That confirms the leadership without a
     // round.
     const round = zxid > this.lastProposed ? 0 : this.requestRound(link)
-    if (round === 0 && zxid <= this.lastCommitted && this.pendingSyncs.size === 0) this.effects.answerSync(link)
+    if (round === 0 && zxid <= this.lastCommitted && this.pendingSyncs.size === 0) this.effects.replyToSync(link)
     else this.pendingSyncs.push({ link, zxid, round })
   }
 
@@ -146,10 +146,10 @@ export class Broadcast<Link extends object> {
   }
 
   /** The voter `sid` has answered a PING of this round. */
-  roundAnswered(sid: number, round: number): void {
-    if (!this.isAllowedToCommit || !this.rounds.answer(sid, round)) return
+  roundAcked(sid: number, round: number): void {
+    if (!this.isAllowedToCommit || !this.rounds.acknowledge(sid, round)) return
     this.effects.roundConfirmed(round)
-    this.answerSyncs()
+    this.replyToSyncs()
     if (this.rounds.isDue) this.effects.roundDue()
   }
 
@@ -175,7 +175,7 @@ export class Broadcast<Link extends object> {
   private commitWhatCan(): void {
     const { tracker } = this
     while (this.isAllowedToCommit) {
-      this.answerSyncs()
+      this.replyToSyncs()
       const nextSync = this.pendingSyncs.peek()?.zxid ?? Number.POSITIVE_INFINITY
       const zxid = Math.min(tracker.committable(), nextSync)
       if (zxid === tracker.lastCommitted) return
@@ -184,7 +184,7 @@ export class Broadcast<Link extends object> {
       if (reconfig === null) this.effects.commit(zxid)
       else this.commitReconfig(zxid, reconfig)
     }
-    this.answerSyncs()
+    this.replyToSyncs()
   }
 
   private commitReconfig(zxid: number, next: QuorumVerifier): void {
@@ -196,11 +196,11 @@ export class Broadcast<Link extends object> {
     this.effects.commitReconfig(zxid, next, designated)
   }
 
-  private answerSyncs(): void {
+  private replyToSyncs(): void {
     for (let next = this.pendingSyncs.peek(); next !== null; next = this.pendingSyncs.peek()) {
       if (next.zxid > this.lastCommitted || !this.isConfirmed(next)) return
       this.pendingSyncs.shift()
-      if (next.link === null || this.learners.get(next.link) !== undefined) this.effects.answerSync(next.link)
+      if (next.link === null || this.learners.get(next.link) !== undefined) this.effects.replyToSync(next.link)
     }
   }
 

@@ -19,7 +19,7 @@ export class ConfirmationRounds {
   private readonly sid: number
   private readonly configs: LeaderConfigs
   /** The voters that have answered the round `begun`. */
-  private readonly answered = new Set<number>()
+  private readonly acked = new Set<number>()
   /** For each follower: whether that follower and the leader together form a quorum. */
   private readonly sufficient = new Map<number, boolean>()
 
@@ -62,14 +62,14 @@ export class ConfirmationRounds {
     assert(this.confirmed === this.begun, 'a confirmation round must end before the next one begins')
     this.begun++
     this.isWanted = false
-    this.answered.clear()
+    this.acked.clear()
   }
 
   /** Counts the answer of a voter, which may be the leader itself. Returns true if the answer confirms the round in flight. */
-  answer(sid: number, round: number): boolean {
+  acknowledge(sid: number, round: number): boolean {
     if (round !== this.begun || round === this.confirmed) return false
-    this.answered.add(sid)
-    if (!this.isQuorum(this.answered)) return false
+    this.acked.add(sid)
+    if (!this.isQuorum(this.acked)) return false
     this.confirmed = round
     return true
   }

@@ -35,9 +35,9 @@ export class DiskFence {
   /** Servers whose promises have shown a replaced or incomplete disk. A repeated promise at the zxid 0 may come from an intact one. */
   private readonly lost = new Set<number>()
   /** For each server, the `askedAt` of its last accepted answer. An answer outlives its connection. */
-  private readonly answers = new Map<number, number>()
+  private readonly replies = new Map<number, number>()
   /** The same, without the answers that a server gave while it had to wait itself. */
-  private readonly unfencedAnswers = new Map<number, number>()
+  private readonly unfencedReplies = new Map<number, number>()
 
   /** A server has connected that has not accepted this leader's epoch, so it may have another disk than before. */
   forget(sid: number): void {
@@ -59,9 +59,9 @@ export class DiskFence {
   }
 
   /** The leader has accepted an ACKEPOCH, first or repeated. Call after `promised`. See `LearnerState` for the times. */
-  answered(sid: number, askedAt: number): void {
-    this.answers.set(sid, askedAt)
-    if (!this.waiting.has(sid)) this.unfencedAnswers.set(sid, askedAt)
+  ackEpochReceived(sid: number, askedAt: number): void {
+    this.replies.set(sid, askedAt)
+    if (!this.waiting.has(sid)) this.unfencedReplies.set(sid, askedAt)
   }
 
   /**
@@ -71,10 +71,10 @@ export class DiskFence {
    * Rule fenced-disk-cannot-vouch: a server that waits too may be the other winner, and have forgotten an epoch that a follower has adopted.
    * Its answer counts only if the loss of both disks would leave no quorum, as with three voters: then one is intact, or nothing is guaranteed.
    */
-  answeredSince(diskSid: number, greetedAt: number, verifiers: readonly QuorumVerifier[]): number[] {
-    return [...this.answers.keys()].filter((sid) => {
-      const answers = verifiers.every(isBlockedBy(new Set([diskSid, sid]))) ? this.answers : this.unfencedAnswers
-      return (answers.get(sid) ?? -1) >= greetedAt
+  repliedSince(diskSid: number, greetedAt: number, verifiers: readonly QuorumVerifier[]): number[] {
+    return [...this.replies.keys()].filter((sid) => {
+      const replies = verifiers.every(isBlockedBy(new Set([diskSid, sid]))) ? this.replies : this.unfencedReplies
+      return (replies.get(sid) ?? -1) >= greetedAt
     })
   }
 

@@ -218,7 +218,7 @@ export class Handover<Link extends object, Asker> {
   private mayCommit(): boolean {
     const { leader } = this
     // With an oracle, a leader is answered although no follower is connected.
-    return leader.committed.containsQuorum(new Set([this.serverId, ...this.votersAmong(this.links)])) || leader.isAnswered
+    return leader.committed.containsQuorum(new Set([this.serverId, ...this.votersAmong(this.links)])) || leader.isQuorumResponsive
   }
 
   private lateAt(checkpoint: Checkpoint): Link[] {

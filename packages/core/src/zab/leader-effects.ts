@@ -84,7 +84,7 @@ export interface LeaderEffects<Link extends object> {
    * Sends SYNC to answer the oldest sync of this link, or of the leader's own clients if `link` is null. All earlier proposals
    * are committed, and their COMMITs have been sent.
    */
-  answerSync(link: Link | null): void
+  replyToSync(link: Link | null): void
   /**
    * Asks the oracle whether this server may continue alone in an ensemble of two voters. While the other voter is absent, the
    * leader asks at each heartbeat and before each commit. Returns false if there is no oracle.

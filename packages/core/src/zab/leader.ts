@@ -235,8 +235,8 @@ export class Leader<Link extends object> {
    * Whether this server leads and has heard from a quorum very recently. It can keep leading for a while after this becomes
    * false.
    */
-  get isAnswered(): boolean {
-    return this.state === 'leading' && this.voters.isAnswered()
+  get isQuorumResponsive(): boolean {
+    return this.state === 'leading' && this.voters.isQuorumResponsive()
   }
 
   /** Whether enough members of a configuration are connected to propose it. */
@@ -380,7 +380,7 @@ export class Leader<Link extends object> {
    * This server's disk has answered a call, and has synced up to `syncedZxid`. No follower is late with a proposal that neither this
    * working disk nor a quorum has yet. A new log takes many calls, so otherwise slow disks would cause an election.
    */
-  diskAnswered(syncedZxid: number, lastSyncMs: number): void {
+  diskResponded(syncedZxid: number, lastSyncMs: number): void {
     // An equal disk may have to finish an earlier sync first.
     const graceBeats = Math.min(Math.floor(lastSyncMs / this.heartbeatMs), this.options.syncLimitTicks * 2)
     for (const [, learner] of this.learners) learner.excuseAfter(Math.max(syncedZxid, this.lastCommitted), graceBeats)
@@ -409,7 +409,7 @@ export class Leader<Link extends object> {
     for (const [link, { phase, isObserver }] of this.learners) {
       if (phase === 'broadcast' && (!isObserver || this.round === this.commonRound)) this.effects.sendPing(link, this.round)
     }
-    this.answerOwnRound()
+    this.ackRoundLocally()
   }
 
   /** Asks every learner for an answer. Returns the checkpoint for `hasReached`. */
@@ -421,7 +421,7 @@ export class Leader<Link extends object> {
   /** Whether the learner has handled all packets from before the checkpoint. A follower must also have synced those proposals. */
   hasReached(link: Link, { round, zxid }: Checkpoint): boolean {
     const learner = this.learners.get(link)
-    return learner !== undefined && learner.answeredRound >= round && (learner.isObserver || learner.ackedZxid >= zxid)
+    return learner !== undefined && learner.ackedRound >= round && (learner.isObserver || learner.ackedZxid >= zxid)
   }
 
   /** Half a tick has passed. */
@@ -443,7 +443,7 @@ export class Leader<Link extends object> {
       return
     }
     // The members may have changed since the round began.
-    this.answerOwnRound()
+    this.ackRoundLocally()
     this.beatQuorum()
   }
 
@@ -610,7 +610,7 @@ export class Leader<Link extends object> {
       this.refuseStranger(link, learner)
       return
     }
-    this.disks.answered(sid, currentEpoch, lineage, this.state !== 'promises')
+    this.disks.ackEpochReceived(sid, currentEpoch, lineage, this.state !== 'promises')
     const lastProposed = Math.max(this.lastProposed, epochStart(this.proposedEpoch))
     const hasTransactions = this.options.hasTransactions || !isEpochStart(lastProposed)
     const mayWait = hasTransactions && (!learner.isObserver || this.configs.committed.voters.has(sid))
@@ -623,7 +623,7 @@ export class Leader<Link extends object> {
     learner.phase = 'quorum'
     if (this.state === 'promises' && this.isAhead(sid, currentEpoch, lastZxid))
       return this.refuseAhead(link, learner, currentEpoch)
-    this.fence.answered(sid, learner.askedAt)
+    this.fence.ackEpochReceived(sid, learner.askedAt)
     if (this.state === 'newLeader' && !this.isEpochStored) return
     if (this.state !== 'promises') this.admitLearners()
     else if (currentEpoch === EPOCH_ALREADY_ACKED) this.disks.note(sid, 'repeated')
@@ -752,8 +752,8 @@ export class Leader<Link extends object> {
       const sid = learner.sid ?? -1
       const since = learner.phase === 'fenced' ? fence.waiting.get(sid) : undefined
       if (since === undefined) continue
-      const answered = fence.answeredSince(sid, learner.greetedAt, this.voters.verifiers)
-      const isUnopposed = this.voters.haveOthersAnswered([sid, ...answered], since.round + 1)
+      const answered = fence.repliedSince(sid, learner.greetedAt, this.voters.verifiers)
+      const isUnopposed = this.voters.haveOthersReplied([sid, ...answered], since.round + 1)
       if (isUnopposed) this.disks.clearUnbound(sid)
       if (isWaived || isUnopposed || this.broadcast?.hasQuorumAfter(since.zxid)) this.beginSynchronisation(link, learner)
     }
@@ -842,21 +842,21 @@ export class Leader<Link extends object> {
       this.liveAck(learner, zxid)
       return false
     }
-    if (type === QuorumPacketType.ping) this.pingAnswered(learner, zxid)
+    if (type === QuorumPacketType.ping) this.pingReplyReceived(learner, zxid)
     const isForShell = type === QuorumPacketType.request || type === QuorumPacketType.revalidate || type === QuorumPacketType.ping
     if (!isForShell) this.effects.report(`server ${learner.sid} sent ${quorumPacketName(type)}, which is ignored`)
     return isForShell
   }
 
-  private pingAnswered(learner: LearnerState, round: number): void {
-    learner.answeredRound = Math.max(learner.answeredRound, round)
-    if (!learner.isObserver && learner.sid !== null) this.broadcast?.roundAnswered(learner.sid, round)
+  private pingReplyReceived(learner: LearnerState, round: number): void {
+    learner.ackedRound = Math.max(learner.ackedRound, round)
+    if (!learner.isObserver && learner.sid !== null) this.broadcast?.roundAcked(learner.sid, round)
   }
 
-  private answerOwnRound(): void {
-    this.broadcast?.roundAnswered(this.options.sid, this.round)
+  private ackRoundLocally(): void {
+    this.broadcast?.roundAcked(this.options.sid, this.round)
     const partner = this.replacedPartner()
-    if (partner !== null) this.broadcast?.roundAnswered(partner, this.round)
+    if (partner !== null) this.broadcast?.roundAcked(partner, this.round)
   }
 
   private liveAck(learner: LearnerState, zxid: number): void {

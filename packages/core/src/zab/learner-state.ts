@@ -43,7 +43,7 @@ export class LearnerState {
   /** Until this tick the learner counts as active for the leader's own quorum. */
   deadlineTick: number
   /** The latest confirmation round for which the learner has answered a PING. */
-  answeredRound = 0
+  ackedRound = 0
   /** The learner has all transactions up to this zxid on its disk. */
   ackedZxid = 0
   /** From ACKEPOCH. */
@@ -106,7 +106,7 @@ export class LearnerState {
   /** One heartbeat passes. It asks for an answer to `round`; an observer master has no rounds. */
   beat(round = 0): void {
     this.silentBeats++
-    this.beatsSinceGap = this.answeredRound >= this.dueRound ? this.beatsSinceGap + 1 : 0
+    this.beatsSinceGap = this.ackedRound >= this.dueRound ? this.beatsSinceGap + 1 : 0
     this.dueRound = round
     this.watchedBeats++
     this.nextBeats++

@@ -529,10 +529,10 @@ export class Learner {
     const data = readerOf(bytes, start, end)
     const sessionId = data.readLong()
     const isValid = data.readBoolean()
-    const answer = { isValid, resumptionZxid: data.remaining() >= 8 ? data.readNumber() : 0 }
+    const reply = { isValid, resumptionZxid: data.remaining() >= 8 ? data.readNumber() : 0 }
     const waitingIds: bigint[] = []
     while (data.remaining() >= 8) waitingIds.push(data.readLong())
-    this.effects.revalidated(sessionId, waitingIds.length > 0 ? { ...answer, waitingIds } : answer)
+    this.effects.revalidated(sessionId, waitingIds.length > 0 ? { ...reply, waitingIds } : reply)
   }
 
   /** Receives a proposal. Returns false if it was refused; then the role may be over. */

@@ -67,7 +67,7 @@ export class PromisedDisks {
   }
 
   /** Call with each ACKEPOCH. It `isLate` if the leader has its promises already. */
-  answered(sid: number, currentEpoch: number, lineage: PromisedLineage, isLate: boolean): void {
+  ackEpochReceived(sid: number, currentEpoch: number, lineage: PromisedLineage, isLate: boolean): void {
     // Rule late-disk-is-doubtful. A new disk that was not there for the promises is as doubtful as a copy.
     const isLateNewDisk = isLate && currentEpoch <= 0 && lineage.zxid <= 0 && lineage.knowsFingerprints
     if ((isLateNewDisk || lineage.isFromElsewhere) && !lineage.isNewDiskApproved && this.hasHistory) this.note(sid, 'unbound')

@@ -11,7 +11,7 @@ import type { LearnerLinks } from './learner-links.ts'
  */
 const LONE_BEATS_MIN = 2
 /** The longest silence of an active learner, in heartbeats. Normally it is one, but an answer can just miss a heartbeat. */
-const ANSWERING_BEATS_MAX = 2
+const RESPONSIVE_BEATS_MAX = 2
 
 /**
  * The voters that count towards a leader's quorum: the leader itself and the voters that it hears from. In an ensemble of two,
@@ -65,10 +65,10 @@ export class ReachableVoters<Link extends object> {
   }
 
   /** Whether the leader has heard from a quorum very recently. It can keep leading for a while after this becomes false. */
-  isAnswered(): boolean {
+  isQuorumResponsive(): boolean {
     const answering = new Set([this.sid])
     for (const [, { sid, phase, silentBeats }] of this.learners) {
-      if (sid !== null && phase === 'broadcast' && silentBeats <= ANSWERING_BEATS_MAX) answering.add(sid)
+      if (sid !== null && phase === 'broadcast' && silentBeats <= RESPONSIVE_BEATS_MAX) answering.add(sid)
     }
     const partner = this.replacedPartner()
     if (partner !== null) answering.add(partner)
@@ -99,9 +99,9 @@ export class ReachableVoters<Link extends object> {
    * Whether all voters but `exceptSids` have answered this confirmation round or a later one. Rule every-voter-answers: a quorum is too
    * few for the fence, because an answer does not keep a voter from promising to another winner afterwards.
    */
-  haveOthersAnswered(exceptSids: readonly number[], round: number): boolean {
+  haveOthersReplied(exceptSids: readonly number[], round: number): boolean {
     const sids = new Set<number | null>([this.sid, ...exceptSids])
-    for (const [, { sid, answeredRound }] of this.learners) if (answeredRound >= round) sids.add(sid)
+    for (const [, { sid, ackedRound }] of this.learners) if (ackedRound >= round) sids.add(sid)
     return this.verifiers.every(({ voters }) => [...voters].every((sid) => sids.has(sid)))
   }
 

@@ -31,9 +31,9 @@ export interface RequestEffects<Request> {
   sendSync(sessionId: bigint): void
   /** Queues and sends the request like a new one, but with its old `serial`. */
   sendAgain(request: Request): void
-  /** False until the reply to a long transaction is written. The shell then calls `answerReleased`. */
-  mayAnswer(): boolean
-  answerSync(sync: Request): void
+  /** False until the reply to a long transaction is written. The shell then calls `replyToReleased`. */
+  mayReply(): boolean
+  replyToSync(sync: Request): void
   /** The write has left the queue, answered or not. */
   removed(write: Request): void
   /** Closes the connection of a write whose session has moved or ended. */
@@ -90,16 +90,16 @@ export class UnansweredRequests<Request extends UnansweredRequest> {
   releaseSync(): boolean {
     if (this.syncs.size === this.releasedCount) return false
     this.releasedCount++
-    this.answerReleased()
+    this.replyToReleased()
     return true
   }
 
-  answerReleased(): void {
-    while (this.releasedCount > 0 && this.effects.mayAnswer()) {
+  replyToReleased(): void {
+    while (this.releasedCount > 0 && this.effects.mayReply()) {
       this.releasedCount--
       const sync = this.syncs.shift() as Request | OwnSync
       if ('released' in sync) sync.released()
-      else this.effects.answerSync(sync)
+      else this.effects.replyToSync(sync)
     }
   }
 

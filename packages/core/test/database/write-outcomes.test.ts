@@ -36,7 +36,7 @@ function stage(pageCount = 8) {
   /** One answer; null if it has no body. */
   const ask = (since: number, { session = 1n, mayKnow = true } = {}) => {
     const out = new ByteWriter()
-    database.outcomes.answer(session, since, () => mayKnow, out)
+    database.outcomes.buildReply(session, since, () => mayKnow, out)
     if (out.position === 0) return null
     expect(out.position).toBeLessThan(OUTCOMES_BYTES_MAX)
     const input = new ByteReader(out.toBytes())

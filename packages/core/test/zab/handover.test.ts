@@ -32,7 +32,7 @@ function play(ensemble: Ensemble, script: readonly Step[]): Step[] {
     lastSeen: ensemble.isReconfiguring === true ? makeConfig([1, 2], { version: 1 }) : committed,
     forwarding: links.slice(0, 2),
     observing: links.slice(2),
-    isAnswered: false,
+    isQuorumResponsive: false,
     sidOf: ({ sid }: Link) => sid,
     isInBroadcast: ({ isOpen }: Link) => isOpen,
     askAll: () => ({ round: ++round }),

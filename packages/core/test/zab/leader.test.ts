@@ -1628,7 +1628,7 @@ test.each(['an equally slow leader', 'a new member list'])('%s excuses a late ac
   bench.commit(1, [two])
   bench.leader.proposed(zxidOf(2, 2))
   for (let beat = 0; beat < 15; beat++) {
-    if (cause === 'an equally slow leader') bench.leader.diskAnswered(zxidOf(2, 1), 0)
+    if (cause === 'an equally slow leader') bench.leader.diskResponded(zxidOf(2, 1), 0)
     bench.beat(1)
     bench.send(two, Packet.ping, bench.leader.round)
   }
@@ -1650,7 +1650,7 @@ test('a silent follower stops reporting after one missed round, and answering af
   const two = bench.join(2)
   const after = [1, 2, 3].map(() => {
     bench.beat(1)
-    return `${bench.leader.isReporting(two)} ${bench.leader.isAnswered}`
+    return `${bench.leader.isReporting(two)} ${bench.leader.isQuorumResponsive}`
   })
   expect(after).toEqual(['true true', 'false true', 'false false'])
 })

@@ -233,7 +233,7 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
   askOracle(): boolean {
     return this.isLoneAllowed
   }
-  answerSync(link: NamedLink | null): void {
+  replyToSync(link: NamedLink | null): void {
     this.lines.push(`${link?.name ?? 'own'} sync`)
   }
   report(text: string): void {

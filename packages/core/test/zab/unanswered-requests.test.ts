@@ -29,8 +29,8 @@ function effectsOf(script: string): string {
       effects.push(`send ${nameOf(request)}`)
       queue(request)
     },
-    mayAnswer: () => !isBusy,
-    answerSync: (sync) => effects.push(`answer ${nameOf(sync)}`),
+    mayReply: () => !isBusy,
+    replyToSync: (sync) => effects.push(`answer ${nameOf(sync)}`),
     removed: () => {},
     disconnect: (write) => effects.push(`disconnect ${nameOf(write)}`),
   })
@@ -56,7 +56,7 @@ function effectsOf(script: string): string {
     release: () => requests.releaseSync() || effects.push('unexpected'),
     busy: (answer: string) => {
       isBusy = answer === 'yes'
-      requests.answerReleased()
+      requests.replyToReleased()
     },
     take,
     detach: () => requests.detach(),

@@ -72,9 +72,9 @@ export class ContainerPinner {
 
   async #pinContainer(): Promise<void> {
     try {
-      const answer = await isContainer(this.#zk, this.#path, null)
-      if (answer === true) await pin(this.#zk, this.#path, this.#acl)
-      this.#isTypeKnown = answer !== null
+      const reply = await isContainer(this.#zk, this.#path, null)
+      if (reply === true) await pin(this.#zk, this.#path, this.#acl)
+      this.#isTypeKnown = reply !== null
     } catch (error) {
       this.forget()
       if (!isZooKeeperError(error, 'NO_NODE')) throw error

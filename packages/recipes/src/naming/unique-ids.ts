@@ -147,8 +147,8 @@ export class UniqueIds {
     try {
       const stat = await persevereAcrossSessions(zk, null, () => zk.exists(this.path))
       if (stat === null && (await createPersistent(zk, { path: this.path, data: '', acl: this.#acl }, null))) return
-      const answer = await isContainer(zk, this.path, null)
-      if (answer ?? (await listDirectory(zk, this.path, null)).some((name) => !name.startsWith('_c_')))
+      const reply = await isContainer(zk, this.path, null)
+      if (reply ?? (await listDirectory(zk, this.path, null)).some((name) => !name.startsWith('_c_')))
         await pin(zk, this.path, this.#acl)
     } catch (error) {
       // The servers have deleted the empty container meanwhile.

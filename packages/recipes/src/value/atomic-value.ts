@@ -339,8 +339,8 @@ export class AtomicValue<T> implements AsyncDisposable {
    */
   async #isDirectory(signal: AbortSignal | null): Promise<boolean> {
     try {
-      const answer = await isContainer(this.#zk, this.path, signal)
-      if (answer !== null) return answer
+      const reply = await isContainer(this.#zk, this.path, signal)
+      if (reply !== null) return reply
       const { children, stat } = await persevereAcrossSessions(this.#zk, signal, () =>
         this.#zk.childrenWithStat(this.path, { withPin: true }),
       )

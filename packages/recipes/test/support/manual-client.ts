@@ -4,20 +4,20 @@ import type { Stat, ZooKeeper } from '@tskeeper/client'
 import type { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
 
 /** The client methods that a test provides. */
-export interface ManualAnswers {
+export interface ClientStubs {
   readonly exists?: (path: string) => Promise<Stat | null>
   readonly connect?: () => Promise<unknown>
   readonly create?: (path: string, data: string, options?: { readonly mode: string }) => Promise<string>
 }
 
 /** Creates a client on which only the provided methods work. */
-export function manualClient(time: ManualTime, answers: ManualAnswers = {}): ZooKeeper {
+export function manualClient(time: ManualTime, stubs: ClientStubs = {}): ZooKeeper {
   const random = { next: () => 0.5, below: () => 7 }
   return {
     runtime: { timers: time, clock: time, random },
-    exists: answers.exists,
-    create: answers.create,
-    connect: answers.connect ?? (() => Promise.resolve()),
+    exists: stubs.exists,
+    create: stubs.create,
+    connect: stubs.connect ?? (() => Promise.resolve()),
   } as unknown as ZooKeeper
 }
 

@@ -57,7 +57,12 @@ export function extraByteCount(word: Word, view: ServerView): number {
  * Returns the reply, as one string or in pieces. It may be empty. The caller counts one received packet, writes the reply, counts
  * one sent packet and closes the connection.
  */
-export function answer(word: Word, view: ServerView, extra: Uint8Array, access: PathAccess): string | Iterable<string> {
+export function executeFourLetterWord(
+  word: Word,
+  view: ServerView,
+  extra: Uint8Array,
+  access: PathAccess,
+): string | Iterable<string> {
   if (!isAllowed(word, view)) return view.whitelist.refusalText(word.name)
   if (view.servingState === 'not serving' && word.notServingText !== null) return word.notServingText + reasonFor(word, view)
   return word.answer(view, extra, access)

@@ -1,7 +1,7 @@
 // Runs history queries one at a time. A query is aborted if its client reads slowly while other queries wait, or if memory runs
 // short.
 
-import { answerLine } from '@tskeeper/history/answer-text'
+import { formatResultLine } from '@tskeeper/history/result-json'
 import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { TimerHandle, Timers } from '../runtime/runtime.ts'
 
@@ -82,7 +82,7 @@ export class HistoryQueue {
         turn.isWithReader = false
         turn.lagMs = Math.max(0, turn.lagMs - text.length / BYTES_PER_MS_MIN)
       }
-      if (turn.failure !== null) yield answerLine({ item: 'failure', message: turn.failure, begin: null })
+      if (turn.failure !== null) yield formatResultLine({ item: 'failure', message: turn.failure, begin: null })
     } finally {
       ended.removeEventListener('abort', leave)
       leave()

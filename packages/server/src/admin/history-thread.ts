@@ -3,12 +3,12 @@
 // This module contains both sides: the main thread calls `askInThread`, and the worker runs `answerInThread`. The worker sends
 // its permission checks back to the main thread, which has the current ACLs.
 
-import { answer } from '@tskeeper/history/answer'
-import { answerLine } from '@tskeeper/history/answer-text'
 import { HistoryError, openHistory } from '@tskeeper/history/history-source'
 import { OutOfReachError } from '@tskeeper/history/out-of-reach-error'
 import type { AnswerItem, Question } from '@tskeeper/history/question'
 import type { Present, Reader } from '@tskeeper/history/readable-changes'
+import { formatResultLine } from '@tskeeper/history/result-json'
+import { answer } from '@tskeeper/history/run-query'
 import { type Acl, parentPath } from '@tskeeper/protocol/server'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
@@ -78,7 +78,7 @@ export async function* askInThread(
   }
   const thread = startThread(threads, data, handlers)
   if (thread === null) {
-    yield answerLine({
+    yield formatResultLine({
       item: 'failure',
       message: 'this server cannot start a thread for history queries: query its data directory',
       begin: null,
@@ -93,7 +93,7 @@ export async function* askInThread(
       const batch = batches.shift()
       if (batch !== undefined) {
         if (!reader.mayStillSee(batch.paths)) {
-          yield answerLine({ item: 'failure', message: 'An ACL changed during the answer: ask again', begin: null })
+          yield formatResultLine({ item: 'failure', message: 'An ACL changed during the answer: ask again', begin: null })
           return
         }
         yield batch.text
@@ -104,7 +104,7 @@ export async function* askInThread(
           state.wake = resolve
         })
     }
-    if (state.failure !== null) yield answerLine({ item: 'failure', message: state.failure.message, begin: null })
+    if (state.failure !== null) yield formatResultLine({ item: 'failure', message: state.failure.message, begin: null })
   } finally {
     ended.removeEventListener('abort', stop)
     stop()
@@ -163,14 +163,14 @@ export async function answerInThread(thread: OwnThread, { question, dataDir, dat
   try {
     const source = openHistory(new NodeDisk(), dataDir, dataLogDir === dataDir ? null : dataLogDir)
     for await (const item of answer({ ...source, clock: WALL_CLOCK }, question, reader)) {
-      batch.text += answerLine(item)
+      batch.text += formatResultLine(item)
       if (reader !== null) batch.paths.push(...pathsIn(item, question))
       if (++count > PROMPT_COUNT && batch.text.length < BATCH_LENGTH) continue
       await send(batch)
       batch = { text: '', paths: [] }
     }
   } catch (error) {
-    batch.text += answerLine(failureOf(error))
+    batch.text += formatResultLine(failureOf(error))
   }
   if (batch.text !== '') await send(batch)
   thread.close()

@@ -3,10 +3,8 @@
  * @packageDocumentation
  */
 
-export { answer } from '@tskeeper/history/answer'
-export { parseAnswerLine } from '@tskeeper/history/answer-text'
 export type { Change, Deed } from '@tskeeper/history/change'
-export { type Answer, combineAnswers, isWhole } from '@tskeeper/history/combined-answer'
+export { type Answer, combineAnswers, isWhole } from '@tskeeper/history/combine-results'
 export { HistoryError, type HistorySource, openHistory } from '@tskeeper/history/history-source'
 export { readJournals, type ServerEntry } from '@tskeeper/history/journal-reader'
 export { resolveMoment } from '@tskeeper/history/log-times'
@@ -18,6 +16,8 @@ export { OutOfReachError } from '@tskeeper/history/out-of-reach-error'
 export { type PastNode, PastTree } from '@tskeeper/history/past-tree'
 export type { AnswerItem, Question } from '@tskeeper/history/question'
 export { isFromLeader, placeText, type ReplacedFolder, type ReplacedHistory } from '@tskeeper/history/replaced-history'
+export { parseAnswerLine } from '@tskeeper/history/result-json'
+export { answer } from '@tskeeper/history/run-query'
 export type { ServerTrouble } from '@tskeeper/history/server-trouble'
 export { clientsOf, type SessionClient } from '@tskeeper/history/session-clients'
 export type { SessionLife } from '@tskeeper/history/session-life'

@@ -38,7 +38,7 @@ export { ANY_ENTRY_LENGTH, LogCursor, LogCursor as TxnLogFileReader } from '@tsk
 export { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
 export { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 export { quorumStatus } from '../admin/console/ensemble-survey.ts'
-export { parseSrvrAnswer, type SrvrAnswer, softwareName } from '../admin/console/srvr-answer.ts'
+export { parseSrvrAnswer, type SrvrAnswer, softwareName } from '../admin/console/srvr-parser.ts'
 export type { SecurityChecklist, SecurityItem } from '../admin/http/commands/security-checklist.ts'
 export { fingerprintOf, SyncJudge, type SyncReport } from '../admin/member-sync.ts'
 export { AWAITS_RESTORE_TEXT } from '../admin/why-not-serving.ts'

@@ -1,6 +1,6 @@
 // Serves the clients of a server while it has a role. A request takes this path:
 //
-//   ClientConnection -> RequestReader -> RequestRouter -> ReadAnswers, or WritePath
+//   ClientConnection -> RequestReader -> RequestRouter -> ReadHandler, or WritePath
 //
 // `RequestLimits` holds requests back, and `ReplyFlusher` sends the replies.
 

@@ -23,7 +23,7 @@ export interface MultiReadBounds {
  */
 const COPIED_BYTES_MAX = 4096
 
-interface EarlyAnswer {
+interface EarlyResult {
   readonly bytes: Uint8Array
   readonly late: LateList | null
 }
@@ -47,7 +47,7 @@ export class LongMultiRead implements LongPart, PathReader {
   /** Built when the tree first changes. */
   private index: OpIndex | null = null
   /** The early answers, by the position of their part in the request. */
-  private readonly early: Map<number, EarlyAnswer> = new Map()
+  private readonly early: Map<number, EarlyResult> = new Map()
   private earlyBytes = 0
 
   /** `input` is positioned at a part of a valid request. */
@@ -165,7 +165,7 @@ export class LongMultiRead implements LongPart, PathReader {
   }
 
   private takeEarly(at: number): LateList | null {
-    const { bytes, late } = this.early.get(at) as EarlyAnswer
+    const { bytes, late } = this.early.get(at) as EarlyResult
     this.early.delete(at)
     this.earlyBytes -= bytes.length
     if (bytes.length < COPIED_BYTES_MAX) this.out.writeBytes(bytes)

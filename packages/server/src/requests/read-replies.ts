@@ -13,18 +13,18 @@ import { beginReply, countReply, endReply, REPLY_HEADER_SIZE } from '../connecti
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { refuseEphemeral } from './ephemeral-requests.ts'
-import type { ReadAnswers } from './read-answers.ts'
+import type { ReadHandler } from './read-handler.ts'
 import type { WatchResumption } from './watch-resumption.ts'
 
-/** Writes the complete reply to a request that needs no transaction: the header, and the body from `ReadAnswers`. */
+/** Writes the complete reply to a request that needs no transaction: the header, and the body from `ReadHandler`. */
 export class ReadReplies {
-  private readonly reads: ReadAnswers
+  private readonly reads: ReadHandler
   private readonly resumption: WatchResumption
   private readonly metrics: ServerMetrics
   private readonly lastZxid: () => number
   private readonly count = (size: number): void => countReply(this.metrics, size)
 
-  constructor(reads: ReadAnswers, resumption: WatchResumption, metrics: ServerMetrics, lastZxid: () => number) {
+  constructor(reads: ReadHandler, resumption: WatchResumption, metrics: ServerMetrics, lastZxid: () => number) {
     this.reads = reads
     this.resumption = resumption
     this.metrics = metrics

@@ -5,7 +5,7 @@ import type { ClientConnection } from '../connections/listener/client-connection
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { SlowRequest, SlowRequests, StageEnd } from '../telemetry/tracing/slow-requests.ts'
-import type { ReadAnswers } from './read-answers.ts'
+import type { ReadHandler } from './read-handler.ts'
 import { ReadReplies } from './read-replies.ts'
 import type { WatchResumption } from './watch-resumption.ts'
 
@@ -24,7 +24,7 @@ const OPS_WITH_PATH: ReadonlySet<number> = new Set([
 ])
 
 export function readRepliesOf(
-  reads: ReadAnswers,
+  reads: ReadHandler,
   resumption: WatchResumption,
   metrics: ServerMetrics,
   lastZxid: () => number,

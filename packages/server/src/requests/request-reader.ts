@@ -10,7 +10,7 @@ import { PauseReason, READ_AHEAD_BYTES } from '../connections/listener/read-paus
 import type { ReplyFlusher } from '../connections/listener/reply-flusher.ts'
 import { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { RequestQueue } from '../connections/listener/request-queue.ts'
-import { answerWord, type WordService } from '../connections/listener/word-service.ts'
+import { handleFourLetterWord, type WordService } from '../connections/listener/word-service.ts'
 import type { ServedReads } from '../runtime/network.ts'
 import type { Clock } from '../runtime/runtime.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
@@ -229,7 +229,7 @@ export class RequestReader {
       const wordBytes = this.bytesOfWord(connection, length)
       if (wordBytes >= 0) {
         if (end - frameStart < wordBytes) break
-        answerWord(this.deps.words, this.deps.metrics, connection, length, bytes.slice(frameStart, end))
+        handleFourLetterWord(this.deps.words, this.deps.metrics, connection, length, bytes.slice(frameStart, end))
         return end
       }
       if (length < 0 || (length > frameLengthMax && !mayBeLong(connection, view, at, end))) {
@@ -306,7 +306,7 @@ export class RequestReader {
     if (size >= 4) {
       const word = view.getInt32(start)
       if (this.bytesOfWord(connection, word) >= 0) {
-        answerWord(this.deps.words, this.deps.metrics, connection, word, bytes.slice(start + 4, limit))
+        handleFourLetterWord(this.deps.words, this.deps.metrics, connection, word, bytes.slice(start + 4, limit))
         return
       }
     }

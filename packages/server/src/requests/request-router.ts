@@ -14,7 +14,7 @@ import { ClientAuthentication } from './client-authentication.ts'
 import { makesEphemeral } from './ephemeral-requests.ts'
 import type { Handshake } from './handshake.ts'
 import type { LocalSessions } from './local-sessions.ts'
-import { OP_THROTTLED, type ReadAnswers } from './read-answers.ts'
+import { OP_THROTTLED, type ReadHandler } from './read-handler.ts'
 import type { ReadReplies } from './read-replies.ts'
 import { readRepliesOf } from './read-traces.ts'
 import type { RequestLimits } from './request-limits.ts'
@@ -31,7 +31,7 @@ export interface RequestRouterDeps {
   readonly audit: AuditTrail | null
   /** Null if the server keeps no journal. */
   readonly journal: SessionJournal | null
-  readonly reads: ReadAnswers
+  readonly reads: ReadHandler
   readonly resumption: WatchResumption
   readonly writes: WritePath
   readonly sessions: SessionService

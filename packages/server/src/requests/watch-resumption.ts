@@ -40,7 +40,7 @@ export class WatchResumption {
     if (since === null || session === null || !this.knowsOutcomes() || !hasNoOneShotWatches(input)) return
     const mayKnowChildren = (acl: AclList): boolean =>
       isAllowed(acl, Perm.read | Perm.create, identities, this.schemes, this.isAclSkipped)
-    this.database.outcomes.answer(session.id, Number(since), mayKnowChildren, out)
+    this.database.outcomes.buildReply(session.id, Number(since), mayKnowChildren, out)
   }
 
   /** `input` is at the record of a valid setWatches2. Its watches have just been set, so no event can be lost in between. */

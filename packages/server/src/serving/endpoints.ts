@@ -5,7 +5,7 @@ import { bracketedHost, type ClientAddress, formatClient, isAnyAddress } from '@
 import type { Logger } from '@tskeeper/protocol/basics'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { type ConsoleAccess, consoleUrl, makeSecret } from '../admin/console/console-access.ts'
-import { answer, extraByteCount, lookupWord } from '../admin/four-letter-words.ts'
+import { executeFourLetterWord, extraByteCount, lookupWord } from '../admin/four-letter-words.ts'
 import { AdminPorts, httpPortCount } from '../admin/http/admin-ports.ts'
 import type { MoveLeader } from '../admin/leader-control.ts'
 import type { LoadMeter } from '../admin/load-meter.ts'
@@ -16,7 +16,7 @@ import type { ClientConnection } from '../connections/listener/client-connection
 import { ClientListener } from '../connections/listener/client-listener.ts'
 import { descriptorBudget } from '../connections/listener/descriptor-budget.ts'
 import { IdleService } from '../connections/listener/idle-service.ts'
-import { LongAnswer } from '../connections/listener/long-answer.ts'
+import { StreamedWordReply } from '../connections/listener/streamed-word-reply.ts'
 import type { WordService } from '../connections/listener/word-service.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import { addServedTotals } from '../connections/threads/served-totals.ts'
@@ -367,7 +367,7 @@ export class Endpoints implements WordService {
     connection.statistics.isProbe = word.name === 'srvr' || word.name === 'admn'
     this.view.asking = connection
     try {
-      const said = answer(word, this.view, rest, this.accessControl.ofClient(connection.identities))
+      const said = executeFourLetterWord(word, this.view, rest, this.accessControl.ofClient(connection.identities))
       if (typeof said === 'string') return said
       const text = new SlicedText(said)
       return text.whole() ?? text
@@ -400,7 +400,7 @@ export class Endpoints implements WordService {
   }
 
   send(connection: ClientConnection, text: SlicedText): void {
-    new LongAnswer(connection, text, Scheduler.of(this.deps.runtime)).start()
+    new StreamedWordReply(connection, text, Scheduler.of(this.deps.runtime)).start()
   }
 }
 

@@ -20,12 +20,12 @@ import type { ClientConnection } from '../connections/listener/client-connection
 import type { WordService } from '../connections/listener/word-service.ts'
 import { LongReplies } from '../connections/long-replies.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
+import { ClickHouseReadHandler } from '../requests/clickhouse-keeper/clickhouse-read-handler.ts'
 import { ClientService } from '../requests/client-service.ts'
 import { ConnectionThrottle } from '../requests/connection-throttle.ts'
 import { Handshake, type HandshakeDeps } from '../requests/handshake.ts'
-import { KeeperAnswers } from '../requests/keeper/keeper-answers.ts'
 import type { LocalSessions } from '../requests/local-sessions.ts'
-import { ReadAnswers } from '../requests/read-answers.ts'
+import { ReadHandler } from '../requests/read-handler.ts'
 import { SessionJournal } from '../requests/session-journal.ts'
 import { NO_LEADER, SessionLeases } from '../requests/session-leases.ts'
 import { SessionService } from '../requests/session-service.ts'
@@ -221,7 +221,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       audit,
       journal: sessionJournal,
       tracker: this.tracker,
-      reads: config.hasKeeperExtensions ? new KeeperAnswers(isKeeperOffered, ...readDeps) : new ReadAnswers(...readDeps),
+      reads: config.hasKeeperExtensions ? new ClickHouseReadHandler(isKeeperOffered, ...readDeps) : new ReadHandler(...readDeps),
       writes: this.writes,
       sessions: this.sessions,
       handshake: this.handshake,

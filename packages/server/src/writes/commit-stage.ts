@@ -21,11 +21,11 @@ import type { Clock } from '../runtime/runtime.ts'
 import { Priority, type Scheduler, type SliceFrame, type Task } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { AuditTrail } from './audit/audit-trail.ts'
-import { type AnsweredRequest, WriteReplies } from './write-replies.ts'
+import { type ReplyContext, WriteReplies } from './write-replies.ts'
 import { recordMultiTraffic, recordWriteTraffic } from './write-traffic.ts'
 
 /** A committed transaction and the request that it answers. Each pipeline reuses one instance, to avoid an allocation for each write. */
-export class CommittedTransaction implements AnsweredRequest {
+export class CommittedTransaction implements ReplyContext {
   /** The transaction is `bytes[start, end)`. Neither these bytes nor this object may change until it is finished. */
   bytes: Uint8Array = new Uint8Array(0)
   view: DataView = new DataView(this.bytes.buffer)
@@ -203,13 +203,13 @@ export class CommitStage {
   }
 
   /** A separate method, because V8 would otherwise allocate the closure's variables on every call of `finishAudited`. */
-  private sessionClosed(connection: ClientConnection | null, request: AnsweredRequest, nowMs: number): void {
+  private sessionClosed(connection: ClientConnection | null, request: ReplyContext, nowMs: number): void {
     const reply = connection === null ? null : (): void => this.replies.reply(connection, request, nowMs)
     this.deps.onSessionClosed(this.deps.database.sessionId, connection, reply)
   }
 
   /** Answers a request that has no transaction. `body` is the reply without its header. */
-  answer(connection: ClientConnection, request: AnsweredRequest, code: number, body: Uint8Array, nowMs: number): void {
+  answer(connection: ClientConnection, request: ReplyContext, code: number, body: Uint8Array, nowMs: number): void {
     assert(!this.isBusy, 'a reply must not be sent while a long transaction is in progress')
     if (code !== ErrorCode.OK) this.deps.audit?.answered(connection, request.op, request.xid, code)
     this.replies.replyWith(connection, request, code, body, nowMs)

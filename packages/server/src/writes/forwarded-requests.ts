@@ -62,8 +62,8 @@ export class ForwardedRequests implements WritePath, SyncPath {
   readonly unanswered: UnansweredRequests<ForwardedRequest> = new UnansweredRequests({
     sendSync: (sessionId) => this.sender?.sendSync(sessionId),
     sendAgain: (request) => this.sendAgain(request),
-    mayAnswer: () => !this.commits.isBusy,
-    answerSync: (sync) => this.answerSync(sync),
+    mayReply: () => !this.commits.isBusy,
+    replyToSync: (sync) => this.answerSync(sync),
     removed: (write) => this.removed(write),
     disconnect: (write) => write.connection.destroy(),
   })
@@ -151,7 +151,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
     this.sender?.submitCloseSession(connection, sessionId, xid, timeMs, arrivedMs)
   }
 
-  /** Forwards a client's sync. `answerSync` sends the reply. */
+  /** Forwards a client's sync. `replyToSync` sends the reply. */
   submitSync(connection: ClientConnection, request: RequestCursor): void {
     // A connection outlives its leader only if the next one confirms syncs.
     const echo = syncReplyOf(request.record, this.sender?.areSyncsConfirmed ?? true)

@@ -9,7 +9,7 @@ import type { Clock } from '../runtime/runtime.ts'
 import type { OutstandingRequestView } from '../telemetry/server-view.ts'
 import type { CommitStage } from './commit-stage.ts'
 import type { SyncPath, WritePath } from './write-path.ts'
-import type { AnsweredRequest } from './write-replies.ts'
+import type { ReplyContext } from './write-replies.ts'
 
 export class ReadOnlyPath implements WritePath, SyncPath {
   readonly inProcess = 0
@@ -54,7 +54,7 @@ export class ReadOnlyPath implements WritePath, SyncPath {
     return []
   }
 
-  private refuse(connection: ClientConnection, request: AnsweredRequest): void {
+  private refuse(connection: ClientConnection, request: ReplyContext): void {
     this.commits.answer(connection, request, ErrorCode.NOT_READ_ONLY, NO_BYTES, this.clock.monotonicMs())
   }
 }

@@ -8,7 +8,7 @@ import { beginReply, countReply, endReply } from '../connections/listener/reply-
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 
 /** The fields of a request that are needed for its reply. */
-export interface AnsweredRequest {
+export interface ReplyContext {
   readonly op: number
   readonly xid: number
   /** Monotonic milliseconds at which the request arrived. */
@@ -27,7 +27,7 @@ export class WriteReplies {
   }
 
   /** Answers the request whose transaction the database applied last. */
-  reply(connection: ClientConnection, request: AnsweredRequest, nowMs: number): void {
+  reply(connection: ClientConnection, request: ReplyContext, nowMs: number): void {
     const { database } = this
     const { op } = request
     this.database.watches.catchUp(connection)
@@ -47,7 +47,7 @@ export class WriteReplies {
   }
 
   /** Answers a request that has no transaction. `body` is the reply without its header. */
-  replyWith(connection: ClientConnection, request: AnsweredRequest, code: number, body: Uint8Array, nowMs: number): void {
+  replyWith(connection: ClientConnection, request: ReplyContext, code: number, body: Uint8Array, nowMs: number): void {
     this.database.watches.catchUp(connection)
     if (!this.isAwaited(connection)) return
     const out = connection.replies()
@@ -65,7 +65,7 @@ export class WriteReplies {
   /** Completes the reply that begins at `start`, and updates the statistics. */
   private finish(
     connection: ClientConnection,
-    request: AnsweredRequest,
+    request: ReplyContext,
     out: ByteWriter,
     start: number,
     code: number,

@@ -9,10 +9,10 @@ import type { ClientConnection } from '../connections/listener/client-connection
 import type { SlowRequest, SlowRequests, StageEnd } from '../telemetry/tracing/slow-requests.ts'
 import type { ReceivedBatch } from './received-batch.ts'
 import type { WriteBatch } from './write-batch.ts'
-import type { AnsweredRequest } from './write-replies.ts'
+import type { ReplyContext } from './write-replies.ts'
 
 /** A request that a learner has sent to its leader. */
-export interface SentRequest extends AnsweredRequest {
+export interface SentRequest extends ReplyContext {
   readonly connection: ClientConnection
   /** The monotonic time at which the request was forwarded; 0 unless requests are traced. */
   readonly sentMs: number

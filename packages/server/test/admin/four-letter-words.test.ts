@@ -1,7 +1,7 @@
 // Compares each word's reply with the text captured from Apache's server in the same state.
 
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { answer, extraByteCount, lookupWord, WORDS } from '../../src/admin/four-letter-words.ts'
+import { executeFourLetterWord, extraByteCount, lookupWord, WORDS } from '../../src/admin/four-letter-words.ts'
 import type { Word } from '../../src/admin/word.ts'
 import { SERVER_VERSION, VERSION_TEXT } from '../../src/config/version.ts'
 import { Whitelist } from '../../src/config/whitelist.ts'
@@ -50,7 +50,7 @@ test('a word that is not in the whitelist gets the refusal even while the server
 test('the interrupt bytes of telnet get an empty reply, regardless of the whitelist', () => {
   const view = new FakeServerView()
   view.whitelist = new Whitelist(null, false)
-  expect(answer(found(0xfff4fffd), view, NOTHING, EVERY_PATH)).toBe('')
+  expect(executeFourLetterWord(found(0xfff4fffd), view, NOTHING, EVERY_PATH)).toBe('')
 })
 
 test.each('conf cons crst dirs dump mntr reqs srst srvr stat wchc wchp wchs'.split(' '))(
@@ -127,16 +127,16 @@ test('stmk sets the mask to eight big-endian bytes, sign included, and gtmk show
   const view = new FakeServerView()
   const word = found(codeOf('stmk'))
   expect(extraByteCount(word, view)).toBe(8)
-  expect(answer(word, view, Uint8Array.of(0, 0, 0, 0, 0, 0, 1, 0x36, 0x0a), EVERY_PATH)).toBe('310')
+  expect(executeFourLetterWord(word, view, Uint8Array.of(0, 0, 0, 0, 0, 0, 1, 0x36, 0x0a), EVERY_PATH)).toBe('310')
   expect(view.traceMask).toBe(310n)
   expect(ask(view, 'gtmk')).toBe('310')
-  expect(answer(word, view, Uint8Array.of(0xff, 0xff, 0, 0, 0, 0, 0, 6), EVERY_PATH)).toBe('-281474976710650')
+  expect(executeFourLetterWord(word, view, Uint8Array.of(0xff, 0xff, 0, 0, 0, 0, 0, 6), EVERY_PATH)).toBe('-281474976710650')
 })
 
 test('stmk respects the offset of its bytes in the underlying buffer', () => {
   const view = new FakeServerView()
   const received = Uint8Array.of(0x73, 0x74, 0x6d, 0x6b, 0, 0, 0, 0, 0, 0, 0, 9)
-  expect(answer(found(codeOf('stmk')), view, received.subarray(4), EVERY_PATH)).toBe('9')
+  expect(executeFourLetterWord(found(codeOf('stmk')), view, received.subarray(4), EVERY_PATH)).toBe('9')
 })
 
 test('stmk with fewer than eight bytes changes nothing and gets an empty reply', () => {
@@ -488,7 +488,7 @@ function busyView(): FakeServerView {
 }
 
 function ask(view: FakeServerView, name: string, extra: Uint8Array = NOTHING): string {
-  return wholeText(answer(found(codeOf(name)), view, extra, EVERY_PATH))
+  return wholeText(executeFourLetterWord(found(codeOf(name)), view, extra, EVERY_PATH))
 }
 
 function found(code: number): Word {

@@ -1,6 +1,6 @@
 import { ByteWriter, Op, writeMultiRequest } from '@tskeeper/protocol/server'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { ReadAnswers } from '../../src/requests/read-answers.ts'
+import { ReadHandler } from '../../src/requests/read-handler.ts'
 import {
   bareRequest,
   createRequest,
@@ -37,11 +37,11 @@ function multiRequest(xid: number, opCount: number, data: Uint8Array | null = nu
 
 /** From now on, each read advances the server's clock by `durationMs`. */
 function readsTake(durationMs: number): void {
-  const answer = Reflect.get(ReadAnswers.prototype, 'answer')
+  const answer = Reflect.get(ReadHandler.prototype, 'answer')
   const nowMs = server.time.monotonicMs()
   let count = 0
   vi.spyOn(server.time, 'monotonicMs').mockImplementation(() => nowMs + count * durationMs)
-  vi.spyOn(ReadAnswers.prototype, 'answer').mockImplementation(function (this: ReadAnswers, ...args) {
+  vi.spyOn(ReadHandler.prototype, 'answer').mockImplementation(function (this: ReadHandler, ...args) {
     count++
     return answer.apply(this, args)
   })

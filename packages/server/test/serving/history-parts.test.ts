@@ -1,6 +1,5 @@
 // The history that a member keeps when a snapshot replaces its tree, and how queries handle the resulting gap.
 
-import { answer } from '@tskeeper/history/answer'
 import { historyParts } from '@tskeeper/history/history-parts'
 import { openHistory } from '@tskeeper/history/history-source'
 import { isIncomplete, tellStory } from '@tskeeper/history/node-story'
@@ -9,6 +8,7 @@ import type { AnswerItem } from '@tskeeper/history/question'
 import type { Reader } from '@tskeeper/history/readable-changes'
 import { RestorableSearch } from '@tskeeper/history/restorable'
 import { earlierPartHours } from '@tskeeper/history/retention'
+import { answer } from '@tskeeper/history/run-query'
 import { storyPieces } from '@tskeeper/history/story-text'
 import { compareMoments } from '@tskeeper/history/tree-difference'
 import { ByteWriter, Op, type Transaction, type TxnBody, writeTransaction } from '@tskeeper/protocol/server'

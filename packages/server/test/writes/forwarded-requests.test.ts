@@ -5,7 +5,7 @@ import type { ClientConnection } from '../../src/connections/listener/client-con
 import { RequestCursor } from '../../src/connections/listener/request-cursor.ts'
 import type { CommitStage } from '../../src/writes/commit-stage.ts'
 import { ForwardedRequests, type RequestSender } from '../../src/writes/forwarded-requests.ts'
-import type { AnsweredRequest } from '../../src/writes/write-replies.ts'
+import type { ReplyContext } from '../../src/writes/write-replies.ts'
 
 /** The bytes before a request's record in its packet. */
 const PREFIX = 16
@@ -38,7 +38,7 @@ class RecordingSender implements RequestSender {
 test('a request above the limit of the leader is not sent, and fails after all earlier requests are answered', () => {
   const sender = new RecordingSender()
   const answers: string[] = []
-  const answer = (_connection: unknown, { op, xid }: AnsweredRequest, code: number): number =>
+  const answer = (_connection: unknown, { op, xid }: ReplyContext, code: number): number =>
     answers.push(`op ${op}, xid ${xid}: ${code}`)
   const requests = new ForwardedRequests({ answer } as unknown as CommitStage, new ManualClock())
   requests.attach(sender, 1)

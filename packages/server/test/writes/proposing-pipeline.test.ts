@@ -282,7 +282,7 @@ test('a sync is not answered between the last change of a long multi and its rep
   syncs.unanswered.releaseSync()
   expect(answer).not.toHaveBeenCalled()
   bench.turn()
-  syncs.unanswered.answerReleased()
+  syncs.unanswered.replyToReleased()
   expect(answer).toHaveBeenCalledOnce()
 })
 

@@ -332,7 +332,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     return proposal.transaction
   }
 
-  answerSync(): void {
+  replyToSync(): void {
     const { shared, replica } = this.host
     const due = this.syncs.shift()
     shared.ledger.guarantee(due !== undefined && contains(replica.tree, due), 'sync', 'a sync must show all earlier commits')

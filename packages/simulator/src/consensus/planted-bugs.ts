@@ -104,12 +104,12 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
   'hopeless-proposal-waits': always(Broadcast, 'canCommitWith', true),
   'evicted-are-skipped': always(LearnerSync, 'isBehindWindow', false),
   'sync-before-commit': syncBeforeCommit,
-  'fence-needs-serving-leader': always(DiskFence, 'answeredSince', []),
+  'fence-needs-serving-leader': always(DiskFence, 'repliedSince', []),
   'empty-disk-is-not-expected': always(Leader, 'expectEmptyDisks', false),
   'stale-answers-open-fence': () =>
     insteadOf(
       DiskFence,
-      'answered',
+      'ackEpochReceived',
       (own) =>
         function (this: DiskFence, sid: number): void {
           own.call(this, sid, Number.POSITIVE_INFINITY)
@@ -118,7 +118,7 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
   'quorum-opens-fence': () =>
     insteadOf(
       ReachableVoters,
-      'haveOthersAnswered',
+      'haveOthersReplied',
       (own) =>
         function (this: ReachableVoters<object>, sids: readonly number[], round: number): unknown {
           const answered = new Set([this['sid'], ...sids])

@@ -27,7 +27,7 @@ const QUOTA_USAGE_PATH = /^\/zookeeper\/quota(\/.+)\/zookeeper_stats$/
 const SHOWN_LENGTH_MAX = 600
 
 /** A read and its reply, both without their headers. */
-export interface AnsweredRead {
+export interface CompletedRead {
   readonly server: string
   readonly sessionId: bigint
   readonly op: number
@@ -41,7 +41,7 @@ export interface AnsweredRead {
  * Checks that the reply matches the model at the zxid in its header. All nodes are readable by everyone, except the one whose
  * ACL `acl-work.ts` checks.
  */
-export function checkRead(model: TreeModel, read: AnsweredRead): void {
+export function checkRead(model: TreeModel, read: CompletedRead): void {
   const { op, request, code, reply } = read
   if (op !== Op.multiRead) {
     checkPart(model, read, op, request.readString() ?? '', code)
@@ -55,7 +55,7 @@ export function checkRead(model: TreeModel, read: AnsweredRead): void {
   }
 }
 
-function checkPart(model: TreeModel, read: AnsweredRead, op: number, path: string, code: number): void {
+function checkPart(model: TreeModel, read: CompletedRead, op: number, path: string, code: number): void {
   if (path === GUARDED_PATH && code === ErrorCode.NO_AUTH) return
   const shown = code === ErrorCode.OK ? readContent(op, read.reply) : { code }
   const what = (): string => `${read.server} answers ${READ_NAMES.get(op)} ${path} at ${hexText(read.zxid)} with`
@@ -91,7 +91,7 @@ function readContent(op: number, reply: ByteReader): Content {
   }
 }
 
-function dueContent(model: TreeModel, { sessionId, zxid }: AnsweredRead, op: number, path: string): Content {
+function dueContent(model: TreeModel, { sessionId, zxid }: CompletedRead, op: number, path: string): Content {
   if (op === Op.getEphemerals) {
     const owned = model.ephemerals(sessionId, zxid)
     return { names: owned.filter((one) => one.startsWith(path)).sort() }

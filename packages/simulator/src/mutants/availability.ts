@@ -15,7 +15,7 @@ export const AVAILABILITY: readonly Mutant[] = [
     'fence-needs-quorum',
     'a new disk gets its data only from a leader that serves',
     DiskFence,
-    'answeredSince',
+    'repliedSince',
     () => () => [],
   ),
   mutant(

@@ -2,7 +2,7 @@
 
 import { KeeperPreparer, Preparer } from '@tskeeper/core'
 import type { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
-import { ContentWalk, ReadAnswers } from '@tskeeper/server/internals'
+import { ContentWalk, ReadHandler } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
 export const KEEPER: readonly Mutant[] = [
@@ -34,10 +34,10 @@ export const KEEPER: readonly Mutant[] = [
   mutant(
     'parts-ignore-children',
     'a sliced multiRead does not answer a list early when a child changes',
-    ReadAnswers,
+    ReadHandler,
     'readRestLater',
     (own) =>
-      function (this: ReadAnswers, ...args: unknown[]): unknown {
+      function (this: ReadHandler, ...args: unknown[]): unknown {
         return Object.assign(own.apply(this, args) as object, { readsChildren: false })
       },
   ),

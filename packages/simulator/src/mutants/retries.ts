@@ -29,7 +29,7 @@ export const RETRIES: readonly Mutant[] = [
     'gap-taken-as-complete',
     'a server reports its outcomes as complete although it has dropped some',
     WriteOutcomes,
-    'answer',
+    'buildReply',
     (own) =>
       function (this: object, ...call: [bigint, number, unknown, ByteWriter]): void {
         const out = call[3]
@@ -38,7 +38,13 @@ export const RETRIES: readonly Mutant[] = [
         if (out.position > start) out.bytes[start] = 1
       },
   ),
-  mutant('outcomes-not-reported', 'a server does not report the outcomes that it has', WriteOutcomes, 'answer', () => () => {}),
+  mutant(
+    'outcomes-not-reported',
+    'a server does not report the outcomes that it has',
+    WriteOutcomes,
+    'buildReply',
+    () => () => {},
+  ),
   {
     name: 'resends-out-of-order',
     description: 'a client swaps the first two writes that it sends again',

@@ -1,7 +1,7 @@
 // Bugs in transactions and events that are processed in slices.
 
 import { type Database, DeferredEvents, LongTransaction, OwnedDeletion } from '@tskeeper/core'
-import { ClientConnection, IoThreads, ReadAnswers, WriteQueue } from '@tskeeper/server/internals'
+import { ClientConnection, IoThreads, ReadHandler, WriteQueue } from '@tskeeper/server/internals'
 import { isCalmRace } from '../race/thread-race.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
@@ -28,7 +28,7 @@ const IN_RACES: readonly Mutant[] = [
   mutant(
     'reply-passes-deferred-event',
     'a read is answered before a deferred event has reached its client',
-    ReadAnswers,
+    ReadHandler,
     'sendOwedEvents',
     () => () => {},
   ),

@@ -8,7 +8,7 @@ import {
   ObserverService,
   OpenLog,
   ProposingPipeline,
-  ReadAnswers,
+  ReadHandler,
   SessionService,
   TxnLog,
 } from '@tskeeper/server/internals'
@@ -158,7 +158,7 @@ function makeUpReads(): () => void {
         own.apply(this, call)
       },
   )
-  const undoGetData = insteadOf(ReadAnswers, 'getData', (own) => {
+  const undoGetData = insteadOf(ReadHandler, 'getData', (own) => {
     type Call = readonly [connection: object, input: unknown, out: ByteWriter]
     return function (this: object, ...call: Call): unknown {
       const [connection, , out] = call

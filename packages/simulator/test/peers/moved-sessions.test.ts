@@ -78,7 +78,7 @@ class Setting {
     }
   }
 
-  answerSync(): void {
+  replyToSync(): void {
     this.link.send([QuorumPacketType.sync, 0])
   }
 
@@ -95,7 +95,7 @@ class Setting {
   /** Like `takeUp`, for a session that has no requests in flight. */
   async takeUpInTime(): Promise<RawClient> {
     const client = await this.takeUp()
-    this.answerSync()
+    this.replyToSync()
     await this.peers.until(() => client.sessionId === SESSION_ID)
     return client
   }
@@ -118,7 +118,7 @@ test('the reply to a request that was in flight when its session moved here is n
   setting.commit((zxid) => created(zxid, 1, '/old'))
   await peers.pass(ARRIVAL_MS)
   expect(client.sessionId).toBeNull()
-  setting.answerSync()
+  setting.replyToSync()
   await peers.until(() => client.sessionId === SESSION_ID)
 
   client.send(create(1, '/new'), exists(2, '/old'))
@@ -172,7 +172,7 @@ test("a late request through the session's old server does not close its new con
     [1, '/a'],
     [2, '/b'],
   ])
-  setting.answerSync()
+  setting.replyToSync()
   await peers.pass(ARRIVAL_MS)
   expect(client.isClosed).toBe(false)
   expect(peers.says('a sync that nobody waits for')).toBe(false)
@@ -186,7 +186,7 @@ test('a connection whose session has moved away is closed once the leader has an
   await peers.until(() => requestsOf(link).length === 3)
   expect(requestsOf(link).at(-1)?.[0]).toBe(Op.sync)
   expect(client.isClosed).toBe(false)
-  setting.answerSync()
+  setting.replyToSync()
   await peers.until(() => client.isClosed)
   expect(client.replies).toEqual([])
 })
@@ -217,7 +217,7 @@ test.for([1, 2])('a connection opens only if its own resumption is the last of %
   answer.writeBytes(validity(true))
   answer.writeNumber(EPOCH + 1)
   link.send([QuorumPacketType.revalidate, -1, answer.toBytes()])
-  setting.answerSync()
+  setting.replyToSync()
   await peers.until(() => client.isClosed || client.sessionId !== null)
   expect(client.sessionId).toBe(count === 1 ? SESSION_ID : null)
 })

@@ -73,16 +73,16 @@ export function runNow<T>(job: DiskJob<T>): T {
 export function runLater<T>(
   job: DiskJob<T>,
   done: Done<T>,
-  begin = (call: DiskCall, answer: Done): void => call.later(answer),
+  begin = (call: DiskCall, onResult: Done): void => call.later(onResult),
 ): void {
-  const answers: Parameters<Done>[] = []
+  const results: Parameters<Done>[] = []
   let isRunning = false
   // A loop, because a long job whose calls answer at once would overflow the stack.
-  const answer: Done = (...given) => {
-    answers.push(given)
+  const onResult: Done = (...given) => {
+    results.push(given)
     if (isRunning) return
     isRunning = true
-    for (let next = answers.pop(); next !== undefined; next = answers.pop()) {
+    for (let next = results.pop(); next !== undefined; next = results.pop()) {
       let step: IteratorResult<DiskCall, T>
       try {
         step = next[0] === null ? job.next(next[1]) : job.throw(next[0])
@@ -91,14 +91,14 @@ export function runLater<T>(
       }
       if (step.done) return done(null, step.value)
       try {
-        begin(step.value, answer)
+        begin(step.value, onResult)
       } catch (error) {
-        answers.push([asError(error)])
+        results.push([asError(error)])
       }
     }
     isRunning = false
   }
-  answer(null)
+  onResult(null)
 }
 
 /** Runs independent jobs concurrently, as one call. A job that fails gives null. */

@@ -16,9 +16,9 @@ export class DiskQueue {
 
   /** Once `isCancelled`, the job is dropped: it makes no further call, its `finally` blocks do not run, and `done` is not called. */
   run<T>(job: DiskJob<T>, done: Done<T> = () => {}, isCancelled: () => boolean = () => false): void {
-    runLater(job, done, (call, answer) => {
+    runLater(job, done, (call, onResult) => {
       this.waiting.push(() => {
-        if (!isCancelled()) this.begin(call, (...outcome) => isCancelled() || answer(...outcome))
+        if (!isCancelled()) this.begin(call, (...outcome) => isCancelled() || onResult(...outcome))
       })
       this.advance()
     })
@@ -30,11 +30,11 @@ export class DiskQueue {
     )
   }
 
-  private begin(call: DiskCall, answer: Done): void {
+  private begin(call: DiskCall, onResult: Done): void {
     this.isBusy = true
     runLater(perform(call), (...outcome) => {
       this.isBusy = false
-      answer(...outcome)
+      onResult(...outcome)
       this.advance()
     })
   }

@@ -71,7 +71,7 @@ export class TxnLog {
   /** The duration of the last sync, with its write. */
   lastSyncMs = 0
   /** The number of completed background calls. A sync takes several. */
-  diskAnswerCount = 0
+  diskResponseCount = 0
   /** Zxid of the last entry that was appended, -1 before the first. */
   lastZxid = -1
   /** The failure after which nothing is accepted, or null. */
@@ -172,7 +172,7 @@ export class TxnLog {
   /** Later syncs write nothing until `release`, because another file must be durable first. Each call counts as progress of the disk. */
   hold(): void {
     this.held ??= []
-    this.diskAnswerCount++
+    this.diskResponseCount++
   }
 
   release(): void {
@@ -195,7 +195,7 @@ export class TxnLog {
     runLater(job, done, (call, answer) => {
       this.assertUsable()
       call.later((error, result) => {
-        this.diskAnswerCount++
+        this.diskResponseCount++
         answer(error, result)
       })
     })
@@ -307,7 +307,7 @@ export class TxnLog {
       mayBlock: () => mayBlock === true && clock.monotonicMs() > this.slowAtMs + SLOW_PERIOD_MS,
       wasLastSyncQuick: () => this.lastSyncMs < QUICK_SYNC_MS,
       answered: () => {
-        this.diskAnswerCount++
+        this.diskResponseCount++
         return this.failure
       },
       isSyncForced,

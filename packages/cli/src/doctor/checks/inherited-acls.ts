@@ -56,7 +56,7 @@ export async function openNodeChecks(facts: EnsembleFacts, caller: Caller): Prom
   const able = diagnosed(facts).filter((each) => each.diagnosis.acl_inherit !== undefined && isServing(each))
   const member = able.find(({ isAdminVerified }) => isAdminVerified) ?? able[0]
   if (member === undefined || member.place.admin === null) return []
-  const answer = await askAdmin(member.place.admin, 'open_nodes', caller, null, AbortSignal.timeout(SEARCH_TIMEOUT_MS)).catch(
+  const reply = await askAdmin(member.place.admin, 'open_nodes', caller, null, AbortSignal.timeout(SEARCH_TIMEOUT_MS)).catch(
     (error: unknown) => {
       if (error instanceof CommandError) return { fields: {}, error: error.message }
       throw error
@@ -64,13 +64,13 @@ export async function openNodeChecks(facts: EnsembleFacts, caller: Caller): Prom
   )
   const failure: Finding = {
     severity: 'warning',
-    problem: `The search for open nodes failed on ${member.name}: ${answer.error ?? 'it sent no result'}`,
+    problem: `The search for open nodes failed on ${member.name}: ${reply.error ?? 'it sent no result'}`,
     meaning: 'There may be open nodes below protected ones.',
     remedy: 'Run tskeeper doctor --security again.',
   }
   const listed = member.diagnosis.acl_inherit?.match(/[^,]+/g) ?? []
   const findings =
-    answer.error === null && 'nodes' in answer.fields ? findingsOf(answer.fields as unknown as OpenNodes, listed) : [failure]
+    reply.error === null && 'nodes' in reply.fields ? findingsOf(reply.fields as unknown as OpenNodes, listed) : [failure]
   return [{ name: 'security: open nodes', needsDiagnosis: true, run: () => findings }]
 }
 

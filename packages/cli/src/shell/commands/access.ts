@@ -6,7 +6,7 @@ import { refuseGarbled, ShellError } from '../../command/shell-error.ts'
 import { aclLines, readAcl } from '../../text/acl-text.ts'
 import { aclJson, statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
-import type { Answer, CommandCall, CommandContext, ReadCommand, ReadContext, ShellCommand } from '../command.ts'
+import type { CommandCall, CommandContext, CommandResult, ReadCommand, ReadContext, ShellCommand } from '../command.ts'
 import { changeEach } from '../subtree/each-node.ts'
 import { atMostToAcl, SuperfluousWordsError } from '../word-checks.ts'
 
@@ -52,7 +52,7 @@ export const whoAmICommand: ShellCommand = {
   run: whoAmI,
 }
 
-async function getAcl(call: CommandCall, context: ReadContext): Promise<Answer> {
+async function getAcl(call: CommandCall, context: ReadContext): Promise<CommandResult> {
   const { acl, stat } = await context.client.getAcl(call.path, context.operation)
   return {
     out: [...aclLines(acl).map(fieldFormat(context.environment)), ...(call.has('s') ? statLines(stat) : [])],
@@ -60,7 +60,7 @@ async function getAcl(call: CommandCall, context: ReadContext): Promise<Answer> 
   }
 }
 
-async function setAcl(call: CommandCall, context: CommandContext): Promise<Answer> {
+async function setAcl(call: CommandCall, context: CommandContext): Promise<CommandResult> {
   const { path } = call
   const { acl, complaints } = readAcl(call.words[1] ?? '')
   for (const complaint of complaints) context.warn(complaint)
@@ -84,7 +84,7 @@ function checkAddAuth({ words }: CommandCall): void {
   refuseGarbled(words[1] ?? '', 'The login')
 }
 
-async function addAuth(call: CommandCall, context: CommandContext): Promise<Answer> {
+async function addAuth(call: CommandCall, context: CommandContext): Promise<CommandResult> {
   const [scheme = '', auth = ''] = call.words
   try {
     await context.addAuth({ scheme, auth })
@@ -96,7 +96,7 @@ async function addAuth(call: CommandCall, context: CommandContext): Promise<Answ
   }
 }
 
-async function whoAmI(_call: CommandCall, context: CommandContext): Promise<Answer> {
+async function whoAmI(_call: CommandCall, context: CommandContext): Promise<CommandResult> {
   const identities = await context.client.whoAmI(context.operation)
   return {
     out: ['Auth scheme: User', ...identities.map(({ scheme, id }) => `${scheme}: ${id}`)],

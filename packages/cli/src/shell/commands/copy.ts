@@ -2,7 +2,7 @@ import { planWrite } from '../../subtree/copy-plan.ts'
 import { interruptible } from '../../subtree/interruption.ts'
 import { type NodeRecord, placedPath, readSubtree } from '../../subtree/node-record.ts'
 import { COUNTERS_HELP } from '../../subtree/sequence-counters.ts'
-import type { Answer, CommandCall, CommandContext, ShellCommand } from '../command.ts'
+import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
 import { inSteps } from '../steps.ts'
 import { checkCopy, targetOf, writeCopy } from '../subtree/copying.ts'
 import { openPlace, refuseInside } from '../subtree/place.ts'
@@ -24,7 +24,7 @@ export const copyCommand: ShellCommand = {
   run: copy,
 }
 
-async function copy(call: CommandCall, outer: CommandContext): Promise<Answer> {
+async function copy(call: CommandCall, outer: CommandContext): Promise<CommandResult> {
   const [from = '', to = ''] = call.words
   const source = await openPlace(from, outer)
   const target = await openPlace(to, outer)

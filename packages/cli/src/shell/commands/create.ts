@@ -5,7 +5,7 @@ import { refuseGarbled, ShellError } from '../../command/shell-error.ts'
 import { TemporaryAccess } from '../../subtree/temporary-access.ts'
 import { readAcl } from '../../text/acl-text.ts'
 import { describeFailure, keeperErrorText } from '../../text/error-text.ts'
-import { type Answer, type CommandCall, type NodeCommand, type NodeContext, validPath } from '../command.ts'
+import { type CommandCall, type CommandResult, type NodeCommand, type NodeContext, validPath } from '../command.ts'
 import { DATA_FILE, dataOf } from '../input.ts'
 import { inSteps, type NoteChanges } from '../steps.ts'
 import { atMostToAcl } from '../word-checks.ts'
@@ -41,7 +41,7 @@ function checkCreate(call: CommandCall): void {
   refuseGarbled(call.words[1] ?? '', 'The data')
 }
 
-async function create(call: CommandCall, context: NodeContext): Promise<Answer> {
+async function create(call: CommandCall, context: NodeContext): Promise<CommandResult> {
   const kind = createKind(call)
   const path = call.rawPath
   // A sequential path such as `/queue/` becomes valid when the number is appended.

@@ -1,6 +1,6 @@
 import { ShellError } from '../../command/shell-error.ts'
 import { BATCH_SIZE } from '../../subtree/change-plan.ts'
-import type { Answer, CommandCall, NodeCommand, NodeContext } from '../command.ts'
+import type { CommandCall, CommandResult, NodeCommand, NodeContext } from '../command.ts'
 import { changeEach } from '../subtree/each-node.ts'
 import { atMost } from '../word-checks.ts'
 
@@ -14,7 +14,7 @@ export const deleteAllCommand: NodeCommand = {
   run: removeAll,
 }
 
-async function removeAll(call: CommandCall, context: NodeContext): Promise<Answer> {
+async function removeAll(call: CommandCall, context: NodeContext): Promise<CommandResult> {
   const batchSize = batchSizeOf(call)
   const { path } = call
   const refusal = new ShellError('Failed to delete some node(s) in the subtree!', { code: 'NOT_EMPTY', path })

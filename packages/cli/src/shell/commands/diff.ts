@@ -1,6 +1,6 @@
 import { compareNodes, type Difference, differenceText } from '../../subtree/comparison.ts'
 import { collectSubtree, type NodeRecord, type ReadingOptions } from '../../subtree/node-record.ts'
-import type { Answer, CommandCall, CommandContext, ShellCommand } from '../command.ts'
+import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
 import { openPlace } from '../subtree/place.ts'
 
 export const diffCommand: ShellCommand = {
@@ -17,7 +17,7 @@ export const diffCommand: ShellCommand = {
   run: diff,
 }
 
-async function diff(call: CommandCall, context: CommandContext): Promise<Answer> {
+async function diff(call: CommandCall, context: CommandContext): Promise<CommandResult> {
   const [leftText = '', rightText = ''] = call.words
   const left = await openPlace(leftText, context)
   const right = await openPlace(rightText, context)

@@ -8,7 +8,7 @@ import { ShellError } from '../../command/shell-error.ts'
 import { failureAbout } from '../../text/error-text.ts'
 import { statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
-import type { Answer, CommandCall, CommandContext, ShellCommand } from '../command.ts'
+import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
 
 const NEEDED_LOGIN =
   'reconfig needs the login of the super user (DigestAuthenticationProvider.superDigest in zoo.cfg), or of a user who may write ' +
@@ -45,7 +45,7 @@ export const reconfigCommand: ShellCommand = {
   run: reconfig,
 }
 
-async function config(call: CommandCall, context: CommandContext): Promise<Answer> {
+async function config(call: CommandCall, context: CommandContext): Promise<CommandResult> {
   const options = call.has('w') ? { ...context.operation, watch: context.watcher } : context.operation
   const value = await context.client.getConfig(options)
   const text = decodeText(value.data)
@@ -69,7 +69,7 @@ export function clientConfig(text: string): string {
   return `${version} ${addresses.join(',')}`
 }
 
-async function reconfig(call: CommandCall, context: CommandContext): Promise<Answer> {
+async function reconfig(call: CommandCall, context: CommandContext): Promise<CommandResult> {
   const change = readChange(call, context)
   const fromVersion = configVersion(call)
   try {

@@ -6,7 +6,7 @@ import { type Place, planWrite } from '../../subtree/copy-plan.ts'
 import { interruptible } from '../../subtree/interruption.ts'
 import { collectSubtree, placedPath, type SourceNode } from '../../subtree/node-record.ts'
 import { COUNTERS_HELP } from '../../subtree/sequence-counters.ts'
-import type { Answer, CommandCall, CommandContext, ShellCommand } from '../command.ts'
+import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
 import { inSteps } from '../steps.ts'
 import { checkCopy, targetOf, writeCopy } from '../subtree/copying.ts'
 import { openPlace, refuseInside } from '../subtree/place.ts'
@@ -27,7 +27,7 @@ export const moveCommand: ShellCommand = {
   run: move,
 }
 
-async function move(call: CommandCall, outer: CommandContext): Promise<Answer> {
+async function move(call: CommandCall, outer: CommandContext): Promise<CommandResult> {
   const [from = '', to = ''] = call.words
   const source = await openPlace(from, outer)
   const target = await openPlace(to, outer)

@@ -16,7 +16,7 @@ import {
   type QuotaLimits,
   type QuotaUsage,
 } from '../../text/quota-text.ts'
-import type { Answer, CommandCall, CommandContext, ShellCommand } from '../command.ts'
+import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
 import { inSteps, type NoteChanges } from '../steps.ts'
 
 const QUOTA_ROOT = '/zookeeper/quota'
@@ -65,7 +65,7 @@ export const deleteQuotaCommand: ShellCommand = {
   run: deleteQuota,
 }
 
-async function setQuota(call: CommandCall, context: CommandContext): Promise<Answer> {
+async function setQuota(call: CommandCall, context: CommandContext): Promise<CommandResult> {
   const { option, text } = givenLimit(call)
   if (call.words.length === 0) throw call.usage()
   const value = limitValue(option, text)
@@ -174,7 +174,7 @@ function warnings(limits: QuotaLimits, usage: QuotaUsage): string[] {
   return lines
 }
 
-async function listQuota(call: CommandCall, context: CommandContext): Promise<Answer> {
+async function listQuota(call: CommandCall, context: CommandContext): Promise<CommandResult> {
   const { path } = call
   const where = `absolute path is ${limitsPath(path)}`
   const quota = await readQuota(context.client, path, context)
@@ -187,7 +187,7 @@ async function listQuota(call: CommandCall, context: CommandContext): Promise<An
   }
 }
 
-async function deleteQuota(call: CommandCall, context: CommandContext): Promise<Answer> {
+async function deleteQuota(call: CommandCall, context: CommandContext): Promise<CommandResult> {
   const { path } = call
   const { client } = context
   const quota = await readQuota(client, path, context)

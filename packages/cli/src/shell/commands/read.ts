@@ -6,7 +6,7 @@ import { ShellError } from '../../command/shell-error.ts'
 import { walkTree } from '../../subtree/tree-walk.ts'
 import { base64, dataJson, statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
-import { type Answer, type CommandCall, listText, optionLines, type ReadCommand, type ReadContext } from '../command.ts'
+import { type CommandCall, type CommandResult, listText, optionLines, type ReadCommand, type ReadContext } from '../command.ts'
 
 const WATCH: OptionSpec = { name: 'w', help: 'Watch for changes on the znode' }
 const PRINT_STAT: OptionSpec = { name: 's', help: 'Print znode stats additionally' }
@@ -49,7 +49,7 @@ export const statCommand: ReadCommand = {
   run: stat,
 }
 
-async function get(call: CommandCall, context: ReadContext): Promise<Answer> {
+async function get(call: CommandCall, context: ReadContext): Promise<CommandResult> {
   const value = await context.client.get(call.path, watchOptions(call, context))
   return {
     out: [...dataLines(call, value), ...(call.has('s') ? statLines(value.stat) : [])],
@@ -64,7 +64,7 @@ function dataLines(call: CommandCall, value: { readonly data: Uint8Array; readon
   return [decodeText(value.data)]
 }
 
-async function list(call: CommandCall, context: ReadContext): Promise<Answer> {
+async function list(call: CommandCall, context: ReadContext): Promise<CommandResult> {
   if (call.has('?')) {
     const help = ['usage: ls [options] path', ...optionLines(call.command.options)]
     for (const line of help) context.print(line)
@@ -83,7 +83,7 @@ async function list(call: CommandCall, context: ReadContext): Promise<Answer> {
 }
 
 /** Prints each path as it is found, because the tree may be large. */
-async function listDeep(call: CommandCall, context: ReadContext): Promise<Answer> {
+async function listDeep(call: CommandCall, context: ReadContext): Promise<CommandResult> {
   const paths: string[] = []
   const show = (path: string): void => {
     if (context.isJson) paths.push(path)
@@ -98,7 +98,7 @@ async function listDeep(call: CommandCall, context: ReadContext): Promise<Answer
   return { json: { paths } }
 }
 
-async function stat(call: CommandCall, context: ReadContext): Promise<Answer> {
+async function stat(call: CommandCall, context: ReadContext): Promise<CommandResult> {
   const { path } = call
   const found = await context.client.exists(path, watchOptions(call, context))
   if (found === null) throw new ShellError(`Node does not exist: ${path}`, { code: 'NO_NODE', path })

@@ -7,9 +7,9 @@ import { KEEPER_MARKS, KEEPER_PATH } from '../../subtree/keeper-source.ts'
 import { type NodeRecord, readSubtree, recordToJson } from '../../subtree/node-record.ts'
 import { COUNTERS_HELP, counterPolicy } from '../../subtree/sequence-counters.ts'
 import {
-  type Answer,
   type CommandCall,
   type CommandContext,
+  type CommandResult,
   type ReadCommand,
   type ReadContext,
   type ShellCommand,
@@ -51,7 +51,7 @@ export const importCommand: ShellCommand = {
 /** The file name that means standard output. */
 const STANDARD_OUTPUT = '-'
 
-async function exportSubtree(call: CommandCall, context: ReadContext): Promise<Answer> {
+async function exportSubtree(call: CommandCall, context: ReadContext): Promise<CommandResult> {
   const { path } = call
   const [, file] = call.words
   const hasCounters = counterPolicy('-counters', call.value('counters')) !== 'none'
@@ -75,7 +75,7 @@ async function exportSubtree(call: CommandCall, context: ReadContext): Promise<A
   return { out: [`Exported ${nodes} nodes`], json: { path, nodes } }
 }
 
-async function importSubtree(call: CommandCall, context: CommandContext): Promise<Answer> {
+async function importSubtree(call: CommandCall, context: CommandContext): Promise<CommandResult> {
   const [file = '', path = ''] = call.words
   const target = targetOf({ client: context.client, path: validPath(path) }, call, context)
   const records = withoutKeeperNodes(await readExport(file, context))
@@ -96,7 +96,7 @@ function withoutKeeperNodes(records: readonly NodeRecord[]): readonly NodeRecord
 }
 
 /** The dry run of `import -n`. The exit code is 1 if the import would fail. */
-async function forecast(target: SubtreeTarget, plan: WritePlan, nodes: number): Promise<Answer> {
+async function forecast(target: SubtreeTarget, plan: WritePlan, nodes: number): Promise<CommandResult> {
   const { existing } = plan
   const isRefused = existing.length > 0 && !target.mayOverwrite
   if (!isRefused) await completePlan(target, plan, '')

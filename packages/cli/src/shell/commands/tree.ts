@@ -5,7 +5,7 @@ import { baseName, parentPath } from '@tskeeper/protocol'
 import { ShellError } from '../../command/shell-error.ts'
 import { kindOf } from '../../subtree/node-record.ts'
 import { depthBelow, forEachWide, type WalkedNode, walkTree } from '../../subtree/tree-walk.ts'
-import type { Answer, CommandCall, ReadCommand, ReadContext } from '../command.ts'
+import type { CommandCall, CommandResult, ReadCommand, ReadContext } from '../command.ts'
 
 export const treeCommand: ReadCommand = {
   name: 'tree',
@@ -48,7 +48,7 @@ export const duCommand: ReadCommand = {
   run: du,
 }
 
-async function tree(call: CommandCall, context: ReadContext): Promise<Answer> {
+async function tree(call: CommandCall, context: ReadContext): Promise<CommandResult> {
   const root = rootOf(call)
   const nodes = new Map<string, WalkedNode>()
   const levels = depthOf(call, Number.POSITIVE_INFINITY)
@@ -96,7 +96,7 @@ function treeJson(top: WalkedNode, nodes: ReadonlyMap<string, WalkedNode>): stri
   return text
 }
 
-async function find(call: CommandCall, context: ReadContext): Promise<Answer> {
+async function find(call: CommandCall, context: ReadContext): Promise<CommandResult> {
   const matches = matcherOf(call)
   const text = call.value('text')
   const found: string[] = []
@@ -148,7 +148,7 @@ function globPattern(glob: string): RegExp {
   return new RegExp(`^${escaped}$`, 's')
 }
 
-async function du(call: CommandCall, context: ReadContext): Promise<Answer> {
+async function du(call: CommandCall, context: ReadContext): Promise<CommandResult> {
   const root = rootOf(call)
   const levels = depthOf(call, 1)
   const usages = new Map<string, { nodes: number; bytes: number }>()

@@ -9,7 +9,7 @@ import { shownText } from '@tskeeper/protocol/basics'
 import { callersVariables } from '../../command/inheritance.ts'
 import { descendantsOf, readStatus } from '../../command/process-status.ts'
 import { dataJson } from '../../text/json-values.ts'
-import type { Answer, CommandCall, NodeContext } from '../command.ts'
+import type { CommandCall, CommandResult, NodeContext } from '../command.ts'
 import { watchSteps } from './watch-view.ts'
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
@@ -17,7 +17,7 @@ const EXIT_POLL_MS = 20
 /** Linux's flag for a file without a name. Node has no constant for it. */
 const O_TMPFILE = 0o20000000 | fileFlags.O_DIRECTORY
 
-export async function watchAndRun(call: CommandCall, context: NodeContext): Promise<Answer> {
+export async function watchAndRun(call: CommandCall, context: NodeContext): Promise<CommandResult> {
   const [path = '', program = '', ...args] = call.words
   const { environment } = context
   const runsMax = (call.int('n') ?? Number.POSITIVE_INFINITY) + 1

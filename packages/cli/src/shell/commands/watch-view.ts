@@ -1,6 +1,6 @@
 import { decodeText, isZooKeeperError, type NodeValue, type ObserveOptions, type ZooKeeper } from '@tskeeper/client'
 import { dataJson, type JsonValue } from '../../text/json-values.ts'
-import type { Answer, CommandCall, NodeCommand, NodeContext } from '../command.ts'
+import type { CommandCall, CommandResult, NodeCommand, NodeContext } from '../command.ts'
 
 export const watchCommand: NodeCommand = {
   name: 'watch',
@@ -23,7 +23,7 @@ type Known = Pick<NodeValue, 'data' | 'isNull'> | null
 /** Data is truncated to this many characters. */
 const DATA_WIDTH = 100
 
-async function watch(call: CommandCall, context: NodeContext): Promise<Answer> {
+async function watch(call: CommandCall, context: NodeContext): Promise<CommandResult> {
   const changesMax = call.int('n') ?? Number.POSITIVE_INFINITY
   const view = new WatchView(context, changesMax)
   try {

@@ -4,7 +4,7 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import { refuseGarbled, ShellError } from '../../command/shell-error.ts'
 import { isBase64, statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
-import type { Answer, CommandCall, NodeCommand, NodeContext } from '../command.ts'
+import type { CommandCall, CommandResult, NodeCommand, NodeContext } from '../command.ts'
 import { DATA_FILE, dataOf } from '../input.ts'
 import { atMost, SuperfluousWordsError } from '../word-checks.ts'
 
@@ -55,7 +55,7 @@ function checkSet(call: CommandCall): void {
   )
 }
 
-async function set(call: CommandCall, context: NodeContext): Promise<Answer> {
+async function set(call: CommandCall, context: NodeContext): Promise<CommandResult> {
   const data = (await dataOf(call, call.words[1], context)) ?? ''
   const bytes = call.has('b')
     ? decodeBase64(typeof data === 'string' ? data : readText(data, call.value(DATA_FILE.name) ?? '').trim())
@@ -73,7 +73,7 @@ function decodeBase64(lines: string): Uint8Array {
   return new Uint8Array(Buffer.from(text, 'base64'))
 }
 
-async function remove(call: CommandCall, context: NodeContext): Promise<Answer> {
+async function remove(call: CommandCall, context: NodeContext): Promise<CommandResult> {
   const [, versionWord] = call.words
   let version = call.int('v') ?? -1
   if (versionWord !== undefined) {

@@ -2,7 +2,7 @@ import { applyPlan } from '../../subtree/apply-plan.ts'
 import type { ChangePlan } from '../../subtree/change-plan.ts'
 import { interruptible } from '../../subtree/interruption.ts'
 import { walkTree } from '../../subtree/tree-walk.ts'
-import { LOST_ANSWER } from '../../text/error-text.ts'
+import { LOST_REPLY_TEXT } from '../../text/error-text.ts'
 import type { NodeContext } from '../command.ts'
 
 /** Applies the plan for all paths of a subtree, which come parents first. Returns the number of changed nodes. */
@@ -17,7 +17,7 @@ export function changeEach(
     for await (const { path } of walkTree(context.client, root, { ...context.operation, withPin: true })) paths.push(path)
     const report: ChangePlan['report'] = ({ done, isUnknown }) => [
       ...(done.size > 0 ? [`Before that, the command ${verb} ${done.size} of ${paths.length} nodes`] : []),
-      ...(isUnknown ? [LOST_ANSWER] : []),
+      ...(isUnknown ? [LOST_REPLY_TEXT] : []),
     ]
     return (await applyPlan(context.client, { ...planFor(paths), report }, context)).doneCount
   })

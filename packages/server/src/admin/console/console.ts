@@ -68,9 +68,9 @@ export class Console {
   /** `path` is relative to `/console/`. */
   async answer(request: HttpRequest, path: string): Promise<HttpResponse> {
     if (!path.startsWith(API_PREFIX))
-      return request.method === 'GET' ? this.answerFile(path) : textResponse(405, '', { Allow: 'GET' })
+      return request.method === 'GET' ? this.serveFile(path) : textResponse(405, '', { Allow: 'GET' })
     try {
-      return await this.answerCall(request, `${request.method} ${path.slice(API_PREFIX.length)}`)
+      return await this.handleCall(request, `${request.method} ${path.slice(API_PREFIX.length)}`)
     } catch (error) {
       if (!(error instanceof Refused)) throw error
       const refusal: Refusal = { error: error.code, message: error.message }
@@ -78,7 +78,7 @@ export class Console {
     }
   }
 
-  private answerFile(name: string): HttpResponse {
+  private serveFile(name: string): HttpResponse {
     const file = readPageFile(this.deps.runtime.disk, name)
     if (file === null) return textResponse(404, 'There is no such file.\n')
     const caching = file.isImmutable ? 'public, max-age=31536000, immutable' : 'no-cache'
@@ -86,7 +86,7 @@ export class Console {
   }
 
   /** `name` is the method and the call, such as `GET node`. */
-  private async answerCall(request: HttpRequest, name: string): Promise<HttpResponse> {
+  private async handleCall(request: HttpRequest, name: string): Promise<HttpResponse> {
     const { method, query, ended } = request
     // A closed tab must stop its reads, also those that it has caused on other members.
     if (method === 'GET' || name === 'POST member') request.endAtHalfClose?.()

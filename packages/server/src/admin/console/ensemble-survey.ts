@@ -12,10 +12,10 @@ import type { Runtime } from '../../runtime/runtime.ts'
 import type { EnsembleView, ServerView } from '../../telemetry/server-view.ts'
 import type { MemberReport, MemberState, MemberStatus, Overview, OwnState, QuorumStatus } from './api.ts'
 import { exchange, NoAnswerError, type PortAddress } from './exchange.ts'
-import { parseSrvrAnswer, softwareName } from './srvr-answer.ts'
+import { parseSrvrAnswer, softwareName } from './srvr-parser.ts'
 
 /** The timeout is short: a member that needs longer to answer is too slow for its clients as well. */
-const SRVR_LIMITS = { timeoutMs: 2000, answerBytesMax: 64 * 1024 }
+const SRVR_LIMITS = { timeoutMs: 2000, replyBytesMax: 64 * 1024 }
 
 /** A member's answer before it is compared with the leader's. */
 interface Finding {
@@ -111,33 +111,33 @@ async function ask(view: ServerView, ensemble: EnsembleView, member: Member, out
       : `the configuration does not name its client port: append the port to the line server.${member.id}, for example ;2181`
     return { member, address, state: 'unknown', problem, report: null }
   }
-  const answer = await askOther(place, outside)
+  const reply = await askOther(place, outside)
   // A TLS port waits for more than a word, or hangs up. If this server's own line names its TLS port, the others probably do too.
-  const mayBeTls = answer.isHanging === true || answer.problem === FOREIGN_TEXT || answer.problem === SILENCES['ECONNRESET']
+  const mayBeTls = reply.isHanging === true || reply.problem === FOREIGN_TEXT || reply.problem === SILENCES['ECONNRESET']
   if (mayBeTls && ensemble.membership.members.get(ensemble.serverId)?.client?.port === view.secureClientPort) {
     const problem = `no answer in plain text at ${address}. It is probably a TLS port, because this server's own line names one. ${TLS_ADVICE}`
     return { member, address, state: 'unknown', problem, report: null }
   }
   // If the port was guessed, silence does not prove that the member is down.
-  if (answer.state !== 'silent' || !place.isGuess) return { member, address, ...answer }
+  if (reply.state !== 'silent' || !place.isGuess) return { member, address, ...reply }
   const problem = `no answer at the guessed address ${address}${isTlsOnly ? `. ${TLS_ADVICE}` : `: append the client port to the line server.${member.id}, for example ;2181`}`
   return { member, address, state: 'unknown', problem, report: null }
 }
 
-type Answer = Pick<Finding, 'state' | 'isHanging' | 'problem' | 'report'>
+type ProbeResult = Pick<Finding, 'state' | 'isHanging' | 'problem' | 'report'>
 
-async function askOther(place: PortAddress, outside: Outside): Promise<Answer> {
+async function askOther(place: PortAddress, outside: Outside): Promise<ProbeResult> {
   let text: string
   try {
     text = await exchange(outside, place, 'srvr', SRVR_LIMITS)
   } catch (error) {
     return { state: 'silent', isHanging: error instanceof NoAnswerError, problem: whySilent(error), report: null }
   }
-  const answer = parseSrvrAnswer(text)
-  switch (answer.kind) {
+  const reply = parseSrvrAnswer(text)
+  switch (reply.kind) {
     case 'report': {
       // `srvr` counts the connection that asks.
-      const report = { ...answer.report, connections: Math.max(answer.report.connections - 1, 0) }
+      const report = { ...reply.report, connections: Math.max(reply.report.connections - 1, 0) }
       // A read-only server is cut off from the ensemble and does not count towards the quorum.
       return { state: report.mode === 'read-only' ? 'not serving' : 'up', problem: null, report }
     }
@@ -165,7 +165,7 @@ function whySilent(error: unknown): string {
   return SILENCES[code] ?? error.message
 }
 
-function askSelf(view: ServerView): Answer {
+function askSelf(view: ServerView): ProbeResult {
   if (view.servingState === 'not serving')
     return { state: 'not serving', problem: 'it is looking for a leader or still starting', report: null }
   const { latency } = view.metrics.requests

@@ -9,7 +9,7 @@ export interface PortAddress {
 
 export interface ExchangeLimits {
   readonly timeoutMs: number
-  readonly answerBytesMax: number
+  readonly replyBytesMax: number
   /** Closes the connection, which tells the peer to stop its work. */
   readonly ended?: AbortSignal
 }
@@ -22,12 +22,12 @@ export function exchange(
   { network, timers }: Pick<Runtime, 'network' | 'timers'>,
   { host, port }: PortAddress,
   question: string,
-  { timeoutMs, answerBytesMax, ended }: ExchangeLimits,
+  { timeoutMs, replyBytesMax, ended }: ExchangeLimits,
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     ended?.throwIfAborted()
     const decoder = new TextDecoder()
-    let answer = ''
+    let reply = ''
     let byteCount = 0
     let connection: NetworkConnection | null = null
     const conclude = (settle: () => void): void => {
@@ -46,12 +46,12 @@ export function exchange(
       {
         onData(bytes, _view, length) {
           byteCount += length
-          answer += decoder.decode(bytes.subarray(0, length), { stream: true })
-          if (byteCount > answerBytesMax) fail(new Error('the answer is too long'))
+          reply += decoder.decode(bytes.subarray(0, length), { stream: true })
+          if (byteCount > replyBytesMax) fail(new Error('the answer is too long'))
         },
         onDrain() {},
-        onEnd: () => conclude(() => resolve(answer)),
-        onClose: (error) => conclude(() => (error === null ? resolve(answer) : reject(error))),
+        onEnd: () => conclude(() => resolve(reply)),
+        onClose: (error) => conclude(() => (error === null ? resolve(reply) : reject(error))),
       },
       (error, opened) => {
         if (opened === null) {

@@ -6,7 +6,7 @@ import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { ClientConnection, ConnectionService } from './client-connection.ts'
 import { IDLE_FRAME_LENGTH_MAX } from './kept-input.ts'
 import { ReplyFlusher } from './reply-flusher.ts'
-import { answerWord, type WordService } from './word-service.ts'
+import { handleFourLetterWord, type WordService } from './word-service.ts'
 
 export interface NotServingServiceDeps {
   readonly metrics: ServerMetrics
@@ -44,7 +44,7 @@ export class IdleService implements ConnectionService {
     const wordBytes = words.bytesOf(first)
     if (wordBytes >= 0) {
       if (!isCut && size - 4 < wordBytes) return
-      answerWord(words, metrics, connection, first, bytes.slice(start + 4, limit))
+      handleFourLetterWord(words, metrics, connection, first, bytes.slice(start + 4, limit))
       this.flusher.flushAll()
     } else if (first < 0 || first > IDLE_FRAME_LENGTH_MAX) {
       connection.destroy()

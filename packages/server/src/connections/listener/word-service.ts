@@ -16,7 +16,7 @@ export interface WordService {
 }
 
 /** Answers a word and ends the connection. `rest` is the input after the word. */
-export function answerWord(
+export function handleFourLetterWord(
   words: WordService,
   { connections }: ServerMetrics,
   connection: ClientConnection,

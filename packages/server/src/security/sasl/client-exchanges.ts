@@ -39,9 +39,9 @@ export class ClientExchanges implements SaslAuthenticator {
     const exchange =
       this.exchanges.get(connection) ?? this.mechanism.accept(() => connection.isOpen && connection.hasClientLeft !== true)
     this.exchanges.set(connection, exchange)
-    const conclude = (answer: Token | SaslError): SaslStep => this.conclude(connection, exchange.username, answer)
-    const answer = attempt(() => exchange.step(token))
-    return answer instanceof Promise ? answer.then(conclude) : conclude(answer)
+    const conclude = (reply: Token | SaslError): SaslStep => this.conclude(connection, exchange.username, reply)
+    const reply = attempt(() => exchange.step(token))
+    return reply instanceof Promise ? reply.then(conclude) : conclude(reply)
   }
 
   check(user: string, password: string): readonly Identity[] | null {
@@ -49,16 +49,16 @@ export class ClientExchanges implements SaslAuthenticator {
     return isSameSecret(password, right ?? '') && right !== null ? this.identitiesOf(nameOf(user, this.settings)) : null
   }
 
-  private conclude(connection: SaslConnection, username: string | null, answer: Token | SaslError): SaslStep {
-    if (answer instanceof SaslError) {
+  private conclude(connection: SaslConnection, username: string | null, reply: Token | SaslError): SaslStep {
+    if (reply instanceof SaslError) {
       // Discard the exchange, so that the next attempt gets a new nonce.
       this.exchanges.delete(connection)
-      const isRepeat = this.mechanism.failures?.isRepeat(answer.message) ?? false
-      return { failure: answer.message, isRepeat, isTemporary: answer instanceof TemporarySaslError }
+      const isRepeat = this.mechanism.failures?.isRepeat(reply.message) ?? false
+      return { failure: reply.message, isRepeat, isTemporary: reply instanceof TemporarySaslError }
     }
-    if (username === null) return { failure: null, token: answer, identities: null }
+    if (username === null) return { failure: null, token: reply, identities: null }
     this.exchanges.delete(connection)
-    return { failure: null, token: answer, identities: this.identitiesOf(this.mechanism.idOf(username)) }
+    return { failure: null, token: reply, identities: this.identitiesOf(this.mechanism.idOf(username)) }
   }
 
   private identitiesOf(id: string): readonly Identity[] {

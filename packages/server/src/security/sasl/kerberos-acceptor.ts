@@ -38,16 +38,16 @@ export class KerberosAcceptor {
         // The caller's buffer is reused after this call.
         const token = received === null ? null : new Uint8Array(received)
         await this.turn(length + STEP_OVERHEAD_BYTES)
-        let answer: Token
+        let reply: Token
         try {
           if (!isOpen()) throw new SaslError('the connection was closed')
-          answer = await exchange.step(token).catch(throwSaslError)
+          reply = await exchange.step(token).catch(throwSaslError)
         } finally {
           this.startNext()
         }
         if (exchange.principal !== null) await authorize?.(exchange.principal)
         accepting.username = exchange.principal
-        return answer
+        return reply
       },
     }
     return accepting

@@ -30,8 +30,8 @@ export class TemporarySaslError extends SaslError {}
 /** Runs a step, and returns its `SaslError` as a value. */
 export function attempt(step: () => Token | Promise<Token>): Token | SaslError | Promise<Token | SaslError> {
   try {
-    const answer = step()
-    return answer instanceof Promise ? answer.catch(asValue) : answer
+    const result = step()
+    return result instanceof Promise ? result.catch(asValue) : result
   } catch (error) {
     return asValue(error)
   }

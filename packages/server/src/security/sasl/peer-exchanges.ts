@@ -58,8 +58,8 @@ export class PeerExchanges implements PeerAuthentication {
           packets,
           () => exchange.step(token),
           fail,
-          (answer) => {
-            if (answer !== null) packets.send(QuorumAuthStatus.inProgress, answer)
+          (reply) => {
+            if (reply !== null) packets.send(QuorumAuthStatus.inProgress, reply)
             else if (status === QuorumAuthStatus.success) done({ failure: null, rest: packets.stop(), isEnded: false })
             else fail('it did not confirm the login')
           },
@@ -105,9 +105,9 @@ export class PeerExchanges implements PeerAuthentication {
           packets,
           () => exchange.step(token),
           refuse,
-          (answer) => {
+          (reply) => {
             const isComplete = exchange.username !== null
-            packets.send(isComplete ? QuorumAuthStatus.success : QuorumAuthStatus.inProgress, answer)
+            packets.send(isComplete ? QuorumAuthStatus.success : QuorumAuthStatus.inProgress, reply)
             if (isComplete) done({ failure: null, rest: packets.stop(), isEnded: false })
           },
         ),
@@ -126,10 +126,10 @@ function run(
   packets: PeerPackets,
   step: () => Token | Promise<Token>,
   fail: (reason: string) => void,
-  next: (answer: Token) => void,
+  next: (reply: Token) => void,
 ): void {
-  const conclude = (answer: Token | SaslError): void => (answer instanceof SaslError ? fail(answer.message) : next(answer))
-  const answer = attempt(step)
-  if (answer instanceof Promise) packets.holdUntil(answer, conclude)
-  else conclude(answer)
+  const conclude = (reply: Token | SaslError): void => (reply instanceof SaslError ? fail(reply.message) : next(reply))
+  const reply = attempt(step)
+  if (reply instanceof Promise) packets.holdUntil(reply, conclude)
+  else conclude(reply)
 }

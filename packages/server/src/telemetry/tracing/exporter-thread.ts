@@ -6,7 +6,7 @@ import type { Thread, Threads } from '../../runtime/threads.ts'
 import type { ExporterAnswer, ExporterData, Trace } from './trace.ts'
 
 /** The total time allowed for an export. The exporter's own timeout only detects silence, not a response that trickles in. */
-const ANSWER_WITHIN_MS = 60_000
+const REPLY_TIMEOUT_MS = 60_000
 
 export interface ExporterThreadDeps {
   readonly threads: Threads
@@ -30,8 +30,8 @@ export class ExporterThread {
     const { threads, module, data } = this.deps
     try {
       const thread = threads.start(module, 'traces', data, {
-        message: (answer) => {
-          if (this.thread === thread) this.settle?.((answer as ExporterAnswer).problem)
+        message: (reply) => {
+          if (this.thread === thread) this.settle?.((reply as ExporterAnswer).problem)
         },
         end: (error) => {
           if (this.thread === thread) this.stop(error?.message ?? 'the exporter has ended')
@@ -62,7 +62,7 @@ export class ExporterThread {
 
   private answer(): Promise<string | null> {
     return new Promise((resolve) => {
-      const timer = this.deps.timers.after(ANSWER_WITHIN_MS, () => this.stop(`no answer within ${ANSWER_WITHIN_MS} ms`))
+      const timer = this.deps.timers.after(REPLY_TIMEOUT_MS, () => this.stop(`no answer within ${REPLY_TIMEOUT_MS} ms`))
       this.settle = (problem) => {
         timer.cancel()
         this.settle = null

@@ -60,13 +60,13 @@ export class FakeData implements DataControl {
   }
 }
 
-export interface Answer {
+export interface FakeAdminResponse {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
   readonly body: string
 }
 
-export interface Asked {
+export interface AdminRequestOptions {
   readonly method?: string
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: string | AsyncIterable<string>
@@ -104,7 +104,7 @@ export class FakeAdmin {
     this.#router = new Router(this.table)
   }
 
-  async ask(target: string, { method = 'GET', headers = {}, body = '' }: Asked = {}): Promise<Answer> {
+  async ask(target: string, { method = 'GET', headers = {}, body = '' }: AdminRequestOptions = {}): Promise<FakeAdminResponse> {
     const { pathname, searchParams } = new URL(target, 'http://here')
     const request: HttpRequest = {
       method,

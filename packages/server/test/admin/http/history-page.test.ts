@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Thread, ThreadHandlers, Threads } from '../../../src/runtime/threads.ts'
-import { type Answer, FakeAdmin } from './fake-admin.ts'
+import { FakeAdmin, type FakeAdminResponse } from './fake-admin.ts'
 
 /** Fake threads that the test controls. */
 class FakeThreads implements Threads {
@@ -12,7 +12,7 @@ class FakeThreads implements Threads {
   }
 }
 
-function ask(admin: FakeAdmin, question: object, authorization = 'ip'): Promise<Answer> {
+function ask(admin: FakeAdmin, question: object, authorization = 'ip'): Promise<FakeAdminResponse> {
   const query = new URLSearchParams({ question: JSON.stringify(question) })
   return admin.ask(`/history?${query.toString()}`, { headers: authorization === '' ? {} : { authorization } })
 }

@@ -2,12 +2,12 @@ import { Perm } from '@tskeeper/protocol/server'
 import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-intake'
 import { expect, test } from 'vitest'
 import { RestoreRefusedError } from '../../../src/admin/data-control.ts'
-import { type Answer, FakeAdmin } from './fake-admin.ts'
+import { FakeAdmin, type FakeAdminResponse } from './fake-admin.ts'
 
 const ROOT = { authorization: 'digest root:pw' }
 const READ_ONLY = [{ perms: Perm.read, scheme: 'world', id: 'anyone' }]
 
-function errorOf({ status, body }: Answer): [number, string | null] {
+function errorOf({ status, body }: FakeAdminResponse): [number, string | null] {
   return [status, JSON.parse(body).error]
 }
 
@@ -101,7 +101,7 @@ test('a body that is not a snapshot is refused with the reason', async () => {
 
 test.each([409, 503] as const)('a restore that is refused with %i does not count against the rate limit', async (status) => {
   const admin = new FakeAdmin('admin.rateLimiterIntervalInMS=1000\n')
-  const bring = (): Promise<Answer> => admin.ask('/commands/restore', { method: 'POST', headers: ROOT, body: 'abc' })
+  const bring = (): Promise<FakeAdminResponse> => admin.ask('/commands/restore', { method: 'POST', headers: ROOT, body: 'abc' })
   admin.data.failure = new RestoreRefusedError(status, 'not now')
   expect(errorOf(await bring())).toEqual([status, 'not now'])
   admin.data.failure = null

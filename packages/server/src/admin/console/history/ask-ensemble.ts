@@ -1,6 +1,6 @@
-import { parseAnswerLine } from '@tskeeper/history/answer-text'
-import { combineAnswers, isWhole } from '@tskeeper/history/combined-answer'
+import { combineAnswers, isWhole } from '@tskeeper/history/combine-results'
 import type { Question } from '@tskeeper/history/question'
+import { parseAnswerLine } from '@tskeeper/history/result-json'
 import { type Call, type ConsoleDeps, inquiryOf } from '../call.ts'
 import type { Members } from '../members/members.ts'
 import { type Item, itemOf, ownAnswer } from './ask-history.ts'
@@ -16,14 +16,14 @@ export async function askEnsemble<Ask extends 'page' | 'version' | 'story'>(
   question: Question & { readonly ask: Ask },
   call: Call,
 ): Promise<Item<Ask> & { readonly isUnreached: boolean }> {
-  let answer = await ownAnswer(deps, question, inquiryOf(call))
-  if (!isWhole(question, answer) && deps.view.ensemble !== null) {
+  let result = await ownAnswer(deps, question, inquiryOf(call))
+  if (!isWhole(question, result) && deps.view.ensemble !== null) {
     const query = new URLSearchParams({ question: JSON.stringify(question) })
     const { answers } = await members.gather('past', { ...call, query }, { skipsSelf: true })
-    answer = combineAnswers(question, [answer, ...answers.map(({ reply }) => reply.map(parseAnswerLine))])
+    result = combineAnswers(question, [result, ...answers.map(({ reply }) => reply.map(parseAnswerLine))])
   }
-  const isUnreached = answer.some(
+  const isUnreached = result.some(
     (each) => each.item === 'moment' && (each.moment.missing === 'gap' || each.moment.missing === 'end'),
   )
-  return { ...itemOf(question.ask, answer), isUnreached }
+  return { ...itemOf(question.ask, result), isUnreached }
 }

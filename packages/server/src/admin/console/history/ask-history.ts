@@ -1,7 +1,7 @@
 import { maskAcl } from '@tskeeper/core'
-import { answerLine, parseAnswerLine } from '@tskeeper/history/answer-text'
-import type { Answer } from '@tskeeper/history/combined-answer'
+import type { Answer } from '@tskeeper/history/combine-results'
 import type { AnswerItem, Question } from '@tskeeper/history/question'
+import { formatResultLine, parseAnswerLine } from '@tskeeper/history/result-json'
 import type { ConsoleDeps, Inquiry } from '../call.ts'
 import { Refused } from '../refused.ts'
 import { checkedPath } from '../request-body.ts'
@@ -25,14 +25,14 @@ export async function askHistory<Ask extends ShortAsk>(
 }
 
 /** Answers a history query from another member, as lines. */
-export async function answerMember(deps: ConsoleDeps, inquiry: Inquiry): Promise<string[]> {
+export async function handleMemberHistoryQuery(deps: ConsoleDeps, inquiry: Inquiry): Promise<string[]> {
   const question = JSON.parse(inquiry.query.get('question') ?? '') as Question
   if (question.ask !== 'page' && question.ask !== 'version' && question.ask !== 'story')
     throw new Refused('bad request', 'A member may only ask for a page, a version or a story.')
   checkedPath(question.path)
   if (question.ask === 'page' && !(question.countMax <= PAGE_CHANGES && question.dataBytesMax <= NODE_DATA_BYTES))
     throw new Refused('bad request', `A page has at most ${PAGE_CHANGES} changes, with ${NODE_DATA_BYTES} bytes of data each.`)
-  return (await ownAnswer(deps, question, inquiry)).map((each) => answerLine(withoutHashes(each)))
+  return (await ownAnswer(deps, question, inquiry)).map((each) => formatResultLine(withoutHashes(each)))
 }
 
 /** Removes an ACL that contains password hashes. Knowing the console's password must not be enough to read them. */
@@ -66,8 +66,8 @@ export async function ownAnswer(
   })
 }
 
-export function itemOf<Ask extends ShortAsk>(ask: Ask, answer: Answer): Item<Ask> {
-  const item = answer.at(-1)
+export function itemOf<Ask extends ShortAsk>(ask: Ask, result: Answer): Item<Ask> {
+  const item = result.at(-1)
   if (item?.item === 'failure') throw new Refused('no history', item.message)
   if (item?.item === 'denied') throw new Refused('not allowed', `The ACLs do not let you read the history of ${item.path}.`)
   if (item?.item !== ask) throw new Refused('no history', 'The history query was aborted.')

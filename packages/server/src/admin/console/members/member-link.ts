@@ -36,7 +36,7 @@ interface Envelope extends MemberQuestion<keyof Replies> {
 type Outcome<Reply> = { readonly reply: Reply } | { readonly refusal: string }
 
 const QUESTION_BYTES_MAX = 64 * 1024
-const ANSWER_BYTES_MAX = 8 << 20
+const REPLY_BYTES_MAX = 8 << 20
 const TIMEOUT_MS = 3000
 /** History queries read from disk and may wait behind other history queries. `top` measures for two seconds. */
 const SLOW_TIMEOUT_MS = 10_000
@@ -71,7 +71,7 @@ export class MemberLink {
     const head = `POST /console/api/member HTTP/1.0\r\nHost: ${addressText(address)}\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`
     const limits = {
       timeoutMs: ['journal', 'past', 'top'].includes(question.name) ? SLOW_TIMEOUT_MS : TIMEOUT_MS,
-      answerBytesMax: ANSWER_BYTES_MAX,
+      replyBytesMax: REPLY_BYTES_MAX,
       ended,
     }
     const text = await this.network.use((network) => exchange({ network, timers }, address, `${head}\r\n\r\n${body}`, limits))

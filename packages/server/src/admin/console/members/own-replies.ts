@@ -3,7 +3,7 @@
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
 import type { MemberReplies, SessionOrder } from '../api.ts'
 import { type ConsoleDeps, type Inquiry, pathOf } from '../call.ts'
-import { answerMember, askHistory } from '../history/ask-history.ts'
+import { askHistory, handleMemberHistoryQuery } from '../history/ask-history.ts'
 import { sampleOf } from '../live-feed.ts'
 import { Refused } from '../refused.ts'
 import { describeSession, findAddresses, listSessions, type SessionListDeps } from '../session-list.ts'
@@ -46,7 +46,7 @@ export const OWN_REPLIES: {
     if (report === null) throw new Refused('not serving', 'It lost its leader, or replaced its data, while it measured.')
     return report
   },
-  past: answerMember,
+  past: handleMemberHistoryQuery,
   async journal(deps, inquiry) {
     if (!deps.config.isJournalKept) throw new Refused('no history', 'It keeps no journal: history.journal=false.')
     const sessions = inquiry.query.get('sessions')?.split(' ') ?? []

@@ -25,13 +25,13 @@ import type { Listener, NetworkConnection } from '../../../runtime/network.ts'
 import { isWaitingReport, LEASE_QUESTION } from '../link/learner-packets.ts'
 import { LinkTraffic } from '../link/link-metrics.ts'
 import {
-  answerValidity,
   NOT_VALID,
+  sendRevalidationReply,
   writeInform,
   writeLeaderInfo,
   writeNewLeader,
   writePing,
-  writeSyncAnswer,
+  writeSyncReply,
   writeUpToDate,
 } from '../link/master-packets.ts'
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
@@ -187,7 +187,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
       return
     }
     const isForwarded =
-      type === QuorumPacketType.revalidate ? this.awaitAnswer(link, reader.readLong(), zxid) : this.admits(link, reader)
+      type === QuorumPacketType.revalidate ? this.awaitReply(link, reader.readLong(), zxid) : this.admits(link, reader)
     if (isForwarded) this.upstream.forward(bytes.subarray(packet.start, end))
   }
 
@@ -226,21 +226,21 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
   }
 
   /** Handles an observer's revalidation of a session. Returns true if the follower must forward it. */
-  private awaitAnswer(link: QuorumLink, sessionId: bigint, zxid: number): boolean {
+  private awaitReply(link: QuorumLink, sessionId: bigint, zxid: number): boolean {
     if (sessionId === LEASE_QUESTION) {
-      this.upstream.askForLeases(() => answerValidity(link, zxid, sessionId, NOT_VALID))
+      this.upstream.askForLeases(() => sendRevalidationReply(link, zxid, sessionId, NOT_VALID))
       return false
     }
     this.deps.metrics.quorum.revalidationsForLearners++
     this.sessions.takenUp(sessionId, link)
     this.upstream.movedAway(sessionId)
-    this.upstream.awaitRevalidation(sessionId, (answer) => answerValidity(link, zxid, sessionId, answer))
+    this.upstream.awaitRevalidation(sessionId, (revalidation) => sendRevalidationReply(link, zxid, sessionId, revalidation))
     return true
   }
 
   private releaseSync(link: QuorumLink): void {
     if (!link.isOpen) return
-    writeSyncAnswer(link.out)
+    writeSyncReply(link.out)
     link.flushLater()
   }
 

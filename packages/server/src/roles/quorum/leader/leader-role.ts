@@ -32,7 +32,7 @@ import type { ObserverLink } from '../feeding/observer-link.ts'
 import { beginSynchronisation, recordSyncs } from '../feeding/sync-sender.ts'
 import { Heartbeats } from '../heartbeats.ts'
 import { makeLifeSigns } from '../life-signs.ts'
-import { writeLeaderInfo, writeNewLeader, writePing, writeSyncAnswer, writeUpToDate } from '../link/master-packets.ts'
+import { writeLeaderInfo, writeNewLeader, writePing, writeSyncReply, writeUpToDate } from '../link/master-packets.ts'
 import { type QuorumLink, TRUSTED_LENGTH_MAX } from '../link/quorum-link.ts'
 import { type Leadership, type Role, type RoleDeps, reportViolation, SERVER_STOPS, store, storeEpoch } from '../role.ts'
 import { LeaderServing } from './leader-serving.ts'
@@ -119,7 +119,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   get isAnswered(): boolean {
-    return this.phase.name === 'serving' && this.leader.isAnswered
+    return this.phase.name === 'serving' && this.leader.isQuorumResponsive
   }
 
   get contact(): Contact | null {
@@ -497,12 +497,12 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     return this.deps.oracle?.isAllowed() ?? false
   }
 
-  answerSync(link: QuorumLink | null): void {
+  replyToSync(link: QuorumLink | null): void {
     if (link === null) {
       this.serving?.releaseSync()
       return
     }
-    writeSyncAnswer(link.out)
+    writeSyncReply(link.out)
     link.flushLater()
   }
 

@@ -100,7 +100,7 @@ export class LeaderServing {
       metrics,
       onAppended: () => replica.snapshots.appended(),
       onCommitted: () => {
-        stack.writes.unanswered.answerReleased()
+        stack.writes.unanswered.replyToReleased()
         this.sendReplies()
       },
       onFailure: deps.onFailure,

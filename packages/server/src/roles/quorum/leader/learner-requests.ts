@@ -17,7 +17,7 @@ import type { Clock } from '../../../runtime/runtime.ts'
 import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import type { ProposingPipeline } from '../../../writes/proposing-pipeline.ts'
 import { isWaitingReport, LEASE_QUESTION } from '../link/learner-packets.ts'
-import { answerValidity, NOT_VALID } from '../link/master-packets.ts'
+import { NOT_VALID, sendRevalidationReply } from '../link/master-packets.ts'
 import { QuorumLink } from '../link/quorum-link.ts'
 
 /** Size of an entry for an active session: long id, int timeout. */
@@ -153,10 +153,10 @@ export class LearnerRequests {
     const { pipeline, tracker, clock, metrics } = this.deps
     const sessionId = this.reader.readLong()
     const timeoutMs = this.reader.readInt()
-    const answer = (revalidation: Revalidation): void => answerValidity(link, zxid, sessionId, revalidation)
+    const reply = (revalidation: Revalidation): void => sendRevalidationReply(link, zxid, sessionId, revalidation)
     if (sessionId === LEASE_QUESTION) {
       if (this.reader.remaining() > 0) this.carried(link)
-      this.deps.confirm(link, (isValid) => answer({ isValid, resumptionZxid: 0, waitingIds: this.takeWaits(link) }))
+      this.deps.confirm(link, (isValid) => reply({ isValid, resumptionZxid: 0, waitingIds: this.takeWaits(link) }))
       return
     }
     metrics.quorum.revalidationsForLearners++
@@ -166,11 +166,11 @@ export class LearnerRequests {
     const resumptionZxid = pipeline.lastZxid
     this.deps.onTouched()
     pipeline.whenApplied(() => {
-      if (session === null) answer(NOT_VALID)
-      else if (!session.isClosing) answer({ isValid: true, resumptionZxid })
+      if (session === null) reply(NOT_VALID)
+      else if (!session.isClosing) reply({ isValid: true, resumptionZxid })
       // The session's end may be proposed but not committed. The learner must not learn of it before the commit, because another
       // leader could still discard it.
-      else pipeline.whenApplied(() => answer(NOT_VALID))
+      else pipeline.whenApplied(() => reply(NOT_VALID))
     })
   }
 

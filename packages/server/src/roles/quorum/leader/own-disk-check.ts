@@ -65,11 +65,11 @@ export class OwnDiskCheck {
   }
 
   private check(): void {
-    if (this.log.diskAnswerCount !== this.diskAnswerCount) {
+    if (this.log.diskResponseCount !== this.diskAnswerCount) {
       this.behindCount = 0
-      this.leader.diskAnswered(this.syncedZxid, this.log.lastSyncMs)
+      this.leader.diskResponded(this.syncedZxid, this.log.lastSyncMs)
     }
-    this.diskAnswerCount = this.log.diskAnswerCount
+    this.diskAnswerCount = this.log.diskResponseCount
     const isBehind = this.leader.lastProposed > this.syncedZxid && this.canOthersGoOn()
     this.checkBacklog(isBehind)
     this.proposedZxid = this.leader.lastProposed

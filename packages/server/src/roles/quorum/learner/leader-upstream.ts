@@ -59,7 +59,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
    * For each session, the callbacks of its unanswered revalidations, oldest first. An entry is null if the client is connected to
    * this server rather than to an observer.
    */
-  private readonly questions = new Map<bigint, (((answer: Revalidation) => void) | null)[]>()
+  private readonly questions = new Map<bigint, (((revalidation: Revalidation) => void) | null)[]>()
 
   constructor(deps: LearnerMasterConnectorDeps, learner: UpstreamLearner) {
     this.deps = deps
@@ -163,7 +163,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     this.learner.observers?.takenUpHere(sessionId)
     // A later report of the old connection would give the session its old timeout again.
     this.learner.serving?.touched.movedAway(sessionId)
-    this.expectAnswer(sessionId, null)
+    this.expectReply(sessionId, null)
     writeRevalidation(link.out, sessionId, timeoutMs)
     // An Apache leader answers before it has committed all requests that the session sent through its old server.
     this.learner.serving?.stack.writes.unanswered.awaitOlderRequests(sessionId)
@@ -171,21 +171,21 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   }
 
   /** Handles the leader's answer to the oldest revalidation of this session. */
-  revalidated(sessionId: bigint, answer: Revalidation): void {
+  revalidated(sessionId: bigint, revalidation: Revalidation): void {
     const asking = this.questions.get(sessionId)
     const answered = asking?.shift() ?? null
     if (asking?.length === 0) this.questions.delete(sessionId)
     if (answered !== null) {
-      answered(answer)
+      answered(revalidation)
       return
     }
     const { serving, observers } = this.learner
-    serving?.stack.handshake.revalidated(sessionId, answer)
+    serving?.stack.handshake.revalidated(sessionId, revalidation)
     // The session may have moved to an observer in the meantime.
     if (observers?.holds(sessionId) === true) this.movedAway(sessionId)
   }
 
-  private expectAnswer(sessionId: bigint, answered: ((answer: Revalidation) => void) | null): void {
+  private expectReply(sessionId: bigint, answered: ((revalidation: Revalidation) => void) | null): void {
     const asking = this.questions.get(sessionId)
     if (asking === undefined) this.questions.set(sessionId, [answered])
     else asking.push(answered)
@@ -227,7 +227,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     const link = this.openLink()
     if (link === null || this.learner.serving === null) return
     this.reportSessions()
-    this.expectAnswer(LEASE_QUESTION, ({ isValid, waitingIds = [] }) => {
+    this.expectReply(LEASE_QUESTION, ({ isValid, waitingIds = [] }) => {
       const nowMs = this.deps.runtime.clock.monotonicMs()
       for (const id of waitingIds) this.learner.serving?.stack.silent.heard(id, nowMs)
       confirmed(isValid)
@@ -256,8 +256,8 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     this.learner.serving?.stack.writes.unanswered.awaitSync(released)
   }
 
-  awaitRevalidation(sessionId: bigint, answered: (answer: Revalidation) => void): void {
-    this.expectAnswer(sessionId, answered)
+  awaitRevalidation(sessionId: bigint, answered: (revalidation: Revalidation) => void): void {
+    this.expectReply(sessionId, answered)
   }
 
   touched(sessionId: bigint, timeoutMs: number): void {

@@ -610,8 +610,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       this.report('the leader answered a sync that nobody waits for')
   }
 
-  revalidated(sessionId: bigint, answer: Revalidation): void {
-    this.upstream.revalidated(sessionId, answer)
+  revalidated(sessionId: bigint, revalidation: Revalidation): void {
+    this.upstream.revalidated(sessionId, revalidation)
   }
 
   report(text: string): void {

@@ -80,20 +80,20 @@ export function isUnheard({ dataStart, dataLength }: QuorumPacketSpan, bytes: Ui
 }
 
 /** Writes the answer to the learner's oldest sync. */
-export function writeSyncAnswer(out: ByteWriter): void {
+export function writeSyncReply(out: ByteWriter): void {
   writeBarePacket(out, QuorumPacketType.sync, 0)
 }
 
 export const NOT_VALID: Revalidation = { isValid: false, resumptionZxid: 0 }
 
 /** Answers a REVALIDATE packet, echoing its zxid. Apache's learners and earlier releases ignore the fields that they do not know. */
-export function answerValidity(link: QuorumLink, zxid: number, sessionId: bigint, answer: Revalidation): void {
+export function sendRevalidationReply(link: QuorumLink, zxid: number, sessionId: bigint, revalidation: Revalidation): void {
   if (!link.isOpen) return
   const { out } = link
   const start = beginDataPacket(out, QuorumPacketType.revalidate, zxid)
   out.writeLong(sessionId)
-  out.writeBoolean(answer.isValid)
-  const { resumptionZxid, waitingIds = [] } = answer
+  out.writeBoolean(revalidation.isValid)
+  const { resumptionZxid, waitingIds = [] } = revalidation
   if (resumptionZxid > 0 || waitingIds.length > 0) out.writeNumber(resumptionZxid)
   for (const id of waitingIds) out.writeLong(id)
   endDataPacket(out, start)

@@ -25,7 +25,7 @@ const RETRY_MS = 1000
 /** The most names to cache. Servers outside the configuration can announce arbitrary names. */
 const NAMES_MAX = 1024
 
-type Answer = Parameters<LookUp>[1]
+type LookupCallback = Parameters<LookUp>[1]
 
 /** `lookUp` is passed separately, because `network` may be a wrapper around the network that provides it. */
 type AddressRuntime = Pick<Runtime, 'network' | 'timers' | 'clock'> & { readonly lookUp: LookUp | undefined }
@@ -36,7 +36,7 @@ interface Name {
   lookup: 'none' | 'pending' | 'overdue'
   /** True once a failed lookup has been logged, until a lookup succeeds. */
   isFailing: boolean
-  readonly waiting: Set<Answer>
+  readonly waiting: Set<LookupCallback>
 }
 
 /** A network for the links between members. */
@@ -115,19 +115,19 @@ export class MemberAddresses implements Network {
     }
   }
 
-  /** Calls `answer` once. An error is always reported asynchronously. Returns a function that cancels the call. */
-  private resolve(host: string, answer: Answer): () => void {
+  /** Calls `callback` once. An error is always reported asynchronously. Returns a function that cancels the call. */
+  private resolve(host: string, callback: LookupCallback): () => void {
     const { lookUp } = this.runtime
     const name = this.names.get(host) ?? { addresses: [], lookup: 'none', isFailing: false, waiting: new Set() }
     const isFull = this.names.size === NAMES_MAX && !this.names.has(host)
     if (lookUp === undefined || host === '' || isFull || (name.lookup === 'overdue' && name.addresses.length > 0)) {
-      answer(null, name.addresses)
+      callback(null, name.addresses)
       return () => {}
     }
     this.names.set(host, name)
-    name.waiting.add(answer)
+    name.waiting.add(callback)
     if (name.lookup === 'none') this.ask(lookUp, host, name)
-    return () => name.waiting.delete(answer)
+    return () => name.waiting.delete(callback)
   }
 
   private ask(lookUp: LookUp, host: string, name: Name): void {
@@ -158,5 +158,5 @@ export class MemberAddresses implements Network {
 
 /** Iterates over a copy, because a callback may cancel other callbacks or begin the next lookup. */
 function tell({ waiting, addresses }: Name, error: Error | null): void {
-  for (const answer of [...waiting]) if (waiting.delete(answer)) answer(error, addresses)
+  for (const callback of [...waiting]) if (waiting.delete(callback)) callback(error, addresses)
 }

@@ -39,7 +39,7 @@ import { type Leadership, orFail, type Role } from '../role.ts'
 import { sendBackup } from './backup-sender.ts'
 
 /** The interval at which the leader checks whether its followers have answered. */
-const ANSWER_WAIT_MS = 20
+const REPLY_TIMEOUT_MS = 20
 /** The interval at which it checks whether the writes before the held ones are applied. */
 const HOLD_WAIT_MS = 5
 /** A restore times out if the ensemble has no leader after this many times its `initLimit`. */
@@ -197,7 +197,7 @@ export class DataReplacement implements RestoreTarget {
     // The role has ended, and the snapshot is deleted.
     if (this.placing !== placing) return
     if (!placing.role.isAnswered) {
-      this.member.runtime.timers.after(ANSWER_WAIT_MS, () => this.place(placing))
+      this.member.runtime.timers.after(REPLY_TIMEOUT_MS, () => this.place(placing))
       return
     }
     placing.role.endAfter('an operator replaces the data of the ensemble', () => this.take(placing))

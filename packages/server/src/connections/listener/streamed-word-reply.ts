@@ -7,7 +7,7 @@ import type { ClientConnection } from './client-connection.ts'
  * Streams a long answer to a four-letter word with backpressure, and then ends the connection. It takes over the socket's events
  * meanwhile.
  */
-export class LongAnswer implements ConnectionHandler {
+export class StreamedWordReply implements ConnectionHandler {
   private readonly connection: ClientConnection
   private readonly text: SlicedText
   private readonly scheduler: Scheduler

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type Answer, combineAnswers } from '../src/combined-answer.ts'
+import { type Answer, combineAnswers } from '../src/combine-results.ts'
 
 const reach = { zxid: 1, timeMs: 0 }
 const change = (zxid: number) => ({ zxid, part: 0, deed: { type: 'deleted' } })

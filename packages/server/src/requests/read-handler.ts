@@ -79,7 +79,7 @@ export interface MultiReadDialect extends MultiReadBounds {
   ) => LateList | null
 }
 
-export class ReadAnswers {
+export class ReadHandler {
   readonly long: LongReplies
   protected readonly limits: ReadLimits
   protected readonly multiReadBytesMax: number

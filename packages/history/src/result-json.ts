@@ -5,7 +5,7 @@ import type { AnswerItem } from './question.ts'
 const LONG = '$long'
 const BYTES = '$bytes'
 
-export function answerLine(item: AnswerItem): string {
+export function formatResultLine(item: AnswerItem): string {
   return `${JSON.stringify(item, encode)}\n`
 }
 

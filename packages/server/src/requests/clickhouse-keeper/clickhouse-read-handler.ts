@@ -1,4 +1,4 @@
-// The reads of ClickHouse Keeper's extensions. With `keeper.extensions` the server uses this class in place of `ReadAnswers`.
+// The reads of ClickHouse Keeper's extensions. With `keeper.extensions` the server uses this class in place of `ReadHandler`.
 //
 // A connection gets the extensions only after it has read the feature flags, as ClickHouse does first. That is necessary because
 // Keeper's multiRead has the opcode of Apache's, but another form for a failed part: the part's own type, and no body.
@@ -17,8 +17,8 @@ import {
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
 import type { LateList } from '../../connections/long-replies.ts'
 import { MultiReadOpCursor, PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-format.ts'
-import { ReadAnswers } from '../read-answers.ts'
-import { type ClickHouseListReplyDeps, KeeperList, ListBudget } from './keeper-list.ts'
+import { ReadHandler } from '../read-handler.ts'
+import { type ClickHouseListReplyDeps, KeeperList, ListBudget } from './clickhouse-list-reply.ts'
 
 /** The numbers that ClickHouse gives to the features. Flag n is the bit 0x80 >> (n % 8) of byte n / 8. */
 const FEATURES = {
@@ -52,13 +52,13 @@ const BYTES_PER_WORK = 64
 /** `PayloadLimit` expects the header of each part, and one that ends the reply. */
 const TWO_HEADERS_BYTES = 18
 
-export class KeeperAnswers extends ReadAnswers {
+export class ClickHouseReadHandler extends ReadHandler {
   /** False while the leader lacks the extensions. */
   private readonly isOffered: () => boolean
   /** The work on early answers since a long reply last took a step, which happens in every turn of the event loop. */
   private earlyWork = 0
 
-  constructor(isOffered: () => boolean, ...args: ConstructorParameters<typeof ReadAnswers>) {
+  constructor(isOffered: () => boolean, ...args: ConstructorParameters<typeof ReadHandler>) {
     super(...args)
     this.isOffered = isOffered
   }

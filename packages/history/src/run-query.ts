@@ -31,7 +31,7 @@ export async function* answer(
   const path = question.ask === 'journal' || question.ask === 'ensemble' ? null : question.path
   // This check uses only the current tree, so a denial does not reveal whether the node ever existed.
   if (reader !== null && path !== null && !(await reader.present(path, path)).isVisible) yield { item: 'denied', path }
-  else yield* answerItems(source, yield* withZxids(source, question), reader)
+  else yield* queryItems(source, yield* withZxids(source, question), reader)
 }
 
 /** Resolves the times in a question to zxids. Yields each resolved moment, and returns the rewritten question. */
@@ -53,34 +53,34 @@ async function* withZxids(source: HistorySource, question: Question): AsyncGener
   return pinned
 }
 
-function answerItems(source: HistorySource, question: Question, reader: Reader | null): AsyncGenerator<AnswerItem> {
+function queryItems(source: HistorySource, question: Question, reader: Reader | null): AsyncGenerator<AnswerItem> {
   switch (question.ask) {
     case 'changes':
-      return answerChanges(source, question, reader)
+      return queryChanges(source, question, reader)
     case 'story':
       return answerStory(source, question, reader)
     case 'page':
-      return answerOnce(async () => ({ item: 'page', page: await readChangePage(source, question, reader) }))
+      return queryOnce(async () => ({ item: 'page', page: await readChangePage(source, question, reader) }))
     case 'version':
-      return answerOnce(async () => ({ item: 'version', version: await findVersion(source, question, reader) }))
+      return queryOnce(async () => ({ item: 'version', version: await findVersion(source, question, reader) }))
     case 'ensemble':
-      return answerOnce(async () => ({ item: 'ensemble', past: readEnsemblePast(source, question.sinceMs) }))
+      return queryOnce(async () => ({ item: 'ensemble', past: readEnsemblePast(source, question.sinceMs) }))
     case 'tree':
-      return answerTree(source, question, reader)
+      return queryTree(source, question, reader)
     case 'journal':
-      return answerJournal(source, question, reader)
+      return queryJournal(source, question, reader)
     case 'difference':
-      return answerDifference(source, question, reader)
+      return queryDifference(source, question, reader)
   }
 }
 
 type Asked<Ask extends Question['ask']> = Extract<Question, { readonly ask: Ask }>
 
-async function* answerOnce(find: () => Promise<AnswerItem>): AsyncGenerator<AnswerItem> {
+async function* queryOnce(find: () => Promise<AnswerItem>): AsyncGenerator<AnswerItem> {
   yield await find()
 }
 
-async function* answerChanges(
+async function* queryChanges(
   source: HistorySource,
   question: Asked<'changes'>,
   reader: Reader | null,
@@ -128,7 +128,7 @@ async function* answerChanges(
   yield { item: 'reach', reach: history.reach, replaced: lastReplaced(source) }
 }
 
-async function* answerJournal(
+async function* queryJournal(
   source: HistorySource,
   { sessions, path = '/', countMax }: Asked<'journal'>,
   reader: Reader | null,
@@ -184,7 +184,7 @@ async function* answerStory(
   }
 }
 
-async function* answerTree(
+async function* queryTree(
   source: HistorySource,
   { path, isDeep, at }: Asked<'tree'>,
   reader: Reader | null,
@@ -212,7 +212,7 @@ async function* answerTree(
   }
 }
 
-async function* answerDifference(
+async function* queryDifference(
   source: HistorySource,
   { path, from, to }: Asked<'difference'>,
   reader: Reader | null,
