@@ -85,7 +85,7 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     'leader/leading-port': [SETTINGS, LATE],
     'leader/learner-connections': [SETTINGS, PEERS, LATE],
     'leader/learner-requests': [INPUT, safety('a resumption or a write that meets the end of its session')],
-    'leader/own-disk-check': ['a disk that hangs for seconds under load'],
+    'leader/leader-disk-check': ['a disk that hangs for seconds under load'],
     'learner/leader-liveness-check': [PEERS],
     'learner/leader-upstream': [PEERS, SETTINGS, SIZES],
     'learner/learner-data': [VIEWS],

@@ -6,7 +6,7 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
-import { readOwnFile } from '../../packages/cli/src/connect/own-file.ts'
+import { readLocalConfig } from '../../packages/cli/src/connect/local-config.ts'
 import { configPath, writeConfiguration, writeFirstMembers } from '../../packages/cli/src/pod/pod-files.ts'
 import { memberLine, readPodSettings } from '../../packages/cli/src/pod/pod-settings.ts'
 import { MANIFESTS, plainManifests } from '../../scripts/generate-kubernetes-manifests.ts'
@@ -287,7 +287,7 @@ test('a server starts with the settings of the chart, without a warning', () => 
       writeFirstMembers(pod, { lines: [1, 2, 3].map((id) => memberLine(pod, id)), hasData: false }),
       'secret',
     )
-    const { facts } = readOwnFile(configPath(pod), { variables: {}, workingDirectory: folder })
+    const { facts } = readLocalConfig(configPath(pod), { variables: {}, workingDirectory: folder })
     expect(facts).toMatchObject({ error: null, warnings: [], myId: 1 })
   } finally {
     rmSync(folder, { recursive: true, force: true })

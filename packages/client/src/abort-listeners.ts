@@ -43,9 +43,9 @@ class AbortListeners {
 export function whenAborted(signal: AbortSignal | undefined, callback: () => void): () => void {
   if (signal === undefined || signal.aborted) return () => undefined
   // The wrapper lets the same callback be registered twice.
-  const own = (): void => callback()
+  const wrapper = (): void => callback()
   const listeners = waiting.get(signal) ?? new AbortListeners(signal)
   waiting.set(signal, listeners)
-  listeners.add(own)
-  return () => listeners.delete(own)
+  listeners.add(wrapper)
+  return () => listeners.delete(wrapper)
 }

@@ -217,8 +217,8 @@ export class ZooKeeper implements AsyncDisposable {
    */
   async connect(options: ConnectOptions = {}): Promise<this> {
     for (const name of ['tls', 'sasl', 'auth'] as const) {
-      const own = this.#session.settings[name]
-      if ((options as ClientOptions)[name] === undefined || (own !== null && own !== NO_AUTH)) continue
+      const sessionValue = this.#session.settings[name]
+      if ((options as ClientOptions)[name] === undefined || (sessionValue !== null && sessionValue !== NO_AUTH)) continue
       const message = `connect: ${name} is an option of the client; write new ZooKeeper(connectString, { ${name} })`
       if (name === 'tls') throw badArguments(null, message)
       warn(message, this)
@@ -585,8 +585,8 @@ const START_MS = 30_000
 export function connect(connectString: string, options?: ClientOptions & ConnectOptions): Promise<ZooKeeper>
 export async function connect(...given: [string, (ClientOptions & ConnectOptions)?]): Promise<ZooKeeper> {
   const [connectString, options = {}] = checkArguments('connect', clientSignature(given[0], true), given, given[1])
-  const own = Object.keys(CLIENT_OPTIONS).map((name) => [name, Reflect.get(options, name)])
-  const client = new ZooKeeper(connectString, Object.fromEntries(own))
+  const sessionValue = Object.keys(CLIENT_OPTIONS).map((name) => [name, Reflect.get(options, name)])
+  const client = new ZooKeeper(connectString, Object.fromEntries(sessionValue))
   try {
     const { deadlineMs, signal } = options
     if (deadlineMs !== undefined || signal !== undefined) return await client.connect({ deadlineMs, signal } as ConnectOptions)

@@ -172,10 +172,10 @@ export {
   hasRefusedTruncation,
   type Joining,
   type LearnerLineage,
+  type LocalFingerprint,
+  type LocalHistoryView,
   lastHeldUpTo,
   mayDifferInRoot,
-  type OwnLineageView,
-  type OwnTransaction,
 } from './zab/lineage-marks.ts'
 export { ObserverMaster, type ObserverMasterEffects } from './zab/observer-master.ts'
 export { processReconfig, type ReconfigOutcome } from './zab/process-reconfig.ts'

@@ -12,8 +12,8 @@ export function gapsWithin<Each extends Gap>(gaps: readonly Each[], fromZxid: nu
 }
 
 /** The intersection of two members' gaps. */
-export function commonGaps<Each extends Gap>(own: readonly Each[], others: readonly Gap[]): Each[] {
-  return own.flatMap((gap) =>
+export function commonGaps<Each extends Gap>(local: readonly Each[], others: readonly Gap[]): Each[] {
+  return local.flatMap((gap) =>
     gapsWithin(others, gap.afterZxid, gap.beforeZxid - 1).map((other) => ({
       ...gap,
       afterZxid: Math.max(gap.afterZxid, other.afterZxid),

@@ -27,9 +27,9 @@ export function entriesBySession(entries: readonly ServerEntry[]): Map<string, S
   const sessions = new Map<string, ServerEntry[]>()
   for (const entry of entries) {
     if (!('session' in entry)) continue
-    const own = sessions.get(entry.session) ?? []
-    own.push(entry)
-    sessions.set(entry.session, own)
+    const sessionEntries = sessions.get(entry.session) ?? []
+    sessionEntries.push(entry)
+    sessions.set(entry.session, sessionEntries)
   }
   return sessions
 }

@@ -6,9 +6,9 @@ import type { Logger } from '@tskeeper/protocol/basics'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { lookForDataElsewhere } from '@tskeeper/storage/directory/data-elsewhere'
 import { lockDirectories } from '@tskeeper/storage/directory/directory-lock'
-import { OwnFiles } from '@tskeeper/storage/directory/own-files'
+import { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { RecentLog } from './admin/recent-log.ts'
-import { ownMember } from './config/own-member.ts'
+import { localMember } from './config/local-member.ts'
 import { hasClientTls, type ServerConfig } from './config/server-config.ts'
 import { SERVER_VERSION } from './config/version.ts'
 import type { IoThreads } from './connections/threads/io-threads.ts'
@@ -30,14 +30,14 @@ export async function startServer(config: ServerConfig, options: StartOptions): 
   if (auditLog === null) return startRole(config, options, null)
   try {
     const server = await startRole(config, options, auditLog)
-    auditLog.writeOwn('serverStart', 'success')
+    auditLog.writeServerEvent('serverStart', 'success')
     void server.closed.then(() => {
-      auditLog.writeOwn('serverStop', 'invoked')
+      auditLog.writeServerEvent('serverStop', 'invoked')
       auditLog.close()
     })
     return server
   } catch (error) {
-    auditLog.writeOwn('serverStart', 'failure')
+    auditLog.writeServerEvent('serverStart', 'failure')
     auditLog.close()
     throw error
   }
@@ -57,7 +57,7 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
   const sasl = await saslOf(config, { ...options, logger })
   const { disk, clock, timers } = options.runtime
   let lock: ReturnType<typeof lockDirectories> = null
-  let ownFiles: OwnFiles | null = null
+  let ownFiles: PinnedFiles | null = null
   let threads: IoThreads | null = null
   let tracing: Tracing | null = null
   const end = (): void => {
@@ -73,8 +73,8 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
     const peerTls = await peerTlsOf(config, options.runtime, logger)
     lock = lockDirectories({ disk, clock, config, logger })
     const directories = locateDirectories(config.dataDir, config.dataLogDir)
-    ownFiles = new OwnFiles(disk, directories)
-    const server = config.isDistributed ? ownMember(config).id : 0
+    ownFiles = new PinnedFiles(disk, directories)
+    const server = config.isDistributed ? localMember(config).id : 0
     const journal = config.isJournalKept
       ? new Journal({ disk, directory: directories.logDirectory, server, clock, timers, logger })
       : null

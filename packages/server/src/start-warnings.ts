@@ -10,7 +10,7 @@ import { errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
 import { overlaps } from './config/client-addresses.ts'
 import { listeningPorts } from './config/listening-ports.ts'
-import { ownMember } from './config/own-member.ts'
+import { localMember } from './config/local-member.ts'
 import { hasClientTls, type ServerConfig } from './config/server-config.ts'
 import { logLevelOf, parseLaunchArguments, warnOfJavaAgents, warnOfJavaLogging } from './config/system-properties.ts'
 import { outgoingTls, type TlsSettings } from './config/tls-settings.ts'
@@ -21,7 +21,7 @@ import { nodeRuntime } from './runtime/node/node-runtime.ts'
 import type { Runtime } from './runtime/runtime.ts'
 import { readAuthOptions } from './security/auth/auth-options.ts'
 import { Authentication } from './security/auth/authentication.ts'
-import { lookUp } from './security/own-loopback.ts'
+import { lookUp } from './security/loopback-check.ts'
 import { saslOf, whyNoClientLogsIn } from './security/sasl/start-sasl.ts'
 import { type CertificateUse, CertificateWatch } from './security/tls/certificate-watch.ts'
 import { loadTlsOptions } from './security/tls/key-material.ts'
@@ -43,7 +43,7 @@ export async function logStartWarnings(
   const directories = locateDirectories(config.dataDir, config.dataLogDir)
   return errorsOf([
     () => checkAuthentication(config, logger),
-    () => (config.isDistributed ? ownMember(config) : lookForDataElsewhere({ disk: runtime.disk, directories, logger })),
+    () => (config.isDistributed ? localMember(config) : lookForDataElsewhere({ disk: runtime.disk, directories, logger })),
     ...tlsChecks(config, runtime, logger),
   ])
 }
@@ -145,9 +145,9 @@ function checkDirectories(config: ServerConfig, { disk, random }: Runtime): void
 /** A start finds these errors by binding the ports. */
 async function checkPorts(config: ServerConfig): Promise<void> {
   const ports = listeningPorts(config)
-  for (const own of ports) {
-    const { setting, host, port } = own
-    const other = ports.find((each) => each !== own && overlaps(each, own))
+  for (const configured of ports) {
+    const { setting, host, port } = configured
+    const other = ports.find((each) => each !== configured && overlaps(each, configured))
     const isPeer = setting.startsWith('server.')
     if (other && !isPeer) throw new Error(`${setting} and ${other.setting} are both ${port}: each needs a port of its own`)
     const isOptional = isPeer ? config.quorum.isMultiAddressEnabled : setting === 'admin.serverPort' && !config.admin.isNeeded

@@ -21,7 +21,7 @@ export {
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { ServerConfig } from './config/server-config.ts'
-import type { OwnPortOptions, OwnPortSources } from './security/tls/own-port.ts'
+import type { LocalTlsOptions, OwnPortSources } from './security/tls/local-tls-options.ts'
 import type { LocalErrors } from './start-warnings.ts'
 import type { Verification, VerifyOptions } from './verify.ts'
 
@@ -81,7 +81,7 @@ export async function loadStoreAsPem(
 
 /** Why members with this configuration would refuse the name in this member's certificate, or null. Rejects if a store is unusable. */
 export async function whyOwnNameIsRefused(config: ServerConfig, disk: Disk): Promise<string | null> {
-  return (await import('./security/tls/own-name.ts')).whyOwnNameIsRefused(config, disk)
+  return (await import('./security/tls/certificate-name-check.ts')).whyOwnNameIsRefused(config, disk)
 }
 
 export type { Verification }
@@ -104,14 +104,14 @@ export async function localErrors(config: ServerConfig, logger: Logger): Promise
   return (await import('./start-warnings.ts')).localErrors(config, logger)
 }
 
-/** Imports `security/tls/own-port.ts` on demand and calls it. */
-export async function loadOwnPortOptions(sources: OwnPortSources): Promise<OwnPortOptions> {
-  return (await import('./security/tls/own-port.ts')).ownPortOptions(sources)
+/** Imports `security/tls/local-tls-options.ts` on demand and calls it. */
+export async function loadOwnPortOptions(sources: OwnPortSources): Promise<LocalTlsOptions> {
+  return (await import('./security/tls/local-tls-options.ts')).localTlsOptions(sources)
 }
 export { portClashOf } from './config/check-ensemble.ts'
 export { recordPath } from './config/membership-record.ts'
 export { findPackage, importPackage } from './runtime/node/node-packages.ts'
-export { LOOPBACK_REMEDY, whyOnLoopbackOnly } from './security/own-loopback.ts'
+export { LOOPBACK_REMEDY, whyOnLoopbackOnly } from './security/loopback-check.ts'
 export { isKerberosPackage, KERBEROS_MISSING, KERBEROS_PACKAGE } from './security/sasl/kerberos-package.ts'
 export type { AdminPlace } from './telemetry/server-view.ts'
 export { EXPORTER_MISSING, EXPORTER_PACKAGE } from './telemetry/tracing/exporter-package.ts'

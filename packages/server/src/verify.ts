@@ -12,7 +12,7 @@ import { lookForDataElsewhere } from '@tskeeper/storage/directory/data-elsewhere
 import { lossText } from '@tskeeper/storage/directory/disk-inspection'
 import { CURRENT_EPOCH_FILE } from '@tskeeper/storage/directory/epoch-files'
 import { notedDirectories } from '@tskeeper/storage/directory/log-place'
-import { OwnFiles } from '@tskeeper/storage/directory/own-files'
+import { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { type Disk, errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { filesIn, LOG_PREFIX, listStoredFiles, resolvePath } from '@tskeeper/storage/disk/file-names'
 import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
@@ -229,7 +229,7 @@ async function tryStart({ disk, config }: Stage, hasAllSettings: boolean): Promi
       runtime: { ...nodeRuntime(), disk },
       logger: { ...silentLogger, warn, error: warn },
       metrics: new ServerMetrics(),
-      ownFiles: new OwnFiles(disk, directories),
+      ownFiles: new PinnedFiles(disk, directories),
       threads: null,
       journal: null,
       onFailure: ({ message }) => warn(message),

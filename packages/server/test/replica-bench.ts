@@ -2,7 +2,7 @@
 
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
-import { OwnFiles } from '@tskeeper/storage/directory/own-files'
+import { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import type { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { beginEntry, endEntry } from '@tskeeper/storage/log/txn-log-entry'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
@@ -52,7 +52,7 @@ export function openReplica(
     logger,
     metrics,
     journal: null,
-    ownFiles: new OwnFiles(disk, locateDirectories(config.dataDir, config.dataLogDir)),
+    ownFiles: new PinnedFiles(disk, locateDirectories(config.dataDir, config.dataLogDir)),
     threads: null,
     onFailure: (error) => {
       throw error

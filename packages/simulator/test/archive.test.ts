@@ -25,10 +25,13 @@ class Site {
     this.trio = trio
   }
 
-  static async start(settings: Readonly<Record<string, string>> = {}, own: Readonly<Record<string, string>> = {}): Promise<Site> {
-    const site = new Site(await Trio.start(settings, 1, 0, { 1: LINE, 2: LINE, 3: LINE, 4: { ...OWN, ...own } }))
+  static async start(
+    settings: Readonly<Record<string, string>> = {},
+    overrides: Readonly<Record<string, string>> = {},
+  ): Promise<Site> {
+    const site = new Site(await Trio.start(settings, 1, 0, { 1: LINE, 2: LINE, 3: LINE, 4: { ...OWN, ...overrides } }))
     await site.write(5)
-    if (own['server.4'] === undefined) await site.caughtUp()
+    if (overrides['server.4'] === undefined) await site.caughtUp()
     return site
   }
 
@@ -349,8 +352,8 @@ test('an archive keeps its logs for the stated time, and no longer', async () =>
 test.each([
   [{ syncEnabled: 'false' }, 'syncEnabled is false for an archive'],
   [{ 'autopurge.purgeInterval': '0' }, 'an archive has autopurge.purgeInterval=0'],
-])('an archive does not start with %j', async (own, message) => {
-  const trio = await Trio.start({}, 1, 0, { 4: { ...OWN, ...own } })
+])('an archive does not start with %j', async (overrides, message) => {
+  const trio = await Trio.start({}, 1, 0, { 4: { ...OWN, ...overrides } })
   expect(String(trio.node(ARCHIVE).ending?.cause)).toContain(message)
 })
 

@@ -28,10 +28,10 @@ async function scene(isLeader = false) {
   const held: (() => void)[] = []
   let pattern: RegExp | null = null
   let count = 0
-  const holding = (nameOf: (self: MemoryFile, args: unknown[]) => string) => (own: Original) =>
+  const holding = (nameOf: (self: MemoryFile, args: unknown[]) => string) => (original: Original) =>
     function (this: MemoryFile, ...args: unknown[]): void {
-      if ((this['disk'] ?? this) === disk && pattern?.test(nameOf(this, args))) held.push(() => own.apply(this, args))
-      else own.apply(this, args)
+      if ((this['disk'] ?? this) === disk && pattern?.test(nameOf(this, args))) held.push(() => original.apply(this, args))
+      else original.apply(this, args)
     }
   replace(
     disk.constructor,
@@ -102,9 +102,9 @@ test('a member whose snapshot disk fails each close keeps serving, and reports t
   replace(
     MemoryFile,
     'close',
-    (own) =>
+    (original) =>
       function (this: MemoryFile) {
-        own.call(this)
+        original.call(this)
         if (isFailing && this.path.startsWith(directory)) throw simulatedError('close', this.path, 'EIO')
       },
   )
@@ -160,9 +160,9 @@ describe.each([false, true])('with a planted bug: %s', (isPlanted) => {
     plant(
       RecordKeeper,
       'update',
-      (own) =>
+      (original) =>
         function (this: object, ...args: unknown[]) {
-          return own.apply({ ...this }, args)
+          return original.apply({ ...this }, args)
         },
     )
     const { trio, disk, replica, directory, write, hold, untilHeld, release } = await scene()

@@ -1,7 +1,7 @@
 // Disks that hang or are slow, in virtual time: when a leader hands over, and when it must stay.
 
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { OwnDiskCheck } from '@tskeeper/server/internals'
+import { LeaderDiskCheck } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { insteadOf } from '../src/probe/instead-of.ts'
 import type { ServerNode } from '../src/world/server-node.ts'
@@ -119,12 +119,12 @@ test('a leader keeps leading if the follower that a successor would need is down
 })
 
 test('planted bug: the test fails if a leader ignores its own hung disk', async () => {
-  onTestFinished(insteadOf(OwnDiskCheck, 'check', () => () => {}))
+  onTestFinished(insteadOf(LeaderDiskCheck, 'check', () => () => {}))
   const scene = await leaderAfterHang(1)
   expect(scene.leader()).toBe(scene.first)
 })
 
 test("planted bug: the test fails if a leader ignores the state of its followers' disks", async () => {
-  onTestFinished(insteadOf(OwnDiskCheck, 'canOthersGoOn', () => () => true))
+  onTestFinished(insteadOf(LeaderDiskCheck, 'canOthersGoOn', () => () => true))
   expect(await handOversWithSlowDisks(1)).toBeGreaterThan(0)
 })

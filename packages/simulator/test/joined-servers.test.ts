@@ -125,9 +125,9 @@ test.each<[string, string, Story, Bug]>([
     insteadOf(
       JoinedServers,
       'joinMs',
-      (own) =>
+      (original) =>
         function (this: object, id: number) {
-          return bug(own.call(this, id) as number)
+          return bug(original.call(this, id) as number)
         },
     ),
   )

@@ -212,10 +212,10 @@ async function acceptedWithoutLeader(): Promise<number> {
   const undo = insteadOf(
     ForwardedRequests,
     'submit',
-    (own) =>
+    (original) =>
       function (this: object, ...call: never[]): void {
         count++
-        own.apply(this, call)
+        original.apply(this, call)
       },
   )
   for (let xid = 1; xid <= 48; xid++) {
@@ -337,10 +337,10 @@ test('a successor that is paused during the handover follows the next leader whe
   plant(
     Handover,
     'retire',
-    (own) =>
+    (original) =>
       function (this: object, ...call: never[]): void {
         machine.pause()
-        own.apply(this, call)
+        original.apply(this, call)
       },
   )
   expect(await move(ensemble, ensemble.leaderId, successorId)).toContain('the handover was interrupted')

@@ -136,11 +136,11 @@ test('planted bug: a move forbids failover, and blocks on the disk', async () =>
   const restore = insteadOf(
     LeaderRole,
     'moveLeader',
-    (own) =>
+    (original) =>
       function (this: { lifeSigns: LifeSigns<object>; deps: { runtime: Runtime } }, ...call: unknown[]) {
         this.lifeSigns.forbidFailover()
         this.deps.runtime.disk.syncDirectory(DATA_DIRECTORY)
-        own.apply(this, call)
+        original.apply(this, call)
       },
   )
   onTestFinished(restore)

@@ -119,9 +119,9 @@ test("a write in the next leader's history is not sent again (rule resend-after-
   plant(
     ForwardedRequests,
     'takeAnswered',
-    (own) =>
+    (original) =>
       function (this: { readonly sender: object | null }, ...call: never[]): unknown {
-        return this.sender === null ? null : own.apply(this, call)
+        return this.sender === null ? null : original.apply(this, call)
       },
   )
   expect(await repeatsUnderNextLeader()).toBe(true)

@@ -56,10 +56,10 @@ function renewOnlyByReports() {
   const restore = insteadOf(
     LearnerRequests,
     'submit',
-    (own) =>
+    (original) =>
       function (this: object, ...call: Parameters<LearnerRequests['submit']>) {
         const restoreTouch = call[1].op === Op.create ? insteadOf(SessionTracker, 'touch', () => () => true) : null
-        own.apply(this, call)
+        original.apply(this, call)
         restoreTouch?.()
       },
   )

@@ -2,7 +2,7 @@
 
 import { Leader } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { LogSyncs, MemoryGuard, OpenLog, OwnDiskCheck, TxnLog } from '@tskeeper/server/internals'
+import { LeaderDiskCheck, LogSyncs, MemoryGuard, OpenLog, TxnLog } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { insteadOf } from '../src/probe/instead-of.ts'
 import { type ServerNode, serverAddress } from '../src/world/server-node.ts'
@@ -99,12 +99,12 @@ function forgetWrites(kind: 'entries' | 'zeros'): void {
   plant(
     OpenLog,
     'write',
-    (own) =>
+    (original) =>
       function (this: OpenLog, bytes: Uint8Array, length: number, position: number, done: (error: null) => void) {
         const copy = bytes.slice(0, length)
         if (!this.isNamed || copy.some(Boolean) !== (kind === 'entries'))
-          return void own.call(this, bytes, length, position, done)
-        own.call(this, copy, length, position, () => {})
+          return void original.call(this, bytes, length, position, done)
+        original.call(this, copy, length, position, () => {})
         done(null)
       },
   )
@@ -178,10 +178,10 @@ async function overload(role: string, syncMs: number) {
   plant(
     TxnLog,
     'append',
-    (own) =>
+    (original) =>
       function (this: { appendedBytes: number; syncedBytes: number }, ...args: unknown[]) {
         backlogBytes = Math.max(backlogBytes, this.appendedBytes - this.syncedBytes)
-        own.apply(this, args)
+        original.apply(this, args)
       },
   )
   const trio = await Trio.start(DEFAULT_TIMES, 1)
@@ -209,7 +209,7 @@ test.each(['leader', 'follower'])('planted bug: the backlog of a %s has no bound
 })
 
 test('planted bug: a leader stays although its backlog holds up the writes', async () => {
-  plant(OwnDiskCheck, 'checkBacklog', () => () => {})
+  plant(LeaderDiskCheck, 'checkBacklog', () => () => {})
   expect((await overload('leader', 2000)).laterCount).toBeLessThan(150)
 })
 

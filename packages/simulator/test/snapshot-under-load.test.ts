@@ -129,10 +129,10 @@ test('a follower that reads a snapshot more slowly than clients write needs only
   restoreLinks = insteadOf(
     QuorumLink,
     'stream',
-    (own) =>
+    (original) =>
       function (this: object, ...call: never[]): void {
         Object.assign(this, { waitingBytesMax: 512 * 1024 })
-        own.apply(this, call)
+        original.apply(this, call)
       },
   )
   const scene = new Scene()

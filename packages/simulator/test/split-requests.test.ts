@@ -71,10 +71,10 @@ test('the conversations find a planted bug: a resumption reads the input that is
   const remove = insteadOf(
     Handshake,
     'caughtUp',
-    (own) =>
+    (original) =>
       function (this: object, connection: { isHandlingInput: boolean }, session: object): void {
         connection.isHandlingInput = false
-        own.call(this, connection, session)
+        original.call(this, connection, session)
       },
   )
   onTestFinished(remove)

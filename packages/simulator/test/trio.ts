@@ -12,7 +12,7 @@ export const ARRIVAL_MS = 5
 /** The shortest time of a write while the disks are slow. */
 const SYNC_MS = 50
 
-type OwnProperties = NonNullable<VirtualServersOptions['ownProperties']>
+type PerServerProperties = NonNullable<VirtualServersOptions['perServerProperties']>
 
 /** Three voters, one of which leads, and perhaps observers. */
 export class Trio {
@@ -29,10 +29,14 @@ export class Trio {
   /** The machine of the clients. */
   readonly machine: Machine
 
-  private constructor(properties: Readonly<Record<string, string>>, observerCount: number, ownProperties: OwnProperties) {
+  private constructor(
+    properties: Readonly<Record<string, string>>,
+    observerCount: number,
+    perServerProperties: PerServerProperties,
+  ) {
     const placed = placeServers(this.world, SERVER_IDS.length + observerCount, {
       properties,
-      ownProperties,
+      perServerProperties,
       observerCount,
       loggerOf: (id) => this.loggerOf(id),
     })
@@ -47,9 +51,9 @@ export class Trio {
     settings: Readonly<Record<string, string>> = {},
     observerCount = 0,
     firstLateMs = 0,
-    own: OwnProperties = {},
+    overrides: PerServerProperties = {},
   ): Promise<Trio> {
-    const ensemble = new Trio(settings, observerCount, own)
+    const ensemble = new Trio(settings, observerCount, overrides)
     for (const node of ensemble.nodes) ensemble.world.after(node.id === 1 ? firstLateMs : 0, () => node.start())
     await ensemble.until(() => ensemble.leaderId > 0 && ensemble.followerCount === 2)
     return ensemble

@@ -10,7 +10,7 @@ export interface VirtualServersOptions {
   /** Lines of zoo.cfg, which may replace the defaults. */
   readonly properties?: Readonly<Record<string, string>>
   /** More lines for single servers, by id. */
-  readonly ownProperties?: Readonly<Record<number, Readonly<Record<string, string>>>>
+  readonly perServerProperties?: Readonly<Record<number, Readonly<Record<string, string>>>>
   readonly systemProperties?: ReadonlyMap<string, string>
   readonly hasConfigFile?: boolean
   readonly loggerOf?: (id: number) => Logger
@@ -46,7 +46,7 @@ export function placeServers(world: World, count: number, options: VirtualServer
   }
   const common = { systemProperties, hasConfigFile, hasId: true }
   const nodes = ids.map((id) => {
-    const own = new Map([...properties, ...Object.entries(options.ownProperties?.[id] ?? {})])
+    const own = new Map([...properties, ...Object.entries(options.perServerProperties?.[id] ?? {})])
     return new ServerNode(world, network, { ...common, properties: own, id, logger: loggerOf(id) })
   })
   const clientMachine = new Machine(world, 'client', '10.0.1.1')

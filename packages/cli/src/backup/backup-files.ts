@@ -121,21 +121,21 @@ export class PartialBackup implements Disposable {
 export class LocalDiskError extends CommandError {}
 
 /**
- * The backups before `own` in its directory, the newest first. Later names come from a command that runs at the same time, or from
+ * The backups before `newBackup` in its directory, the newest first. Later names come from a command that runs at the same time, or from
  * before the clock was set back.
  */
-export function backupsBefore(own: string): string[] {
-  if (!ROTATED_NAME.test(basename(own))) return []
-  const names = readdirSync(dirname(own)).filter((name) => ROTATED_NAME.test(name) && name < basename(own))
+export function backupsBefore(newBackup: string): string[] {
+  if (!ROTATED_NAME.test(basename(newBackup))) return []
+  const names = readdirSync(dirname(newBackup)).filter((name) => ROTATED_NAME.test(name) && name < basename(newBackup))
   return names
     .toSorted()
     .toReversed()
-    .map((name) => join(dirname(own), name))
+    .map((name) => join(dirname(newBackup), name))
 }
 
-/** Keeps `own` and the backups just before it, `count` in all, and those out of the rotation. Returns the removed paths. */
-export function rotate(own: string, count: number): string[] {
-  const removed = backupsBefore(own)
+/** Keeps `newBackup` and the backups just before it, `count` in all, and those out of the rotation. Returns the removed paths. */
+export function rotate(newBackup: string, count: number): string[] {
+  const removed = backupsBefore(newBackup)
     .filter((path) => !existsSync(path + KEPT_ENDING))
     .slice(count - 1)
   for (const path of removed) rmSync(path, { force: true })

@@ -4,7 +4,7 @@
 
 import { epochOf } from '@tskeeper/protocol/basics'
 import type { Environment } from '../command/environment.ts'
-import { digestAt, type Forecast, type ForecastMember, forecastOf, withOwnReports } from './forecast.ts'
+import { digestAt, type Forecast, type ForecastMember, forecastOf, withSelfReports } from './forecast.ts'
 import type { RestoreArguments } from './restore-options.ts'
 import { counted } from './restore-text.ts'
 
@@ -28,7 +28,7 @@ export async function comparisonOf(
   let previousZxid = 0
   for (let attempt = 0; attempt < ATTEMPTS && !comparison.isEqual; attempt++) {
     if (attempt > 0) await environment.sleep(PAUSE_MS)
-    const forecast = await withOwnReports(await forecastOf(server, given.connector), given.servers, given.connector)
+    const forecast = await withSelfReports(await forecastOf(server, given.connector), given.servers, given.connector)
     const isComplete = forecast.members.every(({ id, state }) => state === 'up' || !expectedIds.has(id))
     const isBusy = attempt === ATTEMPTS - 1 && forecast.last_zxid !== previousZxid
     previousZxid = forecast.last_zxid
@@ -60,8 +60,8 @@ async function digestsOf({ servers, connector }: RestoreArguments, server: URL, 
 function othersOf({ members, server_id }: Forecast, server: URL, servers: readonly URL[]): URL[] {
   const hostOf = (address = ''): string => URL.parse(`http://${address}`)?.hostname ?? ''
   // The membership may use a different host name for the queried server.
-  const own = hostOf(members.find(({ id }) => id === server_id)?.address)
-  const known = new Set([own, ...servers.map(({ hostname }) => hostname)])
+  const queriedHost = hostOf(members.find(({ id }) => id === server_id)?.address)
+  const known = new Set([queriedHost, ...servers.map(({ hostname }) => hostname)])
   const others: URL[] = []
   for (const { address, state } of members) {
     const host = hostOf(address)

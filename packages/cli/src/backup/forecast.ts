@@ -52,11 +52,11 @@ export async function forecastOf(server: URL, caller: Caller, hasMarks = false):
 }
 
 /** A server cannot ask the TLS ports of other members. This adds what those among `servers` report about themselves. */
-export async function withOwnReports(forecast: Forecast, servers: readonly URL[], caller: Caller): Promise<Forecast> {
+export async function withSelfReports(forecast: Forecast, servers: readonly URL[], caller: Caller): Promise<Forecast> {
   if (servers.length === 1 || forecast.members.every(({ state }) => state !== 'unknown')) return forecast
   const replies = await Promise.all(servers.map((server) => forecastOf(server, caller).catch(() => null)))
-  const own = replies.flatMap((reply) => reply?.members.find(({ id }) => id === reply.server_id) ?? [])
-  return { ...forecast, members: forecast.members.map((member) => own.find(({ id }) => id === member.id) ?? member) }
+  const selfReports = replies.flatMap((reply) => reply?.members.find(({ id }) => id === reply.server_id) ?? [])
+  return { ...forecast, members: forecast.members.map((member) => selfReports.find(({ id }) => id === member.id) ?? member) }
 }
 
 /** Whether the asked server and its leader treat a backup of another history as `restore-mark.ts` describes. */

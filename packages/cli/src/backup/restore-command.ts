@@ -20,7 +20,7 @@ import { askEnsemble } from '../survey/ask-ensemble.ts'
 import { checkDefaultServer } from '../survey/find-ensemble.ts'
 import { isPipe, receive, refuseOtherFormat, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
 import { comparisonOf } from './comparison.ts'
-import { type Forecast, forecastOf, skipsEpochs, withOwnReports } from './forecast.ts'
+import { type Forecast, forecastOf, skipsEpochs, withSelfReports } from './forecast.ts'
 import { type RestoreArguments, readRestoreArguments } from './restore-options.ts'
 import { backupText, replacedText } from './restore-text.ts'
 import { checkRoom } from './room.ts'
@@ -148,7 +148,7 @@ async function chooseServer(
   for (const { message } of failures) environment.error(`${message}\n`)
   return {
     ...chosen,
-    forecast: await withOwnReports(
+    forecast: await withSelfReports(
       chosen.forecast,
       found.map(({ server }) => server),
       connector,

@@ -67,8 +67,8 @@ export class ConnectSettings {
   }
 
   /** Like `servers`, but the server in this machine's zoo.cfg comes before the default. */
-  async serversOrOwn(): Promise<string> {
-    return namedServers(this.values, this.environment) ?? (await import('./own-file.ts')).ownClientAddress(this.environment)
+  async serversOrLocal(): Promise<string> {
+    return namedServers(this.values, this.environment) ?? (await import('./local-config.ts')).localClientAddress(this.environment)
   }
 
   /** The logins, TLS and limits of a session. Throws a `ShellError` for invalid settings. */

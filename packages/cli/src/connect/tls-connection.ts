@@ -62,13 +62,16 @@ export async function connectTls(
 
 function whyRefused(socket: TLSSocket, host: string, { verifyCertificate, verifyHostName }: TlsOptions): string | null {
   if (socket.authorized) return null
-  const own = socket.getPeerX509Certificate()
+  const peerCertificate = socket.getPeerX509Certificate()
   const shown: Uint8Array[] = []
-  for (let one = own; one !== undefined; one = one.issuerCertificate) shown.push(one.raw)
+  for (let one = peerCertificate; one !== undefined; one = one.issuerCertificate) shown.push(one.raw)
   const code = String(socket.authorizationError)
   const wrongName = `its certificate is not for ${host}. Use a name that the certificate lists`
   if (typeof verifyCertificate === 'function' && verifyCertificate(shown))
-    return verifyHostName === false || (isIP(host) ? own?.checkIP(host) : own?.checkHost(host)) !== undefined ? null : wrongName
+    return verifyHostName === false ||
+      (isIP(host) ? peerCertificate?.checkIP(host) : peerCertificate?.checkHost(host)) !== undefined
+      ? null
+      : wrongName
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return wrongName
   const outdated = /^CERT_(HAS_EXPIRED|NOT_YET_VALID)$/.test(code) ? whyOutdated(shown) : null
   if (outdated !== null) return `its certificate is refused (${code}): ${outdated}`

@@ -47,7 +47,7 @@ function rowOf(key: string): Row {
   return [`ZOOKEEPER_${key.replace(/\.|(?<=[a-z\d])(?=[A-Z])/g, '_').toUpperCase()}`, key]
 }
 
-const OWN_NAMES = [...ROWS, ...LISTS].map(([name]) => name).join('|')
+const STYLE_VARIABLES = [...ROWS, ...LISTS].map(([name]) => name).join('|')
 
 /** Whether ZOOKEEPER_SERVERS lists members. Applications also use that name for a client's connect string. */
 export function listsMembers(variables: Variables): boolean {
@@ -66,7 +66,7 @@ export function hasOnlyKafkasFlags(variables: Variables): boolean {
 
 export const confluentStyle: ImageStyle = {
   name: 'confluent',
-  signs: new RegExp(`^(${OWN_NAMES}|ZOOKEEPER_(SERVER_ID|SSL_\\w+_CLASS)|KAFKA_OPTS)$`),
+  signs: new RegExp(`^(${STYLE_VARIABLES}|ZOOKEEPER_(SERVER_ID|SSL_\\w+_CLASS)|KAFKA_OPTS)$`),
   protections: /^ZOOKEEPER_(SECURE_CLIENT_PORT|SSL_\w+|AUTH_PROVIDER_(SASL|X509)|(CLIENT_PORT|ADMIN_SERVER)_ADDRESS)$/,
   volume: {
     dataDir: '/var/lib/zookeeper/data',

@@ -23,7 +23,7 @@ import type { Setup } from './image-style.ts'
 import { countServers, ignoredProtections, lostSettings } from './lost-settings.ts'
 import { Variables } from './variables.ts'
 
-const OWN_USER = 1000
+const IMAGE_USER_ID = 1000
 const BITNAMI_USER = 1001
 const LOGIN_KEY = 'java.security.auth.login.config'
 const MARK = "Written from the container's variables at each start. Remove this line to keep your changes."
@@ -56,7 +56,7 @@ function setUp(mode: string | undefined, directory: string, environment: Environ
     for (const name of ['zoo.cfg', 'zoo_jaas.conf', 'java.env']) writeMarked(`${directory}/${name}`, '', null)
     assign('data_dir', placement.dataDir)
     assign('log_dir', placement.dataLogDir)
-    assign('next_user', String(OWN_USER))
+    assign('next_user', String(IMAGE_USER_ID))
     // Read the secret files now, because they may be readable only by root.
     for (const [name, value] of readFileVariables(placement, variables)) {
       environment.out(`unset ${name}_FILE\n`)
@@ -233,7 +233,7 @@ function needsOtherUser({ style, dataDir, dataLogDir }: Placement): boolean {
   const paths = [dataDir, dataLogDir].flatMap((path) => [nearestExisting(path), `${path}/version-2`, ...dataFiles(path)])
   const closed = paths.find((path) => existsSync(path) && !isAllowed(path, constants.W_OK))
   if (closed === undefined) return false
-  if (process.getuid?.() === OWN_USER && statSync(closed).uid === BITNAMI_USER) return true
+  if (process.getuid?.() === IMAGE_USER_ID && statSync(closed).uid === BITNAMI_USER) return true
   throw new CommandError(cannotWrite(closed))
 }
 

@@ -6,14 +6,14 @@ import { CommandError } from '../command/command-error.ts'
 import { type CommandLine, readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { Connector } from '../connect/connector.ts'
+import { defaultConfigPath, readLocalConfig } from '../connect/local-config.ts'
 import { ACCESS_OPTIONS, SERVER_OPTIONS, targetOf } from '../connect/options.ts'
-import { readOwnFile, usualConfigPath } from '../connect/own-file.ts'
 import { readServerSettings } from '../init/server-settings.ts'
 import { reachText } from '../survey/archives.ts'
 import { askEnsemble } from '../survey/ask-ensemble.ts'
 import { withDigests } from '../survey/digests.ts'
 import { diagnosed, type EnsembleFacts } from '../survey/facts.ts'
-import { defaultStart, knownFrom, namedStart, ownStart, withMembershipReader } from '../survey/find-ensemble.ts'
+import { defaultStart, knownFrom, localSeeds, namedStart, withMembershipReader } from '../survey/find-ensemble.ts'
 import { followerCountOf, standingOf } from '../survey/standing.ts'
 import { withArchives } from './checks/archives.ts'
 import { openNodeChecks } from './checks/inherited-acls.ts'
@@ -22,7 +22,14 @@ import { CHECKS, uncheckedMembers } from './checks.ts'
 import { type Check, type Finding, finding, type Severity } from './finding.ts'
 import { examineKeytabs } from './keytabs.ts'
 import { EDITED_FILE, examineMigration } from './migration.ts'
-import { checksPassedBy, examineAdminCommands, examineFlags, examineOwnName, examineStart, readStartFlags } from './next-start.ts'
+import {
+  checkLocalCertificateName,
+  checksPassedBy,
+  examineAdminCommands,
+  examineFlags,
+  examineStart,
+  readStartFlags,
+} from './next-start.ts'
 
 const EXIT_CODES: Readonly<Record<Severity, number>> = { error: 2, warning: 1, note: 0 }
 /** The exit code if no check could run, for example because of invalid arguments. */
@@ -108,35 +115,48 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   const configPath = values.config === undefined ? null : resolve(environment.workingDirectory, values.config)
   // A file on the command line names its own server, so it wins over the environment.
   const named = await namedStart(targetOf(values, positionals), configPath === null ? environment : { variables: {} })
-  const path = configPath ?? (named === null ? usualConfigPath(environment) : null)
+  const path = configPath ?? (named === null ? defaultConfigPath(environment) : null)
   const flags = configPath === null ? null : readStartFlags(configPath, environment)
   const { variables } = flags ?? environment
-  const own = path === null ? null : readOwnFile(path, { variables, workingDirectory: environment.workingDirectory })
+  const localConfig = path === null ? null : readLocalConfig(path, { variables, workingDirectory: environment.workingDirectory })
   const sources = flags === null ? [] : examineFlags(flags)
-  if (own?.config === null) for (const { problem } of sources) environment.error(`${problem}\n`)
-  const start = named ?? (own === null ? await defaultStart() : ownStart(own))
-  const withFile = own === null ? start : { ...start, membership: own.facts.membership, known: knownFrom(own) }
+  if (localConfig?.config === null) for (const { problem } of sources) environment.error(`${problem}\n`)
+  const start = named ?? (localConfig === null ? await defaultStart() : localSeeds(localConfig))
+  const withFile =
+    localConfig === null ? start : { ...start, membership: localConfig.facts.membership, known: knownFrom(localConfig) }
   const connector = await Connector.open(values, environment)
   const asked = await askEnsemble(
     withMembershipReader({ ...withFile, acceptsAnyList: true, asksArchives: true }, connector),
     connector,
   )
-  if (named === null && own === null && asked.members.every((each) => each.diagnosis === null && each.client.kind === 'silent'))
+  if (
+    named === null &&
+    localConfig === null &&
+    asked.members.every((each) => each.diagnosis === null && each.client.kind === 'silent')
+  )
     throw new CommandError(
       'No ensemble was given. Name a member, as in tskeeper doctor zk1.example.org:2181, or a file with --config, or set TSKEEPER_SERVER',
     )
-  const keytabs = own?.config ? await examineKeytabs(own.config, environment) : null
-  const ownName = own?.config ? await examineOwnName(own.config) : null
+  const keytabs = localConfig?.config ? await examineKeytabs(localConfig.config, environment) : null
+  const ownName = localConfig?.config ? await checkLocalCertificateName(localConfig.config) : null
   const members = await Promise.all(asked.members.map((member) => withDigests(member, connector)))
   // Warnings about the scripts' flags are only notes, so that a healthy server keeps the exit code of earlier releases.
-  const plain = flags?.sourceNote && own ? readOwnFile(own.facts.path, environment) : own
-  const added = own?.facts.warnings.filter((text) => plain?.config && !plain.facts.warnings.includes(text)) ?? []
+  const plain = flags?.sourceNote && localConfig ? readLocalConfig(localConfig.facts.path, environment) : localConfig
+  const added = localConfig?.facts.warnings.filter((text) => plain?.config && !plain.facts.warnings.includes(text)) ?? []
   sources.push(...added.map(finding('note', 'The server logs this at its next start.', 'Check the flags.')))
-  const file = own && { ...own.facts, warnings: own.facts.warnings.filter((text) => !added.includes(text)) }
+  const file = localConfig && {
+    ...localConfig.facts,
+    warnings: localConfig.facts.warnings.filter((text) => !added.includes(text)),
+  }
   const facts = { ...asked, members, followerCount: await followerCountOf(members, connector), file }
-  if (flags && own?.config) {
-    const passed = await checksPassedBy(members, own.config, readServerSettings(own.facts.path, flags.properties), connector)
-    sources.push(...(await examineStart(own.config, flags, keytabs, passed)))
+  if (flags && localConfig?.config) {
+    const passed = await checksPassedBy(
+      members,
+      localConfig.config,
+      readServerSettings(localConfig.facts.path, flags.properties),
+      connector,
+    )
+    sources.push(...(await examineStart(localConfig.config, flags, keytabs, passed)))
   }
   const isNew = ({ problem }: { problem: string }): boolean => members.every((each) => each.diagnosis?.loopback_only !== problem)
   return {
@@ -144,8 +164,8 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
     searches: values.security ? await openNodeChecks(facts, connector) : [],
     keytabs,
     ownName,
-    adminCommands: flags && own?.config ? examineAdminCommands(own.config) : [],
-    nextStart: flags && own?.config ? sources.filter(isNew) : null,
+    adminCommands: flags && localConfig?.config ? examineAdminCommands(localConfig.config) : [],
+    nextStart: flags && localConfig?.config ? sources.filter(isNew) : null,
   }
 }
 

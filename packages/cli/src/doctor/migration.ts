@@ -13,14 +13,14 @@ import {
   shownFlagName,
 } from '@tskeeper/server/internal/config/index'
 import type { Environment } from '../command/environment.ts'
-import { readOwnFile } from '../connect/own-file.ts'
+import { readLocalConfig } from '../connect/local-config.ts'
 import { isLoopbackHost } from '../init/init-members.ts'
 import { isServerFlag, keyOfFlag, readServerSettings } from '../init/server-settings.ts'
 import { PROTECTION, type Settings } from '../init/settings.ts'
 import { type ApacheProcess, readApacheProcess } from './apache-process.ts'
 import { type Finding, finding, unchecked } from './finding.ts'
 import { examineKeytabs } from './keytabs.ts'
-import { examineAdminCommands, examineFlags, examineOwnName, examineStart, readStartFlags } from './next-start.ts'
+import { checkLocalCertificateName, examineAdminCommands, examineFlags, examineStart, readStartFlags } from './next-start.ts'
 
 const CHANGE = 'The server would behave differently after the switch.'
 const lost = finding('error', CHANGE, "Give it Apache's value in the file, or in SERVER_JVMFLAGS in zookeeper-env.sh next to it.")
@@ -52,7 +52,7 @@ const LIST = /(whitelist|schemes|enabledProtocols|ciphersuites|ensembleAuthName)
 /** Only errors stand in the way of the switch. */
 export async function examineMigration(path: string, pid: string, environment: Environment): Promise<Finding[]> {
   const flags = readStartFlags(path, environment)
-  const { config, facts } = readOwnFile(path, environment, flags.properties)
+  const { config, facts } = readLocalConfig(path, environment, flags.properties)
   const findings = examineFlags(flags)
   try {
     const apache = readApacheProcess(pid)
@@ -66,7 +66,7 @@ export async function examineMigration(path: string, pid: string, environment: E
     if (config !== null) findings.push(...compareDefaults(apache, config, new Map([...theirs, ...ours])))
     // The start knows which of the flags that it ignores are protections, such as the JVM's trust store.
     const ignored = [...apache.properties].filter(([name]) => !isEffective(entryOfProperty(name)))
-    const { error } = readOwnFile(path, environment, new Map([...ignored, ...flags.properties])).facts
+    const { error } = readLocalConfig(path, environment, new Map([...ignored, ...flags.properties])).facts
     if (facts.error === null && error !== null) findings.push(blocking(`Apache's flag ${error}`))
     const names = ignored.flatMap(([name]) => (isServerFlag(name) ? `-D${shownFlagName(name)}` : []))
     if (names.length > 0) findings.push(remark(`tskeeper has no use for ${names.join(', ')}.`))
@@ -80,7 +80,7 @@ export async function examineMigration(path: string, pid: string, environment: E
   return [
     ...findings,
     ...(keytabs ?? []),
-    ...((await examineOwnName(config)) ?? []).map((each): Finding => ({ ...each, severity: 'error' })),
+    ...((await checkLocalCertificateName(config)) ?? []).map((each): Finding => ({ ...each, severity: 'error' })),
     ...(await examineStart(config, flags, keytabs)),
     ...examineAdminCommands(config),
     // The comparison covers overridden flags, without their values.

@@ -52,13 +52,14 @@ export async function checksPassedBy(
   settings: Settings,
   connector: Connector,
 ): Promise<LocalCheck[]> {
-  const own = members.find(({ id }) => id === config.myId) ?? members.find(({ id }) => id === null || !config.isDistributed)
+  const localMember =
+    members.find(({ id }) => id === config.myId) ?? members.find(({ id }) => id === null || !config.isDistributed)
   // Apache's server proves nothing about a start of ours.
-  if (own === undefined || !softwareOf(own)?.startsWith('tskeeper')) return []
+  if (localMember === undefined || !softwareOf(localMember)?.startsWith('tskeeper')) return []
   const {
     running: [started = settings],
     fileKeys,
-  } = await askSettings([own], connector)
+  } = await askSettings([localMember], connector)
   // A missing flag is no change: the service may still pass it.
   const isUnchanged = (keys: RegExp): boolean =>
     [...settings.keys(), ...fileKeys].every((key) => !keys.test(key) || started.get(key) === settings.get(key))
@@ -118,7 +119,7 @@ export async function examineStart(
 }
 
 /** Returns null without TLS between members, and if this user cannot read the stores. */
-export async function examineOwnName(config: ServerConfig): Promise<readonly Finding[] | null> {
+export async function checkLocalCertificateName(config: ServerConfig): Promise<readonly Finding[] | null> {
   const reason = config.peerTls === null ? undefined : await whyOwnNameIsRefused(config, new NodeDisk()).catch(() => undefined)
   if (reason === undefined) return null
   if (reason === null) return []

@@ -69,12 +69,14 @@ function findTarget(names: readonly string[], settings: LaunchSettings, environm
   const file = named.find((path) => !statSync(path).isDirectory())
   if (file !== undefined) return `Path '${file}' is not a directory. A configuration file belongs after the count.`
   const dataDir = configuredDirectory(settings, 'dataDir')
-  const own = dataDir === null ? null : { dataDir, dataLogDir: configuredDirectory(settings, 'dataLogDir') ?? dataDir, settings }
+  const localDirectories =
+    dataDir === null ? null : { dataDir, dataLogDir: configuredDirectory(settings, 'dataLogDir') ?? dataDir, settings }
   const isOwn = (path: string): boolean =>
-    own !== null && (isSameDirectory(path, own.dataDir) || isSameDirectory(path, own.dataLogDir))
+    localDirectories !== null &&
+    (isSameDirectory(path, localDirectories.dataDir) || isSameDirectory(path, localDirectories.dataLogDir))
   const [logs, snapshots = logs] = named
-  if (logs === undefined || snapshots === undefined) return own ?? `There is no dataDir in ${settings.configPath}`
-  if (own !== null && named.every(isOwn)) return own
+  if (logs === undefined || snapshots === undefined) return localDirectories ?? `There is no dataDir in ${settings.configPath}`
+  if (localDirectories !== null && named.every(isOwn)) return localDirectories
   if (named.some(isOwn)) return `Only one of ${logs} and ${snapshots} is a directory of the server in ${settings.configPath}.`
   const has = (path: string, prefix: string): boolean =>
     existsSync(join(path, 'version-2')) && readdirSync(join(path, 'version-2')).some((name) => name.startsWith(prefix))

@@ -72,12 +72,12 @@ export async function serversToAsk(place: HistoryPlace, environment: Environment
     if (server === undefined) return null
     throw new CommandError('Name one source: --server, --admin, or a directory with --data')
   }
-  const isOwn = namedServers(place, environment) === undefined && hasOwnData(environment)
-  return isOwn ? null : new ConnectSettings(place, environment).serversOrOwn()
+  const isLocal = namedServers(place, environment) === undefined && hasLocalData(environment)
+  return isLocal ? null : new ConnectSettings(place, environment).serversOrLocal()
 }
 
 /** Whether this machine's zoo.cfg names a data directory that the user may read. */
-export function hasOwnData(environment: Environment): boolean {
+export function hasLocalData(environment: Environment): boolean {
   try {
     accessSync(resolve(environment.workingDirectory, configuredPlace(environment).dataDir), constants.R_OK | constants.X_OK)
     return true

@@ -175,21 +175,21 @@ export function checkFormerPorts(former: FormerEnsemble, members: readonly NewMe
 /** The zoo.cfg of a member. `added` has its directory and its secrets. */
 export function inheritedConfig(
   former: FormerEnsemble,
-  own: NewMember,
+  thisMember: NewMember,
   members: readonly NewMember[],
   added: Readonly<Record<string, string>>,
 ): string {
   // A standalone server has no limits for peers, and an archive's file does not show how the voters have purged.
   const purging = former.report.dropped.includes('history.retain') && { 'autopurge.purgeInterval': '1', 'history.retain': '7d' }
   const defaults = Object.entries({ initLimit: '10', syncLimit: '5', standaloneEnabled: 'false', ...purging })
-  const settings = new Map([...defaults, ...former.settings, ...listenersOf(former, own), ...Object.entries(added)])
+  const settings = new Map([...defaults, ...former.settings, ...listenersOf(former, thisMember), ...Object.entries(added)])
   for (const key of ['clientPort', 'clientPortAddress']) settings.delete(key)
   const lines = members.map((member) => {
     const listeners = listenersOf(former, member)
     const host = listeners.get(listeners.has('clientPort') ? 'clientPortAddress' : 'secureClientPortAddress') ?? '0.0.0.0'
     return `server.${member.id}=${member.host}:${member.quorumPort}:${member.electionPort};${addressText({ host, port: member.clientPort })}`
   })
-  return `# Server ${own.id}, with the settings of the former ensemble. See docs/operating/configuration.md for all keys.
+  return `# Server ${thisMember.id}, with the settings of the former ensemble. See docs/operating/configuration.md for all keys.
 ${[...settings].map(([key, value]) => formatProperty(key, value)).join('\n')}
 
 # Admit no client before the first restore. Afterwards this line has no effect.
@@ -203,11 +203,11 @@ export function formerText(former: FormerEnsemble, member: NewMember): string {
   const { kept, dropped, filesToCopy: files, isPasswordNew } = former.report
   const section = (title: string, lines: readonly string[]): string =>
     lines.length === 0 ? '' : `${title}\n${lines.map((line) => `  ${shownText(line)}\n`).join('')}\n`
-  const own = listenersOf(former, member)
-  const isTls = reachableAddress(former, member).endsWith(`:${own.get('secureClientPort')}`)
-  const admin = { host: own.get('admin.serverAddress') ?? '', port: member.adminPort }
+  const thisMember = listenersOf(former, member)
+  const isTls = reachableAddress(former, member).endsWith(`:${thisMember.get('secureClientPort')}`)
+  const admin = { host: thisMember.get('admin.serverAddress') ?? '', port: member.adminPort }
   const isAdminLocal = !member.isOnLoopback && isLoopbackHost(admin.host)
-  const listeners = [...own].map(([key, value]) => formatProperty(key, value))
+  const listeners = [...thisMember].map(([key, value]) => formatProperty(key, value))
   return [
     section(`The members keep these settings, shown with the ports of server ${member.id}:`, [...listeners, ...kept]),
     section('Dropped:', dropped),

@@ -141,16 +141,21 @@ function newPassword(): string {
   return randomBytes(20).toString('hex')
 }
 
-function configText(own: PlacedMember, members: readonly NewMember[], superDigest: string, consolePassword: string): string {
+function configText(
+  thisMember: PlacedMember,
+  members: readonly NewMember[],
+  superDigest: string,
+  consolePassword: string,
+): string {
   const lines = members.map(
     ({ id, host, isOnLoopback, quorumPort, electionPort, clientPort }) =>
       `server.${id}=${host}:${quorumPort}:${electionPort};${isOnLoopback ? `${host}:` : ''}${clientPort}`,
   )
-  return `# Server ${own.id}. See docs/operating/configuration.md for all keys.
+  return `# Server ${thisMember.id}. See docs/operating/configuration.md for all keys.
 tickTime=2000
 initLimit=10
 syncLimit=5
-dataDir=${escaped(own.dataDir)}
+dataDir=${escaped(thisMember.dataDir)}
 
 # Purge every hour, but keep a week of history for tskeeper why and revert.
 autopurge.purgeInterval=1
@@ -162,8 +167,8 @@ maxCnxns=10000
 enforceQuota=true
 
 # Backup, restore and move-leader need all permissions on /, which only the super user has.
-admin.serverAddress=${own.isOnLoopback ? own.host.replace(/[[\]]/g, '') : '0.0.0.0'}
-admin.serverPort=${own.adminPort}
+admin.serverAddress=${thisMember.isOnLoopback ? thisMember.host.replace(/[[\]]/g, '') : '0.0.0.0'}
+admin.serverPort=${thisMember.adminPort}
 DigestAuthenticationProvider.superDigest=${superDigest}
 console.password=${consolePassword}
 

@@ -92,9 +92,9 @@ export function accessDifferences(settings: Settings, running: readonly Settings
   const isDropped = (key: string): boolean => OPENING.test(key) && running.length > 0 && !running.some((each) => each.has(key))
   const changed = [...(running[0] ?? [])].flatMap(([key, value]) => {
     if (!PROTECTION.test(key) || !running.every((each) => each.has(key))) return []
-    const own = settings.get(key)
+    const localValue = settings.get(key)
     const isAgreed = !FILE.test(key) && running.every((each) => each.get(key) === value)
-    return own === undefined || (isAgreed && shownValue(entryOfFileKey(key), own) !== value) ? [key] : []
+    return localValue === undefined || (isAgreed && shownValue(entryOfFileKey(key), localValue) !== value) ? [key] : []
   })
   return [...changed, ...[...settings.keys()].filter(isDropped)]
 }

@@ -17,8 +17,8 @@ import { CommandError } from '../command/command-error.ts'
 import { readCommandLine, type Values } from '../command/command-line.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { Connector } from '../connect/connector.ts'
+import { defaultConfigPath } from '../connect/local-config.ts'
 import { SERVER_OPTIONS } from '../connect/options.ts'
-import { usualConfigPath } from '../connect/own-file.ts'
 import { MEMBERS_MAX } from '../init/init-members.ts'
 import { checkDataDir, startSteps } from '../init/member-folder.ts'
 import { accessDifferences, askSettings, currentSettings, filesToCopy, readSettings } from '../init/settings.ts'
@@ -258,7 +258,7 @@ class Job {
     if (hidden !== undefined)
       throw new CommandError(`The address of server ${hidden.id} is unknown: the members have ${lineOf(hidden)}`)
     const path =
-      options.config === undefined ? usualConfigPath(environment) : resolve(environment.workingDirectory, options.config)
+      options.config === undefined ? defaultConfigPath(environment) : resolve(environment.workingDirectory, options.config)
     if (path === null)
       throw new CommandError("This machine has no zoo.cfg. Name a running member's file with --config, or set ZOOCFGDIR")
     const staying = view.members.filter((each) => each.id !== id)

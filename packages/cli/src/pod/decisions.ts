@@ -77,14 +77,14 @@ export interface Change {
  * have no quorum.
  */
 export function nextChange({ id, size, reports }: View, intent: Intent): Change | null {
-  const own = reports.find((report) => report.id === id)
-  if (own === undefined || !own.isServing) return null
-  const leaving = surplus(own, size)
+  const localReport = reports.find((report) => report.id === id)
+  if (localReport === undefined || !localReport.isServing) return null
+  const leaving = surplus(localReport, size)
   const isWanted = intent === 'stay' && !(isRunning(size) && id > size)
   // Pods join in order, so that an ensemble of three or more always contains the founders.
-  const isNext = !own.voters.includes(id) && (id === 1 || own.voters.includes(id - 1))
+  const isNext = !localReport.voters.includes(id) && (id === 1 || localReport.voters.includes(id - 1))
   const joining = isWanted && isNext ? [id] : []
-  return joining.length + leaving.length === 0 ? null : { joining, leaving, fromVersion: own.version }
+  return joining.length + leaving.length === 0 ? null : { joining, leaving, fromVersion: localReport.version }
 }
 
 /**
@@ -156,19 +156,21 @@ export interface PodStatus {
  * pod that may recover by itself is replaced only if the new template is known to start.
  */
 export function stuckPods<Pod extends PodStatus>(id: number, pods: readonly Pod[]): readonly Pod[] {
-  const own = pods.find((pod) => pod.id === id)
-  if (own === undefined) return []
+  const localReport = pods.find((pod) => pod.id === id)
+  if (localReport === undefined) return []
   const isCandidate = (pod: Pod): boolean => pod.isOutdated && !pod.isReady && !pod.isDeleted
   // The scheduler waits minutes before it retries a pod that was blocked by the anti-affinity of a pod that is now deleted.
   // Recreating the blocked pod gets it scheduled at once.
-  const isForgotten = (pod: Pod): boolean => !pod.isScheduled && !pod.isDeleted && pod.createdMs <= own.createdMs
+  const isForgotten = (pod: Pod): boolean => !pod.isScheduled && !pod.isDeleted && pod.createdMs <= localReport.createdMs
   // Keep a crashed pod if no pod of the new template has started. The crashed pod may recover, but its replacement would not
   // start.
   const updated = pods.filter((pod) => !pod.isOutdated)
   const isTemplateStuck = updated.length > 0 && !updated.some((pod) => pod.isStarted)
   const isHopeless = (pod: Pod): boolean => isCandidate(pod) && !pod.isStarted && !(pod.isScheduled && isTemplateStuck)
-  const others = pods.filter((pod) => pod !== own && (own.isOutdated ? isHopeless(pod) : isCandidate(pod) || isForgotten(pod)))
+  const others = pods.filter(
+    (pod) => pod !== localReport && (localReport.isOutdated ? isHopeless(pod) : isCandidate(pod) || isForgotten(pod)),
+  )
   // This pod's anti-affinity keeps new pods off its node. So replace this pod, too, if no majority of the pods is scheduled.
   const isInTheWay = pods.filter((pod) => pod.isScheduled).length * 2 <= pods.length
-  return isCandidate(own) && isInTheWay ? [...others, own] : others
+  return isCandidate(localReport) && isInTheWay ? [...others, localReport] : others
 }

@@ -107,11 +107,11 @@ export class Member {
     const subject = `The size of ${pod.set} is unknown`
     const size = await readSize(pod, (error) => this.tell(subject, error))
     if (typeof size === 'number') this.told.delete(subject)
-    const own = await readReports(pod, [pod.id])
-    if (own[0]?.isServing) this.servedAtMs = performance.now()
-    const last = Math.max(pod.id, FOUNDERS_MAX, typeof size === 'number' ? size : 0, ...(own[0]?.podVoters ?? []))
+    const localReports = await readReports(pod, [pod.id])
+    if (localReports[0]?.isServing) this.servedAtMs = performance.now()
+    const last = Math.max(pod.id, FOUNDERS_MAX, typeof size === 'number' ? size : 0, ...(localReports[0]?.podVoters ?? []))
     const others = isOthersWanted ? idsUpTo(last).filter((id) => id !== pod.id) : []
-    return { id: pod.id, size, reports: [...own, ...(await readReports(pod, others))] }
+    return { id: pod.id, size, reports: [...localReports, ...(await readReports(pod, others))] }
   }
 
   private async findMembers(): Promise<FirstMembers> {

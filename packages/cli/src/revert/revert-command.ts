@@ -15,7 +15,7 @@ import { ConnectSettings } from '../connect/settings.ts'
 import {
   connectorOf,
   type HistoryPlace,
-  hasOwnData,
+  hasLocalData,
   onlyPath,
   PLACE_OPTIONS,
   placeAt,
@@ -102,8 +102,8 @@ async function historyPlace(
   const place = { ...values, server: undefined }
   // One connector serves all queries, and warns even during those whose own warnings are left out.
   if (place.admin !== undefined) return { ...place, connector: await connectorOf(place, environment) }
-  const isOwn = values.server !== undefined && hasOwnData(environment)
-  return isOwn || (await serversToAsk(place, environment)) === null ? place : placeAt(servers, place, environment)
+  const isLocal = values.server !== undefined && hasLocalData(environment)
+  return isLocal || (await serversToAsk(place, environment)) === null ? place : placeAt(servers, place, environment)
 }
 
 interface Report {

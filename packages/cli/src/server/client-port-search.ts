@@ -21,7 +21,7 @@ export interface ClientPortSearch {
 /** Tries `clientPort`, then this server's `server.N` line in the main and the dynamic file, then `secureClientPort`. */
 export function findClientPort(reader: ConfigReader): ClientPortSearch {
   const lines: string[] = []
-  const plain = addressFrom(reader.keys, 'clientPort', false) ?? ownAddress(reader, lines)
+  const plain = addressFrom(reader.keys, 'clientPort', false) ?? localAddress(reader, lines)
   const secure = addressFrom(reader.keys, 'secureClientPort', true)
   // The `server.N` line may name the TLS port. The same port on two different addresses means two separate listeners.
   const isTls = plain?.port === secure?.port && (plain?.host === secure?.host || [plain, secure].some(isOnAllAddresses))
@@ -37,7 +37,7 @@ function isOnAllAddresses(address: ClientAddress | null): boolean {
   return ['localhost', '0.0.0.0', '::'].includes(address?.host ?? '')
 }
 
-function ownAddress(reader: ConfigReader, lines: string[]): ClientAddress | null {
+function localAddress(reader: ConfigReader, lines: string[]): ClientAddress | null {
   if (reader.myId === null) {
     lines.push('myid could not be determined, will not able to locate clientPort in the server configs.')
     return null

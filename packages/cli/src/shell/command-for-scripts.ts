@@ -158,7 +158,7 @@ function parse(command: NodeCommand, args: readonly string[]): ReturnType<typeof
 
 async function connect(settings: ConnectSettings): Promise<ZooKeeper> {
   // Invalid settings have their own exit codes, so they are reported first.
-  const [servers] = await Promise.all([settings.serversOrOwn(), settings.session()])
+  const [servers] = await Promise.all([settings.serversOrLocal(), settings.session()])
   try {
     await refuseUnreachable(servers)
     // `watch` outlives an outage, and a write finds out its result after a lost connection.

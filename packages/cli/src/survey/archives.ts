@@ -38,18 +38,20 @@ export function archivesOf({ membership, archives = [] }: Ensemble, leader: Memb
   for (const member of membership?.members.values() ?? [])
     if (isArchive(member)) hosts.set(member.id, member.addresses[0]?.host ?? '')
   return [...hosts].map(([id, host]) => {
-    const own = archives.find((each) => each.id === id && each.diagnosis !== null)
+    const selfReport = archives.find((each) => each.id === id && each.diagnosis !== null)
     const report = leader?.diagnosis?.archives?.find((each) => each.id === id)
-    const isUp = leader?.diagnosis?.learner_ids?.includes(id) ?? (own === undefined ? null : own.diagnosis?.phase === 'broadcast')
-    const history = own?.diagnosis?.history ?? report
+    const isUp =
+      leader?.diagnosis?.learner_ids?.includes(id) ??
+      (selfReport === undefined ? null : selfReport.diagnosis?.phase === 'broadcast')
+    const history = selfReport?.diagnosis?.history ?? report
     return {
       id,
       host,
-      release: own === undefined ? null : softwareOf(own),
+      release: selfReport === undefined ? null : softwareOf(selfReport),
       isUp,
       lag: report?.lag ?? null,
       lagMs: report?.lag_time ?? null,
-      problem: problemOf(isUp, report, own?.diagnosis ?? null),
+      problem: problemOf(isUp, report, selfReport?.diagnosis ?? null),
       oldestRestorableMs: history?.oldest_time,
       lostFromMs: history?.lost_from_time ?? null,
       gaps: (history?.gaps ?? []).map((gap) => ({
@@ -68,15 +70,15 @@ export function isArchiveInSync(archive: ArchiveStanding | undefined, phase: Dia
   return hasJoined && (archive?.lagMs ?? 0) <= LAG_MS_MAX
 }
 
-function problemOf(isUp: boolean | null, report: ArchiveReport | undefined, own: Diagnosis | null): string | null {
-  if (own !== null && own.is_archive !== true)
+function problemOf(isUp: boolean | null, report: ArchiveReport | undefined, selfReport: Diagnosis | null): string | null {
+  if (selfReport !== null && selfReport.is_archive !== true)
     return 'Its configuration lacks archive=true, so it serves clients and follows any history.'
   if (isUp === null) return 'Its state is unknown, because no leader reports it.'
   if (isUp && (report?.lag_time ?? 0) <= LAG_MS_MAX) return null
   const age = report === undefined ? '' : ` It has confirmed no write of the last ${Math.round(report.lag_time / 1000)} s.`
   return isUp
     ? `It is behind.${age}`
-    : `The leader is not in contact with it.${age}${own?.reason == null ? '' : ` ${own.reason}`}`
+    : `The leader is not in contact with it.${age}${selfReport?.reason == null ? '' : ` ${selfReport.reason}`}`
 }
 
 /** Null if the oldest restorable moment is unknown. */

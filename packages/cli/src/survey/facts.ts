@@ -1,8 +1,8 @@
 // The facts collected about an ensemble. They are the only input of `status` and of the checks of `doctor`.
 
 import { type Membership, type SecurityChecklist, type SrvrAnswer, softwareName } from '@tskeeper/server/internal/tools'
+import type { FileFacts } from '../connect/local-config.ts'
 import type { Place } from '../connect/member-places.ts'
-import type { FileFacts } from '../connect/own-file.ts'
 
 export interface EnsembleFacts {
   /** The queried servers, sorted by id. */

@@ -7,9 +7,15 @@ import { listItems } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { adminAddress, askAdmin } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
+import {
+  defaultConfigPath,
+  defaultLocalEndpoint,
+  type LocalConfig,
+  localEndpoint,
+  readLocalConfig,
+} from '../connect/local-config.ts'
 import { clientAddresses, hasPortOf, type KnownPlace, type Place, placesOf } from '../connect/member-places.ts'
 import { DEFAULT_CLIENT_ADDRESS, namedServers, SERVER_VARIABLE, type Target } from '../connect/options.ts'
-import { type OwnFile, ownPlace, readOwnFile, usualConfigPath, usualPlace } from '../connect/own-file.ts'
 import { askEnsemble, type Ensemble, type Start } from './ask-ensemble.ts'
 import { capital, type MemberFacts, whyNot } from './facts.ts'
 
@@ -35,8 +41,8 @@ export async function findEnsemble(connector: Connector): Promise<Ensemble> {
 export async function startOf(connector: Connector): Promise<Start> {
   const { target, environment } = connector
   const named = await namedStart(target, environment)
-  const ownPath = named === null ? usualConfigPath(environment) : null
-  const start = named ?? (ownPath === null ? await defaultStart() : ownStart(readOwnFile(ownPath, environment)))
+  const localPath = named === null ? defaultConfigPath(environment) : null
+  const start = named ?? (localPath === null ? await defaultStart() : localSeeds(readLocalConfig(localPath, environment)))
   return withMembershipReader(start, connector)
 }
 
@@ -73,13 +79,13 @@ async function clientStart(connectStrings: readonly string[], source: string): P
 }
 
 /** Begins with the server of a local configuration file. */
-export function ownStart(own: OwnFile): Start {
-  const { facts, config } = own
+export function localSeeds(localConfig: LocalConfig): Start {
+  const { facts, config } = localConfig
   if (config === null) throw new CommandError(`A server cannot start with ${facts.path}: ${facts.error}`)
-  return { places: [ownPlace(config)], membership: facts.membership, known: knownFrom(own), areAdminsNamed: false }
+  return { places: [localEndpoint(config)], membership: facts.membership, known: knownFrom(localConfig), areAdminsNamed: false }
 }
 
-export function knownFrom({ facts, config }: OwnFile): readonly KnownPlace[] {
+export function knownFrom({ facts, config }: LocalConfig): readonly KnownPlace[] {
   const { membership, myId } = facts
   const member = myId === null ? undefined : membership?.members.get(myId)
   const host = member?.addresses[0]?.host
@@ -163,9 +169,9 @@ export async function checkDefaultServer(server: URL, { anonymous, environment }
   const advice = `Name the server with its client port, as in tskeeper ${usage} zk1:2181, or with --admin`
   if (fields['command'] !== 'diagnosis')
     throw new CommandError(`${server.host} is not the admin port of a tskeeper server. ${advice}`)
-  const own = usualPlace(environment)
-  if (own === null || (own.admin?.port === server.port && hasPortOf(own, fields))) return
+  const localConfig = defaultLocalEndpoint(environment)
+  if (localConfig === null || (localConfig.admin?.port === server.port && hasPortOf(localConfig, fields))) return
   environment.error(
-    `Warning: the command goes to ${server.host}, which may not be the server in ${usualConfigPath(environment)}. ${advice}\n`,
+    `Warning: the command goes to ${server.host}, which may not be the server in ${defaultConfigPath(environment)}. ${advice}\n`,
   )
 }

@@ -1,6 +1,6 @@
 import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
-import type { FileFacts } from '../../src/connect/own-file.ts'
+import type { FileFacts } from '../../src/connect/local-config.ts'
 import { checkAdminPorts } from '../../src/doctor/checks/admin-ports.ts'
 import { checkCertificates } from '../../src/doctor/checks/certificates.ts'
 import { checkClocks } from '../../src/doctor/checks/clocks.ts'

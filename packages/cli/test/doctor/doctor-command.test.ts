@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { readOwnFile } from '../../src/connect/own-file.ts'
-import { examineOwnName } from '../../src/doctor/next-start.ts'
+import { readLocalConfig } from '../../src/connect/local-config.ts'
+import { checkLocalCertificateName } from '../../src/doctor/next-start.ts'
 import { runCommand } from '../../src/run-command.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
@@ -44,7 +44,7 @@ test('the configuration file is checked together with the flags of the environme
     const line = 'zookeeper.sessionRequireClientSASLAuth=true'
     writeFileSync(path, `dataDir=data\nclientPort=2181\n${line}\n`)
     const errorWith = (flags: string) =>
-      readOwnFile(path, { variables: { SERVER_JVMFLAGS: flags }, workingDirectory }).facts.error
+      readLocalConfig(path, { variables: { SERVER_JVMFLAGS: flags }, workingDirectory }).facts.error
     expect(errorWith('')).toContain('would have no effect')
     expect(errorWith(`-D${line}`)).toBeNull()
     expect(errorWith(`-D${line} -Dzookeeper.enforce.auth.enabled=yes`)).toContain('would count as false')
@@ -69,7 +69,7 @@ function member(lines: (folder: string) => string[]) {
   const servers = [1, 2, 3].map((id) => `server.${id}=127.0.0.1:288${id}:388${id}`)
   writeFileSync(join(folder, 'myid'), '1')
   writeFileSync(join(folder, 'zoo.cfg'), [...common, ...servers, ...lines(folder)].join('\n').replaceAll('\\', '/'))
-  return readOwnFile(join(folder, 'zoo.cfg'), { variables: {}, workingDirectory: folder })
+  return readLocalConfig(join(folder, 'zoo.cfg'), { variables: {}, workingDirectory: folder })
 }
 
 const golden = (name: string): string => join(import.meta.dirname, '../../../server/test/security/tls/golden', name)
@@ -83,7 +83,7 @@ test.each([
   const stores = [`ssl.quorum.keyStore.location=${golden(name)}`, `ssl.quorum.trustStore.location=${golden('authority.pem')}`]
   const { config } = member(() => ['sslQuorum=true', 'ssl.quorum.allowReverseDnsLookup=false', ...stores, line])
   const problem = expect.stringMatching(/elsewhere\.pem: .*not for 127\.0\.0\.1.*ssl\.quorum\.hostnameVerification=false/)
-  expect(config && (await examineOwnName(config))).toMatchObject(Array.from({ length: count }, () => ({ problem })))
+  expect(config && (await checkLocalCertificateName(config))).toMatchObject(Array.from({ length: count }, () => ({ problem })))
 })
 
 test('the warnings of the login file are reported', () => {

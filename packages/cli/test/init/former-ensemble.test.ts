@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { generateDigest } from '@tskeeper/server/internal/tools'
 import { expect, onTestFinished, test } from 'vitest'
-import { readOwnFile } from '../../src/connect/own-file.ts'
+import { readLocalConfig } from '../../src/connect/local-config.ts'
 import { runCommand } from '../../src/run-command.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
@@ -24,7 +24,7 @@ async function init(lines: string, { members = LOCAL, variables = {}, files = {}
   const code = await runCommand(['init', 'new', '--members', members, '--from', 'old/zoo.cfg'], environment)
   expect(existsSync(join(directory, 'new'))).toBe(code === 0)
   const read = (name: string): string => readFileSync(join(directory, 'new', name), 'utf8')
-  const { config } = readOwnFile(join(directory, 'new/server-2/zoo.cfg'), new FakeEnvironment({}, directory))
+  const { config } = readLocalConfig(join(directory, 'new/server-2/zoo.cfg'), new FakeEnvironment({}, directory))
   return { code, out: environment.stdout, error: environment.stderr, read, config }
 }
 

@@ -54,13 +54,13 @@ const resolver: Resolver = {
       newest.callbacks.push(done)
       return
     }
-    const own: Lookup = { startedMs: clock.monotonicMs(), callbacks: [done] }
-    pending.push(own)
+    const thisLookup: Lookup = { startedMs: clock.monotonicMs(), callbacks: [done] }
+    pending.push(thisLookup)
     lookups.set(host, pending)
     process.getBuiltinModule('node:dns').lookup(host, { all: true }, (error, found) => {
       // After an error, the host's other lookups may still succeed.
-      const answered = (error === null ? pending : [own]).flatMap(({ callbacks }) => callbacks.splice(0))
-      pending.splice(pending.indexOf(own), 1)
+      const answered = (error === null ? pending : [thisLookup]).flatMap(({ callbacks }) => callbacks.splice(0))
+      pending.splice(pending.indexOf(thisLookup), 1)
       if (pending.length === 0) lookups.delete(host)
       for (const callback of answered) callback(error, error === null ? found.map(({ address }) => address) : [])
     })

@@ -17,7 +17,7 @@ import type { ZooKeeperError } from '../errors.ts'
 import { askOutcomes, fenceWrite, type Outcomes } from '../operations/session-operations.ts'
 import type { Connection, InterruptedRequest } from './connection.ts'
 import type { LastZxid } from './last-zxid.ts'
-import { type AnyRequest, type Operation, ownRequest, RequestStatus } from './request.ts'
+import { type AnyRequest, internalRequest, type Operation, RequestStatus } from './request.ts'
 
 /**
  * How often the same request is sent again while it is the oldest unanswered one. The request itself may be what ends the
@@ -209,7 +209,7 @@ export class LostRequests {
       if (error.code === 'SESSION_MOVED') connection.fail('the session has moved to another server', error)
       else this.#finish(false)
     }
-    connection.send(ownRequest(operation, body, done, failed))
+    connection.send(internalRequest(operation, body, done, failed))
   }
 
   #reject(request: AnyRequest, mayHaveBeenApplied: boolean): void {

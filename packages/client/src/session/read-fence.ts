@@ -7,7 +7,7 @@
 import { ZooKeeperError } from '../errors.ts'
 import { fenceSync, fenceWrite } from '../operations/session-operations.ts'
 import type { Connection } from './connection.ts'
-import { type AnyRequest, type Operation, ownRequest, RequestStatus } from './request.ts'
+import { type AnyRequest, internalRequest, type Operation, RequestStatus } from './request.ts'
 
 /** The fences of one connection. */
 export class ReadFence {
@@ -55,7 +55,7 @@ export class ReadFence {
       this.#onProbed()
     }
     // If the probe fails, fall back to the no-op write, which works as a fence on every server.
-    this.#connection.send(ownRequest(fenceSync, undefined, onReply, () => onReply(false)))
+    this.#connection.send(internalRequest(fenceSync, undefined, onReply, () => onReply(false)))
   }
 
   #writeFence(operation: Operation<undefined, unknown>): void {
@@ -69,7 +69,7 @@ export class ReadFence {
     const failed = (error: ZooKeeperError): void => {
       for (const read of reads.splice(0)) if (read.status === RequestStatus.written) read.fail(unconfirmed(read, error))
     }
-    this.#connection.send(ownRequest(operation, undefined, passed, failed))
+    this.#connection.send(internalRequest(operation, undefined, passed, failed))
   }
 }
 

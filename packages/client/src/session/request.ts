@@ -172,7 +172,7 @@ export class Request<Body, Result> implements RequestContent<Body> {
 export type AnyRequest = Request<unknown, unknown>
 
 /** Creates an internal request of the session. It has no path, and callbacks instead of a promise. */
-export function ownRequest<Body, Result>(
+export function internalRequest<Body, Result>(
   operation: Operation<Body, Result>,
   body: Body,
   done: (result: Result) => void,

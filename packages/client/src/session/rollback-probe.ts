@@ -18,7 +18,7 @@ import { AuthList } from './auth-list.ts'
 import { Connection, type ConnectionOwner, plainXids } from './connection.ts'
 import { NO_PASSWORD, type SessionGrant } from './handshake.ts'
 import { LastZxid } from './last-zxid.ts'
-import { type AnyRequest, ownRequest, Request } from './request.ts'
+import { type AnyRequest, internalRequest, Request } from './request.ts'
 import { SaslLogin } from './sasl-login.ts'
 import type { SessionSettings } from './session-settings.ts'
 
@@ -144,14 +144,14 @@ class RollbackProbe implements ConnectionOwner {
     this.#auth.present(connection, () => {})
     const ended = (): void => connection.close(new Error('the probe has finished'))
     const leave = (): void => {
-      if (connection.isOpen) connection.send(ownRequest(closeSession, undefined, ended, ended))
+      if (connection.isOpen) connection.send(internalRequest(closeSession, undefined, ended, ended))
     }
     const onReply = (): void => {
       this.#stage = 'answered'
       leave()
     }
     const commit = (): void => {
-      if (connection.isOpen) connection.send(ownRequest(fenceWrite, undefined, onReply, leave))
+      if (connection.isOpen) connection.send(internalRequest(fenceWrite, undefined, onReply, leave))
     }
     const synced = (): void => (this.#lastZxid.value >> 32n < this.#seenEpoch ? commit() : onReply())
     connection.send(new Request(sync, null, '/', undefined, null, synced, commit) as unknown as AnyRequest)

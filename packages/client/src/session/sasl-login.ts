@@ -8,7 +8,7 @@ import { afterDeadline } from '../runtime/deadline.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import type { SaslExchange, SaslMechanism } from '../sasl.ts'
 import type { Connection } from './connection.ts'
-import { ownRequest } from './request.ts'
+import { internalRequest } from './request.ts'
 import type { SessionSettings } from './session-settings.ts'
 
 type Token = Uint8Array | null
@@ -53,7 +53,7 @@ export class SaslLogin {
     this.#firstAttemptAt ??= this.#settings.runtime.clock.monotonicMs()
     let mechanism = this.#mechanism
     const { host, port } = connection.server
-    const send = (token: Token): void => connection.send(ownRequest(sasl, token, onReply, refused))
+    const send = (token: Token): void => connection.send(internalRequest(sasl, token, onReply, refused))
     const onReply = (reply: Token): void =>
       this.#takeToken(
         attempt,

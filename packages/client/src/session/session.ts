@@ -36,9 +36,9 @@ import { ReadFence } from './read-fence.ts'
 import {
   type AnyRequest,
   GUARD,
+  internalRequest,
   limitRequest,
   type Operation,
-  ownRequest,
   Request,
   type RequestOptions,
   RequestStatus,
@@ -271,7 +271,7 @@ export class Session implements ConnectionOwner, ServerUser {
       const proceed = (): void => {
         if (connection?.isOpen === true) send(connection)
       }
-      const turn = ownRequest(authTurn, undefined, proceed, () => undefined)
+      const turn = internalRequest(authTurn, undefined, proceed, () => undefined)
       if (this.#guards?.admit(turn) === false) this.#waiting.add(turn)
       else proceed()
     })
@@ -292,7 +292,7 @@ export class Session implements ConnectionOwner, ServerUser {
       const end = (): void => this.#finish('closed', null)
       if (this.#isOver || this.#ready === null) end()
       else {
-        const request = ownRequest(closeSession, undefined, end, end)
+        const request = internalRequest(closeSession, undefined, end, end)
         if (!this.#trySend(request)) this.#waiting.add(request)
         // The server may release our locks before the reply to `close` arrives.
         this.#liveness.ending()

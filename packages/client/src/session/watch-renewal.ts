@@ -7,7 +7,7 @@ import type { MissedEvents } from '../watch/missed-events.ts'
 import type { WatchDispatcher } from '../watch/watch-dispatcher.ts'
 import type { WatchBatch } from '../watch/watch-table.ts'
 import type { Connection } from './connection.ts'
-import { ownRequest } from './request.ts'
+import { internalRequest } from './request.ts'
 import type { SessionSettings } from './session-settings.ts'
 
 /** Delay before resending watches that a busy server has refused. */
@@ -70,7 +70,7 @@ export class WatchRenewal {
       if (!isPersistent(batch) && --this.#unsetOneShotCount === 0) this.#watches.oneShotZxid = null
       this.#settled()
     }
-    connection.send(ownRequest(isPersistent(batch) ? setWatches2 : setWatches, body, onReply, failed))
+    connection.send(internalRequest(isPersistent(batch) ? setWatches2 : setWatches, body, onReply, failed))
   }
 
   #resume(connection: Connection, batch: WatchBatch, point: ResumePoint | null): void {
@@ -91,7 +91,7 @@ export class WatchRenewal {
       this.#failed(connection, batch, error)
     }
     const relativeZxid = point === null ? this.#relativeZxid : encodeResumePoint(point.since)
-    connection.send(ownRequest(setWatches2, { relativeZxid, batch }, onReply, failed))
+    connection.send(internalRequest(setWatches2, { relativeZxid, batch }, onReply, failed))
   }
 
   #failed(connection: Connection, batch: WatchBatch, error: ZooKeeperError): void {

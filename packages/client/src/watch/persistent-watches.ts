@@ -38,12 +38,12 @@ export class PersistentWatches {
     // Wrap the callback, so that it can be registered twice and each handle removes only its own registration.
     const mapped = this.mapPaths(watcher)
     const hidesPins = mode === 'persistent-recursive' && !serverPath.endsWith(PIN_ENDING)
-    const own: WatchFn = (event) => (hidesPins && event.path.endsWith(PIN_ENDING) ? undefined : mapped(event))
-    if (onMissedValue !== undefined) missedValueFns.set(own, onMissedValue)
+    const wrapper: WatchFn = (event) => (hidesPins && event.path.endsWith(PIN_ENDING) ? undefined : mapped(event))
+    if (onMissedValue !== undefined) missedValueFns.set(wrapper, onMissedValue)
     const key = `${mode} ${serverPath}`
     this.#adding.set(key, (this.#adding.get(key) ?? 0) + 1)
     try {
-      await this.#session.request(addWatch[mode], path, serverPath, undefined, own, options)
+      await this.#session.request(addWatch[mode], path, serverPath, undefined, wrapper, options)
     } catch (error) {
       // The server still sets the watch of a cancelled request, and would send its events for as long as the connection lasts.
       const isCancelled = isZooKeeperError(error, 'TIMEOUT') || isZooKeeperError(error, 'ABORTED')
@@ -56,13 +56,13 @@ export class PersistentWatches {
       if (left === 0) this.#adding.delete(key)
       else this.#adding.set(key, left)
     }
-    const remove = (): Promise<void> => this.#remove(path, serverPath, mode, own)
+    const remove = (): Promise<void> => this.#remove(path, serverPath, mode, wrapper)
     return { path, mode, remove, [Symbol.asyncDispose]: remove }
   }
 
-  async #remove(path: string, serverPath: string, mode: PersistentWatchMode, own: WatchFn): Promise<void> {
+  async #remove(path: string, serverPath: string, mode: PersistentWatchMode, wrapper: WatchFn): Promise<void> {
     const { table } = this.#session.watches
-    const isLast = table.removePersistent(mode, serverPath, own)
+    const isLast = table.removePersistent(mode, serverPath, wrapper)
     if (!isLast || this.#adding.has(`${mode} ${serverPath}`)) return
     try {
       await this.#requestRemoval(path, serverPath, mode)

@@ -6,9 +6,9 @@ import type { MemberStatus } from '@tskeeper/server/internal/admin/console/api'
  * server, and if a port is unknown.
  */
 export function consoleAddress(member: MemberStatus, members: readonly MemberStatus[], ownPort: string): string | null {
-  const own = members.find(({ isSelf }) => isSelf)
+  const localMember = members.find(({ isSelf }) => isSelf)
   const [, host, port] = ADDRESS.exec(member.address) ?? []
-  const [, ownHost, ownClientPort] = ADDRESS.exec(own?.address ?? '') ?? []
+  const [, ownHost, ownClientPort] = ADDRESS.exec(localMember?.address ?? '') ?? []
   if (member.isSelf || host === undefined || ownClientPort === undefined || ownPort === '') return null
   if (host !== ownHost) return `${host}:${ownPort}`
   return `${host}:${Number(ownPort) + Number(port) - Number(ownClientPort)}`

@@ -47,9 +47,9 @@ export class DiskPolicy {
   /** The last candidate that this server has forgotten. Servers that still follow it repeat its lost history. */
   private forgottenId: number | null = null
 
-  /** `own` is the server's vote for itself, and `last` the outcome of its last election. */
+  /** `selfVote` is the server's vote for itself, and `last` the outcome of its last election. */
   constructor(
-    own: Vote,
+    selfVote: Vote,
     last: Vote,
     { disk, isApproved }: ElectionParticipation,
     options: { serverId: number; hasOracle: boolean },
@@ -58,7 +58,7 @@ export class DiskPolicy {
     this.hasOracle = options.hasOracle
     this.claim = claimOf(disk)
     this.isCopy = isBorrowed(disk) && !isApproved
-    this.isNew = isOfNewDisk(own) && [0, VotedZxid.incomplete].includes(own.zxid) && !isApproved
+    this.isNew = isOfNewDisk(selfVote) && [0, VotedZxid.incomplete].includes(selfVote.zxid) && !isApproved
     // The last leader may have the only copy of the data. Servers with new disks must not start an empty history while that
     // leader is silent or passed over.
     this.isEnsembleOld = knowsOfLostData(disk) || !isOfNewDisk(last)

@@ -159,7 +159,7 @@ export class FastLeaderElection {
 
   /** The epoch on a voter's disk when the voter last proposed itself; -1 if it never did. */
   adoptedEpochOf(serverId: number): number {
-    return this.peers.ownVotes.get(serverId)?.peerEpoch ?? -1
+    return this.peers.selfVotes.get(serverId)?.peerEpoch ?? -1
   }
 
   /** The voters for which this server waits because its own disk is new; null if it does not wait. */
@@ -174,7 +174,7 @@ export class FastLeaderElection {
 
   /** Voters with new disks that look for a leader, too. */
   get newDiskIds(): readonly number[] {
-    return [...this.peers.ownVotes].filter(([id, vote]) => this.peers.isHeard(id) && isOfNewDisk(vote)).map(([id]) => id)
+    return [...this.peers.selfVotes].filter(([id, vote]) => this.peers.isHeard(id) && isOfNewDisk(vote)).map(([id]) => id)
   }
 
   /** Voters of this search whose disks were new when they last revealed them. A leader may have synchronised them since. */
@@ -232,12 +232,12 @@ export class FastLeaderElection {
     this.outsiders.epochReached(currentEpoch)
     this.roundNumber += 1
     this.isElectorOnly = participation.isElectorOnly
-    const ownVote = this.ownVote(lastZxid, currentEpoch)
-    this.disk = new DiskPolicy(ownVote, this.outcome, participation, {
+    const localVote = this.localVote(lastZxid, currentEpoch)
+    this.disk = new DiskPolicy(localVote, this.outcome, participation, {
       serverId: this.serverId,
       hasOracle: this.partner() !== null,
     })
-    this.initialVote = participation.isElectorOnly ? { ...ownVote, zxid: VotedZxid.abstains, peerEpoch: -1 } : ownVote
+    this.initialVote = participation.isElectorOnly ? { ...localVote, zxid: VotedZxid.abstains, peerEpoch: -1 } : localVote
     this.proposal = this.initialVote
     this.settled.clear()
     this.searchBegunMs = nowMs
@@ -264,7 +264,7 @@ export class FastLeaderElection {
   standForElection(lastZxid: number, currentEpoch: number, nowMs: number): void {
     if (this.phase === 'idle' || this.initialVote.zxid !== VotedZxid.abstains) return
     this.isElectorOnly = false
-    this.initialVote = this.ownVote(lastZxid, currentEpoch)
+    this.initialVote = this.localVote(lastZxid, currentEpoch)
     this.joinRound(this.stalemates.newestRound + 1, this.initialVote, nowMs)
     this.takeInbox(nowMs)
   }
@@ -333,7 +333,7 @@ export class FastLeaderElection {
     }
     if (!isPeerState(notification.state)) return
     this.peers.hear(from)
-    if (notification.state === PeerState.looking && notification.leader === from) this.noteOwnVote(notification, nowMs)
+    if (notification.state === PeerState.looking && notification.leader === from) this.recordSelfVote(notification, nowMs)
     if (notification.state === PeerState.leading && notification.leader === from) this.announced = notification
     if (from === this.partner()) this.partnerAbsence.reset()
     if (this.peerState !== PeerState.looking) {
@@ -362,11 +362,11 @@ export class FastLeaderElection {
   }
 
   /** Records the zxid and epoch of a voter's disk, which the voter reveals when it proposes itself. */
-  private noteOwnVote({ leader, zxid, peerEpoch }: Vote, nowMs: number): void {
+  private recordSelfVote({ leader, zxid, peerEpoch }: Vote, nowMs: number): void {
     // A server that only votes, or does not trust its data, does not reveal the state of its disk.
     if (zxid === VotedZxid.abstains) return
     const vote = { leader, zxid, peerEpoch }
-    this.peers.ownVotes.set(leader, vote)
+    this.peers.selfVotes.set(leader, vote)
     if (isOfNewDisk(vote)) this.peers.newDisks.add(leader)
     else this.peers.newDisks.delete(leader)
     if (isOfNewDisk(vote) && this.peerState === PeerState.looking && this.phase === 'idle') this.effects.voterLooking(leader)
@@ -435,7 +435,7 @@ export class FastLeaderElection {
     return this.options.hasOracle ? partnerOf(this.serverId, [this.electorate.committed]) : null
   }
 
-  private ownVote(lastZxid: number, currentEpoch: number): Vote {
+  private localVote(lastZxid: number, currentEpoch: number): Vote {
     const { role, committed } = this.electorate
     const isVoter = committed.voters.has(this.serverId)
     const isParticipant = role === 'participant'

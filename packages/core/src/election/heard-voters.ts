@@ -3,7 +3,7 @@ import type { Vote } from './vote.ts'
 /** What this server has heard from the other voters, both in the present search for a leader and since its start. */
 export class HeardVoters {
   /** The state of the voters' own disks, which they send when they propose themselves. */
-  readonly ownVotes: Map<number, Vote> = new Map()
+  readonly selfVotes: Map<number, Vote> = new Map()
   /** Voters whose last own vote showed a new disk. It is kept until this server serves, because a search can miss that vote. */
   readonly newDisks: Set<number> = new Set()
   /** Voters that this server could not reach since the search began, and that have sent nothing since then. */
@@ -13,7 +13,7 @@ export class HeardVoters {
   private readonly retried = new Set<number>()
 
   searchBegun(): void {
-    this.ownVotes.clear()
+    this.selfVotes.clear()
     this.absent.clear()
     this.heard.clear()
     this.retried.clear()

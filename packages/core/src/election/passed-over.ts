@@ -54,13 +54,13 @@ export class PassedOver {
   }
 
   /**
-   * Records that a voter reports `leader` as silent while this server, `ownId`, is searching. Returns true if the reporters and
+   * Records that a voter reports `leader` as silent while this server, `localId`, is searching. Returns true if the reporters and
    * this server have just become a quorum. The reporters then abandon that leader, and this server passes it over, too.
    */
-  reported(from: number, leader: number, ownId: number, verifier: QuorumVerifier, nowMs: number): boolean {
+  reported(from: number, leader: number, localId: number, verifier: QuorumVerifier, nowMs: number): boolean {
     this.missedBy.set(from, leader)
-    const missing = this.reports.get(leader) ?? new Set([ownId])
-    if (leader === ownId || !verifier.voters.has(leader) || verifier.containsQuorum(missing)) return false
+    const missing = this.reports.get(leader) ?? new Set([localId])
+    if (leader === localId || !verifier.voters.has(leader) || verifier.containsQuorum(missing)) return false
     this.reports.set(leader, missing.add(from))
     if (!verifier.containsQuorum(missing)) return false
     this.add(leader)

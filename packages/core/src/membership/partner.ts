@@ -25,6 +25,6 @@ function isPairWith({ membership, voters }: QuorumVerifier, serverId: number): b
 }
 
 /** Whether this server, and not its partner, may begin the epoch alone. */
-export function isOwnEpoch(epoch: number, serverId: number, partner: number): boolean {
+export function mayBeginEpochAlone(epoch: number, serverId: number, partner: number): boolean {
   return (epoch % 2 === 0) === serverId < partner
 }

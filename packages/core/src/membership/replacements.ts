@@ -76,10 +76,10 @@ export class Replacements {
     listed: readonly ElectionAddress[],
     committed: QuorumVerifier,
   ): string | null {
-    const [own, present] = [announced.map(addressText), listed.map(addressText)]
-    if (committed.version === 0 || present.length === 0 || own.some((address) => present.includes(address))) return null
+    const [local, present] = [announced.map(addressText), listed.map(addressText)]
+    if (committed.version === 0 || present.length === 0 || local.some((address) => present.includes(address))) return null
     const { formerAddresses } = this.replacementOf(serverId)
-    const former = own.find((address) => formerAddresses.includes(address))
+    const former = local.find((address) => formerAddresses.includes(address))
     if (former === undefined) return null
     return `it is the machine at ${former}, which was replaced by ${present.join(', ')}. ${remedyOf(serverId)}`
   }
@@ -111,9 +111,11 @@ export function whyFormerDisk(
  * Whether a successor must ignore a list that a voter offers, because it may be from before the replacement. The successor's own list
  * has no version yet. With the offered one it would take the old machine's address, and be refused in its place.
  */
-export function mayPrecedeSuccessor(serverId: number, own: Membership, offered: Membership): boolean {
-  const [ownLine, offeredLine] = [own.members.get(serverId), offered.members.get(serverId)]
-  return own.version === 0 && ownLine !== undefined && offeredLine !== undefined && !hasSameQuorumAddresses(ownLine, offeredLine)
+export function mayPrecedeSuccessor(serverId: number, local: Membership, offered: Membership): boolean {
+  const [localLine, offeredLine] = [local.members.get(serverId), offered.members.get(serverId)]
+  return (
+    local.version === 0 && localLine !== undefined && offeredLine !== undefined && !hasSameQuorumAddresses(localLine, offeredLine)
+  )
 }
 
 function remedyOf(serverId: number): string {

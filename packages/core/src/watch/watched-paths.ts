@@ -13,7 +13,7 @@ const HASH = 0
 const REF = 1
 const LENGTH = 2
 /** The fields from this index on belong to `Watches`. */
-export const OWN_FIELD_COUNT = 3
+export const PATH_FIELD_COUNT = 3
 
 export class WatchedPaths {
   readonly records: IntRecords

@@ -13,7 +13,7 @@ import { PageMemory } from '../lib/page-memory.ts'
 import { hashEnd } from '../lib/path-hash.ts'
 import { PathIndex } from '../lib/path-index.ts'
 import { SlotList } from '../lib/slot-list.ts'
-import { OWN_FIELD_COUNT, WatchedPaths } from './watched-paths.ts'
+import { PATH_FIELD_COUNT, WatchedPaths } from './watched-paths.ts'
 import { WATCH_RECURSIVE, type Watcher } from './watcher.ts'
 
 export const WatchList = { DATA: 0, CHILD: 1, RECURSIVE: 2 } as const
@@ -38,7 +38,7 @@ const NEXT = 4
 const PREVIOUS = NEXT + LIST_COUNT
 
 // The fields of a path.
-const WATCH_COUNT = OWN_FIELD_COUNT
+const WATCH_COUNT = PATH_FIELD_COUNT
 /** One of the path's watches is stored here instead of in the index. Most paths have only one watch. */
 const UNINDEXED = WATCH_COUNT + 1
 /** FIRST and LENGTH each have one field for each list. */

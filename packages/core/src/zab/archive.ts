@@ -17,13 +17,13 @@ export type LeaderVerdict = 'follow' | 'compare' | 'wait' | 'refuse'
 
 /** `leadersId` is the history id in LEADERINFO: see `Extension`. */
 export function judgeLeader(
-  own: { readonly id: number; readonly lastZxid: number },
+  local: { readonly id: number; readonly lastZxid: number },
   leadersId: number | undefined,
 ): LeaderVerdict {
   if (leadersId === 0) return 'wait'
-  if (own.lastZxid <= 0) return 'follow'
-  if (leadersId === undefined || own.id === 0) return 'compare'
-  return leadersId === own.id ? 'follow' : 'refuse'
+  if (local.lastZxid <= 0) return 'follow'
+  if (leadersId === undefined || local.id === 0) return 'compare'
+  return leadersId === local.id ? 'follow' : 'refuse'
 }
 
 /** The facts about a tree that show whether a later tree continues it. */
@@ -43,12 +43,12 @@ export function originOf({ tree, lastZxid, restoredAt }: Database): TreeOrigin {
 }
 
 /** Judges a leader's snapshot. A restore counts only with equal history ids, because a new ensemble may have got the same backup. */
-export function judgeSnapshot(own: TreeOrigin, next: TreeOrigin, verdict: LeaderVerdict): 'continued' | 'restored' | 'foreign' {
-  if (own.lastZxid <= 0) return 'continued'
-  if (verdict === 'follow' && next.restoredAt > own.lastZxid) return 'restored'
-  if (next.lastZxid < own.lastZxid || next.restoredAt !== own.restoredAt) return 'foreign'
-  if (verdict === 'follow' || own.rootChildren.size === 0) return 'continued'
-  return [...own.rootChildren].some((child) => next.rootChildren.has(child)) ? 'continued' : 'foreign'
+export function judgeSnapshot(local: TreeOrigin, next: TreeOrigin, verdict: LeaderVerdict): 'continued' | 'restored' | 'foreign' {
+  if (local.lastZxid <= 0) return 'continued'
+  if (verdict === 'follow' && next.restoredAt > local.lastZxid) return 'restored'
+  if (next.lastZxid < local.lastZxid || next.restoredAt !== local.restoredAt) return 'foreign'
+  if (verdict === 'follow' || local.rootChildren.size === 0) return 'continued'
+  return [...local.rootChildren].some((child) => next.rootChildren.has(child)) ? 'continued' : 'foreign'
 }
 
 /** A leader's measure of how far an archive is behind. Times are in monotonic milliseconds. */

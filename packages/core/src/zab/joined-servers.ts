@@ -21,15 +21,15 @@ const NEVER = Number.POSITIVE_INFINITY
 const LOGGED_TIMEOUT_MS_MAX = 2 ** 31 - 1
 
 export class JoinedServers<Link extends object> {
-  private readonly ownId: number
+  private readonly localId: number
   private readonly leader: JoinedLeader<Link>
   private readonly tracedIds: () => Iterable<number>
   /** By server id: its latest link. */
   private readonly joins = new Map<number, { readonly link: Link; readonly atMs: number }>()
 
   /** A server can follow and serve without being a member. `tracedIds` names all servers of which the caller has any trace. */
-  constructor(ownId: number, leader: JoinedLeader<Link>, tracedIds: () => Iterable<number>) {
-    this.ownId = ownId
+  constructor(localId: number, leader: JoinedLeader<Link>, tracedIds: () => Iterable<number>) {
+    this.localId = localId
     this.leader = leader
     this.tracedIds = tracedIds
   }
@@ -50,11 +50,11 @@ export class JoinedServers<Link extends object> {
     // An archive answers no client.
     const observers = [...lastSeen.observers].filter((id) => !isArchive(lastSeen.member(id)))
     let lastMs = Number.NEGATIVE_INFINITY
-    for (const ids of [voters, observers, this.joins.keys(), [ownerId ?? this.ownId], this.tracedIds()]) {
+    for (const ids of [voters, observers, this.joins.keys(), [ownerId ?? this.localId], this.tracedIds()]) {
       for (const id of ids) {
         // The rule `await-observers`: any server without a vote may have had the owner as its observer master.
         const isAwaited = ownerId === null || id === ownerId || !voters.has(id)
-        if (isAwaited && id !== this.ownId) lastMs = Math.max(lastMs, this.joinMs(id))
+        if (isAwaited && id !== this.localId) lastMs = Math.max(lastMs, this.joinMs(id))
         if (lastMs === NEVER) return NEVER
       }
     }

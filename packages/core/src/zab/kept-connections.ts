@@ -51,7 +51,7 @@ export interface KeptConnection {
   readonly session: Pick<Session<never>, 'id' | 'isLocal' | 'isClosing'> | null
   readonly hasAskedToClose: boolean
   readonly hasKeeperFlags: boolean | null
-  readonly ownResumptionZxid: number
+  readonly localResumptionZxid: number
   readonly lastResumptionZxid: number
 }
 
@@ -68,7 +68,7 @@ export interface ConnectionEffects {
 
 /** The rule `close-at-resumption`: a connection must close once the member has applied a later resumption of its session than its own. */
 export function hasMoved(connection: KeptConnection): boolean {
-  return connection.lastResumptionZxid > connection.ownResumptionZxid
+  return connection.lastResumptionZxid > connection.localResumptionZxid
 }
 
 export class KeptConnections {
@@ -145,10 +145,11 @@ export class KeptConnections {
   }
 
   /** The member has applied this leader's history. */
-  attach(term: LeaderTerm, own: { readonly isServing: boolean; readonly hasKeeper: boolean }): void {
-    if (!own.isServing) this.effects.closeAll('notServing')
+  attach(term: LeaderTerm, localState: { readonly isServing: boolean; readonly hasKeeper: boolean }): void {
+    if (!localState.isServing) this.effects.closeAll('notServing')
     // A client that has read other flags could send requests that this leader cannot read, or would never use the extensions.
-    if (own.hasKeeper) this.effects.closeEach(({ hasKeeperFlags }) => (hasKeeperFlags === !term.hasKeeper ? 'keeper' : null))
+    if (localState.hasKeeper)
+      this.effects.closeEach(({ hasKeeperFlags }) => (hasKeeperFlags === !term.hasKeeper ? 'keeper' : null))
     this.state = 'served'
     this.servedTerm = term
   }

@@ -3,7 +3,7 @@ import type { DiskStatus } from '../election/disk-status.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import type { Replacements } from '../membership/replacements.ts'
 import type { SyncKind } from './learner-sync.ts'
-import type { LearnerLineage, OwnLineageView } from './lineage-marks.ts'
+import type { LearnerLineage, LocalHistoryView } from './lineage-marks.ts'
 
 /**
  * What a leader asks of its shell, in the order of the calls. During these calls, the shell must not call the leader, except for
@@ -14,7 +14,7 @@ import type { LearnerLineage, OwnLineageView } from './lineage-marks.ts'
  * - After `closeLink` the leader ignores the link, and after `resign` it ignores all inputs.
  */
 export interface LeaderEffects<Link extends object> {
-  readonly lineage: OwnLineageView
+  readonly lineage: LocalHistoryView
   /** The new epoch is decided. The shell calls `epochStored` when it is durable: at once, or in a later turn. */
   persistAcceptedEpoch(epoch: number): void
   /** A quorum has promised to follow. `epochStored` must follow in the same way. */

@@ -9,7 +9,7 @@ import {
 } from '@tskeeper/protocol/server'
 import { PromisedZxid } from '../election/disk-status.ts'
 import { FINALIZE_WAIT_MAX_MS } from '../election/fast-leader-election.ts'
-import { isOwnEpoch } from '../membership/partner.ts'
+import { mayBeginEpochAlone } from '../membership/partner.ts'
 import { QuorumTracker } from '../membership/quorum-tracker.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from '../membership/quorum-verifier.ts'
 import { ADOPTED_EPOCH_MAX } from '../membership/reconfig.ts'
@@ -565,7 +565,7 @@ export class Leader<Link extends object> {
 
   private decideEpoch(): void {
     const partner = this.absentPartner()
-    if (partner !== null && !isOwnEpoch(this.proposedEpoch, this.options.sid, partner)) this.proposedEpoch++
+    if (partner !== null && !mayBeginEpochAlone(this.proposedEpoch, this.options.sid, partner)) this.proposedEpoch++
     const epoch = this.proposedEpoch
     if (epoch > EPOCH_MAX) {
       this.resign(`epoch ${epoch} is larger than ${EPOCH_MAX}, the largest that this server can work with`)
@@ -963,7 +963,7 @@ export class Leader<Link extends object> {
   private standInFor(partner: number): void {
     const { sid } = this.options
     if (this.state === 'epoch') this.considerEpoch(partner, -1)
-    else if (this.state !== 'leading' && !isOwnEpoch(this.proposedEpoch, sid, partner)) {
+    else if (this.state !== 'leading' && !mayBeginEpochAlone(this.proposedEpoch, sid, partner)) {
       // This epoch is reserved for the partner to lead alone. The partner has not promised it, so it might start the same epoch.
       this.resign(`server ${partner} disconnected before it joined epoch ${this.proposedEpoch}: a later one begins`)
       return

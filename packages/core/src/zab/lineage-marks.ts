@@ -24,7 +24,7 @@ export type LineageRelation = 'same' | 'other' | 'unknown'
  * A server's own transaction with a zxid: its fingerprint, `absent` if there is none, or `unknown` if the server no longer has that part of
  * the history.
  */
-export type OwnTransaction = number | 'absent' | 'unknown'
+export type LocalFingerprint = number | 'absent' | 'unknown'
 
 /**
  * The last transaction up to `zxid` that a server must have had, given some that it has held; 0 if none is known. An epoch has no
@@ -36,11 +36,11 @@ export function lastHeldUpTo(zxid: number, heldZxids: readonly number[]): number
 }
 
 /** Access to this server's own history, for comparing it with another server's. */
-export interface OwnLineageView {
+export interface LocalHistoryView {
   /** See `HistoryFacts`. */
   readonly id: number
   /** The transaction with this zxid, see `fingerprintOf`. */
-  transactionAt(zxid: number): OwnTransaction
+  transactionAt(zxid: number): LocalFingerprint
 }
 
 /** What a leader or observer master must know about a learner's history in order to synchronise it. */
@@ -71,11 +71,11 @@ export function hasRefusedTruncation(now: Joining, refused: Joining | null): boo
 }
 
 /** Whether transactions alone may leave a learner with another root than that of this server, whose history ends at `lastZxid`. */
-export function mayDifferInRoot(learner: LearnerLineage, ownRoot: FirstRoot | undefined, lastZxid: number): boolean {
-  if (ownRoot === undefined) return false
+export function mayDifferInRoot(learner: LearnerLineage, localRoot: FirstRoot | undefined, lastZxid: number): boolean {
+  if (localRoot === undefined) return false
   if (learner.firstRoot === undefined) return lastZxid === 0
   // The tree of `tskeeper init` and one that a leader has closed differ in the Stat of `/zookeeper/config`.
-  return learner.firstRoot !== ownRoot || (ownRoot === 'closed' && lastZxid === 0)
+  return learner.firstRoot !== localRoot || (localRoot === 'closed' && lastZxid === 0)
 }
 
 const FNV_OFFSET = 0x811c9dc5
@@ -91,22 +91,22 @@ export function fingerprintOf(bytes: Uint8Array, start: number): number {
 /** Compares a peer's marks with this server's own history. */
 export function compareLineages(
   { agreement, historyId, marks }: Pick<HistoryFacts, 'agreement' | 'historyId' | 'marks'>,
-  own: OwnLineageView,
+  local: LocalHistoryView,
 ): LineageRelation {
   // Two histories that share a transaction also share all earlier ones. So one history must contain the other's last transaction.
   // The learner has looked for this server's last transaction (`agreement`); this server looks for the learner's (the first
   // mark).
   if (agreement === 'other') return 'other'
   for (const { zxid, fingerprint } of marks) {
-    const transaction = own.transactionAt(zxid)
+    const transaction = local.transactionAt(zxid)
     // A transaction that only one server has is no contradiction: it may never have been committed.
     if (typeof transaction !== 'number') continue
     // The marks go back in time, and each further one may cost a scan of a log.
     return transaction === fingerprint ? 'same' : 'other'
   }
   if (agreement === 'same') return 'same'
-  const ownId = own.id
-  return historyId !== 0 && ownId !== 0 && historyId !== ownId ? 'other' : 'unknown'
+  const localId = local.id
+  return historyId !== 0 && localId !== 0 && historyId !== localId ? 'other' : 'unknown'
 }
 
 /** A learner's history when the learner promises to follow. */
@@ -120,16 +120,16 @@ export interface PromisedLineage extends LearnerLineage {
 }
 
 /** Reads a learner's facts about its history, which follow the epoch in ACKEPOCH, and compares them with this server's own history. */
-export function readLearnerLineage(reportedZxid: number, data: ByteReader, own: OwnLineageView): PromisedLineage {
+export function readLearnerLineage(reportedZxid: number, data: ByteReader, local: LocalHistoryView): PromisedLineage {
   const facts = readHistoryFacts(data)
   const zxid = reportedZxid === PromisedZxid.wantsRoot ? 0 : reportedZxid
   if (facts === null) {
     return { zxid, relation: 'unknown', knowsFingerprints: false, isFromElsewhere: false, isNewDiskApproved: false }
   }
-  const relation = compareLineages(facts, own)
+  const relation = compareLineages(facts, local)
   const hasTransactions = zxid > 0 || zxid === PromisedZxid.wantsReplacement
   // The ensemble has a history id, but this disk has neither that id nor any of the ensemble's transactions.
-  const hasNothingInCommon = relation === 'unknown' && hasTransactions && facts.historyId === 0 && own.id !== 0
+  const hasNothingInCommon = relation === 'unknown' && hasTransactions && facts.historyId === 0 && local.id !== 0
   return {
     zxid,
     relation,

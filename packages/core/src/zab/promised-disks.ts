@@ -20,7 +20,7 @@ type Finding =
   /** It had already accepted this epoch when its server connected. */
   | 'repeated'
 
-type OwnHistory = Pick<LeaderOptions, 'sid' | 'disk' | 'currentEpoch' | 'lastZxid' | 'hasTransactions'>
+type LocalHistoryInfo = Pick<LeaderOptions, 'sid' | 'disk' | 'currentEpoch' | 'lastZxid' | 'hasTransactions'>
 
 /**
  * Tracks the disks of the servers that have promised to follow a leader. The leader waits for a quorum of promises because every
@@ -40,17 +40,17 @@ type OwnHistory = Pick<LeaderOptions, 'sid' | 'disk' | 'currentEpoch' | 'lastZxi
 export class PromisedDisks {
   /** An operator has allowed new disks to count towards the quorum. */
   areNewDisksApproved = false
-  private readonly own: OwnHistory
+  private readonly local: LocalHistoryInfo
   private readonly findings = new Map<Finding, Set<number>>()
 
-  constructor(own: OwnHistory) {
-    this.own = own
+  constructor(local: LocalHistoryInfo) {
+    this.local = local
     // Rule copied-disk-is-new.
-    if (isBorrowed(own.disk)) this.note(own.sid, 'new')
+    if (isBorrowed(local.disk)) this.note(local.sid, 'new')
   }
 
   get hasHistory(): boolean {
-    return this.own.currentEpoch > 0 || this.own.lastZxid > 0
+    return this.local.currentEpoch > 0 || this.local.lastZxid > 0
   }
 
   note(sid: number, finding: Finding): void {
@@ -75,22 +75,22 @@ export class PromisedDisks {
 
   /** Call with each promise that counts. */
   promised(sid: number, currentEpoch: number, lineage: PromisedLineage): void {
-    const { own } = this
+    const { local } = this
     // An ensemble without any transaction is probably still being set up, so an Apache server that starts late counts. Our own
     // servers wait for the other voters in any case, because an absent one may have the first writes.
-    const isNewDisk = currentEpoch === 0 && lineage.zxid === 0 && (own.hasTransactions || lineage.knowsFingerprints)
+    const isNewDisk = currentEpoch === 0 && lineage.zxid === 0 && (local.hasTransactions || lineage.knowsFingerprints)
     // Rule copied-disk-is-new.
     if ((isNewDisk || lineage.isFromElsewhere) && !lineage.isNewDiskApproved && this.hasHistory) this.note(sid, 'new')
     if (lineage.claim === undefined) return
     // Rule claim-is-met.
-    const isMet = meetsClaim(own.currentEpoch, own.lastZxid, lineage.claim)
+    const isMet = meetsClaim(local.currentEpoch, local.lastZxid, lineage.claim)
     if (!isMet || !lineage.claim.isExact) this.note(sid, 'new')
     if (!isMet) this.note(sid, 'lacking')
   }
 
   /** Tells operators why the leader waits for the `missing` servers, although a quorum is there. */
   explain(missing: string): string {
-    if (isBorrowed(this.own.disk))
+    if (isBorrowed(this.local.disk))
       return `${missing}, since this server's disk is from elsewhere, and they may have writes that it lacks`
     if (this.with('new').size === 0) return missing
     return `${missing}, since the disk of ${serverNames(this.with('new'))} is new, incomplete or from elsewhere, and may lack writes`
@@ -126,7 +126,7 @@ export class PromisedDisks {
 
   /** Whether the servers with a conflicting history form a quorum. A history that a standalone server has continued gives way to any. */
   isOutvoted(verifiers: readonly QuorumVerifier[]): boolean {
-    return this.own.disk.kind === 'standalone' || verifiers.every((verifier) => verifier.containsQuorum(this.with('diverged')))
+    return this.local.disk.kind === 'standalone' || verifiers.every((verifier) => verifier.containsQuorum(this.with('diverged')))
   }
 
   /**

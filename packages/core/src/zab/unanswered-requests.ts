@@ -22,7 +22,7 @@ export interface UnansweredRequest {
 }
 
 /** A sync that this server sent for its own purposes, or for an observer's client. */
-interface OwnSync {
+interface LocalSync {
   readonly serial: number
   readonly released: () => void
 }
@@ -50,7 +50,7 @@ type RequestsState = 'detached' | 'following' | 'leading'
 export class UnansweredRequests<Request extends UnansweredRequest> {
   /** The shell appends to these queues in the order of `serial`, and removes nothing. */
   readonly writes: Ring<Request> = new Ring()
-  readonly syncs: Ring<Request | OwnSync> = new Ring()
+  readonly syncs: Ring<Request | LocalSync> = new Ring()
   private readonly effects: RequestEffects<Request>
   private state: RequestsState = 'detached'
   /** The epoch of the last `attach`. */
@@ -97,7 +97,7 @@ export class UnansweredRequests<Request extends UnansweredRequest> {
   replyToReleased(): void {
     while (this.releasedCount > 0 && this.effects.mayReply()) {
       this.releasedCount--
-      const sync = this.syncs.shift() as Request | OwnSync
+      const sync = this.syncs.shift() as Request | LocalSync
       if ('released' in sync) sync.released()
       else this.effects.replyToSync(sync)
     }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { isOwnEpoch, partnerOf } from '../../src/membership/partner.ts'
+import { mayBeginEpochAlone, partnerOf } from '../../src/membership/partner.ts'
 import { makeConfig } from '../zab/configs.ts'
 
 const pair = makeConfig([1, 2], { observers: [5] })
@@ -22,5 +22,5 @@ test('a proposed configuration may remove the partner, but not count it in a lar
 })
 
 test('the two voters can never begin the same epoch alone', () => {
-  for (const epoch of [0, 1, 2, 3]) expect(isOwnEpoch(epoch, 1, 2)).toBe(!isOwnEpoch(epoch, 2, 1))
+  for (const epoch of [0, 1, 2, 3]) expect(mayBeginEpochAlone(epoch, 1, 2)).toBe(!mayBeginEpochAlone(epoch, 2, 1))
 })

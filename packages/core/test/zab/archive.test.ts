@@ -9,8 +9,8 @@ test.each([
   [{ id: 0, lastZxid: 5 }, 8, 'compare'],
   [{ id: 0, lastZxid: 0 }, 8, 'follow'],
   [{ id: 0, lastZxid: 0 }, 0, 'wait'],
-])('an archive with %j that is told the history id %s decides to %s', (own, leadersId, verdict) => {
-  expect(judgeLeader(own, leadersId)).toBe(verdict)
+])('an archive with %j that is told the history id %s decides to %s', (local, leadersId, verdict) => {
+  expect(judgeLeader(local, leadersId)).toBe(verdict)
 })
 
 const tree = (lastZxid: number, children: string, restoredAt = 0): TreeOrigin => ({
@@ -26,8 +26,8 @@ test.each([
   ['a tree that was restored since', tree(9, 'ab', 8), 'restored', 'foreign'],
   ['a tree with a restore that the archive should know', tree(9, 'ab', 3), 'foreign', 'foreign'],
 ])('a snapshot of %s is judged with and without a history id', (_, next, withId, withoutId) => {
-  const own = tree(5, 'ab')
-  expect([judgeSnapshot(own, next, 'follow'), judgeSnapshot(own, next, 'compare')]).toEqual([withId, withoutId])
+  const local = tree(5, 'ab')
+  expect([judgeSnapshot(local, next, 'follow'), judgeSnapshot(local, next, 'compare')]).toEqual([withId, withoutId])
 })
 
 test('under load the lag stays below two reports, and grows if the archive stops advancing', () => {

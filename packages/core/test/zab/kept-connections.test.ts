@@ -3,7 +3,13 @@ import { type KeptConnection, KeptConnections, type LeaderTerm } from '../../src
 
 const TERM: LeaderTerm = { epoch: 5, unloggedEpoch: 0, isBehindObserverMaster: false, hasKeeper: false }
 const SESSION = { id: 1n, isLocal: false, isClosing: false }
-const CONNECTION = { session: SESSION, hasAskedToClose: false, hasKeeperFlags: null, ownResumptionZxid: 0, lastResumptionZxid: 0 }
+const CONNECTION = {
+  session: SESSION,
+  hasAskedToClose: false,
+  hasKeeperFlags: null,
+  localResumptionZxid: 0,
+  lastResumptionZxid: 0,
+}
 const PLAIN = { isServing: true, hasKeeper: false }
 
 interface Facts extends Partial<KeptConnection> {
@@ -48,8 +54,8 @@ test.each<[string, string, Facts]>([
   ['a local session', 'local', { session: { ...SESSION, id: 2n, isLocal: true } }],
   ['an expiry', 'expiring', { session: { ...SESSION, isClosing: true } }],
   ["the client's closeSession", 'kept', { session: { ...SESSION, isClosing: true }, hasAskedToClose: true }],
-  ['its own resumption', 'kept', { ownResumptionZxid: 7, lastResumptionZxid: 7 }],
-  ['a later resumption (rule close-at-resumption)', 'moved', { ownResumptionZxid: 7, lastResumptionZxid: 8 }],
+  ['its own resumption', 'kept', { localResumptionZxid: 7, lastResumptionZxid: 7 }],
+  ['a later resumption (rule close-at-resumption)', 'moved', { localResumptionZxid: 7, lastResumptionZxid: 8 }],
 ])('at the loss of the leader, a connection with %s counts as %s', (_, reason, facts) => {
   const { kept, effects } = serving(facts)
   kept.detach(false)

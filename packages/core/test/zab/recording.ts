@@ -4,7 +4,7 @@ import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 import type { LeaderEffects } from '../../src/zab/leader-effects.ts'
 import type { ConfigEffects, LearnerEffects, Revalidation } from '../../src/zab/learner-effects.ts'
 import type { SyncSink } from '../../src/zab/learner-sync.ts'
-import type { LearnerLineage, OwnLineageView, OwnTransaction } from '../../src/zab/lineage-marks.ts'
+import type { LearnerLineage, LocalFingerprint, LocalHistoryView } from '../../src/zab/lineage-marks.ts'
 
 /** A link for tests of the leader. Its name appears in the recorded lines. */
 export interface NamedLink {
@@ -143,7 +143,7 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
   /** The leader's own history, and the epochs in the votes of other servers. */
   readonly fingerprints: Map<number, number> = new Map()
   readonly adoptedEpochs: Map<number, number> = new Map()
-  readonly lineage: OwnLineageView = this
+  readonly lineage: LocalHistoryView = this
   ownHistoryId = 0
   /** Each reported change in the number of running synchronisations. */
   readonly syncCounts: string[] = []
@@ -179,7 +179,7 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
     )
     this.onSynchronise(link)
   }
-  transactionAt(zxid: number): OwnTransaction {
+  transactionAt(zxid: number): LocalFingerprint {
     return this.fingerprints.get(zxid) ?? (this.fingerprints.size > 0 ? 'absent' : 'unknown')
   }
   proposeNoOp(): void {

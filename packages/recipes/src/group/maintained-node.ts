@@ -218,7 +218,7 @@ export class MaintainedNode implements AsyncDisposable {
     if (!signal.aborted) logEnd(this.#zk, `maintaining ${this.path}`, cause)
     this.#ending.abort(cause)
     // A refused delete is logged and retried. Otherwise it fails only without a session, and the node disappears with that.
-    this.#deleted = this.#deleteOwn(predecessor).catch(() => undefined)
+    this.#deleted = this.#deleteOwnNode(predecessor).catch(() => undefined)
     await withinSession(this.#zk, this.#zk.sessionId, this.#deleted)
     void this.#deleted.then(() => {
       if (nodesOf(this.#zk).get(this.#serverPath) === this) nodesOf(this.#zk).delete(this.#serverPath)
@@ -328,7 +328,7 @@ export class MaintainedNode implements AsyncDisposable {
     if (this.#content === content) this.#content = earlier
   }
 
-  async #deleteOwn(predecessor: MaintainedNode | null): Promise<void> {
+  async #deleteOwnNode(predecessor: MaintainedNode | null): Promise<void> {
     if (predecessor !== null) await predecessor.#untilDeleted()
     const { sessionId } = this.#zk
     const isAdopted = (): boolean => (nodesOf(this.#zk).get(this.#serverPath) ?? this) !== this

@@ -169,12 +169,12 @@ interface Survey {
 /** Null if the place is not among the names. Takes one pass: sorting a long line would cost more than the rest of a handover. */
 function surveyLine(place: Place, blocker: Blocker, names: readonly string[]): Survey | null {
   const { kinds } = place.options
-  const own = parseSequentialName(place.name, kinds)?.sequence ?? SEQUENCE_MAX
+  const ownName = parseSequentialName(place.name, kinds)?.sequence ?? SEQUENCE_MAX
   const strangers: string[] = []
   let nearest: SequentialName | null = null
   let nearestDistance = Number.POSITIVE_INFINITY
   let isThere = false
-  let isDecided = own >= 0 && own < SEQUENCE_MAX
+  let isDecided = ownName >= 0 && ownName < SEQUENCE_MAX
   const ownDigits = place.name.slice(-DIGIT_COUNT)
   for (const name of names) {
     // At a handover nearly all nodes are behind. With a leading zero, their numbers are positive and compare as text.
@@ -185,7 +185,7 @@ function surveyLine(place: Place, blocker: Blocker, names: readonly string[]): S
       strangers.push(name)
       continue
     }
-    const distance = compareSequence(own, entry.sequence)
+    const distance = compareSequence(ownName, entry.sequence)
     if (distance === 0 && name === place.name) isThere = true
     else if (distance === 0) isDecided = false
     else if (distance > 0 && distance < nearestDistance && blocker(entry.kind)) [nearest, nearestDistance] = [entry, distance]
@@ -231,8 +231,9 @@ function warnOfOwnNode({ zk, options }: Place, names: readonly string[], obstacl
     const entry = parseSequentialName(name, options.kinds)
     return entry !== null && compareSequence(entry.sequence, obstacle.sequence) <= 0
   }
-  const blocks = (own: ReadonlySet<string>): boolean => own.size > 0 && names.some((name) => own.has(name) && isAhead(name))
-  const other = [...ownRecipes(zk)].find(([recipe, own]) => recipe !== options.recipe && blocks(own))?.[0]
+  const blocks = (ownName: ReadonlySet<string>): boolean =>
+    ownName.size > 0 && names.some((name) => ownName.has(name) && isAhead(name))
+  const other = [...ownRecipes(zk)].find(([recipe, ownName]) => recipe !== options.recipe && blocks(ownName))?.[0]
   if (other === undefined) return
   const message = `the ${options.recipe} at ${options.directory} waits for this client's own node of a ${other}: locks and elections on one path exclude each other, so give each a path of its own`
   checks.warn(message, zk)

@@ -127,7 +127,7 @@ export class Partitioner {
     const begin = (shard: string): void => {
       const ending = new AbortController()
       owned.set(shard, ending)
-      const task = this.#own(shard, work, ending.signal)
+      const task = this.#ownShard(shard, work, ending.signal)
         .catch(fail)
         .finally(() => running.delete(task))
       running.add(task)
@@ -200,7 +200,7 @@ export class Partitioner {
   }
 
   /** Acquires a shard's lock and works on it, again after each loss, until the signal is aborted. */
-  async #own(shard: string, work: ShardWork, signal: AbortSignal): Promise<void> {
+  async #ownShard(shard: string, work: ShardWork, signal: AbortSignal): Promise<void> {
     const lock = new Lock(this.#zk, this.#lockPath(shard), { ...this.#access, data: this.id })
     for (let failures = 0; !signal.aborted; ) {
       const lease = await lock.acquire({ signal }).catch((error: unknown) => {

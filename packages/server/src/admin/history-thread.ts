@@ -13,7 +13,7 @@ import { type Acl, parentPath } from '@tskeeper/protocol/server'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
-import { ownThread } from '../runtime/node/node-threads.ts'
+import { parentChannel } from '../runtime/node/node-threads.ts'
 import { WALL_CLOCK } from '../runtime/node/wall-clock.ts'
 import type { OwnThread, Thread, ThreadHandlers, Threads } from '../runtime/threads.ts'
 
@@ -204,7 +204,7 @@ function failureOf(error: unknown): AnswerItem {
   return { item: 'failure', message: error.message, begin: null }
 }
 
-const own = ownThread()
+const own = parentChannel()
 
 /** Resolves when this worker has answered its query. In any other thread it is already resolved. */
 export const answered: Promise<void> =

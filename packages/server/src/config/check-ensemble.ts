@@ -27,7 +27,7 @@ export function checkEnsemble(facts: EnsembleFacts, logger: Logger): void {
   checkId(facts)
   try {
     checkPortsOfMembers(facts.membership)
-    checkOwnPorts(facts)
+    checkLocalPorts(facts)
   } catch (error) {
     // Only a running ensemble can correct a list that it has committed.
     if (!(error instanceof ConfigError) || facts.membership.version === 0) throw error
@@ -38,9 +38,9 @@ export function checkEnsemble(facts: EnsembleFacts, logger: Logger): void {
 /** Throws `ConfigError` for settings with which an archive would keep nothing, or fill its disk. */
 export function checkArchive(config: ServerConfig, logger: Logger): void {
   const { quorum, myId, membership } = config
-  const own = membership?.members.get(myId ?? -1)
+  const local = membership?.members.get(myId ?? -1)
   const form = `server.${myId ?? 'N'}=HOST:0:3888:observer`
-  if (own !== undefined && isArchive(own) !== quorum.isArchive)
+  if (local !== undefined && isArchive(local) !== quorum.isArchive)
     logger.warn(`An archive needs both archive=true and a line of the form ${form}, but this server has only one of them`)
   if (!quorum.isArchive) return
   if (!config.isDistributed) throw new ConfigError('archive is true for a standalone server', `list the members, and ${form}`)
@@ -114,11 +114,11 @@ function claim(users: Map<string, string>, host: string, port: number, user: str
   users.set(address, user)
 }
 
-function checkOwnPorts({ membership, myId, clientPorts }: EnsembleFacts): void {
-  const own = myId === null ? undefined : membership.members.get(myId)
+function checkLocalPorts({ membership, myId, clientPorts }: EnsembleFacts): void {
+  const local = myId === null ? undefined : membership.members.get(myId)
   for (const [key, port] of Object.entries(clientPorts)) {
     if (port === null || port === 0) continue
-    const clash = own?.addresses.find(({ quorumPort, electionPort }) => port === quorumPort || port === electionPort)
+    const clash = local?.addresses.find(({ quorumPort, electionPort }) => port === quorumPort || port === electionPort)
     if (clash === undefined) continue
     const kind = port === clash.quorumPort ? 'quorum' : 'election'
     throw new ConfigError(

@@ -40,31 +40,31 @@ function readAddress(settings: Settings, logger: Logger, portKey: string, port: 
 }
 
 /** Drops the addresses that a rewrite of the main file would have removed. */
-export function withoutAddressesOf(own: Member | null, listener: ListenerAddresses): ListenerAddresses {
+export function withoutAddressesOf(local: Member | null, listener: ListenerAddresses): ListenerAddresses {
   return {
     ...listener,
-    ...(own?.client ? { port: null, host: '' } : {}),
-    ...(own?.secureClient ? { securePort: null, secureHost: '' } : {}),
+    ...(local?.client ? { port: null, host: '' } : {}),
+    ...(local?.secureClient ? { securePort: null, secureHost: '' } : {}),
   }
 }
 
 /** Drops the client addresses that cannot be served, because a member must be able to start with a committed line. */
-export function withUsablePorts(own: Member, hasKeys: () => boolean, logger: Logger): Member {
+export function withUsablePorts(local: Member, hasKeys: () => boolean, logger: Logger): Member {
   const usable = (address: ClientAddress | null, needsKeys: boolean): ClientAddress | null => {
     if (address === null) return null
-    const isTaken = isPeerPort(address, own)
+    const isTaken = isPeerPort(address, local)
     if (!isTaken && (!needsKeys || hasKeys())) return address
     const reason = isTaken ? 'other members connect to it' : 'ssl.keyStore.location is not set'
-    logger.warn(`Port ${address.port} of the committed line server.${own.id} stays closed to clients: ${reason}`)
+    logger.warn(`Port ${address.port} of the committed line server.${local.id} stays closed to clients: ${reason}`)
     return null
   }
-  return { ...own, client: usable(own.client, false), secureClient: usable(own.secureClient, true) }
+  return { ...local, client: usable(local.client, false), secureClient: usable(local.secureClient, true) }
 }
 
 /** Turns the admin server off if a committed line claims its port, because only a client can correct that line. */
 export function yieldingToClients(admin: AdminSettings, clients: readonly ListenAddress[], logger: Logger): AdminSettings {
-  const own = { port: admin.port, host: isAnyAddress(admin.address) ? '' : admin.address }
-  if (!admin.isEnabled || admin.port === 0 || !clients.some((client) => overlaps(client, own))) return admin
+  const local = { port: admin.port, host: isAnyAddress(admin.address) ? '' : admin.address }
+  if (!admin.isEnabled || admin.port === 0 || !clients.some((client) => overlaps(client, local))) return admin
   logger.warn(`The admin server stays off: the committed list of members gives its port ${admin.port} to clients`)
   return { ...admin, isEnabled: false }
 }
@@ -73,31 +73,31 @@ export function yieldingToClients(admin: AdminSettings, clients: readonly Listen
  * The client address can be set in the main file, in this server's `server.N` line, or in both. If both are set they must agree,
  * but the main file may use the wildcard address.
  */
-export function agreeOnClientAddress(listener: ListenAddress, own: Member | null): ListenAddress {
-  return agreeOnAddress({ port: listener.port, host: listener.host }, own, own?.client ?? null, 'client')
+export function agreeOnClientAddress(listener: ListenAddress, local: Member | null): ListenAddress {
+  return agreeOnAddress({ port: listener.port, host: listener.host }, local, local?.client ?? null, 'client')
 }
 
 /** Like `agreeOnClientAddress`, for the TLS port. */
-export function agreeOnSecureAddress({ securePort, secureHost }: ListenerAddresses, own: Member | null): ListenAddress {
-  return agreeOnAddress({ port: securePort, host: secureHost }, own, own?.secureClient ?? null, 'secureClient')
+export function agreeOnSecureAddress({ securePort, secureHost }: ListenerAddresses, local: Member | null): ListenAddress {
+  return agreeOnAddress({ port: securePort, host: secureHost }, local, local?.secureClient ?? null, 'secureClient')
 }
 
 function agreeOnAddress(
   listener: ListenAddress,
-  own: Member | null,
+  local: Member | null,
   fromLine: ClientAddress | null,
   kind: 'client' | 'secureClient',
 ): ListenAddress {
-  if (own === null || fromLine === null) return listener
+  if (local === null || fromLine === null) return listener
   const lineHost = isAnyAddress(fromLine.host) ? '' : fromLine.host
   if (listener.port === null || listener.port === 0) return { port: fromLine.port === 0 ? null : fromLine.port, host: lineHost }
   const isSameHost = listener.host === '' || sameHost(listener.host, lineHost)
   if (isSameHost && listener.port === fromLine.port) return listener
   const name = kind === 'client' ? 'client' : 'secure client'
   throw new ConfigError(
-    `${name} address for this server (id = ${own.id}) in static config file is ${describe(listener.host, listener.port, '0.0.0.0/0.0.0.0')} ` +
+    `${name} address for this server (id = ${local.id}) in static config file is ${describe(listener.host, listener.port, '0.0.0.0/0.0.0.0')} ` +
       `is different from ${name} address found in dynamic file: ${describe(lineHost, fromLine.port, '/0.0.0.0')}`,
-    `remove ${kind}Port and ${kind}PortAddress, or make them agree with the line server.${own.id}`,
+    `remove ${kind}Port and ${kind}PortAddress, or make them agree with the line server.${local.id}`,
   )
 }
 

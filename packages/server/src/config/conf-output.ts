@@ -20,8 +20,8 @@ export function confOutput(config: ServerConfig, facts: ConfFacts): string {
 /** The output of `conf` for an ensemble member, including the active membership. Like Apache's, it has no final newline. */
 export function ensembleConfOutput(config: ServerConfig, facts: ConfFacts, membership: Membership): string {
   const id = config.myId ?? 0
-  const own = membership.members.get(id)
-  const ports = (kind: 'quorumPort' | 'electionPort'): string => own?.addresses.map((address) => address[kind]).join('|') ?? ''
+  const local = membership.members.get(id)
+  const ports = (kind: 'quorumPort' | 'electionPort'): string => local?.addresses.map((address) => address[kind]).join('|') ?? ''
   const lines = [
     ...confLines(config, facts, id),
     `initLimit=${config.initLimit}`,

@@ -71,11 +71,11 @@ export class DynamicConfigFiles {
   }
 
   /** Rereads the main file, so that edits since the start are kept, and replaces only the lines that the ensemble manages. */
-  private *rewriteMainFile(dynamicPath: string, own: Member | null): DiskJob {
+  private *rewriteMainFile(dynamicPath: string, local: Member | null): DiskJob {
     const { disk, configPath } = this.options
     const written = readWrittenLines(readTextAsBytes(yield* ask(disk, 'readFile', configPath), configPath), configPath)
     const lastOfEach = new Map(written.map((line) => [line.key, line]))
-    const kept = [...lastOfEach.values()].filter(({ key }) => !isDecidedByEnsemble(key, own))
+    const kept = [...lastOfEach.values()].filter(({ key }) => !isDecidedByEnsemble(key, local))
     const lines = [...kept.map(rewrittenLine), formatProperty('dynamicConfigFile', dynamicPath)]
     const isSecret = kept.some(mayHoldSecret)
     yield* this.write(configPath, lines.map((line) => `${line}\n`).join(''), isSecret)
@@ -109,9 +109,9 @@ function rewrittenLine({ key, value, text }: WrittenProperty): string {
 
 const KEYS_OF_ENSEMBLE = ['server.', 'group', 'weight', 'dynamicConfigFile', 'peerType']
 
-function isDecidedByEnsemble(key: string, own: Member | null): boolean {
-  if (key === 'peerType' && isArchive(own)) return false
+function isDecidedByEnsemble(key: string, local: Member | null): boolean {
+  if (key === 'peerType' && isArchive(local)) return false
   if (KEYS_OF_ENSEMBLE.some((prefix) => key.startsWith(prefix))) return true
-  if (key.startsWith('clientPort')) return own !== null && own.client !== null
-  return key.startsWith('secureClientPort') && own !== null && own.secureClient !== null
+  if (key.startsWith('clientPort')) return local !== null && local.client !== null
+  return key.startsWith('secureClientPort') && local !== null && local.secureClient !== null
 }

@@ -120,20 +120,20 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   refuseLoneServer([...origin.repeated, ...listed.repeated], membership)
   const isDistributed = checkDistributed(membership, standaloneEnabled, logger)
   const myId = readMyId(disk, directories.dataDir)
-  const ownMember = myId === null ? null : (membership?.members.get(myId) ?? null)
+  const localMember = myId === null ? null : (membership?.members.get(myId) ?? null)
   const inFiles = myId === null ? undefined : listed.membership?.members.get(myId)
   const removed: Member | null = inFiles === undefined ? null : { ...inFiles, role: 'participant' }
-  const former = ownMember === null ? (removed ?? findFormerMember(sources, origin, settings, myId, dynamicConfigFile)) : null
-  const listener = record === null ? configured : withoutAddressesOf(ownMember, configured)
+  const former = localMember === null ? (removed ?? findFormerMember(sources, origin, settings, myId, dynamicConfigFile)) : null
+  const listener = record === null ? configured : withoutAddressesOf(localMember, configured)
   const isCommitted = membership !== null && membership.version > 0
   const hasKeys = (): boolean => configured.securePort !== null || readClientTls(settings, false).keyStore.path !== null
-  const line = isCommitted && ownMember !== null ? withUsablePorts(ownMember, hasKeys, logger) : ownMember
+  const line = isCommitted && localMember !== null ? withUsablePorts(localMember, hasKeys, logger) : localMember
   const named = agreeOnClientAddress(listener, line ?? (listener.port === null ? former : null))
   const secure = agreeOnSecureAddress(listener, line)
   const isLineForTls = listener.port === null && overlaps(named, secure)
   if (isLineForTls) logger.info(`The line server.${myId} names the TLS port ${secure.port}, so there is no plain client port`)
   const client = isLineForTls ? listener : named
-  const peerRole = agreeOnRole(parseRole(settings.textOrDefault('peerType')), ownMember, logger)
+  const peerRole = agreeOnRole(parseRole(settings.textOrDefault('peerType')), localMember, logger)
   const initLimit = settings.optionalInteger('initLimit') ?? 0
   const syncLimit = settings.optionalInteger('syncLimit') ?? 0
   const areExtendedTypesEnabled = settings.boolean('extendedTypesEnabled')
@@ -410,12 +410,12 @@ function findFormerMember(
   return formerMember(myId, { disk, configPath, dynamicPath, isMultiAddressEnabled })
 }
 
-function agreeOnRole(configured: MemberRole, own: Member | null, logger: Logger): MemberRole {
-  if (own === null || own.role === configured) return configured
+function agreeOnRole(configured: MemberRole, local: Member | null, logger: Logger): MemberRole {
+  if (local === null || local.role === configured) return configured
   logger.warn(
-    `Peer type from servers list (${own.role.toUpperCase()}) doesn't match peerType (${configured.toUpperCase()}). Defaulting to servers list.`,
+    `Peer type from servers list (${local.role.toUpperCase()}) doesn't match peerType (${configured.toUpperCase()}). Defaulting to servers list.`,
   )
-  return own.role
+  return local.role
 }
 
 /** Makes a path absolute. Warns about a relative path that does not begin with a dot. */

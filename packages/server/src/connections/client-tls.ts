@@ -8,7 +8,7 @@ import type { Runtime } from '../runtime/runtime.ts'
 import type { SecureNetwork } from '../runtime/tls.ts'
 import { CertificateWatch } from '../security/tls/certificate-watch.ts'
 import { KeyRenewal } from '../security/tls/key-renewal.ts'
-import { openSecureNetwork, readOwnKeys, type TlsPurpose } from '../security/tls/open-network.ts'
+import { loadListenerKeys, openSecureNetwork, type TlsPurpose } from '../security/tls/open-network.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { ClientHandshakes } from './listener/client-handshakes.ts'
 import type { ClientListener } from './listener/client-listener.ts'
@@ -56,5 +56,5 @@ export class ClientTls {
 
 /** Throws a `StartupError` if the keys or certificates are invalid. */
 export function checkClientKeys(settings: ClientTlsSettings, disk: Disk): void {
-  readOwnKeys(settings, FOR_CLIENTS, disk)
+  loadListenerKeys(settings, FOR_CLIENTS, disk)
 }

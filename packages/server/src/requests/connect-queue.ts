@@ -84,7 +84,7 @@ export class ConnectQueue {
   /** This member's fraction of the ensemble's recent connect requests; 0 while an equal share of the leader is enough. */
   private fraction = 0
   /** The counts from which the next fraction is measured. */
-  private sample: { readonly own: number; readonly all: number } | null = null
+  private sample: { readonly local: number; readonly all: number } | null = null
 
   constructor(scheduler: Scheduler, deps: ConnectQueueDeps) {
     this.scheduler = scheduler
@@ -144,7 +144,7 @@ export class ConnectQueue {
     if (sessionId !== 0n) this.bySession.set(sessionId, entry)
     connection.state = ConnectionState.CONNECTING
     if (connection.hasClientLeft) this.inputEnded(connection)
-    this.sample ??= { own: this.window.doneCount, all: this.deps.connectCount() }
+    this.sample ??= { local: this.window.doneCount, all: this.deps.connectCount() }
     this.wake()
     return false
   }
@@ -219,11 +219,11 @@ export class ConnectQueue {
   /** Measures over a whole window, because a member's requests reach the log in runs. */
   private measure(): void {
     const { sample } = this
-    const [own, all] = [this.window.doneCount, this.deps.connectCount()]
-    if (sample === null || own - sample.own < this.windowSize) return
+    const [local, all] = [this.window.doneCount, this.deps.connectCount()]
+    if (sample === null || local - sample.local < this.windowSize) return
     // Not every leader logs resumptions.
-    this.fraction = Math.min((own - sample.own) / (all - sample.all), 1)
-    this.sample = { own, all }
+    this.fraction = Math.min((local - sample.local) / (all - sample.all), 1)
+    this.sample = { local, all }
   }
 
   private *startWaiting(): Steps {

@@ -249,7 +249,7 @@ export class Handshake {
       this.refuse(connection)
       return
     }
-    connection.ownResumptionZxid = resumptionZxid
+    connection.localResumptionZxid = resumptionZxid
     const { tracker, clock } = this.deps
     const nowMs = clock.monotonicMs()
     const session = tracker.add(sessionId, timeoutMs, nowMs)
@@ -320,7 +320,7 @@ export class Handshake {
 
   private open(connection: ClientConnection, session: Session<ClientConnection>): void {
     // The rule `close-at-resumption`, for a record that was applied during the handshake. Leaders of other releases name no zxid.
-    if (connection.ownResumptionZxid > 0 && hasMoved(connection)) {
+    if (connection.localResumptionZxid > 0 && hasMoved(connection)) {
       this.deps.warnings.closed(
         'info',
         connection,

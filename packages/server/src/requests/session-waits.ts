@@ -72,7 +72,8 @@ export class SessionWaits {
     const { clock, tracker, local } = this.deps
     const nowMs = clock.monotonicMs()
     const trackers = local === null ? [tracker] : [tracker, local.tracker]
-    for (const own of trackers) for (const session of own.sessions()) if (this.excuse(session, nowMs)) own.touch(session, nowMs)
+    for (const sessionTracker of trackers)
+      for (const session of sessionTracker.sessions()) if (this.excuse(session, nowMs)) sessionTracker.touch(session, nowMs)
     for (const session of this.standIns.values()) this.excuse(session, nowMs)
     this.onQueued([...this.connects.waiting()].filter(({ connection, timeoutMs }) => noteWait(connection, timeoutMs, nowMs)))
     this.timer = null

@@ -4,7 +4,7 @@
 /** Starts threads. */
 export interface Threads {
   /**
-   * Runs the module in a new thread, where `ownThread` returns the other end of the channel. If the program is bundled into one
+   * Runs the module in a new thread, where `parentChannel` returns the other end of the channel. If the program is bundled into one
    * file, that file runs with `command` as its first argument. Throws if the thread cannot be started.
    */
   start(module: string, command: string, data: unknown, on: ThreadHandlers): Thread

@@ -3,7 +3,7 @@
 //
 // A running server has all data in memory, so it repairs its disk alone: it begins a new log, waits until the tree has every entry of
 // the earlier ones, and writes a snapshot. The record does not change meanwhile, so a start before that finds the disk incomplete.
-// A repair moves only files that this process has loaded or written (`own-files.ts`).
+// A repair moves only files that this process has loaded or written (`pinned-files.ts`).
 
 import {
   type CommittedWindow,
@@ -22,7 +22,7 @@ import { type HistoryStore, setFilesAside, storedLineage } from '@tskeeper/stora
 import { readLineageId, repairLineageId } from '@tskeeper/storage/directory/lineage-id'
 import type { LogPlace } from '@tskeeper/storage/directory/log-place'
 import { joinOlderLogs } from '@tskeeper/storage/directory/older-logs'
-import type { OwnFiles } from '@tskeeper/storage/directory/own-files'
+import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { type Recovery, syncLogs } from '@tskeeper/storage/directory/recovery'
 import { DAMAGED, SWAPPED } from '@tskeeper/storage/directory/set-aside-text'
 import { setForeignFilesAside, swapText } from '@tskeeper/storage/directory/swapped-directory'
@@ -32,7 +32,7 @@ import { asOneCall, DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { firstZxidIn, type LogWatcher, type TxnLog } from '@tskeeper/storage/log/txn-log'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
-import { ownMember } from '../config/own-member.ts'
+import { localMember } from '../config/local-member.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import { type SnapshotView } from '../telemetry/server-view.ts'
 import { type DatabaseDeps, firstSnapshotWarning, lastTimeOf, recoverDatabase } from './database-loading.ts'
@@ -56,7 +56,7 @@ export interface RepairedReplica {
 }
 
 export interface DiskIntegrityDeps extends DatabaseDeps {
-  readonly ownFiles: OwnFiles
+  readonly ownFiles: PinnedFiles
   /** Called when the disk has failed, or is no longer the server's own. The server must stop. */
   readonly onFailure: (error: Error) => void
 }
@@ -96,8 +96,8 @@ export class DiskKeeper implements LogWatcher {
   constructor(deps: DiskIntegrityDeps, directories: DataDirectories, place: LogPlace) {
     const { config, runtime, logger, metrics, ownFiles } = deps
     const { disk, clock } = runtime
-    const own = config.isDistributed ? ownMember(config) : null
-    const member = own && { id: own.id, isWithoutLog: own.role === 'observer' && !config.quorum.isObserverLogging }
+    const local = config.isDistributed ? localMember(config) : null
+    const member = local && { id: local.id, isWithoutLog: local.role === 'observer' && !config.quorum.isObserverLogging }
     this.deps = deps
     this.place = place
     this.logQueue = directories.logDirectory === directories.snapshotDirectory ? this.snapshotQueue : new DiskQueue()

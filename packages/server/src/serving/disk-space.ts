@@ -1,7 +1,7 @@
 // Frees space on a full disk. The history that `history.retain` has kept goes first, and then the set-aside folders.
 
 import { type HistoryStore, storedLineage } from '@tskeeper/storage/directory/lineage-change'
-import type { OwnFiles } from '@tskeeper/storage/directory/own-files'
+import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { purge, type SurplusFiles } from '@tskeeper/storage/directory/purge'
 import { makeRoom, removableBytes } from '@tskeeper/storage/directory/set-aside-removal'
 import { DiskError } from '@tskeeper/storage/disk/disk'
@@ -9,7 +9,7 @@ import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { snapshotFormatOf } from '@tskeeper/storage/snapshot/snapshot-format'
 import type { ServerConfig } from '../config/server-config.ts'
 
-export function freeSpaceWhenFull(config: ServerConfig, store: HistoryStore, ownFiles: OwnFiles): void {
+export function freeSpaceWhenFull(config: ServerConfig, store: HistoryStore, ownFiles: PinnedFiles): void {
   const isOwn = (): boolean => ownFiles.foreignDirectories().length === 0
   for (const base of new Set([store.directories.dataDir, store.directories.dataLogDir]))
     store.disk.whenFull?.(base, () => isOwn() && (giveUpRetained(config, store) || makeRoom(store, base)))

@@ -2,7 +2,7 @@
 // checked on request, and their content slowly in the background.
 
 import { messageOf } from '@tskeeper/protocol/basics'
-import type { OwnFiles } from '@tskeeper/storage/directory/own-files'
+import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { isDamage } from '@tskeeper/storage/directory/recovery'
 import { DiskError, type DiskFile } from '@tskeeper/storage/disk/disk'
 import { ask, type DiskJob, orNull, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
@@ -34,7 +34,7 @@ interface NeededFile {
 
 export interface FileScrubberDeps {
   readonly runtime: Pick<Runtime, 'disk' | 'timers' | 'clock'>
-  readonly ownFiles: OwnFiles
+  readonly ownFiles: PinnedFiles
   readonly queueOf: (path: string) => DiskQueue
   /** The last transaction that the logs certainly hold. */
   readonly writtenZxid: () => number

@@ -195,9 +195,11 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   get histories(): ServerHistory[] {
-    const own = this.deps.replica.history.read()
+    const localHistory = this.deps.replica.history.read()
     const archives = (this.leader?.archives ?? []).map((archive) => ({ ...archive, isArchive: true }))
-    return own === null ? archives : [{ ...own, id: this.ensemble?.serverId ?? 0, isArchive: this.isArchive }, ...archives]
+    return localHistory === null
+      ? archives
+      : [{ ...localHistory, id: this.ensemble?.serverId ?? 0, isArchive: this.isArchive }, ...archives]
   }
 
   get isServing(): boolean {

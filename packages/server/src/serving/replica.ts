@@ -351,10 +351,10 @@ export class Replica {
    * written the new database and set them aside.
    */
   replaceDatabase(database: Database): void {
-    const ownZxid = this.lastTransactionZxid
+    const localZxid = this.lastTransactionZxid
     const text = `the snapshot of the leader, of ${hexText(database.lastZxid)}, took its place`
     const reason =
-      database.restoredAt > ownZxid
+      database.restoredAt > localZxid
         ? { word: 'leader-snapshot-restore', text: `an operator restored a backup, and ${text}` }
         : { word: 'leader-snapshot', text }
     // If the previous replacement was never written to disk, the files are older than the current database, and its zxid does not
@@ -363,7 +363,7 @@ export class Replica {
     const { config, runtime } = this.deps
     const isSameTree = config.isDigestEnabled && this.treeDigest === database.tree.digest.toBigInt()
     const find = config.quorum.isArchive ? archiveContinuationOf : continuationOf
-    this.replace(database, reason, isStored ? find(runtime.disk, this.directories, ownZxid, database, isSameTree) : null)
+    this.replace(database, reason, isStored ? find(runtime.disk, this.directories, localZxid, database, isSameTree) : null)
   }
 
   /** Makes the leader's tree durable and calls `done`, or else calls `failed`. The caller must then `reload` before it votes. */

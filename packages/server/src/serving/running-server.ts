@@ -1,5 +1,5 @@
 import type { Journal } from '@tskeeper/history/journal'
-import type { OwnFiles } from '@tskeeper/storage/directory/own-files'
+import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import type { MoveLeader } from '../admin/leader-control.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
@@ -49,7 +49,7 @@ export interface ServerDeps extends StartOptions {
   readonly auditLog: AuditLog | null
   /** Null if the journal is disabled. */
   readonly journal: Journal | null
-  readonly ownFiles: OwnFiles
+  readonly ownFiles: PinnedFiles
   /** The I/O threads that own the client connections; null if there are none. */
   readonly threads: IoThreads | null
   /** Null if connections between servers are not encrypted. */

@@ -20,7 +20,7 @@ export class LearnerTimes {
   private committedMs = -1
   private committedWallMs = 0
   private commitCount = 0
-  private ownCount = 0
+  private localCount = 0
   private hasInformed = false
   private readonly proposalAges: SummaryRun
   private readonly acknowledgementAges: SummaryRun
@@ -78,7 +78,7 @@ export class LearnerTimes {
     this.commitCount++
     this.commitAges.add(this.committedWallMs - txnTimeMs(view, start))
     if (arrivedMs === null) return
-    this.ownCount++
+    this.localCount++
     this.waitsForCommit.add(this.committedMs - arrivedMs)
   }
 
@@ -96,16 +96,16 @@ export class LearnerTimes {
   chunkDone(): void {
     if (this.committedMs < 0) return
     if (this.commitCount > 0) {
-      const { commitCount, ownCount } = this
+      const { commitCount, localCount } = this
       const elapsedMs = this.clock.monotonicMs() - this.committedMs
-      recordCommitTimes(this.metrics.quorum, elapsedMs, ownCount, commitCount - ownCount)
+      recordCommitTimes(this.metrics.quorum, elapsedMs, localCount, commitCount - localCount)
       this.metrics.requests.writeFinalStageMs.recordMany(elapsedMs, commitCount)
       this.commitAges.end()
       this.waitsForCommit.end()
     }
     this.committedMs = -1
     this.commitCount = 0
-    this.ownCount = 0
+    this.localCount = 0
     this.hasInformed = false
   }
 }

@@ -60,12 +60,12 @@ export class ProposalTimes {
     const { quorum, slowRequests } = this.metrics
     const { count, startedMs } = batch
     const doneMs = this.clock.monotonicMs()
-    const ownCount = this.recordWrites(batch, committedMs, doneMs)
+    const localCount = this.recordWrites(batch, committedMs, doneMs)
     if (this.isLeader) {
       quorum.commits += count
       quorum.quorumAckLatencyMs.recordMany(committedMs - startedMs, count)
-      if (ownCount > 0) quorum.writeCommitStageTimeMs.recordMany(committedMs - startedMs, ownCount)
-      recordCommitTimes(quorum, doneMs - beganMs, ownCount, count - ownCount)
+      if (localCount > 0) quorum.writeCommitStageTimeMs.recordMany(committedMs - startedMs, localCount)
+      recordCommitTimes(quorum, doneMs - beganMs, localCount, count - localCount)
     }
     if (slowRequests !== null) traceBatch(slowRequests, batch, this.isLeader ? 'quorum' : 'log', committedMs, doneMs)
     return doneMs
@@ -76,7 +76,7 @@ export class ProposalTimes {
     const { log, requests } = this.metrics
     const { arrivedMs, connections, count, startedMs } = batch
     let from = 0
-    let ownCount = 0
+    let localCount = 0
     while (from < count) {
       const arrived = arrivedMs[from] as number
       let clientCount = 0
@@ -94,12 +94,12 @@ export class ProposalTimes {
         requests.latency.recordMany(doneMs - arrived, clientCount)
         requests.updateLatencyMs.recordMany(doneMs - arrived, clientCount)
       }
-      ownCount += clientCount
+      localCount += clientCount
       from = end
     }
     log.flushTimeMs.recordMany(committedMs - startedMs, count)
     requests.writeFinalStageMs.recordMany(doneMs - committedMs, count)
-    return ownCount
+    return localCount
   }
 
   /** Copies the counters of the pending view into the metrics. */
@@ -110,9 +110,9 @@ export class ProposalTimes {
   }
 }
 
-/** Records the time that a group of commits took to apply. `ownCount` of them answer clients of this server, `otherCount` do not. */
-export function recordCommitTimes(quorum: QuorumMetrics, elapsedMs: number, ownCount: number, otherCount: number): void {
+/** Records the time that a group of commits took to apply. `localCount` of them answer clients of this server, `otherCount` do not. */
+export function recordCommitTimes(quorum: QuorumMetrics, elapsedMs: number, localCount: number, otherCount: number): void {
   quorum.commitProcessTimeMs.record(elapsedMs)
-  if (ownCount > 0) quorum.localWriteCommittedTimeMs.recordMany(elapsedMs, ownCount)
+  if (localCount > 0) quorum.localWriteCommittedTimeMs.recordMany(elapsedMs, localCount)
   if (otherCount > 0) quorum.serverWriteCommittedTimeMs.recordMany(elapsedMs, otherCount)
 }

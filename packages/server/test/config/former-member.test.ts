@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ownMember } from '../../src/config/own-member.ts'
+import { localMember } from '../../src/config/local-member.ts'
 import { load, refusal } from './sources.ts'
 
 const MAIN =
@@ -17,14 +17,14 @@ test('a removed server keeps its last addresses, so that it can learn that it wa
     '/srv/conf/zoo.cfg.bak': line(6),
   }
   const { config } = load(MAIN, { files })
-  expect(ownMember(config)).toMatchObject({ id: 4, role: 'participant', addresses: [{ host: 'd', quorumPort: 7 }] })
+  expect(localMember(config)).toMatchObject({ id: 4, role: 'participant', addresses: [{ host: 'd', quorumPort: 7 }] })
   expect(config).toMatchObject({ clientPort: 2184, clientPortAddress: '' })
   expect([...(config.membership?.members.keys() ?? [])]).toEqual([1, 2])
 })
 
 test('a new server that has not been added yet finds its line in the backup of its main file', () => {
   const { config } = load(`${MAIN}clientPort=2185\n`, { files: { ...REMOVED, '/srv/conf/zoo.cfg.bak': `${MAIN}${line(6)}` } })
-  expect(ownMember(config)).toMatchObject({ id: 4, addresses: [{ quorumPort: 6 }] })
+  expect(localMember(config)).toMatchObject({ id: 4, addresses: [{ quorumPort: 6 }] })
   expect(config.clientPort).toBe(2185)
 })
 
@@ -36,7 +36,9 @@ test('old files that are damaged or lack the server are skipped, and the server 
   }
   const { config } = load(MAIN, { files })
   expect(config.formerMember).toBeNull()
-  expect(refusal(() => ownMember(config)).message).toMatch(/zoo\.cfg\.dynamic\.300000005 names the servers 1, 2 and has no line/)
+  expect(refusal(() => localMember(config)).message).toMatch(
+    /zoo\.cfg\.dynamic\.300000005 names the servers 1, 2 and has no line/,
+  )
 })
 
 test('old files are ignored without reconfigEnabled', () => {

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { expect, onTestFinished, test } from 'vitest'
-import { ownMember } from '../../src/config/own-member.ts'
+import { localMember } from '../../src/config/local-member.ts'
 import type { ServerConfig } from '../../src/config/server-config.ts'
 import { linesAt, load, loadPath, loadProperties, refusal } from './sources.ts'
 
@@ -112,12 +112,12 @@ test('a standalone server needs no myid', () => {
 
 test('id 0 is valid if there is a server.0', () => {
   const { config } = load(`${ENSEMBLE}server.0=z:1:2\n`, { files: { [MYID]: '0' } })
-  expect(ownMember(config).addresses[0]?.host).toBe('z')
+  expect(localMember(config).addresses[0]?.host).toBe('z')
 })
 
 test('an id without a server line is refused', () => {
   const { config } = load(ENSEMBLE, { files: { [MYID]: '9' } })
-  expect(refusal(() => ownMember(config))).toMatchObject({
+  expect(refusal(() => localMember(config))).toMatchObject({
     exitCode: 1,
     message: expect.stringMatching(
       /^My id 9 not in the peer list: \/srv\/conf\/zoo.cfg names the servers 1, 2, 3 .* add its line, server.9=.* Never give it the id of another/,
@@ -133,7 +133,7 @@ test('each of three servers on one host has its own ports and directories', () =
   })
   expect(configs.map((config) => config.clientPort)).toEqual([2182, 2183, 2184])
   expect(configs.map((config) => config.dataLogDir)).toEqual(['/zk1/logs', '/zk2/logs', '/zk3/logs'])
-  expect(configs.map((config) => ownMember(config).addresses[0]?.electionPort)).toEqual([3387, 3388, 3389])
+  expect(configs.map((config) => localMember(config).addresses[0]?.electionPort)).toEqual([3387, 3388, 3389])
   expect(configs.every((config) => config.isDistributed)).toBe(true)
 })
 

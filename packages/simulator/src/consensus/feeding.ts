@@ -76,8 +76,12 @@ export class Feeding implements SyncSink {
       sync.snapshotBegins(history.zxid)
       wire.send(QuorumPacketType.snap, history.zxid, EMPTY.bytes, { history })
     } else {
-      const own = kind === 'trunc' ? host.replica.transactionAt(openingZxid) : 'unknown'
-      wire.send(QuorumPacketType[kind], openingZxid, typeof own === 'number' ? encode((out) => out.writeInt(own)) : EMPTY.bytes)
+      const local = kind === 'trunc' ? host.replica.transactionAt(openingZxid) : 'unknown'
+      wire.send(
+        QuorumPacketType[kind],
+        openingZxid,
+        typeof local === 'number' ? encode((out) => out.writeInt(local)) : EMPTY.bytes,
+      )
     }
     host.note('begins to feed')
     if (kind !== 'snap' && sync.isCaughtUp) this.proceed()

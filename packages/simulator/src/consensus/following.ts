@@ -176,8 +176,8 @@ export class Following implements LearnerEffects, WireHost {
   sendAckEpoch(lastZxid: number, epoch: number): void {
     const { disk, replica, lifecycle, refusedTruncation } = this.host
     const mark = this.wire?.greeting?.enclosure.lastMark
-    const own = mark === undefined ? 'unknown' : replica.transactionAt(mark.zxid)
-    const agreement = typeof own !== 'number' ? 'unknown' : own === mark?.fingerprint ? 'same' : 'other'
+    const local = mark === undefined ? 'unknown' : replica.transactionAt(mark.zxid)
+    const agreement = typeof local !== 'number' ? 'unknown' : local === mark?.fingerprint ? 'same' : 'other'
     if (agreement === 'other') lifecycle.foreignData({ kind: 'contradicted' })
     const promise = promiseOf(lifecycle.disk, {
       ...this.admission,
@@ -218,8 +218,8 @@ export class Following implements LearnerEffects, WireHost {
 
   truncateLog(zxid: number, fingerprint: number | null): void {
     const { host } = this
-    const own = fingerprint === null ? 'unknown' : host.replica.transactionAt(zxid)
-    if (own !== 'unknown' && own !== fingerprint) {
+    const local = fingerprint === null ? 'unknown' : host.replica.transactionAt(zxid)
+    if (local !== 'unknown' && local !== fingerprint) {
       const reason = 'the leader has another transaction'
       host.lifecycle.foreignData({ kind: 'replaced', reason })
       return host.end(reason)

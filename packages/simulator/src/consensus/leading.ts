@@ -8,7 +8,7 @@ import {
   type LeaderEffects,
   type LearnerLineage,
   LifeSigns,
-  type OwnLineageView,
+  type LocalHistoryView,
   type QuorumVerifier,
 } from '@tskeeper/core'
 import type { TimerHandle } from '@tskeeper/protocol/basics'
@@ -26,7 +26,7 @@ const ABILITIES = { isTold: true, hasLeases: true }
 
 export class Leading implements LeaderEffects<Wire>, WireHost {
   readonly isWaiting = false
-  readonly lineage: OwnLineageView
+  readonly lineage: LocalHistoryView
   readonly leader: Leader<Wire>
   readonly handover: Handover<Wire, null>
   readonly heartbeats: Heartbeats

@@ -72,10 +72,10 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
     insteadOf(
       Learner,
       'flush',
-      (own) =>
+      (originalMethod) =>
         function (this: Learner): void {
           if (this.stage === 'adopting') this['adoptEpoch']()
-          else own.call(this)
+          else originalMethod.call(this)
         },
     ),
   'stuck-winner-stays': always(Leader, 'isQuorumJoining', true),
@@ -110,23 +110,23 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
     insteadOf(
       DiskFence,
       'ackEpochReceived',
-      (own) =>
+      (originalMethod) =>
         function (this: DiskFence, sid: number): void {
-          own.call(this, sid, Number.POSITIVE_INFINITY)
+          originalMethod.call(this, sid, Number.POSITIVE_INFINITY)
         },
     ),
   'quorum-opens-fence': () =>
     insteadOf(
       ReachableVoters,
       'haveOthersReplied',
-      (own) =>
+      (originalMethod) =>
         function (this: ReachableVoters<object>, sids: readonly number[], round: number): unknown {
           const answered = new Set([this['sid'], ...sids])
           // One real answer at least, or three voters would have no fence at all.
           return (
             (answered.size > 2 &&
               this.verifiers.every(({ voters }) => 2 * [...voters].filter((id) => answered.has(id)).length > voters.size)) ||
-            own.call(this, sids, round)
+            originalMethod.call(this, sids, round)
           )
         },
     ),
@@ -137,9 +137,9 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
     insteadOf(
       Member,
       'verdict',
-      (own) =>
+      (originalMethod) =>
         function (this: Member): DiskVerdict {
-          const verdict = own.call(this) as DiskVerdict
+          const verdict = originalMethod.call(this) as DiskVerdict
           if (verdict.kind !== 'incomplete') return verdict
           return { ...verdict, claim: verdict.claim && { ...verdict.claim, epoch: 0, zxid: 0 } }
         },

@@ -1,4 +1,4 @@
-import { CommittedWindow, fingerprintOf, type OwnLineageView, type OwnTransaction } from '@tskeeper/core'
+import { CommittedWindow, fingerprintOf, type LocalFingerprint, type LocalHistoryView } from '@tskeeper/core'
 import type { TransactionMark } from '@tskeeper/protocol/server'
 import { type Disk, EMPTY, type Transaction } from './history.ts'
 import { check, type Ledger } from './ledger.ts'
@@ -7,7 +7,7 @@ import { check, type Ledger } from './ledger.ts'
 const WINDOW_BYTES_PER_ENTRY = 64
 
 /** The data of a running server. They outlive its roles. */
-export class Replica implements OwnLineageView {
+export class Replica implements LocalHistoryView {
   readonly window: CommittedWindow
   /** The applied history. */
   tree: Transaction = EMPTY
@@ -93,7 +93,7 @@ export class Replica implements OwnLineageView {
     disk.log.splice(0, disk.log.indexOf(tree) + 1 - keptCount)
   }
 
-  transactionAt(zxid: number): OwnTransaction {
+  transactionAt(zxid: number): LocalFingerprint {
     const { window, disk } = this
     const index = window.indexAfter(zxid) - 1
     if (index >= 0) return window.zxidAt(index) === zxid ? fingerprintOf(window.chunkAt(index), window.startAt(index)) : 'absent'

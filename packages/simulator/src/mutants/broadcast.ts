@@ -24,21 +24,25 @@ export const BROADCAST: readonly Mutant[] = [
     'a leader commits a transaction as soon as its own log has it',
     Leader,
     'selfSynced',
-    (own) =>
+    (original) =>
       function (this: object & LeaderFields, zxid: number): void {
         for (const sid of this.committed.voters) if (this.state === 'leading') this.broadcast?.acknowledge(sid, zxid)
-        own.call(this, zxid)
+        original.call(this, zxid)
       },
   ),
-  mutant('follower-acks-unsynced', 'a follower acknowledges proposals before they are synced', LearnerPipeline, 'sync', (own) =>
-    acknowledgeAtOnce(own),
+  mutant(
+    'follower-acks-unsynced',
+    'a follower acknowledges proposals before they are synced',
+    LearnerPipeline,
+    'sync',
+    (original) => acknowledgeAtOnce(original),
   ),
   mutant(
     'leader-acks-unsynced',
     'a leader counts its own acknowledgement before its log is synced',
     ProposingPipeline,
     'sync',
-    (own) => acknowledgeAtOnce(own),
+    (original) => acknowledgeAtOnce(original),
   ),
   mutant('leader-stays', 'a leader keeps leading after it has lost its quorum', Leader, 'beatQuorum', () => () => {}),
   mutant(
@@ -55,20 +59,20 @@ export const BROADCAST: readonly Mutant[] = [
     'unapplied',
     withoutTransactions,
   ),
-  mutant('out-of-order', 'two transactions are sometimes applied in the wrong order', Database, 'apply', (own) =>
-    outOfOrder(own),
+  mutant('out-of-order', 'two transactions are sometimes applied in the wrong order', Database, 'apply', (original) =>
+    outOfOrder(original),
   ),
 ]
 
-function withoutTransactions(own: Original): () => unknown {
+function withoutTransactions(original: Original): () => unknown {
   return function (this: object): unknown {
-    return (own.call(this) as { upTo(zxid: number): unknown }).upTo(0)
+    return (original.call(this) as { upTo(zxid: number): unknown }).upTo(0)
   }
 }
 
-function acknowledgeAtOnce(own: Original): (...args: never[]) => unknown {
+function acknowledgeAtOnce(original: Original): (...args: never[]) => unknown {
   return function (this: object & PipelineFields): void {
-    own.call(this)
+    original.call(this)
     const { syncs, deps, replication } = this
     if (this.isStopped || replication?.isAlone === true) return
     // Also deceives the pipeline's assertion, so that the simulator's own checks must find the bug.
@@ -78,7 +82,7 @@ function acknowledgeAtOnce(own: Original): (...args: never[]) => unknown {
   }
 }
 
-function outOfOrder(own: Original): (...args: never[]) => unknown {
+function outOfOrder(original: Original): (...args: never[]) => unknown {
   type Call = [bytes: Uint8Array, view: DataView, start: number, end: number, ...rest: unknown[]]
   const held = new WeakMap<Database, Call>()
   return function (this: Database, ...call: Call): void {
@@ -88,9 +92,9 @@ function outOfOrder(own: Original): (...args: never[]) => unknown {
       held.set(this, [bytes, new DataView(bytes.buffer), 0, bytes.length])
       return
     }
-    own.apply(this, call)
+    original.apply(this, call)
     if (before === undefined) return
     held.delete(this)
-    own.apply(this, before)
+    original.apply(this, before)
   }
 }

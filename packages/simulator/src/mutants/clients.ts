@@ -13,9 +13,9 @@ export const CLIENTS: readonly Mutant[] = [
     'ephemeral nodes are not deleted when their session ends',
     Database,
     'applyRecord',
-    (own) =>
+    (original) =>
       function (this: Database, ...call: never[]): unknown {
-        if (this.type !== Op.closeSession) return own.apply(this, call)
+        if (this.type !== Op.closeSession) return original.apply(this, call)
         this.sessions.delete(this.sessionId)
         return ErrorCode.OK
       },
@@ -47,13 +47,13 @@ export const CLIENTS: readonly Mutant[] = [
     'a reply overtakes a queued shared event',
     ClientConnection,
     'replies',
-    (own) =>
+    (original) =>
       function (this: ClientConnection): unknown {
         const { sharedEvents } = this
         // The bug does not apply while an event is partly sent.
-        if (sharedEvents === null || sharedEvents.byteOffset > 0) return own.call(this)
+        if (sharedEvents === null || sharedEvents.byteOffset > 0) return original.call(this)
         this.sharedEvents = null
-        const out = own.call(this)
+        const out = original.call(this)
         this.sharedEvents = sharedEvents
         return out
       },
@@ -63,9 +63,9 @@ export const CLIENTS: readonly Mutant[] = [
     'a learner answers a sync without asking the leader',
     ForwardedRequests,
     'submitSync',
-    (own) =>
+    (original) =>
       function (this: ForwardedRequests, ...args: never[]): void {
-        own.apply(this, args)
+        original.apply(this, args)
         this.unanswered.releaseSync()
       },
   ),
@@ -74,9 +74,9 @@ export const CLIENTS: readonly Mutant[] = [
     'the client sends a linearizable read as an ordinary read',
     ZooKeeper,
     'get',
-    (own) =>
+    (original) =>
       function (this: object, path: string, options?: WatchOptions): unknown {
-        return own.call(this, path, { ...options, linearizable: false })
+        return original.call(this, path, { ...options, linearizable: false })
       },
   ),
   mutant(
@@ -107,8 +107,8 @@ export const CLIENTS: readonly Mutant[] = [
 function delayEvents(): () => void {
   const waiting = new WeakMap<object, Uint8Array[]>()
   let notify: Original | null = null
-  const undoNotify = insteadOf(ClientConnection, 'notify', (own) => {
-    notify = own
+  const undoNotify = insteadOf(ClientConnection, 'notify', (original) => {
+    notify = original
     return function (this: object, frame: Uint8Array, length: number): void {
       const frames = waiting.get(this) ?? []
       frames.push(frame.slice(0, length))
@@ -118,13 +118,13 @@ function delayEvents(): () => void {
   const undoFlush = insteadOf(
     ClientConnection,
     'flush',
-    (own) =>
+    (original) =>
       function (this: object): void {
-        own.call(this)
+        original.call(this)
         const frames = waiting.get(this) ?? []
         waiting.delete(this)
         for (const frame of frames) notify?.call(this, frame, frame.length, 1)
-        if (frames.length > 0) own.call(this)
+        if (frames.length > 0) original.call(this)
       },
   )
   return () => {

@@ -45,12 +45,12 @@ export const CONFIG_FILES: readonly Mutant[] = [
     'the repeated write of the configuration leaves out the proposed list',
     MembershipStore,
     'catchUp',
-    (own) =>
+    (original) =>
       function* (this: Store): Generator {
         const { next } = this
         this.next = null
         try {
-          yield* own.call(this) as Generator
+          yield* original.call(this) as Generator
         } finally {
           this.next = next
         }
@@ -61,10 +61,10 @@ export const CONFIG_FILES: readonly Mutant[] = [
     'a configuration file is emptied before it is written',
     DynamicConfigFiles,
     'write',
-    (own) =>
+    (original) =>
       function (this: { readonly options: { readonly disk: MemoryDisk } }, ...call: [path: string]): unknown {
         this.options.disk.writeFile(call[0], new Uint8Array(0))
-        return own.apply(this, call)
+        return original.apply(this, call)
       },
   ),
 ]

@@ -9,11 +9,11 @@ export const DAMAGE: readonly Mutant[] = [
     'a start does not compare the files with the floor of the record',
     DiskKeeper,
     'load',
-    (own) =>
+    (original) =>
       function (this: DiskKeeper, ...args: unknown[]): unknown {
         const { current } = this.record
         this.record['record'] = current && { ...current, floor: 0 }
-        return own.apply(this, args)
+        return original.apply(this, args)
       },
   ),
   mutant(
@@ -21,9 +21,9 @@ export const DAMAGE: readonly Mutant[] = [
     'a leader sends logs of which one has lost its end',
     SyncSender,
     'isVouchedFor',
-    (own) =>
+    (original) =>
       function* (this: object, ...args: unknown[]) {
-        yield* own.apply(this, args) as Generator
+        yield* original.apply(this, args) as Generator
         return true
       },
   ),
@@ -32,10 +32,10 @@ export const DAMAGE: readonly Mutant[] = [
     'the floor rises when an entry is written, before it is synced',
     RecordKeeper,
     'appended',
-    (own) =>
+    (original) =>
       function (this: RecordKeeper, lastZxid: number): void {
         this.synced(lastZxid)
-        own.call(this, lastZxid)
+        original.call(this, lastZxid)
       },
   ),
   mutant(
@@ -43,9 +43,9 @@ export const DAMAGE: readonly Mutant[] = [
     'a start compares the torn end of an earlier epoch with the floor',
     LogReading,
     'judge',
-    (own) =>
+    (original) =>
       function (this: LogReading, end: unknown): unknown {
-        return own.call(this, end, this['options'].floor ?? 0)
+        return original.call(this, end, this['options'].floor ?? 0)
       },
   ),
   mutant(
@@ -53,9 +53,9 @@ export const DAMAGE: readonly Mutant[] = [
     'a repair that cannot begin a new log at once never does',
     DiskKeeper,
     'leaveLog',
-    (own) =>
+    (original) =>
       function (this: DiskKeeper, log: unknown, repair: { zxid: number }): boolean {
-        if (own.call(this, log, repair) === false) repair.zxid = this.record.loggedZxid
+        if (original.call(this, log, repair) === false) repair.zxid = this.record.loggedZxid
         return true
       },
   ),

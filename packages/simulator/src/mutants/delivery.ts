@@ -13,9 +13,9 @@ export const DELIVERY: readonly Mutant[] = [
     'a watch event reaches the program before the result of an earlier reply',
     ZooKeeper,
     'get',
-    (own) =>
+    (original) =>
       function (this: object, ...call: never[]): unknown {
-        return (own.apply(this, call) as Promise<unknown>).then((result) => microtasks(LONG_DELAY).then(() => result))
+        return (original.apply(this, call) as Promise<unknown>).then((result) => microtasks(LONG_DELAY).then(() => result))
       },
   ),
   mutant(
@@ -23,9 +23,9 @@ export const DELIVERY: readonly Mutant[] = [
     'a change of state reaches the program after the results and rejections that follow from it',
     ZooKeeper,
     'on',
-    (own) =>
+    (original) =>
       function (this: object, name: string, listener: (value: unknown) => void): unknown {
-        return own.call(this, name, (value: unknown) => void microtasks(1).then(() => listener(value)))
+        return original.call(this, name, (value: unknown) => void microtasks(1).then(() => listener(value)))
       },
   ),
   overtaken(
@@ -44,9 +44,9 @@ function overtaken(name: string, description: string, method: string, isMeant = 
     description,
     ZooKeeper,
     method,
-    (own) =>
+    (original) =>
       function (this: object, ...call: [path: string, options?: WatchOptions]): unknown {
-        return isMeant(call[1]) ? microtasks(1).then(() => own.apply(this, call)) : own.apply(this, call)
+        return isMeant(call[1]) ? microtasks(1).then(() => original.apply(this, call)) : original.apply(this, call)
       },
   )
 }

@@ -27,10 +27,10 @@ export const DISASTERS: readonly Mutant[] = [
     'a session continues although its client has seen writes that the restore has lost',
     Handshake,
     'connect',
-    (own) =>
+    (original) =>
       function (this: { readonly deps: object }, ...args: Parameters<Handshake['connect']>): void {
         Object.assign(this.deps, { isFromLostRange: () => false })
-        own.apply(this, args)
+        original.apply(this, args)
       },
   ),
   mutant(

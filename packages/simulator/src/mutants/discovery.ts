@@ -21,9 +21,9 @@ export const DISCOVERY: readonly Mutant[] = [
     'votes ignore the history: the largest id wins',
     FastLeaderElection,
     'lookForLeader',
-    (own) =>
+    (original) =>
       function (this: object, _lastZxid: number, _epoch: number, nowMs: number): unknown {
-        return own.call(this, 0, 0, nowMs)
+        return original.call(this, 0, 0, nowMs)
       },
   ),
   mutant(
@@ -46,9 +46,9 @@ export const DISCOVERY: readonly Mutant[] = [
     'a new leader reuses the largest reported epoch instead of the next one',
     Leader,
     'considerEpoch',
-    (own) =>
+    (original) =>
       function (this: object, sid: number, acceptedEpoch: number): unknown {
-        return own.call(this, sid, acceptedEpoch === 0 ? 0 : acceptedEpoch - 1)
+        return original.call(this, sid, acceptedEpoch === 0 ? 0 : acceptedEpoch - 1)
       },
   ),
   mutant(

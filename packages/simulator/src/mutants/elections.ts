@@ -40,9 +40,9 @@ export const ELECTIONS: readonly Mutant[] = [
     'the unreachable successor of a handover also wins the next election',
     FastLeaderElection,
     'assume',
-    (own) =>
+    (original) =>
       function (this: { isYielding: boolean }, ...call: never[]): void {
-        own.apply(this, call)
+        original.apply(this, call)
         this.isYielding = false
       },
   ),
@@ -71,10 +71,10 @@ export const ELECTIONS: readonly Mutant[] = [
     'every connection between members needs the name server',
     MemberAddresses,
     'resolve',
-    (own) =>
+    (original) =>
       function (this: { readonly names: Map<string, unknown> }, ...call: never[]): unknown {
         this.names.clear()
-        return own.apply(this, call)
+        return original.apply(this, call)
       },
   ),
   without(

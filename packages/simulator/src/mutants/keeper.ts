@@ -11,9 +11,9 @@ export const KEEPER: readonly Mutant[] = [
     'checkStat ignores pending changes of its node',
     KeeperPreparer,
     'checkStat',
-    (own) =>
+    (original) =>
       function (this: { readonly changes: Pick<Preparer, 'view'> }, node: number, input: ByteReader): unknown {
-        return own.call(this, node === 0 ? 0 : this.changes.view.placeOf(node) || node, input)
+        return original.call(this, node === 0 ? 0 : this.changes.view.placeOf(node) || node, input)
       },
   ),
   mutant(
@@ -36,9 +36,9 @@ export const KEEPER: readonly Mutant[] = [
     'a sliced multiRead does not answer a list early when a child changes',
     ReadHandler,
     'readRestLater',
-    (own) =>
+    (original) =>
       function (this: ReadHandler, ...args: unknown[]): unknown {
-        return Object.assign(own.apply(this, args) as object, { readsChildren: false })
+        return Object.assign(original.apply(this, args) as object, { readsChildren: false })
       },
   ),
 ]

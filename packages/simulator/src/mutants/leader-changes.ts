@@ -38,9 +38,9 @@ export const LEADER_CHANGES: readonly Mutant[] = [
     "a member sends a write again although it is in the new leader's history",
     ForwardedRequests,
     'takeAnswered',
-    (own) =>
+    (original) =>
       function (this: object & RequestsFields, ...call: never[]): unknown {
-        return this.sender === null ? null : own.apply(this, call)
+        return this.sender === null ? null : original.apply(this, call)
       },
   ),
   mutant(
@@ -56,9 +56,9 @@ export const LEADER_CHANGES: readonly Mutant[] = [
     'a former leader applies its uncommitted proposals while its clients are connected',
     LeaderRole,
     'stopPipeline',
-    (own) =>
+    (original) =>
       function (this: { readonly deps: { readonly clients: ClientSide } }, serving: unknown, done: () => void): void {
-        own.call(this, serving, () => {
+        original.call(this, serving, () => {
           this.deps.clients.applyUnapplied()
           done()
         })
@@ -88,9 +88,9 @@ export const LEADER_CHANGES: readonly Mutant[] = [
     'the leases of a member without a leader renew themselves',
     SessionLeases,
     'detach',
-    (own) =>
+    (original) =>
       function (this: { grantor: unknown; unconfirmed: unknown[]; readonly active: { isRenewalDue: boolean }[] }): void {
-        own.call(this)
+        original.call(this)
         this.grantor = null
         this.unconfirmed = []
         for (const session of this.active) session.isRenewalDue = false
@@ -101,9 +101,9 @@ export const LEADER_CHANGES: readonly Mutant[] = [
     'a member without a leader answers a sync',
     ForwardedRequests,
     'submitSync',
-    (own) =>
+    (original) =>
       function (this: object & RequestsFields & { readonly inProcess: number }, ...call: never[]): void {
-        own.apply(this, call)
+        original.apply(this, call)
         if (this.sender === null && this.inProcess === 1) this.unanswered.releaseSync()
       },
   ),
@@ -119,9 +119,9 @@ export const LEADER_CHANGES: readonly Mutant[] = [
     'a write that is sent again lacks the users of its client',
     ForwardedRequests,
     'cursorAt',
-    (own) =>
+    (original) =>
       function (this: ForwardedRequests, request: object): unknown {
-        return own.call(this, { ...request, identities: [] })
+        return original.call(this, { ...request, identities: [] })
       },
   ),
   mutant(
@@ -147,10 +147,10 @@ export const LEADER_CHANGES: readonly Mutant[] = [
   ),
 ]
 
-function withoutEvents(own: Original): () => void {
+function withoutEvents(original: Original): () => void {
   return function (this: object): void {
     const undo = insteadOf(ClientConnection, 'notify', () => () => {})
-    own.call(this)
+    original.call(this)
     undo()
   }
 }

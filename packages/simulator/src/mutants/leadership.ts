@@ -23,9 +23,9 @@ export const LEADERSHIP: readonly Mutant[] = [
     'an I/O thread answers after the end of the lease',
     ThreadConnection,
     'leaseReads',
-    (own) =>
+    (original) =>
       function (this: object): void {
-        own.call(this, Number.POSITIVE_INFINITY)
+        original.call(this, Number.POSITIVE_INFINITY)
       },
   ),
   mutant('lease-without-quorum', 'a leader grants leases without asking a quorum', ConfirmationRounds, 'request', () => () => 0),
@@ -34,10 +34,10 @@ export const LEADERSHIP: readonly Mutant[] = [
     'a leader answers a sync without asking whether it still leads',
     Broadcast,
     'syncRequested',
-    (own) =>
+    (original) =>
       function (this: object, ...call: never[]): void {
         const undo = insteadOf(Broadcast, 'requestRound', () => () => 0)
-        own.apply(this, call)
+        original.apply(this, call)
         undo()
       },
   ),

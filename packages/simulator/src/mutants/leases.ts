@@ -16,23 +16,23 @@ export const LEASES: readonly Mutant[] = [
     'the late reply to a ping also confirms the pings that were sent after it',
     VirtualTransport,
     'connect',
-    (own) => confirmingPings(own, (xid) => xid === Xid.ping),
+    (original) => confirmingPings(original, (xid) => xid === Xid.ping),
   ),
   mutant(
     'reply-confirms-later-ping',
     'the late reply to a request also confirms the pings that were sent after it',
     VirtualTransport,
     'connect',
-    (own) => confirmingPings(own, (xid) => xid > 0),
+    (original) => confirmingPings(original, (xid) => xid > 0),
   ),
   mutant(
     'downgrade-takes-new-token',
     "a downgraded lease has the zxid of its new node as its token, which exceeds a waiting writer's",
     RecipeShelf,
     'downgrade',
-    (own) =>
+    (original) =>
       async function (this: object, ...call: Parameters<RecipeShelf['downgrade']>): Promise<Lease> {
-        const reading = (await own.apply(this, call)) as Lease
+        const reading = (await original.apply(this, call)) as Lease
         const stat = await call[0].exists(reading.path).catch(() => null)
         return Object.defineProperty(reading, 'fencingToken', { value: stat?.czxid ?? reading.fencingToken })
       },
@@ -42,12 +42,12 @@ export const LEASES: readonly Mutant[] = [
     "a writer's signal fires only when the reply to its downgrade arrives",
     ReadWriteLock,
     'downgrade',
-    (own) =>
+    (original) =>
       function (this: object, ...call: Parameters<ReadWriteLock['downgrade']>): Promise<Lease> {
         const { signal } = call[0]
         // Node calls the listeners of a signal through its method `dispatchEvent`.
         Object.defineProperty(signal, 'dispatchEvent', { configurable: true, value: () => true })
-        return (own.apply(this, call) as Promise<Lease>).finally(() => {
+        return (original.apply(this, call) as Promise<Lease>).finally(() => {
           Reflect.deleteProperty(signal, 'dispatchEvent')
           signal.dispatchEvent(new Event('abort'))
         })
@@ -58,9 +58,9 @@ export const LEASES: readonly Mutant[] = [
     'a multi-lock gives each of its locks the largest token',
     MultiLock,
     'acquire',
-    (own) =>
+    (original) =>
       async function (this: object, ...call: Parameters<MultiLock['acquire']>): Promise<MultiLease> {
-        const joint = (await own.apply(this, call)) as MultiLease
+        const joint = (await original.apply(this, call)) as MultiLease
         for (const lease of joint.leases ?? []) Object.defineProperty(lease, 'fencingToken', { value: joint.fencingToken })
         return joint
       },

@@ -7,7 +7,7 @@ import { insteadOf } from '../probe/instead-of.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
 interface LimitFields {
-  readonly own: ReturnType<MemberLimits['smallest']>
+  readonly localLimit: ReturnType<MemberLimits['smallest']>
 }
 
 export const OPERATORS: readonly Mutant[] = [
@@ -23,9 +23,9 @@ export const OPERATORS: readonly Mutant[] = [
     'a member trusts a disk from another member or from a standalone server as its own',
     MemoryDisk,
     'exists',
-    (own) =>
+    (original) =>
       function (this: MemoryDisk, path: string): unknown {
-        return !/\/(served-alone|memberId)$/.test(path) && own.call(this, path)
+        return !/\/(served-alone|memberId)$/.test(path) && original.call(this, path)
       },
   ),
   mutant(
@@ -59,10 +59,10 @@ export const OPERATORS: readonly Mutant[] = [
     'the leader restores a backup without advancing its zxid',
     Replica,
     'placeRestored',
-    (own) =>
+    (original) =>
       function (this: object & { readonly database: Database }, ...args: Parameters<Replica['placeRestored']>): void {
         const { lastZxid } = this.database
-        own.apply(this, args)
+        original.apply(this, args)
         args[0].lastZxid = lastZxid
       },
   ),
@@ -93,8 +93,8 @@ export const OPERATORS: readonly Mutant[] = [
     MemberLimits,
     'smallest',
     () =>
-      function (this: LimitFields): LimitFields['own'] {
-        return this.own
+      function (this: LimitFields): LimitFields['localLimit'] {
+        return this.localLimit
       },
   ),
   mutant(
@@ -102,10 +102,10 @@ export const OPERATORS: readonly Mutant[] = [
     'data that the leader’s snapshot replaces are deleted instead of set aside',
     MemoryDisk,
     'rename',
-    (own) =>
+    (original) =>
       function (this: MemoryDisk, from: string, to: string): void {
         if (/\/set-aside\/.*\/(log|snapshot)\.[0-9a-f]+$/.test(to)) this.remove(from)
-        else own.call(this, from, to)
+        else original.call(this, from, to)
       },
   ),
 ]

@@ -17,12 +17,12 @@ export const OVERLOAD: readonly Mutant[] = [
     'a server forwards the connect requests of clients that have left',
     ConnectQueue,
     'add',
-    (own) =>
+    (original) =>
       function (this: ConnectQueue, ...[attempt, isReturning]: Parameters<ConnectQueue['add']>): unknown {
         const connection = { isOpen: true, destroy: () => {} }
-        if (this.size === 0) return own.call(this, attempt, isReturning)
+        if (this.size === 0) return original.call(this, attempt, isReturning)
         attempt.connection.state = ConnectionState.CONNECTING
-        return own.call(this, { ...attempt, sessionId: 0n, connection }, isReturning)
+        return original.call(this, { ...attempt, sessionId: 0n, connection }, isReturning)
       },
   ),
   mutant(

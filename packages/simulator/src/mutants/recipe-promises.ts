@@ -8,17 +8,17 @@ import { type Mutant, mutant } from './mutant.ts'
 const NEVER = new Promise<never>(() => {})
 
 /** Makes a method pass its errors to `handle`. */
-function onError<T extends object>(handle: (self: T, error: unknown, args: unknown[], own: Original) => unknown) {
-  return (own: Original) =>
+function onError<T extends object>(handle: (self: T, error: unknown, args: unknown[], original: Original) => unknown) {
+  return (original: Original) =>
     function (this: T, ...args: unknown[]): Promise<unknown> {
-      return Promise.resolve(own.apply(this, args)).catch((error: unknown) => handle(this, error, args, own))
+      return Promise.resolve(original.apply(this, args)).catch((error: unknown) => handle(this, error, args, original))
     }
 }
 
-const repeatBlindly = onError<ZooKeeper>(async (zk, error, [path, data], own) => {
+const repeatBlindly = onError<ZooKeeper>(async (zk, error, [path, data], original) => {
   if (!isZooKeeperError(error, 'CONNECTION_LOSS')) throw error
   await zk.connect()
-  return data instanceof Uint8Array ? own.call(zk, path, data) : own.call(zk, path)
+  return data instanceof Uint8Array ? original.call(zk, path, data) : original.call(zk, path)
 })
 
 export const RECIPE_PROMISES: readonly Mutant[] = [
@@ -69,9 +69,9 @@ export const RECIPE_PROMISES: readonly Mutant[] = [
     'each job leaves a reaction on a promise that never settles',
     FifoQueue,
     'process',
-    (own) =>
+    (original) =>
       function (this: FifoQueue, handler: JobHandler<Uint8Array>, options: unknown): unknown {
-        return own.call(this, (...job: Parameters<typeof handler>) => Promise.race([handler(...job), NEVER]), options)
+        return original.call(this, (...job: Parameters<typeof handler>) => Promise.race([handler(...job), NEVER]), options)
       },
   ),
   mutant(
@@ -86,9 +86,9 @@ export const RECIPE_PROMISES: readonly Mutant[] = [
     'producers take a full queue for an empty one and use the reserve, and consumers find no receipts to delete',
     ZooKeeper,
     'exists',
-    (own) =>
+    (original) =>
       async function (this: ZooKeeper, path: string, options: unknown): Promise<unknown> {
-        const stat = await own.call(this, path, options)
+        const stat = await original.call(this, path, options)
         if (stat === null || path.includes('/receipts/')) return null
         return path.endsWith('/entries') ? { ...Object(stat), numChildren: 0 } : stat
       },
@@ -98,7 +98,7 @@ export const RECIPE_PROMISES: readonly Mutant[] = [
     "a worker ends if a job's error cannot be written to the log",
     FifoQueue,
     'process',
-    (own) =>
+    (original) =>
       function (this: FifoQueue, handler: JobHandler<Uint8Array>, options: object): unknown {
         return new Promise((resolve, reject) => {
           const backoff = (_: number, error: unknown): number => {
@@ -107,7 +107,7 @@ export const RECIPE_PROMISES: readonly Mutant[] = [
               .catch(reject)
             return 1
           }
-          Promise.resolve(own.call(this, handler, { ...options, backoff })).then(resolve, reject)
+          Promise.resolve(original.call(this, handler, { ...options, backoff })).then(resolve, reject)
         })
       },
   ),
@@ -116,9 +116,9 @@ export const RECIPE_PROMISES: readonly Mutant[] = [
     'a schema sees only the JSON form of a value',
     Configuration,
     'publish',
-    (own) =>
+    (original) =>
       function (this: Configuration<unknown>, value: unknown): unknown {
-        return own.call(this, JSON.parse(JSON.stringify(value)))
+        return original.call(this, JSON.parse(JSON.stringify(value)))
       },
   ),
 ]

@@ -34,9 +34,9 @@ export const RECIPES: readonly Mutant[] = [
     'a lock does not wait for the write side of a read/write lock on its path',
     RecipeShelf,
     'lock',
-    (own) =>
+    (original) =>
       function (this: RecipeShelf, ...[zk, path]: Parameters<RecipeShelf['lock']>): unknown {
-        const lock = own.call(this, zk, path)
+        const lock = original.call(this, zk, path)
         // With its own name prefix, a lock ignores the nodes of other kinds of locks.
         return lock instanceof Lock ? new Lock(zk, path, { kind: 'lock-' }) : lock
       },
@@ -88,9 +88,9 @@ export const RECIPES: readonly Mutant[] = [
     'a protected create is repeated although its outcome is unknown',
     RecipeShelf,
     'notice',
-    (own) =>
+    (original) =>
       function (this: RecipeShelf): CreateOptions {
-        return { ...(own.call(this) as CreateOptions), retry: retries.bounded({ repeatsAmbiguousWrites: true }) }
+        return { ...(original.call(this) as CreateOptions), retry: retries.bounded({ repeatsAmbiguousWrites: true }) }
       },
   ),
 ]

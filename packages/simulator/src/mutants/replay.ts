@@ -31,9 +31,9 @@ function refuseMismatches(): () => void {
   return insteadOf(
     DiskKeeper,
     'load',
-    (own) =>
+    (original) =>
       async function (this: DiskKeeper, ...args: unknown[]): Promise<unknown> {
-        const recovery = await (own.apply(this, args) as ReturnType<DiskKeeper['load']>)
+        const recovery = await (original.apply(this, args) as ReturnType<DiskKeeper['load']>)
         if (this['inspected'].member === null && recovery.database.isDigestDifferent) throw new Error('the digests do not match')
         return recovery
       },
@@ -64,9 +64,9 @@ export const REPLAY: readonly Mutant[] = [
     'a replayed create leaves the ACL of a node that the snapshot has',
     TreeChanges,
     'create',
-    (own) =>
+    (original) =>
       function (this: object, ...call: never[]): unknown {
-        return own.apply(Object.create(this, { replaceAcl: { value: () => {} }, changed: forwarded(this, 'changed') }), call)
+        return original.apply(Object.create(this, { replaceAcl: { value: () => {} }, changed: forwarded(this, 'changed') }), call)
       },
   ),
   mutant(
@@ -81,9 +81,9 @@ export const REPLAY: readonly Mutant[] = [
     "a replayed delete of a missing node leaves the parent's pzxid",
     TreeChanges,
     'delete',
-    (own) =>
+    (original) =>
       function (this: Changes, ...call: [source: { readonly view: DataView }, start: number, length: number]): unknown {
-        return this.tree.find(call[0].view, call[1], call[2]) === 0 ? ErrorCode.NO_NODE : own.apply(this, call)
+        return this.tree.find(call[0].view, call[1], call[2]) === 0 ? ErrorCode.NO_NODE : original.apply(this, call)
       },
   ),
   mutant(

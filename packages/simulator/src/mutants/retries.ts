@@ -30,11 +30,11 @@ export const RETRIES: readonly Mutant[] = [
     'a server reports its outcomes as complete although it has dropped some',
     WriteOutcomes,
     'buildReply',
-    (own) =>
+    (original) =>
       function (this: object, ...call: [bigint, number, unknown, ByteWriter]): void {
         const out = call[3]
         const start = out.position
-        own.apply(this, call)
+        original.apply(this, call)
         if (out.position > start) out.bytes[start] = 1
       },
   ),
@@ -55,13 +55,13 @@ export const RETRIES: readonly Mutant[] = [
     "a learner keeps a session's old connection open while it asks the leader about the session",
     Handshake,
     'ask',
-    (own) =>
+    (original) =>
       function (this: object, ...call: never[]): void {
         whileReplaced(
           this,
           'closeOldConnection',
           () => {},
-          () => own.apply(this, call),
+          () => original.apply(this, call),
         )
       },
   ),
@@ -79,13 +79,13 @@ function resumeAtOnce(): () => void {
   return insteadOf(
     Handshake,
     'takeUp',
-    (own) =>
+    (original) =>
       function (this: { readonly deps: { readonly writes: object } }, ...call: never[]): void {
         whileReplaced(
           this.deps.writes,
           'whenApplied',
           (done: () => void) => done(),
-          () => own.apply(this, call.slice(0, 3)),
+          () => original.apply(this, call.slice(0, 3)),
         )
       },
   )
@@ -98,9 +98,9 @@ function rewriteFrames(rewriter: Rewriter): () => void {
   return insteadOf(
     VirtualTransport,
     'connect',
-    (own) =>
+    (original) =>
       function (this: { readonly machine: Machine }, target: TransportTarget, handler: TransportHandler): TransportConnection {
-        const connection = own.call(this, target, handler) as TransportConnection
+        const connection = original.call(this, target, handler) as TransportConnection
         const rewrite = rewriter((bytes) => {
           this.machine.after(0, () => handler.onData(bytes, new DataView(bytes.buffer, bytes.byteOffset), bytes.length))
         })

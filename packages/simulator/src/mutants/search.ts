@@ -8,7 +8,7 @@ import { stormOfClients } from '../run/client-storm.ts'
 import { simulate } from '../run/simulation.ts'
 import { featuresOfSeed, scenarioOfSeed } from '../scenario/generator.ts'
 import type { Mutant } from './mutant.ts'
-import { OWN_SCENARIOS } from './own-scenarios.ts'
+import { TARGETED_SCENARIOS } from './targeted-scenarios.ts'
 
 /**
  * A seed that has found the bug, and features that make a find likely. The search skips the seeds that lack them, and changes no
@@ -170,6 +170,8 @@ export async function failureOf({ name, needsRace, needsDisaster, needsStorm }: 
   if (needsDisaster === true) return (await loseEnsemble(seed)).failure
   const former = name in LEADS ? undefined : FORMER_FAILURES.find(({ mutant }) => mutant === name)
   if (former !== undefined) return (await simulate(planCell(cellNamed(former.cell), seed).scenario)).failure
-  const { failure } = await (needsRace === true ? raceThreads(seed) : simulate((OWN_SCENARIOS[name] ?? scenarioOfSeed)(seed)))
+  const { failure } = await (needsRace === true
+    ? raceThreads(seed)
+    : simulate((TARGETED_SCENARIOS[name] ?? scenarioOfSeed)(seed)))
   return failure
 }

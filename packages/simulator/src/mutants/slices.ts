@@ -37,9 +37,9 @@ const IN_RACES: readonly Mutant[] = [
     'threads read the tree while a transaction or an event is half done',
     IoThreads,
     'endChange',
-    (own) =>
+    (original) =>
       function (this: ThreadsFields): void {
-        own.call(this)
+        original.call(this)
         if (this.database !== null) this.version.end(this.database.lastZxid)
       },
   ),
@@ -53,10 +53,10 @@ export const SLICES: readonly Mutant[] = [
       'a thread answers reads while events wait behind a sliced reply',
       ClientConnection,
       'reserveSlot',
-      (own) =>
+      (original) =>
         function (this: ClientConnection): unknown {
           const { isBlocked } = this
-          const slot = own.call(this)
+          const slot = original.call(this)
           if (!isBlocked) this.socket.holdReads?.(false)
           return slot
         },
@@ -69,10 +69,10 @@ export const SLICES: readonly Mutant[] = [
     'the end of a session skips a node when it resumes after a pause',
     OwnedDeletion,
     'advance',
-    (own) =>
+    (original) =>
       function (this: { position: number }, workMax: never): unknown {
         if (this.position > 0) this.position++
-        return own.call(this, workMax)
+        return original.call(this, workMax)
       },
   ),
   mutant(
@@ -90,11 +90,11 @@ export const SLICES: readonly Mutant[] = [
     'a long write is prepared while earlier ones are in progress',
     WriteQueue,
     'next',
-    (own) =>
+    (original) =>
       function (this: WriteQueue): unknown {
         const { load } = this
         this.load = 0
-        const write = own.call(this)
+        const write = original.call(this)
         this.load = load
         return write
       },

@@ -36,9 +36,9 @@ export const SYNCHRONISATION: readonly Mutant[] = [
     'a learner acknowledges a leader’s snapshot for which its disk had no room',
     Replica,
     'storeLeaderSnapshot',
-    (own) =>
+    (original) =>
       function (this: Pick<LearnerRoleFields, 'deps'>, done: () => void): void {
-        own.call(this, done, () => this.deps.runtime.timers.soon(done))
+        original.call(this, done, () => this.deps.runtime.timers.soon(done))
       },
   ),
   mutant(
@@ -53,10 +53,10 @@ export const SYNCHRONISATION: readonly Mutant[] = [
         return true
       },
   ),
-  mutant('diff-one-short', 'the last transaction of a DIFF is left out', SyncSender, 'committed', (own) => {
+  mutant('diff-one-short', 'the last transaction of a DIFF is left out', SyncSender, 'committed', (original) => {
     type Call = readonly [zxid: number, bytes: Uint8Array, start: number, end: number]
     return function (this: object & { readonly window: { readonly maxCommitted: number | null } }, ...call: Call): void {
-      if (call[0] !== this.window.maxCommitted) own.apply(this, call)
+      if (call[0] !== this.window.maxCommitted) original.apply(this, call)
     }
   }),
   mutant(
@@ -64,11 +64,11 @@ export const SYNCHRONISATION: readonly Mutant[] = [
     'a learner adopts the epoch before its log is synced',
     LearnerRole,
     'flushLog',
-    (own) =>
+    (original) =>
       function (this: LearnerRoleFields): void {
         this.deps.metrics.stateObserver?.adopted(this.learner.leaderEpoch, this.historyEnd)
         this.deps.epochs.storeNow('currentEpoch', this.learner.leaderEpoch)
-        own.call(this)
+        original.call(this)
       },
   ),
   mutant(
@@ -126,9 +126,9 @@ export const SYNCHRONISATION: readonly Mutant[] = [
     'a leader assumes that each learner began with the open root',
     LeaderRole,
     'synchronise',
-    (own) =>
+    (original) =>
       function (this: object, link: object, learner: LearnerLineage): void {
-        own.call(this, link, { ...learner, firstRoot: 'open' })
+        original.call(this, link, { ...learner, firstRoot: 'open' })
       },
   ),
 ]

@@ -21,9 +21,9 @@ export const THREADS: readonly Mutant[] = [
     'a thread answers reads while the main thread has earlier requests of the client',
     IoConnection,
     'isInTurn',
-    (own) =>
+    (original) =>
       function (this: ConnectionFields): unknown {
-        return this.unansweredCount > 0 || own.call(this)
+        return this.unansweredCount > 0 || original.call(this)
       },
   ),
   mutant(
@@ -31,13 +31,13 @@ export const THREADS: readonly Mutant[] = [
     'a thread reads the changed tree before it has received the events of the change',
     IoThread,
     'catchUp',
-    (own) =>
+    (original) =>
       function (this: IoThreadFields): void {
         const { carryOut } = this
         const late: Parameters<typeof carryOut>[] = []
         this.carryOut = (id, kind, { bytes }, start, end) =>
           void late.push([id, kind, byteAreaOf(bytes.slice(start, end)), 0, end - start])
-        own.call(this)
+        original.call(this)
         this.carryOut = carryOut
         this.deps.timers.soon(() => {
           for (const record of late) carryOut.apply(this, record)
@@ -49,9 +49,9 @@ export const THREADS: readonly Mutant[] = [
     'a thread answers while the main thread holds events back',
     ClientConnection,
     'block',
-    (own) =>
+    (original) =>
       function (this: ClientConnection, reason: never): void {
-        own.call(this, reason)
+        original.call(this, reason)
         this.socket.holdReads?.(false)
       },
   ),
@@ -68,9 +68,9 @@ export const THREADS: readonly Mutant[] = [
       'a thread goes on reading a page of records that compaction has moved',
       TreeReader,
       'adopt',
-      (own) =>
+      (original) =>
         function (this: TreeReader, change: StructureChange): void {
-          if (change.part !== 'nodes' || this.nodes.records.views[change.number] === undefined) own.call(this, change)
+          if (change.part !== 'nodes' || this.nodes.records.views[change.number] === undefined) original.call(this, change)
         },
     ),
     fitsSeed: hasSmallChunks,
@@ -80,10 +80,10 @@ export const THREADS: readonly Mutant[] = [
     'a cached permission for one ACL is also used for the next',
     ReadPermit,
     'grant',
-    (own) =>
+    (original) =>
       function (this: object, aclId: number): void {
-        own.call(this, aclId)
-        own.call(this, aclId + 1)
+        original.call(this, aclId)
+        original.call(this, aclId + 1)
       },
   ),
 ].map((one) => ({ ...one, needsRace: true }))

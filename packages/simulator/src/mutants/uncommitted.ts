@@ -10,7 +10,7 @@ export const UNCOMMITTED: readonly Mutant[] = [
     'a truncation keeps a snapshot that began before its zxid, although the snapshot holds later writes',
     Replica,
     'truncate',
-    (own) =>
+    (original) =>
       function (this: Replica, zxid: number): unknown {
         const { disk } = (this as unknown as { deps: { runtime: Runtime } }).deps.runtime
         const directory = this.directories.snapshotDirectory
@@ -22,7 +22,7 @@ export const UNCOMMITTED: readonly Mutant[] = [
           for (const { path, bytes } of kept.splice(0)) if (!disk.exists(path)) disk.writeFile(path, bytes)
           return Replica.prototype.reload.call(this)
         }
-        return own.call(this, zxid)
+        return original.call(this, zxid)
       },
   ),
   mutant(
@@ -30,9 +30,9 @@ export const UNCOMMITTED: readonly Mutant[] = [
     'a member that enters read-only mode audits the end of its log as if it were committed',
     ClientSide,
     'closeAll',
-    (own) =>
+    (original) =>
       function (this: ClientSide, reason: string): void {
-        own.call(this, reason)
+        original.call(this, reason)
         if (reason === 'readOnly') this.applyUnapplied()
       },
   ),

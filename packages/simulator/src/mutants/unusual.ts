@@ -61,13 +61,13 @@ export const UNUSUAL: readonly Mutant[] = [
     'an observer master sometimes changes the timestamp of a transaction that it forwards',
     ObserverService,
     'inform',
-    (own) =>
+    (original) =>
       function (this: object, ...call: [number, number | null, Uint8Array, number, number]): void {
         const [zxid, designatedLeader, bytes, start, end] = call
         const copy = bytes.slice(start, end)
         // The last byte of the time, which follows session, cxid and zxid.
         if (zxid % 16 === 9) copy[27] = (copy[27] ?? 0) ^ 1
-        own.call(this, zxid, designatedLeader, copy, 0, copy.length)
+        original.call(this, zxid, designatedLeader, copy, 0, copy.length)
       },
   ),
   mutant(
@@ -98,13 +98,13 @@ export const UNUSUAL: readonly Mutant[] = [
     'a standalone server acknowledges writes before they are synced',
     ProposingPipeline,
     'sync',
-    (own) =>
+    (original) =>
       function (this: object & AloneFields): void {
         const { syncs, replication } = this
         const { deps } = syncs
         const sync = (done: (error: null) => void): void => this.deps.timers.soon(() => done(null))
         if (replication.isAlone) syncs.deps = { ...deps, log: { maySync: deps.log.maySync, sync } }
-        own.call(this)
+        original.call(this)
         syncs.deps = deps
       },
   ),
@@ -138,10 +138,10 @@ export const UNUSUAL: readonly Mutant[] = [
     'the end of one of two overlapping syncs also completes the other',
     TxnLog,
     'finishSync',
-    (own) =>
+    (original) =>
       function (this: TxnLogFields, sync: SyncOfLog): void {
         for (const other of this.syncs) other.isOver = true
-        own.call(this, sync)
+        original.call(this, sync)
       },
   ),
 ]
@@ -152,18 +152,18 @@ function makeUpReads(): () => void {
   const undoConnect = insteadOf(
     Handshake,
     'connect',
-    (own) =>
+    (original) =>
       function (this: { readonly deps: { readonly isReadOnly: boolean } }, ...call: readonly [object, ...unknown[]]): void {
         if (this.deps.isReadOnly) connections.add(call[0])
-        own.apply(this, call)
+        original.apply(this, call)
       },
   )
-  const undoGetData = insteadOf(ReadHandler, 'getData', (own) => {
+  const undoGetData = insteadOf(ReadHandler, 'getData', (original) => {
     type Call = readonly [connection: object, input: unknown, out: ByteWriter]
     return function (this: object, ...call: Call): unknown {
       const [connection, , out] = call
       const begin = out.position
-      const code = own.apply(this, call)
+      const code = original.apply(this, call)
       const first = begin + LENGTH_BYTES
       if (code === ErrorCode.OK && connections.has(connection) && out.view.getInt32(begin) > 0)
         out.bytes[first] = (out.bytes[first] ?? 0) ^ 1

@@ -26,9 +26,9 @@ export const WATCHES: readonly Mutant[] = [
     'a client asks for the changes since its last reply, although only some of its watches were set by then',
     VirtualTransport,
     'connect',
-    (own) =>
+    (original) =>
       function (this: object, ...call: never[]): TransportConnection {
-        return renewingFromLastReply(own.apply(this, call) as TransportConnection)
+        return renewingFromLastReply(original.apply(this, call) as TransportConnection)
       },
   ),
 ]

@@ -30,11 +30,11 @@ export function listenToAudits(): () => void {
   return insteadOf(
     AuditLog,
     'write',
-    (own) =>
+    (original) =>
       function (this: AuditLog, ...args: Parameters<AuditLog['write']>): void {
         const [{ session }, { operation }, path, result] = args
         report((probe, server) => probe.audited(server, { session, operation, path, result }))
-        own.apply(this, args)
+        original.apply(this, args)
       },
   )
 }
@@ -56,20 +56,20 @@ export function listenToMembers(
   const undoLog = insteadOf(
     OpenLog,
     'sync',
-    (own) =>
+    (original) =>
       function (this: OpenLog, ...args: never[]): void {
         take()
-        own.apply(this, args)
+        original.apply(this, args)
       },
   )
   const undos = ['keepProposed', 'dropProposed', 'change'].map((name) =>
     insteadOf(
       EnsembleMembership,
       name,
-      (own) =>
+      (original) =>
         function (this: EnsembleMembership, ...args: never[]): unknown {
           if (name === 'dropProposed') report((_, server) => onDropping(server))
-          const result = own.apply(this, args)
+          const result = original.apply(this, args)
           changed.set(run?.world.active, this)
           this.whenStored(take)
           return result

@@ -65,13 +65,13 @@ function around(owner: Parameters<typeof insteadOf>[0], name: string, wrap: (cal
   return insteadOf(
     owner,
     name,
-    (own) =>
+    (original) =>
       function (this: object, ...words: unknown[]): unknown {
         // Copy the bytes, because the call may be delayed until the network has reused its buffer.
         const [bytes] = words
         const copy = bytes instanceof Uint8Array ? bytes.slice() : null
         const kept = copy === null ? words : [copy, new DataView(copy.buffer), ...words.slice(2)]
-        return wrap(() => own.apply(this, kept))
+        return wrap(() => original.apply(this, kept))
       },
   )
 }

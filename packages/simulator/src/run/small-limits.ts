@@ -64,10 +64,10 @@ export function shrinkRecentPages(): () => void {
   return insteadOf(
     RecentChanges,
     'pageWithRoom',
-    (own) =>
+    (original) =>
       function (this: RecentChanges, size: number): unknown {
         const isFull = (this.pages.at(-1)?.records.position ?? 0) > SMALL_PAGE_BYTES
-        return own.call(this, isFull ? RECENT_PAGE_KIB * 1024 : size)
+        return original.call(this, isFull ? RECENT_PAGE_KIB * 1024 : size)
       },
   )
 }
@@ -77,9 +77,9 @@ export function shrinkWindow(length: number): () => void {
   return insteadOf(
     CommittedWindow,
     'isOverfull',
-    (own) =>
+    (original) =>
       function (this: CommittedWindow): unknown {
-        return own.call(this) || this.committedCount > length
+        return original.call(this) || this.committedCount > length
       },
   )
 }

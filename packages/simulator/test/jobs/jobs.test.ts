@@ -174,9 +174,9 @@ test.each(SEEDS)('through all faults no job is lost, and no finished period runs
 
 /** Changes the `set` operations of transactions. */
 function withSet(change: (path: string, data: unknown, options: unknown) => unknown[]): () => void {
-  return insteadOf(TransactionBuilder, 'set', (own) => {
+  return insteadOf(TransactionBuilder, 'set', (original) => {
     return function (this: TransactionBuilder, path: string, data: unknown, options: unknown): unknown {
-      return own.apply(this, change(path, data, options))
+      return original.apply(this, change(path, data, options))
     }
   })
 }

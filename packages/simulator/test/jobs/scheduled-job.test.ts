@@ -125,9 +125,9 @@ test('an instance that has lost the lock records nothing, even before it notices
   const restore = insteadOf(
     TransactionBuilder,
     'check',
-    (own) =>
+    (original) =>
       function (this: TransactionBuilder) {
-        return own.call(this, '/', -1)
+        return original.call(this, '/', -1)
       },
   )
   expect(await visit(new Site(1), -SHORTLY, { ...hourly, handler }).finally(restore)).toEqual([0])

@@ -22,9 +22,9 @@ test('the check detects a replay that goes one transaction too far', async () =>
     insteadOf(
       PastTree,
       'replay',
-      (own) =>
+      (original) =>
         function (this: PastTree, zxid: number) {
-          own.call(this, zxid + 1)
+          original.call(this, zxid + 1)
         },
     ),
   )

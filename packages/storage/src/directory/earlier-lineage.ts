@@ -80,23 +80,23 @@ export function writeEarlierLineage(disk: Disk, { snapshotDirectory }: DataDirec
 }
 
 /**
- * Checks whether the local lineage, which ends at `ownZxid`, is an ancestor of a leader's tree. Returns null if it is not, or if
+ * Checks whether the local lineage, which ends at `localZxid`, is an ancestor of a leader's tree. Returns null if it is not, or if
  * there is no evidence. The evidence comes from the Stats in the tree, so this also works with Apache's leaders.
  */
-export function continuationOf(disk: Disk, directories: DataDirectories, ownZxid: number, tree: Database): Continuation | null {
+export function continuationOf(disk: Disk, directories: DataDirectories, localZxid: number, tree: Database): Continuation | null {
   // The start of an epoch and a restore have zxids but no transaction to compare.
-  if (isEpochStart(ownZxid) || counterOf(ownZxid) === COUNTER_EXHAUSTED || tree.restoredAt > ownZxid) return null
-  const { shared, newestInEpoch } = evidenceIn(tree, ownZxid)
+  if (isEpochStart(localZxid) || counterOf(localZxid) === COUNTER_EXHAUSTED || tree.restoredAt > localZxid) return null
+  const { shared, newestInEpoch } = evidenceIn(tree, localZxid)
   const isShared = shared === null ? null : isLogged(disk, directories.logDirectory, shared)
   const historyId = isShared === true ? 0 : readLineageId(disk, directories.snapshotDirectory)
   if (!(isShared ?? historyId !== 0)) return null
   const seenZxid = readHeartbeat({ disk, ...directories })?.committedZxid ?? 0
   // An epoch has one leader. It commits its transactions in order, after those that it inherited from earlier epochs.
   const committed =
-    epochOf(tree.lastZxid) === epochOf(ownZxid)
+    epochOf(tree.lastZxid) === epochOf(localZxid)
       ? tree.lastZxid
-      : Math.max(newestInEpoch, epochOf(seenZxid) === epochOf(ownZxid) ? seenZxid : 0)
-  return { lastZxid: Math.min(ownZxid, committed, tree.lastZxid), historyId }
+      : Math.max(newestInEpoch, epochOf(seenZxid) === epochOf(localZxid) ? seenZxid : 0)
+  return { lastZxid: Math.min(localZxid, committed, tree.lastZxid), historyId }
 }
 
 /**
@@ -106,15 +106,18 @@ export function continuationOf(disk: Disk, directories: DataDirectories, ownZxid
 export function archiveContinuationOf(
   disk: Disk,
   directories: DataDirectories,
-  ownZxid: number,
+  localZxid: number,
   tree: Database,
   isSameTree: boolean,
 ): Continuation | null {
-  if (ownZxid <= 0 || tree.restoredAt > ownZxid) return null
-  const { shared } = evidenceIn(tree, ownZxid)
+  if (localZxid <= 0 || tree.restoredAt > localZxid) return null
+  const { shared } = evidenceIn(tree, localZxid)
   if (shared !== null && isLogged(disk, directories.logDirectory, shared) === false) return null
   // An election raises the zxid without a write, which leaves no gap.
-  return { lastZxid: isSameTree && isEpochStart(tree.lastZxid) ? tree.lastZxid : Math.min(ownZxid, tree.lastZxid), historyId: 0 }
+  return {
+    lastZxid: isSameTree && isEpochStart(tree.lastZxid) ? tree.lastZxid : Math.min(localZxid, tree.lastZxid),
+    historyId: 0,
+  }
 }
 
 interface Stamp {
@@ -123,23 +126,23 @@ interface Stamp {
 }
 
 /**
- * Searches the tree's Stats for the newest transaction up to `ownZxid` with a known time, and for the newest zxid in the epoch of
- * `ownZxid`.
+ * Searches the tree's Stats for the newest transaction up to `localZxid` with a known time, and for the newest zxid in the epoch of
+ * `localZxid`.
  */
-function evidenceIn(database: Database, ownZxid: number): { readonly shared: Stamp | null; readonly newestInEpoch: number } {
+function evidenceIn(database: Database, localZxid: number): { readonly shared: Stamp | null; readonly newestInEpoch: number } {
   const { tree, restoredAt } = database
   const { nodes } = tree
   // Skip the configuration node, because its Stat changes without transactions.
   const config = database.find('/zookeeper/config')
-  const nextEpoch = epochStart(epochOf(ownZxid) + 1)
-  let newestInEpoch = epochStart(epochOf(ownZxid))
+  const nextEpoch = epochStart(epochOf(localZxid) + 1)
+  let newestInEpoch = epochStart(epochOf(localZxid))
   // Zxids up to `restoredAt` come from a backup, which is another lineage.
   let sharedZxid = restoredAt
   let timeMs = 0
   const see = (node: number, zxidField: number, timeField: number | null): void => {
     const zxid = nodes.getNumber(node, zxidField)
     if (zxid > newestInEpoch && zxid > restoredAt && zxid < nextEpoch) newestInEpoch = zxid
-    if (timeField === null || zxid <= sharedZxid || zxid > ownZxid) return
+    if (timeField === null || zxid <= sharedZxid || zxid > localZxid) return
     sharedZxid = zxid
     timeMs = nodes.getNumber(node, timeField)
   }

@@ -1,4 +1,4 @@
-// Keeps both histories when another directory has taken the place of a running server's own (see own-files.ts). A standalone server
+// Keeps both histories when another directory has taken the place of a running server's own (see pinned-files.ts). A standalone server
 // sets its own tree aside, and a member the operator's files.
 
 import { hexText } from '@tskeeper/protocol/basics'

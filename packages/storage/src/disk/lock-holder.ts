@@ -21,7 +21,7 @@ export interface LockHolder {
 }
 
 /** Describes the current process. */
-export function ownHolder(file: number, about: string): LockHolder {
+export function currentProcessHolder(file: number, about: string): LockHolder {
   const { pid } = process
   return {
     process: pid,
@@ -72,11 +72,11 @@ export function describeHolder(holder: LockHolder | null): string {
 /** Checks whether the holder is still running. `file` is the inode number of the lock file that was read. */
 export function isRunning(holder: LockHolder, file: number): 'yes' | 'no' | 'unknown' {
   if (holder.file !== file) return 'no'
-  const own = ownHolder(file, '')
-  if (holder.boot !== own.boot) return holder.host === own.host ? 'no' : 'unknown'
-  if (holder.processNamespace !== own.processNamespace) return 'unknown'
-  if (own.boot === null && holder.host !== own.host) return 'unknown'
-  if (own.startTicks === null) return isAlive(holder.process) ? 'yes' : 'no'
+  const current = currentProcessHolder(file, '')
+  if (holder.boot !== current.boot) return holder.host === current.host ? 'no' : 'unknown'
+  if (holder.processNamespace !== current.processNamespace) return 'unknown'
+  if (current.boot === null && holder.host !== current.host) return 'unknown'
+  if (current.startTicks === null) return isAlive(holder.process) ? 'yes' : 'no'
   return startTicksOf(holder.process) === holder.startTicks ? 'yes' : 'no'
 }
 

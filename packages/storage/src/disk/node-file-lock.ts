@@ -20,7 +20,7 @@ import {
   writeSync,
 } from 'node:fs'
 import { DiskError, errorCodeOf, type LockAttempt } from './disk.ts'
-import { describeHolder, formatHolder, isRunning, type LockHolder, ownHolder, parseHolder } from './lock-holder.ts'
+import { currentProcessHolder, describeHolder, formatHolder, isRunning, type LockHolder, parseHolder } from './lock-holder.ts'
 
 /**
  * The maximum number of attempts to lock a file. A retry is needed when the previous holder removes the lock file just after we
@@ -97,7 +97,7 @@ function tryFile(path: string, about: string): LockedFile | TakenFile | null {
       unlinkSync(path)
       return null
     }
-    writeHolder(descriptor, formatHolder(ownHolder(stats.ino, about)))
+    writeHolder(descriptor, formatHolder(currentProcessHolder(stats.ino, about)))
     isKept = true
     return { path, descriptor, doubt: running === 'unknown' ? describeHolder(former) : null }
   } finally {

@@ -1,11 +1,18 @@
 import { spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
-import { describeHolder, formatHolder, isRunning, type LockHolder, ownHolder, parseHolder } from '../../src/disk/lock-holder.ts'
+import {
+  currentProcessHolder,
+  describeHolder,
+  formatHolder,
+  isRunning,
+  type LockHolder,
+  parseHolder,
+} from '../../src/disk/lock-holder.ts'
 
 const FILE = 12
 
 function holder(changes: Partial<LockHolder> = {}): LockHolder {
-  return { ...ownHolder(FILE, ''), ...changes }
+  return { ...currentProcessHolder(FILE, ''), ...changes }
 }
 
 test('the current process counts as running', () => {

@@ -49,7 +49,7 @@ async function isWritable(folder: string): Promise<boolean> {
 }
 
 /** The shell's banner and event lines. They appear in captured sessions and in exports of the first release, and are skipped. */
-const OWN_LINE = /^(Connecting to |WATCHER::$|WatchedEvent |Welcome to ZooKeeper!$|JLine support is )/
+const SHELL_OUTPUT_LINE = /^(Connecting to |WATCHER::$|WatchedEvent |Welcome to ZooKeeper!$|JLine support is )/
 
 /** The most unknown fields that an import names. */
 const IGNORED_FIELDS_MAX = 10
@@ -63,7 +63,7 @@ export async function readExport(file: string, context: CommandContext): Promise
   /** The first line with each unknown field. */
   const ignored = new Map<string, number>()
   for await (const { line, number } of textLines(await openInput(file, context), name)) {
-    if (line.trim() === '' || OWN_LINE.test(line)) continue
+    if (line.trim() === '' || SHELL_OUTPUT_LINE.test(line)) continue
     const record = readRecord(line, `${name}, line ${number}`, (field) => {
       if (!ignored.has(field) && ignored.size < IGNORED_FIELDS_MAX) ignored.set(field, number)
     })

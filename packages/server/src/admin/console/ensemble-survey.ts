@@ -31,20 +31,20 @@ type Outside = Pick<Runtime, 'network' | 'timers'>
 
 export async function surveyEnsemble(view: ServerView, outside: Outside): Promise<Overview> {
   const { ensemble } = view
-  const server = ownState(view)
+  const server = localState(view)
   if (ensemble === null) {
     const { state, problem, report } = askSelf(view)
-    const own = { id: null, address: view.clientAddress, isVoter: true, isSelf: true, state, isHanging: false, problem }
-    return { server, members: [{ ...own, report: report === null ? null : { ...report, lag: null } }], quorum: null }
+    const local = { id: null, address: view.clientAddress, isVoter: true, isSelf: true, state, isHanging: false, problem }
+    return { server, members: [{ ...local, report: report === null ? null : { ...report, lag: null } }], quorum: null }
   }
   const { membership, serverId } = ensemble
   // If this server leads, read its zxid first. Otherwise writes during the survey would show up as lag of the followers.
-  const own = view.mode === 'leader' ? askSelf(view) : null
+  const local = view.mode === 'leader' ? askSelf(view) : null
   // An archive has no client address to ask at.
   const asked = [...membership.members.values()].filter((member) => !isArchive(member) || member.id === serverId)
   const answered = await Promise.all(asked.map((member) => ask(view, ensemble, member, outside)))
   const findings = answered.map((finding) =>
-    finding.member.id === serverId ? { ...finding, ...(own ?? askSelf(view)) } : finding,
+    finding.member.id === serverId ? { ...finding, ...(local ?? askSelf(view)) } : finding,
   )
   const idsIn = (state: MemberState): Set<number> =>
     new Set(findings.filter((finding) => finding.state === state).map(({ member }) => member.id))
@@ -56,7 +56,7 @@ export async function surveyEnsemble(view: ServerView, outside: Outside): Promis
   }
 }
 
-function ownState(view: ServerView): OwnState {
+function localState(view: ServerView): OwnState {
   const { readings } = view
   return {
     id: view.ensemble?.serverId ?? null,
@@ -74,13 +74,13 @@ function ownState(view: ServerView): OwnState {
 function statusOf(
   { member, address, state, isHanging = false, problem, report }: Finding,
   leaderZxid: number | null,
-  ownId: number,
+  localId: number,
 ): MemberStatus {
   return {
     id: member.id,
     address,
     isVoter: member.role === 'participant',
-    isSelf: member.id === ownId,
+    isSelf: member.id === localId,
     state,
     isHanging,
     problem,
@@ -197,8 +197,8 @@ function placeOf({ clientPort }: ServerView, { membership, serverId }: EnsembleV
   }
   if (member.id === serverId) return { host, port: clientPort, isGuess: false }
   // Older configurations omit the client port. Guess this server's own port, unless both members are on the same host.
-  const ownHosts = membership.members.get(serverId)?.addresses.map((address) => address.host) ?? []
-  return ownHosts.includes(host) || clientPort <= 0 ? null : { host, port: clientPort, isGuess: true }
+  const localHosts = membership.members.get(serverId)?.addresses.map((address) => address.host) ?? []
+  return localHosts.includes(host) || clientPort <= 0 ? null : { host, port: clientPort, isGuess: true }
 }
 
 /** Summarises the quorum. `up` has the ids of serving members, and `unknown` those of members that cannot be queried. */

@@ -4,8 +4,8 @@ import type { MemberReplies } from './api.ts'
 import { type Calls, type ConsoleDeps, inquiryOf, json } from './call.ts'
 import { describeConfiguration } from './configuration-view.ts'
 import { LiveFeed } from './live-feed.ts'
+import { LOCAL_QUERY_HANDLERS } from './members/local-query-handlers.ts'
 import type { Members } from './members/members.ts'
-import { OWN_REPLIES } from './members/own-replies.ts'
 import { Refused } from './refused.ts'
 import { feedResponse } from './responses.ts'
 
@@ -29,13 +29,13 @@ export function serverCalls(deps: ConsoleDeps, members: Members): Calls {
       return feedResponse(feed.follow(ended))
     },
     'GET configuration': json(() => describeConfiguration(config, view)),
-    'GET sessions': json((call) => OWN_REPLIES.sessions(deps, inquiryOf(call))),
+    'GET sessions': json((call) => LOCAL_QUERY_HANDLERS.sessions(deps, inquiryOf(call))),
     'GET session': json(async (call) => {
-      const session = await OWN_REPLIES.session(deps, inquiryOf(call))
+      const session = await LOCAL_QUERY_HANDLERS.session(deps, inquiryOf(call))
       if (session === null) throw new Refused('no such node', 'This session has ended.')
       return session
     }),
-    'GET log': json((call) => OWN_REPLIES.log(deps, inquiryOf(call))),
+    'GET log': json((call) => LOCAL_QUERY_HANDLERS.log(deps, inquiryOf(call))),
     ...Object.fromEntries(GATHERED.map((name) => [`GET members/${name}`, json((call) => members.gather(name, call))])),
   }
 }

@@ -6,7 +6,7 @@ import type { HttpRequest } from '../../runtime/http.ts'
 import type { Access } from '../../security/auth/access.ts'
 import { WrongPasswords } from '../wrong-passwords.ts'
 import type { AdminContext } from './admin-context.ts'
-import { isFromBrowser, isOwnHost, isOwnOrigin } from './own-host.ts'
+import { isAllowedHost, isFromBrowser, isSameOrigin } from './host-header-check.ts'
 
 /**
  * - `public`: figures for probes and monitoring. Needs no login and accepts any host name.
@@ -62,22 +62,26 @@ export class Admission {
 
   private refusalOfSender(request: HttpRequest, rule: Rule): Refusal | null {
     const host = request.header('host') ?? ''
-    const needsOwnHost = rule === 'console' || (rule !== 'public' && isFromBrowser(request))
-    if (needsOwnHost && !this.isOwnHost(host)) {
+    const needsAllowedHost = rule === 'console' || (rule !== 'public' && isFromBrowser(request))
+    if (needsAllowedHost && !this.isAllowedHost(host)) {
       const error = `This server does not accept the host name ${host}. If the name is right, add it to console.hosts in the configuration.`
       return { status: 403, error }
     }
     // Other sites, such as other members and the Prometheus target list, may link to read-only pages.
     const isLink = request.method === 'GET' && request.header('sec-fetch-mode') === 'navigate'
-    if (isOwnOrigin(request) || (isLink && (rule === 'public' || (rule === 'console' && !request.path.includes('/api/')))))
+    if (isSameOrigin(request) || (isLink && (rule === 'public' || (rule === 'console' && !request.path.includes('/api/')))))
       return null
     return { status: 403, error: 'Cross-origin requests are not allowed.' }
   }
 
-  private isOwnHost(host: string): boolean {
+  private isAllowedHost(host: string): boolean {
     const { config, view } = this.context
     this.hostName ??= view.environment().hostName
-    return isOwnHost(host, { hostName: this.hostName, names: config.consoleHosts, membership: view.ensemble?.membership ?? null })
+    return isAllowedHost(host, {
+      hostName: this.hostName,
+      names: config.consoleHosts,
+      membership: view.ensemble?.membership ?? null,
+    })
   }
 
   /** Ignores a failed login. Scripts and proxies may send unrelated credentials to these commands, and must keep working. */

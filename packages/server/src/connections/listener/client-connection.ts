@@ -77,7 +77,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   state: ConnectionState = ConnectionState.FRESH
   session: Session<ClientConnection> | null = null
   /** The zxid at which the leader logged that this connection has resumed its session; 0 if there is no such record. */
-  ownResumptionZxid = 0
+  localResumptionZxid = 0
   /** The session's last resumption that was applied since the connect request. If it is a later one, the session has moved. */
   lastResumptionZxid = 0
   /** The client has sent closeSession. */

@@ -41,9 +41,9 @@ export function descriptorBudget(
   const share = (parts: number, max: number): number => Math.min(max, Math.max(SHARE_MIN, Math.floor(limit / parts)))
   const httpMax = share(16 * Math.max(1, httpPortCount), HTTP_CONNECTIONS_MAX)
   const probesMax = share(16, PROBES_MAX)
-  const ownCount = FILES + PER_MEMBER * memberCount
+  const serverCount = FILES + PER_MEMBER * memberCount
   // The kernel assigns the lowest free descriptor, so some of the server's own files and links also lie below the ceiling.
-  const belowCount = count + PER_THREAD * threadCount + Math.ceil(ownCount / 2) + probesMax
-  const clientsMax = Math.max(SHARE_MIN, limit - ownCount - httpPortCount * httpMax - belowCount)
+  const belowCount = count + PER_THREAD * threadCount + Math.ceil(serverCount / 2) + probesMax
+  const clientsMax = Math.max(SHARE_MIN, limit - serverCount - httpPortCount * httpMax - belowCount)
   return { ceiling: belowCount + clientsMax, clientsMax, probesMax, httpMax }
 }

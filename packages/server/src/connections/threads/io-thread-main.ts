@@ -3,13 +3,13 @@
 import { assert, setNativeCopy } from '@tskeeper/core'
 import { NodeNetwork } from '../../runtime/node/node-network.ts'
 import { copyWithBuffer, nodeThreadEngine } from '../../runtime/node/node-thread-engine.ts'
-import { ownThread } from '../../runtime/node/node-threads.ts'
+import { parentChannel } from '../../runtime/node/node-threads.ts'
 import { nodeScheduler, nodeTimers } from '../../runtime/node/node-timers.ts'
 import { nodeTlsWhenNeeded } from '../../runtime/node/node-tls-when-needed.ts'
 import { IoThread, type IoThreadData } from './io-thread.ts'
 import type { MainMessage } from './thread-messages.ts'
 
-const parent = ownThread()
+const parent = parentChannel()
 assert(parent !== null, 'this module must run in a worker thread')
 setNativeCopy(copyWithBuffer)
 const thread = new IoThread({

@@ -192,18 +192,18 @@ export class IoThreads implements Network {
   /** Returns a network whose accepted connections the I/O threads encrypt. See `TlsRuntime`. */
   async secure(options: TlsOptions, gate: HandshakeGate): Promise<SecureNetwork> {
     // The main thread creates a TLS network too. It reports invalid options at once, and opens the outgoing connections.
-    const own = await this.deps.tls.secure(options, gate)
+    const secureNetwork = await this.deps.tls.secure(options, gate)
     this.gate = gate
     this.tellAll({ kind: 'tls', options })
     return {
       listen: (address, accept, ready) => this.listen(address, accept, ready, 'always'),
-      connect: (address, handler, ready) => own.connect(address, handler, ready),
+      connect: (address, handler, ready) => secureNetwork.connect(address, handler, ready),
       unified: {
         listen: (address, accept, ready) => this.listen(address, accept, ready, 'unified'),
-        connect: (address, handler, ready) => own.connect(address, handler, ready),
+        connect: (address, handler, ready) => secureNetwork.connect(address, handler, ready),
       },
       renew: (changed) => {
-        own.renew(changed)
+        secureNetwork.renew(changed)
         this.tellAll({ kind: 'tls', options: changed })
       },
     }

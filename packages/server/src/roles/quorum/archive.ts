@@ -98,19 +98,20 @@ export class Archive {
 
   private judge(database: Database): string | null {
     const { runtime, replica, logger } = this.deps
-    const own = this.origin ?? originOf(replica.database)
-    const outcome = judgeSnapshot(own, originOf(database), this.verdict)
-    if (outcome === 'restored' || own.lastZxid <= 0) return null
+    const localOrigin = this.origin ?? originOf(replica.database)
+    const outcome = judgeSnapshot(localOrigin, originOf(database), this.verdict)
+    if (outcome === 'restored' || localOrigin.lastZxid <= 0) return null
     // A history id survives when all voters return to older disks, but then the logs contradict the tree.
-    const isComparable = this.verdict === 'follow' && !isEpochStart(own.lastZxid) && counterOf(own.lastZxid) !== COUNTER_EXHAUSTED
+    const isComparable =
+      this.verdict === 'follow' && !isEpochStart(localOrigin.lastZxid) && counterOf(localOrigin.lastZxid) !== COUNTER_EXHAUSTED
     if (
       outcome === 'foreign' ||
-      (isComparable && continuationOf(runtime.disk, replica.directories, own.lastZxid, database) === null)
+      (isComparable && continuationOf(runtime.disk, replica.directories, localOrigin.lastZxid, database) === null)
     )
       return this.refuse("the leader's snapshot does not continue its history")
-    if (database.lastZxid > own.lastZxid)
+    if (database.lastZxid > localOrigin.lastZxid)
       logger.warn(
-        `The archive has a gap: it got a snapshot instead of the transactions after ${hexText(own.lastZxid)}, up to ${hexText(database.lastZxid)}`,
+        `The archive has a gap: it got a snapshot instead of the transactions after ${hexText(localOrigin.lastZxid)}, up to ${hexText(database.lastZxid)}`,
       )
     return null
   }

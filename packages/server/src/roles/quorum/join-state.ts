@@ -114,13 +114,13 @@ export class JoinState {
     const election = this.deps.election()
     if (election.machine.awaitedVoters !== null) return this.newDiskText(election.machine.awaitedVoters)
     const silent = election.machine.silentVoters
-    const own = port.problem === null ? '' : `. This server does not stand for election: ${port.problem}`
-    if (silent.length === 0) return `the end of an election${own}`
+    const portProblem = port.problem === null ? '' : `. This server does not stand for election: ${port.problem}`
+    if (silent.length === 0) return `the end of an election${portProblem}`
     const isOthersDiskNew = election.machine.newDiskIds.length > 0
     const others = isOthersDiskNew
       ? `. The new disk of ${serverNames(election.machine.newDiskIds)} does not count towards a quorum, because it may have lost writes`
       : ''
-    return `${serverNames(silent)}, from which no message has arrived${others}${own}`
+    return `${serverNames(silent)}, from which no message has arrived${others}${portProblem}`
   }
 
   private lossText(loss: DiskLoss): string {

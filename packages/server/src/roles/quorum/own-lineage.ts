@@ -1,7 +1,7 @@
 // Looks up this server's transactions, to check that other servers have the same lineage. Recent ones come from memory, older
 // ones from the log. A mark is a transaction's zxid and fingerprint.
 
-import { type CommittedWindow, fingerprintOf, type Joining, lastHeldUpTo, type OwnTransaction } from '@tskeeper/core'
+import { type CommittedWindow, fingerprintOf, type Joining, type LocalFingerprint, lastHeldUpTo } from '@tskeeper/core'
 import { epochOf, type Logger } from '@tskeeper/protocol/basics'
 import type { Agreement, TransactionMark } from '@tskeeper/protocol/server'
 import { ByteReader, readHistoryFacts } from '@tskeeper/protocol/server'
@@ -49,7 +49,7 @@ export class OwnLineage {
   /** Where the last scan has reached the limit. A learner's marks are close together, and must not each repeat that scan. */
   private scanLimit: { readonly path: string; readonly zxid: number } | null = null
   /** The results of `lookUpMarks`, while its callback runs. */
-  private lookedUp: ReadonlyMap<number, OwnTransaction> | null = null
+  private lookedUp: ReadonlyMap<number, LocalFingerprint> | null = null
 
   constructor(deps: LocalHistoryDeps) {
     this.deps = deps
@@ -88,8 +88,8 @@ export class OwnLineage {
     })
   }
 
-  private *findFirst(marks: readonly TransactionMark[]): DiskJob<Map<number, OwnTransaction>> {
-    const found = new Map<number, OwnTransaction>()
+  private *findFirst(marks: readonly TransactionMark[]): DiskJob<Map<number, LocalFingerprint>> {
+    const found = new Map<number, LocalFingerprint>()
     for (const { zxid } of marks) {
       found.set(zxid, yield* this.find(zxid))
       if (typeof found.get(zxid) === 'number') break
@@ -139,9 +139,9 @@ export class OwnLineage {
 
   /** Compares another server's transaction with the one that this server has under the same zxid. */
   *agreementWith({ zxid, fingerprint }: TransactionMark): DiskJob<Agreement> {
-    const own = yield* this.find(zxid)
-    if (typeof own !== 'number') return 'unknown'
-    return own === fingerprint ? 'same' : 'other'
+    const local = yield* this.find(zxid)
+    if (typeof local !== 'number') return 'unknown'
+    return local === fingerprint ? 'same' : 'other'
   }
 
   private marksInMemory(): TransactionMark[] {
@@ -159,15 +159,15 @@ export class OwnLineage {
   }
 
   /** Like `find`, but blocks if it needs the disk. */
-  transactionAt(zxid: number): OwnTransaction {
+  transactionAt(zxid: number): LocalFingerprint {
     return this.inMemory(zxid) ?? this.lookedUp?.get(zxid) ?? runNow(this.find(zxid))
   }
 
   /** Returns the fingerprint of this server's transaction with this zxid, or `absent` or `unknown`. */
-  private *find(zxid: number): DiskJob<OwnTransaction> {
-    const own = yield* this.fromDisk(this.lookUp(zxid), 'unknown')
+  private *find(zxid: number): DiskJob<LocalFingerprint> {
+    const local = yield* this.fromDisk(this.lookUp(zxid), 'unknown')
     // A transaction that a damaged log has lost is no sign of another history.
-    return own === 'absent' && lastHeldUpTo(zxid, this.deps.heldZxids()) === zxid ? 'unknown' : own
+    return local === 'absent' && lastHeldUpTo(zxid, this.deps.heldZxids()) === zxid ? 'unknown' : local
   }
 
   private inMemory(zxid: number): number | null {
@@ -176,18 +176,18 @@ export class OwnLineage {
     return index >= 0 && window.zxidAt(index) === zxid ? this.markAt(index).fingerprint : null
   }
 
-  private *lookUp(zxid: number): DiskJob<OwnTransaction> {
+  private *lookUp(zxid: number): DiskJob<LocalFingerprint> {
     const { window, disk, logDirectory } = this.deps
     if (window.indexAfter(zxid) > 0) return this.inMemory(zxid) ?? 'absent'
     const file = selectLogFiles(yield* storedFiles(disk, logDirectory, LOG_PREFIX), zxid)[0]
     if (file === undefined || file.zxid > zxid) return (yield* this.isKeptFromTheBeginning()) ? 'absent' : 'unknown'
     if (file.path === this.scanLimit?.path && zxid > this.scanLimit.zxid) return 'unknown'
-    let own: OwnTransaction = 'unknown'
+    let local: LocalFingerprint = 'unknown'
     const isRead = yield* this.scan(file.path, (found) => {
-      if (found.zxid === zxid) own = found.fingerprint
+      if (found.zxid === zxid) local = found.fingerprint
       return found.zxid < zxid
     })
-    return isRead && own === 'unknown' ? 'absent' : own
+    return isRead && local === 'unknown' ? 'absent' : local
   }
 
   /**

@@ -16,8 +16,8 @@ import {
 import { isAwaitingLeader } from '@tskeeper/storage/directory/lineage-change'
 import type { Recovery } from '@tskeeper/storage/directory/recovery'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
+import { localMember } from '../../config/local-member.ts'
 import { MembershipStore } from '../../config/membership-store.ts'
-import { ownMember } from '../../config/own-member.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import { Endpoints } from '../../serving/endpoints.ts'
@@ -107,7 +107,7 @@ export class PeerComponents implements MemberFacts {
     this.replica = replica
     const { runtime, logger, peerTls } = options
     const { directories } = replica
-    const member = ownMember(config)
+    const member = localMember(config)
     this.serverId = member.id
     const { lookUp } = runtime.network
     this.addresses = new MemberAddresses({ ...runtime, network: peerTls?.network ?? runtime.network, lookUp }, logger)
@@ -207,7 +207,7 @@ export class PeerComponents implements MemberFacts {
   async awaitClientAddress(): Promise<void> {
     const { config } = this.start
     const hosts = [config.clientPortAddress, config.secureClientPortAddress]
-    for (const { host } of ownMember(config).addresses) if (hosts.includes(host)) await this.addresses.known(host)
+    for (const { host } of localMember(config).addresses) if (hosts.includes(host)) await this.addresses.known(host)
   }
 
   private makeMemberDeps(): Omit<MemberDeps, 'endpoints'> {

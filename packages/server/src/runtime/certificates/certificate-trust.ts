@@ -50,20 +50,20 @@ export class CertificateTrust {
    * Whether the first certificate is trusted in this role. The others are the intermediate CAs that the peer sent, in any order.
    */
   accepts(shown: readonly X509Certificate[], role: CertificateRole, nowMs: number): boolean {
-    const [own, ...between] = shown.slice(0, SHOWN_MAX).map(withFields)
-    if (own === undefined) return false
-    if (this.anchors.some(({ x509 }) => x509.raw.equals(own.x509.raw)))
-      return this.revocationLists.objection(own.fields, nowMs) !== 'the certificate was revoked'
-    return isFor(own, role) && this.isVouchedFor(own, between, nowMs)
+    const [leaf, ...between] = shown.slice(0, SHOWN_MAX).map(withFields)
+    if (leaf === undefined) return false
+    if (this.anchors.some(({ x509 }) => x509.raw.equals(leaf.x509.raw)))
+      return this.revocationLists.objection(leaf.fields, nowMs) !== 'the certificate was revoked'
+    return isFor(leaf, role) && this.isVouchedFor(leaf, between, nowMs)
   }
 
   /**
    * Searches breadth-first for a path to a trust anchor. Each certificate is visited once, on its shortest path, so cross-signed
    * cycles cost no extra time.
    */
-  private isVouchedFor(own: Certificate, between: readonly Certificate[], nowMs: number): boolean {
+  private isVouchedFor(leaf: Certificate, between: readonly Certificate[], nowMs: number): boolean {
     let left = between
-    let reached = [own]
+    let reached = [leaf]
     for (let authoritiesBelow = 0; reached.length > 0; authoritiesBelow++) {
       const good = reached.filter((certificate) => this.isGood(certificate, nowMs))
       if (good.some((certificate) => this.anchors.some((anchor) => mayIssue(anchor) && hasIssued(anchor, certificate))))

@@ -25,7 +25,7 @@ export function explainListening(error: unknown, configured: readonly Configured
   const name = addressText({ host: address, port })
   if (code === 'EADDRINUSE') return `Address already in use: ${name}. ${explainPortInUse(port, configured)}`
   if (code === 'EADDRNOTAVAIL')
-    return `Cannot listen on ${name}: this machine has no address ${address}. It has ${ownAddresses().join(', ')}; use 0.0.0.0 for all of them`
+    return `Cannot listen on ${name}: this machine has no address ${address}. It has ${localAddresses().join(', ')}; use 0.0.0.0 for all of them`
   if (code !== 'EACCES') return null
   return port < 1024
     ? `Cannot listen on ${name}: ports below 1024 require root privileges. Use a higher port`
@@ -68,9 +68,9 @@ export function isForeignAddress(address: string): boolean {
   if (/^127\.|:/.test(address) || readSystemFile('/proc/sys/net/ipv4/ip_nonlocal_bind').trim() === '1') return false
   // Node omits the interfaces that have no carrier.
   const routes = readSystemFile('/proc/net/fib_trie').replace(/\s+/g, ' ')
-  return !ownAddresses().includes(address) && !routes.includes(` ${address} /32 host LOCAL`)
+  return !localAddresses().includes(address) && !routes.includes(` ${address} /32 host LOCAL`)
 }
 
-function ownAddresses(): string[] {
+function localAddresses(): string[] {
   return Object.values(networkInterfaces()).flatMap((addresses) => (addresses ?? []).map(({ address }) => address))
 }

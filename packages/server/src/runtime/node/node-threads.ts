@@ -28,7 +28,7 @@ export function startThread(module: URL, options: WorkerOptions, on: ThreadHandl
 }
 
 /** Null in the main thread. */
-export function ownThread(): OwnThread | null {
+export function parentChannel(): OwnThread | null {
   const { parentPort, receiveMessageOnPort, workerData } = process.getBuiltinModule('node:worker_threads')
   if (parentPort === null) return null
   return {

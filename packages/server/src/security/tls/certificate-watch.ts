@@ -37,7 +37,7 @@ export interface CertificateMonitorDeps {
 
 export class CertificateWatch {
   private readonly deps: CertificateMonitorDeps
-  private own: readonly X509Certificate[] = []
+  private localCertificates: readonly X509Certificate[] = []
   private trusted: readonly X509Certificate[] = []
   private timer: TimerHandle | null = null
 
@@ -49,7 +49,7 @@ export class CertificateWatch {
   watch({ identity, authorities, ciphers, versionMax, settingPrefix = 'ssl.' }: TlsOptions): void {
     const { X509Certificate } = process.getBuiltinModule('node:crypto')
     const read = (pem: string): X509Certificate => new X509Certificate(pem)
-    this.own = (identity?.certificates.match(/-----BEGIN[^]+?-----END.*/g) ?? []).map(read)
+    this.localCertificates = (identity?.certificates.match(/-----BEGIN[^]+?-----END.*/g) ?? []).map(read)
     this.trusted = authorities?.map(read) ?? []
     const { use, metrics, logger } = this.deps
     if (versionMax === 'TLSv1.3' && excludesTls13(ciphers)) {
@@ -60,7 +60,9 @@ export class CertificateWatch {
       logger.warn(`${settingPrefix}ciphersuites has no suite of TLS 1.3, so that version is off. ${advice}`)
     }
     // Register a function, so that each scrape sees the current number of days.
-    metrics.certificateDaysLeft.set(use, () => Math.min(...this.own.map((certificate) => this.daysLeft(certificate))))
+    metrics.certificateDaysLeft.set(use, () =>
+      Math.min(...this.localCertificates.map((certificate) => this.daysLeft(certificate))),
+    )
     this.stop()
     this.warnDaily()
   }
@@ -72,7 +74,7 @@ export class CertificateWatch {
   private warnDaily(): void {
     const { use, settings, logger } = this.deps
     const { keyStore, trustStore, isReloaded } = settings
-    const ending = this.own.filter((certificate) => this.daysLeft(certificate) < WARNED_DAYS)
+    const ending = this.localCertificates.filter((certificate) => this.daysLeft(certificate) < WARNED_DAYS)
     if (ending.length > 0) {
       const remedy = isReloaded ? 'replace it' : 'replace it and restart this server'
       logger.warn(

@@ -4,7 +4,7 @@ import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { HttpTlsSettings } from '../../config/tls-settings.ts'
 import type { CountedWarnings } from '../../runtime/counted-warnings.ts'
 import type { HttpTls } from '../../runtime/http.ts'
-import { readOwnKeys, type TlsPurpose } from './open-network.ts'
+import { loadListenerKeys, type TlsPurpose } from './open-network.ts'
 
 /** The kind of port, which determines the settings that supply its keys. */
 export type HttpUse = 'admin' | 'metrics'
@@ -17,7 +17,7 @@ const PURPOSES: Readonly<Record<HttpUse, TlsPurpose>> = {
 /** Throws a `StartupError` for unusable keys or certificates. */
 export function httpTls(use: HttpUse, settings: HttpTlsSettings, disk: Disk, warnings: CountedWarnings): HttpTls {
   return {
-    options: readOwnKeys(settings, PURPOSES[use], disk),
+    options: loadListenerKeys(settings, PURPOSES[use], disk),
     isPlainAccepted: settings.isPlainAccepted,
     gate: {
       // The HTTP listener limits its connections itself.

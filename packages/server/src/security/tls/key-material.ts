@@ -143,9 +143,9 @@ function identityIn(store: KeyStore, failure: (reason: string, remedy: string) =
   if (encodedKey === undefined) throw failure('it has no private key', 'put the key and its certificate into it')
   const key = createPrivateKey({ key: Buffer.from(encodedKey), format: 'der', type: 'pkcs8' })
   const certificates = store.certificates.map((encoded) => new X509Certificate(encoded))
-  const own = certificates.find((certificate) => certificate.checkPrivateKey(key))
-  if (own === undefined) throw failure('it has no certificate for its private key', 'add the certificate to the same file')
-  const chain = [own]
+  const leaf = certificates.find((certificate) => certificate.checkPrivateKey(key))
+  if (leaf === undefined) throw failure('it has no certificate for its private key', 'add the certificate to the same file')
+  const chain = [leaf]
   for (const last of chain) {
     const issuer = certificates.find((certificate) => !chain.includes(certificate) && last.checkIssued(certificate))
     if (issuer !== undefined) chain.push(issuer)

@@ -61,7 +61,7 @@ export class AuditLog implements AuditWriter {
   }
 
   /** Records the start or stop of the server. */
-  writeOwn(operation: 'serverStart' | 'serverStop', result: AuditResult): void {
+  writeServerEvent(operation: 'serverStart' | 'serverStop', result: AuditResult): void {
     this.write({ session: null, user: this.serverUser, ip: null }, { operation, znodeType: null, acl: null }, null, result)
   }
 

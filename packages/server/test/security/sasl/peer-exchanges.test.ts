@@ -47,7 +47,7 @@ function votesBetween(one: Setup, two: Setup): { received: string[][]; log: stri
     const links = new ElectionLinks(
       {
         serverId: id,
-        ownAddresses: [addressOf(id)],
+        localAddresses: [addressOf(id)],
         addressesOf: (serverId) => [addressOf(serverId)],
         receive: (serverId, payload) => received.push(`${serverId}: ${payload.readString()}`),
         unreachable: () => {},

@@ -3,7 +3,7 @@ import type { Question } from '@tskeeper/history/question'
 import { parseAnswerLine } from '@tskeeper/history/result-json'
 import { type Call, type ConsoleDeps, inquiryOf } from '../call.ts'
 import type { Members } from '../members/members.ts'
-import { type Item, itemOf, ownAnswer } from './ask-history.ts'
+import { type Item, itemOf, queryLocalHistoryOrFailure } from './ask-history.ts'
 
 /**
  * Like `askHistory`, but also queries the other members if this server's history is incomplete. Each member verifies the
@@ -16,7 +16,7 @@ export async function askEnsemble<Ask extends 'page' | 'version' | 'story'>(
   question: Question & { readonly ask: Ask },
   call: Call,
 ): Promise<Item<Ask> & { readonly isUnreached: boolean }> {
-  let result = await ownAnswer(deps, question, inquiryOf(call))
+  let result = await queryLocalHistoryOrFailure(deps, question, inquiryOf(call))
   if (!isWhole(question, result) && deps.view.ensemble !== null) {
     const query = new URLSearchParams({ question: JSON.stringify(question) })
     const { answers } = await members.gather('past', { ...call, query }, { skipsSelf: true })

@@ -21,7 +21,7 @@ export async function askHistory<Ask extends ShortAsk>(
   question: Question & { readonly ask: Ask },
   inquiry: Inquiry,
 ): Promise<Item<Ask>> {
-  return itemOf(question.ask, await ownAnswer(deps, question, inquiry))
+  return itemOf(question.ask, await queryLocalHistoryOrFailure(deps, question, inquiry))
 }
 
 /** Answers a history query from another member, as lines. */
@@ -32,7 +32,7 @@ export async function handleMemberHistoryQuery(deps: ConsoleDeps, inquiry: Inqui
   checkedPath(question.path)
   if (question.ask === 'page' && !(question.countMax <= PAGE_CHANGES && question.dataBytesMax <= NODE_DATA_BYTES))
     throw new Refused('bad request', `A page has at most ${PAGE_CHANGES} changes, with ${NODE_DATA_BYTES} bytes of data each.`)
-  return (await ownAnswer(deps, question, inquiry)).map((each) => formatResultLine(withoutHashes(each)))
+  return (await queryLocalHistoryOrFailure(deps, question, inquiry)).map((each) => formatResultLine(withoutHashes(each)))
 }
 
 /** Removes an ACL that contains password hashes. Knowing the console's password must not be enough to read them. */
@@ -44,7 +44,7 @@ function withoutHashes(item: AnswerItem): AnswerItem {
 }
 
 /** Queries this server. If it cannot answer now, the result is a failure item, so that the caller can try other members. */
-export async function ownAnswer(
+export async function queryLocalHistoryOrFailure(
   { historyAdmission, accessControl }: ConsoleDeps,
   question: Question,
   { identities, remoteAddress, ended }: Inquiry,

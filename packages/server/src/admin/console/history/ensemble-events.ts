@@ -115,10 +115,12 @@ function placeSessions({ past, entries, tickTimeMs }: EventSources, troubles: Re
   const surroundings = { troubles: [...troubles.keys()], joins: entries.filter((entry) => entry.event === 'joined'), tickTimeMs }
   for (const expiry of past.expiries) {
     const { session, timeMs } = expiry
-    const own = noted.get(session) ?? []
-    const client = clientsOf(session, own).at(-1)
-    const timeoutMs = own.findLast((entry) => entry.event === 'connected')?.timeoutMs ?? expiry.timeoutMs
-    const type = own.some((entry) => entry.event === 'expired' && entry.by === 'operator') ? 'ended by operator' : 'expired'
+    const sessionEntries = noted.get(session) ?? []
+    const client = clientsOf(session, sessionEntries).at(-1)
+    const timeoutMs = sessionEntries.findLast((entry) => entry.event === 'connected')?.timeoutMs ?? expiry.timeoutMs
+    const type = sessionEntries.some((entry) => entry.event === 'expired' && entry.by === 'operator')
+      ? 'ended by operator'
+      : 'expired'
     const cause = type === 'expired' ? causeOf({ ...expiry, timeoutMs }, client, surroundings) : null
     const last = drafts.at(-1)
     const isWithLast = last?.kind.type === type && last.timeMs - timeMs < TOGETHER_MS

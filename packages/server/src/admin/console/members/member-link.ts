@@ -18,7 +18,7 @@ import { Refused } from '../refused.ts'
 import { readBody, textOf } from '../request-body.ts'
 import { textResponse } from '../responses.ts'
 import type { SignedNotes } from '../signed-notes.ts'
-import { OWN_REPLIES, type Replies } from './own-replies.ts'
+import { LOCAL_QUERY_HANDLERS, type Replies } from './local-query-handlers.ts'
 
 export interface MemberQuestion<Name extends keyof Replies> {
   readonly name: Name
@@ -106,13 +106,18 @@ export class MemberLink {
     const ageMs = Math.abs(runtime.clock.nowMs() - sentMs)
     if (ageMs > AGE_MS_MAX)
       return { refusal: `Its clock differs by ${Math.round(ageMs / 1000)} s; the limit is ${AGE_MS_MAX / 1000} s.` }
-    if (!Object.hasOwn(OWN_REPLIES, name)) return { refusal: `Its release does not support the query ${name}.` }
+    if (!Object.hasOwn(LOCAL_QUERY_HANDLERS, name)) return { refusal: `Its release does not support the query ${name}.` }
     // The operator counts as a loopback client only if both the operator and the asking member connected over loopback.
     const remoteAddress = isLoopback(memberAddress) ? (visitorAddress ?? memberAddress) : memberAddress
     const identities = credentials.flatMap((each) => accessControl.logInVisitor(each, remoteAddress))
     try {
       return {
-        reply: await OWN_REPLIES[name](this.deps, { query: new URLSearchParams(query), identities, remoteAddress, ended }),
+        reply: await LOCAL_QUERY_HANDLERS[name](this.deps, {
+          query: new URLSearchParams(query),
+          identities,
+          remoteAddress,
+          ended,
+        }),
       }
     } catch (error) {
       if (!(error instanceof Refused)) throw error

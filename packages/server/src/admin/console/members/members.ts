@@ -9,8 +9,8 @@ import { surveyEnsemble } from '../ensemble-survey.ts'
 import type { PortAddress } from '../exchange.ts'
 import { NoAnswerError } from '../exchange.ts'
 import { Refused } from '../refused.ts'
+import { LOCAL_QUERY_HANDLERS, type Replies } from './local-query-handlers.ts'
 import type { MemberLink } from './member-link.ts'
-import { OWN_REPLIES, type Replies } from './own-replies.ts'
 
 /**
  * A survey is reused for this long. An open page triggers surveys more often than this, so other calls find a recent one and do
@@ -66,7 +66,7 @@ export class Members {
   private async askSelf<Name extends keyof Replies>(name: Name, call: Call): Promise<Result<Name>> {
     const server = this.deps.view.ensemble?.serverId ?? null
     try {
-      return { server, reply: await OWN_REPLIES[name](this.deps, inquiryOf(call)) }
+      return { server, reply: await LOCAL_QUERY_HANDLERS[name](this.deps, inquiryOf(call)) }
     } catch (error) {
       if (!(error instanceof Refused) || error.code === 'bad request') throw error
       return { server, state: 'refusing', problem: error.message }
@@ -111,11 +111,11 @@ const PORT_MAX = 65_535
  * `server.N` line with this server's admin port. For a member on the same host, the admin ports are assumed to differ by the same
  * amount as the client ports. Returns null if that gives no valid port.
  */
-function adminAddress(member: Member, own: Member | undefined, ownPort: number): PortAddress | null {
+function adminAddress(member: Member, local: Member | undefined, localAdminPort: number): PortAddress | null {
   const host = member.addresses[0]?.host
-  if (host === undefined || ownPort === 0) return null
-  if (own === undefined || !own.addresses.some((address) => address.host === host)) return { host, port: ownPort }
-  if (member.client === null || own.client === null) return null
-  const port = ownPort + member.client.port - own.client.port
+  if (host === undefined || localAdminPort === 0) return null
+  if (local === undefined || !local.addresses.some((address) => address.host === host)) return { host, port: localAdminPort }
+  if (member.client === null || local.client === null) return null
+  const port = localAdminPort + member.client.port - local.client.port
   return port > 0 && port <= PORT_MAX ? { host, port } : null
 }

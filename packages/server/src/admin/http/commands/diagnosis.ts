@@ -11,7 +11,7 @@ import { sharedLimits } from '../../../config/shared-limits.ts'
 import { VERSION_TEXT } from '../../../config/version.ts'
 import { readMemoryMaxBytes } from '../../../runtime/node/machine.ts'
 import type { Access } from '../../../security/auth/access.ts'
-import { loopbackAtStart } from '../../../security/own-loopback.ts'
+import { loopbackAtStart } from '../../../security/loopback-check.ts'
 import type { HistoryReadings } from '../../../telemetry/metrics/metric-readings.ts'
 import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import type { ServerView } from '../../../telemetry/server-view.ts'
@@ -88,7 +88,7 @@ function factsOf({ config, runtime, view }: CommandContext, access: Access, file
 function syncOf(view: ServerView): CommandFields {
   const contact = view.ensemble?.contact ?? null
   const digests = contact === null ? [] : [...view.digestHistory(), ...view.presentDigests()].slice(-DIGESTS_MAX)
-  const own = view.readings.histories?.find(({ id }) => id === (view.ensemble?.serverId ?? 0))
+  const localHistory = view.readings.histories?.find(({ id }) => id === (view.ensemble?.serverId ?? 0))
   return {
     epoch: contact?.epoch ?? null,
     master_id: contact?.masterId ?? null,
@@ -102,7 +102,7 @@ function syncOf(view: ServerView): CommandFields {
       lag_time: lagMs,
       ...historyFields(history),
     })),
-    history: own === undefined ? null : historyFields(own),
+    history: localHistory === undefined ? null : historyFields(localHistory),
   }
 }
 

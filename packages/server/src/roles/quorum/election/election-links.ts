@@ -41,7 +41,7 @@ const PROBLEMS_MAX = 16
 export interface ElectionLinksOptions extends LinkSettings {
   readonly serverId: number
   /** The addresses at which other servers can connect to this one. */
-  readonly ownAddresses: readonly ElectionAddress[]
+  readonly localAddresses: readonly ElectionAddress[]
   /** The addresses of another server, best first; empty if the configuration does not contain it. */
   readonly addressesOf: (serverId: number) => readonly ElectionAddress[]
   /** Why the server that announces these addresses must get no link, or null. */
@@ -290,8 +290,8 @@ export class ElectionLinks {
 
   private dialled(peer: Peer, connection: NetworkConnection, dialledHost: string): void {
     const handshake = new ByteWriter(64)
-    const { serverId, ownAddresses, isMultiAddressEnabled } = this.options
-    writeElectionHandshake(handshake, serverId, ownAddresses, isMultiAddressEnabled)
+    const { serverId, localAddresses, isMultiAddressEnabled } = this.options
+    writeElectionHandshake(handshake, serverId, localAddresses, isMultiAddressEnabled)
     // In one write, because Apache's servers read the address with a single call.
     const bytes = handshake.toBytes()
     const isTaken = connection.write(bytes, bytes.length)

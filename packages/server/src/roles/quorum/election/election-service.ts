@@ -106,7 +106,7 @@ export class ElectionService {
   private links: ElectionLinks
   private listeners: readonly ElectionListener[] = []
   private listensOn = ''
-  private ownAddresses: readonly ElectionAddress[] = []
+  private localAddresses: readonly ElectionAddress[] = []
   private timer: TimerHandle | null = null
   private oracleTimer: TimerHandle | null = null
   /** Whether this server may be an empty one that awaits its leader, as from `tskeeper member`. Its first search tells. */
@@ -128,8 +128,8 @@ export class ElectionService {
     this.runtime = runtime
     this.logger = logger
     this.events = events
-    const ownAddresses = ownAddressesIn(configuration, serverId)
-    this.ownAddresses = ownAddresses.length > 0 ? ownAddresses : settings.formerAddresses
+    const localAddresses = localAddressesIn(configuration, serverId)
+    this.localAddresses = localAddresses.length > 0 ? localAddresses : settings.formerAddresses
     this.machine = this.makeElection(recovered)
     this.links = this.makeLinks()
     this.listen()
@@ -211,8 +211,8 @@ export class ElectionService {
     this.machine.stop()
     this.links.close()
     this.configuration = configuration
-    const ownAddresses = ownAddressesIn(configuration, this.serverId)
-    if (ownAddresses.length > 0) this.ownAddresses = ownAddresses
+    const localAddresses = localAddressesIn(configuration, this.serverId)
+    if (localAddresses.length > 0) this.localAddresses = localAddresses
     this.machine = this.makeElection({ lastZxid: currentVote.zxid, currentEpoch: currentVote.peerEpoch })
     this.machine.designate(currentVote)
     this.machine.assume(state)
@@ -265,7 +265,7 @@ export class ElectionService {
     const options = {
       ...this.settings,
       serverId: this.serverId,
-      ownAddresses: this.ownAddresses,
+      localAddresses: this.localAddresses,
       addressesOf: (serverId: number) => addressesIn(this.configuration, serverId),
       whyRefused: (serverId: number, announced: readonly ElectionAddress[]) => {
         const { configuration, settings } = this
@@ -284,7 +284,7 @@ export class ElectionService {
 
   /** Listens at this server's election addresses, unless it already does. */
   private listen(): void {
-    const listensOn = JSON.stringify(this.ownAddresses)
+    const listensOn = JSON.stringify(this.localAddresses)
     if (listensOn === this.listensOn) return
     this.listensOn = listensOn
     for (const listener of this.listeners) listener.close()
@@ -297,8 +297,8 @@ export class ElectionService {
   }
 
   private addressesToBind(listensOnAllAddresses: boolean): readonly ElectionAddress[] {
-    if (!listensOnAllAddresses) return this.ownAddresses
-    const ports = new Set(this.ownAddresses.map(({ port }) => port))
+    if (!listensOnAllAddresses) return this.localAddresses
+    const ports = new Set(this.localAddresses.map(({ port }) => port))
     return [...ports].map((port) => ({ host: '', port }))
   }
 
@@ -354,7 +354,7 @@ export class ElectionService {
  * Returns this server's election addresses from the committed configuration. A proposed configuration counts only if the
  * committed one does not contain this server.
  */
-function ownAddressesIn({ committed, lastSeen }: ElectionConfiguration, serverId: number): readonly ElectionAddress[] {
+function localAddressesIn({ committed, lastSeen }: ElectionConfiguration, serverId: number): readonly ElectionAddress[] {
   const addresses = electionAddresses(committed, serverId)
   return addresses.length > 0 || lastSeen === null ? addresses : electionAddresses(lastSeen, serverId)
 }

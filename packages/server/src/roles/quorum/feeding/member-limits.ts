@@ -52,7 +52,7 @@ interface KnownMember {
 
 /** One instance outlives all roles, so that the limit of a disconnected voter is remembered. */
 export class MemberLimits {
-  private readonly own: MemberLimit
+  private readonly localLimit: MemberLimit
   private readonly silentBytes: number
   /**
    * The size of a probe in bytes. 0 if probing is disabled, or if the probe would be no larger than the assumed limit,
@@ -66,7 +66,7 @@ export class MemberLimits {
   private readonly members = new Map<number, KnownMember>()
 
   constructor(config: LimitSettings) {
-    this.own = {
+    this.localLimit = {
       bytes: readableBytesMax(config),
       owner: 'this server',
       isTold: true,
@@ -75,7 +75,7 @@ export class MemberLimits {
       hasClients: false,
     }
     this.silentBytes = config.silentReadableBytes
-    const probeBytes = Math.min(this.own.bytes, PROBE_BYTES_MAX)
+    const probeBytes = Math.min(this.localLimit.bytes, PROBE_BYTES_MAX)
     this.probeBytes = config.isSilentLimitSet || probeBytes <= this.silentBytes ? 0 : probeBytes
   }
 
@@ -124,7 +124,7 @@ export class MemberLimits {
 
   /** The limit of a learner that has introduced itself. */
   of(link: LearnerLink): MemberLimit {
-    return this.ofLinks.get(link) ?? this.own
+    return this.ofLinks.get(link) ?? this.localLimit
   }
 
   /** Whether all connected learners have the flag `carriesSilence`, and these servers are among them. */
@@ -138,7 +138,7 @@ export class MemberLimits {
    * not limit the clients' writes.
    */
   smallest({ committed, lastSeen }: Readonly<LeaderConfigs>): MemberLimit {
-    let smallest = this.own
+    let smallest = this.localLimit
     for (const [serverId, { link, isObserver, limit }] of this.members) {
       if (limit.bytes >= smallest.bytes || (isObserver && !link.isOpen)) continue
       if (committed.member(serverId) !== null || lastSeen.member(serverId) !== null) smallest = limit

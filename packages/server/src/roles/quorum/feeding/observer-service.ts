@@ -3,9 +3,9 @@
 
 import {
   type LearnerLineage,
+  type LocalHistoryView,
   ObserverMaster,
   type ObserverMasterEffects,
-  type OwnLineageView,
   type QuorumVerifier,
   type Revalidation,
   type SyncKind,
@@ -68,7 +68,7 @@ export interface ObserverUpstream {
 }
 
 export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLink> {
-  readonly lineage: OwnLineageView
+  readonly lineage: LocalHistoryView
   private readonly deps: RoleDeps
   private readonly upstream: ObserverUpstream
   private readonly master: ObserverMaster<QuorumLink>

@@ -9,8 +9,8 @@ import {
   type Leader,
   type LearnerLineage,
   LearnerSync,
+  type LocalFingerprint,
   mayDifferInRoot,
-  type OwnTransaction,
   type SnapshotSource,
   type SyncKind,
   type SyncSink,
@@ -61,7 +61,7 @@ export interface SyncSenderDeps {
   /** The longest time that the link should need for what is left at the hand-over. */
   readonly handOverMs: number
   /** Looks up this member's transaction with the given zxid, so that the learner can compare it with its own. */
-  readonly transactionAt: (zxid: number, known?: number) => OwnTransaction
+  readonly transactionAt: (zxid: number, known?: number) => LocalFingerprint
 }
 
 /** Starts to synchronise a learner from this member's data. A participant also gets the uncommitted proposals. */
@@ -72,12 +72,12 @@ export function beginSynchronisation(
   learner: LearnerLineage,
   isParticipant: boolean,
 ): void {
-  const ownRoot = firstRootOf(replica.database)
-  if (ownRoot === 'open' && learner.firstRoot === 'closed')
+  const localRoot = firstRootOf(replica.database)
+  if (localRoot === 'open' && learner.firstRoot === 'closed')
     logger.warn(
       `Server ${leader.sidOf(link)} has the closed root of "tskeeper init", but gets this server's. ${OPEN_ROOT_ADVICE}`,
     )
-  const isOtherTree = learner.relation === 'other' || mayDifferInRoot(learner, ownRoot, replica.lastTransactionZxid)
+  const isOtherTree = learner.relation === 'other' || mayDifferInRoot(learner, localRoot, replica.lastTransactionZxid)
   // A snapshot would leave a gap in an archive, so it is avoided as for a learner with clients, and the log has no limit.
   const isForArchive = isArchive(membership.committed.member(leader.sidOf(link) ?? -1))
   const deps: SyncSenderDeps = {

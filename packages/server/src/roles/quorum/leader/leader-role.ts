@@ -14,7 +14,7 @@ import {
   type LeaderTerm,
   type LearnerLineage,
   type LifeSigns,
-  type OwnLineageView,
+  type LocalHistoryView,
   type QuorumVerifier,
   Replacements,
   restoreMarkOf,
@@ -50,7 +50,7 @@ type Phase =
   | { readonly name: 'over'; readonly serving: LeaderServing | null }
 
 export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
-  readonly lineage: OwnLineageView
+  readonly lineage: LocalHistoryView
   private readonly deps: RoleDeps
   private readonly leader: Leader<QuorumLink>
   private readonly links: LearnerConnections

@@ -33,9 +33,9 @@ import { idByteOf } from '../member-deps.ts'
 import type { RoleDeps } from '../role.ts'
 import { ArchiveWatch } from './archive-watch.ts'
 import { type LeaderHandover, makeHandover } from './handover.ts'
+import { LeaderDiskCheck } from './leader-disk-check.ts'
 import { LearnerBroadcast } from './learner-broadcast.ts'
 import { LearnerRequests } from './learner-requests.ts'
-import { OwnDiskCheck } from './own-disk-check.ts'
 
 /** The time that a disk gets, beyond its last sync, if the new members need it. Longer than a test write with syncs of 2 s. */
 const NEEDED_DISK_MS = 3000
@@ -55,7 +55,7 @@ export class LeaderServing {
   private readonly authority: LeaderReconfigAuthority
   private readonly leader: Leader<QuorumLink>
   private readonly reaper: ContainerReaper
-  private readonly diskCheck: OwnDiskCheck
+  private readonly diskCheck: LeaderDiskCheck
   private readonly preparer: Preparer
   private readonly joins: JoinedServers<QuorumLink>
   private limit: MemberLimit | null = null
@@ -83,7 +83,9 @@ export class LeaderServing {
     this.authority = this.makeReconfigAuthority()
     const preparer = replica.newPreparer(endpoints.authentication, config.reconfigEnabled ? this.authority : undefined)
     this.preparer = preparer
-    this.diskCheck = new OwnDiskCheck(leader, replica.log, runtime.timers, resign, (reason) => this.handover.begin(reason, true))
+    this.diskCheck = new LeaderDiskCheck(leader, replica.log, runtime.timers, resign, (reason) =>
+      this.handover.begin(reason, true),
+    )
     this.diskCheck.synced(zxid)
     const { stack } = deps.clients
     this.stack = stack
@@ -251,13 +253,13 @@ export class LeaderServing {
     const { limits, replica, logger } = this.deps
     const limit = limits.smallest(this.leader)
     if (limit.bytes === this.limit?.bytes && limit.owner === this.limit.owner) return
-    const ownBytes = readableBytesMax(this.deps.config)
-    if (limit.bytes < ownBytes)
+    const localBytes = readableBytesMax(this.deps.config)
+    if (limit.bytes < localBytes)
       logger.warn(
-        `Transactions larger than ${transactionBytesMaxOf(limit.bytes)} bytes are refused, because of ${limit.owner}. This server's own limit is ${transactionBytesMaxOf(ownBytes)}. ${adviceOn(limit)}`,
+        `Transactions larger than ${transactionBytesMaxOf(limit.bytes)} bytes are refused, because of ${limit.owner}. This server's own limit is ${transactionBytesMaxOf(localBytes)}. ${adviceOn(limit)}`,
       )
-    else if (this.limit !== null && this.limit.bytes < ownBytes)
-      logger.info(`Transactions of up to ${transactionBytesMaxOf(ownBytes)} bytes are accepted again`)
+    else if (this.limit !== null && this.limit.bytes < localBytes)
+      logger.info(`Transactions of up to ${transactionBytesMaxOf(localBytes)} bytes are accepted again`)
     this.limit = limit
     this.preparer.transactionBytesMax = transactionBytesMaxOf(limit.bytes)
     replica.tooLongReports.limitedBy = limit.owner
@@ -318,7 +320,7 @@ export class LeaderServing {
       submitCloseSession: (...call) => pipeline.submitCloseSession(...call),
       sessionResumed: (session) => {
         const isLogged = this.logResumption(session)
-        if (session.attachment !== null) session.attachment.ownResumptionZxid = pipeline.lastZxid
+        if (session.attachment !== null) session.attachment.localResumptionZxid = pipeline.lastZxid
         return isLogged
       },
       sendSync: () => this.requestSync(null),
@@ -360,14 +362,14 @@ export class LeaderServing {
     const { diskProbe, replica } = this.deps
     if (!this.preparer.mayReconfigure(request)) return false
     if (this.skipsEpochs()) return true
-    const limitMs = this.needsOwnDisk(request) ? Math.min(NEEDED_DISK_MS + replica.log.lastSyncMs, HUNG_MS) : PROBE_MS
+    const limitMs = this.needsLocalDisk(request) ? Math.min(NEEDED_DISK_MS + replica.log.lastSyncMs, HUNG_MS) : PROBE_MS
     // Later writes wait too, because each member expects its writes in order.
     diskProbe.run(limitMs, this.pipeline.pause())
     return false
   }
 
   /** Whether the requested members have no quorum without this server. If its disk hung, their proposal would stop all writes. */
-  private needsOwnDisk({ record }: RequestCursor): boolean {
+  private needsLocalDisk({ record }: RequestCursor): boolean {
     const { position } = record
     try {
       const { next } = this.authority.plan(readReconfigRequest(record), this.pipeline.lastZxid + 1)

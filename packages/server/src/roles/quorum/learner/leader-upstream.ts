@@ -76,10 +76,10 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     this.hasKeeper = extension?.hasKeeper === true
     this.unloggedEpoch = extension?.unloggedEpoch
     this.aclInherit = extension?.aclInherit ?? ''
-    const own = this.deps.config.inheritingPaths.join()
-    if (own === this.aclInherit) return
+    const localPaths = this.deps.config.inheritingPaths.join()
+    if (localPaths === this.aclInherit) return
     this.deps.logger.error(
-      `acl.inherit is ${own || 'not set'} on this server, but ${this.aclInherit || 'not set or not supported'} on its leader. ` +
+      `acl.inherit is ${localPaths || 'not set'} on this server, but ${this.aclInherit || 'not set or not supported'} on its leader. ` +
         "The leader's setting decides which new nodes stay open. Run tskeeper 0.5.0 or later with the same acl.inherit on all members",
     )
   }

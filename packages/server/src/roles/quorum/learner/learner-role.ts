@@ -408,8 +408,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     )
     if (this.isRefused(this.deps.policy.truncationRequested(zxid))) return
     this.link?.hold()
-    const own = fingerprint === null ? 'unknown' : this.deps.lineage.transactionAt(zxid)
-    if (own !== 'unknown' && own !== fingerprint) {
+    const local = fingerprint === null ? 'unknown' : this.deps.lineage.transactionAt(zxid)
+    if (local !== 'unknown' && local !== fingerprint) {
       const reason = `the leader has a different transaction with the zxid 0x${zxid.toString(16)}`
       this.deps.member.foreignData({ kind: 'replaced', reason })
       this.leaveForSnapshot(reason)

@@ -1,6 +1,6 @@
 // The packets that a leader sends to learners, or a follower to its observers, except proposals and commits.
 
-import { formatMembership, type OwnTransaction, type QuorumVerifier, type Revalidation } from '@tskeeper/core'
+import { formatMembership, type LocalFingerprint, type QuorumVerifier, type Revalidation } from '@tskeeper/core'
 import {
   type ByteWriter,
   beginDataPacket,
@@ -25,13 +25,13 @@ export function writeLeaderInfo(out: ByteWriter, zxid: number, extension: Extens
 }
 
 /** The learner must truncate its log after `zxid`. Apache's learners read only the zxid. */
-export function writeTruncation(out: ByteWriter, zxid: number, own: OwnTransaction): void {
-  if (typeof own !== 'number') {
+export function writeTruncation(out: ByteWriter, zxid: number, local: LocalFingerprint): void {
+  if (typeof local !== 'number') {
     writeBarePacket(out, QuorumPacketType.trunc, zxid)
     return
   }
   const start = beginDataPacket(out, QuorumPacketType.trunc, zxid)
-  out.writeInt(own)
+  out.writeInt(local)
   endDataPacket(out, start)
 }
 

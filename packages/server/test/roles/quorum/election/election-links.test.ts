@@ -25,7 +25,7 @@ class Server {
     this.links = new ElectionLinks(
       {
         serverId: id,
-        ownAddresses: [addressOf(id)],
+        localAddresses: [addressOf(id)],
         addressesOf: (serverId) => (members.includes(serverId) ? [addressOf(serverId)] : []),
         receive: (serverId, payload) => {
           const text = new TextDecoder().decode(payload.bytes.subarray(payload.position, payload.end))

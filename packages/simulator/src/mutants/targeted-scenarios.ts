@@ -10,7 +10,7 @@ const VOTERS = [1, 2, 3]
 const SLOW_TICKS = { tickMs: 2000, sessionTimeoutMs: 15_000 }
 const OBSTACLE = { atMs: 1500, durationMs: 6500 }
 
-export const OWN_SCENARIOS: Readonly<Record<string, (seed: number) => Scenario>> = {
+export const TARGETED_SCENARIOS: Readonly<Record<string, (seed: number) => Scenario>> = {
   'budget-ignores-bytes': burstScenario,
   'failed-snapshot-ends': fullDiskScenario,
   'failed-snapshot-counts': fullDiskScenario,

@@ -18,11 +18,11 @@ export async function whyOnLoopbackOnly(
   const hosts = membership.members.get(myId)?.addresses.map(({ host }) => host) ?? []
   // A loopback address in the line itself is intended, for example behind a proxy.
   if (hosts.some(isLoopback)) return null
-  const own = (await Promise.all(hosts.map(addressesOf))).flat()
-  if (own.length === 0 || !own.every(isLoopback)) return null
+  const localAddresses = (await Promise.all(hosts.map(addressesOf))).flat()
+  if (localAddresses.length === 0 || !localAddresses.every(isLoopback)) return null
   for (const { host } of [...membership.members.values()].flatMap(({ addresses }) => addresses)) {
     if ((await addressesOf(host)).every(isLoopback)) continue
-    return `Server ${myId} listens for the other members on loopback only, because its name ${hosts.join(', ')} resolves to ${own.join(', ')} on this machine.`
+    return `Server ${myId} listens for the other members on loopback only, because its name ${hosts.join(', ')} resolves to ${localAddresses.join(', ')} on this machine.`
   }
   return null
 }

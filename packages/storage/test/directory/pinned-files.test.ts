@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
-import { OwnFiles } from '../../src/directory/own-files.ts'
+import { PinnedFiles } from '../../src/directory/pinned-files.ts'
 import type { DiskFile } from '../../src/disk/disk.ts'
 import { runNow } from '../../src/disk/disk-job.ts'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
@@ -21,13 +21,13 @@ function stage() {
   file.write(Uint8Array.of(1), 0, 1, 0)
   // A copy that is made within one tick of the clock must still differ from its original.
   for (const path of [log, directory]) fs.utimesSync(path, 1, 1)
-  const own = new OwnFiles(disk, locateDirectories(root, root))
-  runNow(own.add(log))
+  const pinned = new PinnedFiles(disk, locateDirectories(root, root))
+  runNow(pinned.add(log))
   onTestFinished(() => {
     vi.restoreAllMocks()
     syncBuiltinESMExports()
     file.close()
-    own.release()
+    pinned.release()
     fs.rmSync(root, { recursive: true })
   })
   /** Puts a new directory in the place of the server's own. */
@@ -41,7 +41,7 @@ function stage() {
     fs.copyFileSync(log, `${log}.copy`)
     fs.renameSync(`${log}.copy`, log)
   }
-  return { root, directory, log, disk, file, own, swap, replaceLog }
+  return { root, directory, log, disk, file, pinned, swap, replaceLog }
 }
 
 function changeStats(change: (stats: fs.BigIntStats) => void): void {
@@ -57,10 +57,10 @@ function changeStats(change: (stats: fs.BigIntStats) => void): void {
 // Windows renames no directory that has an open file.
 describe.runIf(process.platform !== 'win32')('own files', () => {
   test('no file of a copy that has taken the place of the directory can be changed', () => {
-    const { directory, log, disk, file, own, swap } = stage()
+    const { directory, log, disk, file, pinned, swap } = stage()
     swap((copy) => fs.copyFileSync(log, copy))
 
-    expect(own.foreignDirectories()).toEqual([directory])
+    expect(pinned.foreignDirectories()).toEqual([directory])
     for (const change of [
       () => disk.open(log, 'update'),
       () => disk.open(`${directory}/log.2`, 'create'),
@@ -71,7 +71,7 @@ describe.runIf(process.platform !== 'win32')('own files', () => {
     ])
       expect(change).toThrow(/another directory with data has taken the place/)
     expect([fs.readdirSync(directory), [...disk.readFile(log)]]).toEqual([['log.1'], [1]])
-    own.release()
+    pinned.release()
     disk.remove(log)
   })
 
@@ -95,28 +95,28 @@ describe.runIf(process.platform !== 'win32')('own files', () => {
     const scene = stage()
     change(scene)
 
-    expect([scene.own.foreignDirectories(), scene.own.has(scene.log)]).toEqual([[], hasLog])
+    expect([scene.pinned.foreignDirectories(), scene.pinned.has(scene.log)]).toEqual([[], hasLog])
   })
 
   test("an empty directory becomes the server's own, and stays so when it gets data", () => {
-    const { log, own, swap } = stage()
+    const { log, pinned, swap } = stage()
     swap(() => {})
-    expect(own.foreignDirectories()).toEqual([])
+    expect(pinned.foreignDirectories()).toEqual([])
     fs.writeFileSync(log, 'copied in')
 
-    expect([own.foreignDirectories(), own.has(log)]).toEqual([[], false])
+    expect([pinned.foreignDirectories(), pinned.has(log)]).toEqual([[], false])
   })
 
   test('a directory that returns is still its own, although the server has used another one meanwhile', () => {
-    const { root, directory, log, own, swap } = stage()
+    const { root, directory, log, pinned, swap } = stage()
     swap(() => {})
-    expect(own.foreignDirectories()).toEqual([])
+    expect(pinned.foreignDirectories()).toEqual([])
     fs.writeFileSync(log, 'written again')
-    runNow(own.add(log))
+    runNow(pinned.add(log))
     fs.renameSync(directory, `${root}/meanwhile`)
     fs.renameSync(`${root}/old`, directory)
 
-    expect([own.foreignDirectories(), own.has(log)]).toEqual([[], false])
+    expect([pinned.foreignDirectories(), pinned.has(log)]).toEqual([[], false])
   })
 
   const twoSyncs = (file: DiskFile): Promise<(Error | null)[]> =>

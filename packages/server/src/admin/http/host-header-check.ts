@@ -13,7 +13,7 @@ export interface HostRules {
 }
 
 /** Whether the header `Host` names this server. */
-export function isOwnHost(header: string, { hostName, names, membership }: HostRules): boolean {
+export function isAllowedHost(header: string, { hostName, names, membership }: HostRules): boolean {
   const host = hostOf(header).toLowerCase()
   if (host.startsWith('[') || isIpv4(host) || host === 'localhost' || host.endsWith('.localhost')) return true
   if (names.some((name) => name === '*' || name.toLowerCase() === host)) return true
@@ -27,7 +27,7 @@ export function isOwnHost(header: string, { hostName, names, membership }: HostR
 }
 
 /** Whether the browser's headers mark the request as same-origin. True for other clients, which send no such headers. */
-export function isOwnOrigin(request: Pick<HttpRequest, 'header'>): boolean {
+export function isSameOrigin(request: Pick<HttpRequest, 'header'>): boolean {
   const site = request.header('sec-fetch-site')
   if (site !== null && site !== 'same-origin' && site !== 'none') return false
   const origin = request.header('origin')

@@ -21,7 +21,7 @@ import type { HostPort, Place } from './member-places.ts'
 import { DEFAULT_CLIENT_ADDRESS } from './options.ts'
 
 /** The file that the launcher scripts would use; null if it does not exist. */
-export function usualConfigPath(environment: Environment): string | null {
+export function defaultConfigPath(environment: Environment): string | null {
   const { configPath } = readLaunchSettings({ configDirectory: null, configFile: null }, environment)
   return existsSync(configPath) ? configPath : null
 }
@@ -40,17 +40,17 @@ export interface FileFacts {
   readonly aclInherit?: string
 }
 
-export interface OwnFile {
+export interface LocalConfig {
   readonly facts: FileFacts
   /** Null if the file cannot be loaded. */
   readonly config: ServerConfig | null
 }
 
-export function readOwnFile(
+export function readLocalConfig(
   path: string,
   { variables, workingDirectory }: Pick<Environment, 'variables' | 'workingDirectory'>,
   properties: ReadonlyMap<string, string> = parseLaunchArguments([], variables).properties,
-): OwnFile {
+): LocalConfig {
   const warnings: string[] = []
   const logger = { ...silentLogger, warn: (message: string) => void warnings.push(message) }
   try {
@@ -72,7 +72,7 @@ export function readOwnFile(
   }
 }
 
-export function ownPlace(config: ServerConfig): Place {
+export function localEndpoint(config: ServerConfig): Place {
   const { clientPort, secureClientPort, admin } = config
   const local = (host: string, port: number): HostPort => ({
     host: isAnyAddress(host || '0.0.0.0') ? 'localhost' : host.replace(/^\[|\]$/g, ''),
@@ -91,15 +91,15 @@ export function ownPlace(config: ServerConfig): Place {
 }
 
 /** The server in this machine's zoo.cfg. Null if there is no such file, or if this user cannot load it. */
-export function usualPlace(environment: Environment): Place | null {
-  const path = usualConfigPath(environment)
-  const config = path === null ? null : readOwnFile(path, environment).config
-  return config && ownPlace(config)
+export function defaultLocalEndpoint(environment: Environment): Place | null {
+  const path = defaultConfigPath(environment)
+  const config = path === null ? null : readLocalConfig(path, environment).config
+  return config && localEndpoint(config)
 }
 
 /** The client address of the server in this machine's zoo.cfg, or the default one. */
-export function ownClientAddress(environment: Environment): string {
-  const client = usualPlace(environment)?.client
+export function localClientAddress(environment: Environment): string {
+  const client = defaultLocalEndpoint(environment)?.client
   return client == null ? DEFAULT_CLIENT_ADDRESS : addressText(client)
 }
 

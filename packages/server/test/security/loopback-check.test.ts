@@ -1,7 +1,7 @@
 import { parseMembershipText } from '@tskeeper/core'
 import { expect, test } from 'vitest'
 import type { QuorumSettings } from '../../src/config/quorum-settings.ts'
-import { whyOnLoopbackOnly } from '../../src/security/own-loopback.ts'
+import { whyOnLoopbackOnly } from '../../src/security/loopback-check.ts'
 
 function reason(own: string[], other: string[], listensOnAllAddresses = false) {
   const membership = parseMembershipText('server.1=zk1:2888:3888\nserver.2=zk2:2889:3889', false)

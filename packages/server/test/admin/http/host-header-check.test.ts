@@ -1,6 +1,6 @@
 import { parseMembershipText } from '@tskeeper/core'
 import { expect, test } from 'vitest'
-import { isOwnHost, isOwnOrigin } from '../../../src/admin/http/own-host.ts'
+import { isAllowedHost, isSameOrigin } from '../../../src/admin/http/host-header-check.ts'
 
 const RULES = {
   hostName: 'zk1',
@@ -17,22 +17,22 @@ test.each([
   'ZK1.example.com:8080',
   'keeper.example.com',
 ])('%s is accepted as a name of this server', (host) => {
-  expect(isOwnHost(host, RULES)).toBe(true)
+  expect(isAllowedHost(host, RULES)).toBe(true)
 })
 
 test.each(['evil.example.org:8080', 'zk1.evil.example.org', '127.0.0.1.evil.example.org', ''])(
   'the foreign host name %j is refused',
   (host) => {
-    expect(isOwnHost(host, RULES)).toBe(false)
+    expect(isAllowedHost(host, RULES)).toBe(false)
   },
 )
 
 test('the configuration can allow every host name', () => {
-  expect(isOwnHost('anything.example.org', { ...RULES, names: ['*'] })).toBe(true)
+  expect(isAllowedHost('anything.example.org', { ...RULES, names: ['*'] })).toBe(true)
 })
 
 function from(headers: Readonly<Record<string, string>>): boolean {
-  return isOwnOrigin({ header: (name) => headers[name] ?? null })
+  return isSameOrigin({ header: (name) => headers[name] ?? null })
 }
 
 test('same-origin and non-browser requests are accepted, and cross-origin requests are not', () => {

@@ -3,7 +3,7 @@ import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { ServerConfig } from './server-config.ts'
 
 /** This server's entry in the membership, or else `ServerConfig.formerMember`. Throws a `StartupError` if there is neither. */
-export function ownMember(config: ServerConfig): Member {
+export function localMember(config: ServerConfig): Member {
   const { myId, membership, formerMember } = config
   const member = (myId === null ? undefined : membership?.members.get(myId)) ?? formerMember
   if (member !== null) return member

@@ -15,7 +15,7 @@ const FORMER_DIRECTORIES_MAX = 4
 
 const UNPINNED: Pin = { isReplaced: () => false, release: () => {} }
 
-export class OwnFiles {
+export class PinnedFiles {
   /** Called before a change in a foreign directory. The change is refused unless this leaves the directory without data. */
   onForeign: () => void = () => {}
   /** Called when another directory has become the server's own. */
@@ -96,8 +96,8 @@ export class OwnFiles {
   private isForeign(directory: string): boolean {
     const pin = this.directories.get(directory)
     if (this.isUnguarded || pin?.isReplaced() !== true) return false
-    const own = [...this.files.keys()].filter((path) => directoryOf(path) === directory)
-    const hasOwnFiles = own.length > 0 && own.every((path) => this.disk.exists(path) && this.has(path))
+    const pinned = [...this.files.keys()].filter((path) => directoryOf(path) === directory)
+    const hasOwnFiles = pinned.length > 0 && pinned.every((path) => this.disk.exists(path) && this.has(path))
     const wasOwn = this.former.some((each) => each.directory === directory && !each.pin.isReplaced())
     if (!hasOwnFiles && !wasOwn && this.hasData(directory)) return true
     if (this.former.push({ directory, pin }) > FORMER_DIRECTORIES_MAX) this.former.shift()?.pin.release()

@@ -19,7 +19,7 @@ export interface Replies extends MemberReplies {
 const ENTRIES_MAX = 1000
 
 /** The handlers by query name. They may throw `Refused`. */
-export const OWN_REPLIES: {
+export const LOCAL_QUERY_HANDLERS: {
   readonly [Name in keyof Replies]: (deps: ConsoleDeps, inquiry: Inquiry) => Replies[Name] | Promise<Replies[Name]>
 } = {
   samples: ({ series }) => Array.from(series.all(), sampleOf),

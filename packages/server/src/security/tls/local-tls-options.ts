@@ -16,10 +16,10 @@ export interface OwnPortSources extends Pick<ConfigSources, 'disk' | 'workingDir
 }
 
 /** Options for `tls.connect`. */
-export type OwnPortOptions = ReturnType<typeof contextOptions>
+export type LocalTlsOptions = ReturnType<typeof contextOptions>
 
 /** Throws a `StartupError` if the configuration or its keys cannot be used. */
-export function ownPortOptions(sources: OwnPortSources): OwnPortOptions {
+export function localTlsOptions(sources: OwnPortSources): LocalTlsOptions {
   const { configPath, environment, disk, workingDirectory, isClientKeyPreferred } = sources
   const { properties } = parseLaunchArguments([], environment)
   const { clientTls } = loadConfig(configPath, { disk, workingDirectory, properties, logger: silentLogger })

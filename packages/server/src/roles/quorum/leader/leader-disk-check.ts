@@ -17,7 +17,7 @@ const INTERVAL_MS = 500
 /** The `stallScore` at which the leader hands over. */
 const STALLS_MAX = 3
 
-export class OwnDiskCheck {
+export class LeaderDiskCheck {
   private readonly leader: Leader<QuorumLink>
   private readonly log: TxnLog
   private readonly timers: Timers
