@@ -119,7 +119,7 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     heartbeat: [DAMAGE, IO],
     'lineage-change': [safety('a crash in the middle of the change')],
     'lineage-id': [DAMAGE, 'data that a running member sets aside'],
-    'log-place': [IO, DAMAGE, safety('a log volume that is swapped')],
+    'log-location': [IO, DAMAGE, safety('a log volume that is swapped')],
     'older-logs': [PEERS],
     purge: [IO, SETTINGS],
     recovery: [PEERS, IO, SETTINGS],

@@ -7,7 +7,7 @@ import { recordFromJson, recordToJson } from '../../packages/cli/src/subtree/nod
 import type { JournalEvent } from '../../packages/history/src/journal-event.ts'
 import { readJournals } from '../../packages/history/src/journal-reader.ts'
 import { troublesOf } from '../../packages/history/src/server-trouble.ts'
-import { clientsOf, placeOfClient } from '../../packages/history/src/session-clients.ts'
+import { clientsOf, formatClientAddress } from '../../packages/history/src/session-clients.ts'
 import { shownText } from '../../packages/history/src/shown-text.ts'
 import { MemoryDisk } from '../../packages/storage/src/disk/memory-disk.ts'
 import { TextError, textLines } from '../../packages/storage/src/disk/text-file.ts'
@@ -41,7 +41,7 @@ export function fuzzJournal(random: SeededRandom): boolean {
   JSON.stringify(entries)
   for (const entry of entries) if (entry.event === 'over-quota') shownText(entry.path)
   for (const client of clientsOf(SESSION, entries)) {
-    for (const text of [placeOfClient(client), ...client.users]) shownText(text)
+    for (const text of [formatClientAddress(client), ...client.users]) shownText(text)
     assert(Number.isFinite(client.sinceMs) && Number.isFinite(client.heardMs ?? 0))
   }
   for (const { fromMs, why } of troublesOf(entries)) {

@@ -270,8 +270,8 @@ function helpText(manual: string | null): string {
     `\n${task}:\n`,
     ...commands.map(([usage, purpose]) => `  tskeeper ${usage}\n      ${purpose}\n`),
   ])
-  const place = manual ?? 'the folder docs of the npm package tskeeper'
-  const manualHelp = `The manual, which messages cite as docs/..., is in ${place}\n`
+  const location = manual ?? 'the folder docs of the npm package tskeeper'
+  const manualHelp = `The manual, which messages cite as docs/..., is in ${location}\n`
   return `A coordination service that is compatible with Apache ZooKeeper.\n${rows.join('')}\n${VARIABLES_HELP}${manualHelp}`
 }
 

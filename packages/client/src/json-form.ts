@@ -21,8 +21,8 @@ export function printedCopy(result: object): object {
   return Object.assign(Object.create(Object.defineProperty({}, 'constructor', { value: result.constructor })), result)
 }
 
-function toJSON(this: object, place?: string): unknown {
-  if (place === undefined) return printedCopy(this)
+function toJSON(this: object, jsonKey?: string): unknown {
+  if (jsonKey === undefined) return printedCopy(this)
   // Respect an application's own `BigInt.prototype.toJSON`.
   const keepsBigints = 'toJSON' in BigInt.prototype
   const entries: [string, unknown][] = this instanceof Map ? [...this] : Object.entries(this)

@@ -114,12 +114,12 @@ function useRoute(): Route {
   return route
 }
 
-function placeOf(route: Route): string {
+function pageTitleOf(route: Route): string {
   if ('path' in route) return route.page === 'tree' ? route.path : `${route.page} of ${route.path}`
   return route.page === 'search' ? `search for ${route.text}` : route.page
 }
 
 function titleOf(route: Route, { hostName, serverId }: VisitReply): string {
-  const place = placeOf(route)
-  return `${place} · ${serverId === null ? hostName : `server ${serverId}, ${hostName}`}`
+  const pageTitle = pageTitleOf(route)
+  return `${pageTitle} · ${serverId === null ? hostName : `server ${serverId}, ${hostName}`}`
 }

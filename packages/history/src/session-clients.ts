@@ -18,7 +18,7 @@ export interface SessionClient {
 }
 
 /** The client's address for display. Clients of the web console have the browser's address and port 0. */
-export function placeOfClient({ client }: SessionClient): string {
+export function formatClientAddress({ client }: SessionClient): string {
   return client.endsWith(':0') ? `${client.slice(0, -2)} in the console` : client
 }
 

@@ -7,7 +7,7 @@ import type { NodeOrigin } from './node-origin.ts'
 import type { NodeStory } from './node-story.ts'
 import { isFromLeader, placeText, type ReplacedHistory } from './replaced-history.ts'
 import type { ServerTrouble } from './server-trouble.ts'
-import { placeOfClient, type SessionClient } from './session-clients.ts'
+import { formatClientAddress, type SessionClient } from './session-clients.ts'
 import { shownData, shownText } from './shown-text.ts'
 
 /** The top byte of a session id is the id of the server that created the session. */
@@ -151,7 +151,7 @@ function by(story: NodeStory, change: Change | null): string {
 function clientName(client: SessionClient): string {
   const { users } = client
   const who = users.includes('super') ? 'an administrator' : users.join(', ')
-  return `${shownText(placeOfClient(client))}${who === '' ? '' : ` (${shownText(who)})`}`
+  return `${shownText(formatClientAddress(client))}${who === '' ? '' : ` (${shownText(who)})`}`
 }
 
 function sessionOf({ last, clients }: NodeStory): string {

@@ -10,32 +10,32 @@ export { type RecordSchema, recordSchemas } from './generated/record-schemas.ts'
  * generated readers do not track the field, so call this after a `DecodeError`, with the reader reset to the record's first byte.
  */
 export function unreadableField(recordName: string, input: ByteReader): string | null {
-  const place = [recordName]
+  const location = [recordName]
   try {
-    skip(recordName, input, place)
+    skip(recordName, input, location)
     return null
   } catch (error) {
-    if (error instanceof DecodeError) return place.join('')
+    if (error instanceof DecodeError) return location.join('')
     throw error
   }
 }
 
-/** Skips a value of the type. If it throws, `place` holds the path of the failing field. */
-function skip(type: string, input: ByteReader, place: string[]): void {
+/** Skips a value of the type. If it throws, `location` holds the path of the failing field. */
+function skip(type: string, input: ByteReader, location: string[]): void {
   const schema = recordSchemas[type]
   const element = /^vector<(.+)>$/.exec(type)?.[1]
   if (schema !== undefined) {
     for (const [name, fieldType] of Object.entries(schema)) {
-      place.push(`.${name}`)
-      skip(fieldType, input, place)
-      place.pop()
+      location.push(`.${name}`)
+      skip(fieldType, input, location)
+      location.pop()
     }
   } else if (element !== undefined) {
     const count = input.readCount(1)
     for (let i = 0; i < count; i++) {
-      place.push(`[${i}]`)
-      skip(element, input, place)
-      place.pop()
+      location.push(`[${i}]`)
+      skip(element, input, location)
+      location.pop()
     }
   } else skipPrimitive(type, input)
 }

@@ -5,7 +5,7 @@ import { dirname } from 'node:path'
 import { type Logger, messageOf, silentLogger } from '@tskeeper/protocol/basics'
 import { locateDirectories, openDirectories } from '@tskeeper/storage/directory/data-directories'
 import { lookForDataElsewhere } from '@tskeeper/storage/directory/data-elsewhere'
-import { checkLogPlace } from '@tskeeper/storage/directory/log-place'
+import { checkLogLocation } from '@tskeeper/storage/directory/log-location'
 import { errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
 import { overlaps } from './config/client-addresses.ts'
@@ -136,7 +136,7 @@ function checkDirectories(config: ServerConfig, { disk, random }: Runtime): void
   }
   const trial = { disk: new OverlayDisk(disk), logger: silentLogger }
   openDirectories({ ...trial, dataDir, dataLogDir, isAutocreateAllowed: config.dataDirAutocreate })
-  checkLogPlace({ ...trial, directories, isDistributed, random })
+  checkLogLocation({ ...trial, directories, isDistributed, random })
   if (isDistributed || config.dbAutocreate || directories.initializeFiles.some((path) => disk.exists(path))) return
   if (!paths.some((path) => trial.disk.list(path).some((name) => /^(log|snapshot)\./.test(name))))
     throw new Error(`There is no data in ${dataDir}, and zookeeper.db.autocreate=false`)

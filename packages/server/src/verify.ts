@@ -11,7 +11,7 @@ import { locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/director
 import { lookForDataElsewhere } from '@tskeeper/storage/directory/data-elsewhere'
 import { lossText } from '@tskeeper/storage/directory/disk-inspection'
 import { CURRENT_EPOCH_FILE } from '@tskeeper/storage/directory/epoch-files'
-import { notedDirectories } from '@tskeeper/storage/directory/log-place'
+import { notedDirectories } from '@tskeeper/storage/directory/log-location'
 import { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { type Disk, errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { filesIn, LOG_PREFIX, listStoredFiles, resolvePath } from '@tskeeper/storage/disk/file-names'

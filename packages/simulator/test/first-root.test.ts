@@ -7,7 +7,7 @@ import { FIRST_SNAPSHOT_NAME, firstSnapshot } from '../../cli/src/init/first-sna
 import { DATA_DIRECTORY, type ServerNode } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
 import { create, RawClient } from './raw-client.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 test.each([
   { initialised: [1], code: ErrorCode.NO_AUTH, warned: [] },
@@ -21,7 +21,7 @@ test.each([
   async ({ initialised, code, warned, hasEarlyWrite }) => {
     const world = new World(1)
     const warnings = new Set<number>()
-    const { nodes, network, clientMachine } = placeServers(world, 4, {
+    const { nodes, network, clientMachine } = createVirtualServers(world, 4, {
       observerCount: 1,
       loggerOf: (id) => ({ ...silentLogger, warn: (text) => text.includes('The root is open') && warnings.add(id) }),
     })

@@ -4,11 +4,11 @@ import { ErrorCode } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { World } from '../src/world/world.ts'
 import { create, exists, RawClient } from './raw-client.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 test('a member without data that an operator lets lead starts again with its writes', async () => {
   const world = new World(1)
-  const { nodes, network, clientMachine } = placeServers(world, 3, { properties: { 'db.autocreate': 'false' } })
+  const { nodes, network, clientMachine } = createVirtualServers(world, 3, { properties: { 'db.autocreate': 'false' } })
   const until = (isDone: () => boolean) => world.runUntil(world.nowMs + 10_000, isDone)
   const modes = () => nodes.map(({ server, ending }) => ending?.message ?? server?.mode ?? null).sort()
   const allServe = () => modes().join() === 'follower,follower,leader'

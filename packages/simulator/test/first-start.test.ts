@@ -4,7 +4,7 @@ import { SeededRandom } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/server'
 import { expect, test } from 'vitest'
 import { World } from '../src/world/world.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
 const SEED_COUNT = Number(process.env['TSKEEPER_SCENARIOS'] ?? 40)
@@ -42,7 +42,7 @@ test.each([...Array.from({ length: SEED_COUNT }, (_, index) => FIRST_SEED + inde
       return { ...silentLogger, info: note, warn: note, error: note }
     }
     const properties = { tickTime: '500', initLimit: String(INIT_LIMIT_MS / 500), syncLimit: '10' }
-    const { nodes } = placeServers(world, random.pick([3, 3, 5]), { properties, loggerOf })
+    const { nodes } = createVirtualServers(world, random.pick([3, 3, 5]), { properties, loggerOf })
     const spreadMs = random.pick([1, 10, 250])
     const syncMaxMs = random.pick([2, 50, 500])
     for (const node of nodes) {

@@ -7,7 +7,7 @@ import { insteadOf } from '../src/probe/instead-of.ts'
 import type { ServerNode } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
 import { create, exists, RawClient, sync } from './raw-client.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 const HANG_MS = 40_000
 
@@ -15,7 +15,7 @@ async function ensemble(seed: number, size = 3) {
   const world = new World(seed)
   const lines: string[] = []
   const note = (message: string) => void lines.push(message)
-  const { network, nodes, clientMachine } = placeServers(world, size, {
+  const { network, nodes, clientMachine } = createVirtualServers(world, size, {
     properties: { tickTime: '2000', initLimit: '30', syncLimit: '30', maxClientCnxns: '0', standaloneEnabled: 'false' },
     loggerOf: () => ({ trace: note, debug: note, info: note, warn: note, error: note }),
   })

@@ -8,7 +8,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { machineClientRuntime } from '../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, serverAddress } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 const COUNT = 40
 const SEEDS = Number(process.env['TSKEEPER_SCHEDULES'] ?? 2)
@@ -20,7 +20,7 @@ async function play(seed: number, threadCount: number, nameLength = 2): Promise<
   const world = new World(seed)
   world.limits = { ...DEFAULT_LIMITS, stepsPerTurn: 4, sliceNodes: 8, sliceDelaysMs: [1, 0.5, 0.5] }
   const random = world.forkRandom()
-  const { network, nodes, clientMachine } = placeServers(world, 3, {
+  const { network, nodes, clientMachine } = createVirtualServers(world, 3, {
     properties: { tickTime: '2000', ioThreads: String(threadCount) },
   })
   Object.assign(network.weather, { latencyMinMs: 0.1, latencyMaxMs: 1, bytesPerMs: 1e7 })
@@ -108,7 +108,7 @@ test('the check finds an I/O thread that reads between two steps of the deletion
 async function longestOtherReadMs(threadCount: number): Promise<number> {
   const world = new World(1)
   world.limits = { ...DEFAULT_LIMITS, stepsPerTurn: 1, sliceNodes: 8, sliceDelaysMs: [100, 0.5, 0.5] }
-  const { network, nodes, clientMachine } = placeServers(world, 3, {
+  const { network, nodes, clientMachine } = createVirtualServers(world, 3, {
     properties: { tickTime: '2000', ioThreads: String(threadCount) },
   })
   Object.assign(network.weather, { latencyMinMs: 0.1, latencyMaxMs: 1, bytesPerMs: 1e7 })

@@ -3,12 +3,12 @@ import { IoThreads } from '../../server/src/connections/threads/io-threads.ts'
 import { NO_SESSION, RawConnection } from '../src/workload/raw-connection.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 test('a local session expires only after the I/O threads have reported the pings that they have answered', async () => {
   const world = new World(1)
   const properties = { tickTime: '2000', ioThreads: '2', localSessionsEnabled: 'true' }
-  const { network, nodes, clientMachine } = placeServers(world, 3, { properties })
+  const { network, nodes, clientMachine } = createVirtualServers(world, 3, { properties })
   for (const node of nodes) world.after(0, () => node.start())
   await world.runUntil(4000)
   const client = new RawConnection(

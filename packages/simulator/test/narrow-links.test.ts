@@ -9,7 +9,7 @@ import { burstScenario } from '../src/scenario/directed.ts'
 import { SteadySession } from '../src/workload/burst-work.ts'
 import type { ServerNode } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 const TIMEOUT_MS = 6000
 const LINK_BYTES_PER_MS = 1000
@@ -19,7 +19,7 @@ async function startEnsemble(count: number) {
   const world = new World(1)
   const log: string[] = []
   const note = (id: number) => (line: string) => void log.push(`${id}: ${line}`)
-  const { network, nodes, clientMachine } = placeServers(world, count, {
+  const { network, nodes, clientMachine } = createVirtualServers(world, count, {
     properties: { tickTime: '2000' },
     loggerOf: (id) => ({ ...silentLogger, info: note(id), warn: note(id) }),
   })

@@ -13,7 +13,7 @@ import { CLIENT_PORT, CONFIG_DIRECTORY, DATA_DIRECTORY, type ServerNode, serverA
 import { DEAF_TAP } from '../src/world/virtual-network.ts'
 import { World } from '../src/world/world.ts'
 import { create, exists, RawClient, removeMember } from './raw-client.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 /** So long that no call, which takes a random part of it, returns during a test. */
 const HANG_MS = 1e12
@@ -27,7 +27,7 @@ async function ensemble(size: number, properties: Record<string, string> = {}) {
     const info = (line: string) => void lines.push(`${Math.round(world.nowMs)} server ${id}: ${line}`)
     return { ...silentLogger, info, warn: info, error: info }
   }
-  const placed = placeServers(world, size, { properties: { ...SETTINGS, ...properties }, hasConfigFile: true, loggerOf })
+  const placed = createVirtualServers(world, size, { properties: { ...SETTINGS, ...properties }, hasConfigFile: true, loggerOf })
   const pass = (durationMs: number, isDone?: () => boolean) => world.runUntil(world.nowMs + durationMs, isDone)
   const connect = ({ id }: ServerNode) => new RawClient(placed.network, placed.clientMachine, id, 0n, [], 40_000)
   for (const node of placed.nodes) world.after(0, () => node.start())

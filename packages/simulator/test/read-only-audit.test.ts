@@ -4,12 +4,12 @@ import { expect, test, vi } from 'vitest'
 import { DATA_DIRECTORY, type ServerNode } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
 import { create, RawClient } from './raw-client.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 test('read-only mode audits none of the uncommitted writes that it applies', async () => {
   const world = new World(1)
   const properties = { 'readonlymode.enabled': 'true', 'audit.enable': 'true', 'log.dir': '/audit' }
-  const { nodes, network, clientMachine } = placeServers(world, 3, { properties })
+  const { nodes, network, clientMachine } = createVirtualServers(world, 3, { properties })
   const until = async (isDone: () => boolean): Promise<void> => {
     expect(await world.runUntil(world.nowMs + 20_000, isDone)).toBe(true)
   }

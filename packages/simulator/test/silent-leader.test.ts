@@ -10,7 +10,7 @@ import { type ServerNode, serverAddress } from '../src/world/server-node.ts'
 import type { VirtualNetwork } from '../src/world/virtual-network.ts'
 import { World } from '../src/world/world.ts'
 import { create, exists, RawClient, sync } from './raw-client.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 const TICK_MS = 2000
 /** The shortest session, which `RawClient` gets. */
@@ -34,7 +34,7 @@ class Scene {
       const expired = /^Expiring session (0x\w+)/.exec(message)?.[1]
       if (expired !== undefined) this.expiredAtMs.set(BigInt(expired), this.world.nowMs)
     }
-    const placed = placeServers(this.world, serverCount, {
+    const placed = createVirtualServers(this.world, serverCount, {
       observerCount,
       properties: { tickTime: String(TICK_MS), initLimit: '10', syncLimit: '5', maxClientCnxns: '0', ...properties },
       loggerOf: () => ({ trace: note, debug: note, info: note, warn: note, error: note }),

@@ -8,7 +8,7 @@ import { insteadOf } from '../src/probe/instead-of.ts'
 import { NO_SESSION, RawConnection } from '../src/workload/raw-connection.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 interface Condition {
   readonly roundTripMs?: number
@@ -28,7 +28,7 @@ async function startSite(mode: string, { voterCount = 3, ioThreads = 0 } = {}) {
   const observerCount = mode === 'observer' ? 1 : 0
   const count = mode === 'standalone' ? 1 : voterCount + observerCount
   const properties = { tickTime: '2000', ioThreads: `${ioThreads}`, maxClientCnxns: '0', preAllocSize: '4096' }
-  const { network, nodes, clientMachine } = placeServers(world, count, { properties, observerCount })
+  const { network, nodes, clientMachine } = createVirtualServers(world, count, { properties, observerCount })
   Object.assign(network.weather, { latencyMaxMs: 0.1, splitRate: 0, bytesPerMs: 1e6, sendBufferBytes: 2 ** 26 })
   const until = async (isDone: () => boolean) => expect(await world.runUntil(world.nowMs + 200_000, isDone)).toBe(true)
   for (const node of nodes) world.after(0, () => node.start())

@@ -9,7 +9,7 @@ import { insteadOf } from '../src/probe/instead-of.ts'
 import type { ServerNode } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
 import { create, exists, RawClient, removeMember } from './raw-client.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
 const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_DISK_SEEDS'] ?? 16) }, (_, index) => FIRST_SEED + index)
@@ -65,7 +65,7 @@ async function run(plan: ReturnType<typeof planOf>) {
     return { ...silentLogger, info, warn: info, error: info }
   }
   const options = { properties: SETTINGS, hasConfigFile: true, observerCount: plan.observerCount, loggerOf }
-  const { nodes, network, clientMachine } = placeServers(world, plan.voterCount + plan.observerCount, options)
+  const { nodes, network, clientMachine } = createVirtualServers(world, plan.voterCount + plan.observerCount, options)
   const pass = (durationMs: number) => world.runUntil(world.nowMs + durationMs)
   const inMode = (mode: string) => nodes.find(({ server }) => server?.mode === mode) as ServerNode
 
@@ -171,7 +171,7 @@ test.each(SEEDS.slice(0, 2).flatMap((seed) => Object.entries(LEADER_ENDS).map(([
   'one slow follower of five does not delay an idle ensemble whose leader $name (seed $seed)',
   async ({ seed, name, end }) => {
     const world = new World(seed)
-    const { nodes, network, clientMachine } = placeServers(world, 5, { properties: { tickTime: '2000' } })
+    const { nodes, network, clientMachine } = createVirtualServers(world, 5, { properties: { tickTime: '2000' } })
     const pass = (durationMs: number) => world.runUntil(world.nowMs + durationMs)
     const inMode = (mode: string) => nodes.filter(({ server }) => server?.mode === mode).at(-1) as ServerNode
     for (const node of nodes) world.after(0, () => node.start())

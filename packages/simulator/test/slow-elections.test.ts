@@ -5,7 +5,7 @@ import { QUORUM_PORT } from '../src/run/ensemble.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
 import { Trio } from './trio.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 describe.each([
   { roundTripMs: 1400, silenceLimitMs: 900 },
@@ -18,7 +18,7 @@ describe.each([
   test.each(cases)('$count voters replace a hung leader for good (links reset: $isReset)', async ({ count, isReset }) => {
     const world = new World(1)
     const properties = { tickTime: '2000', syncLimit: '5', initLimit: '10', 'leader.silenceLimitMs': `${silenceLimitMs}` }
-    const { network, nodes } = placeServers(world, count, { properties })
+    const { network, nodes } = createVirtualServers(world, count, { properties })
     const leader = () => nodes.find(({ server, machine }) => server?.mode === 'leader' && !machine.isHeldUp)
     for (const node of nodes) world.after(0, () => node.start())
     await world.runUntil(4000)
@@ -39,7 +39,7 @@ describe.each([
 
 test.each([1, 2, 3, 4, 5, 6])('a pause during a connection attempt is not taken for congestion (seed %i)', async (seed) => {
   const world = new World(seed)
-  const { network, nodes } = placeServers(world, 3, { properties: { tickTime: '2000' } })
+  const { network, nodes } = createVirtualServers(world, 3, { properties: { tickTime: '2000' } })
   const [first] = nodes
   for (const node of nodes) world.after(0, () => node.start())
   await world.runUntil(4000)

@@ -10,7 +10,7 @@ import { NO_SESSION, RawConnection } from '../src/workload/raw-connection.ts'
 import { type ServerNode, serverAddress } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
 import { create, RawClient } from './raw-client.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 const LINK_BYTES_PER_MS = 1000
 const WRITE_BYTES = 50_000
@@ -39,7 +39,7 @@ test.each(Array.from({ length: SEED_COUNT }, (_, index) => drawJoin(index + 1)))
     const world = new World(seed)
     const log: string[] = []
     const note = (line: string): void => void log.push(line)
-    const { network, nodes, clientMachine } = placeServers(world, voterCount, {
+    const { network, nodes, clientMachine } = createVirtualServers(world, voterCount, {
       properties: { initLimit: '15', syncLimit: '10', maxSessionTimeout: '60000' },
       loggerOf: () => ({ ...silentLogger, info: note, warn: note }),
     })
@@ -96,7 +96,7 @@ test.each(Array.from({ length: SEED_COUNT }, (_, index) => drawJoin(index + 1)))
 async function rejoin(seed: number, onTransfer: () => void) {
   const world = new World(seed)
   let isRestarted = false
-  const { network, nodes, clientMachine } = placeServers(world, 3, {
+  const { network, nodes, clientMachine } = createVirtualServers(world, 3, {
     properties: { tickTime: '2000' },
     loggerOf: () => ({ ...silentLogger, info: (line) => isRestarted && line.startsWith('Sending server') && onTransfer() }),
   })

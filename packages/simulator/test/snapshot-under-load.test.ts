@@ -13,7 +13,7 @@ import { CLIENT_PORT, type ServerNode, serverAddress } from '../src/world/server
 import type { VirtualNetwork } from '../src/world/virtual-network.ts'
 import { World } from '../src/world/world.ts'
 import { Trio } from './trio.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 const SERVER_COUNT = 3
 const NODE_COUNT = 60
@@ -42,7 +42,7 @@ class Scene {
       this.lines.push(message)
     }
     const logger: Logger = { trace: note, debug: note, info: note, warn: note, error: note }
-    const placed = placeServers(this.world, SERVER_COUNT, {
+    const placed = createVirtualServers(this.world, SERVER_COUNT, {
       properties: { tickTime: '200', initLimit: '50', syncLimit: '20', '4lw.commands.whitelist': '*' },
       systemProperties: new Map([['zookeeper.forceSnapshotSync', 'true']]),
       loggerOf: () => logger,

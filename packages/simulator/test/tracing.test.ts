@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import type { ServerNode } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
 import { create, exists, RawClient, type Request, sync } from './raw-client.ts'
-import { placeServers, type VirtualServers } from './virtual-servers.ts'
+import { createVirtualServers, type VirtualServers } from './virtual-servers.ts'
 
 const SLOW_MS = 300
 
@@ -26,7 +26,7 @@ class Scene {
       'tracing.maxPerSecond': '5',
     }
     const loggerOf = () => ({ ...silentLogger, warn: (message: string) => void this.warnings.push(message) })
-    this.placed = placeServers(this.world, count, { properties, loggerOf, observerCount: count > 3 ? 1 : 0 })
+    this.placed = createVirtualServers(this.world, count, { properties, loggerOf, observerCount: count > 3 ? 1 : 0 })
     // The raw client takes only whole frames.
     this.placed.network.weather.splitRate = 0
   }

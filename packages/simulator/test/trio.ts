@@ -4,7 +4,7 @@ import { type ServerNode, serverAddress } from '../src/world/server-node.ts'
 import type { VirtualNetwork } from '../src/world/virtual-network.ts'
 import { World } from '../src/world/world.ts'
 import { RawClient, type Request } from './raw-client.ts'
-import { placeServers, type VirtualServersOptions } from './virtual-servers.ts'
+import { createVirtualServers, type VirtualServersOptions } from './virtual-servers.ts'
 
 const SERVER_IDS = [1, 2, 3]
 /** A packet takes half a millisecond. So after this time a request has reached every server that needs it. */
@@ -34,7 +34,7 @@ export class Trio {
     observerCount: number,
     perServerProperties: PerServerProperties,
   ) {
-    const placed = placeServers(this.world, SERVER_IDS.length + observerCount, {
+    const placed = createVirtualServers(this.world, SERVER_IDS.length + observerCount, {
       properties,
       perServerProperties,
       observerCount,

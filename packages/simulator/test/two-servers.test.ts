@@ -8,7 +8,7 @@ import { type ServerNode, serverAddress } from '../src/world/server-node.ts'
 import type { VirtualNetwork } from '../src/world/virtual-network.ts'
 import { World } from '../src/world/world.ts'
 import { create, exists, RawClient, type Reply, type Request } from './raw-client.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 const ORACLE_PATH = '/data/oracle'
 const SERVER_IDS = [1, 2]
@@ -32,7 +32,7 @@ class Pair {
     this.random = () => random.next()
     // Each request has a connection of its own.
     const properties = { maxClientCnxns: '0', oraclePath: ORACLE_PATH }
-    const placed = placeServers(this.world, SERVER_IDS.length, { properties })
+    const placed = createVirtualServers(this.world, SERVER_IDS.length, { properties })
     this.network = placed.network
     this.nodes = placed.nodes
     this.machine = placed.clientMachine

@@ -25,7 +25,7 @@ export interface VirtualServers {
   readonly clientMachine: Machine
 }
 
-export function placeServers(world: World, count: number, options: VirtualServersOptions = {}): VirtualServers {
+export function createVirtualServers(world: World, count: number, options: VirtualServersOptions = {}): VirtualServers {
   const { systemProperties = new Map<string, string>(), loggerOf = () => silentLogger, observerCount = 0 } = options
   const network = new VirtualNetwork(world)
   const ids = Array.from({ length: count }, (_, index) => index + 1)

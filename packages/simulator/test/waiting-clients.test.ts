@@ -8,7 +8,7 @@ import { connectRequest } from '../../server/test/requests/virtual-server.ts'
 import { CLIENT_PORT, serverAddress } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
 import { create, exists, RawClient, type Request } from './raw-client.ts'
-import { placeServers } from './virtual-servers.ts'
+import { createVirtualServers } from './virtual-servers.ts'
 
 const TICK_MS = 500
 const TIMEOUT_MS = 2000
@@ -22,7 +22,7 @@ async function start(mode: string, settings: Settings, isOnlyOwnDisk = false) {
   const world = new World(1)
   const log: string[] = []
   const observerCount = mode === 'observer' ? 1 : 0
-  const { network, nodes, clientMachine } = placeServers(world, mode === 'standalone' ? 1 : 3 + observerCount, {
+  const { network, nodes, clientMachine } = createVirtualServers(world, mode === 'standalone' ? 1 : 3 + observerCount, {
     properties: { tickTime: `${TICK_MS}`, syncLimit: '100', ...settings },
     observerCount,
     loggerOf: () => ({ ...silentLogger, info: (line) => void log.push(line) }),

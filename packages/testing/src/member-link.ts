@@ -6,7 +6,7 @@ import type { Resource, ServerLife } from './server-life.ts'
 const WAITING_BYTES_MAX = 1024 * 1024
 
 /** A member's host name and its current run. */
-export interface MemberPlace {
+export interface MemberEndpoint {
   readonly host: string
   readonly life: ServerLife
 }
@@ -32,8 +32,8 @@ export const idleHandler: ConnectionHandler = {
 /** Returns the two ends of a new link: first the end of the member that connects, then the end of the other member. */
 export function linkPair(
   network: LinkNetwork,
-  from: MemberPlace,
-  to: MemberPlace,
+  from: MemberEndpoint,
+  to: MemberEndpoint,
   fromPort: number,
 ): readonly [LinkEnd, LinkEnd] {
   const near = new LinkEnd(network, from, to.host, fromPort)
@@ -51,7 +51,7 @@ export class LinkEnd implements NetworkConnection, Resource {
   /** Set before a server gets the link. */
   peer: LinkEnd | null = null
   readonly #network: LinkNetwork
-  readonly #place: MemberPlace
+  readonly #endpoint: MemberEndpoint
   readonly #peerHost: string
   /** The undelivered bytes and events for this end, and their size in bytes. */
   #inbox: Item[] = []
@@ -63,12 +63,12 @@ export class LinkEnd implements NetworkConnection, Resource {
   #hasPeerEnded = false
   #isWaitingForDrain = false
 
-  constructor(network: LinkNetwork, place: MemberPlace, peerHost: string, port: number) {
+  constructor(network: LinkNetwork, endpoint: MemberEndpoint, peerHost: string, port: number) {
     this.#network = network
-    this.#place = place
+    this.#endpoint = endpoint
     this.#peerHost = peerHost
     this.remotePort = port
-    place.life.own(this)
+    endpoint.life.own(this)
   }
 
   // ---- calls from the server
@@ -115,14 +115,14 @@ export class LinkEnd implements NetworkConnection, Resource {
   }
 
   get #isReadable(): boolean {
-    return this.#isOpen && !this.#isPaused && !this.#network.isCut(this.#place.host, this.#peerHost)
+    return this.#isOpen && !this.#isPaused && !this.#network.isCut(this.#endpoint.host, this.#peerHost)
   }
 
   /** Delivers the waiting items at the end of this turn, unless the link is paused or cut. */
   deliverSoon(): void {
     if (this.#isDeliveryDue || this.#inbox.length === 0 || !this.#isReadable) return
     this.#isDeliveryDue = true
-    setImmediate(() => this.#place.life.tell(() => this.#deliver()))
+    setImmediate(() => this.#endpoint.life.tell(() => this.#deliver()))
   }
 
   #deliver(): void {
@@ -158,14 +158,14 @@ export class LinkEnd implements NetworkConnection, Resource {
     if (!this.#isWaitingForDrain) return
     this.#isWaitingForDrain = false
     setImmediate(() => {
-      this.#place.life.tell(() => {
+      this.#endpoint.life.tell(() => {
         if (this.#isOpen) this.handler.onDrain()
       })
     })
   }
 
   #close(): void {
-    const { life } = this.#place
+    const { life } = this.#endpoint
     this.#isOpen = false
     this.#inbox = []
     this.#inboxBytes = 0

@@ -6,10 +6,10 @@
 
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
 import type { ConnectionAttempt, ConnectionHandler, ConnectOptions, NetworkConnection } from '@tskeeper/server'
-import { LinkEnd, type LinkNetwork, linkPair, type MemberPlace } from './member-link.ts'
+import { LinkEnd, type LinkNetwork, linkPair, type MemberEndpoint } from './member-link.ts'
 import type { Resource } from './server-life.ts'
 
-interface MemberListener extends MemberPlace {
+interface MemberListener extends MemberEndpoint {
   readonly accept: (connection: NetworkConnection) => void
 }
 
@@ -45,25 +45,25 @@ export class MemberNetwork implements LinkNetwork {
   }
 
   /** Returns false if another server listens there already. */
-  listen(place: MemberPlace, port: number, accept: (connection: NetworkConnection) => void): boolean {
-    const key = `${place.host}:${port}`
+  listen(endpoint: MemberEndpoint, port: number, accept: (connection: NetworkConnection) => void): boolean {
+    const key = `${endpoint.host}:${port}`
     if (this.#listeners.get(key)?.life.isAlive === true) return false
-    this.#listeners.set(key, { ...place, accept })
+    this.#listeners.set(key, { ...endpoint, accept })
     return true
   }
 
-  close({ host, life }: MemberPlace, port: number): void {
+  close({ host, life }: MemberEndpoint, port: number): void {
     const key = `${host}:${port}`
     if (this.#listeners.get(key)?.life === life) this.#listeners.delete(key)
   }
 
   connect(
-    place: MemberPlace,
+    endpoint: MemberEndpoint,
     options: ConnectOptions,
     handler: ConnectionHandler,
     ready: (error: Error | null, connection: NetworkConnection | null) => void,
   ): ConnectionAttempt {
-    const dial = new Dial(this, place, options, (error, end) => {
+    const dial = new Dial(this, endpoint, options, (error, end) => {
       if (end !== null) end.handler = handler
       ready(error, end)
     })
@@ -73,7 +73,7 @@ export class MemberNetwork implements LinkNetwork {
   }
 
   /** Opens a link to the server that listens there now; returns null if there is none. */
-  link(from: MemberPlace, host: string, port: number): LinkEnd | null {
+  link(from: MemberEndpoint, host: string, port: number): LinkEnd | null {
     const key = `${host}:${port}`
     const listener = this.#listeners.get(key)
     if (listener === undefined || !listener.life.isAlive) return null
@@ -99,7 +99,7 @@ export class MemberNetwork implements LinkNetwork {
 /** A connection attempt. */
 class Dial implements ConnectionAttempt, Resource {
   readonly #network: MemberNetwork
-  readonly #place: MemberPlace
+  readonly #place: MemberEndpoint
   readonly #options: ConnectOptions
   readonly #ready: (error: Error | null, end: LinkEnd | null) => void
   readonly #timer: NodeJS.Timeout
@@ -108,20 +108,20 @@ class Dial implements ConnectionAttempt, Resource {
 
   constructor(
     network: MemberNetwork,
-    place: MemberPlace,
+    endpoint: MemberEndpoint,
     options: ConnectOptions,
     ready: (error: Error | null, end: LinkEnd | null) => void,
   ) {
     const { host, port, timeoutMs } = options
     this.#network = network
-    this.#place = place
+    this.#place = endpoint
     this.#options = options
     this.#ready = ready
     this.#timer = setTimeout(
       () => this.#conclude(new Error(`no connection to ${host}:${port} within ${timeoutMs} ms`)),
       timeoutMs,
     )
-    place.life.own(this)
+    endpoint.life.own(this)
   }
 
   tryNow(): void {

@@ -107,7 +107,7 @@ function memberLine(id: number, isVoter: boolean, clientPort: number): string {
 
 /** Creates the member's data directory with the file `myid`. */
 function storageOf(id: number, storage: Storage): ServerStorage {
-  const place = storage.of(hostOf(id))
-  place.disk.writeFile(`${place.dataDirectory}/myid`, new TextEncoder().encode(`${id}\n`))
-  return place
+  const serverStorage = storage.of(hostOf(id))
+  serverStorage.disk.writeFile(`${serverStorage.dataDirectory}/myid`, new TextEncoder().encode(`${id}\n`))
+  return serverStorage
 }

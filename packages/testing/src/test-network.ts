@@ -72,14 +72,14 @@ export class TestNetwork implements Network {
 
   #listenForMembers(port: number, accept: Accept, ready: Ready): Listener {
     const life = this.#life
-    const place = { host: this.#host, life }
-    const isBound = this.#members.listen(place, port, accept)
+    const endpoint = { host: this.#host, life }
+    const isBound = this.#members.listen(endpoint, port, accept)
     const error = Object.assign(new Error(`listen EADDRINUSE ${this.#host}:${port}`), { code: 'EADDRINUSE' })
     setImmediate(() => life.tell(() => (isBound ? ready(null, port) : ready(error, 0))))
     return {
       port,
       close: (done) => {
-        if (isBound) this.#members.close(place, port)
+        if (isBound) this.#members.close(endpoint, port)
         setImmediate(() => life.tell(done))
       },
     }

@@ -103,7 +103,7 @@ async function takeBackup(
   for (const source of members.filter(({ isMember }) => isMember).toSorted((one, other) => rankOf(one) - rankOf(other))) {
     const { facts, isUp } = source
     // An unverified port may belong to another ensemble, whose backups would then push out the right ones.
-    const admin = facts.isAdminVerified ? facts.place.admin : null
+    const admin = facts.isAdminVerified ? facts.endpoint.admin : null
     if (!isUp && (facts.diagnosis !== null || facts.client.kind === 'not serving'))
       failures.push(`${capital(facts.name)} is not serving. ${whyNot(facts)}`)
     else if (difference?.minority.includes(facts) === true) failures.push(differenceText(difference))

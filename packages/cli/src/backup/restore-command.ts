@@ -101,8 +101,8 @@ async function restore(
   checkRestorable(forecast)
   for (const warning of sessions.warnings) environment.error(`Warning: ${warning}\n`)
   if (!skipsEpochs(forecast) && (given.skippedEpochs !== null || backup.zxid > forecast.last_zxid)) environment.error(NO_SKIP)
-  const places = given.servers.map((admin) => ({ id: null, client: null, admin }))
-  const { members } = await askEnsemble({ places, membership: null, known: [], areAdminsNamed: true }, connector)
+  const endpoints = given.servers.map((admin) => ({ id: null, client: null, admin }))
+  const { members } = await askEnsemble({ endpoints, membership: null, known: [], areAdminsNamed: true }, connector)
   for (const warning of checkRoom(members, backup.plainBytes ?? backup.sizeBytes, backup.sizeBytes)) environment.error(warning)
   if (backup.isRootOpen && forecast.is_root_open === false) environment.error(OPENS_ROOT)
   if (!isAgreed && !(await isAgreedTo(QUESTION, environment))) {

@@ -4,7 +4,7 @@ import { connect, type Socket } from 'node:net'
 import type { ConnectionOptions } from 'node:tls'
 import { addressText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
-import { clientAddresses, type HostPort } from './member-places.ts'
+import { clientAddresses, type HostPort } from './member-endpoints.ts'
 
 /** A server that takes longer than this to answer counts as down. */
 const TIMEOUT_MS = 5000

@@ -17,7 +17,7 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'
 import { readLaunchSettings } from '../command/launch-settings.ts'
 import { adminAddress } from './admin-client.ts'
-import type { HostPort, Place } from './member-places.ts'
+import type { Endpoint, HostPort } from './member-endpoints.ts'
 import { DEFAULT_CLIENT_ADDRESS } from './options.ts'
 
 /** The file that the launcher scripts would use; null if it does not exist. */
@@ -72,7 +72,7 @@ export function readLocalConfig(
   }
 }
 
-export function localEndpoint(config: ServerConfig): Place {
+export function localEndpoint(config: ServerConfig): Endpoint {
   const { clientPort, secureClientPort, admin } = config
   const local = (host: string, port: number): HostPort => ({
     host: isAnyAddress(host || '0.0.0.0') ? 'localhost' : host.replace(/^\[|\]$/g, ''),
@@ -91,7 +91,7 @@ export function localEndpoint(config: ServerConfig): Place {
 }
 
 /** The server in this machine's zoo.cfg. Null if there is no such file, or if this user cannot load it. */
-export function defaultLocalEndpoint(environment: Environment): Place | null {
+export function defaultLocalEndpoint(environment: Environment): Endpoint | null {
   const path = defaultConfigPath(environment)
   const config = path === null ? null : readLocalConfig(path, environment).config
   return config && localEndpoint(config)

@@ -3,7 +3,7 @@
 import { type ClientOptions, isZooKeeperError, type Logger, silentLogger, ZooKeeper } from '@tskeeper/client'
 import { addressText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
-import type { HostPort } from './member-places.ts'
+import type { HostPort } from './member-endpoints.ts'
 import { pathOnServer, serverCount } from './options.ts'
 import type { ConnectSettings, SessionSettings } from './settings.ts'
 
@@ -74,7 +74,7 @@ export function attemptLogger(onFailure: (failure: string) => void): Logger {
 
 /** The cause, if the servers that run accept only TLS. Otherwise null. */
 export async function whyPlainFails(servers: string): Promise<string | null> {
-  const [{ askServer }, { clientAddresses }] = await Promise.all([import('./ask-server.ts'), import('./member-places.ts')])
+  const [{ askServer }, { clientAddresses }] = await Promise.all([import('./ask-server.ts'), import('./member-endpoints.ts')])
   const probes = (await clientAddresses(servers, 'A server').catch(() => [])).map(async (address) => {
     // A TLS port waits for a fifth byte before it closes the connection.
     const { isConnected, isDropped, text } = await askServer({ ...address, isSecure: false }, 'srvr\n')
@@ -98,7 +98,7 @@ export async function settleTls(settings: ConnectSettings, target: SessionTarget
   const [{ askOverTls }, { askServer }, { clientAddresses, isOnLoopback }, { parseSrvrAnswer }] = await Promise.all([
     import('./tls-connection.ts'),
     import('./ask-server.ts'),
-    import('./member-places.ts'),
+    import('./member-endpoints.ts'),
     import('@tskeeper/server/internal/tools'),
   ])
   type Failure = { readonly name: string; readonly problem: string | null } | null

@@ -6,7 +6,7 @@ import { isIP } from 'node:net'
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import type { TlsOptions } from '@tskeeper/client'
 import { messageOf } from '@tskeeper/protocol/basics'
-import type { HostPort } from './member-places.ts'
+import type { HostPort } from './member-endpoints.ts'
 
 const TIMEOUT_MS = 5000
 const TRUST_ADVICE = 'Name its authority with --ca FILE'

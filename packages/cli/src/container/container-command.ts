@@ -18,7 +18,7 @@ import { readKeys } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { given } from '../command/launch-settings.ts'
 import { launcherLog, reportFailure } from '../server/launcher-log.ts'
-import { type Placement, placeContainer, planSetup, readFileVariables } from './container-plan.ts'
+import { type ContainerLayout, chooseContainerLayout, planSetup, readFileVariables } from './container-plan.ts'
 import type { Setup } from './image-style.ts'
 import { countServers, ignoredProtections, lostSettings } from './lost-settings.ts'
 import { Variables } from './variables.ts'
@@ -49,7 +49,7 @@ function containerLog(directory: string, { variables }: Environment): LauncherLo
 
 function setUp(mode: string | undefined, directory: string, environment: Environment): number {
   const variables = new Variables(environment.variables, readTextFile)
-  const placement = placeContainer(variables, { mountPoints: mountPoints(), hasData, wasUsed })
+  const placement = chooseContainerLayout(variables, { mountPoints: mountPoints(), hasData, wasUsed })
   const assign = (name: string, value: string): void => environment.out(`${name}='${value.replaceAll("'", "'\\''")}'\n`)
   if (mode === '--leave-root') {
     // An earlier command may have written these files as root.
@@ -91,7 +91,7 @@ function setUp(mode: string | undefined, directory: string, environment: Environ
 }
 
 /** Writes zoo.cfg and its companion files. Returns the directory for `myid`. */
-function writeConfiguration(directory: string, placement: Placement, setup: Setup, environment: Environment): string {
+function writeConfiguration(directory: string, placement: ContainerLayout, setup: Setup, environment: Environment): string {
   const { style, dataDir } = placement
   const path = `${directory}/zoo.cfg`
   const loginPath = `${directory}/zoo_jaas.conf`
@@ -163,7 +163,7 @@ function namesUsedLogs(path: string): boolean {
 }
 
 /** Throws if the user's own zoo.cfg points to an empty directory while the data is elsewhere. */
-function checkDirectories(path: string, keys: ReadonlyMap<string, string>, placement: Placement): void {
+function checkDirectories(path: string, keys: ReadonlyMap<string, string>, placement: ContainerLayout): void {
   const dataDir = given(keys.get('dataDir')) ?? placement.dataDir
   const named = { dataDir, dataLogDir: given(keys.get('dataLogDir')) ?? dataDir }
   for (const key of ['dataDir', 'dataLogDir'] as const)
@@ -228,7 +228,7 @@ function cannotWrite(path: string): string {
 }
 
 /** Whether the volume requires switching to Bitnami's user. Throws if it is not writable for another reason. */
-function needsOtherUser({ style, dataDir, dataLogDir }: Placement): boolean {
+function needsOtherUser({ style, dataDir, dataLogDir }: ContainerLayout): boolean {
   if (style.name === 'official') return false
   const paths = [dataDir, dataLogDir].flatMap((path) => [nearestExisting(path), `${path}/version-2`, ...dataFiles(path)])
   const closed = paths.find((path) => existsSync(path) && !isAllowed(path, constants.W_OK))

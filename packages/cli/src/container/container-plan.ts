@@ -17,7 +17,7 @@ export interface Volumes {
   wasUsed(directory: string): boolean
 }
 
-export interface Placement extends Directories {
+export interface ContainerLayout extends Directories {
   readonly style: ImageStyle
   readonly notes: readonly string[]
   /** Another image's snapshots exist, but their transaction logs are missing. */
@@ -30,7 +30,7 @@ const STYLES: readonly ImageStyle[] = [officialStyle, bitnamiStyle, confluentSty
 const USUAL: Directories = { dataDir: '/data', dataLogDir: '/datalog' }
 
 /** Chooses the style and the directories. It reads no secrets, because the result decides which user will read them. */
-export function placeContainer(variables: Variables, volumes: Volumes): Placement {
+export function chooseContainerLayout(variables: Variables, volumes: Volumes): ContainerLayout {
   const style = chooseStyle(variables, volumes)
   if (style === bitnamiStyle) variables.readFiles(variables.names(/^ZOO_DATA_LOG_DIR_FILE$/))
   const own = {
@@ -101,7 +101,7 @@ function usesVolume({ volume }: ImageStyle, variables: Variables, volumes: Volum
 }
 
 /** Reads the NAME_FILE variables, if the style supports them. Returns the resulting NAME variables. */
-export function readFileVariables({ style }: Placement, variables: Variables): Map<string, string> {
+export function readFileVariables({ style }: ContainerLayout, variables: Variables): Map<string, string> {
   return variables.readFiles(style === bitnamiStyle ? variables.names(FILE_VARIABLES) : [])
 }
 
@@ -109,7 +109,7 @@ export function readFileVariables({ style }: Placement, variables: Variables): M
  * Plans the configuration. Throws a `CommandError` if the server would start without its data, or without the members or security
  * settings that the variables request.
  */
-export function planSetup(placement: Placement, variables: Variables): Setup {
+export function planSetup(placement: ContainerLayout, variables: Variables): Setup {
   const { style, dataDir, dataLogDir } = placement
   if (placement.lacksLogs)
     throw new CommandError(

@@ -5,23 +5,23 @@
 // their insertion order. (Java turns a bucket with nine keys into a tree, whose order may differ.)
 
 /** The initial number of buckets of the table that holds a node's children in Apache's server. */
-export const CHILDREN_PLACES = 8
+export const CHILDREN_BUCKET_COUNT = 8
 /** Java's default initial number of buckets. */
-export const DEFAULT_PLACES = 16
+export const DEFAULT_BUCKET_COUNT = 16
 
 /** Returns the indexes of the keys in iteration order. `hashes` has their hash codes in insertion order. */
-export function javaHashOrder(hashes: Int32Array, placesAtFirst: number): Int32Array {
+export function javaHashOrder(hashes: Int32Array, initialBucketCount: number): Int32Array {
   const count = hashes.length
-  let places = placesAtFirst
-  while (count > places * 0.75) places *= 2
+  let bucketCount = initialBucketCount
+  while (count > bucketCount * 0.75) bucketCount *= 2
   /** Linked lists: the first key of each bucket, and the next key after each key. -1 ends a list. */
-  const first = new Int32Array(places).fill(-1)
+  const first = new Int32Array(bucketCount).fill(-1)
   const next = new Int32Array(count)
   for (let index = count - 1; index >= 0; index--) {
     const hash = hashes[index] ?? 0
-    const place = (hash ^ (hash >>> 16)) & (places - 1)
-    next[index] = first[place] ?? -1
-    first[place] = index
+    const bucket = (hash ^ (hash >>> 16)) & (bucketCount - 1)
+    next[index] = first[bucket] ?? -1
+    first[bucket] = index
   }
   const order = new Int32Array(count)
   let at = 0

@@ -7,7 +7,7 @@ import { EXIT_INVALID_INVOCATION } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { LineOutput } from '../command/line-output.ts'
 import { base64 } from '../text/json-values.ts'
-import { DEFAULT_PLACES, javaHashOrder, javaLongHash } from './java-hash-order.ts'
+import { DEFAULT_BUCKET_COUNT, javaHashOrder, javaLongHash } from './java-hash-order.ts'
 import { complaintAbout, readSnapshot } from './snapshot-file.ts'
 import { ROOT, type SnapshotTree, walkSnapshot } from './snapshot-tree.ts'
 
@@ -63,7 +63,7 @@ function printDetails(tree: SnapshotTree, fileZxid: number, hasData: boolean, ou
   const { sessions } = tree
   for (const index of javaHashOrder(
     Int32Array.from(sessions, ({ id }) => javaLongHash(id)),
-    DEFAULT_PLACES,
+    DEFAULT_BUCKET_COUNT,
   )) {
     const session = sessions[index]
     if (session === undefined) continue

@@ -3,7 +3,7 @@
 
 import { type ByteReader, DecodeError, utf8Read } from '@tskeeper/protocol/server'
 import type { SnapshotSession, SnapshotTarget } from '@tskeeper/server/internal/tools'
-import { CHILDREN_PLACES, javaHashOrder, javaTextHash } from './java-hash-order.ts'
+import { CHILDREN_BUCKET_COUNT, javaHashOrder, javaTextHash } from './java-hash-order.ts'
 
 /** The fields to keep for each node, in addition to its name and data length. */
 export type Detail = 'sizes' | 'stats' | 'data'
@@ -168,7 +168,7 @@ export class SnapshotTree implements SnapshotTarget {
     const children = this.childrenInFile(node)
     if (children.length < 2) return children
     const hashes = children.map((child) => javaTextHash(this.name(child)))
-    return javaHashOrder(hashes, CHILDREN_PLACES).map((index) => children[index] ?? NO_NODE)
+    return javaHashOrder(hashes, CHILDREN_BUCKET_COUNT).map((index) => children[index] ?? NO_NODE)
   }
 
   hasChildren(node: number): boolean {
@@ -231,16 +231,16 @@ class RecordStore {
       this.filled = 0
     }
     const block = this.blocks.length - 1
-    const place = block * BLOCK_BYTES + this.filled
+    const position = block * BLOCK_BYTES + this.filled
     this.blocks[block]?.set(bytes, this.filled)
     this.filled += bytes.length
-    return place
+    return position
   }
 
-  /** Returns `length` bytes of the record at `place`, starting at `offset`. */
-  get(place: number, offset: number, length: number): Uint8Array {
-    const start = (place % BLOCK_BYTES) + offset
-    return this.blocks[Math.floor(place / BLOCK_BYTES)]?.subarray(start, start + length) ?? new Uint8Array(0)
+  /** Returns `length` bytes of the record at `position`, starting at `offset`. */
+  get(position: number, offset: number, length: number): Uint8Array {
+    const start = (position % BLOCK_BYTES) + offset
+    return this.blocks[Math.floor(position / BLOCK_BYTES)]?.subarray(start, start + length) ?? new Uint8Array(0)
   }
 }
 

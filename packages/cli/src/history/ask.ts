@@ -10,7 +10,7 @@ import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { type AskServer, askMembers } from './ask-members.ts'
-import { connectorOf, type HistoryPlace, inWords, openPlace, outOfReachText } from './history-place.ts'
+import { connectorOf, type HistoryLocation, inWords, openHistoryLocation, outOfReachText } from './history-location.ts'
 import { tellMoment } from './past-doubt.ts'
 
 const READING = 'Reading the history'
@@ -18,11 +18,11 @@ const UNKNOWN_ACLS =
   'The answer may be incomplete: the logs have a gap after the requested moment, so some ACLs at that moment are unknown. Nodes with an unknown ACL are left out. Ask another member, or log in as the super user\n'
 
 /** Yields the items of the answer. Throws a `CommandError` if the query fails. */
-export async function* ask(place: HistoryPlace, question: Question, environment: Environment): AsyncGenerator<AnswerItem> {
+export async function* ask(location: HistoryLocation, question: Question, environment: Environment): AsyncGenerator<AnswerItem> {
   let isEndTold = false
   environment.progress?.(READING)
   try {
-    for await (const item of await itemsOf(place, question, environment)) {
+    for await (const item of await itemsOf(location, question, environment)) {
       if (item.item === 'failure') throw new CommandError(item.begin === null ? item.message : outOfReachText(item.begin))
       if (item.item === 'moment' && !isEndTold) {
         tellMoment(item.name, item.moment, environment)
@@ -38,16 +38,16 @@ export async function* ask(place: HistoryPlace, question: Question, environment:
 }
 
 async function itemsOf(
-  place: HistoryPlace,
+  location: HistoryLocation,
   question: Question,
   environment: Environment,
 ): Promise<AsyncIterable<AnswerItem> | Answer> {
-  const admins = [...new Set(place.admin?.split(',').map((each) => each.trim()))]
+  const admins = [...new Set(location.admin?.split(',').map((each) => each.trim()))]
   const [admin] = admins
-  if (admin === undefined) return answer(openPlace(place, environment), question)
+  if (admin === undefined) return answer(openHistoryLocation(location, environment), question)
   // Imported on demand, because loading the HTTP modules would slow down queries against a directory.
   const { askServer } = await import('./ask-server.ts')
-  const connector = await connectorOf(place, environment)
+  const connector = await connectorOf(location, environment)
   const askOne: AskServer = (server, asked) => askServer(server, asked, connector)
   return admins.length === 1
     ? askOne(admin, question)
@@ -77,14 +77,14 @@ export function incomplete(path: string): CommandError {
 
 /** Loads the node at `path` at the moment `at`, with its subtree if `isDeep`. From a directory, the whole tree is loaded. */
 export async function openTree(
-  place: HistoryPlace,
+  location: HistoryLocation,
   { path, isDeep, at }: { readonly path: string; readonly isDeep: boolean; readonly at: Moment | null },
   environment: Environment,
 ): Promise<TreeView> {
-  if (place.admin === undefined) {
+  if (location.admin === undefined) {
     environment.progress?.(READING)
     try {
-      const { tree, moment } = await PastTree.at(openPlace(place, environment), at)
+      const { tree, moment } = await PastTree.at(openHistoryLocation(location, environment), at)
       if (moment !== null) tellMoment('at', moment, environment)
       return { zxid: tree.zxid, isExact: tree.isExact, moment, node: (each) => tree.node(each) }
     } catch (error) {
@@ -95,7 +95,7 @@ export async function openTree(
   let tree = { zxid: 0, isExact: true }
   let moment: ResolvedMoment | null = null
   let isAbsent = false
-  for await (const item of ask(place, { ask: 'tree', path, isDeep, at }, environment)) {
+  for await (const item of ask(location, { ask: 'tree', path, isDeep, at }, environment)) {
     if (item.item === 'tree') {
       tree = item
       isAbsent = item.hasNode !== true

@@ -11,7 +11,7 @@ import { aclChangeText, dataChangeText } from '../text/change-text.ts'
 import { aclJson, dataJson, type JsonValue } from '../text/json-values.ts'
 import { MOMENT_HELP, parseMoment } from '../text/moment-text.ts'
 import { ask } from './ask.ts'
-import { locate, onlyPath, PLACE_OPTIONS } from './history-place.ts'
+import { HISTORY_LOCATION_OPTIONS, locateHistory, onlyPath } from './history-location.ts'
 import { DOUBT } from './past-doubt.ts'
 
 const SYNTAX = {
@@ -24,7 +24,7 @@ const SYNTAX = {
     from: { value: 'MOMENT', isRequired: true, help: 'the earlier moment' },
     to: { value: 'MOMENT', help: 'the later moment (default: now)' },
     json: { help: 'print one JSON object per line' },
-    ...PLACE_OPTIONS,
+    ...HISTORY_LOCATION_OPTIONS,
   },
   hasLongOptionsOnly: true,
 } as const
@@ -37,11 +37,11 @@ export async function runDiff(args: readonly string[], environment: Environment)
   const nowMs = Date.now()
   const toMoment = to === undefined ? null : parseMoment('--to', to, nowMs, (line) => environment.error(line))
   const fromMoment = parseMoment('--from', from, nowMs, (line) => environment.error(line))
-  const { place, path } = await locate(given.values, typed, environment)
+  const { place: location, path } = await locateHistory(given.values, typed, environment)
   const question = { ask: 'difference', path, from: fromMoment, to: toMoment } as const
   const output = new LineOutput(environment)
   let count = 0
-  for await (const item of ask(place, question, environment)) {
+  for await (const item of ask(location, question, environment)) {
     if (item.item === 'tree' && !item.isExact) environment.error(DOUBT)
     if (item.item === 'denied') environment.error(`skipped ${shownText(item.path)}: Insufficient permission\n`)
     if (item.item !== 'difference') continue

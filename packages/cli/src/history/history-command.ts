@@ -9,7 +9,7 @@ import { dataChangeText, isCut } from '../text/change-text.ts'
 import { MOMENT_HELP, parseMoment } from '../text/moment-text.ts'
 import { ask, touchesGap } from './ask.ts'
 import { changeJson, gapJson, originJson, reachJson, sessionJson, unknownAclsJson } from './history-json.ts'
-import { locate, onlyPath, PLACE_OPTIONS } from './history-place.ts'
+import { HISTORY_LOCATION_OPTIONS, locateHistory, onlyPath } from './history-location.ts'
 import { changeText, gapText, originText, reachText, sessionText, unknownAclsText } from './history-text.ts'
 
 /** This many changes are printed as soon as they are found. Later ones are buffered. */
@@ -27,7 +27,7 @@ const SYNTAX = {
     until: { value: 'MOMENT', help: 'list the changes up to this moment' },
     count: { short: 'n', value: 'COUNT', help: 'list at most this many changes' },
     json: { help: 'print one JSON object per line: the changes, then the sessions, then the start of the logs' },
-    ...PLACE_OPTIONS,
+    ...HISTORY_LOCATION_OPTIONS,
   },
 } as const
 
@@ -56,13 +56,13 @@ async function print(
   const since = values.since === undefined ? null : parseMoment('--since', values.since, nowMs, (line) => environment.error(line))
   const until = values.until === undefined ? null : parseMoment('--until', values.until, nowMs)
   const countMax = countOf(values.count)
-  const { place, path } = await locate(values, typed, environment)
+  const { place: location, path } = await locateHistory(values, typed, environment)
   const question = { ask: 'changes', path, isRecursive, since, until, countMax } as const
   let changeCount = 0
   let sessionCount = 0
   let isIncomplete = false
   let mayHide = false
-  for await (const item of ask(place, question, environment)) {
+  for await (const item of ask(location, question, environment)) {
     if (environment.isOutClosed?.()) return 0
     if (item.item === 'denied') throw new CommandError(`You may not read ${path}`)
     isIncomplete ||= touchesGap(item)

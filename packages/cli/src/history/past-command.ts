@@ -19,7 +19,7 @@ import type { TreeClient } from '../subtree/tree-client.ts'
 import { describeFailure } from '../text/error-text.ts'
 import { MOMENT_HELP, parseMoment } from '../text/moment-text.ts'
 import { openTree } from './ask.ts'
-import { PLACE_OPTIONS, placeAt, SOURCE_ADVICE, serversToAsk } from './history-place.ts'
+import { HISTORY_LOCATION_OPTIONS, historyLocationAt, SOURCE_ADVICE, serversToAsk } from './history-location.ts'
 import { PastClient } from './past-client.ts'
 import { DOUBT } from './past-doubt.ts'
 
@@ -32,7 +32,7 @@ const COMMANDS: readonly ReadCommand[] = [
 const OPTIONS = {
   at: { value: 'MOMENT', help: 'read the tree as it was at this moment (default: now)' },
   json: { help: 'print the result as JSON' },
-  ...PLACE_OPTIONS,
+  ...HISTORY_LOCATION_OPTIONS,
 } as const
 
 /** Returns the past-tree version of the shell command with this name. */
@@ -71,9 +71,9 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
       await using client = await liveClient(servers, given.values, environment)
       return await run(client)
     }
-    const place = servers === null ? given.values : await placeAt(servers, given.values, environment)
+    const location = servers === null ? given.values : await historyLocationAt(servers, given.values, environment)
     const placed = (each: string): string => pathOnServer(servers ?? '', each)
-    const tree = await openTree(place, { path: placed(path), isDeep: isDeep(call), at: moment }, environment)
+    const tree = await openTree(location, { path: placed(path), isDeep: isDeep(call), at: moment }, environment)
     if (!tree.isExact) environment.error(DOUBT)
     return await run(new PastClient({ ...tree, node: (each) => tree.node(placed(each)) }))
   } catch (error) {

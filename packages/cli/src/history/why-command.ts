@@ -8,7 +8,7 @@ import type { Environment } from '../command/environment.ts'
 import { durationText, MOMENT_HELP, parseMoment, timeText } from '../text/moment-text.ts'
 import { ask, touchesGap } from './ask.ts'
 import { storyJson } from './history-json.ts'
-import { locate, onlyPath, PLACE_OPTIONS } from './history-place.ts'
+import { HISTORY_LOCATION_OPTIONS, locateHistory, onlyPath } from './history-location.ts'
 
 /** The exit code if relevant transactions are missing from the logs. */
 const EXIT_INCOMPLETE = 3
@@ -22,7 +22,7 @@ const SYNTAX = {
   options: {
     at: { value: 'MOMENT', help: 'explain the state at this moment (default: now)' },
     json: { help: 'print the explanation, the last change and its session as JSON' },
-    ...PLACE_OPTIONS,
+    ...HISTORY_LOCATION_OPTIONS,
   },
   hasLongOptionsOnly: true,
 } as const
@@ -33,9 +33,9 @@ export async function runWhy(args: readonly string[], environment: Environment):
   const typed = onlyPath(given.positionals, SYNTAX)
   const { at } = given.values
   const until = at === undefined ? null : parseMoment('--at', at, Date.now(), (line) => environment.error(line))
-  const { place, path } = await locate(given.values, typed, environment)
+  const { place: location, path } = await locateHistory(given.values, typed, environment)
   let exitCode = 0
-  for await (const item of ask(place, { ask: 'story', path, until }, environment)) {
+  for await (const item of ask(location, { ask: 'story', path, until }, environment)) {
     if (item.item === 'denied') throw new CommandError(`You may not read ${path}`)
     if (item.item === 'story')
       environment.out(given.values.json ? storyJson(item.story, whyText(item.story)) : whyText(item.story))

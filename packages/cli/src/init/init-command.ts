@@ -24,7 +24,7 @@ import {
   readFormerEnsemble,
 } from './former-ensemble.ts'
 import { type NewMember, readMembers } from './init-members.ts'
-import { checkDataDir, type MemberFolder, placeFolder, quoted, startSteps, writeAllOrNone } from './member-folder.ts'
+import { checkDataDir, type MemberFolder, planMemberFolder, quoted, startSteps, writeAllOrNone } from './member-folder.ts'
 import { SUPER_DIGEST } from './settings.ts'
 
 const SYNTAX = {
@@ -51,13 +51,13 @@ const SYNTAX = {
   },
 } as const
 
-type PlacedMember = NewMember & MemberFolder
+type MemberWithFolder = NewMember & MemberFolder
 
 interface Plan {
   readonly connectString: string
   readonly loginFile: string
   readonly consolePasswordFile: string
-  readonly members: readonly PlacedMember[]
+  readonly members: readonly MemberWithFolder[]
 }
 
 export async function runInit(args: readonly string[], environment: Environment): Promise<number> {
@@ -104,7 +104,7 @@ function planFiles(
     consolePasswordFile: join(directory, 'console-password'),
     members: members.map((member) => ({
       ...member,
-      ...placeFolder(join(directory, `server-${member.id}`), member, chosenDataDir),
+      ...planMemberFolder(join(directory, `server-${member.id}`), member, chosenDataDir),
     })),
   }
 }
@@ -142,7 +142,7 @@ function newPassword(): string {
 }
 
 function configText(
-  thisMember: PlacedMember,
+  thisMember: MemberWithFolder,
   members: readonly NewMember[],
   superDigest: string,
   consolePassword: string,

@@ -36,7 +36,7 @@ export function readMembers(texts: readonly string[], formerPorts: readonly (num
     const former = isOnLoopback || sharesHost ? [] : formerPorts
     // Any other host that appears twice without a port is more likely a typing error, which `checkPorts` reports.
     const [clientPort = former[0] ?? CLIENT_PORT + (isOnLoopback ? neighbours.indexOf(index) : 0), ...others] = ports
-    // The other commands and the console find the admin port by this rule: see `placesOf`.
+    // The other commands and the console find the admin port by this rule: see `endpointsOf`.
     const shift = isOnLoopback || sharesHost ? clientPort - CLIENT_PORT : 0
     const [quorumPort = 0, electionPort = 0, adminPort = 0] =
       others.length > 0 ? others : OTHER_PORTS.map((port, at) => former[at + 1] ?? port + shift)

@@ -25,7 +25,7 @@ export function checkDataDir(dataDir: string | undefined): void {
     throw new CommandError(`--data-dir must be an absolute path, such as ${DATA_DIRECTORY}, not ${dataDir}`)
 }
 
-export function placeFolder(folder: string, member: Machine, chosenDataDir: string | undefined): MemberFolder {
+export function planMemberFolder(folder: string, member: Machine, chosenDataDir: string | undefined): MemberFolder {
   const data = join(folder, 'data')
   const parent = chosenDataDir ?? DATA_DIRECTORY
   const installed = member.sharesHost || member.isOnLoopback ? posix.join(parent, `${member.id}`) : parent

@@ -69,8 +69,8 @@ export interface RunningSettings {
 
 /** The settings with which each member has started, with secrets hidden. Members without an admin port are left out. */
 export async function askSettings(members: readonly MemberFacts[], connector: Connector): Promise<RunningSettings> {
-  const requests = members.map(async ({ diagnosis, place }) => {
-    const ask = (command: string) => askFields(diagnosis === null ? null : place.admin, command, connector)
+  const requests = members.map(async ({ diagnosis, endpoint }) => {
+    const ask = (command: string) => askFields(diagnosis === null ? null : endpoint.admin, command, connector)
     const [{ initial_configuration: text }, flags] = await Promise.all([ask('initial_configuration'), ask('system_properties')])
     if (typeof text !== 'string') return []
     const properties = Object.entries(flags).map(([name, value]): [string, string] => [name, String(value)])

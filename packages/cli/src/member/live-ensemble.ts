@@ -6,7 +6,7 @@ import { isAnyAddress, isArchive, type Member, type Membership, parseMembershipT
 import { CommandError } from '../command/command-error.ts'
 import { listItems } from '../command/command-line.ts'
 import type { Connector } from '../connect/connector.ts'
-import { type HostPort, type Place, placeOfMember } from '../connect/member-places.ts'
+import { type Endpoint, guessMemberEndpoint, type HostPort } from '../connect/member-endpoints.ts'
 import { connectFailure, connectTo } from '../connect/session.ts'
 import { askEnsemble, type Start } from '../survey/ask-ensemble.ts'
 import { askMember } from '../survey/ask-member.ts'
@@ -64,9 +64,9 @@ export async function look(start: Start, known: Membership | null, connector: Co
 
 /** A member's own list; null if it cannot be read. Apache's servers tell it only in a session. */
 export async function askList(facts: MemberFacts, connector: Connector): Promise<Membership | null> {
-  const { diagnosis, place } = facts
-  if (diagnosis !== null || place.client === null || !isServing(facts)) return listOf(facts)
-  return (await readMembership(addressText(place.client), connector))?.membership ?? null
+  const { diagnosis, endpoint } = facts
+  if (diagnosis !== null || endpoint.client === null || !isServing(facts)) return listOf(facts)
+  return (await readMembership(addressText(endpoint.client), connector))?.membership ?? null
 }
 
 function listOf(facts: MemberFacts | undefined): Membership | null {
@@ -79,14 +79,14 @@ export async function lookAt(
   view: View,
   connector: Connector,
 ): Promise<MemberStanding | undefined> {
-  const place = placeOfMember(listening, [], false)
-  const known = view.members.find(({ diagnosis }) => diagnosis !== null)?.place.admin ?? null
+  const endpoint = guessMemberEndpoint(listening, [], false)
+  const known = view.members.find(({ diagnosis }) => diagnosis !== null)?.endpoint.admin ?? null
   const admin =
     known &&
     URL.parse(`${known.protocol}//${addressText({ host: member.addresses[0]?.host ?? '', port: adminPort })}${known.pathname}`)
-  const listed = view.members.find((each) => each.id === id)?.place
-  const client = place.client ?? listed?.client ?? null
-  const reply = await askMember({ ...place, client, admin }, connector, false)
+  const listed = view.members.find((each) => each.id === id)?.endpoint
+  const client = endpoint.client ?? listed?.client ?? null
+  const reply = await askMember({ ...endpoint, client, admin }, connector, false)
   if (reply.hasOtherId)
     throw new CommandError(`The server at the address of server ${id} has another id. Check the address and its myid`)
   const facts = { ...reply, name: `server ${id}`, id, address: '', isNamed: false, closedPorts: [] }
@@ -109,19 +109,19 @@ function joiningOf(member: Member, { members }: Membership): { joining: string[]
 /** Opens a session with the operator's login, if possible on another member than `id`. */
 export async function openAtMember(id: number, { standing }: View, connector: Connector): Promise<ZooKeeper> {
   // A member that is removed may drop its clients before it answers. The answer awaits the member's disk, and a slow one rarely leads.
-  const places = standing.members
+  const endpoints = standing.members
     .filter(({ isUp, facts }) => isUp && (facts.isNamed || facts.isAdminVerified))
     .toSorted((one, other) => Number(other.role === 'leader') - Number(one.role === 'leader'))
     .toSorted((one, other) => Number(one.facts.id === id) - Number(other.facts.id === id))
-    .map(({ facts }) => facts.place)
+    .map(({ facts }) => facts.endpoint)
   // The other members are found at their plain ports, so the session must not go there if the user has named a TLS port.
-  const tlsPorts = ({ client, secure }: Place): HostPort[] =>
+  const tlsPorts = ({ client, secure }: Endpoint): HostPort[] =>
     [client ?? [], secure ?? []].flat().filter((each) => connector.speaksTls(addressText(each)))
-  const isTlsNamed = standing.members.some(({ facts }) => tlsPorts(facts.place).length > 0)
+  const isTlsNamed = standing.members.some(({ facts }) => tlsPorts(facts.endpoint).length > 0)
   const settings = await connector.session(isTlsNamed || connector.asksForTls)
   const { options } = settings
-  const secure = [...places.flatMap(tlsPorts), ...places.map((place) => place.secure)]
-  const [address] = [...(options.tls === undefined ? [] : secure), ...places.map(({ client }) => client)].flatMap((each) =>
+  const secure = [...endpoints.flatMap(tlsPorts), ...endpoints.map((endpoint) => endpoint.secure)]
+  const [address] = [...(options.tls === undefined ? [] : secure), ...endpoints.map(({ client }) => client)].flatMap((each) =>
     each == null ? [] : addressText(each),
   )
   if (address === undefined)

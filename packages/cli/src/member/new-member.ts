@@ -16,7 +16,7 @@ import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { CommandError } from '../command/command-error.ts'
 import { syncName } from '../command/durable-name.ts'
 import { isLoopbackHost, listenerOf, machineOf, PORT_MAX, readAddress, shortest } from '../init/init-members.ts'
-import { type Machine, type MemberFolder, placeFolder, writeAllOrNone } from '../init/member-folder.ts'
+import { type Machine, type MemberFolder, planMemberFolder, writeAllOrNone } from '../init/member-folder.ts'
 import { ADDRESS_KEYS, idOf, PORT_KEYS, PROTECTION, readSettings, type Settings } from '../init/settings.ts'
 
 const DEFAULT_ADMIN_PORT = 8080
@@ -88,7 +88,7 @@ export function planMember(wish: Wish, membership: Membership, source: Settings)
     : { ...old, role }
 
   const machine = { id, host, isOnLoopback, sharesHost }
-  const folder = placeFolder(wish.folder, machine, wish.dataDir ?? (movesPorts ? undefined : source.get('dataDir')))
+  const folder = planMemberFolder(wish.folder, machine, wish.dataDir ?? (movesPorts ? undefined : source.get('dataDir')))
   const adminPort = chosenAdminPort ?? moved(Number(source.get('admin.serverPort') ?? DEFAULT_ADMIN_PORT), model)
   const settings = new Map(source)
   settings.delete('archive')

@@ -13,7 +13,7 @@ import { ConnectSettings } from '../connect/settings.ts'
 import { forEachWide } from '../subtree/tree-walk.ts'
 import { leftOutText, lineText, overviewText, type ShownContender, type ShownLock } from './locks-text.ts'
 import { type Findings, searchLocks } from './recipe-search.ts'
-import { findSessionPlaces, type SessionPlaces } from './session-places.ts'
+import { findSessionLocations, type SessionLocations } from './session-locations.ts'
 
 const NODES_MAX = 200_000
 const PROGRESS_NODES = 1000
@@ -50,8 +50,8 @@ export async function runLocks(args: readonly string[], environment: Environment
   await using client = await openSession(settings, settings.servers, options)
   const findings = await search(client, path, Number(limit), environment)
   const sessions =
-    findings.locks.length === 0 ? { places: new Map(), gaps: [] } : await findSessionPlaces(settings, client.sessionId)
-  const locks = await withPlaces(client, findings.locks, sessions)
+    findings.locks.length === 0 ? { locations: new Map(), gaps: [] } : await findSessionLocations(settings, client.sessionId)
+  const locks = await withLocations(client, findings.locks, sessions)
   const { own, searchedCount, leftOut } = findings
   if (values.json) {
     environment.out(`${shownText(JSON.stringify({ path, locks, searchedCount, leftOut, connectionGaps: sessions.gaps }))}\n`)
@@ -85,19 +85,23 @@ async function search(client: ZooKeeper, path: string, limit: number, environmen
   }
 }
 
-async function withPlaces(client: ZooKeeper, locks: readonly LineState[], { places, gaps }: SessionPlaces): Promise<ShownLock[]> {
+async function withLocations(
+  client: ZooKeeper,
+  locks: readonly LineState[],
+  { locations, gaps }: SessionLocations,
+): Promise<ShownLock[]> {
   // A client that has finished since the search has no connection either, but its node is gone.
   const disconnected = new Set<Contender>()
   const unplaced = locks
     .flatMap(({ holders, waiters }) => [...holders, ...waiters])
-    .filter(({ session }) => gaps.length === 0 && session !== null && !places.has(session))
+    .filter(({ session }) => gaps.length === 0 && session !== null && !locations.has(session))
   await forEachWide(unplaced, async (contender) => {
     if ((await client.exists(contender.path).catch(() => null)) !== null) disconnected.add(contender)
   })
   const shown = (contender: Contender): ShownContender => {
-    const place = places.get(contender.session ?? '')
-    const isConnected = place !== undefined ? true : disconnected.has(contender) ? false : null
-    return { ...contender, isConnected, address: null, memberId: null, memberAddress: null, ...place }
+    const location = locations.get(contender.session ?? '')
+    const isConnected = location !== undefined ? true : disconnected.has(contender) ? false : null
+    return { ...contender, isConnected, address: null, memberId: null, memberAddress: null, ...location }
   }
   const nowMs = Date.now()
   return locks.map((lock) => {

@@ -14,17 +14,17 @@ import { connectTo, settleTls } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import {
   connectorOf,
-  type HistoryPlace,
+  HISTORY_LOCATION_OPTIONS,
+  type HistoryLocation,
   hasLocalData,
+  historyLocationAt,
   onlyPath,
-  PLACE_OPTIONS,
-  placeAt,
   serversToAsk,
-} from '../history/history-place.ts'
+} from '../history/history-location.ts'
 import type { Outcome } from '../subtree/apply-plan.ts'
 import { pathList } from '../subtree/comparison.ts'
 import { interruptible } from '../subtree/interruption.ts'
-import { type LiveNode, placedPath, readLive } from '../subtree/node-record.ts'
+import { absolutePathUnder, type LiveNode, readLive } from '../subtree/node-record.ts'
 import { COUNTERS_HELP, type CounterPolicy, type CounterRaise, counterPolicy, planRaises } from '../subtree/sequence-counters.ts'
 import { forEachWide } from '../subtree/tree-walk.ts'
 import { describeFailure } from '../text/error-text.ts'
@@ -46,7 +46,7 @@ const SYNTAX = {
     yes: { help: 'do not ask for confirmation' },
     counters: { value: 'all|none', help: COUNTERS_HELP },
     'trust-history': { help: 'do not verify that the history is exact, is complete and belongs to these servers' },
-    ...PLACE_OPTIONS,
+    ...HISTORY_LOCATION_OPTIONS,
     server: {
       value: 'HOST:PORT,...',
       help:
@@ -73,13 +73,13 @@ export async function runRevert(args: readonly string[], environment: Environmen
   try {
     const counters = counterPolicy('--counters', values.counters ?? null)
     // The history uses absolute server paths, so resolve the chroot here and connect without it.
-    const path = placedPath(new ZooKeeper(servers).chroot || '/', typed)
+    const path = absolutePathUnder(new ZooKeeper(servers).chroot || '/', typed)
     if (path === ReservedPath.zookeeper || path === ReservedPath.config)
       throw new CommandError(`${path} belongs to the servers. Change the members with reconfig, and quotas with setquota`)
     client = await connectTo(settings, await settleTls(settings, { ...session, servers: withoutChroot(servers) }))
     const forText = values.json ? withTextOnStderr(environment) : environment
     const request = { client, path, moment, isTrusted: values['trust-history'] === true, environment: forText }
-    const source = await readSource(await historyPlace(values, servers, environment), request)
+    const source = await readSource(await historyLocation(values, servers, environment), request)
     const { exitCode, ...report } = await revert(request, source, counters, values.yes === true)
     if (values.json) environment.out(`${JSON.stringify({ path, zxid: hexText(source.zxid), ...report })}\n`)
     return exitCode
@@ -94,16 +94,18 @@ export async function runRevert(args: readonly string[], environment: Environmen
 }
 
 /** `--server` alone does not replace this machine's data directory, because Apache's servers have no history to ask for. */
-async function historyPlace(
+async function historyLocation(
   values: Values<typeof SYNTAX.options>,
   servers: string,
   environment: Environment,
-): Promise<HistoryPlace> {
-  const place = { ...values, server: undefined }
+): Promise<HistoryLocation> {
+  const location = { ...values, server: undefined }
   // One connector serves all queries, and warns even during those whose own warnings are left out.
-  if (place.admin !== undefined) return { ...place, connector: await connectorOf(place, environment) }
+  if (location.admin !== undefined) return { ...location, connector: await connectorOf(location, environment) }
   const isLocal = values.server !== undefined && hasLocalData(environment)
-  return isLocal || (await serversToAsk(place, environment)) === null ? place : placeAt(servers, place, environment)
+  return isLocal || (await serversToAsk(location, environment)) === null
+    ? location
+    : historyLocationAt(servers, location, environment)
 }
 
 interface Report {

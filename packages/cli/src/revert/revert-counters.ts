@@ -6,7 +6,7 @@ import { baseName, childPath, counterAfterName, counterOfChildName, parentPath }
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import { ask } from '../history/ask.ts'
-import type { HistoryPlace } from '../history/history-place.ts'
+import type { HistoryLocation } from '../history/history-location.ts'
 import type { LiveNode } from '../subtree/node-record.ts'
 import { type CounterRaise, counterAfter, counterOf, type WantedCounter } from '../subtree/sequence-counters.ts'
 import type { RevertPlan } from './revert-plan.ts'
@@ -123,7 +123,7 @@ async function parentCounter(
 
 /** Updates `lives` from the history. Returns whether that is complete from the target moment until now. */
 async function readLaterLives(
-  { place, zxid, successor, isBehind }: RevertSource,
+  { location, zxid, successor, isBehind }: RevertSource,
   lives: ReadonlyMap<string, LaterLife>,
   request: RevertRequest,
 ): Promise<boolean> {
@@ -131,7 +131,7 @@ async function readLaterLives(
   let isComplete = !isBehind
   if (lives.size === 0) return isComplete
   const question = { ask: 'changes', path, isRecursive: true, since: { zxid }, until: null, countMax: null } as const
-  for await (const item of ask(place, question, withoutWarnings(environment))) {
+  for await (const item of ask(location, question, withoutWarnings(environment))) {
     if (item.item === 'gap' && item.gap.beforeZxid > zxid) isComplete = false
     if (item.item !== 'change' || item.change.zxid <= zxid) continue
     const { change } = item
@@ -158,13 +158,13 @@ async function readLaterLives(
  * false if that history has a gap.
  */
 async function readLivesAfterRestore(
-  place: HistoryPlace,
+  location: HistoryLocation,
   lives: ReadonlyMap<string, LaterLife>,
   { path, environment }: RevertRequest,
 ): Promise<boolean> {
   let isComplete = true
   const question = { ask: 'changes', path, isRecursive: true, since: null, until: null, countMax: null } as const
-  for await (const item of ask(place, question, withoutWarnings(environment))) {
+  for await (const item of ask(location, question, withoutWarnings(environment))) {
     if (item.item === 'gap') isComplete = false
     if (item.item !== 'change' || item.change.deed.type !== 'created') continue
     const parent = lives.get(parentPath(item.change.path))

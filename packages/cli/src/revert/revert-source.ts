@@ -10,7 +10,7 @@ import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { openTree, type TreeView } from '../history/ask.ts'
-import type { HistoryPlace } from '../history/history-place.ts'
+import type { HistoryLocation } from '../history/history-location.ts'
 import { DOUBT, pointText } from '../history/past-doubt.ts'
 import { tryOut } from '../subtree/dry-run.ts'
 import { counterAfter, counterOf } from '../subtree/sequence-counters.ts'
@@ -27,7 +27,7 @@ export interface RevertRequest {
 }
 
 export interface RevertSource {
-  readonly place: HistoryPlace
+  readonly location: HistoryLocation
   readonly nodes: ReadonlyMap<string, PastNode>
   readonly zxid: number
   /** The target moment's zxid and time, for messages. */
@@ -36,7 +36,7 @@ export interface RevertSource {
    * If a restore replaced this history, the history that follows the restore; otherwise null. It is needed because no transaction
    * records which nodes a restore removes.
    */
-  readonly successor: HistoryPlace | null
+  readonly successor: HistoryLocation | null
   /** The servers are known to have transactions after the end of the history. */
   readonly isBehind: boolean
   /** The counter of the subtree's parent at the target moment, if the root may be a sequential node. */
@@ -71,27 +71,27 @@ const NEIGHBOURS_MAX = 100
 const REPLACED_FOLDER = /[\\/]set-aside[\\/][^\\/]+-restore([\\/]version-2)?$/
 
 /** Uses the first of the named servers that passes the checks. Throws a `CommandError` if none does. */
-export async function readSource(place: HistoryPlace, request: RevertRequest): Promise<RevertSource> {
-  const places = place.admin?.split(',').map((admin) => ({ ...place, admin: admin.trim() })) ?? [place]
+export async function readSource(location: HistoryLocation, request: RevertRequest): Promise<RevertSource> {
+  const locations = location.admin?.split(',').map((admin) => ({ ...location, admin: admin.trim() })) ?? [location]
   const reasons: string[] = []
-  for (const each of places) {
+  for (const each of locations) {
     try {
       return await readOne(each, request)
     } catch (error) {
       if (!(error instanceof CommandError)) throw error
-      reasons.push(places.length > 1 ? `${each.admin}: ${error.message}` : error.message)
+      reasons.push(locations.length > 1 ? `${each.admin}: ${error.message}` : error.message)
     }
   }
   throw new CommandError(`Nothing was changed: ${reasons.join('\n')}`)
 }
 
-async function readOne(place: HistoryPlace, request: RevertRequest): Promise<RevertSource> {
+async function readOne(location: HistoryLocation, request: RevertRequest): Promise<RevertSource> {
   const { path, moment, isTrusted, environment } = request
-  const owner = ownerOf(place, environment)
+  const owner = ownerOf(location, environment)
   // Compare with the servers before building the tree. If the history is up to date now, the tree that is built afterwards is
   // sure to include the target moment.
-  const end = isTrusted ? null : await checkEnsemble(owner ?? place, request)
-  const tree = await openTree(place, { path, isDeep: true, at: moment }, withoutWarnings(environment))
+  const end = isTrusted ? null : await checkEnsemble(owner ?? location, request)
+  const tree = await openTree(location, { path, isDeep: true, at: moment }, withoutWarnings(environment))
   const nodes = new Map(pastNodes(tree, path))
   addPins(nodes, end?.reapablePaths ?? [])
   const momentText = tree.moment === null ? hexText(tree.zxid) : pointText(tree.moment)
@@ -107,21 +107,21 @@ async function readOne(place: HistoryPlace, request: RevertRequest): Promise<Rev
   if (end?.isLevel === false) refuseFork(end, 'zxid' in moment ? moment.zxid : tree.zxid + 1)
   if (!tree.isExact && !isTrusted) throw new CommandError(`${DOUBT}Choose a later moment or another member. ${TRUST_HINT}`)
   if (!tree.isExact) environment.error(DOUBT)
-  const parentCounter = await readParentCounter(place, tree, request)
+  const parentCounter = await readParentCounter(location, tree, request)
   const reapablePaths = end === null ? null : new Set(end.reapablePaths)
   const isBehind = end?.isLevel === false
-  return { place, nodes, zxid: tree.zxid, momentText, successor: owner, isBehind, parentCounter, reapablePaths }
+  return { location, nodes, zxid: tree.zxid, momentText, successor: owner, isBehind, parentCounter, reapablePaths }
 }
 
 async function readParentCounter(
-  place: HistoryPlace,
+  location: HistoryLocation,
   tree: TreeView,
   { path, moment, environment }: RevertRequest,
 ): Promise<number | null> {
   if (counterAfter(baseName(path), SEQUENCE_MAX) === 0) return null
   const question = { path: parentPath(path), isDeep: false, at: moment }
   // The tree from a server contains only the subtree, so query the parent separately.
-  const above = place.admin === undefined ? tree : await openTree(place, question, withoutWarnings(environment))
+  const above = location.admin === undefined ? tree : await openTree(location, question, withoutWarnings(environment))
   const parent = above.node(question.path)
   return parent === null || parent === 'denied' ? null : counterOf(parent.stat)
 }
@@ -150,7 +150,7 @@ export function withoutWarnings(environment: Environment): Environment {
  * For a folder that a restore has set aside, returns the enclosing data directory; otherwise null. The set-aside history
  * contradicts the live tree, so the enclosing directory is compared with the servers instead.
  */
-function ownerOf({ data, logs, admin }: HistoryPlace, { workingDirectory }: Environment): HistoryPlace | null {
+function ownerOf({ data, logs, admin }: HistoryLocation, { workingDirectory }: Environment): HistoryLocation | null {
   if (admin !== undefined || data === undefined || !REPLACED_FOLDER.test(resolve(workingDirectory, data))) return null
   const above = (folder: string): string => resolve(workingDirectory, folder).replace(REPLACED_FOLDER, '')
   return { data: above(data), logs: logs === undefined ? undefined : above(logs) }
@@ -160,11 +160,11 @@ function ownerOf({ data, logs, admin }: HistoryPlace, { workingDirectory }: Envi
  * Throws unless the history belongs to these servers. Zxids alone prove nothing, since all ensembles begin with the same ones.
  * The proof is a node with the same zxid and time on both sides, or a history that advances along with the servers.
  */
-async function checkEnsemble(place: HistoryPlace, request: RevertRequest): Promise<HistoryEnd> {
-  const first = await compareEnd(place, request)
+async function checkEnsemble(location: HistoryLocation, request: RevertRequest): Promise<HistoryEnd> {
+  const first = await compareEnd(location, request)
   if (first.isLevel && first.commonZxid > 0 && !first.hasOtherChildren) return first
   if (!first.isLevel) await request.environment.sleep(CATCH_UP_MS)
-  const second = await compareEnd(place, request)
+  const second = await compareEnd(location, request)
   if (second.zxid >= first.serversZxid && second.zxid > first.zxid) return { ...second, isLevel: true }
   if (second.commonZxid > 0) return { ...second, isLevel: false }
   throw new CommandError(
@@ -174,9 +174,9 @@ async function checkEnsemble(place: HistoryPlace, request: RevertRequest): Promi
 }
 
 /** Compares the newest tree of the history with the servers. Throws if they contradict each other. */
-async function compareEnd(place: HistoryPlace, { client, path, environment }: RevertRequest): Promise<HistoryEnd> {
+async function compareEnd(location: HistoryLocation, { client, path, environment }: RevertRequest): Promise<HistoryEnd> {
   const before = await nextZxid(client)
-  const end = await openTree(place, { path, isDeep: true, at: null }, withoutWarnings(environment)).catch((error: unknown) => {
+  const end = await openTree(location, { path, isDeep: true, at: null }, withoutWarnings(environment)).catch((error: unknown) => {
     if (!(error instanceof CommandError)) throw error
     throw new CommandError(`${error.message}\nSo the history cannot be compared with the servers. ${TRUST_HINT}`)
   })
@@ -189,7 +189,7 @@ async function compareEnd(place: HistoryPlace, { client, path, environment }: Re
   const reapablePaths: string[] = []
   // Nodes outside the subtree can be compared only if the history comes from a data directory. With --admin, the server sends
   // only the subtree.
-  for (const [each, stat] of await liveStats(client, path, place.admin === undefined)) {
+  for (const [each, stat] of await liveStats(client, path, location.admin === undefined)) {
     if (stat.czxid > end.zxid) continue
     const node = end.node(each)
     if (node === 'denied' || (node === null && each !== path && isHidden(end, parentPath(each)))) continue

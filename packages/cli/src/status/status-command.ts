@@ -78,7 +78,7 @@ async function untilInSync(
     const { members, hasQuorum, leader } = standing
     const unknown = members.filter(({ facts }) => isUnlocated(facts))
     unknownPolls = unknown.length === 0 ? 0 : unknownPolls + 1
-    const mayStart = unknownPolls < STARTING_POLLS && unknown.every(({ facts }) => facts.place.secure !== undefined)
+    const mayStart = unknownPolls < STARTING_POLLS && unknown.every(({ facts }) => facts.endpoint.secure !== undefined)
     if (hasQuorum && (areOthersUnknown(standing) || !mayStart))
       return { standing, problem: 'Cannot wait for members that are unknown.' }
     if (standing.difference !== null) return { standing, problem: "Not in sync: the members' data differ." }

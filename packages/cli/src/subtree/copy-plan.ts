@@ -6,12 +6,12 @@ import { ShellError } from '../command/shell-error.ts'
 import type { ChangePlan, Step } from './change-plan.ts'
 import { tryOut } from './dry-run.ts'
 import { inheritedAcl } from './inherited-acl.ts'
-import { guessedCounter, type NodeRecord, placedPath } from './node-record.ts'
+import { absolutePathUnder, guessedCounter, type NodeRecord } from './node-record.ts'
 import { type CounterTarget, counterAfter, counterOf, planRaises, type WantedCounter } from './sequence-counters.ts'
 import { forEachWide, unless } from './tree-walk.ts'
 
 /** A path and the client for its server. */
-export interface Place {
+export interface NodeRef {
   readonly client: ZooKeeper
   readonly path: string
   /** Whether the path is on the shell's own server. */
@@ -49,11 +49,15 @@ const NEAR_NUMBERS = 10_000
  * Checks the target and plans the writes. Throws if a node would have no parent. Ephemeral nodes are not written, but the numbers
  * in their names count toward their parents' sequence counters. `source` is null if the records come from a file.
  */
-export async function planWrite(target: SubtreeTarget, records: Iterable<NodeRecord>, source: Place | null): Promise<WritePlan> {
+export async function planWrite(
+  target: SubtreeTarget,
+  records: Iterable<NodeRecord>,
+  source: NodeRef | null,
+): Promise<WritePlan> {
   const wanted = new Map<string, NodeRecord>()
   const children = new Map<string, string[]>()
   for (const record of records) {
-    const path = placedPath(target.root, record.path)
+    const path = absolutePathUnder(target.root, record.path)
     if (record.kind === 'persistent') wanted.set(path, record)
     if (record.path === '/') continue
     const siblings = children.get(parentPath(path)) ?? []
@@ -125,7 +129,7 @@ async function isReplaceable({ client, operation }: SubtreeTarget, stat: Stat | 
 }
 
 /** The subtree's root may be a sequential node, so its new parent must not issue that name again. */
-async function parentCounter({ root, operation }: SubtreeTarget, from: number, source: Place | null): Promise<WantedCounter> {
+async function parentCounter({ root, operation }: SubtreeTarget, from: number, source: NodeRef | null): Promise<WantedCounter> {
   const name = baseName(root)
   const counter = { path: parentPath(root), from, isOwn: false }
   if (source === null || !source.path.endsWith(name.slice(-10)) || !/\d{10}$/.test(name))

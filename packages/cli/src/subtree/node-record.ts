@@ -168,7 +168,7 @@ function hiddenList(path: string, { scheme, id }: Acl): ShellError {
 }
 
 /** Converts a relative path to an absolute path under `root`. */
-export function placedPath(root: string, path: string): string {
+export function absolutePathUnder(root: string, path: string): string {
   if (path === '/') return root
   return root === '/' ? path : root + path
 }

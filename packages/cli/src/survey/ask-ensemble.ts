@@ -7,23 +7,23 @@ import { problemAt } from '../connect/ask-server.ts'
 import type { Connector } from '../connect/connector.ts'
 import {
   addressesOf,
+  type Endpoint,
+  guessMemberEndpoint,
+  hasClientAddress,
   hasPortOf,
-  isAt,
-  type KnownPlace,
-  membersElsewhere,
-  type Place,
-  placeOfMember,
-} from '../connect/member-places.ts'
+  type KnownEndpoint,
+  unmatchedMembers,
+} from '../connect/member-endpoints.ts'
 import { announcementAt, askMember, type MemberProbeResult } from './ask-member.ts'
 import { type ClosedPort, type EnsembleFacts, isServing, type MemberFacts } from './facts.ts'
 
 export interface Start {
   /** The servers to query first. */
-  readonly places: readonly Place[]
+  readonly endpoints: readonly Endpoint[]
   /** The membership to use if none of these servers reports one. */
   readonly membership: Membership | null
   /** Addresses known from the local configuration file. */
-  readonly known: readonly KnownPlace[]
+  readonly known: readonly KnownEndpoint[]
   /** The user named the admin ports, so only those of members without a plain port are guessed. */
   readonly areAdminsNamed: boolean
   /** Counts a server with a member's id as that member, whatever its own list of members. It gets no login. */
@@ -40,56 +40,56 @@ export type Ensemble = Omit<EnsembleFacts, 'file'>
 export async function askEnsemble(start: Start, connector: Connector): Promise<Ensemble> {
   const ensemble = await search(start, connector)
   // Two members can lead to one port, so the proofs come last.
-  for (const { place } of ensemble.members) if (place.admin !== null) connector.trust(place.admin, false)
-  for (const { place, isAdminVerified } of ensemble.members)
-    if (place.admin !== null && isAdminVerified) connector.trust(place.admin, true)
+  for (const { endpoint } of ensemble.members) if (endpoint.admin !== null) connector.trust(endpoint.admin, false)
+  for (const { endpoint, isAdminVerified } of ensemble.members)
+    if (endpoint.admin !== null && isAdminVerified) connector.trust(endpoint.admin, true)
   const { members, membership } = ensemble
   const archives = members.filter(({ id, diagnosis }) => diagnosis?.is_archive || isArchive(membership?.members.get(id ?? -1)))
   return { ...ensemble, members: members.filter((each) => !archives.includes(each)), archives }
 }
 
 async function search(start: Start, connector: Connector): Promise<Ensemble> {
-  const isTlsRequired = start.areAdminsNamed && start.places.some(({ admin }) => admin?.protocol === 'https:')
-  const ask = (place: Place): Promise<MemberProbeResult> => askMember(place, connector, isTlsRequired)
+  const isTlsRequired = start.areAdminsNamed && start.endpoints.some(({ admin }) => admin?.protocol === 'https:')
+  const ask = (endpoint: Endpoint): Promise<MemberProbeResult> => askMember(endpoint, connector, isTlsRequired)
   const identified = await Promise.all(
-    start.places.map(async (place) => identify(await withoutOtherServer(await ask(place), place, start), start)),
+    start.endpoints.map(async (endpoint) => identify(await withoutOtherServer(await ask(endpoint), endpoint, start), start)),
   )
   const membership = (await prevailing(identified.flatMap((each) => each.membership ?? []))) ?? start.membership
   if (membership === null) return { members: identified.map(({ answer: reply }) => memberFacts(reply, null, true)), membership }
-  const checked = async (reply: MemberProbeResult, place: Place, own: Membership | null): Promise<MemberProbeResult> => {
+  const checked = async (reply: MemberProbeResult, endpoint: Endpoint, own: Membership | null): Promise<MemberProbeResult> => {
     const reason = await whyForeign(reply, own, membership)
     if (reason === null) return reply
     if (start.acceptsAnyList && own !== null) return { ...reply, isAdminVerified: false }
     const { diagnosis, isAdminVerified } = reply
     // A wrong guess of the admin port says nothing about the server at the client port.
-    const isGuess = !isAdminVerified && diagnosis !== null && diagnosis.client_port !== reply.place.client?.port
-    const address = isGuess ? reply.place.admin?.host : addressOf(reply.place)
+    const isGuess = !isAdminVerified && diagnosis !== null && diagnosis.client_port !== reply.endpoint.client?.port
+    const address = isGuess ? reply.endpoint.admin?.host : addressOf(reply.endpoint)
     const adminProblem = `the server at ${address} belongs to another ensemble: ${reason}`
     const client = isGuess ? reply.client : { kind: 'unasked' as const }
-    return { place, client, diagnosis: null, adminProblem, clockAheadMs: null, isAdminVerified: false }
+    return { endpoint, client, diagnosis: null, adminProblem, clockAheadMs: null, isAdminVerified: false }
   }
   const first = await Promise.all(
-    identified.map(({ answer: reply, membership: own }, index) => checked(reply, start.places[index] ?? reply.place, own)),
+    identified.map(({ answer: reply, membership: own }, index) => checked(reply, start.endpoints[index] ?? reply.endpoint, own)),
   )
   // A named address may be another name of a member, a tunnel, or a balancer that leads to another member each time. So the members
   // are also asked at their own addresses, unless they were named by those or by their admin ports.
-  const isDirect = ({ place }: MemberProbeResult, index: number): boolean => {
-    const { id, client } = start.places[index] ?? place
-    return id !== null || client === null || [...membership.members.values()].some((member) => isAt(member, client))
+  const isDirect = ({ endpoint }: MemberProbeResult, index: number): boolean => {
+    const { id, client } = start.endpoints[index] ?? endpoint
+    return id !== null || client === null || [...membership.members.values()].some((member) => hasClientAddress(member, client))
   }
   const direct = first.filter(isDirect)
   const aliases = first.filter((reply) => !direct.includes(reply))
-  const known = [...first.flatMap((reply) => knownPlace(reply, membership)), ...start.known]
-  const places = membersElsewhere(
+  const known = [...first.flatMap((reply) => knownEndpoint(reply, membership)), ...start.known]
+  const endpoints = unmatchedMembers(
     membership,
-    direct.map((reply) => ({ ...reply.place, id: idOf(reply) })),
+    direct.map((reply) => ({ ...reply.endpoint, id: idOf(reply) })),
   ).filter((member) => !isArchive(member) || start.asksArchives || aliases.some((each) => idOf(each) === member.id))
   const found = await Promise.all(
-    places.map(async (member) => {
-      const place = placeOfMember(member, known, start.areAdminsNamed)
-      if (isTlsRequired && place.admin !== null) place.admin.protocol = 'https:'
-      const reply = await ask(place)
-      return checked(reply, place, listOf(reply))
+    endpoints.map(async (member) => {
+      const endpoint = guessMemberEndpoint(member, known, start.areAdminsNamed)
+      if (isTlsRequired && endpoint.admin !== null) endpoint.admin.protocol = 'https:'
+      const reply = await ask(endpoint)
+      return checked(reply, endpoint, listOf(reply))
     }),
   )
   const isValid = await areAddressesValid(first, found, membership, known, connector)
@@ -98,10 +98,10 @@ async function search(start: Start, connector: Connector): Promise<Ensemble> {
     const isNamed = reply.instance !== undefined && aliases.some(({ instance }) => instance === reply.instance)
     if (alias !== undefined && !isBetter(reply, alias, isValid)) return memberFacts(alias, memberAt(alias, membership), true)
     // A named TLS port must not be forgotten, or a session would take the plain port.
-    const client = alias?.place.client ?? null
+    const client = alias?.endpoint.client ?? null
     const tls = client !== null && connector.speaksTls(addressText(client)) && { secure: client }
     return memberFacts(
-      { ...reply, place: { ...reply.place, ...tls }, isAdminVerified: reply.isAdminVerified && isValid },
+      { ...reply, endpoint: { ...reply.endpoint, ...tls }, isAdminVerified: reply.isAdminVerified && isValid },
       memberAt(reply, membership),
       isNamed || alias !== undefined,
     )
@@ -113,8 +113,8 @@ async function search(start: Start, connector: Connector): Promise<Ensemble> {
   return { members: members.toSorted((left, right) => (left.id ?? 0) - (right.id ?? 0)), membership }
 }
 
-function idOf({ diagnosis, place }: MemberProbeResult): number | null {
-  return diagnosis?.server_id ?? place.id
+function idOf({ diagnosis, endpoint }: MemberProbeResult): number | null {
+  return diagnosis?.server_id ?? endpoint.id
 }
 
 /** Whether a member's answer at its own address should replace its answer at the address that the user named. */
@@ -129,26 +129,30 @@ function isBetter(own: MemberProbeResult, alias: MemberProbeResult, areAddresses
  * Servers on one machine often have the same admin port in their files, and the first to start gets it. So the server at the
  * configured port must have a client port of the file or, since the file may have been edited, belong to the file's ensemble.
  */
-async function withoutOtherServer(reply: MemberProbeResult, place: Place, { membership }: Start): Promise<MemberProbeResult> {
+async function withoutOtherServer(
+  reply: MemberProbeResult,
+  endpoint: Endpoint,
+  { membership }: Start,
+): Promise<MemberProbeResult> {
   const { diagnosis, instance } = reply
-  if (!place.isAdminConfigured || diagnosis === null || instance !== undefined || hasPortOf(place, diagnosis)) return reply
+  if (!endpoint.isAdminConfigured || diagnosis === null || instance !== undefined || hasPortOf(endpoint, diagnosis)) return reply
   const list = listOf(reply)
-  if (list !== null && membership !== null && (await isSameEnsemble(list, membership, place.id))) return reply
-  const client = place.client === null ? { kind: 'unasked' as const } : reply.client
-  const adminProblem = `${place.admin?.host} belongs to another server`
-  return { place, client, diagnosis: null, adminProblem, clockAheadMs: null, isAdminVerified: false }
+  if (list !== null && membership !== null && (await isSameEnsemble(list, membership, endpoint.id))) return reply
+  const client = endpoint.client === null ? { kind: 'unasked' as const } : reply.client
+  const adminProblem = `${endpoint.admin?.host} belongs to another server`
+  return { endpoint, client, diagnosis: null, adminProblem, clockAheadMs: null, isAdminVerified: false }
 }
 
 async function identify(
   reply: MemberProbeResult,
   start: Start,
 ): Promise<{ answer: MemberProbeResult; membership: Membership | null }> {
-  const { diagnosis, client, place } = reply
+  const { diagnosis, client, endpoint } = reply
   if (diagnosis !== null) return { answer: reply, membership: listOf(reply) }
   const isMember = client.kind === 'report' && ['leader', 'follower', 'observer'].includes(client.report.mode)
-  const read = isMember && place.client !== null ? await start.readMembership?.(addressText(place.client)) : null
+  const read = isMember && endpoint.client !== null ? await start.readMembership?.(addressText(endpoint.client)) : null
   if (read == null) return { answer: reply, membership: null }
-  return { answer: { ...reply, place: { ...place, id: place.id ?? read.id } }, membership: read.membership }
+  return { answer: { ...reply, endpoint: { ...endpoint, id: endpoint.id ?? read.id } }, membership: read.membership }
 }
 
 function listOf({ diagnosis }: MemberProbeResult): Membership | null {
@@ -209,41 +213,41 @@ async function areAddressesValid(
   named: readonly MemberProbeResult[],
   found: readonly MemberProbeResult[],
   membership: Membership,
-  known: readonly KnownPlace[],
+  known: readonly KnownEndpoint[],
   connector: Connector,
 ): Promise<boolean> {
   const results = named.map(async (reply) => {
     const instance = reply.instance ?? reply.diagnosis?.instance
     if (found.length === 0 || found.some((each) => instance !== undefined && each.instance === instance)) return true
     const member = memberAt(reply, membership)
-    const place = member === null ? null : placeOfMember(member, known, true)
-    const client = place?.client ?? (connector.hasTls ? place?.secure : null) ?? null
+    const endpoint = member === null ? null : guessMemberEndpoint(member, known, true)
+    const client = endpoint?.client ?? (connector.hasTls ? endpoint?.secure : null) ?? null
     if (client === null || reply.client.kind === 'silent' || found.some((each) => idOf(each) === member?.id)) return false
-    if (reply.place.client !== null && addressText(client) === addressText(reply.place.client)) return true
+    if (reply.endpoint.client !== null && addressText(client) === addressText(reply.endpoint.client)) return true
     return instance !== undefined && (await announcementAt(client, connector))?.instance === instance
   })
   return (await Promise.all(results)).includes(true)
 }
 
-function knownPlace(reply: MemberProbeResult, { members }: Membership): KnownPlace[] {
-  const { place, diagnosis } = reply
+function knownEndpoint(reply: MemberProbeResult, { members }: Membership): KnownEndpoint[] {
+  const { endpoint, diagnosis } = reply
   const id = idOf(reply)
   const host =
     id === null
       ? undefined
-      : (members.get(id)?.addresses[0]?.host ?? (place.admin === null ? undefined : hostPortOf(place.admin).host))
-  const plainPort = diagnosis?.client_port ?? place.client?.port
-  if (id === null || host === undefined || plainPort === undefined || place.admin === null) return []
-  const adminPort = hostPortOf(place.admin).port
+      : (members.get(id)?.addresses[0]?.host ?? (endpoint.admin === null ? undefined : hostPortOf(endpoint.admin).host))
+  const plainPort = diagnosis?.client_port ?? endpoint.client?.port
+  if (id === null || host === undefined || plainPort === undefined || endpoint.admin === null) return []
+  const adminPort = hostPortOf(endpoint.admin).port
   if (plainPort >= 0) return [{ id, host, clientPort: plainPort, adminPort }]
-  return [{ id, host, clientPort: diagnosis?.secure_client_port ?? -1, adminPort, isTlsOnly: true, admin: place.admin }]
+  return [{ id, host, clientPort: diagnosis?.secure_client_port ?? -1, adminPort, isTlsOnly: true, admin: endpoint.admin }]
 }
 
-function memberAt({ place, diagnosis }: MemberProbeResult, { members }: Membership): Member | null {
-  const id = diagnosis?.server_id ?? place.id
+function memberAt({ endpoint, diagnosis }: MemberProbeResult, { members }: Membership): Member | null {
+  const id = diagnosis?.server_id ?? endpoint.id
   if (id !== null) return members.get(id) ?? null
   // The line of an archive has no client port, so it matches every port of its host.
-  const matches = [...members.values()].filter((member) => place.client !== null && isAt(member, place.client))
+  const matches = [...members.values()].filter((member) => endpoint.client !== null && hasClientAddress(member, endpoint.client))
   return matches.find((member) => !isArchive(member)) ?? matches[0] ?? null
 }
 
@@ -260,13 +264,13 @@ async function withPorts(facts: MemberFacts, { members }: Membership): Promise<M
   return { ...facts, closedPorts: closed.flat() }
 }
 
-function addressOf({ client, admin }: Place): string | undefined {
+function addressOf({ client, admin }: Endpoint): string | undefined {
   return client === null ? admin?.host : addressText(client)
 }
 
 function memberFacts(reply: MemberProbeResult, member: Member | null, isNamed: boolean): MemberFacts {
-  const { place, diagnosis } = reply
+  const { endpoint, diagnosis } = reply
   const id = member?.id ?? diagnosis?.server_id ?? null
-  const address = addressOf(place) ?? member?.addresses[0]?.host ?? ''
+  const address = addressOf(endpoint) ?? member?.addresses[0]?.host ?? ''
   return { ...reply, name: id === null ? `the server at ${address}` : `server ${id}`, id, address, isNamed, closedPorts: [] }
 }

@@ -6,7 +6,7 @@ import { CommandError } from '../command/command-error.ts'
 import { askAdmin, hostPortOf } from '../connect/admin-client.ts'
 import { problemAt } from '../connect/ask-server.ts'
 import type { Connector } from '../connect/connector.ts'
-import { type HostPort, type Place } from '../connect/member-places.ts'
+import { type Endpoint, type HostPort } from '../connect/member-endpoints.ts'
 import { type ClientPortStatus, type Diagnosis, type MemberFacts, TLS_ADVICE } from './facts.ts'
 
 const ADMIN_TIMEOUT_MS = 5000
@@ -16,7 +16,7 @@ const WITHOUT_ANNOUNCEMENT = /^(ZooKeeper |tskeeper 0\.[123]\.)/
 const SAYS_NOTHING = `it accepts the connection but sends nothing. Either the server is hung, or this is a TLS port, in which case pass ${TLS_ADVICE}`
 const DROPS = `it closes the connection at once. The server is probably at maxCnxns or maxClientCnxns, or this is a TLS port. Pass ${TLS_ADVICE}`
 
-export type MemberProbeResult = Pick<MemberFacts, 'place' | 'client' | 'isAdminVerified'> &
+export type MemberProbeResult = Pick<MemberFacts, 'endpoint' | 'client' | 'isAdminVerified'> &
   Examination & {
     /** The instance that the client port has announced. */
     readonly instance?: string
@@ -32,48 +32,50 @@ interface Announcement {
 }
 
 /** With `isTlsRequired`, an admin port that the user has not named is used only over HTTPS. */
-export async function askMember(place: Place, connector: Connector, isTlsRequired: boolean): Promise<MemberProbeResult> {
-  const { client, secure } = place
-  if (client !== null) return askByClientPort(place, client, connector, isTlsRequired)
-  if (secure === undefined) return askByAdminPort(place, connector)
-  const overTls = connector.hasTls ? await askByClientPort({ ...place, client: secure }, secure, connector, isTlsRequired) : null
+export async function askMember(endpoint: Endpoint, connector: Connector, isTlsRequired: boolean): Promise<MemberProbeResult> {
+  const { client, secure } = endpoint
+  if (client !== null) return askByClientPort(endpoint, client, connector, isTlsRequired)
+  if (secure === undefined) return askByAdminPort(endpoint, connector)
+  const overTls = connector.hasTls
+    ? await askByClientPort({ ...endpoint, client: secure }, secure, connector, isTlsRequired)
+    : null
   if (overTls !== null && (overTls.diagnosis !== null || overTls.client.kind !== 'silent')) return overTls
-  const reply = await askByAdminPort(place, connector)
-  if (reply.diagnosis !== null || place.isAdminConfigured) return reply
+  const reply = await askByAdminPort(endpoint, connector)
+  if (reply.diagnosis !== null || endpoint.isAdminConfigured) return reply
   // The guess of the admin port may be wrong. So the member is down only if its TLS port is closed, and otherwise unknown.
   const problem = await problemAt(secure.host, secure.port)
-  if (problem !== null) return { ...reply, place: { ...place, client: secure }, client: { kind: 'silent', problem } }
+  if (problem !== null) return { ...reply, endpoint: { ...endpoint, client: secure }, client: { kind: 'silent', problem } }
   if (overTls?.client.kind === 'silent') connector.warn(`${addressText(secure)} cannot be asked: ${overTls.client.problem}`)
   return { ...reply, adminProblem: null }
 }
 
-async function askByAdminPort(place: Place, connector: Connector): Promise<MemberProbeResult> {
-  const { id, admin } = place
+async function askByAdminPort(endpoint: Endpoint, connector: Connector): Promise<MemberProbeResult> {
+  const { id, admin } = endpoint
   const examined = await examine(admin, connector, (diagnosis) => id === null || id === diagnosis.server_id)
   const port = examined.diagnosis?.client_port ?? -1
   const client = admin !== null && port > 0 ? { host: hostPortOf(admin).host, port } : null
   const reply = client === null ? { kind: 'unasked' as const } : await askClientPort(client, connector)
   // Without an id, the address can only come from the user.
-  const isAdminVerified = id === null || isConfigured(place, examined)
+  const isAdminVerified = id === null || isConfigured(endpoint, examined)
   // If the admin port is forwarded, the number of the client port may lead to another server, which must get no session.
   const instance = examined.diagnosis?.instance
   const isCheckable = client !== null && instance !== undefined && reply.kind !== 'silent'
   if (isCheckable && (await announcementAt(client, connector))?.instance !== instance)
-    return { ...examined, place: { ...place, client: null }, client: { kind: 'unasked' }, isAdminVerified }
-  return { ...examined, place: { ...place, client }, client: reply, isAdminVerified }
+    return { ...examined, endpoint: { ...endpoint, client: null }, client: { kind: 'unasked' }, isAdminVerified }
+  return { ...examined, endpoint: { ...endpoint, client }, client: reply, isAdminVerified }
 }
 
-function isConfigured({ isAdminConfigured }: Place, { diagnosis }: Examination): boolean {
+function isConfigured({ isAdminConfigured }: Endpoint, { diagnosis }: Examination): boolean {
   return isAdminConfigured === true && diagnosis !== null
 }
 
 async function askByClientPort(
-  place: Place,
+  endpoint: Endpoint,
   client: HostPort,
   connector: Connector,
   isTlsRequired: boolean,
 ): Promise<MemberProbeResult> {
-  const { id, admin: guess } = place
+  const { id, admin: guess } = endpoint
   const seen: Diagnosis[] = []
   const ask = (admin: URL | null, isWanted: (diagnosis: Diagnosis) => boolean): Promise<Examination> =>
     examine(admin, connector, (diagnosis) => {
@@ -89,9 +91,9 @@ async function askByClientPort(
     if (isUnasked && connector.hasTls) connector.warn(`${addressText(client)} cannot be asked: ${reply.problem}`)
     return {
       ...examined,
-      place,
+      endpoint,
       client: isUnasked ? { kind: 'unasked' } : reply,
-      isAdminVerified: isConfigured(place, examined),
+      isAdminVerified: isConfigured(endpoint, examined),
     }
   }
   // The default port is asked first, to spare a TLS port the plain text. Other guesses may hit any service, so they come last.
@@ -119,7 +121,7 @@ async function askByClientPort(
     }
     if (admin.protocol === 'http:' && urls[0]?.protocol === 'https:')
       connector.warn(`${admin.host} is asked over HTTP, in plain text, which --require-tls would forbid. ${problem}`)
-    return { ...examined, place: { ...place, admin }, client: reply, isAdminVerified: true, instance }
+    return { ...examined, endpoint: { ...endpoint, admin }, client: reply, isAdminVerified: true, instance }
   }
   const hasOtherId = seen.some((diagnosis) => diagnosis.instance === instance && !isSame(diagnosis))
   return { ...byGuess(unexamined(problem ?? 'its admin port has no HTTPS'), reply), instance, hasOtherId }
@@ -196,13 +198,13 @@ export async function askFields(
 }
 
 /** A leader's `synced_followers`; null if it does not tell. */
-export async function askFollowerCount({ diagnosis, place }: MemberFacts, connector: Connector): Promise<number | null> {
+export async function askFollowerCount({ diagnosis, endpoint }: MemberFacts, connector: Connector): Promise<number | null> {
   if (diagnosis !== null) {
-    const count = (await askFields(place.admin, 'monitor', connector))['synced_followers']
+    const count = (await askFields(endpoint.admin, 'monitor', connector))['synced_followers']
     return typeof count === 'number' ? count : null
   }
-  if (place.client === null) return null
-  const found = /^zk_synced_followers\t(\d+)/m.exec((await connector.askWord(place.client, 'mntr')).text)
+  if (endpoint.client === null) return null
+  const found = /^zk_synced_followers\t(\d+)/m.exec((await connector.askWord(endpoint.client, 'mntr')).text)
   return found === null ? null : Number(found[1])
 }
 

@@ -19,9 +19,9 @@ export const DIFFERENCE_ADVICE = 'See TskeeperDataDiffer in docs/operating/runbo
 
 /** Earlier releases report their digests only in the command `hash`. */
 export async function withDigests(facts: MemberFacts, connector: Connector): Promise<MemberFacts> {
-  const { diagnosis, place } = facts
+  const { diagnosis, endpoint } = facts
   if (diagnosis === null || diagnosis.digests !== undefined || diagnosis.serving_state !== 'serving') return facts
-  const { digests } = await askFields(place.admin, 'hash', connector)
+  const { digests } = await askFields(endpoint.admin, 'hash', connector)
   if (!Array.isArray(digests)) return facts
   const prints = (digests as NonNullable<Diagnosis['digests']>).map(({ zxid, digest }) => ({
     zxid,

@@ -2,7 +2,7 @@
 
 import { type Membership, type SecurityChecklist, type SrvrAnswer, softwareName } from '@tskeeper/server/internal/tools'
 import type { FileFacts } from '../connect/local-config.ts'
-import type { Place } from '../connect/member-places.ts'
+import type { Endpoint } from '../connect/member-endpoints.ts'
 
 export interface EnsembleFacts {
   /** The queried servers, sorted by id. */
@@ -24,7 +24,7 @@ export interface MemberFacts {
   /** The client address, such as `zk2:2181`. */
   readonly address: string
   /** Where it was asked. The admin URL is only a guess unless there is a diagnosis. */
-  readonly place: Place
+  readonly endpoint: Endpoint
   /** The user named this server. Otherwise its address comes from the membership. */
   readonly isNamed: boolean
   /** The user named the admin port, or it has proved to belong to the server at the client port. */
@@ -164,8 +164,8 @@ export function isServing({ diagnosis, client }: MemberFacts): boolean {
 }
 
 /** The membership does not say where the member listens, so it may well be serving. */
-export function isUnlocated({ place, diagnosis, adminProblem }: MemberFacts): boolean {
-  return place.client === null && diagnosis === null && adminProblem === null
+export function isUnlocated({ endpoint, diagnosis, adminProblem }: MemberFacts): boolean {
+  return endpoint.client === null && diagnosis === null && adminProblem === null
 }
 
 /** A named server that the membership lacks, for example because it was removed. */
@@ -178,7 +178,7 @@ export const STRANGER_ADVICE = 'No member has this address. If the server was re
 export const TLS_ADVICE = 'your TLS settings with --ca FILE or --client-configuration FILE, or the admin ports with --admin'
 
 /** Explains why a member is not serving, using its own reason if it reports one. */
-export function whyNot({ place, diagnosis, client, adminProblem }: MemberFacts): string {
+export function whyNot({ endpoint, diagnosis, client, adminProblem }: MemberFacts): string {
   if (diagnosis?.reason != null) return diagnosis.reason
   if (diagnosis?.serving_state === 'read-only' || client.kind === 'report')
     return 'It has no leader and serves in read-only mode.'
@@ -186,7 +186,7 @@ export function whyNot({ place, diagnosis, client, adminProblem }: MemberFacts):
   if (client.kind === 'foreign') return 'Something other than a ZooKeeper server answers on its client port.'
   if (client.kind === 'silent') return `Its client port does not answer: ${client.problem}.`
   if (adminProblem !== null) return `Its admin port gives no diagnosis: ${adminProblem}.`
-  return place.secure === undefined
+  return endpoint.secure === undefined
     ? 'Its client port is unknown. Name all members, separated by commas, or add the port that it has to its server.N line.'
     : `It has only a TLS port, and its admin port was not found. Pass ${TLS_ADVICE}.`
 }

@@ -14,7 +14,7 @@ import {
   localEndpoint,
   readLocalConfig,
 } from '../connect/local-config.ts'
-import { clientAddresses, hasPortOf, type KnownPlace, type Place, placesOf } from '../connect/member-places.ts'
+import { clientAddresses, type Endpoint, endpointsOf, hasPortOf, type KnownEndpoint } from '../connect/member-endpoints.ts'
 import { DEFAULT_CLIENT_ADDRESS, namedServers, SERVER_VARIABLE, type Target } from '../connect/options.ts'
 import { askEnsemble, type Ensemble, type Start } from './ask-ensemble.ts'
 import { capital, type MemberFacts, whyNot } from './facts.ts'
@@ -67,25 +67,30 @@ export async function namedStart(
     const text = namedServers({}, environment)
     return text === undefined ? null : clientStart([text], SERVER_VARIABLE)
   }
-  const places = listItems(admin).map((text): Place => ({ id: null, client: null, admin: adminAddress(text, '--admin') }))
-  if (places.length === 0) throw new CommandError('--admin must be the host and the admin port of a member, but is empty')
-  return { places, membership: null, known: [], areAdminsNamed: true }
+  const endpoints = listItems(admin).map((text): Endpoint => ({ id: null, client: null, admin: adminAddress(text, '--admin') }))
+  if (endpoints.length === 0) throw new CommandError('--admin must be the host and the admin port of a member, but is empty')
+  return { endpoints, membership: null, known: [], areAdminsNamed: true }
 }
 
 async function clientStart(connectStrings: readonly string[], source: string): Promise<Start> {
   const addresses = (await Promise.all(connectStrings.map((text) => clientAddresses(text.trim(), source)))).flat()
   const distinct = new Map(addresses.map((address) => [`${address.host} ${address.port}`, address]))
-  return { places: placesOf([...distinct.values()]), membership: null, known: [], areAdminsNamed: false }
+  return { endpoints: endpointsOf([...distinct.values()]), membership: null, known: [], areAdminsNamed: false }
 }
 
 /** Begins with the server of a local configuration file. */
 export function localSeeds(localConfig: LocalConfig): Start {
   const { facts, config } = localConfig
   if (config === null) throw new CommandError(`A server cannot start with ${facts.path}: ${facts.error}`)
-  return { places: [localEndpoint(config)], membership: facts.membership, known: knownFrom(localConfig), areAdminsNamed: false }
+  return {
+    endpoints: [localEndpoint(config)],
+    membership: facts.membership,
+    known: knownFrom(localConfig),
+    areAdminsNamed: false,
+  }
 }
 
-export function knownFrom({ facts, config }: LocalConfig): readonly KnownPlace[] {
+export function knownFrom({ facts, config }: LocalConfig): readonly KnownEndpoint[] {
   const { membership, myId } = facts
   const member = myId === null ? undefined : membership?.members.get(myId)
   const host = member?.addresses[0]?.host
@@ -124,16 +129,16 @@ export async function readMembership(
 }
 
 /** The URL of a member's admin commands; null if the member cannot be asked there. A guess must at least have the right ports. */
-export function adminOf({ place, diagnosis, isAdminVerified }: MemberFacts): URL | null {
-  return diagnosis !== null || isAdminVerified ? place.admin : null
+export function adminOf({ endpoint, diagnosis, isAdminVerified }: MemberFacts): URL | null {
+  return diagnosis !== null || isAdminVerified ? endpoint.admin : null
 }
 
 /** One line that says why a member cannot be asked at its admin port, or why that port is not verified. */
 export function whyNoAdmin(member: MemberFacts): string {
-  const { name, id, address, place, diagnosis, client, adminProblem } = member
+  const { name, id, address, endpoint, diagnosis, client, adminProblem } = member
   const who = capital(id === null ? name : `${name} (${address})`)
   if (diagnosis !== null)
-    return `${who} cannot prove that ${place.admin?.host} is its admin port. If it is, pass --admin ${place.admin?.host}`
+    return `${who} cannot prove that ${endpoint.admin?.host} is its admin port. If it is, pass --admin ${endpoint.admin?.host}`
   if (client.kind === 'silent' || client.kind === 'foreign') return `${who} is unreachable. ${whyNot(member)}`
   if (adminProblem?.startsWith('No HTTPS')) return `${who} has no usable admin port. ${adminProblem}`
   return `${who} has no usable admin port: ${adminProblem ?? 'it is unknown'}. Name it with --admin HOST:PORT`

@@ -118,11 +118,11 @@ function reportOf({ facts: { id, diagnosis }, role, zxid }: Reading, followerCou
 
 async function readAgain(reading: Reading, connector: Connector): Promise<Reading> {
   const { facts } = reading
-  const { place, diagnosis } = facts
+  const { endpoint, diagnosis } = facts
   if (reading.zxid === null) return reading
   if (diagnosis?.last_zxid === undefined)
-    return place.client === null ? reading : readingOf({ ...facts, client: await askClientPort(place.client, connector) })
-  const examined = await examine(place.admin, connector, ({ instance }) => instance === diagnosis.instance)
+    return endpoint.client === null ? reading : readingOf({ ...facts, client: await askClientPort(endpoint.client, connector) })
+  const examined = await examine(endpoint.admin, connector, ({ instance }) => instance === diagnosis.instance)
   return readingOf({ ...facts, ...examined, client: { kind: 'unasked' } })
 }
 

@@ -9,7 +9,7 @@ import { diffArrays } from 'diff'
 const CONTEXT_LENGTH = 16
 /** One side of a difference is cut after this many characters or bytes. */
 const EXCERPT_LENGTH_MAX = 160
-const PLACES_MAX = 10
+const HUNKS_MAX = 10
 /** Values with more added and removed words than this count as one difference. */
 const EDITS_MAX = 400
 /** A comparison takes up to (words × edits) steps, so long values get a lower limit on edits. */
@@ -19,7 +19,7 @@ const ACL_ENTRIES_MAX = 10
 const WORD = /[\p{L}\p{N}]{1,32}|./gsu
 
 /** A range that differs, in the old and in the new text. */
-interface Place {
+interface Hunk {
   readonly oldStart: number
   readonly newStart: number
   oldEnd: number
@@ -39,12 +39,12 @@ export function dataChangeText(before: Uint8Array | null, after: Uint8Array | nu
   const [old, fresh] = isText
     ? [oldText, newText]
     : [Buffer.from(before).toString('latin1'), Buffer.from(after).toString('latin1')]
-  const places = placesOf(old, fresh)
-  const parts = places.slice(0, PLACES_MAX).map(({ oldStart, oldEnd, newStart, newEnd }) => {
+  const hunks = hunksOf(old, fresh)
+  const parts = hunks.slice(0, HUNKS_MAX).map(({ oldStart, oldEnd, newStart, newEnd }) => {
     const offset = isText ? Buffer.byteLength(old.slice(0, oldStart)) : oldStart
     return `at byte ${offset}: ${pairText(excerpt(old, oldStart, oldEnd, isText), excerpt(fresh, newStart, newEnd, isText))}`
   })
-  if (places.length > PLACES_MAX) parts.push(`and ${places.length - PLACES_MAX} more`)
+  if (hunks.length > HUNKS_MAX) parts.push(`and ${hunks.length - HUNKS_MAX} more`)
   return `${parts.join('; ') || 'the same'} (${before.length} -> ${after.length} bytes)`
 }
 
@@ -61,7 +61,7 @@ export function aclChangeText(before: readonly Acl[], after: readonly Acl[]): st
 }
 
 /** Finds the ranges that differ, and merges those whose contexts would overlap. */
-function placesOf(old: string, fresh: string): Place[] {
+function hunksOf(old: string, fresh: string): Hunk[] {
   if (old === fresh) return []
   const shorter = Math.min(old.length, fresh.length)
   let start = 0
@@ -75,24 +75,24 @@ function placesOf(old: string, fresh: string): Place[] {
   const maxEditLength = Math.min(EDITS_MAX, Math.ceil(STEPS_MAX / Math.max(oldWords.length, newWords.length)))
   const changes = diffArrays(oldWords, newWords, { maxEditLength })
   if (changes === undefined) return [whole]
-  const places: Place[] = []
+  const hunks: Hunk[] = []
   let [oldAt, newAt] = [start, start]
   for (const { value, added, removed } of changes) {
     const { length } = value.join('')
     const [oldEnd, newEnd] = [added ? oldAt : oldAt + length, removed ? newAt : newAt + length]
     if (added || removed) {
-      const last = places.at(-1)
-      if (last !== undefined && extendsPlace(last, oldAt, newAt)) Object.assign(last, { oldEnd, newEnd })
-      else places.push({ oldStart: oldAt, newStart: newAt, oldEnd, newEnd })
+      const last = hunks.at(-1)
+      if (last !== undefined && extendsHunk(last, oldAt, newAt)) Object.assign(last, { oldEnd, newEnd })
+      else hunks.push({ oldStart: oldAt, newStart: newAt, oldEnd, newEnd })
     }
     oldAt = oldEnd
     newAt = newEnd
   }
-  return places
+  return hunks
 }
 
 /** Whether to merge the next difference into this range. A range stops growing before its excerpt would be truncated. */
-function extendsPlace({ oldStart, newStart, oldEnd }: Place, oldAt: number, newAt: number): boolean {
+function extendsHunk({ oldStart, newStart, oldEnd }: Hunk, oldAt: number, newAt: number): boolean {
   const hasRoom = Math.max(oldAt - oldStart, newAt - newStart) < EXCERPT_LENGTH_MAX / 2
   return oldAt === oldEnd || (hasRoom && oldAt - oldEnd <= 2 * CONTEXT_LENGTH)
 }

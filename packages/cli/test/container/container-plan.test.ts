@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { placeContainer, planSetup } from '../../src/container/container-plan.ts'
+import { chooseContainerLayout, planSetup } from '../../src/container/container-plan.ts'
 import { Variables } from '../../src/container/variables.ts'
 
 type Texts = Readonly<Record<string, string>>
@@ -20,7 +20,7 @@ function plan(given: Texts, { mounts = [], data = [], used = [], files = {} }: M
     if (text === undefined) throw Object.assign(new Error(path), { code: 'ENOENT' })
     return text
   })
-  const placement = placeContainer(variables, {
+  const placement = chooseContainerLayout(variables, {
     mountPoints: ['/', '/data', ...mounts],
     hasData: (path) => data.includes(path),
     wasUsed: (path) => [...data, ...used].includes(path),

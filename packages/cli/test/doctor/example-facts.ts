@@ -39,7 +39,7 @@ export function exampleMember(id: number, changed: Partial<MemberFacts> = {}, di
     name: `server ${id}`,
     id,
     address: `zk${id}:2181`,
-    place: { id, client: { host: `zk${id}`, port: 2181 }, admin: new URL(`http://zk${id}:8080/commands`) },
+    endpoint: { id, client: { host: `zk${id}`, port: 2181 }, admin: new URL(`http://zk${id}:8080/commands`) },
     isNamed: id === 1,
     isAdminVerified: true,
     client: { kind: 'refused' },

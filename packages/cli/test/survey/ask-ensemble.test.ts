@@ -12,9 +12,9 @@ test('a member named by its TLS port is queried only on its admin port', async (
   onTestFinished(() => admin.close().closeAllConnections())
   await once(admin, 'listening')
   const url = new URL(`http://127.0.0.1:${(admin.address() as AddressInfo).port}/commands`)
-  const places = [{ id: null, client: { host: '127.0.0.1', port: 2281 }, admin: url }]
+  const endpoints = [{ id: null, client: { host: '127.0.0.1', port: 2281 }, admin: url }]
   const { members } = await askEnsemble(
-    { places, membership: null, known: [], areAdminsNamed: false },
+    { endpoints, membership: null, known: [], areAdminsNamed: false },
     await Connector.open({}, new FakeEnvironment()),
   )
   expect(members).toMatchObject([{ id: 1, adminProblem: null, client: { kind: 'unasked' } }])

@@ -49,7 +49,7 @@ export const multi: Operation<readonly MultiOp[], TransactionResult[]> = {
   op: Op.multi,
   name: 'multi',
   isWrite: true,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: (out, { body }) => {
     for (const multiOp of body) {
@@ -68,7 +68,7 @@ export const multiRead: Operation<readonly MultiReadOp[], ReadResult[]> = {
   op: Op.multiRead,
   name: 'multiRead',
   isWrite: false,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: (out, { body }) => {
     for (const multiOp of body) {

@@ -12,7 +12,7 @@ export const closeSession: Operation<undefined, true> = {
   op: Op.closeSession,
   name: 'closeSession',
   isWrite: true,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: () => undefined,
   decode: () => true,
@@ -23,7 +23,7 @@ export const authTurn: Operation<undefined, undefined> = {
   op: Op.auth,
   name: 'addAuth',
   isWrite: false,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: () => undefined,
   decode: () => undefined,
@@ -34,7 +34,7 @@ export const fenceSync: Operation<undefined, boolean> = {
   op: Op.sync,
   name: 'sync',
   isWrite: false,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: (out) => out.writeString(LINEARIZABLE_SYNC_PATH),
   decode: (input) => input.readString() === CONFIRMED_SYNC_PATH,
@@ -48,7 +48,7 @@ export const fenceWrite: Operation<undefined, undefined> = {
   op: Op.multi,
   name: 'multi',
   isWrite: false,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: (out, request) => checks.encode(out, { ...request, body: ROOT_CHECK }),
   decode: (input, request) => {
@@ -73,7 +73,7 @@ export const setWatches: Operation<SetWatchesBody, MissedEvents | null> = {
   op: Op.setWatches,
   name: 'setWatches',
   isWrite: false,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: (out, { body }) => {
     out.writeLong(body.relativeZxid)
@@ -108,7 +108,7 @@ export const askOutcomes: Operation<bigint, Outcomes | null> = {
   op: Op.setWatches,
   name: 'setWatches',
   isWrite: false,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: (out, { body }) => {
     out.writeLong(encodeResumePoint(body))
@@ -129,7 +129,7 @@ export const sasl: Operation<Uint8Array | null, Uint8Array | null> = {
   op: Op.sasl,
   name: 'sasl',
   isWrite: false,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: (out, { body }) => out.writeBuffer(body ?? new Uint8Array(0)),
   decode: (input) => input.readBuffer(),

@@ -8,12 +8,12 @@ export const addWatch: Readonly<Record<PersistentWatchMode, Operation<undefined,
   'persistent-recursive': addWatchOperation('persistent-recursive', AddWatchMode.persistentRecursive),
 }
 
-function addWatchOperation(watchPlace: PersistentWatchMode, wireMode: number): Operation<undefined, undefined> {
+function addWatchOperation(watchKind: PersistentWatchMode, wireMode: number): Operation<undefined, undefined> {
   return {
     op: Op.addWatch,
     name: 'addWatch',
     isWrite: false,
-    watchPlace,
+    watchKind,
     resultIfMissing: undefined,
     encode: (out, { serverPath }) => {
       out.writeString(serverPath)
@@ -36,7 +36,7 @@ export const removeWatches: Operation<WatchKind, undefined> = {
   name: 'removeWatches',
   // Counts as a write: after a timeout the server may have removed watches that the client still has.
   isWrite: true,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: (out, { serverPath, body }) => {
     out.writeString(serverPath)

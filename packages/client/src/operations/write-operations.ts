@@ -18,7 +18,7 @@ export const createContainer: Operation<CreateBody, CreatedNode> = {
   op: Op.createContainer,
   name: 'create',
   isWrite: true,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: (out, { serverPath, body }) => writeCreate(out, serverPath, body),
   decode: (input) => ({ path: input.readString() ?? '', stat: readStat(input) }),
@@ -31,7 +31,7 @@ const createWithoutStat: Operation<CreateBody, string> = {
   op: Op.create,
   name: 'create',
   isWrite: true,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: (out, { serverPath, body }) => writeCreate(out, serverPath, body),
   decode: (input) => input.readString() ?? '',
@@ -71,7 +71,7 @@ export const setData: Operation<SetBody, Stat> = {
   op: Op.setData,
   name: 'setData',
   isWrite: true,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: (out, { serverPath, body }) => {
     out.writeString(serverPath)
@@ -86,7 +86,7 @@ export const deleteNode: Operation<number, undefined> = {
   op: Op.delete,
   name: 'delete',
   isWrite: true,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: (out, { serverPath, body }) => {
     out.writeString(serverPath)
@@ -104,7 +104,7 @@ export const setAcl: Operation<SetAclBody, Stat> = {
   op: Op.setACL,
   name: 'setACL',
   isWrite: true,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: (out, { serverPath, body }) => {
     out.writeString(serverPath)
@@ -126,7 +126,7 @@ export const reconfig: Operation<ReconfigBody, ReadableValue> = {
   op: Op.reconfig,
   name: 'reconfig',
   isWrite: true,
-  watchPlace: null,
+  watchKind: null,
   resultIfMissing: undefined,
   encode: (out, { body }) => {
     out.writeString(body.joining)

@@ -9,7 +9,7 @@ import type { Stat } from '../stat.ts'
 import type { PersistentWatchMode, WatchFn } from '../watch/watch-event.ts'
 
 /** The kind of watch that an operation can set. */
-export type WatchPlace = 'data' | 'exists' | 'children' | PersistentWatchMode
+export type RequestWatchKind = 'data' | 'exists' | 'children' | PersistentWatchMode
 
 /** The part of a request that an operation needs. */
 export interface RequestContent<Body> {
@@ -28,7 +28,7 @@ export interface Operation<Body, Result> {
   readonly name: string
   /** Whether the operation changes data, so that a retry may apply it twice. */
   readonly isWrite: boolean
-  readonly watchPlace: WatchPlace | null
+  readonly watchKind: RequestWatchKind | null
   /** The result to return for NO_NODE, or undefined if NO_NODE is an error. */
   readonly resultIfMissing: Result | undefined
   /** Writes the body of the request. */

@@ -488,9 +488,9 @@ export class Session implements ConnectionOwner, ServerUser {
   }
 
   onWatchSet(request: AnyRequest, isMissing: boolean): void {
-    const { watchPlace } = request.operation
-    if (request.watch !== null && watchPlace !== null) {
-      this.watches.table.add(watchPlace, isMissing, request.serverPath, request.watch)
+    const { watchKind } = request.operation
+    if (request.watch !== null && watchKind !== null) {
+      this.watches.table.add(watchKind, isMissing, request.serverPath, request.watch)
     }
   }
 

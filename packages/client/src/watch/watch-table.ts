@@ -1,11 +1,11 @@
 import { EventType } from '@tskeeper/protocol'
-import type { WatchPlace } from '../session/request.ts'
+import type { RequestWatchKind } from '../session/request.ts'
 import type { PersistentWatchMode, WatchFn, WatchKind } from './watch-event.ts'
 
 /** The callbacks on one path. There is nearly always just one, which is stored without a set to save memory. */
 type Watchers = WatchFn | Set<WatchFn>
 
-type Kind = WatchPlace
+type Kind = RequestWatchKind
 
 /** Paths of one setWatches request. */
 export interface WatchBatch {
@@ -59,9 +59,9 @@ export class WatchTable {
   }
 
   /** Registers a watch that a reply has confirmed. `isMissing` is true if the node did not exist. */
-  add(place: WatchPlace, isMissing: boolean, path: string, watcher: WatchFn): void {
+  add(watchKind: RequestWatchKind, isMissing: boolean, path: string, watcher: WatchFn): void {
     // An `exists` watch on an existing node is stored as a data watch. Otherwise restoring it would fire a `created` event.
-    const kind = place === 'exists' && !isMissing ? 'data' : place
+    const kind = watchKind === 'exists' && !isMissing ? 'data' : watchKind
     if (this.#tables[kind] === NOTHING) this.#tables[kind] = new Map()
     addTo(this.#tables[kind], path, watcher)
   }

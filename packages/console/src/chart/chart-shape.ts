@@ -79,9 +79,9 @@ export function areaPath(samples: readonly Sample[], field: number, frame: Chart
   return `M${round(x(first, frame))} ${CHART_SIZE}${line}L${round(x(last, frame))} ${CHART_SIZE}Z`
 }
 
-/** The sample nearest to `place`, a position from 0 to 1 on the time axis. Null if there are no samples. */
-export function sampleAt(samples: readonly Sample[], place: number, { fromMs, toMs }: ChartFrame): Sample | null {
-  const timeMs = fromMs + place * (toMs - fromMs)
+/** The sample nearest to `position`, a position from 0 to 1 on the time axis. Null if there are no samples. */
+export function sampleAt(samples: readonly Sample[], position: number, { fromMs, toMs }: ChartFrame): Sample | null {
+  const timeMs = fromMs + position * (toMs - fromMs)
   let nearest: Sample | null = null
   let distance = Number.POSITIVE_INFINITY
   for (const sample of samples) {

@@ -2,13 +2,13 @@
 
 import type { MemberAnswer, SessionOrder, SessionsReply, SessionView } from '@tskeeper/server/internal/admin/console/api'
 
-export interface PlacedSession extends SessionView {
+export interface SessionWithServer extends SessionView {
   /** The member that the session is connected to. Null if unknown, and for a standalone server. */
   readonly server: number | null
 }
 
 export interface MergedSessions {
-  readonly sessions: readonly PlacedSession[]
+  readonly sessions: readonly SessionWithServer[]
   readonly hasMore: boolean
 }
 
@@ -22,7 +22,7 @@ const WEIGHTS: Readonly<Record<SessionOrder, (session: SessionView) => number | 
 }
 
 export function mergeSessions(answers: readonly MemberAnswer<SessionsReply>[], order: SessionOrder): MergedSessions {
-  const byId = new Map<string, PlacedSession>()
+  const byId = new Map<string, SessionWithServer>()
   for (const { server, reply } of answers) {
     for (const session of reply.sessions) {
       const known = byId.get(session.id)

@@ -6,7 +6,7 @@ import { AbsentMembers } from '../members/absent-members.tsx'
 import { useMembers } from '../members/use-members.tsx'
 import { routeHash } from '../route.ts'
 import { agoText, countOf, countText, durationText, latencyText } from '../text/quantities.ts'
-import { countSessions, mergeSessions, type PlacedSession } from './merged-sessions.ts'
+import { countSessions, mergeSessions, type SessionWithServer } from './merged-sessions.ts'
 import { operationText } from './operation-text.ts'
 import { RequestTable } from './request-table.tsx'
 
@@ -77,7 +77,7 @@ export function SessionsPage(): JSX.Element {
   )
 }
 
-function SessionTable({ sessions }: { readonly sessions: readonly PlacedSession[] }): JSX.Element | null {
+function SessionTable({ sessions }: { readonly sessions: readonly SessionWithServer[] }): JSX.Element | null {
   if (sessions.length === 0) return null
   const nowMs = Date.now()
   return (
@@ -113,7 +113,7 @@ function SessionTable({ sessions }: { readonly sessions: readonly PlacedSession[
   )
 }
 
-function SessionRow({ session, nowMs }: { readonly session: PlacedSession; readonly nowMs: number }): JSX.Element {
+function SessionRow({ session, nowMs }: { readonly session: SessionWithServer; readonly nowMs: number }): JSX.Element {
   const { id, timeoutMs, ephemeralCount, connection, server } = session
   const last = connection?.lastAnswerMs ?? null
   return (

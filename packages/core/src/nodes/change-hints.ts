@@ -17,16 +17,16 @@ export class ChangeHints {
   }
 
   /**
-   * `place` is the number of the changed or deleted node, or of a created node's parent; 0 if the tree does not have that node
+   * `treeNode` is the number of the changed or deleted node, or of a created node's parent; 0 if the tree does not have that node
    * yet. `hash` is the hash of the node's path. `contentCrc` is the CRC-32 of path and data after the change, and is ignored for
    * deletes and for nodes outside the digest. `digest` and `parentDigest` are the values after the change; only creates and
    * deletes use `parentDigest`.
    */
-  add(place: number, hash: number, contentCrc: number, digest: number, parentDigest: number): void {
+  add(treeNode: number, hash: number, contentCrc: number, digest: number, parentDigest: number): void {
     const at = this.count * HINT_WORDS
     if (at === this.words.length) this.grow()
     const { words } = this
-    words[at] = place
+    words[at] = treeNode
     words[at + 1] = hash
     words[at + 2] = contentCrc
     words[at + 3] = digest
@@ -44,7 +44,7 @@ export class ChangeHints {
     this.count += hints.count
   }
 
-  place(index: number): number {
+  treeNode(index: number): number {
     return this.words[index * HINT_WORDS] as number
   }
 
@@ -113,8 +113,8 @@ export class HintCursor {
   }
 
   /** 0 if the current change has no hint. */
-  get place(): number {
-    return this.index < 0 ? 0 : this.hints.place(this.index)
+  get treeNode(): number {
+    return this.index < 0 ? 0 : this.hints.treeNode(this.index)
   }
 
   /** This getter and the following ones require `isThere`. */

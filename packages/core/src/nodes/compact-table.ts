@@ -177,15 +177,15 @@ export class CompactTable {
   /** Reads a field by its offset in a full record. Fields that a compact record lacks are 0. */
   getInt(node: number, field: number): number {
     if (field === DATA_LENGTH) return this.dataLength(node)
-    const place = placeOf(field)
-    return place < 0 ? 0 : this.page(node).getInt32(this.offset(node) + place)
+    const fieldOffset = fieldOffsetOf(field)
+    return fieldOffset < 0 ? 0 : this.page(node).getInt32(this.offset(node) + fieldOffset)
   }
 
   /** Only the ACL, the links, the hash and the digest can be set. */
   setInt(node: number, field: number, value: number): void {
-    const place = placeOf(field)
-    assert(place >= 0, 'a compact node must be expanded before this field is changed')
-    this.page(node).setInt32(this.offset(node) + place, value)
+    const fieldOffset = fieldOffsetOf(field)
+    assert(fieldOffset >= 0, 'a compact node must be expanded before this field is changed')
+    this.page(node).setInt32(this.offset(node) + fieldOffset, value)
   }
 
   /** Reads a zxid or time field by its offset in a full record. */
@@ -243,7 +243,7 @@ export class CompactTable {
 }
 
 /** Maps a field's offset in a full record to its offset in a compact record. Returns -1 if a compact record lacks the field. */
-function placeOf(field: number): number {
+function fieldOffsetOf(field: number): number {
   switch (field) {
     case NEXT_SIBLING:
       return NEXT

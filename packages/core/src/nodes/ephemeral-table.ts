@@ -4,7 +4,7 @@ const PAGE_SHIFT = 12
 const PAGE_NODES = 1 << PAGE_SHIFT
 const PAGE_MASK = PAGE_NODES - 1
 
-const NO_PLACES = new Int32Array(0)
+const NO_POSITIONS = new Int32Array(0)
 
 /** A list with fewer gaps than this is not compacted. */
 const GAPS_MIN = 32
@@ -15,7 +15,7 @@ export interface OwnedNodes extends Iterable<number> {
 }
 
 /**
- * Ephemeral nodes by owning session. A session may own hundreds of thousands, so each has a plain array with gaps, and `places`
+ * Ephemeral nodes by owning session. A session may own hundreds of thousands, so each has a plain array with gaps, and `positions`
  * maps a node to its index. A `Set` would take three times the memory, and stall the server whenever it grows.
  */
 export class EphemeralTable {
@@ -23,7 +23,7 @@ export class EphemeralTable {
   nodeCount = 0
   private readonly lists: Map<bigint, NodeList> = new Map()
   /** Each node's index in its owner's list, in pages. A page is allocated for its first ephemeral node. */
-  private readonly places: Int32Array[] = []
+  private readonly positions: Int32Array[] = []
   /** Caches the last lookup: sessions often create many nodes in a row, and bigint keys are slow. */
   private recentOwner = 0n
   private recentList: NodeList | null = null
@@ -48,7 +48,7 @@ export class EphemeralTable {
 
   add(owner: bigint, node: number): void {
     const { nodes } = this.listOf(owner)
-    this.setPlace(node, nodes.length)
+    this.setPosition(node, nodes.length)
     nodes.push(node)
     this.nodeCount++
   }
@@ -56,12 +56,12 @@ export class EphemeralTable {
   delete(owner: bigint, node: number): void {
     const list = this.listOf(owner)
     const { nodes } = list
-    const place = this.places[node >>> PAGE_SHIFT]?.[node & PAGE_MASK] ?? -1
-    assert(nodes[place] === node, 'an ephemeral node must be listed under its owner')
+    const position = this.positions[node >>> PAGE_SHIFT]?.[node & PAGE_MASK] ?? -1
+    assert(nodes[position] === node, 'an ephemeral node must be listed under its owner')
     this.nodeCount--
-    if (place === nodes.length - 1) nodes.pop()
+    if (position === nodes.length - 1) nodes.pop()
     else {
-      nodes[place] = 0
+      nodes[position] = 0
       list.gapCount++
     }
     if (list.size === 0) {
@@ -86,26 +86,26 @@ export class EphemeralTable {
 
   private closeGaps(list: NodeList): void {
     const { nodes } = list
-    for (const walk of list.walks ?? []) walk.place -= countGaps(nodes, walk.place)
+    for (const walk of list.walks ?? []) walk.position -= countGaps(nodes, walk.position)
     let size = 0
     for (const node of nodes) {
       if (node === 0) continue
-      this.setPlace(node, size)
+      this.setPosition(node, size)
       nodes[size++] = node
     }
     nodes.length = size
     list.gapCount = 0
   }
 
-  private setPlace(node: number, place: number): void {
+  private setPosition(node: number, position: number): void {
     const index = node >>> PAGE_SHIFT
-    while (this.places.length <= index) this.places.push(NO_PLACES)
-    let page = this.places[index] as Int32Array
-    if (page === NO_PLACES) {
+    while (this.positions.length <= index) this.positions.push(NO_POSITIONS)
+    let page = this.positions[index] as Int32Array
+    if (page === NO_POSITIONS) {
       page = new Int32Array(PAGE_NODES)
-      this.places[index] = page
+      this.positions[index] = page
     }
-    page[node & PAGE_MASK] = place
+    page[node & PAGE_MASK] = position
   }
 
   /** Returns the session's list, creating it if necessary. */
@@ -124,14 +124,14 @@ export class EphemeralTable {
 
 function countGaps(nodes: readonly number[], end: number): number {
   let count = 0
-  for (let place = 0; place < end; place++) if (nodes[place] === 0) count++
+  for (let position = 0; position < end; position++) if (nodes[position] === 0) count++
   return count
 }
 
 /** An iteration in progress. `closeGaps` adjusts it. */
 interface Walk {
   /** The index of the next node. */
-  place: number
+  position: number
 }
 
 class NodeList implements OwnedNodes {
@@ -146,12 +146,12 @@ class NodeList implements OwnedNodes {
   }
 
   *[Symbol.iterator](): IterableIterator<number> {
-    const walk: Walk = { place: 0 }
+    const walk: Walk = { position: 0 }
     this.walks ??= new Set()
     this.walks.add(walk)
     try {
-      while (walk.place < this.nodes.length) {
-        const node = this.nodes[walk.place++] as number
+      while (walk.position < this.nodes.length) {
+        const node = this.nodes[walk.position++] as number
         if (node !== 0) yield node
       }
     } finally {

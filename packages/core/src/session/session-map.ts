@@ -6,39 +6,39 @@ import type { Session } from './session.ts'
  * objects as values and many short sessions, a minor collection took 3 ms instead of 2.
  */
 export class SessionMap<Attachment extends object> {
-  private readonly places = new Map<bigint, number>()
+  private readonly positions = new Map<bigint, number>()
   private readonly sessions: (Session<Attachment> | null)[] = []
-  private readonly freePlaces: number[] = []
+  private readonly freePositions: number[] = []
 
   get size(): number {
-    return this.places.size
+    return this.positions.size
   }
 
   has(id: bigint): boolean {
-    return this.places.has(id)
+    return this.positions.has(id)
   }
 
   get(id: bigint): Session<Attachment> | null {
-    const place = this.places.get(id)
-    return place === undefined ? null : (this.sessions[place] as Session<Attachment>)
+    const position = this.positions.get(id)
+    return position === undefined ? null : (this.sessions[position] as Session<Attachment>)
   }
 
   /** The session's id must not be in the map. */
   add(session: Session<Attachment>): void {
-    const place = this.freePlaces.pop() ?? this.sessions.length
-    this.sessions[place] = session
-    this.places.set(session.id, place)
+    const position = this.freePositions.pop() ?? this.sessions.length
+    this.sessions[position] = session
+    this.positions.set(session.id, position)
   }
 
   delete(id: bigint): void {
-    const place = this.places.get(id)
-    if (place === undefined) return
-    this.places.delete(id)
-    this.sessions[place] = null
-    this.freePlaces.push(place)
+    const position = this.positions.get(id)
+    if (position === undefined) return
+    this.positions.delete(id)
+    this.sessions[position] = null
+    this.freePositions.push(position)
   }
 
   *values(): IterableIterator<Session<Attachment>> {
-    for (const place of this.places.values()) yield this.sessions[place] as Session<Attachment>
+    for (const position of this.positions.values()) yield this.sessions[position] as Session<Attachment>
   }
 }

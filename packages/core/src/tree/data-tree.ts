@@ -169,7 +169,7 @@ export class DataTree implements TreeAccess {
     const { hint } = this
     const path = source.view
     hint.advance()
-    const parent = hint.place
+    const parent = hint.treeNode
     if (parent !== 0) {
       const length = parentLengthOf(path, pathStart, pathLength)
       if (length === 0 ? parent === this.root : this.isInTree(parent) && this.nodes.hasPath(parent, path, pathStart, length)) {
@@ -186,7 +186,7 @@ export class DataTree implements TreeAccess {
   findHinted(path: DataView, start: number, length: number): number {
     const { hint } = this
     hint.advance()
-    const node = hint.place
+    const node = hint.treeNode
     // The record may have been reused since the hint was made, and two paths can have the same hash.
     return node !== 0 && this.isInTree(node) && this.nodes.hasPath(node, path, start, length) ? node : 0
   }
@@ -387,11 +387,11 @@ export class DataTree implements TreeAccess {
    * Replaces a node's data, and returns the node's number, which changes if it was compact. `length` is -1 for null. The caller
    * sets the Stat and then refreshes the digest.
    */
-  replaceData(place: number, source: ByteArea, start: number, length: number): number {
+  replaceData(treeNode: number, source: ByteArea, start: number, length: number): number {
     const { nodes } = this
-    const growth = (length < 0 ? 0 : length) - nodes.getInt(place, DATA_LENGTH)
+    const growth = (length < 0 ? 0 : length) - nodes.getInt(treeNode, DATA_LENGTH)
     this.dataBytes += growth
-    const node = this.expand(place, false)
+    const node = this.expand(treeNode, false)
     nodes.setData(node, source, start, length)
     if (nodes.hasFlag(node, FLAG_IN_DIGEST)) this.checksums.refreshContentCrc(node, source, start, length)
     if (this.onResize !== null && growth !== 0) this.onResize(node, 0, growth)
@@ -399,9 +399,9 @@ export class DataTree implements TreeAccess {
   }
 
   /** Writes data that the server maintains itself, namely quota usage. This changes no version and fires no watch. */
-  overwriteData(place: number, data: Uint8Array): void {
-    this.beforeChange(place)
-    this.refreshDigest(this.replaceData(place, byteAreaOf(data), 0, data.length))
+  overwriteData(treeNode: number, data: Uint8Array): void {
+    this.beforeChange(treeNode)
+    this.refreshDigest(this.replaceData(treeNode, byteAreaOf(data), 0, data.length))
   }
 
   /**
@@ -420,7 +420,7 @@ export class DataTree implements TreeAccess {
       nodes.setData(full, nodes.dataChunk(node), nodes.dataOffset(node), nodes.hasFlag(node, FLAG_NULL_DATA) ? -1 : length)
       this.checksums.copyContentCrc(node, full)
     }
-    this.takePlace(node, full)
+    this.replaceRecord(node, full)
     nodes.free(node)
     return full
   }
@@ -435,12 +435,12 @@ export class DataTree implements TreeAccess {
   /** Moves a compact node into another compact record. */
   private renumber(node: number): void {
     const { compact } = this.nodes
-    this.takePlace(node, compact.duplicate(node))
+    this.replaceRecord(node, compact.duplicate(node))
     compact.freeRecord(node)
   }
 
   /** Substitutes `successor` for a childless node in the sibling list, the index and the cursors. */
-  private takePlace(node: number, successor: number): void {
+  private replaceRecord(node: number, successor: number): void {
     const { nodes } = this
     replaceChild(nodes, node, successor)
     this.index.replace(nodes.getInt(node, PATH_HASH), node, successor)

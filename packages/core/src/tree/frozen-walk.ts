@@ -107,11 +107,11 @@ export function nodesBelow({ nodes }: TreeAccess, parent: number, isDeep: boolea
 export function nodesOwnedBy({ nodes, ephemerals }: TreeAccess, owner: bigint): NodeRange {
   // A copy, because changes to the tree may compact the original array.
   const owned = ephemerals.numbersOf(owner).slice()
-  let place = 0
+  let position = 0
   return {
     take(): number {
-      while (owned[place] === 0) place++
-      return owned[place++] ?? 0
+      while (owned[position] === 0) position++
+      return owned[position++] ?? 0
     },
     has: (node) => nodes.getLong(node, OWNER) === owner,
     replace(): void {},

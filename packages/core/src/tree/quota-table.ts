@@ -56,7 +56,7 @@ export class QuotaTable {
   private readonly tree: TreeAccess
   /** Paths with a limits node; never "/". */
   private readonly prefixes: Set<string> = new Set()
-  private readonly top = new QuotaPlace()
+  private readonly top = new QuotaTrieNode()
   /**
    * The initial counts in progress, by path. Until a count completes, its stats node keeps its original text and the limits are
    * not enforced.
@@ -115,24 +115,24 @@ export class QuotaTable {
     const prefix = limitedPathOf(this.tree.path(node))
     if (!this.prefixes.delete(prefix)) return
     this.heapBytes -= quotaHeapBytes(prefix)
-    removePlace(this.top, prefix)
+    removeTrieNode(this.top, prefix)
   }
 
   private add(prefix: string): void {
     this.prefixes.add(prefix)
     this.heapBytes += quotaHeapBytes(prefix)
-    let place = this.top
+    let trieNode = this.top
     for (const name of prefix.slice(1).split('/')) {
-      let next = place.below.get(name)
+      let next = trieNode.below.get(name)
       if (next === undefined) {
-        next = new QuotaPlace()
+        next = new QuotaTrieNode()
         // A copy, because a slice would keep the whole path in memory after its quota is gone.
         const bytes = utf8Bytes(name)
-        place.below.set(utf8Read(bytes, 0, bytes.length), next)
+        trieNode.below.set(utf8Read(bytes, 0, bytes.length), next)
       }
-      place = next
+      trieNode = next
     }
-    place.hasQuota = true
+    trieNode.hasQuota = true
   }
 
   /** Updates the usage after a node was created, deleted or resized. The node must be in the tree during the call. */
@@ -156,13 +156,13 @@ export class QuotaTable {
   hasBelow(node: number): boolean {
     if (this.prefixes.size === 0) return false
     const path = this.tree.path(node)
-    let place: QuotaPlace | undefined = this.top
-    for (let start = 1; start < path.length && place !== undefined; ) {
+    let trieNode: QuotaTrieNode | undefined = this.top
+    for (let start = 1; start < path.length && trieNode !== undefined; ) {
       const end = nameEnd(path, start)
-      place = place.below.get(path.slice(start, end))
+      trieNode = trieNode.below.get(path.slice(start, end))
       start = end + 1
     }
-    return place !== undefined && place.below.size > 0
+    return trieNode !== undefined && trieNode.below.size > 0
   }
 
   /**
@@ -272,13 +272,13 @@ export class QuotaTable {
 
   /** The deepest path at or above `path` that has a quota. The search goes top-down and stops where the trie ends. */
   private deepestPrefix(path: string): string | null {
-    let place: QuotaPlace | undefined = this.top
+    let trieNode: QuotaTrieNode | undefined = this.top
     let found = 0
     for (let start = 1; start < path.length; ) {
       const end = nameEnd(path, start)
-      place = place.below.get(path.slice(start, end))
-      if (place === undefined) break
-      if (place.hasQuota) found = end
+      trieNode = trieNode.below.get(path.slice(start, end))
+      if (trieNode === undefined) break
+      if (trieNode.hasQuota) found = end
       start = end + 1
     }
     return found === 0 ? null : path.slice(0, found)
@@ -313,31 +313,31 @@ export function quotaHeapBytes(path: string): number {
 }
 
 /** A node in the trie of paths that have quotas. */
-class QuotaPlace {
-  readonly below: Map<string, QuotaPlace> = new Map()
+class QuotaTrieNode {
+  readonly below: Map<string, QuotaTrieNode> = new Map()
   hasQuota = false
 }
 
 /** Removes a path's quota from the trie, and prunes the branch that only led to it. */
-function removePlace(top: QuotaPlace, path: string): void {
-  let place = top
+function removeTrieNode(top: QuotaTrieNode, path: string): void {
+  let trieNode = top
   /** The deepest trie node on the path that must stay; `next` is the name of its child on the path. */
   let staying = top
   let next = ''
   for (let start = 1; start < path.length; ) {
     const end = nameEnd(path, start)
     const name = path.slice(start, end)
-    if (next === '' || place.hasQuota || place.below.size > 1) {
-      staying = place
+    if (next === '' || trieNode.hasQuota || trieNode.below.size > 1) {
+      staying = trieNode
       next = name
     }
-    const below = place.below.get(name)
+    const below = trieNode.below.get(name)
     if (below === undefined) return
-    place = below
+    trieNode = below
     start = end + 1
   }
-  place.hasQuota = false
-  if (place.below.size === 0) staying.below.delete(next)
+  trieNode.hasQuota = false
+  if (trieNode.below.size === 0) staying.below.delete(next)
 }
 
 function nameEnd(path: string, start: number): number {

@@ -259,11 +259,11 @@ export class ChangePreparer {
     tree.nodes.setFlag(node, FLAG_IN_DIGEST, !isBelowReserved(path.bytes, start, length))
     this.initialise(node, type, isEphemeral, ttlMs, acl)
     this.setContentCrc(node, input, dataStart, dataLength)
-    const place = this.view.placeOf(parent)
+    const treeNode = this.view.treeNodeOf(parent)
     const { nodes } = tree
     const pendingParent = this.addPendingChild(parent, parentCversion)
     this.hints.add(
-      place,
+      treeNode,
       tree.hash,
       nodes.getInt(node, CONTENT_CRC),
       nodes.getInt(node, DIGEST),
@@ -386,9 +386,9 @@ export class ChangePreparer {
     writeSlice(out, input, start, length)
     if (!this.fits(out)) return ErrorCode.MARSHALLING_ERROR
     const { hash } = tree
-    const place = this.view.placeOf(node)
+    const treeNode = this.view.treeNodeOf(node)
     const pendingParent = this.view.removeChild(node, parent, this.zxid)
-    this.hints.add(place, hash, 0, 0, tree.nodes.getInt(pendingParent, DIGEST))
+    this.hints.add(treeNode, hash, 0, 0, tree.nodes.getInt(pendingParent, DIGEST))
     return ErrorCode.OK
   }
 
@@ -449,7 +449,7 @@ export class ChangePreparer {
       this.view.refreshDigest(pending)
     }
     const hash = nodes.getInt(pending, PATH_HASH)
-    this.hints.add(this.view.placeOf(pending), hash, nodes.getInt(pending, CONTENT_CRC), nodes.getInt(pending, DIGEST), 0)
+    this.hints.add(this.view.treeNodeOf(pending), hash, nodes.getInt(pending, CONTENT_CRC), nodes.getInt(pending, DIGEST), 0)
     return ErrorCode.OK
   }
 

@@ -177,7 +177,7 @@ export class PendingView {
   }
 
   /** The tree's record for a node that the view returned. 0 if the node exists only in the view. */
-  placeOf(node: number): number {
+  treeNodeOf(node: number): number {
     const { nodes } = this.tree
     return nodes.hasFlag(node, FLAG_PENDING) ? nodes.getInt(node, ORIGIN) : node
   }

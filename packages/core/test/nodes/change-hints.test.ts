@@ -50,15 +50,15 @@ test('a hint has the number of an existing node, and 0 for a pending one', () =>
   const { tree } = bench.database
   const place = bench.database.find('/old')
   const made = bench.create('/new')
-  expect(bench.setData('/old', 'x').hints?.place(0)).toBe(place)
-  expect(bench.create('/old/child').hints?.place(0)).toBe(place)
-  expect(bench.create('/new/child').hints?.place(0)).toBe(0)
-  expect(bench.setData('/new', 'x').hints?.place(0)).toBe(0)
-  expect(made.hints?.place(0)).toBe(tree.root)
-  expect([bench.delete('/old/child'), bench.delete('/old')].map(({ hints }) => hints?.place(0))).toEqual([0, place])
+  expect(bench.setData('/old', 'x').hints?.treeNode(0)).toBe(place)
+  expect(bench.create('/old/child').hints?.treeNode(0)).toBe(place)
+  expect(bench.create('/new/child').hints?.treeNode(0)).toBe(0)
+  expect(bench.setData('/new', 'x').hints?.treeNode(0)).toBe(0)
+  expect(made.hints?.treeNode(0)).toBe(tree.root)
+  expect([bench.delete('/old/child'), bench.delete('/old')].map(({ hints }) => hints?.treeNode(0))).toEqual([0, place])
   // The node is deleted and recreated, so its old number must not be used.
   const again = bench.create('/old')
-  expect([again.code, bench.setData('/old', 'y').hints?.place(0)]).toEqual([0, 0])
+  expect([again.code, bench.setData('/old', 'y').hints?.treeNode(0)]).toEqual([0, 0])
 })
 
 test('wrong node numbers in hints are ignored', () => {
@@ -92,7 +92,7 @@ test('many hints are kept in their order', () => {
   for (let i = 1; i <= 100; i++) one.add(i, -i, i * 3, i * 5, i * 7)
   all.add(7, 8, 9, 10, 11)
   all.addAll(one)
-  expect([all.count, all.place(0), all.place(100), all.hash(50), all.contentCrc(99)]).toEqual([101, 7, 100, -50, 297])
+  expect([all.count, all.treeNode(0), all.treeNode(100), all.hash(50), all.contentCrc(99)]).toEqual([101, 7, 100, -50, 297])
   expect([all.digest(1), all.parentDigest(100)]).toEqual([5, 700])
   all.clear()
   expect(all.count).toBe(0)

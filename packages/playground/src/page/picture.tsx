@@ -27,20 +27,20 @@ export function stateOf({ role, machine }: Member): string {
 }
 
 /** The servers form an arch with the highest number on top, so that the row of clients below has a free line to each. */
-function placesOf({ members, clientMachines }: Run, width: number, height: number): Map<Machine, Point> {
+function positionsOf({ members, clientMachines }: Run, width: number, height: number): Map<Machine, Point> {
   const arch = [...members.filter(({ id }) => id % 2 === 1), ...members.filter(({ id }) => id % 2 === 0).reverse()]
   const radius = Math.min(width / 2 - 46, 130 + 40 * arch.length)
-  const places = new Map<Machine, Point>()
+  const positions = new Map<Machine, Point>()
   for (const [index, { machine }] of arch.entries()) {
     const side = arch.length === 1 ? 0 : (2 * index) / (arch.length - 1) - 1
     const top = arch.length % 2 === 0 && arch.length > 2 ? 1 / (arch.length - 1) : 0
     const depth = (Math.max(0, Math.abs(side) - top) / (1 - top)) ** 1.3
-    places.set(machine, [width / 2 + radius * Math.sin((side * Math.PI) / 2), 34 + depth * (height - 190)])
+    positions.set(machine, [width / 2 + radius * Math.sin((side * Math.PI) / 2), 34 + depth * (height - 190)])
   }
   const pitch = Math.min(width / clientMachines.length, arch.length > 3 ? 230 : 2 * radius)
   for (const [index, machine] of clientMachines.entries())
-    places.set(machine, [width / 2 + pitch * (index - (clientMachines.length - 1) / 2), height - 26])
-  return places
+    positions.set(machine, [width / 2 + pitch * (index - (clientMachines.length - 1) / 2), height - 26])
+  return positions
 }
 
 const ruler = document.createElement('canvas').getContext('2d') as CanvasRenderingContext2D
@@ -96,17 +96,17 @@ export function Picture({ run, hasHeartbeats, selectedId, onSelect }: PicturePro
     return () => observer.disconnect()
   }, [])
   const { members, clientMachines, traffic, network } = run
-  const places = placesOf(run, width, height)
-  const placeOf = (machine: Machine): Point => places.get(machine) ?? [0, 0]
+  const positions = positionsOf(run, width, height)
+  const positionOf = (machine: Machine): Point => positions.get(machine) ?? [0, 0]
   const isStill = matchMedia('(prefers-reduced-motion: reduce)').matches
   const isCrowded = clientMachines.length * (width < 500 ? 68 : 94) > width
   const labels = new Labels([width, height])
   const boxWidth = matchMedia('(max-width: 860px)').matches ? 78 : 94
-  for (const { machine } of members) labels.reserve(placeOf(machine), [boxWidth, 58])
-  for (const machine of clientMachines) labels.reserve(placeOf(machine), isCrowded ? [28, 28] : [boxWidth, 46])
+  for (const { machine } of members) labels.reserve(positionOf(machine), [boxWidth, 58])
+  for (const machine of clientMachines) labels.reserve(positionOf(machine), isCrowded ? [28, 28] : [boxWidth, 46])
 
   const line = (from: Machine, to: Machine, isUsed: boolean): JSX.Element | null => {
-    const [[x1, y1], [x2, y2]] = [placeOf(from), placeOf(to)]
+    const [[x1, y1], [x2, y2]] = [positionOf(from), positionOf(to)]
     const isCut = traffic.isCut({ from, to }) || traffic.isCut({ from: to, to: from })
     const delayMs = Math.max(network.extraMs(from.address, to.address), network.extraMs(to.address, from.address))
     if (!isUsed && !isCut && clientMachines.includes(from)) return null
@@ -124,11 +124,11 @@ export function Picture({ run, hasHeartbeats, selectedId, onSelect }: PicturePro
   const counts = new Map<string, number>()
   const envelope = (message: Message): JSX.Element | null => {
     const { id, from, to, family, label } = message
-    if (!places.has(from) || !places.has(to) || !from.isUp || (family === 'heartbeat' && !hasHeartbeats)) return null
+    if (!positions.has(from) || !positions.has(to) || !from.isUp || (family === 'heartbeat' && !hasHeartbeats)) return null
     const rank = counts.get(from.name + to.name) ?? 0
     counts.set(from.name + to.name, rank + 1)
     if (rank >= (traffic.isCut(message) ? 1 : LINK_MESSAGES_MAX)) return null
-    const [[x1, y1], [x2, y2]] = [placeOf(from), placeOf(to)]
+    const [[x1, y1], [x2, y2]] = [positionOf(from), positionOf(to)]
     const length = Math.hypot(x2 - x1, y2 - y1)
     const [dx, dy] = [(x2 - x1) / length, (y2 - y1) / length]
     // A message travels between the edges of the two boxes, on its own side of the line.
@@ -166,12 +166,12 @@ export function Picture({ run, hasHeartbeats, selectedId, onSelect }: PicturePro
         )}
       </svg>
       {members.map((member) => (
-        <div key={member.id} class="machine server" data-state={stateOf(member)} style={at(placeOf(member.machine))}>
+        <div key={member.id} class="machine server" data-state={stateOf(member)} style={at(positionOf(member.machine))}>
           <b>Server {member.id}</b> {stateOf(member)}
         </div>
       ))}
       {clientMachines.map((machine) => (
-        <div key={machine.name} class="machine client" data-state={clientState(machine)} style={at(placeOf(machine))}>
+        <div key={machine.name} class="machine client" data-state={clientState(machine)} style={at(positionOf(machine))}>
           <b><span>Client </span>{machine.name.split(' ')[1]}</b> <span>{clientState(machine)}</span>
         </div>
       ))}

@@ -13,11 +13,11 @@ import { ACCESS_TABLE, checkRecipe, checks, count, keptData, rules, WAITS } from
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory, rootOf } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
-import { isPlaceLost, PlaceLostError } from '../line/place.ts'
 import { deleteSurely, deleteWithSession } from '../line/protected-create.ts'
 import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { isOutOfRoom, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { watchExistence, watchNode } from '../session/shared-watch.ts'
+import { isContenderLost, PlaceLostError } from '../wait-queue/contender-node.ts'
 
 const READY = 'ready'
 /** How long a cancelled `enter` waits for its node to be deleted. The limit covers a hung server. */
@@ -116,7 +116,7 @@ export class DoubleBarrier {
         return { leave: (wait) => this.#leave(me, roundZxid, wait) }
       } catch (error) {
         await this.#withdraw(path)
-        if (!isPlaceLost(error)) throw error
+        if (!isContenderLost(error)) throw error
       }
     }
   }

@@ -3,13 +3,13 @@ import { checkRecipe, checks, layouts, loggerOf, ONLY_SIGNAL, rules, waitingWith
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory } from '../line/directory.ts'
 import { exclusiveKinds, type LayoutOptions } from '../line/layout.ts'
-import { blockedByPredecessor, dataOrName, type LineOptions } from '../line/place.ts'
 import type { Lease } from '../lock/lease.ts'
 import { acquireInLine } from '../lock/line-lease.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { Cancellation, untilAborted } from '../session/cancellation.ts'
 import { logEnd } from '../session/keep-running.ts'
 import { recover } from '../session/persevere.ts'
+import { blockedByPredecessor, dataOrName, type LineOptions } from '../wait-queue/contender-node.ts'
 import { CANDIDATE_OPTIONS } from './leadership.ts'
 
 /**

@@ -3,10 +3,10 @@
 import { isZooKeeperError, type NodeValue, retries, ZooKeeperError } from '@tskeeper/client'
 import { checks, LEASE_METHODS } from '../arguments.ts'
 import { childPath } from '../line/directory.ts'
-import { forgetPlace, isPlaceLost, leavePlace, type Place } from '../line/place.ts'
 import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { persevere } from '../session/persevere.ts'
 import { type SessionWatch, watchSession, withinSession } from '../session/session-watch.ts'
+import { type ContenderNode, deleteContender, forgetContender, isContenderLost } from '../wait-queue/contender-node.ts'
 import { LossSignal } from './loss-signal.ts'
 
 /**
@@ -82,7 +82,7 @@ export function forThisBlock(lease: Lease, signal: AbortSignal): AsyncDisposable
 
 /** A lease that is backed by one ephemeral node. */
 export class NodeLease implements Lease {
-  readonly #place: Place
+  readonly #contender: ContenderNode
   readonly #fencingToken: bigint
   readonly #loss = new LossSignal(() => this.#session?.look())
   #session: SessionWatch | null = null
@@ -96,41 +96,41 @@ export class NodeLease implements Lease {
       NodeLease.prototype,
       'Lease.',
       { ...LEASE_METHODS, noteDeleted: null, deletedBy: null, exchange: null },
-      (self) => self.#place.zk,
+      (self) => self.#contender.zk,
     )
   }
 
-  private constructor(place: Place, fencingToken: bigint) {
+  private constructor(contender: ContenderNode, fencingToken: bigint) {
     this.#fencingToken = fencingToken
-    this.#place = place
+    this.#contender = contender
   }
 
   /**
    * Creates the lease for a place that is no longer blocked. Its signal starts out aborted if the session may have expired.
    * `changed` comes from a `watchNode` that has found the place's node, and saves that read.
    */
-  static hold(place: Place, fencingToken: bigint = place.czxid, changed: Promise<void> | null = null): NodeLease {
-    const lease = new NodeLease(place, fencingToken)
-    lease.#session = watchSession(place.zk, place.sessionId, {
+  static hold(contender: ContenderNode, fencingToken: bigint = contender.czxid, changed: Promise<void> | null = null): NodeLease {
+    const lease = new NodeLease(contender, fencingToken)
+    lease.#session = watchSession(contender.zk, contender.sessionId, {
       onDoubt: (reason) => lease.#lose(reason),
       onEnd: (reason) => lease.#lose(reason),
     })
     const guard = (): void => {
-      if (!lease.isOver) lease.#guard().catch((error: unknown) => lease.#lose(asLoss(error, place)))
+      if (!lease.isOver) lease.#guard().catch((error: unknown) => lease.#lose(asLoss(error, contender)))
     }
     // Requests leave at the end of the event loop's turn anyway, and a lease that is released by then needs no watch.
-    if (changed === null) place.zk.runtime.timers.soon(guard)
+    if (changed === null) contender.zk.runtime.timers.soon(guard)
     else void changed.then(guard)
     return lease
   }
 
   get path(): string {
-    return this.#place.path
+    return this.#contender.path
   }
 
   /** The session in which the lease was granted. */
   get sessionId(): bigint {
-    return this.#place.sessionId
+    return this.#contender.sessionId
   }
 
   get fencingToken(): bigint {
@@ -150,23 +150,23 @@ export class NodeLease implements Lease {
     this.#session?.stop()
     this.#loss.release(this.path)
     this.#released ??= this.#leave()
-    return awaitCleanup(this.#place.zk, `the release of ${this.path}`, options, this.#released)
+    return awaitCleanup(this.#contender.zk, `the release of ${this.path}`, options, this.#released)
   }
 
   /** An exchange needs the node for its retries, and deletes it unless it fails. */
   #leave(): Promise<void> {
-    const place = this.#place
+    const contender = this.#contender
     const leaving = this.#exchanging?.then(
-      () => forgetPlace(place),
-      () => leavePlace(place),
+      () => forgetContender(contender),
+      () => deleteContender(contender),
     )
-    return leaving === undefined ? leavePlace(place) : withinSession(place.zk, place.sessionId, leaving)
+    return leaving === undefined ? deleteContender(contender) : withinSession(contender.zk, contender.sessionId, leaving)
   }
 
   /** Records that the node is gone, so that `release` does not delete a successor at its path. */
   noteDeleted(): void {
     this.#released ??= Promise.resolve()
-    forgetPlace(this.#place)
+    forgetContender(this.#contender)
   }
 
   /** Announces a transaction that deletes the node, and whose success the holder follows with `release`. */
@@ -191,7 +191,7 @@ export class NodeLease implements Lease {
    * rejects with the reason.
    */
   async exchange(name: string): Promise<NodeLease> {
-    const { zk, options, sessionId } = this.#place
+    const { zk, options, sessionId } = this.#contender
     const path = childPath(options.directory, name)
     this.signal.throwIfAborted()
     const exchanging = persevere(zk, null, async () => {
@@ -209,14 +209,14 @@ export class NodeLease implements Lease {
     this.#lose(new ZooKeeperError('ABORTED', `${this.path} was exchanged for ${path}`, { path: this.path }))
     const stat = await exchanging
     if (zk.sessionId !== sessionId) throw new ZooKeeperError('SESSION_EXPIRED', 'the session has expired')
-    if (stat?.ephemeralOwner !== sessionId) throw gone(this.#place)
+    if (stat?.ephemeralOwner !== sessionId) throw gone(this.#contender)
     this.noteDeleted()
     return NodeLease.hold({ zk, path, name, options, sessionId, czxid: stat.czxid }, this.#fencingToken)
   }
 
   /** Watches the lease's node, because an operator may delete it. */
   async #guard(): Promise<void> {
-    const { zk, path, czxid } = this.#place
+    const { zk, path, czxid } = this.#contender
     let wake = (): void => {}
     const watch = (): void => wake()
     const read = (): Promise<NodeValue | null> =>
@@ -232,7 +232,7 @@ export class NodeLease implements Lease {
         if (node !== null) checks.hooksOf(zk)?.forgetWatch(path, watch)
         if (this.isOver) return
         this.noteDeleted()
-        this.#lose(gone(this.#place))
+        this.#lose(gone(this.#contender))
       }
     }
   }
@@ -248,12 +248,12 @@ function nullIfMissing(error: unknown): null {
   throw error
 }
 
-function asLoss(error: unknown, place: Place): unknown {
-  return isPlaceLost(error)
+function asLoss(error: unknown, contender: ContenderNode): unknown {
+  return isContenderLost(error)
     ? new ZooKeeperError('SESSION_EXPIRED', 'the session has expired', { cause: error })
-    : gone(place, error)
+    : gone(contender, error)
 }
 
-function gone(place: Place, cause?: unknown): ZooKeeperError {
-  return new ZooKeeperError('NO_NODE', `another client deleted ${place.path}`, { path: place.path, cause })
+function gone(contender: ContenderNode, cause?: unknown): ZooKeeperError {
+  return new ZooKeeperError('NO_NODE', `another client deleted ${contender.path}`, { path: contender.path, cause })
 }

@@ -1,17 +1,17 @@
 import type { ZooKeeper } from '@tskeeper/client'
-import {
-  type Blocker,
-  findObstacle,
-  isPlaceLost,
-  joinLine,
-  type LineOptions,
-  leaveLater,
-  leavePlace,
-  sightingOf,
-  untilTurn,
-} from '../line/place.ts'
 import { cancellationOf, unlessAborted, type WaitOptions, withDefaultDeadline } from '../session/cancellation.ts'
 import { isSessionOver, untilConnected } from '../session/persevere.ts'
+import {
+  type Blocker,
+  deleteContender,
+  deleteContenderLater,
+  findObstacle,
+  isContenderLost,
+  joinLine,
+  type LineOptions,
+  sightingOf,
+  untilTurn,
+} from '../wait-queue/contender-node.ts'
 import { NodeLease } from './lease.ts'
 
 /**
@@ -28,16 +28,16 @@ export async function acquireInLine(
   const signal = cancellation?.signal ?? null
   for (;;) {
     await untilConnected(zk, signal)
-    const place = await joinLine(zk, options, signal)
-    if (cancellation?.isTimed) place.onListed = (names) => (cancellation.sighting = sightingOf(options, names))
+    const contender = await joinLine(zk, options, signal)
+    if (cancellation?.isTimed) contender.onListed = (names) => (cancellation.sighting = sightingOf(options, names))
     try {
-      await untilTurn(place, blocker, signal)
-      const lease = NodeLease.hold(place)
+      await untilTurn(contender, blocker, signal)
+      const lease = NodeLease.hold(contender)
       if (!lease.isOver) return lease
       await unlessAborted(signal, lease.release())
     } catch (error) {
-      leaveLater(place)
-      if (!isPlaceLost(error)) throw error
+      deleteContenderLater(contender)
+      if (!isContenderLost(error)) throw error
     }
   }
 }
@@ -53,19 +53,19 @@ export async function tryAcquireInLine(
   const signal = cancellation?.signal ?? null
   for (;;) {
     await untilConnected(zk, signal)
-    const place = await joinLine(zk, options, signal)
+    const contender = await joinLine(zk, options, signal)
     try {
-      const obstacle = await findObstacle(place, blocker, signal)
+      const obstacle = await findObstacle(contender, blocker, signal)
       if (obstacle !== null) {
-        await unlessAborted(signal, leavePlace(place))
+        await unlessAborted(signal, deleteContender(contender))
         return null
       }
-      const lease = NodeLease.hold(place)
+      const lease = NodeLease.hold(contender)
       if (!lease.isOver) return lease
       await unlessAborted(signal, lease.release())
     } catch (error) {
-      leaveLater(place)
-      if (isPlaceLost(error) && !isSessionOver(error)) return null
+      deleteContenderLater(contender)
+      if (isContenderLost(error) && !isSessionOver(error)) return null
       throw error
     }
   }

@@ -14,8 +14,8 @@ import {
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory, readNode } from '../line/directory.ts'
 import { exclusiveKinds, type LayoutOptions } from '../line/layout.ts'
-import { blockedByPredecessor, dataOrName, type LineOptions, sortLine } from '../line/place.ts'
 import { asking, type WaitOptions } from '../session/cancellation.ts'
+import { blockedByPredecessor, dataOrName, type LineOptions, sortLine } from '../wait-queue/contender-node.ts'
 import { type Acquirable, type Lease, withLease } from './lease.ts'
 import { acquireInLine, tryAcquireInLine } from './line-lease.ts'
 

@@ -3,9 +3,9 @@ import { checkRecipe, checks, keptData, LINE_TABLE, LOCK_METHODS, layouts, rules
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, nameOf, parentOf } from '../line/directory.ts'
 import { exclusiveKinds, isKazoo, type LayoutOptions } from '../line/layout.ts'
-import { type Blocker, blockedByPredecessor, dataOrName, type LineOptions } from '../line/place.ts'
 import { parseSequentialName } from '../line/sequence.ts'
 import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { type Blocker, blockedByPredecessor, dataOrName, type LineOptions } from '../wait-queue/contender-node.ts'
 import { type Acquirable, type Lease, NodeLease, withLease } from './lease.ts'
 import { acquireInLine, tryAcquireInLine } from './line-lease.ts'
 

@@ -14,20 +14,20 @@ import {
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
 import { isKazoo, type LayoutOptions, LINE_KINDS } from '../line/layout.ts'
-import {
-  dataOrName,
-  isPlaceLost,
-  type LineOptions,
-  type Place,
-  PlaceLostError,
-  readableNames,
-  takePlace,
-  warnOfRivals,
-} from '../line/place.ts'
 import { parseSequence } from '../line/sequence.ts'
 import { asking, Cancellation, firstOf, unlessAborted, untilAborted, type WaitOptions } from '../session/cancellation.ts'
 import { untilConnected } from '../session/persevere.ts'
 import { watchChildren } from '../session/shared-watch.ts'
+import {
+  type ContenderNode,
+  createContender,
+  dataOrName,
+  isContenderLost,
+  type LineOptions,
+  PlaceLostError,
+  readableNames,
+  warnOfRivals,
+} from '../wait-queue/contender-node.ts'
 import { JointLease, releaseAll } from './joint-lease.ts'
 import { forThisBlock, type Lease, NodeLease, untilGivenBack, withLease } from './lease.ts'
 import { Lock } from './lock.ts'
@@ -120,7 +120,7 @@ export class Semaphore {
         if (!lease.signal.aborted) return lease
         await unlessAborted(signal, lease.release())
       } catch (error) {
-        if (!isPlaceLost(error)) throw error
+        if (!isContenderLost(error)) throw error
       }
     }
   }
@@ -218,8 +218,8 @@ export class Semaphore {
   }
 
   async #takeOne(signal: AbortSignal): Promise<Lease> {
-    const place: Place = await takePlace(this.#zk, this.#line, signal)
-    return NodeLease.hold(place)
+    const contender: ContenderNode = await createContender(this.#zk, this.#line, signal)
+    return NodeLease.hold(contender)
   }
 
   #checkPermits(permits: number): number {

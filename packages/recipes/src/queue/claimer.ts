@@ -253,8 +253,15 @@ export class Claimer {
     const { data, stat } = watched.value
     if (decodeText(data) !== mark || stat.ephemeralOwner !== this.#zk.sessionId) return null
     const options = { kind: 'taken', kinds: ['taken'], data: '', directory: this.#claims, acl: this.#queue.acl }
-    const place = { zk: this.#zk, path: claimPath, name: name.name, options, sessionId: stat.ephemeralOwner, czxid: stat.czxid }
-    const lease = NodeLease.hold(place, place.czxid, watched.changed)
+    const contender = {
+      zk: this.#zk,
+      path: claimPath,
+      name: name.name,
+      options,
+      sessionId: stat.ephemeralOwner,
+      czxid: stat.czxid,
+    }
+    const lease = NodeLease.hold(contender, contender.czxid, watched.changed)
     const entry = await reading.catch(async (error: unknown) => {
       await lease.release()
       throw error

@@ -7,10 +7,10 @@
 import type { Acl, TimerHandle, ZooKeeper } from '@tskeeper/client'
 import { layouts } from '../arguments.ts'
 import { childPath, ensureDirectory, listDirectory } from '../line/directory.ts'
-import { leavePlace, type Place, sortLine, takePlace } from '../line/place.ts'
 import type { SequentialName } from '../line/sequence.ts'
 import { firstOf } from '../session/cancellation.ts'
 import { watchNode } from '../session/shared-watch.ts'
+import { type ContenderNode, createContender, deleteContender, sortLine } from '../wait-queue/contender-node.ts'
 
 /** How often a waiter checks whether work is waiting. */
 const POLL_MS = 1_000
@@ -58,23 +58,23 @@ export class WaitingLine {
       await ensureDirectory(this.#zk, this.#directory, errand.acl, signal).catch(() => undefined)
     this.#hasJoined = true
     const options = { directory: this.#directory, kind: layouts.LOCK, kinds: [layouts.LOCK], data: '', acl: errand.acl }
-    return new Waiter(this, await takePlace(this.#zk, options, signal), errand, crowdedSinceMs)
+    return new Waiter(this, await createContender(this.#zk, options, signal), errand, crowdedSinceMs)
   }
 }
 
 /** One place in the line. */
 export class Waiter implements Disposable {
   readonly #line: WaitingLine
-  readonly #place: Place
+  readonly #contender: ContenderNode
   readonly #errand: Errand
   /** When the client began to join a crowded line. Null for an idle waiter. */
   #crowdedSinceMs: number | null
   #state: 'behind' | 'first' | 'gone' = 'behind'
   #leaving: TimerHandle | null = null
 
-  constructor(line: WaitingLine, place: Place, errand: Errand, crowdedSinceMs: number | null) {
+  constructor(line: WaitingLine, contender: ContenderNode, errand: Errand, crowdedSinceMs: number | null) {
     this.#line = line
-    this.#place = place
+    this.#contender = contender
     this.#errand = errand
     this.#crowdedSinceMs = crowdedSinceMs
   }
@@ -84,7 +84,7 @@ export class Waiter implements Disposable {
    * has left or is passed, and resolves with `called`: the caller may then try its work, although others may still be ahead.
    */
   async next(signal: AbortSignal | null): Promise<'first' | 'called' | 'gone'> {
-    const { zk, options, sessionId, name: own } = this.#place
+    const { zk, options, sessionId, name: own } = this.#contender
     const { clock, timers } = zk.runtime
     this.#leaving?.cancel()
     if (this.#state !== 'behind') return zk.sessionId === sessionId ? this.#state : 'gone'
@@ -116,7 +116,7 @@ export class Waiter implements Disposable {
   /** Deletes the place in the background. A write that was sent before is applied before the next waiter wakes. */
   leave(): void {
     this.#leaving?.cancel()
-    if (this.#state !== 'gone') leavePlace(this.#place).catch(() => (this.#line.hasLeftovers = true))
+    if (this.#state !== 'gone') deleteContender(this.#contender).catch(() => (this.#line.hasLeftovers = true))
     this.#state = 'gone'
   }
 
@@ -131,7 +131,7 @@ export class Waiter implements Disposable {
     signal: AbortSignal | null,
   ): Promise<void> {
     for (let ahead = places; await this.#isOverdue(left, ahead.length * turnMs, signal); ) {
-      const present = new Set(await listDirectory(this.#place.zk, this.#place.options.directory, signal))
+      const present = new Set(await listDirectory(this.#contender.zk, this.#contender.options.directory, signal))
       const rest = ahead.filter(({ name }) => present.has(name))
       // Passing a line that is only long or slow would turn it into a race.
       const expectedCount = Math.min(ahead.length, POLL_MS / turnMs)
@@ -145,7 +145,7 @@ export class Waiter implements Disposable {
   /** Resolves with false when the predecessor has left, or with true when work has waited too long for that. */
   async #isOverdue(left: Promise<void>, expectedMs: number, signal: AbortSignal | null): Promise<boolean> {
     let graceMs = this.#crowdedSinceMs === null ? null : Math.min(POLL_MS, expectedMs)
-    while (!(await settlesWithin(this.#place.zk, graceMs ?? POLL_MS, [left], signal))) {
+    while (!(await settlesWithin(this.#contender.zk, graceMs ?? POLL_MS, [left], signal))) {
       const hasWork = await firstOf<unknown>(signal, [left, this.#errand.hasWork()])
       if (hasWork === undefined) break
       if (hasWork && graceMs !== null) return true

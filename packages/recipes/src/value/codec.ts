@@ -185,6 +185,6 @@ function nameIfLost(value: unknown): string | null {
 }
 
 function describeIssue({ message, path = [] }: SchemaIssue): string {
-  const place = Array.from(path, (part) => String(typeof part === 'object' ? part.key : part)).join('.')
-  return place === '' ? message : `${place}: ${message}`
+  const location = Array.from(path, (part) => String(typeof part === 'object' ? part.key : part)).join('.')
+  return location === '' ? message : `${location}: ${message}`
 }

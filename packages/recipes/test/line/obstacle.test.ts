@@ -2,7 +2,7 @@ import { LINE_KINDS, READ, SEQUENCE_MAX } from '@tskeeper/protocol/layouts'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
-import { findObstacle } from '../../src/line/place.ts'
+import { findObstacle } from '../../src/wait-queue/contender-node.ts'
 import { manualClient, statOf } from '../support/manual-client.ts'
 
 const COUNTERS: readonly ((index: number) => number)[] = [

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
 import { LINE_KINDS } from '../../src/line/layout.ts'
-import { sortLine } from '../../src/line/place.ts'
+import { sortLine } from '../../src/wait-queue/contender-node.ts'
 import { manualClient, statOf } from '../support/manual-client.ts'
 
 const LINE = { directory: '/l', kinds: ['lock-'] }

@@ -66,10 +66,10 @@ export function portClashOf(membership: Membership): string | null {
     const { id, client, addresses } = member
     // Members behind one forwarding host may each use the wildcard address.
     if (client !== null && client.port !== 0 && !isAnyAddress(client.host)) {
-      const place = `${addresses[0]?.host} ${client.host}:${client.port}`
-      if (owners.has(place))
-        return `port ${client.port} is used twice: by the clients of server.${owners.get(place)} and server.${id}`
-      owners.set(place, id)
+      const addressText = `${addresses[0]?.host} ${client.host}:${client.port}`
+      if (owners.has(addressText))
+        return `port ${client.port} is used twice: by the clients of server.${owners.get(addressText)} and server.${id}`
+      owners.set(addressText, id)
     }
     const clash = [member.client, member.secureClient].find((address) => isPeerPort(address, member))
     if (clash) return `port ${clash.port} is used twice: server.${member.id} names it for clients and for other members`

@@ -125,8 +125,8 @@ function checkIgnoredKey({ name, text, origin, isFromFile }: IgnoredKey, setting
   if (nearest !== null && meant !== null && isTypo(key, nearest)) {
     const effective = settings.given(meant.key) ?? meant.defaultText ?? ''
     if (!isProtection || !isInUse(meant.key, config) || effective.toLowerCase() === text.toLowerCase()) return
-    const place = isFromFile ? '' : ' in the configuration file'
-    const spelling = isFromFile || meant.property === null ? `${meant.key}${place}` : `-D${meant.property}`
+    const locationText = isFromFile ? '' : ' in the configuration file'
+    const spelling = isFromFile || meant.property === null ? `${meant.key}${locationText}` : `-D${meant.property}`
     throw refusal(`write ${spelling}, or remove it`)
   }
   // Any other flag without the prefix belongs to Java or to another program.

@@ -85,13 +85,13 @@ export class Settings {
       else this.warnAboutUnknownProperty(name)
       if (isIgnored(entry)) this.ignored.push({ name, text, origin: `-D${shownFlagName(name)}`, isFromFile: false })
     }
-    let place = 'at the start'
+    let location = 'at the start'
     for (const [key, text] of file) {
       const entry = entryOfFileKey(key)
-      if (entry !== null) place = `after ${key}`
+      if (entry !== null) location = `after ${key}`
       if (entry === null || isMembershipKey(key)) this.written.set(key, text)
       if (isMembershipKey(key)) continue
-      const shownKey = isKeyShown({ key, value: text }) ? key : `${HIDDEN} ${place}`
+      const shownKey = isKeyShown({ key, value: text }) ? key : `${HIDDEN} ${location}`
       if (isIgnored(entry)) this.ignored.push({ name: key, text, origin: `${shownKey} in ${fileName}`, isFromFile: true })
       if (entry === null) this.warnAboutUnknownKey(key, shownKey, fileName)
       else take(entry, key, text, true, `${key}=${shownValue(entry, text)} in ${fileName}`)

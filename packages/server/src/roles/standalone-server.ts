@@ -83,7 +83,7 @@ class StandaloneServer implements RunningServer {
     const restoreTarget: RestoreTarget = {
       serverId: 0,
       handOver: () => null,
-      replaceDatabase: (database, request, onPlaced) => this.replaceDatabase(database, request, onPlaced),
+      replaceDatabase: (database, request, onInstalled) => this.replaceDatabase(database, request, onInstalled),
     }
     this.endpoints = new Endpoints({ config, ...options, metrics, replica, restoreTarget, moveLeader: null })
     this.serving = this.makeServing()
@@ -220,7 +220,7 @@ class StandaloneServer implements RunningServer {
   private async replaceDatabase(
     database: Database,
     request: RestoreRequest,
-    onPlaced: (restoredAt: number) => void,
+    onInstalled: (restoredAt: number) => void,
   ): Promise<void> {
     const { replica, endpoints, options } = this
     checkRoomToRestore(replica.snapshots, snapshotBytesOf(database.tree))
@@ -240,10 +240,10 @@ class StandaloneServer implements RunningServer {
     database.lastZxid = zxid
     database.lastTransactionZxid = zxid
     database.compareDigestsFrom(zxid + 1)
-    replica.placeRestored(database)
+    replica.installBackup(database)
     await new Promise<void>((resolve) => replica.snapshots.writeNow(resolve))
     if (this.stopping !== null) return
-    onPlaced(zxid)
+    onInstalled(zxid)
     this.serving = this.makeServing()
     this.prepareToServe()
     this.startTimers()

@@ -20,7 +20,7 @@ import { claimDisk, disownDisk, recordOwner, useOf } from '@tskeeper/storage/dir
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile, repairEpochs } from '@tskeeper/storage/directory/epoch-files'
 import { type HistoryStore, setFilesAside, storedLineage } from '@tskeeper/storage/directory/lineage-change'
 import { readLineageId, repairLineageId } from '@tskeeper/storage/directory/lineage-id'
-import type { LogPlace } from '@tskeeper/storage/directory/log-place'
+import type { LogLocation } from '@tskeeper/storage/directory/log-location'
 import { joinOlderLogs } from '@tskeeper/storage/directory/older-logs'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { type Recovery, syncLogs } from '@tskeeper/storage/directory/recovery'
@@ -82,7 +82,7 @@ export class DiskKeeper implements LogWatcher {
   private readonly inspected: InspectedDisk
   private readonly check: FileCheck
   /** Null once the disk has been whole. */
-  private place: LogPlace | null
+  private logLocation: LogLocation | null
   private replica: RepairedReplica | null = null
   private repair: Repair | null = null
   private timer: TimerHandle | null = null
@@ -93,13 +93,13 @@ export class DiskKeeper implements LogWatcher {
   /** For each log that has no name yet, the last zxid before it. */
   private readonly predecessors = new Map<number, number>()
 
-  constructor(deps: DiskIntegrityDeps, directories: DataDirectories, place: LogPlace) {
+  constructor(deps: DiskIntegrityDeps, directories: DataDirectories, logLocation: LogLocation) {
     const { config, runtime, logger, metrics, ownFiles } = deps
     const { disk, clock } = runtime
     const local = config.isDistributed ? localMember(config) : null
     const member = local && { id: local.id, isWithoutLog: local.role === 'observer' && !config.quorum.isObserverLogging }
     this.deps = deps
-    this.place = place
+    this.logLocation = logLocation
     this.logQueue = directories.logDirectory === directories.snapshotDirectory ? this.snapshotQueue : new DiskQueue()
     this.inspected = { disk, directories, member }
     this.store = { disk, directories, clock, logger, onRecordChanged: (change) => this.recordChanged(change) }
@@ -149,7 +149,7 @@ export class DiskKeeper implements LogWatcher {
     const isStarting = this.replica === null
     if (member !== null && isStarting) this.repairIdentity(recovery.lastZxid)
     const wasIncomplete = this.loss !== null
-    const findings = findingsOf(this.inspected, recovery, this.place?.doubt ?? null)
+    const findings = findingsOf(this.inspected, recovery, this.logLocation?.doubt ?? null)
     const verdict = judgeDisk(this.record.current, findings, config.forceSync)
     this.verdict = verdict.kind === 'incomplete' ? { ...verdict, lastTimeMs: lastTimeOf(recovery) } : verdict
     if (recovery.lacksFirstSnapshot) this.deps.logger.warn(firstSnapshotWarning(database))
@@ -207,8 +207,8 @@ export class DiskKeeper implements LogWatcher {
       currentEpoch: peekEpochFile(disk, snapshotDirectory, CURRENT_EPOCH_FILE) ?? known?.currentEpoch ?? 0,
       historyId: member === null ? 0 : known?.historyId || readLineageId(disk, snapshotDirectory),
     })
-    this.place?.confirm()
-    this.place = null
+    this.logLocation?.confirm()
+    this.logLocation = null
   }
 
   private recordChanged(change: RecordChange): void {

@@ -22,7 +22,7 @@ const PIECE_BYTES = 256 * 1024
 const MEMORY_PER_BYTE = 4
 
 /** The result of a restore: the backup's own zxid, and the new zxid of the restored state (`Database.restoredAt`). */
-export interface PlacedBackup {
+export interface InstalledBackup {
   readonly backupZxid: number
   readonly restoredAt: number
 }
@@ -37,17 +37,17 @@ export interface RestoreTarget {
    */
   handOver(pieces: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> | null
   /**
-   * Replaces the server's database with this one, whose `lastZxid` is that of the backup. Calls `onPlaced` when the restore can no longer
+   * Replaces the server's database with this one, whose `lastZxid` is that of the backup. Calls `onInstalled` when the restore can no longer
    * be undone, and settles when the server serves the new data. Throws `RestoreRefusedError`.
    */
-  replaceDatabase(database: Database, request: RestoreRequest, onPlaced: (restoredAt: number) => void): Promise<void>
+  replaceDatabase(database: Database, request: RestoreRequest, onInstalled: (restoredAt: number) => void): Promise<void>
 }
 
 /** Describes the request that delivered a backup. */
 interface Delivery extends RestoreOptions {
   /** The member to which an operator sent the backup. */
   readonly member: number
-  readonly onPlaced: (placed: PlacedBackup) => void
+  readonly onInstalled: (installed: InstalledBackup) => void
 }
 
 export interface LiveBackupControlDeps {
@@ -109,12 +109,12 @@ export class LiveDataControl implements DataControl {
     const { target } = this.deps
     return (
       target.handOver(pieces, options) ??
-      (await this.restoreHere(pieces, { ...options, member: target.serverId, onPlaced: () => {} })).backupZxid
+      (await this.restoreHere(pieces, { ...options, member: target.serverId, onInstalled: () => {} })).backupZxid
     )
   }
 
   /** Restores a backup that an operator sent to this server, or to one of its learners. */
-  async restoreHere(pieces: AsyncIterable<Uint8Array>, delivery: Delivery): Promise<PlacedBackup> {
+  async restoreHere(pieces: AsyncIterable<Uint8Array>, delivery: Delivery): Promise<InstalledBackup> {
     if (this.isRestoring) throw new RestoreRefusedError(409, 'another restore is under way: wait until it has finished')
     this.isRestoring = true
     try {
@@ -153,8 +153,8 @@ export class LiveDataControl implements DataControl {
 
   private async restoreAlone(
     pieces: AsyncIterable<Uint8Array>,
-    { member, isAnew, ending, skippedEpochs, onPlaced }: Delivery,
-  ): Promise<PlacedBackup> {
+    { member, isAnew, ending, skippedEpochs, onInstalled }: Delivery,
+  ): Promise<InstalledBackup> {
     const { replica, runtime, logger, target } = this.deps
     const restorer = replica.newDatabaseToRestore()
     const { database } = restorer
@@ -170,10 +170,10 @@ export class LiveDataControl implements DataControl {
     const name = `${nameOfBackup(database, summary)} ${ending} ${skippedEpochs}`
     const what = `a snapshot of ${hexText(backupZxid)} with ${summary.nodeCount} nodes`
     if (!isAnew && this.restored?.takesTurn(name, replica.database, runtime.clock.monotonicMs(), member) === true) {
-      const placed = { backupZxid, restoredAt: this.restored.zxid }
+      const installed = { backupZxid, restoredAt: this.restored.zxid }
       logger.info(`Server ${member} received ${what}, which was already restored through another member: nothing to do`)
-      onPlaced(placed)
-      return placed
+      onInstalled(installed)
+      return installed
     }
     if (isMixed) {
       logger.warn(
@@ -191,7 +191,7 @@ export class LiveDataControl implements DataControl {
         logger.warn(`The restore has ended ${sessionCount - database.sessions.size} of the backup's sessions, ${why}`)
       restoredAt = zxid
       this.restored = new RestoredBackup(name, zxid, runtime.clock.monotonicMs(), member)
-      onPlaced({ backupZxid, restoredAt })
+      onInstalled({ backupZxid, restoredAt })
     })
     return { backupZxid, restoredAt }
   }

@@ -162,7 +162,7 @@ export class LiveView implements ServerView, MetricReadings {
     return this.madeInstanceId
   }
 
-  get adminPlace(): AdminPlace | null {
+  get adminEndpoint(): AdminPlace | null {
     const port = this.deps.adminPort()
     const { tls, commandUrl: path } = this.deps.config.admin
     if (port === null) return null

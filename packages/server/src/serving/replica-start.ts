@@ -5,7 +5,7 @@ import { epochOf, epochStart } from '@tskeeper/protocol/basics'
 import { locateDirectories, openDirectories } from '@tskeeper/storage/directory/data-directories'
 import { lossName, lossText } from '@tskeeper/storage/directory/disk-inspection'
 import { finishLineageChange, type HistoryStore } from '@tskeeper/storage/directory/lineage-change'
-import { checkLogPlace } from '@tskeeper/storage/directory/log-place'
+import { checkLogLocation } from '@tskeeper/storage/directory/log-location'
 import { type Recovery } from '@tskeeper/storage/directory/recovery'
 import type { ServerConfig } from '../config/server-config.ts'
 import { MemoryGuard } from '../writes/memory-guard.ts'
@@ -22,7 +22,7 @@ export async function loadReplica(
   deps: ReplicaDeps,
 ): Promise<{ readonly replica: Replica; readonly recovery: Recovery<Database> }> {
   const { config, runtime, logger, metrics } = deps
-  const place = checkLogPlace({
+  const logLocation = checkLogLocation({
     ...runtime,
     directories: locateDirectories(config.dataDir, config.dataLogDir),
     isDistributed: config.isDistributed,
@@ -43,7 +43,7 @@ export async function loadReplica(
   const { memory: meter, clock } = runtime
   const memory = new MemoryGuard({ meter, limitBytes: config.memoryLimitBytes, clock, logger, metrics: metrics.prep })
   window.roomOf = (heldBytes) => memory.windowRoom(heldBytes)
-  const disk = new DiskKeeper(deps, directories, place)
+  const disk = new DiskKeeper(deps, directories, logLocation)
   const recovery = await disk.load(window)
   metrics.snapshots.databaseInitTimeMs.record(runtime.clock.monotonicMs() - beganMs)
   metrics.snapshots.startupSnapshotLoadTimeMs.record(recovery.snapshotLoadMs)
@@ -52,7 +52,7 @@ export async function loadReplica(
   const replica = new Replica(deps, disk, recovery, window, memory)
   const { loss } = disk
   if (loss !== null && !config.isDistributed) {
-    if (!isLossAccepted(replica, config)) throw incompleteDataError(store, loss, recovery, loss.cause === place.doubt)
+    if (!isLossAccepted(replica, config)) throw incompleteDataError(store, loss, recovery, loss.cause === logLocation.doubt)
     acceptLoss(replica, config)
   }
   // The server keeps this result for its lifetime. `database` is a getter, so that the result does not keep the first tree in

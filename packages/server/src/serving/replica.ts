@@ -403,7 +403,7 @@ export class Replica {
    * Replaces the database with a backup, while no clients are served. A restart finds the old data until the backup's snapshot has its
    * final name: at once if a durable one is given, and otherwise after `snapshots.writeNow`.
    */
-  placeRestored(database: Database, snapshot?: { readonly path: string; readonly name: string }): void {
+  installBackup(database: Database, snapshot?: { readonly path: string; readonly name: string }): void {
     this.replace(database, { word: 'restore', text: 'an operator restored a backup in its place' })
     if (snapshot !== undefined) this.publishSnapshot(snapshot.path, snapshot.name)
   }

@@ -65,7 +65,7 @@ export interface ServerView {
   /** A random name that differs for each start of each server. It shows that two ports belong to the same server. */
   readonly instanceId: string
   /** Null while the admin server is not listening. */
-  readonly adminPlace: AdminPlace | null
+  readonly adminEndpoint: AdminPlace | null
   /** Null for a standalone server. */
   readonly ensemble: EnsembleView | null
   /** The signed 64-bit mask that `stmk` sets and `gtmk` returns. */

@@ -457,7 +457,7 @@ class BatchCursor {
   /** The number of transactions before the cursor, including those of dropped batches. */
   position = 0
   private readonly batches: readonly ReceivedBatch[]
-  private place = 0
+  private batchIndex = 0
 
   constructor(batches: readonly ReceivedBatch[]) {
     this.batches = batches
@@ -465,7 +465,7 @@ class BatchCursor {
 
   /** The batch that the last `seek` has found. */
   get batch(): ReceivedBatch {
-    return this.batches[this.place] as ReceivedBatch
+    return this.batches[this.batchIndex] as ReceivedBatch
   }
 
   /** The cursor's index in `batch`. */
@@ -475,12 +475,12 @@ class BatchCursor {
 
   /** Finds the batch with the transaction at the cursor, which must exist. */
   seek(): ReceivedBatch {
-    while (this.position >= endOf(this.batch)) this.place++
+    while (this.position >= endOf(this.batch)) this.batchIndex++
     return this.batch
   }
 
   /** Call after removing batches from the front of the list. */
   dropped(count: number): void {
-    this.place = Math.max(0, this.place - count)
+    this.batchIndex = Math.max(0, this.batchIndex - count)
   }
 }

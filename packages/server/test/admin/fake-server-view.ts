@@ -26,7 +26,7 @@ export class FakeServerView implements ServerView {
   areClientPortsOpen = true
   awaitsRestore = false
   instanceId = 'one-start'
-  adminPlace: ServerView['adminPlace'] = { port: 8080, schemes: ['http'], path: '/commands' }
+  adminEndpoint: ServerView['adminEndpoint'] = { port: 8080, schemes: ['http'], path: '/commands' }
   openSystemNodes = () => ({ isRootAdministered: true, changeable: ['/', '/zookeeper', '/zookeeper/quota'] })
   whitelist: Whitelist = new Whitelist('*', false)
   servingState: ServingState = 'serving'

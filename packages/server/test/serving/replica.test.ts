@@ -136,7 +136,7 @@ test('a restored backup replaces the old files, which are set aside, including a
   const moments: MemoryDisk[] = []
   disk.onChange = () => moments.push(disk.clone())
   database.lastZxid = database.lastTransactionZxid = 5
-  replica.placeRestored(database)
+  replica.installBackup(database)
   await finished(disk, timers, (done) => replica.snapshots.writeNow(done))
   disk.onChange = () => {}
   expect(files(disk)).toEqual(['snapshot.5'])

@@ -13,7 +13,7 @@ export const KEEPER: readonly Mutant[] = [
     'checkStat',
     (original) =>
       function (this: { readonly changes: Pick<Preparer, 'view'> }, node: number, input: ByteReader): unknown {
-        return original.call(this, node === 0 ? 0 : this.changes.view.placeOf(node) || node, input)
+        return original.call(this, node === 0 ? 0 : this.changes.view.treeNodeOf(node) || node, input)
       },
   ),
   mutant(

@@ -58,9 +58,9 @@ export const OPERATORS: readonly Mutant[] = [
     'restore-keeps-zxid',
     'the leader restores a backup without advancing its zxid',
     Replica,
-    'placeRestored',
+    'installBackup',
     (original) =>
-      function (this: object & { readonly database: Database }, ...args: Parameters<Replica['placeRestored']>): void {
+      function (this: object & { readonly database: Database }, ...args: Parameters<Replica['installBackup']>): void {
         const { lastZxid } = this.database
         original.apply(this, args)
         args[0].lastZxid = lastZxid

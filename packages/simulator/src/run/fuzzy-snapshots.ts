@@ -53,11 +53,11 @@ function snapshotDuring(database: Database, overlapped: Transaction[], random: S
   const source = beginSnapshot(database)
   // The number of nodes that are written before each transaction.
   const span = random.pick([1, 4, database.tree.nodeCount, database.tree.nodeCount])
-  const places = overlapped.map(() => random.below(span)).sort((a, b) => a - b)
-  let place = 0
+  const positions = overlapped.map(() => random.below(span)).sort((a, b) => a - b)
+  let position = 0
   const writeNodes = (out: ByteWriter): boolean => {
-    const due = places.filter((one) => one === place).length
-    place++
+    const due = positions.filter((one) => one === position).length
+    position++
     for (const transaction of overlapped.splice(0, due)) applyTo(database, transaction.bytes)
     if (!source.writeNodes(out, 1)) return false
     for (const transaction of overlapped.splice(0)) applyTo(database, transaction.bytes)

@@ -18,7 +18,7 @@ import { scenarioWith } from '../../src/scenario/generator.ts'
 import { machineClientRuntime } from '../../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, DATA_DIRECTORY, type ServerNode } from '../../src/world/server-node.ts'
 import { World } from '../../src/world/world.ts'
-import { placeServers, type VirtualServers } from '../virtual-servers.ts'
+import { createVirtualServers, type VirtualServers } from '../virtual-servers.ts'
 
 export const SUPER_USER = 'super:secret'
 export const FILES = `${DATA_DIRECTORY}/version-2`
@@ -91,7 +91,7 @@ export class Incidents {
       'admin.enableServer': 'true',
       'DigestAuthenticationProvider.superDigest': generateDigest(SUPER_USER),
     }
-    this.servers = placeServers(world, 3, { properties })
+    this.servers = createVirtualServers(world, 3, { properties })
     const { nodes } = this.servers
     const voters = nodes.map(({ machine }) => machine.name)
     const onViolation = (error: unknown): void => world.fail(error)

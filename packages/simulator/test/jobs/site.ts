@@ -6,7 +6,7 @@ import { machineClientRuntime } from '../../src/world/machine-client-runtime.ts'
 import { type ServerNode, serverAddress } from '../../src/world/server-node.ts'
 import type { VirtualNetwork } from '../../src/world/virtual-network.ts'
 import { World } from '../../src/world/world.ts'
-import { placeServers } from '../virtual-servers.ts'
+import { createVirtualServers } from '../virtual-servers.ts'
 
 export const SESSION_MS = 1_000
 
@@ -29,7 +29,7 @@ export class Site {
       info: (message: string) => message.startsWith('LEADING in epoch') && this.leaders.push(this.nodes.at(id - 1) as ServerNode),
     })
     const properties = { maxSessionTimeout: String(2 * sessionMs) }
-    ;({ network: this.network, nodes: this.nodes } = placeServers(this.world, 3, { loggerOf, properties }))
+    ;({ network: this.network, nodes: this.nodes } = createVirtualServers(this.world, 3, { loggerOf, properties }))
     for (const node of this.nodes) this.world.after(0, () => node.start())
   }
 

@@ -21,7 +21,7 @@ import { machineClientRuntime } from '../../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, type ServerNode, serverAddress } from '../../src/world/server-node.ts'
 import type { VirtualNetwork } from '../../src/world/virtual-network.ts'
 import { World } from '../../src/world/world.ts'
-import { placeServers } from '../virtual-servers.ts'
+import { createVirtualServers } from '../virtual-servers.ts'
 import { Link } from './link.ts'
 
 export const SESSION_MS = 1_000
@@ -48,7 +48,7 @@ export class Lab {
 
   constructor(seed = 1) {
     this.world = new World(seed)
-    const { network, nodes, clientMachine } = placeServers(this.world, 1, {
+    const { network, nodes, clientMachine } = createVirtualServers(this.world, 1, {
       properties: { tickTime: '200', maxSessionTimeout: '60000', enforceQuota: 'true', '4lw.commands.whitelist': 'mntr' },
     })
     this.network = network

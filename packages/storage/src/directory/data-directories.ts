@@ -143,11 +143,18 @@ function translate<T>(message: string, operation: () => T): T {
   }
 }
 
-function refuseMisplaced(disk: Disk, directory: string, purpose: string, prefix: string, kind: string, rightPlace: string): void {
+function refuseMisplaced(
+  disk: Disk,
+  directory: string,
+  purpose: string,
+  prefix: string,
+  kind: string,
+  rightLocation: string,
+): void {
   const name = filesIn(disk, directory).find((candidate) => candidate.startsWith(`${prefix}.`))
   if (name === undefined) return
   throw new StartupError(
-    `the ${purpose} ${directory} holds the ${kind} ${name}, which belongs below ${rightPlace}: ` +
+    `the ${purpose} ${directory} holds the ${kind} ${name}, which belongs below ${rightLocation}: ` +
       'move the file, or check that dataDir and dataLogDir are not swapped',
     EXIT_DATA_DIRECTORY,
   )

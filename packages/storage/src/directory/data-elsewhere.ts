@@ -7,7 +7,7 @@ import { StartupError } from '../disk/startup-error.ts'
 import { type DataDirectories, EXIT_DATA_DIRECTORY, locateDirectories } from './data-directories.ts'
 
 /** The values of `dataDir` in sample configurations and distribution packages. */
-const USUAL_PLACES = ['/var/lib/zookeeper', '/tmp/zookeeper']
+const DEFAULT_LOCATIONS = ['/var/lib/zookeeper', '/tmp/zookeeper']
 
 export interface DataElsewhereOptions {
   readonly disk: Disk
@@ -26,10 +26,12 @@ export function lookForDataElsewhere({ disk, directories, logger }: DataElsewher
       EXIT_DATA_DIRECTORY,
     )
   }
-  for (const place of USUAL_PLACES) {
-    const usual = locateDirectories(place, place).snapshotDirectory
+  for (const location of DEFAULT_LOCATIONS) {
+    const usual = locateDirectories(location, location).snapshotDirectory
     if (usual !== snapshotDirectory && holdsData(disk, usual))
-      logger.warn(`${snapshotDirectory} is empty, and ${usual} has the data of a server. To use that data, set dataDir=${place}`)
+      logger.warn(
+        `${snapshotDirectory} is empty, and ${usual} has the data of a server. To use that data, set dataDir=${location}`,
+      )
   }
 }
 

@@ -46,7 +46,7 @@ export function newestLogOf({ disk, directories }: InspectedDisk): DiskTraces['n
   return null
 }
 
-/** `doubt` is that of `checkLogPlace`. */
+/** `doubt` is that of `checkLogLocation`. */
 export function findingsOf(inspected: InspectedDisk, recovery: Recovery<unknown>, doubt: string | null): DiskFindings {
   const { disk, directories, member } = inspected
   const { snapshotDirectory, logDirectory } = directories

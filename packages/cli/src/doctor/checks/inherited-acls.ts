@@ -55,8 +55,8 @@ interface OpenNodes {
 export async function openNodeChecks(facts: EnsembleFacts, caller: Caller): Promise<readonly Check[]> {
   const able = diagnosed(facts).filter((each) => each.diagnosis.acl_inherit !== undefined && isServing(each))
   const member = able.find(({ isAdminVerified }) => isAdminVerified) ?? able[0]
-  if (member === undefined || member.place.admin === null) return []
-  const reply = await askAdmin(member.place.admin, 'open_nodes', caller, null, AbortSignal.timeout(SEARCH_TIMEOUT_MS)).catch(
+  if (member === undefined || member.endpoint.admin === null) return []
+  const reply = await askAdmin(member.endpoint.admin, 'open_nodes', caller, null, AbortSignal.timeout(SEARCH_TIMEOUT_MS)).catch(
     (error: unknown) => {
       if (error instanceof CommandError) return { fields: {}, error: error.message }
       throw error

@@ -1,11 +1,11 @@
 import { planWrite } from '../../subtree/copy-plan.ts'
 import { interruptible } from '../../subtree/interruption.ts'
-import { type NodeRecord, placedPath, readSubtree } from '../../subtree/node-record.ts'
+import { absolutePathUnder, type NodeRecord, readSubtree } from '../../subtree/node-record.ts'
 import { COUNTERS_HELP } from '../../subtree/sequence-counters.ts'
 import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
 import { inSteps } from '../steps.ts'
 import { checkCopy, targetOf, writeCopy } from '../subtree/copying.ts'
-import { openPlace, refuseInside } from '../subtree/place.ts'
+import { openNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
 
 export const copyCommand: ShellCommand = {
   name: 'cp',
@@ -26,9 +26,9 @@ export const copyCommand: ShellCommand = {
 
 async function copy(call: CommandCall, outer: CommandContext): Promise<CommandResult> {
   const [from = '', to = ''] = call.words
-  const source = await openPlace(from, outer)
-  const target = await openPlace(to, outer)
-  refuseInside(source, target, 'copied')
+  const source = await openNodeRef(from, outer)
+  const target = await openNodeRef(to, outer)
+  refuseTargetInSource(source, target, 'copied')
   return interruptible(outer, async (context) => {
     const subtree = targetOf(target, call, context)
     const reading = { ...subtree, hasAcl: call.has('a'), hasCounters: subtree.counters !== 'none' }
@@ -36,7 +36,7 @@ async function copy(call: CommandCall, outer: CommandContext): Promise<CommandRe
     for await (const record of readSubtree(source.client, source.path, reading)) {
       records.push(record)
       if (record.kind === 'ephemeral' && !context.isJson)
-        context.warn(`skipped ${placedPath(source.path, record.path)}: it is ephemeral`)
+        context.warn(`skipped ${absolutePathUnder(source.path, record.path)}: it is ephemeral`)
       if (!call.has('r')) break
     }
     const plan = await planWrite(subtree, records, source)

@@ -1,7 +1,7 @@
 import { compareNodes, type Difference, differenceText } from '../../subtree/comparison.ts'
 import { collectSubtree, type NodeRecord, type ReadingOptions } from '../../subtree/node-record.ts'
 import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
-import { openPlace } from '../subtree/place.ts'
+import { openNodeRef } from '../subtree/node-ref.ts'
 
 export const diffCommand: ShellCommand = {
   name: 'diff',
@@ -19,8 +19,8 @@ export const diffCommand: ShellCommand = {
 
 async function diff(call: CommandCall, context: CommandContext): Promise<CommandResult> {
   const [leftText = '', rightText = ''] = call.words
-  const left = await openPlace(leftText, context)
-  const right = await openPlace(rightText, context)
+  const left = await openNodeRef(leftText, context)
+  const right = await openNodeRef(rightText, context)
   let hidden = 0
   const options: ReadingOptions = { operation: context.operation, hasAcl: call.has('a'), onHidden: () => hidden++ }
   const [leftNodes, rightNodes] = await Promise.all([

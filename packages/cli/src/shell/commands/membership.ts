@@ -136,13 +136,13 @@ function readMembers(file: string, context: CommandContext): string[] {
   const members: string[] = []
   for (const [index, written] of readText(bytes, file).split('\n').entries()) {
     const line = written.trim()
-    const place = `${file}, line ${index + 1}`
+    const location = `${file}, line ${index + 1}`
     if (line.startsWith('server.')) members.push(line)
     // The file may be a whole zoo.cfg, so lines with other keys are ignored. A misspelt `server.N` key is an error, because
     // ignoring it would remove that member.
     else if (resemblesMember(line))
-      throw new ShellError(`${place}: the line of a member starts with server.<id>=. Nothing was changed`)
-    else if (/^(?:group|weight)\./.test(line)) context.warn(`${place} has no effect: only the server.<id> lines are sent`)
+      throw new ShellError(`${location}: the line of a member starts with server.<id>=. Nothing was changed`)
+    else if (/^(?:group|weight)\./.test(line)) context.warn(`${location} has no effect: only the server.<id> lines are sent`)
   }
   return members
 }

@@ -2,14 +2,14 @@ import { parentPath } from '@tskeeper/protocol'
 import { ShellError } from '../../command/shell-error.ts'
 import { applyPlan } from '../../subtree/apply-plan.ts'
 import type { ChangePlan, Step } from '../../subtree/change-plan.ts'
-import { type Place, planWrite } from '../../subtree/copy-plan.ts'
+import { type NodeRef, planWrite } from '../../subtree/copy-plan.ts'
 import { interruptible } from '../../subtree/interruption.ts'
-import { collectSubtree, placedPath, type SourceNode } from '../../subtree/node-record.ts'
+import { absolutePathUnder, collectSubtree, type SourceNode } from '../../subtree/node-record.ts'
 import { COUNTERS_HELP } from '../../subtree/sequence-counters.ts'
 import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
 import { inSteps } from '../steps.ts'
 import { checkCopy, targetOf, writeCopy } from '../subtree/copying.ts'
-import { openPlace, refuseInside } from '../subtree/place.ts'
+import { openNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
 
 /** `cp -f` deletes nothing, so the named step alone would bring back a job that a client has taken from a queue. */
 const STALE_NODES = 'Nodes that a client has deleted from the source meanwhile stay in the copy: delete them there, too'
@@ -29,11 +29,11 @@ export const moveCommand: ShellCommand = {
 
 async function move(call: CommandCall, outer: CommandContext): Promise<CommandResult> {
   const [from = '', to = ''] = call.words
-  const source = await openPlace(from, outer)
-  const target = await openPlace(to, outer)
+  const source = await openNodeRef(from, outer)
+  const target = await openNodeRef(to, outer)
   if (source.path === '/')
     throw new ShellError(`${from} cannot be deleted: copy it with cp -r -a -c`, { code: 'BAD_ARGUMENTS', path: '/' })
-  refuseInside(source, target, 'moved')
+  refuseTargetInSource(source, target, 'moved')
   await refuseSameNode(source, target, outer)
   const deleting = `deleteall ${word(source.path)}${source.isHere ? '' : " on the source's servers"}`
   const counters = call.has('counters') ? `-counters ${call.value('counters')} ` : ''
@@ -54,7 +54,7 @@ async function move(call: CommandCall, outer: CommandContext): Promise<CommandRe
     const lasting = [...copied.values()].filter(({ kind }) => kind === 'persistent').reverse()
     const steps = lasting.map(({ path, stat }): Step => {
       const cversion = hasCounters ? (stat.cversion + stat.numChildren) | 0 : -1
-      return { type: 'delete', path: placedPath(source.path, path), seen: stat, cversion }
+      return { type: 'delete', path: absolutePathUnder(source.path, path), seen: stat, cversion }
     })
     const report: ChangePlan['report'] = ({ done, isUnknown, hasConflict }) => {
       const rest = `the source still has ${isUnknown ? 'up to ' : ''}${steps.length - done.size} of ${steps.length} nodes`
@@ -81,7 +81,7 @@ function word(text: string): string {
 }
 
 /** The target `/` is no collision although it exists. Under a chroot it can be the source, whose deletion would leave no copy. */
-async function refuseSameNode(source: Place, target: Place, { operation }: CommandContext): Promise<void> {
+async function refuseSameNode(source: NodeRef, target: NodeRef, { operation }: CommandContext): Promise<void> {
   if (target.path !== '/' || target.client.chroot !== source.client.chroot + source.path) return
   const [one, other] = await Promise.all([source, target].map(({ client, path }) => client.exists(path, operation)))
   if (one != null && one.czxid === other?.czxid && one.ctime === other.ctime)
@@ -89,8 +89,10 @@ async function refuseSameNode(source: Place, target: Place, { operation }: Comma
 }
 
 /** Throws if the subtree has an ephemeral node, because that means that a client is still using the subtree. */
-function refuseEphemerals(source: Place, nodes: ReadonlyMap<string, SourceNode>): void {
-  const paths = [...nodes.values()].filter(({ kind }) => kind === 'ephemeral').map(({ path }) => placedPath(source.path, path))
+function refuseEphemerals(source: NodeRef, nodes: ReadonlyMap<string, SourceNode>): void {
+  const paths = [...nodes.values()]
+    .filter(({ kind }) => kind === 'ephemeral')
+    .map(({ path }) => absolutePathUnder(source.path, path))
   const [first] = paths
   if (first === undefined) return
   const message = `${source.text} is in use: ${first} is ephemeral and belongs to a client. Stop the clients first, or copy with cp -r -a -c`
@@ -102,7 +104,7 @@ function refuseEphemerals(source: Place, nodes: ReadonlyMap<string, SourceNode>)
  * sides look equal, but the copy would issue that child's sequence number again.
  */
 function refuseChangedChildren(
-  source: Place,
+  source: NodeRef,
   before: ReadonlyMap<string, SourceNode>,
   after: ReadonlyMap<string, SourceNode>,
   hasCounters: boolean,
@@ -110,7 +112,7 @@ function refuseChangedChildren(
   for (const [each, { stat }] of before) {
     const now = after.get(each)
     if (now !== undefined && (!hasCounters || now.stat.cversion === stat.cversion)) continue
-    const path = placedPath(source.path, now === undefined ? parentPath(each) : each)
+    const path = absolutePathUnder(source.path, now === undefined ? parentPath(each) : each)
     throw new ShellError(`${source.text} is in use: the children of ${path} changed during the copy`, { code: 'NOT_EQUAL', path })
   }
 }

@@ -71,7 +71,7 @@ async function setQuota(call: CommandCall, context: CommandContext): Promise<Com
   const value = limitValue(option, text)
   const path = call.rawPath
   const { client } = context
-  await checkPlace(client, path, context)
+  await checkQuotaPath(client, path, context)
   const existing = await readQuota(client, path, context)
   const limits: QuotaLimits = { ...(existing?.limits ?? NO_LIMITS), [option.field]: value }
   const usage = await inSteps(path, async (note) => {
@@ -103,7 +103,7 @@ function limitValue(option: LimitOption, text: string): number {
 }
 
 /** Throws unless the path can have a quota. Quotas cannot be nested, or set within /zookeeper/quota. */
-async function checkPlace(client: ZooKeeper, path: string, context: CommandContext): Promise<void> {
+async function checkQuotaPath(client: ZooKeeper, path: string, context: CommandContext): Promise<void> {
   if (path === '/') throw new ShellError('Path must not end with / character', { code: 'BAD_ARGUMENTS', path })
   if (path === QUOTA_ROOT || path.startsWith(`${QUOTA_ROOT}/`))
     throw new ShellError(`cannot set a quota under the path: ${path}`, { code: 'BAD_ARGUMENTS', path })

@@ -3,9 +3,9 @@
 import { ShellError } from '../../command/shell-error.ts'
 import { applyPlan } from '../../subtree/apply-plan.ts'
 import { compareNodes, differenceText } from '../../subtree/comparison.ts'
-import { completePlan, type Place, type SubtreeTarget, type WritePlan } from '../../subtree/copy-plan.ts'
+import { completePlan, type NodeRef, type SubtreeTarget, type WritePlan } from '../../subtree/copy-plan.ts'
 import type { ChangeContext } from '../../subtree/interruption.ts'
-import { collectSubtree, placedPath, type SourceNode } from '../../subtree/node-record.ts'
+import { absolutePathUnder, collectSubtree, type SourceNode } from '../../subtree/node-record.ts'
 import { counterPolicy } from '../../subtree/sequence-counters.ts'
 import type { CommandCall, CommandContext } from '../command.ts'
 
@@ -18,7 +18,7 @@ function shortened(lines: readonly string[]): string[] {
 
 /** The target with the options `-f` and `-counters`. */
 export function targetOf(
-  { client, path }: Pick<Place, 'client' | 'path'>,
+  { client, path }: Pick<NodeRef, 'client' | 'path'>,
   call: CommandCall,
   { operation, warn }: ChangeContext,
 ): SubtreeTarget {
@@ -61,8 +61,8 @@ export interface CopyCheckOptions {
  * so are extra nodes in the target. Returns the nodes of the source.
  */
 export async function checkCopy(
-  source: Place,
-  target: Place,
+  source: NodeRef,
+  target: NodeRef,
   options: CopyCheckOptions,
 ): Promise<ReadonlyMap<string, SourceNode>> {
   const { context, hasAcl, isDeep, closed } = options
@@ -72,7 +72,7 @@ export async function checkCopy(
     collectSubtree(target.client, target.path, closed.size === 0 ? reading : { ...reading, onHidden: () => undefined }),
   ])
   const differences = compareNodes(sourceNodes, targetNodes).filter(({ sign, path, fields }) => {
-    if (fields.join() === 'acl' && closed.has(placedPath(target.path, path))) return false
+    if (fields.join() === 'acl' && closed.has(absolutePathUnder(target.path, path))) return false
     const isCopied = isDeep || path === '/'
     return sign !== '+' && isCopied && sourceNodes.get(path)?.kind !== 'ephemeral'
   })

@@ -15,11 +15,11 @@ import { fileError, openInput } from '../input.ts'
 export async function writeExport(file: string, text: AsyncIterable<string>): Promise<void> {
   try {
     const existing = await stat(file).catch(() => null)
-    const place = existing === null ? file : await realpath(file)
-    if (existing === null || (existing.isFile() && (await isWritable(dirname(place)))))
-      await writeAndRename(place, text, existing === null)
+    const location = existing === null ? file : await realpath(file)
+    if (existing === null || (existing.isFile() && (await isWritable(dirname(location)))))
+      await writeAndRename(location, text, existing === null)
     // Write in place to pipes, devices, and files in read-only directories, which cannot be replaced.
-    else await pipeline(text, createWriteStream(place))
+    else await pipeline(text, createWriteStream(location))
   } catch (error) {
     throw error instanceof Error && 'syscall' in error ? fileError(error) : error
   }

@@ -100,18 +100,18 @@ const TLS_ADVICE = 'This server cannot ask a TLS port, but tskeeper status can'
 const FOREIGN_TEXT = 'something other than a ZooKeeper server answers there'
 
 async function ask(view: ServerView, ensemble: EnsembleView, member: Member, outside: Outside): Promise<Finding> {
-  const place = placeOf(view, ensemble, member)
-  const address = place === null || place.port < 0 ? (member.addresses[0]?.host ?? '') : addressText(place)
+  const endpoint = endpointOf(view, ensemble, member)
+  const address = endpoint === null || endpoint.port < 0 ? (member.addresses[0]?.host ?? '') : addressText(endpoint)
   if (member.id === ensemble.serverId) return { member, address, state: 'up', problem: null, report: null }
   // A server without a plain port must not be told to open one.
   const isTlsOnly = member.secureClient !== null || view.clientPort < 0
-  if (place === null) {
+  if (endpoint === null) {
     const problem = isTlsOnly
       ? `the configuration names no plain client port for it. ${TLS_ADVICE}`
       : `the configuration does not name its client port: append the port to the line server.${member.id}, for example ;2181`
     return { member, address, state: 'unknown', problem, report: null }
   }
-  const reply = await askOther(place, outside)
+  const reply = await askOther(endpoint, outside)
   // A TLS port waits for more than a word, or hangs up. If this server's own line names its TLS port, the others probably do too.
   const mayBeTls = reply.isHanging === true || reply.problem === FOREIGN_TEXT || reply.problem === SILENCES['ECONNRESET']
   if (mayBeTls && ensemble.membership.members.get(ensemble.serverId)?.client?.port === view.secureClientPort) {
@@ -119,17 +119,17 @@ async function ask(view: ServerView, ensemble: EnsembleView, member: Member, out
     return { member, address, state: 'unknown', problem, report: null }
   }
   // If the port was guessed, silence does not prove that the member is down.
-  if (reply.state !== 'silent' || !place.isGuess) return { member, address, ...reply }
+  if (reply.state !== 'silent' || !endpoint.isGuess) return { member, address, ...reply }
   const problem = `no answer at the guessed address ${address}${isTlsOnly ? `. ${TLS_ADVICE}` : `: append the client port to the line server.${member.id}, for example ;2181`}`
   return { member, address, state: 'unknown', problem, report: null }
 }
 
 type ProbeResult = Pick<Finding, 'state' | 'isHanging' | 'problem' | 'report'>
 
-async function askOther(place: PortAddress, outside: Outside): Promise<ProbeResult> {
+async function askOther(endpoint: PortAddress, outside: Outside): Promise<ProbeResult> {
   let text: string
   try {
-    text = await exchange(outside, place, 'srvr', SRVR_LIMITS)
+    text = await exchange(outside, endpoint, 'srvr', SRVR_LIMITS)
   } catch (error) {
     return { state: 'silent', isHanging: error instanceof NoAnswerError, problem: whySilent(error), report: null }
   }
@@ -184,12 +184,12 @@ function askSelf(view: ServerView): ProbeResult {
 
 // --- addresses -----------------------------------------------------------------------------------
 
-interface Place extends PortAddress {
+interface MemberEndpoint extends PortAddress {
   readonly isGuess: boolean
 }
 
 /** A member's client address; null if it is unknown and cannot be guessed. */
-function placeOf({ clientPort }: ServerView, { membership, serverId }: EnsembleView, member: Member): Place | null {
+function endpointOf({ clientPort }: ServerView, { membership, serverId }: EnsembleView, member: Member): MemberEndpoint | null {
   const host = member.addresses[0]?.host ?? ''
   if (member.client !== null) {
     const { client } = member

@@ -62,20 +62,20 @@ export class AdminPorts {
     const { config, logger } = this.context
     const { isEnabled, address, port, tls, commandUrl, isNeeded } = config.admin
     if (!isEnabled) return null
-    const place = `AdminServer on address ${address}, port ${port} and command URL ${commandUrl}`
+    const addressText = `AdminServer on address ${address}, port ${port} and command URL ${commandUrl}`
     try {
       const routes = adminRoutes(this.context)
       const listener = await (tls === null
         ? this.listen(address, port, null, routes)
         : this.listenSecurely('admin', address, port, tls, routes))
       if (listener === null) return null
-      logger.info(`Started ${place}`)
+      logger.info(`Started ${addressText}`)
       return listener
     } catch (cause) {
-      if (isNeeded) throw new StartupError(`Problem starting ${place}`, EXIT_ADMIN_SERVER, { cause })
+      if (isNeeded) throw new StartupError(`Problem starting ${addressText}`, EXIT_ADMIN_SERVER, { cause })
       const reason = explainListening(cause, listeningPorts(config))
-      if (reason === null) logger.warn(`Problem starting ${place}: the server goes on without it`, { error: cause })
-      else logger.warn(`Problem starting ${place}: the server goes on without it. ${reason}`)
+      if (reason === null) logger.warn(`Problem starting ${addressText}: the server goes on without it`, { error: cause })
+      else logger.warn(`Problem starting ${addressText}: the server goes on without it. ${reason}`)
       return null
     }
   }

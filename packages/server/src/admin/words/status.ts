@@ -92,7 +92,7 @@ export const admn: Word = {
   ...defineWord(
     'admn',
     'the admin port as JSON, for `tskeeper status` and other commands; specific to tskeeper, and always allowed',
-    (view) => `${JSON.stringify({ instance: view.instanceId, admin: view.adminPlace })}\n`,
+    (view) => `${JSON.stringify({ instance: view.instanceId, admin: view.adminEndpoint })}\n`,
     { notServingText: null },
   ),
   isGuarded: false,

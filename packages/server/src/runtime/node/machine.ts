@@ -73,10 +73,10 @@ const OTHERS_ENTER = 0o001
 export function* isWorldReadable(path: string): DiskJob<boolean> {
   if (process.platform === 'win32') return false
   try {
-    for (let place = yield* system<string>('realpath', path); ; place = dirname(place)) {
-      const stats = yield* system<Stats>('stat', place)
+    for (let ancestor = yield* system<string>('realpath', path); ; ancestor = dirname(ancestor)) {
+      const stats = yield* system<Stats>('stat', ancestor)
       if ((stats.mode & (stats.isDirectory() ? OTHERS_ENTER : OTHERS_READ)) === 0) return false
-      if (place === dirname(place)) return true
+      if (ancestor === dirname(ancestor)) return true
     }
   } catch {
     // The path is missing, or on an in-memory disk.

@@ -35,7 +35,7 @@ export function ensembleEvents(sources: EventSources): Omit<TimelineReply, 'abse
     ...new Set(troubles.values()),
     ...roleDrafts(entries),
     ...past.memberships.map(({ timeMs, text }) => draft({ type: 'members', text }, timeMs, null)),
-    ...placeSessions(sources, troubles),
+    ...attachExpiredSessions(sources, troubles),
   ].filter(({ kind, timeMs, sessions }) => sessions.length > 0 || ('toMs' in kind ? (kind.toMs ?? sinceMs) : timeMs) >= sinceMs)
   const counts = new Map<string, number>()
   const events = drafts
@@ -109,7 +109,10 @@ function roleDrafts(entries: readonly ServerEntry[]): Draft[] {
 }
 
 /** Attaches each expired session to the event that caused it. Returns new events for the sessions without a known cause. */
-function placeSessions({ past, entries, tickTimeMs }: EventSources, troubles: ReadonlyMap<ServerTrouble, Draft>): Draft[] {
+function attachExpiredSessions(
+  { past, entries, tickTimeMs }: EventSources,
+  troubles: ReadonlyMap<ServerTrouble, Draft>,
+): Draft[] {
   const drafts: Draft[] = []
   const noted = entriesBySession(entries)
   const surroundings = { troubles: [...troubles.keys()], joins: entries.filter((entry) => entry.event === 'joined'), tickTimeMs }

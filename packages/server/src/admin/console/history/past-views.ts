@@ -2,7 +2,7 @@
 
 import type { PagedChange } from '@tskeeper/history/change-page'
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
-import { clientsOf, placeOfClient, type SessionClient } from '@tskeeper/history/session-clients'
+import { clientsOf, formatClientAddress, type SessionClient } from '@tskeeper/history/session-clients'
 import { hexText } from '@tskeeper/protocol/basics'
 import type { ClientView, PastChange, PastDeed } from '../api.ts'
 import { aclView } from '../tree-reader.ts'
@@ -22,7 +22,7 @@ export function changeView(change: PagedChange, noted: ReadonlyMap<string, reado
 export function clientView(session: string, client: SessionClient | undefined): ClientView {
   return {
     session,
-    address: client === undefined ? null : placeOfClient(client),
+    address: client === undefined ? null : formatClientAddress(client),
     users: client?.users ?? [],
     server: client?.server || null,
   }

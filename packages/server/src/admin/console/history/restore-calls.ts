@@ -17,7 +17,7 @@ import { findReadable, requireLogin, treeOf } from '../visible-tree.ts'
 import { askEnsemble } from './ask-ensemble.ts'
 import { base64Of } from './past-views.ts'
 
-interface VersionPlace extends ChangePlace {
+interface VersionLocation extends ChangePlace {
   readonly path: string
 }
 
@@ -27,32 +27,32 @@ const NOT_PINNED = 'The node is now a container or TTL node, and the servers ref
 export function restoreCalls(deps: ConsoleDeps, members: Members, edits: EditRequests): Calls {
   return {
     'GET version': json(async (call): Promise<VersionReply> => {
-      const { data } = await readVersion(deps, members, call, placeOf(call), false)
+      const { data } = await readVersion(deps, members, call, locationOf(call), false)
       return { data: base64Of(data) }
     }),
     'GET restoration': json(async (call): Promise<RestorationReply> => {
-      const place = placeOf(call)
-      const node = presentNode(deps, call, place.path)
-      const version = await readVersion(deps, members, call, place, !hasSameAcl(deps, place))
+      const location = locationOf(call)
+      const node = presentNode(deps, call, location.path)
+      const version = await readVersion(deps, members, call, location, !hasSameAcl(deps, location))
       const data = base64Of(version.data)
-      const warning = newReadersWarning(deps, call, place, version)
+      const warning = newReadersWarning(deps, call, location, version)
       const readers = warning === null ? {} : ({ warning, hasNewReaders: true } as const)
       if (node !== null) return { data, present: { data: node.data, mzxid: node.stat.mzxid }, shape: null, ...readers }
-      const shape = restorableShape(version, place.path)
+      const shape = restorableShape(version, location.path)
       const shown = { kind: shape.kind, acl: aclView(maskAcl(shape.acl)) }
-      return { data, present: null, shape: shown, ...warningOf(deps, call, place.path, shape), ...readers }
+      return { data, present: null, shape: shown, ...warningOf(deps, call, location.path, shape), ...readers }
     }),
     'POST restore': edits.edit(async (editor, call) => {
       const { body } = call
       const path = checkedPath(textOf(body, 'path'))
       const zxid = numberOf(body, 'zxid')
       const seenZxid = body['mzxid'] === null ? null : numberOf(body, 'mzxid')
-      const place = { path, zxid, part: numberOf(body, 'part') }
-      const version = await readVersion(deps, members, call, place, seenZxid === null || !hasSameAcl(deps, place))
+      const location = { path, zxid, part: numberOf(body, 'part') }
+      const version = await readVersion(deps, members, call, location, seenZxid === null || !hasSameAcl(deps, location))
       const node = presentNode(deps, call, path)
       // Compare the mzxid, because a node that was deleted and recreated can have the same version again.
       if ((node?.stat.mzxid ?? null) !== seenZxid) throw new Refused('conflict', `Somebody has changed ${path} meanwhile.`)
-      const warning = body['acceptsNewReaders'] === true ? null : newReadersWarning(deps, call, place, version)
+      const warning = body['acceptsNewReaders'] === true ? null : newReadersWarning(deps, call, location, version)
       if (warning !== null)
         throw new Refused('conflict', `Nothing is changed. ${warning} Reload the preview to restore it anyway.`)
       const past = { path, zxid, data: version.data }
@@ -70,20 +70,20 @@ export function restoreCalls(deps: ConsoleDeps, members: Members, edits: EditReq
 }
 
 /** Whether the node has had one ACL since before this version. That saves a search of the logs for the version's ACL. */
-function hasSameAcl({ accessControl }: ConsoleDeps, { path, zxid }: VersionPlace): boolean {
+function hasSameAcl({ accessControl }: ConsoleDeps, { path, zxid }: VersionLocation): boolean {
   const { tree } = accessControl.database()
   const node = tree.findPath(path)
   return node !== 0 && tree.nodes.getInt(node, NodeField.AVERSION) === 0 && tree.nodes.getNumber(node, NodeField.CZXID) < zxid
 }
 
 /** Warns if the operator can write the data under an ACL that has, or may have, gained readers since this version. */
-function newReadersWarning(deps: ConsoleDeps, call: Call, place: VersionPlace, { shape }: NodeVersion): string | null {
+function newReadersWarning(deps: ConsoleDeps, call: Call, location: VersionLocation, { shape }: NodeVersion): string | null {
   const { tree, acls } = deps.accessControl.database()
-  const node = tree.findPath(place.path)
+  const node = tree.findPath(location.path)
   if (node === 0)
     return shape?.isOverwritten === true && hasNewReaders(shape.acl, shape.lastAcl ?? []) ? `The last ACL ${NEW_READERS}` : null
   const acl = acls.list(tree.nodes.getInt(node, NodeField.ACL_ID))
-  const mayWrite = !hasSameAcl(deps, place) && treeOf(deps, inquiryOf(call)).access.isGranted(acl, Perm.write)
+  const mayWrite = !hasSameAcl(deps, location) && treeOf(deps, inquiryOf(call)).access.isGranted(acl, Perm.write)
   return mayWrite && hasNewReaders(shape?.acl ?? [], acl) ? `The present ACL ${NEW_READERS}` : null
 }
 
@@ -103,7 +103,7 @@ function warningOf(deps: ConsoleDeps, call: Call, path: string, shape: NodeShape
   }
 }
 
-function placeOf({ query }: Call): VersionPlace {
+function locationOf({ query }: Call): VersionLocation {
   return { path: pathOf(query), zxid: neededNumber(query, 'zxid'), part: neededNumber(query, 'part') }
 }
 
@@ -111,12 +111,12 @@ async function readVersion(
   deps: ConsoleDeps,
   members: Members,
   call: Call,
-  place: VersionPlace,
+  location: VersionLocation,
   needsShape: boolean,
 ): Promise<NodeVersion> {
-  const { version } = await askEnsemble(deps, members, { ask: 'version', ...place, needsShape }, call)
+  const { version } = await askEnsemble(deps, members, { ask: 'version', ...location, needsShape }, call)
   if (version !== null) return version
-  throw new Refused('no such node', `The history has no version ${hexText(place.zxid)} of ${place.path} that you may read.`)
+  throw new Refused('no such node', `The history has no version ${hexText(location.zxid)} of ${location.path} that you may read.`)
 }
 
 /** Returns null if the node does not exist but its parent does. Throws `Refused` if the parent is missing too. */

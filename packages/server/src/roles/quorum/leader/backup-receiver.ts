@@ -7,7 +7,7 @@ import type { LiveDataControl } from '../../../serving/live-data-control.ts'
 import {
   BackupPacketType,
   readBackupBegin,
-  writeBackupPlaced,
+  writeBackupInstalled,
   writeBackupRefused,
   writeBackupSign,
 } from '../link/backup-packets.ts'
@@ -28,11 +28,11 @@ export class BackupReceiver {
     const { serverId, ...options } = readBackupBegin(dataOf(packet, bytes))
     writeBackupSign(link.out, BackupPacketType.ready)
     link.flushLater()
-    const onPlaced: Parameters<LiveDataControl['restoreHere']>[1]['onPlaced'] = (placed) => {
-      writeBackupPlaced(link.out, placed)
+    const onInstalled: Parameters<LiveDataControl['restoreHere']>[1]['onInstalled'] = (installed) => {
+      writeBackupInstalled(link.out, installed)
       link.flush()
     }
-    data.restoreHere(this.read(), { ...options, member: serverId, onPlaced }).catch((error: unknown) => {
+    data.restoreHere(this.read(), { ...options, member: serverId, onInstalled }).catch((error: unknown) => {
       // If the error came after the backup was put in place, the sender already has its answer and ignores this packet.
       writeBackupRefused(link.out, error)
       link.flush()

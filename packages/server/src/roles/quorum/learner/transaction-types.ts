@@ -27,13 +27,13 @@ export function refusalOf(zxid: number, unknownType: number): StartupError {
 /** The parts of a multi, from `at` on: int count, then int type, int length and the record of each part. */
 function unknownOpOf(bytes: Uint8Array, at: number, end: number): number | null {
   if (end - at < 4) throw new DecodeError('a multi without the number of its parts', at)
-  let place = at + 4
+  let offset = at + 4
   for (let left = readInt(bytes, at); left > 0; left--) {
-    const length = end - place < 8 ? -1 : readInt(bytes, place + 4)
-    if (length < 0 || length > end - place - 8) throw new DecodeError('a multi with a truncated part', place)
-    const type = readInt(bytes, place)
+    const length = end - offset < 8 ? -1 : readInt(bytes, offset + 4)
+    if (length < 0 || length > end - offset - 8) throw new DecodeError('a multi with a truncated part', offset)
+    const type = readInt(bytes, offset)
     if (!isMultiOpType(type) && type !== Op.error) return type
-    place += 8 + length
+    offset += 8 + length
   }
   return null
 }

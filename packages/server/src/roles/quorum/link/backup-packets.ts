@@ -14,14 +14,14 @@ import { SESSION_ENDINGS } from '@tskeeper/core'
 import { messageOf } from '@tskeeper/protocol/basics'
 import { type ByteReader, type ByteWriter, beginDataPacket, endDataPacket } from '@tskeeper/protocol/server'
 import { type RestoreOptions, RestoreRefusedError } from '../../../admin/data-control.ts'
-import type { PlacedBackup } from '../../../serving/live-data-control.ts'
+import type { InstalledBackup } from '../../../serving/live-data-control.ts'
 
 export const BackupPacketType = {
   begin: 0x62_01,
   piece: 0x62_02,
   end: 0x62_03,
   ready: 0x62_04,
-  placed: 0x62_05,
+  installed: 0x62_05,
   refused: 0x62_06,
 } as const
 
@@ -57,14 +57,14 @@ export function writeBackupSign(out: ByteWriter, type: typeof BackupPacketType.e
   endDataPacket(out, begin(out, type))
 }
 
-export function writeBackupPlaced(out: ByteWriter, { backupZxid, restoredAt }: PlacedBackup): void {
-  const start = begin(out, BackupPacketType.placed)
+export function writeBackupInstalled(out: ByteWriter, { backupZxid, restoredAt }: InstalledBackup): void {
+  const start = begin(out, BackupPacketType.installed)
   out.writeNumber(backupZxid)
   out.writeNumber(restoredAt)
   endDataPacket(out, start)
 }
 
-export function readBackupPlaced(input: ByteReader): PlacedBackup {
+export function readBackupInstalled(input: ByteReader): InstalledBackup {
   return { backupZxid: input.readNumber(), restoredAt: input.readNumber() }
 }
 

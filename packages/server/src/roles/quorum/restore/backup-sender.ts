@@ -6,10 +6,10 @@ import { ByteReader, ByteWriter, DecodeError, QuorumPacketSpan } from '@tskeeper
 import { type RestoreOptions, RestoreRefusedError } from '../../../admin/data-control.ts'
 import { type ConnectionHandler, type NetworkConnection } from '../../../runtime/network.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
-import type { PlacedBackup } from '../../../serving/live-data-control.ts'
+import type { InstalledBackup } from '../../../serving/live-data-control.ts'
 import {
   BackupPacketType,
-  readBackupPlaced,
+  readBackupInstalled,
   readBackupRefused,
   writeBackupBegin,
   writeBackupPiece,
@@ -40,7 +40,7 @@ export interface BackupSending {
 }
 
 /** Settles when the leader has put the data in place. Rejects with `RestoreRefusedError`, or with the leader's error about the backup. */
-export async function sendBackup(sending: BackupSending): Promise<PlacedBackup> {
+export async function sendBackup(sending: BackupSending): Promise<InstalledBackup> {
   const { runtime, leaderId, isFollowed, serverId, options, pieces, packetLengthMax } = sending
   const connection = await connect(sending)
   const sender = new BackupSender(connection)
@@ -60,9 +60,9 @@ export async function sendBackup(sending: BackupSending): Promise<PlacedBackup> 
       if (sender.isOver) break
     }
     if (!sender.isOver) sender.write((out) => writeBackupSign(out, BackupPacketType.end))
-    const placed = await sender.outcome
-    if (placed === null) throw leaderLost(leaderId)
-    return placed
+    const installed = await sender.outcome
+    if (installed === null) throw leaderLost(leaderId)
+    return installed
   } finally {
     watch.cancel()
     connection.destroy()
@@ -109,7 +109,7 @@ class BackupSender implements ConnectionHandler {
   /** Resolves to false if the connection ends before the leader has accepted the backup. */
   readonly isReady: Promise<boolean>
   /** Resolves to null if the connection ends without an answer. */
-  readonly outcome: Promise<PlacedBackup | null>
+  readonly outcome: Promise<InstalledBackup | null>
   /** True once there is a result, so that no more data needs to be sent. */
   isOver = false
   private readonly connection: NetworkConnection
@@ -118,7 +118,7 @@ class BackupSender implements ConnectionHandler {
   private isWritable = true
   private onWritable: () => void = () => {}
   private settleReady: (isReady: boolean) => void = () => {}
-  private settle: (outcome: PlacedBackup | null) => void = () => {}
+  private settle: (outcome: InstalledBackup | null) => void = () => {}
   private fail: (error: Error) => void = () => {}
 
   constructor(connection: NetworkConnection) {
@@ -178,7 +178,7 @@ class BackupSender implements ConnectionHandler {
     const reader = new ByteReader(bytes)
     reader.reset(bytes, view, dataStart, dataStart + Math.max(dataLength, 0))
     if (type === BackupPacketType.ready) this.settleReady(true)
-    else if (type === BackupPacketType.placed) this.settle(readBackupPlaced(reader))
+    else if (type === BackupPacketType.installed) this.settle(readBackupInstalled(reader))
     else if (type === BackupPacketType.refused) {
       this.settleReady(true)
       this.end(readBackupRefused(reader))

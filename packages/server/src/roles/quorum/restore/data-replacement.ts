@@ -72,7 +72,7 @@ export interface ReplacedMember extends Omit<MemberDeps, 'endpoints'> {
 }
 
 /** A restore whose snapshot is being written. */
-interface Placing {
+interface PendingRestore {
   readonly database: Database
   readonly backupZxid: number
   readonly role: Leadership
@@ -82,7 +82,7 @@ interface Placing {
   release: TimerHandle | null
   /** The snapshot file, or null until it is complete. */
   file: { readonly path: string; readonly name: string } | null
-  readonly onPlaced: (restoredAt: number) => void
+  readonly onInstalled: (restoredAt: number) => void
   readonly resolve: () => void
   readonly reject: (error: Error) => void
 }
@@ -97,7 +97,7 @@ interface Expectation {
 
 export class DataReplacement implements RestoreTarget {
   private readonly member: ReplacedMember
-  private placing: Placing | null = null
+  private pendingRestore: PendingRestore | null = null
   private readonly expectations = new Set<Expectation>()
   private isStopped = false
 
@@ -143,7 +143,7 @@ export class DataReplacement implements RestoreTarget {
     return backupZxid
   }
 
-  replaceDatabase(database: Database, request: RestoreRequest, onPlaced: (restoredAt: number) => void): Promise<void> {
+  replaceDatabase(database: Database, request: RestoreRequest, onInstalled: (restoredAt: number) => void): Promise<void> {
     const { member } = this
     const { epochs, runtime, replica } = member
     const role = member.servingRole()?.leadership ?? null
@@ -158,78 +158,89 @@ export class DataReplacement implements RestoreTarget {
     database.lastTransactionZxid = zxid
     database.compareDigestsFrom(zxid + 1)
     return new Promise((resolve, reject) => {
-      const placing: Placing = { database, backupZxid, role, writer: null, release: null, file: null, onPlaced, resolve, reject }
-      this.placing = placing
-      Scheduler.of(runtime).run(this.write(placing, request.ending), Priority.LOW)
+      const pendingRestore: PendingRestore = {
+        database,
+        backupZxid,
+        role,
+        writer: null,
+        release: null,
+        file: null,
+        onInstalled,
+        resolve,
+        reject,
+      }
+      this.pendingRestore = pendingRestore
+      Scheduler.of(runtime).run(this.write(pendingRestore, request.ending), Priority.LOW)
     })
   }
 
   /** Ends the sessions and writes the snapshot. A restart then finds both or neither. */
-  private *write(placing: Placing, ending: SessionEnding): TaskSteps {
+  private *write(pendingRestore: PendingRestore, ending: SessionEnding): TaskSteps {
     const { runtime, replica, initLimitMs } = this.member
-    const { database, role } = placing
+    const { database, role } = pendingRestore
     // A lock that changed hands while the snapshot is written would be missed. The restore would undo those writes anyway.
     const holdsWrites = sharesSessions(database, replica.database, ending)
-    while (holdsWrites && this.placing === placing && !role.holdWrites(true)) yield HOLD_WAIT_MS
+    while (holdsWrites && this.pendingRestore === pendingRestore && !role.holdWrites(true)) yield HOLD_WAIT_MS
     const steps = endRestoredSessions(database, replica.database, ending, database.lastZxid)
-    while (this.placing === placing && steps.next(true).done !== true) yield
-    if (this.placing !== placing) return
+    while (this.pendingRestore === pendingRestore && steps.next(true).done !== true) yield
+    if (this.pendingRestore !== pendingRestore) return
     const beganMs = runtime.clock.monotonicMs()
     // From then on the restore will be refused, and the writer only finds out how much time it needs.
-    placing.release = runtime.timers.after(initLimitMs / WRITING_MARGIN + HOLD_WAIT_MS, () => role.holdWrites(false))
+    pendingRestore.release = runtime.timers.after(initLimitMs / WRITING_MARGIN + HOLD_WAIT_MS, () => role.holdWrites(false))
     const publish = (path: string, name: string): void => {
-      placing.file = { path, name }
+      pendingRestore.file = { path, name }
     }
     const written = (error: Error | null): void => {
-      placing.release?.cancel()
+      pendingRestore.release?.cancel()
       const neededMs = WRITING_MARGIN * (runtime.clock.monotonicMs() - beganMs)
-      if (error === null && neededMs <= initLimitMs) this.place(placing)
+      if (error === null && neededMs <= initLimitMs) this.install(pendingRestore)
       else if (error === null) this.giveUp(new RestoreRefusedError(409, tooLarge(neededMs, initLimitMs)))
-      else if (this.placing === placing) this.giveUp(isFullDisk(error) ? new RestoreRefusedError(409, NO_ROOM) : error)
+      else if (this.pendingRestore === pendingRestore)
+        this.giveUp(isFullDisk(error) ? new RestoreRefusedError(409, NO_ROOM) : error)
     }
     const options = { ...replica.snapshots.writerOptions(database), publish, keepsReserve: true, isUrgent: true }
-    placing.writer = new SnapshotWriter(options, written)
-    yield* snapshotSteps(placing.writer)
+    pendingRestore.writer = new SnapshotWriter(options, written)
+    yield* snapshotSteps(pendingRestore.writer)
   }
 
   /** Replaces the data once a quorum has recently answered the leader. Without a quorum, no ensemble would serve the new data. */
-  private place(placing: Placing): void {
+  private install(pendingRestore: PendingRestore): void {
     // The role has ended, and the snapshot is deleted.
-    if (this.placing !== placing) return
-    if (!placing.role.isAnswered) {
-      this.member.runtime.timers.after(REPLY_TIMEOUT_MS, () => this.place(placing))
+    if (this.pendingRestore !== pendingRestore) return
+    if (!pendingRestore.role.isAnswered) {
+      this.member.runtime.timers.after(REPLY_TIMEOUT_MS, () => this.install(pendingRestore))
       return
     }
-    placing.role.endAfter('an operator replaces the data of the ensemble', () => this.take(placing))
+    pendingRestore.role.endAfter('an operator replaces the data of the ensemble', () => this.take(pendingRestore))
   }
 
   /** Switches to the new data. Runs after this server has stopped serving clients, and before the learners notice. */
-  private take(placing: Placing): void {
+  private take(pendingRestore: PendingRestore): void {
     // The restore was cancelled, because the server has failed.
-    if (this.placing !== placing) return
-    const { database, backupZxid, file, onPlaced, resolve, reject } = placing
+    if (this.pendingRestore !== pendingRestore) return
+    const { database, backupZxid, file, onInstalled, resolve, reject } = pendingRestore
     const { member } = this
     const { replica, epochs, membership } = member
     const zxid = database.restoredAt
-    this.placing = null
-    const isPlaced = orFail(
+    this.pendingRestore = null
+    const isInstalled = orFail(
       member,
       () => {
         if (file === null) return false
         member.metrics.stateObserver?.restored(replica.lastZxid, backupZxid, database)
-        replica.placeRestored(database, file)
+        replica.installBackup(database, file)
         membership.writeConfigNode()
         replica.dropOrphanedEphemerals()
         return true
       },
       false,
     )
-    if (!isPlaced) {
+    if (!isInstalled) {
       reject(new RestoreRefusedError(503, 'this server has failed'))
       return
     }
     this.served(zxid, epochs.current).then(resolve, reject)
-    onPlaced(zxid)
+    onInstalled(zxid)
   }
 
   // --- events of the member --------------------------------------------------------------------
@@ -241,19 +252,19 @@ export class DataReplacement implements RestoreTarget {
 
   /** Cancels the restore in progress, and deletes its unpublished snapshot. */
   private giveUp(reason: Error): void {
-    const { placing, member } = this
-    this.placing = null
-    if (placing === null) return
-    placing.writer?.cancel()
-    placing.release?.cancel()
-    placing.role.holdWrites(false)
-    const { file } = placing
+    const { pendingRestore, member } = this
+    this.pendingRestore = null
+    if (pendingRestore === null) return
+    pendingRestore.writer?.cancel()
+    pendingRestore.release?.cancel()
+    pendingRestore.role.holdWrites(false)
+    const { file } = pendingRestore
     try {
       if (file !== null) member.runtime.disk.remove(file.path)
     } catch (error) {
       member.logger.warn('Could not remove the snapshot of a cancelled restore. The next start removes it', { error })
     }
-    placing.reject(reason)
+    pendingRestore.reject(reason)
   }
 
   /** Call when the member begins to serve in this epoch. */

@@ -4,7 +4,7 @@ import { text as readText } from 'node:stream/consumers'
 import { hexText, messageOf } from '@tskeeper/protocol/basics'
 import { requestAdmin } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
-import { clientAddresses } from '../connect/member-places.ts'
+import { clientAddresses } from '../connect/member-endpoints.ts'
 import type { ConnectSettings } from '../connect/settings.ts'
 import { askEnsemble } from '../survey/ask-ensemble.ts'
 import { capital, type MemberFacts, softwareOf } from '../survey/facts.ts'
@@ -12,7 +12,7 @@ import { adminOf } from '../survey/find-ensemble.ts'
 
 const TIMEOUT_MS = 5000
 
-export interface SessionPlace {
+export interface SessionLocation {
   /** The client's address and port. */
   readonly address: string
   /** Null for a standalone server. */
@@ -20,9 +20,9 @@ export interface SessionPlace {
   readonly memberAddress: string
 }
 
-export interface SessionPlaces {
+export interface SessionLocations {
   /** By session id, in hex. */
-  readonly places: ReadonlyMap<string, SessionPlace>
+  readonly locations: ReadonlyMap<string, SessionLocation>
   /** Why connections may be missing. If there is no reason, a session without a place is connected to no member. */
   readonly gaps: readonly string[]
 }
@@ -34,13 +34,13 @@ interface Connection {
 }
 
 /** Never rejects. `ownSession` is the caller's, which proves that the admin ports belong to its ensemble. */
-export async function findSessionPlaces(settings: ConnectSettings, ownSession: bigint): Promise<SessionPlaces> {
+export async function findSessionLocations(settings: ConnectSettings, ownSession: bigint): Promise<SessionLocations> {
   try {
     const { server: _, ...access } = settings.values
     const connector = await Connector.open(access, settings.environment)
     // The members announce their admin ports. A guess could reach any service, and its timeout would delay the answer.
     const named = (await clientAddresses(settings.servers, 'A server')).map((client) => ({ id: null, client, admin: null }))
-    const { members } = await askEnsemble({ places: named, membership: null, known: [], areAdminsNamed: true }, connector)
+    const { members } = await askEnsemble({ endpoints: named, membership: null, known: [], areAdminsNamed: true }, connector)
     const replies = await Promise.all(members.map((member) => connectionsOf(member, connector)))
     const gaps = replies.filter((reply) => typeof reply === 'string')
     const all = members.flatMap((member, index) => {
@@ -49,13 +49,13 @@ export async function findSessionPlaces(settings: ConnectSettings, ownSession: b
     })
     // A client that has moved may still be listed at its former member, so the newer connection wins.
     all.sort((left, right) => (left.established ?? 0) - (right.established ?? 0))
-    const places = new Map<string, SessionPlace>()
+    const locations = new Map<string, SessionLocation>()
     for (const { session_id: id, remote_socket_address: address, member } of all)
-      if (id !== undefined) places.set(hexText(BigInt(id)), { address, memberId: member.id, memberAddress: member.address })
-    if (gaps.length > 0 || places.has(hexText(ownSession))) return { places, gaps }
-    return { places, gaps: ['The member of this session was not found'] }
+      if (id !== undefined) locations.set(hexText(BigInt(id)), { address, memberId: member.id, memberAddress: member.address })
+    if (gaps.length > 0 || locations.has(hexText(ownSession))) return { locations, gaps }
+    return { locations, gaps: ['The member of this session was not found'] }
   } catch (error) {
-    return { places: new Map(), gaps: [messageOf(error)] }
+    return { locations: new Map(), gaps: [messageOf(error)] }
   }
 }
 

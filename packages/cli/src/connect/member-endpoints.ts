@@ -18,7 +18,7 @@ export interface HostPort {
   readonly isSecure?: true
 }
 
-export interface Place {
+export interface Endpoint {
   /** Null while only an address is known. */
   readonly id: number | null
   /** The plain client port; null if there is none or it is unknown. */
@@ -79,7 +79,7 @@ function clientAddress(text: string, source: string): HostPort {
 /**
  * Assumes the default admin port. For servers on loopback or on a shared host, assumes the default offset from the client port.
  */
-export function placesOf(addresses: readonly HostPort[]): readonly Place[] {
+export function endpointsOf(addresses: readonly HostPort[]): readonly Endpoint[] {
   return addresses.map((client) => {
     const isAlone = !isLoopback(client.host) && !addresses.some(({ host, port }) => host === client.host && port !== client.port)
     return { id: null, client, admin: adminAt(client.host, client.port, isAlone ? null : USUAL_PORTS, USUAL_PORTS) }
@@ -87,7 +87,7 @@ export function placesOf(addresses: readonly HostPort[]): readonly Place[] {
 }
 
 /** A member whose ports are known. */
-export interface KnownPlace extends PortPair {
+export interface KnownEndpoint extends PortPair {
   readonly id: number
   /** The host in the member's `server.N` line. */
   readonly host: string
@@ -97,10 +97,10 @@ export interface KnownPlace extends PortPair {
  * Guesses the ports of a member that is known only from the membership. If its `server.N` line has no client port, assumes the
  * client port of the known members. That is impossible if one of them runs on the same host, so the port then stays unknown.
  */
-export function placeOfMember(member: Member, known: readonly KnownPlace[], areAdminsNamed: boolean): Place {
+export function guessMemberEndpoint(member: Member, known: readonly KnownEndpoint[], areAdminsNamed: boolean): Endpoint {
   const { id } = member
   const memberHost = member.addresses[0]?.host ?? ''
-  const self = known.find((place) => place.id === id)
+  const self = known.find((endpoint) => endpoint.id === id)
   const neighbour = self ?? known.find(({ host }) => host === memberHost) ?? null
   const example = neighbour ?? known[0] ?? USUAL_PORTS
   const usual = neighbour === null || self !== undefined ? { host: memberHost, port: example.clientPort } : null
@@ -150,22 +150,28 @@ function reachable(address: HostPort | null, memberHost: string): HostPort | nul
 }
 
 /** The members that match none of the places. */
-export function membersElsewhere(membership: Membership, places: readonly Pick<Place, 'id' | 'client'>[]): readonly Member[] {
+export function unmatchedMembers(
+  membership: Membership,
+  endpoints: readonly Pick<Endpoint, 'id' | 'client'>[],
+): readonly Member[] {
   return [...membership.members.values()].filter(
-    (member) => !places.some(({ id, client }) => id === member.id || (id === null && client !== null && isAt(member, client))),
+    (member) =>
+      !endpoints.some(
+        ({ id, client }) => id === member.id || (id === null && client !== null && hasClientAddress(member, client)),
+      ),
   )
 }
 
 /** Whether this is the member's client address. Host names are compared without resolving them. */
-export function isAt(member: Member, { host, port }: HostPort): boolean {
+export function hasClientAddress(member: Member, { host, port }: HostPort): boolean {
   const { client, secureClient, addresses } = member
   const hosts = [client?.host, secureClient?.host, ...addresses.map((address) => address.host)]
   return hosts.includes(host) && (client === null || client.port === port || secureClient?.port === port)
 }
 
-/** Whether a server's diagnosis has one of the client ports of `place`. */
+/** Whether a server's diagnosis has one of the client ports of `endpoint`. */
 export function hasPortOf(
-  { client, secure }: Place,
+  { client, secure }: Endpoint,
   diagnosis: { readonly client_port?: unknown; readonly secure_client_port?: unknown },
 ): boolean {
   return [client, secure].some(

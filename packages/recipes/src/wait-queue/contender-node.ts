@@ -5,13 +5,13 @@
 
 import { type Acl, type DataInput, isZooKeeperError, retries, ZooKeeper } from '@tskeeper/client'
 import { checks, layouts } from '../arguments.ts'
+import { childPath, listDirectory, nameOf } from '../line/directory.ts'
+import { LINE_KINDS } from '../line/layout.ts'
+import { childrenOrNone, createProtected, deleteInSession } from '../line/protected-create.ts'
+import { compareSequence, parseSequentialName, type SequentialName } from '../line/sequence.ts'
 import { firstOf, type LineSighting, unlessAborted } from '../session/cancellation.ts'
 import { isSessionOver, persevere } from '../session/persevere.ts'
 import { watchNode } from '../session/shared-watch.ts'
-import { childPath, listDirectory, nameOf } from './directory.ts'
-import { LINE_KINDS } from './layout.ts'
-import { childrenOrNone, createProtected, deleteInSession } from './protected-create.ts'
-import { compareSequence, parseSequentialName, type SequentialName } from './sequence.ts'
 
 const { DIGIT_COUNT, SEQUENCE_MAX } = layouts
 
@@ -37,7 +37,7 @@ export function dataOrName(zk: ZooKeeper, data: DataInput | undefined): DataInpu
 export type Blocker = (kind: string) => boolean
 
 /** One node in a line. */
-export interface Place {
+export interface ContenderNode {
   readonly zk: ZooKeeper
   readonly path: string
   readonly name: string
@@ -58,73 +58,74 @@ export class PlaceLostError extends Error {
 }
 
 /** Whether the waiting caller may line up again in the client's present session. */
-export function isPlaceLost(error: unknown): boolean {
+export function isContenderLost(error: unknown): boolean {
   return error instanceof PlaceLostError || isSessionOver(error)
 }
 
 /** Joins the end of the line. If the signal is aborted, any node that the server still creates is deleted. */
-export async function takePlace(
+export async function createContender(
   zk: ZooKeeper,
   options: LineOptions,
   signal: AbortSignal | null,
   onSent?: () => void,
-): Promise<Place> {
+): Promise<ContenderNode> {
   signal?.throwIfAborted()
   const { directory, kind, data, acl, recipe } = options
   const create = { directory, kind, data, acl, mode: 'ephemeral-sequential', onSent } as const
-  const creating = createProtected(zk, create).then(({ path, stat }): Place => {
-    const place = { zk, path, name: nameOf(path), options, sessionId: stat.ephemeralOwner, czxid: stat.czxid, listing: null }
-    if (recipe !== undefined) ownNames(zk, recipe).add(place.name)
-    return place
+  const creating = createProtected(zk, create).then(({ path, stat }): ContenderNode => {
+    const contender = { zk, path, name: nameOf(path), options, sessionId: stat.ephemeralOwner, czxid: stat.czxid, listing: null }
+    if (recipe !== undefined) ownNames(zk, recipe).add(contender.name)
+    return contender
   })
   try {
     return await unlessAborted(signal, creating)
   } catch (error) {
-    leaveLater(creating)
+    deleteContenderLater(creating)
     throw error
   }
 }
 
-/** Like `takePlace`, and lists the line in the same round trip, for the first `findObstacle`. */
-export async function joinLine(zk: ZooKeeper, options: LineOptions, signal: AbortSignal | null): Promise<Place> {
+/** Like `createContender`, and lists the line in the same round trip, for the first `findObstacle`. */
+export async function joinLine(zk: ZooKeeper, options: LineOptions, signal: AbortSignal | null): Promise<ContenderNode> {
   let listing: Promise<readonly string[]> | null = null
-  const place = await takePlace(zk, options, signal, () => {
+  const contender = await createContender(zk, options, signal, () => {
     listing = zk.children(options.directory, { retry: retries.none }).catch(() => [])
   })
-  place.listing = listing
-  return place
+  contender.listing = listing
+  return contender
 }
 
 /** Drops the client's record of a node that is gone or going. */
-export function forgetPlace(place: Place): void {
-  if (place.options.recipe !== undefined) ownNames(place.zk, place.options.recipe).delete(place.name)
+export function forgetContender(contender: ContenderNode): void {
+  if (contender.options.recipe !== undefined) ownNames(contender.zk, contender.options.recipe).delete(contender.name)
 }
 
 /** Deletes the node. Resolves when it is deleted or its session may have expired. */
-export function leavePlace(place: Place): Promise<void> {
-  forgetPlace(place)
-  return deleteInSession(place.zk, place.path, place.sessionId, place.czxid)
+export function deleteContender(contender: ContenderNode): Promise<void> {
+  forgetContender(contender)
+  return deleteInSession(contender.zk, contender.path, contender.sessionId, contender.czxid)
 }
 
 /**
  * Deletes the node in the background, once it has been created. If the delete fails for lack of permission, the node disappears
  * with its session.
  */
-export function leaveLater(place: Place | Promise<Place>): void {
-  Promise.resolve(place)
-    .then(leavePlace)
+export function deleteContenderLater(contender: ContenderNode | Promise<ContenderNode>): void {
+  Promise.resolve(contender)
+    .then(deleteContender)
     .catch(() => undefined)
 }
 
-/** Resolves when no other node blocks the place. If its node is gone, rejects with an error that satisfies `isPlaceLost`. */
-export async function untilTurn(place: Place, blocker: Blocker, signal: AbortSignal | null): Promise<void> {
+/** Resolves when no other node blocks the place. If its node is gone, rejects with an error that satisfies `isContenderLost`. */
+export async function untilTurn(contender: ContenderNode, blocker: Blocker, signal: AbortSignal | null): Promise<void> {
   for (;;) {
-    const obstacle = await findObstacle(place, blocker, signal)
+    const obstacle = await findObstacle(contender, blocker, signal)
     if (obstacle === null) return
-    const watched = await watchNode(place.zk, childPath(place.options.directory, obstacle.name), signal)
+    const watched = await watchNode(contender.zk, childPath(contender.options.directory, obstacle.name), signal)
     // If the session was renewed meanwhile, the place is gone. The watch would not report that, because it may belong to the new
     // session.
-    if (place.zk.sessionId !== place.sessionId) throw new PlaceLostError(`${place.path} was deleted when its session ended`)
+    if (contender.zk.sessionId !== contender.sessionId)
+      throw new PlaceLostError(`${contender.path} was deleted when its session ended`)
     // Unlike a plain `await`, `firstOf` counts as a waiter, which keeps the shared watch from being swept.
     if (watched !== null) await firstOf(signal, [watched.changed])
   }
@@ -136,17 +137,21 @@ export async function untilTurn(place: Place, blocker: Blocker, signal: AbortSig
  * Each call needs a new list. A waiter cannot tell whether its predecessor held the lock or gave up, and a writer that becomes a
  * reader adds a node ahead of it, under a name that Curator chooses at random.
  */
-export async function findObstacle(place: Place, blocker: Blocker, signal: AbortSignal | null): Promise<SequentialName | null> {
-  const { zk, options, listing } = place
-  place.listing = null
+export async function findObstacle(
+  contender: ContenderNode,
+  blocker: Blocker,
+  signal: AbortSignal | null,
+): Promise<SequentialName | null> {
+  const { zk, options, listing } = contender
+  contender.listing = null
   // A list with the new node has all nodes ahead of it. One without it proves nothing: the create may have been sent again.
-  const early = listing ? surveyLine(place, blocker, await unlessAborted(signal, listing)) : null
-  const survey = early ?? surveyLine(place, blocker, await persevere(zk, signal, () => childrenOrNone(zk, options.directory)))
-  if (survey === null) throw new PlaceLostError(`${place.path} was deleted`)
+  const early = listing ? surveyLine(contender, blocker, await unlessAborted(signal, listing)) : null
+  const survey = early ?? surveyLine(contender, blocker, await persevere(zk, signal, () => childrenOrNone(zk, options.directory)))
+  if (survey === null) throw new PlaceLostError(`${contender.path} was deleted`)
   const { names, nearest, isDecided, strangers } = survey
-  place.onListed?.(names)
-  const obstacle = isDecided ? nearest : await sortedObstacle(place, blocker, names, signal)
-  if (obstacle !== null) warnOfOwnNode(place, names, obstacle)
+  contender.onListed?.(names)
+  const obstacle = isDecided ? nearest : await sortedObstacle(contender, blocker, names, signal)
+  if (obstacle !== null) warnOfOwnNode(contender, names, obstacle)
   else if (options.kinds === LINE_KINDS && strangers.length > 0) {
     const permits = strangers.includes(layouts.LEASES)
       ? await readableNames(zk, childPath(options.directory, layouts.LEASES), signal)
@@ -167,15 +172,15 @@ interface Survey {
 }
 
 /** Null if the place is not among the names. Takes one pass: sorting a long line would cost more than the rest of a handover. */
-function surveyLine(place: Place, blocker: Blocker, names: readonly string[]): Survey | null {
-  const { kinds } = place.options
-  const ownName = parseSequentialName(place.name, kinds)?.sequence ?? SEQUENCE_MAX
+function surveyLine(contender: ContenderNode, blocker: Blocker, names: readonly string[]): Survey | null {
+  const { kinds } = contender.options
+  const ownName = parseSequentialName(contender.name, kinds)?.sequence ?? SEQUENCE_MAX
   const strangers: string[] = []
   let nearest: SequentialName | null = null
   let nearestDistance = Number.POSITIVE_INFINITY
   let isThere = false
   let isDecided = ownName >= 0 && ownName < SEQUENCE_MAX
-  const ownDigits = place.name.slice(-DIGIT_COUNT)
+  const ownDigits = contender.name.slice(-DIGIT_COUNT)
   for (const name of names) {
     // At a handover nearly all nodes are behind. With a leading zero, their numbers are positive and compare as text.
     const digits = name.slice(-DIGIT_COUNT)
@@ -186,7 +191,7 @@ function surveyLine(place: Place, blocker: Blocker, names: readonly string[]): S
       continue
     }
     const distance = compareSequence(ownName, entry.sequence)
-    if (distance === 0 && name === place.name) isThere = true
+    if (distance === 0 && name === contender.name) isThere = true
     else if (distance === 0) isDecided = false
     else if (distance > 0 && distance < nearestDistance && blocker(entry.kind)) [nearest, nearestDistance] = [entry, distance]
     // No node can be nearer. tskeeper's servers list the newest first, so a client that has just joined stops here at once.
@@ -196,14 +201,14 @@ function surveyLine(place: Place, blocker: Blocker, names: readonly string[]): S
 }
 
 async function sortedObstacle(
-  place: Place,
+  contender: ContenderNode,
   blocker: Blocker,
   names: readonly string[],
   signal: AbortSignal | null,
 ): Promise<SequentialName | null> {
-  const line = await sortLine(place.zk, place.options, names, signal)
-  const index = line.findIndex((entry) => entry.name === place.name)
-  if (index < 0) throw new PlaceLostError(`${place.path} was deleted`)
+  const line = await sortLine(contender.zk, contender.options, names, signal)
+  const index = line.findIndex((entry) => entry.name === contender.name)
+  if (index < 0) throw new PlaceLostError(`${contender.path} was deleted`)
   return line.slice(0, index).findLast(({ kind }) => blocker(kind)) ?? null
 }
 
@@ -225,7 +230,7 @@ function ownNames(zk: ZooKeeper, recipe: string): Set<string> {
 }
 
 /** Warns if the client stands behind its own node of another recipe. Before 0.3.0 most such recipes did not exclude each other. */
-function warnOfOwnNode({ zk, options }: Place, names: readonly string[], obstacle: SequentialName): void {
+function warnOfOwnNode({ zk, options }: ContenderNode, names: readonly string[], obstacle: SequentialName): void {
   if (options.recipe === undefined) return
   const isAhead = (name: string): boolean => {
     const entry = parseSequentialName(name, options.kinds)

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { openDirectories, prepareDirectories } from '../../src/directory/data-directories.ts'
 import { lookForDataElsewhere } from '../../src/directory/data-elsewhere.ts'
-import { checkLogPlace } from '../../src/directory/log-place.ts'
+import { checkLogLocation } from '../../src/directory/log-location.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { StartupError } from '../../src/disk/startup-error.ts'
 import { sampleLogFile } from '../log/sample-log.ts'
@@ -22,17 +22,17 @@ function start(disk: MemoryDisk, { dataDir, dataLogDir = dataDir, isDistributed 
   const logger = new RecordingLogger()
   const options = { disk, dataDir, dataLogDir, isAutocreateAllowed: true, logger }
   const directories = prepareDirectories(options)
-  const place = checkLogPlace({ disk, random, logger, directories, isDistributed })
+  const location = checkLogLocation({ disk, random, logger, directories, isDistributed })
   lookForDataElsewhere({ disk, directories, logger })
   openDirectories(options)
-  if (place.doubt !== null) return place.doubt
-  place.confirm()
+  if (location.doubt !== null) return location.doubt
+  location.confirm()
   return logger.text('warn')
 }
 
-function refusal(disk: MemoryDisk, place: Place): string {
+function refusal(disk: MemoryDisk, location: Place): string {
   try {
-    start(disk, place)
+    start(disk, location)
   } catch (error) {
     if (error instanceof StartupError && error.exitCode === 3) return error.message
     throw error
@@ -149,11 +149,11 @@ test('moved logs may leave their former path to another server', () => {
 test('a log volume that is empty raises a doubt at each start', () => {
   const disk = served()
   for (const name of disk.list('/logs/version-2')) disk.remove(`/logs/version-2/${name}`)
-  const place = { dataDir: '/data', dataLogDir: '/logs' }
+  const location = { dataDir: '/data', dataLogDir: '/logs' }
   for (const isDistributed of [false, true, true])
-    expect(start(disk, { ...place, isDistributed })).toMatch(/were in \/logs\/version-2, where there are none now/)
+    expect(start(disk, { ...location, isDistributed })).toMatch(/were in \/logs\/version-2, where there are none now/)
   disk.remove('/data/version-2/tskeeper.logs')
-  expect(start(disk, place)).toMatch(/has a snapshot, and \/logs\/version-2 no transaction log/)
+  expect(start(disk, location)).toMatch(/has a snapshot, and \/logs\/version-2 no transaction log/)
 })
 
 test("without a note, as in Apache's directories, missing logs cause only a warning", () => {

@@ -42,9 +42,9 @@ const SOURCE_OPTIONS = {
 } as const
 
 /** The options shared by all history commands. */
-export const PLACE_OPTIONS: typeof SOURCE_OPTIONS & typeof ACCESS_OPTIONS = { ...SOURCE_OPTIONS, ...ACCESS_OPTIONS }
+export const HISTORY_LOCATION_OPTIONS: typeof SOURCE_OPTIONS & typeof ACCESS_OPTIONS = { ...SOURCE_OPTIONS, ...ACCESS_OPTIONS }
 
-export interface HistoryPlace extends AccessValues {
+export interface HistoryLocation extends AccessValues {
   readonly data?: string | undefined
   readonly logs?: string | undefined
   readonly journal?: readonly string[] | undefined
@@ -64,22 +64,22 @@ export function onlyPath([path, ...more]: readonly string[], syntax: Syntax): st
 }
 
 /** The connect string of the servers to ask; null if the options or this machine's data directory are the source. */
-export async function serversToAsk(place: HistoryPlace, environment: Environment): Promise<string | null> {
-  const { server, admin, data, logs, journal } = place
+export async function serversToAsk(location: HistoryLocation, environment: Environment): Promise<string | null> {
+  const { server, admin, data, logs, journal } = location
   if (admin !== undefined && (data ?? logs ?? journal) !== undefined)
     environment.error('Warning: with --admin, the options --data, --logs and --journal are ignored\n')
   if ((admin ?? data ?? logs ?? journal) !== undefined) {
     if (server === undefined) return null
     throw new CommandError('Name one source: --server, --admin, or a directory with --data')
   }
-  const isLocal = namedServers(place, environment) === undefined && hasLocalData(environment)
-  return isLocal ? null : new ConnectSettings(place, environment).serversOrLocal()
+  const isLocal = namedServers(location, environment) === undefined && hasLocalData(environment)
+  return isLocal ? null : new ConnectSettings(location, environment).serversOrLocal()
 }
 
 /** Whether this machine's zoo.cfg names a data directory that the user may read. */
 export function hasLocalData(environment: Environment): boolean {
   try {
-    accessSync(resolve(environment.workingDirectory, configuredPlace(environment).dataDir), constants.R_OK | constants.X_OK)
+    accessSync(resolve(environment.workingDirectory, configuredLocation(environment).dataDir), constants.R_OK | constants.X_OK)
     return true
   } catch {
     return false
@@ -87,20 +87,24 @@ export function hasLocalData(environment: Environment): boolean {
 }
 
 /** Replaces a client address by the members' admin ports. The history has absolute paths, so a chroot goes in front of `path`. */
-export async function locate(
-  place: HistoryPlace,
+export async function locateHistory(
+  location: HistoryLocation,
   path: string,
   environment: Environment,
-): Promise<{ readonly place: HistoryPlace; readonly path: string }> {
-  const servers = await serversToAsk(place, environment)
-  if (servers === null) return { place, path }
-  return { place: await placeAt(servers, place, environment), path: pathOnServer(servers, path) }
+): Promise<{ readonly place: HistoryLocation; readonly path: string }> {
+  const servers = await serversToAsk(location, environment)
+  if (servers === null) return { place: location, path }
+  return { place: await historyLocationAt(servers, location, environment), path: pathOnServer(servers, path) }
 }
 
 /** The admin ports of the ensemble that `servers` belong to, those of the named members first. */
-export async function placeAt(servers: string, place: HistoryPlace, environment: Environment): Promise<HistoryPlace> {
+export async function historyLocationAt(
+  servers: string,
+  location: HistoryLocation,
+  environment: Environment,
+): Promise<HistoryLocation> {
   const { adminOf, findEnsemble, whyNoAdmin } = await import('../survey/find-ensemble.ts')
-  const connector = await connectorOf({ ...place, server: servers }, environment)
+  const connector = await connectorOf({ ...location, server: servers }, environment)
   const { members } = await findEnsemble(connector)
   const named = members.filter(({ isNamed }) => isNamed)
   const others = members.filter(({ isNamed, isAdminVerified }) => !isNamed && isAdminVerified)
@@ -112,18 +116,18 @@ export async function placeAt(servers: string, place: HistoryPlace, environment:
 }
 
 /** Imported on demand, because loading the network modules would slow down queries against a directory. */
-export async function connectorOf(place: HistoryPlace, environment: Environment): Promise<Connector> {
-  const { server, admin, connector } = place
-  const target = { ...place, server: server === undefined ? [] : [server], admin: admin === undefined ? undefined : [admin] }
+export async function connectorOf(location: HistoryLocation, environment: Environment): Promise<Connector> {
+  const { server, admin, connector } = location
+  const target = { ...location, server: server === undefined ? [] : [server], admin: admin === undefined ? undefined : [admin] }
   return connector ?? (await import('../connect/connector.ts')).Connector.open(target, environment)
 }
 
 export const SOURCE_ADVICE = 'Name a member with --server or TSKEEPER_SERVER, or a data directory with --data'
 
 /** Throws a `CommandError` if there is no history. */
-export function openPlace({ data, logs, journal = [] }: HistoryPlace, environment: Environment): HistorySource {
+export function openHistoryLocation({ data, logs, journal = [] }: HistoryLocation, environment: Environment): HistorySource {
   const { workingDirectory } = environment
-  const named = data === undefined ? configuredPlace(environment) : { dataDir: data, dataLogDir: null }
+  const named = data === undefined ? configuredLocation(environment) : { dataDir: data, dataLogDir: null }
   const dataLogDir = logs ?? named.dataLogDir
   try {
     const source = openHistory(
@@ -149,7 +153,7 @@ export function outOfReachText(begin: HistoryPoint): string {
   return `That time is no longer known: the logs go back to ${timeText(begin.timeMs)} (${hexText(begin.zxid)})`
 }
 
-function configuredPlace(environment: Environment): { readonly dataDir: string; readonly dataLogDir: string | null } {
+function configuredLocation(environment: Environment): { readonly dataDir: string; readonly dataLogDir: string | null } {
   const settings = readLaunchSettings({ configDirectory: null, configFile: null }, environment)
   const dataDir = configuredDirectory(settings, 'dataDir')
   if (dataDir !== null) return { dataDir, dataLogDir: configuredDirectory(settings, 'dataLogDir') }

@@ -26,12 +26,12 @@ interface Note {
   readonly id: string
 }
 
-export interface LogPlaceOptions extends Pick<HistoryStore, 'disk' | 'directories' | 'logger'> {
+export interface LogLocationOptions extends Pick<HistoryStore, 'disk' | 'directories' | 'logger'> {
   readonly random: Random
   readonly isDistributed: boolean
 }
 
-export interface LogPlace {
+export interface LogLocation {
   /** Why the log directory may lack the logs of the last run, or null. */
   readonly doubt: string | null
   /** Records that the two directories belong together, which ends the doubt. */
@@ -39,25 +39,25 @@ export interface LogPlace {
 }
 
 /** Throws a `StartupError` if the configuration misses a directory that has the data. Changes nothing. */
-export function checkLogPlace(options: LogPlaceOptions): LogPlace {
+export function checkLogLocation(options: LogLocationOptions): LogLocation {
   const { disk, directories } = options
   const { snapshotDirectory, logDirectory } = directories
   const isApart = logDirectory !== snapshotDirectory
   const logs = readNote(disk, `${snapshotDirectory}/${LOGS_NOTE}`)
   const data = isApart ? readNote(disk, `${logDirectory}/${DATA_NOTE}`) : null
-  const isOtherPlace = logs !== null && data?.id !== logs.id
+  const isOtherLocation = logs !== null && data?.id !== logs.id
   if (logs === null) {
     refuseForeignLogs(options, data)
     if (data === null) warnOfMissingLogs(options)
-  } else if (isOtherPlace || (data?.directory === snapshotDirectory && isLogDirectoryOf(disk, logs))) {
+  } else if (isOtherLocation || (data?.directory === snapshotDirectory && isLogDirectoryOf(disk, logs))) {
     // A copy of the whole log directory has the same id. If `dataDir` was copied too, it need not follow the original.
     refuseOlderLogs(options, logs)
   }
   return {
-    doubt: isOtherPlace ? doubtAfterMove(options, logs, data) : null,
+    doubt: isOtherLocation ? doubtAfterMove(options, logs, data) : null,
     confirm() {
       // Each log directory gets its own id, so that a former one is recognised if it is mounted again.
-      const keptId = isOtherPlace ? undefined : data?.id
+      const keptId = isOtherLocation ? undefined : data?.id
       if (isApart) writeNotes(options, keptId ?? newId(options.random), { logs, data })
       else if (logs !== null) disk.remove(`${snapshotDirectory}/${LOGS_NOTE}`)
     },
@@ -68,7 +68,7 @@ export function checkLogPlace(options: LogPlaceOptions): LogPlace {
  * Warns about snapshots without logs. This is not an error if there is no note, because Apache's servers and our first release
  * write no notes.
  */
-function warnOfMissingLogs({ disk, directories, logger }: LogPlaceOptions): void {
+function warnOfMissingLogs({ disk, directories, logger }: LogLocationOptions): void {
   const { snapshotDirectory, logDirectory } = directories
   if (newestSnapshot(disk, snapshotDirectory) === null || newestLog(disk, logDirectory) !== null) return
   // The record shows whether there were logs.
@@ -92,7 +92,7 @@ function isLogDirectoryOf(disk: Disk, { directory, id }: Note): boolean {
 }
 
 /** Throws if the log directory of the last start has transactions that the configured one lacks. */
-function refuseOlderLogs({ disk, directories }: LogPlaceOptions, former: Note): void {
+function refuseOlderLogs({ disk, directories }: LogLocationOptions, former: Note): void {
   const { snapshotDirectory, logDirectory, dataLogDir } = directories
   if (former.directory === logDirectory || isAsNew(disk, logDirectory, former.directory)) return
   const formerDataLogDir = former.directory.replace(/\/version-2$/, '')
@@ -105,7 +105,7 @@ function refuseOlderLogs({ disk, directories }: LogPlaceOptions, former: Note): 
 
 /** The note points to another log directory than this one. */
 function doubtAfterMove(
-  { disk, directories, isDistributed, logger }: LogPlaceOptions,
+  { disk, directories, isDistributed, logger }: LogLocationOptions,
   former: Note,
   data: Note | null,
 ): string | null {
@@ -123,7 +123,7 @@ function doubtAfterMove(
 }
 
 /** Throws if `dataDir` has no snapshots and the logs belong to the snapshots in another directory. */
-function refuseForeignLogs({ disk, directories }: LogPlaceOptions, data: Note | null): void {
+function refuseForeignLogs({ disk, directories }: LogLocationOptions, data: Note | null): void {
   const { snapshotDirectory, logDirectory } = directories
   if (data === null || data.directory === snapshotDirectory) return
   if (newestSnapshot(disk, snapshotDirectory) !== null || newestSnapshot(disk, data.directory) === null) return
@@ -135,7 +135,7 @@ function refuseForeignLogs({ disk, directories }: LogPlaceOptions, data: Note | 
 }
 
 function writeNotes(
-  options: LogPlaceOptions,
+  options: LogLocationOptions,
   id: string,
   known: { readonly logs: Note | null; readonly data: Note | null },
 ): void {

@@ -1,13 +1,13 @@
 // Resolves a source or target: `/path` on the shell's own server, or `zk://host:port,host:port/path` on another.
 
 import { ShellError } from '../../command/shell-error.ts'
-import type { Place } from '../../subtree/copy-plan.ts'
+import type { NodeRef } from '../../subtree/copy-plan.ts'
 import { type CommandContext, validPath } from '../command.ts'
 
 const SCHEME = 'zk://'
 
 /** Parses the argument, and connects to its server if necessary. */
-export async function openPlace(text: string, context: CommandContext): Promise<Place> {
+export async function openNodeRef(text: string, context: CommandContext): Promise<NodeRef> {
   if (!text.startsWith(SCHEME)) return { client: context.client, path: validPath(text), isHere: true, text }
   const rest = text.slice(SCHEME.length)
   const slash = rest.indexOf('/')
@@ -18,7 +18,7 @@ export async function openPlace(text: string, context: CommandContext): Promise<
 }
 
 /** Throws if the target is inside the source. `verb` goes into the message, such as "copied". */
-export function refuseInside(source: Place, target: Place, verb: string): void {
+export function refuseTargetInSource(source: NodeRef, target: NodeRef, verb: string): void {
   const isInside = target.path === source.path || source.path === '/' || target.path.startsWith(`${source.path}/`)
   if (!source.isHere || !target.isHere || !isInside) return
   const message = `${target.text} is inside ${source.text}: a subtree cannot be ${verb} into itself`
