@@ -25,6 +25,6 @@ test('a command waits longer for a TLS port that is alive, but has a queue of ha
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const connector = await Connector.open({ ca: pem('authority'), cert: pem('client') }, new FakeEnvironment())
   const { port } = server.address() as AddressInfo
-  expect(await connector.askWord({ host: '127.0.0.1', port }, 'ruok')).toEqual({ text: 'imok' })
+  expect(await connector.sendWord({ host: '127.0.0.1', port }, 'ruok')).toEqual({ text: 'imok' })
   expect(connector.speaksTls(`127.0.0.1:${port}`)).toBe(true)
 })

@@ -411,7 +411,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** Reads several nodes with one request. Each read succeeds or fails by itself. */
   async multiRead(operations: readonly ReadOperation[], options?: ReadOptions): Promise<ReadResult[]> {
-    return this.#requester.ask(multiRead, planReads(operations, this.#chroot), options)
+    return this.#requester.request(multiRead, planReads(operations, this.#chroot), options)
   }
 
   // ---- watches and observations
@@ -500,7 +500,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** Returns the identities that the server has authenticated for this connection. */
   whoAmI(options?: ReadOptions): Promise<Identity[]> {
-    return this.#requester.ask(whoAmI, undefined, options)
+    return this.#requester.request(whoAmI, undefined, options)
   }
 
   /** Reads the ensemble's configuration. The chroot does not apply. */

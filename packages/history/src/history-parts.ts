@@ -3,7 +3,7 @@
 import { type DataDirectories, locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { readEarlierParts } from '@tskeeper/storage/directory/earlier-lineage'
 import { listSetAsideJob } from '@tskeeper/storage/directory/set-aside-folder'
-import { ask, type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf, LOG_PREFIX, SNAPSHOT_PREFIX, type StoredFile, storedFiles } from '@tskeeper/storage/disk/file-names'
 import type { HistorySource } from './history-source.ts'
 
@@ -41,7 +41,7 @@ export function* historyPartsJob(source: HistorySource): DiskJob<HistoryPart[]> 
     const versions: string[] = []
     for (const folder of folders.get(earlier.name) ?? []) {
       const path = `${folder}/${VERSION_DIRECTORY}`
-      if (yield* ask(disk, 'exists', path)) versions.push(path)
+      if (yield* io(disk, 'exists', path)) versions.push(path)
     }
     const [snapshots, logs = snapshots] = versions
     if (snapshots === undefined || logs === undefined) continue

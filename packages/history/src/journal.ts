@@ -7,7 +7,7 @@
 import { asError, type Clock, type Logger, shownText, type TimerHandle, type Timers } from '@tskeeper/protocol/basics'
 import { HEARTBEAT_NAME, type Heartbeat, heartbeatBytes } from '@tskeeper/storage/directory/heartbeat'
 import { type Disk, DiskError, type DiskFile } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { fileNames, LOG_PREFIX, listNamed } from '@tskeeper/storage/disk/file-names'
 import { boundedText } from './bounded-text.ts'
@@ -121,8 +121,8 @@ export class Journal {
   }
 
   private *writeHeartbeat(bytes: Uint8Array): DiskJob {
-    this.heartbeatFile ??= yield* ask(this.deps.disk, 'open', `${this.deps.directory}/${HEARTBEAT_NAME}`, 'create')
-    yield* ask(this.heartbeatFile, 'write', bytes, 0, bytes.length, 0)
+    this.heartbeatFile ??= yield* io(this.deps.disk, 'open', `${this.deps.directory}/${HEARTBEAT_NAME}`, 'create')
+    yield* io(this.heartbeatFile, 'write', bytes, 0, bytes.length, 0)
   }
 
   /** Writes the buffered lines and closes the journal. */
@@ -155,7 +155,7 @@ export class Journal {
     const file = this.file ?? (yield* this.openFile())
     const bytes = this.takeLines()
     this.fileBytes += bytes.length
-    yield* ask(file, 'write', bytes, 0, bytes.length, this.fileBytes - bytes.length)
+    yield* io(file, 'write', bytes, 0, bytes.length, this.fileBytes - bytes.length)
   }
 
   private written(error: Error | null): void {
@@ -192,13 +192,13 @@ export class Journal {
     const { disk, directory, clock, server } = this.deps
     const paths = yield* journalPaths(disk, directory)
     const newest = paths.at(-1)
-    const size = newest === undefined ? 0 : yield* ask(disk, 'size', newest)
+    const size = newest === undefined ? 0 : yield* io(disk, 'size', newest)
     const hasRoom = newest !== undefined && size < this.fileBytesMax
     if (!hasRoom) yield* this.removeOldest(paths)
     // `close` has overtaken this job, and written its lines.
     if (this.state === 'over') throw new Error('the journal is closed')
     const head: JournalEntry = { ms: clock.nowMs(), event: 'server', server }
-    const file = yield* ask(
+    const file = yield* io(
       disk,
       'open',
       hasRoom ? newest : `${directory}/${JOURNAL_PREFIX}${head.ms}`,
@@ -220,8 +220,8 @@ export class Journal {
     const { disk } = this.deps
     let room = FILES_MAX * FILE_BYTES - this.fileBytesMax - 2 * WAITING_BYTES_MAX
     for (const [index, path] of paths.toReversed().entries()) {
-      room -= yield* ask(disk, 'size', path)
-      if (room < 0 || index >= FILES_MAX - 1) yield* ask(disk, 'remove', path)
+      room -= yield* io(disk, 'size', path)
+      if (room < 0 || index >= FILES_MAX - 1) yield* io(disk, 'remove', path)
     }
   }
 
@@ -232,8 +232,8 @@ export class Journal {
 
   private release(file: DiskFile | null): void {
     if (file === null) return
-    if (this.state === 'over') runNow(orNull(ask(file, 'close')))
-    else this.queue.run(ask(file, 'close'))
+    if (this.state === 'over') runNow(orNull(io(file, 'close')))
+    else this.queue.run(io(file, 'close'))
   }
 
   private fail(error: Error): void {

@@ -5,7 +5,7 @@ import { epochOf, epochStart, hexText, isEpochStart, isSuccessor, ZXID_MAX } fro
 import { CURRENT_EPOCH_FILE } from '@tskeeper/storage/directory/epoch-files'
 import { HEARTBEAT_INTERVAL_MS, HEARTBEAT_NAME, readHeartbeat } from '@tskeeper/storage/directory/heartbeat'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
 import { SNAPSHOT_PREFIX, storedFiles } from '@tskeeper/storage/disk/file-names'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { EpochGaps } from '@tskeeper/storage/log/epoch-gaps'
@@ -34,7 +34,7 @@ export function logsBegin(source: HistorySource): HistoryPoint | null {
 
 /** The first transaction of a log; null if the log is empty or that entry is damaged. */
 export function* firstInLog(disk: Disk, path: string): DiskJob<HistoryPoint | null> {
-  const first = (yield* ask(disk, 'size', path)) === 0 ? null : yield* firstEntry({ disk, path })
+  const first = (yield* io(disk, 'size', path)) === 0 ? null : yield* firstEntry({ disk, path })
   return first instanceof CorruptLogError ? null : first
 }
 

@@ -2,7 +2,7 @@
 
 import { isSuccessor, ZXID_MAX } from '@tskeeper/protocol/basics'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io } from '@tskeeper/storage/disk/disk-job'
 import { asOneCall, DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import type { StoredFile } from '@tskeeper/storage/disk/file-names'
 import { readRange, withFile } from '@tskeeper/storage/disk/read-file'
@@ -57,7 +57,7 @@ export class RestorableSearch {
   *forget(): DiskJob {
     this.known.clear()
     this.ends.clear()
-    for (const path of this.gzipEnds.keys()) if (!(yield* ask(this.source.disk, 'exists', path))) this.gzipEnds.delete(path)
+    for (const path of this.gzipEnds.keys()) if (!(yield* io(this.source.disk, 'exists', path))) this.gzipEnds.delete(path)
   }
 
   /**
@@ -139,7 +139,7 @@ export class RestorableSearch {
     const parser = new SnapshotParser(IGNORING_TARGET)
     const decoder = new SnapshotDecoder(formatOfName(name), parser)
     try {
-      for (let position = 0, size = yield* ask(disk, 'size', path); position < size; position += STEP_BYTES)
+      for (let position = 0, size = yield* io(disk, 'size', path); position < size; position += STEP_BYTES)
         decoder.push(yield* sliceOf(disk, path, position))
       decoder.finish()
       end = endOf(parser.finish(zxid))
@@ -178,7 +178,7 @@ export class RestorableSearch {
   /** The first transaction of the log from `zxid` on, or else its last intact one. */
   private *readUpTo({ path }: StoredFile, zxid: number, mayGrow = false): DiskJob<HistoryPoint | null> {
     const { disk } = this.source
-    const size = yield* ask(disk, 'size', path)
+    const size = yield* io(disk, 'size', path)
     const key = `${path} ${size} ${zxid}`
     let found = this.known.get(key) ?? null
     /** Gives the offset of the next step, or null at the end. */

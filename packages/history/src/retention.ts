@@ -4,7 +4,7 @@ import { epochOf, isEpochStart, ZXID_MAX } from '@tskeeper/protocol/basics'
 import type { HistoryStore } from '@tskeeper/storage/directory/lineage-change'
 import type { SurplusFiles } from '@tskeeper/storage/directory/purge'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
 import { asOneCall } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
@@ -38,7 +38,7 @@ export function* findRetained({ disk, sinceMs, shareMax }: Retention, surplus: S
   const { nextLog, needed = { snapshots: [], logs: nextLog === null ? [] : [nextLog] } } = surplus
   const sizes = new Map<string, number>()
   for (const { path } of [...surplus.logs, ...surplus.snapshots])
-    sizes.set(path, (yield* ask(disk, 'allocatedBytes', path)) ?? (yield* ask(disk, 'size', path)))
+    sizes.set(path, (yield* io(disk, 'allocatedBytes', path)) ?? (yield* io(disk, 'size', path)))
   const logs = [...surplus.logs.filter(({ zxid }) => zxid >= 0), ...needed.logs]
   const snapshots: StoredFile[] = []
   for (const file of surplus.snapshots)
@@ -105,8 +105,8 @@ function* diskBudget(disk: Disk, sizes: ReadonlyMap<string, number>, share: numb
     if (budget === undefined) {
       // Logs and snapshots may be on two file systems. Equal sizes are taken for one.
       const own = {
-        totalBytes: yield* ask(disk, 'totalBytes', directory),
-        bytes: share * (yield* ask(disk, 'freeBytes', directory)),
+        totalBytes: yield* io(disk, 'totalBytes', directory),
+        bytes: share * (yield* io(disk, 'freeBytes', directory)),
       }
       budget = [...budgets.values()].find(({ totalBytes }) => totalBytes === own.totalBytes) ?? own
       budgets.set(directory, budget)

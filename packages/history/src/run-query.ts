@@ -74,7 +74,7 @@ function queryItems(source: HistorySource, question: Question, reader: Reader | 
   }
 }
 
-type Asked<Ask extends Question['ask']> = Extract<Question, { readonly ask: Ask }>
+type QueryOf<QueryKind extends Question['ask']> = Extract<Question, { readonly ask: QueryKind }>
 
 async function* queryOnce(find: () => Promise<AnswerItem>): AsyncGenerator<AnswerItem> {
   yield await find()
@@ -82,7 +82,7 @@ async function* queryOnce(find: () => Promise<AnswerItem>): AsyncGenerator<Answe
 
 async function* queryChanges(
   source: HistorySource,
-  question: Asked<'changes'>,
+  question: QueryOf<'changes'>,
   reader: Reader | null,
 ): AsyncGenerator<AnswerItem> {
   const { path, isRecursive, since, until } = question
@@ -130,7 +130,7 @@ async function* queryChanges(
 
 async function* queryJournal(
   source: HistorySource,
-  { sessions, path = '/', countMax }: Asked<'journal'>,
+  { sessions, path = '/', countMax }: QueryOf<'journal'>,
   reader: Reader | null,
 ): AsyncGenerator<AnswerItem> {
   const ids = reader === null || reader.journal === 'all' ? new Set(sessions) : await authorsAmong(source, sessions, path, reader)
@@ -164,7 +164,7 @@ async function authorsAmong(
 
 async function* answerStory(
   source: HistorySource,
-  { path, until }: Asked<'story'>,
+  { path, until }: QueryOf<'story'>,
   reader: Reader | null,
 ): AsyncGenerator<AnswerItem> {
   const story = await tellStory(source, path, until, reader)
@@ -186,7 +186,7 @@ async function* answerStory(
 
 async function* queryTree(
   source: HistorySource,
-  { path, isDeep, at }: Asked<'tree'>,
+  { path, isDeep, at }: QueryOf<'tree'>,
   reader: Reader | null,
 ): AsyncGenerator<AnswerItem> {
   const tree = await PastTree.open(source, at)
@@ -214,7 +214,7 @@ async function* queryTree(
 
 async function* queryDifference(
   source: HistorySource,
-  { path, from, to }: Asked<'difference'>,
+  { path, from, to }: QueryOf<'difference'>,
   reader: Reader | null,
 ): AsyncGenerator<AnswerItem> {
   const { nodes, zxid, isExact, moments } = await compareMoments(source, path, from, to)

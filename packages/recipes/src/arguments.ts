@@ -173,7 +173,7 @@ type Throwing = { readonly throws: Signature }
 /** A method that takes only `WaitOptions`, and waits for other clients. */
 export const WAITS: Rejecting = { rejects: { options: WAIT } }
 /** A method that waits only for the servers. */
-export const ASKS: Rejecting = { rejects: { options: TRY } }
+export const SERVER_CALL_SIGNATURE: Rejecting = { rejects: { options: TRY } }
 
 const CLEANUP_LIMITS = rules.options<WaitOptions>(
   { signal: rules.lenient('signal', checks.signal), deadlineMs: rules.lenient('deadlineMs', rules.numeric(checks.deadlineMs)) },

@@ -4,7 +4,7 @@ import { ErrorCode } from '@tskeeper/protocol/server'
 import { FileCheck, PurgeSchedule, RecordKeeper, type Replica, SnapshotService } from '@tskeeper/server/internals'
 import { readRecord } from '@tskeeper/storage/directory/disk-record'
 import { simulatedError } from '@tskeeper/storage/disk/disk-faults'
-import { ask } from '@tskeeper/storage/disk/disk-job'
+import { io } from '@tskeeper/storage/disk/disk-job'
 import { MemoryFile } from '@tskeeper/storage/disk/memory-file'
 import { SnapshotWriter } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { describe, expect, onTestFinished, test } from 'vitest'
@@ -91,7 +91,7 @@ test("a command's reads do not wait for a slow sync of the disk record", async (
   hold(new RegExp(`^sync ${directory}/diskRecord`))
   await write(1)
   await untilHeld()
-  const answer = node.view?.lookAtFiles(ask(disk, 'exists', directory))
+  const answer = node.view?.lookAtFiles(io(disk, 'exists', directory))
   await trio.pass(2000)
   expect(await answer).toBe(true)
 })

@@ -61,7 +61,7 @@ export class RawClient {
     for (const request of requests) {
       const { xid, op } = request
       this.connection.xid = xid - 1
-      void this.connection.ask(
+      void this.connection.sendRequest(
         op,
         (out) => writeRecord(out, request),
         ({ code, body }) =>

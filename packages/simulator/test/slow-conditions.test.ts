@@ -79,7 +79,7 @@ async function startSite(mode: string, { voterCount = 3, ioThreads = 0 } = {}) {
         out.writeBuffer(new Uint8Array(bytes))
         out.writeInt(-1)
       }
-      void client.ask(Op.setData, record, ({ code }) => {
+      void client.sendRequest(Op.setData, record, ({ code }) => {
         if (code !== (path === '/' ? ErrorCode.OK : ErrorCode.NO_NODE)) fail(new Error(`a write has ended with ${code}`))
         end()
         then()
@@ -90,7 +90,7 @@ async function startSite(mode: string, { voterCount = 3, ioThreads = 0 } = {}) {
         out.writeString('/')
         out.writeBoolean(false)
       }
-      void client.ask(op, record, end)
+      void client.sendRequest(op, record, end)
     },
     /** Waits for all replies, and returns the latencies since the last call. */
     async finish() {

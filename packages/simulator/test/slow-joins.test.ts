@@ -72,7 +72,7 @@ test.each(Array.from({ length: SEED_COUNT }, (_, index) => drawJoin(index + 1)))
       out.writeInt(-1)
     }
     const keepWriting = (): void => {
-      void writer.ask(Op.setData, record, () => {})
+      void writer.sendRequest(Op.setData, record, () => {})
       world.after(WRITE_BYTES / LINK_BYTES_PER_MS / loadShare, keepWriting)
     }
     if (downCount === 0) keepWriting()

@@ -8,16 +8,16 @@ const POLL_MS = 1
 /** How long `eventually` waits, in milliseconds, unless the caller says otherwise. */
 export const PATIENCE_MS = 30_000
 
-/** Polls `ask` until it returns a non-null value. Rejects after `patienceMs` with the message from `describe`. */
+/** Polls `poll` until it returns a non-null value. Rejects after `patienceMs` with the message from `describe`. */
 export async function eventually<T>(
-  ask: () => Promise<T | null> | T | null,
+  poll: () => Promise<T | null> | T | null,
   describe: () => string,
   patienceMs: number = PATIENCE_MS,
   pollMs: number = POLL_MS,
 ): Promise<T> {
   const deadlineMs = monotonicMs() + patienceMs
   for (;;) {
-    const result = await ask()
+    const result = await poll()
     if (result !== null) return result
     if (monotonicMs() > deadlineMs) throw new Error(`${describe()} after ${patienceMs} ms`)
     await new Promise((resolve) => setTimeout(resolve, pollMs))

@@ -33,12 +33,12 @@ export async function measureCrowd(ensemble: MeasuredEnsemble, clients: number):
     await withControl(leader, async (control) => {
       elapsedMs = await timed(crowds, 'event', () => control.set(PATH, Buffer.alloc(0)))
     })
-    await ask(crowds, 'watch')
+    await requestStep(crowds, 'watch')
     return elapsedMs
   }
   try {
-    await ask(crowds, 'open')
-    await ask(crowds, 'watch')
+    await requestStep(crowds, 'open')
+    await requestStep(crowds, 'watch')
     const eventsMs: number[] = []
     while (eventsMs.length < WARMUP_EVENTS + EVENTS) eventsMs.push(await eventMs())
     const moving = crowds.filter((_, index) => members[index] === follower)
@@ -56,14 +56,14 @@ export async function measureCrowd(ensemble: MeasuredEnsemble, clients: number):
 
 /** Returns the milliseconds from the start of `cause` until all clients have finished the step. */
 async function timed(crowds: readonly ChildProcess[], step: CrowdStep, cause: () => Promise<void>): Promise<number> {
-  await ask(crowds, step)
+  await requestStep(crowds, step)
   await sleep(QUIET_MS)
   const startedMs = performance.now()
   const [endedMs] = await Promise.all([Promise.all(crowds.map(replyOf)).then(() => performance.now()), cause()])
   return endedMs - startedMs
 }
 
-async function ask(crowds: readonly ChildProcess[], step: CrowdStep): Promise<void> {
+async function requestStep(crowds: readonly ChildProcess[], step: CrowdStep): Promise<void> {
   for (const crowd of crowds) crowd.send(step)
   await Promise.all(crowds.map(replyOf))
 }

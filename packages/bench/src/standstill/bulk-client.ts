@@ -40,7 +40,7 @@ export class BulkClient {
   }
 
   /** Sends many requests, each of which must return `code`. Returns the first number in the body of the last reply. */
-  async ask(op: number, write: (out: ByteWriter, index: number) => void, count = 1, code = 0): Promise<number> {
+  async request(op: number, write: (out: ByteWriter, index: number) => void, count = 1, code = 0): Promise<number> {
     let first = 0
     for (let from = 0; from < count; from += BATCH_COUNT) {
       if (this.socket.destroyed) throw new Error('the server closed the connection')
@@ -72,7 +72,7 @@ export class BulkClient {
   }
 
   async close(): Promise<void> {
-    await this.ask(Op.closeSession, () => {})
+    await this.request(Op.closeSession, () => {})
     this.cut()
   }
 

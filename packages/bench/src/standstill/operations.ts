@@ -50,7 +50,7 @@ export async function runOperations(stage: Stage): Promise<void> {
   const watcher = await BulkClient.open(port)
   await create(owner, () => '/services')
   await measure(`create ${ephemerals} ephemerals`, () => create(owner, member, ephemerals, CreateMode.ephemeral))
-  await measure(`set ${watches} watches`, () => watcher.ask(Op.exists, read(missing, true), watches, ErrorCode.NO_NODE))
+  await measure(`set ${watches} watches`, () => watcher.request(Op.exists, read(missing, true), watches, ErrorCode.NO_NODE))
   await runReads(stage, owner)
   await runFloods(stage, owner)
   await runLongMultis(stage, owner)
@@ -67,11 +67,11 @@ export async function runOperations(stage: Stage): Promise<void> {
 
 async function runReads({ ephemerals, measure }: Stage, owner: BulkClient): Promise<void> {
   const counted = async (op: number, write: Write): Promise<void> => {
-    const count = await owner.ask(op, write)
+    const count = await owner.request(op, write)
     if (count !== ephemerals) throw new Error(`got ${count} nodes, expected ${ephemerals}`)
   }
   const multiRead = (op: typeof Op.getData | typeof Op.getChildren, paths: readonly string[]): Promise<number> =>
-    owner.ask(Op.multiRead, (out) =>
+    owner.request(Op.multiRead, (out) =>
       writeMultiRequest(
         out,
         paths.map((path) => ({ op, request: { path, watch: false } })),
@@ -94,7 +94,7 @@ async function runReads({ ephemerals, measure }: Stage, owner: BulkClient): Prom
       Array.from({ length: PATHS_PER_REQUEST }, (_, index) => member(index)),
     ),
   )
-  await owner.ask(Op.create, (out) =>
+  await owner.request(Op.create, (out) =>
     writeCreateRequest(out, { path: '/big', data: new Uint8Array(1_000_000), acl: OPEN_ACL, flags: CreateMode.persistent }),
   )
   await measure('multiRead of 60 MB', () => multiRead(Op.getData, Array<string>(60).fill('/big')))
@@ -105,10 +105,10 @@ async function runFloods({ port, measure }: Stage, client: BulkClient): Promise<
   await create(client, () => '/group')
   await create(client, (index) => `/group/${index}`, GROUP_COUNT)
   await measure(`500 times getAllChildrenNumber of ${GROUP_COUNT} nodes`, () =>
-    client.ask(Op.getAllChildrenNumber, (out) => out.writeString('/group'), 500),
+    client.request(Op.getAllChildrenNumber, (out) => out.writeString('/group'), 500),
   )
   await measure('500 times getData of 1 MB', () =>
-    client.ask(
+    client.request(
       Op.getData,
       read(() => '/big', false),
       500,
@@ -149,7 +149,7 @@ async function runLongMultis({ measure }: Stage, client: BulkClient): Promise<vo
 
 /** A failed multi has no error code in its reply header, so check the type of its first result. */
 async function multi(client: BulkClient, ops: readonly MultiPart[], count = 1, firstType = ops[0]?.op as number): Promise<void> {
-  const type = await client.ask(Op.multi, (out) => writeMultiRequest(out, ops), count)
+  const type = await client.request(Op.multi, (out) => writeMultiRequest(out, ops), count)
   if (type !== firstType) throw new Error(`the first result has the type ${type}, not ${firstType}`)
 }
 
@@ -190,8 +190,8 @@ async function runWatchedEnd({ port, ephemerals, parents, measure }: Stage): Pro
     out.writeInt(0)
     out.writeInt(0)
   }
-  await measure('setWatches for all of them', () => each.ask(Op.setWatches, renew, Math.ceil(ephemerals / PATHS_PER_REQUEST)))
-  await above.ask(Op.addWatch, (out) => {
+  await measure('setWatches for all of them', () => each.request(Op.setWatches, renew, Math.ceil(ephemerals / PATHS_PER_REQUEST)))
+  await above.request(Op.addWatch, (out) => {
     out.writeString('/apps')
     out.writeInt(AddWatchMode.persistentRecursive)
   })
@@ -225,11 +225,11 @@ async function runCrowd(stage: Stage): Promise<void> {
   })
   await create(writer, () => '/silent')
   crowd = await gather(stage, '/silent', SILENT_TIMEOUT_MS)
-  await Promise.all(crowd.map((client) => client.ask(Op.ping, () => {})))
+  await Promise.all(crowd.map((client) => client.request(Op.ping, () => {})))
   await measure('as many sessions expire together', async () => {
     await until(
       'their nodes are gone',
-      async () => (await writer.ask(Op.getAllChildrenNumber, (out) => out.writeString('/silent'))) === 0,
+      async () => (await writer.request(Op.getAllChildrenNumber, (out) => out.writeString('/silent'))) === 0,
     )
   })
   await writer.close()
@@ -242,7 +242,7 @@ async function gather({ port, sessions }: Stage, parent: string, timeoutMs?: num
     crowd.push(client)
     await create(client, () => `${parent}/${index}`, 1, CreateMode.ephemeral)
     if (timeoutMs === undefined)
-      await client.ask(
+      await client.request(
         Op.exists,
         read(() => '/news', true),
         1,
@@ -274,7 +274,7 @@ function create(
   count = 1,
   flags: CreateMode = CreateMode.persistent,
 ): Promise<number> {
-  return client.ask(
+  return client.request(
     Op.create,
     (out, index) => writeCreateRequest(out, { path: path(index), data: null, acl: OPEN_ACL, flags }),
     count,

@@ -14,7 +14,7 @@ import {
 import { CommandError } from '../command/command-error.ts'
 import { helpText, readCommandLine } from '../command/command-line.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
-import { readAdminResponse, requestAdmin, withProgress } from '../connect/admin-client.ts'
+import { readAdminResponse, streamAdminCommand, withProgress } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
 import { RIGHTS_ADVICE, SERVER_OPTIONS, targetOf } from '../connect/options.ts'
 import { differenceText } from '../survey/digests.ts'
@@ -189,7 +189,7 @@ async function download(admin: URL, connector: Connector, file: PartialBackup, e
   let timer = setTimeout(() => silence.abort(), SNAPSHOT_TIMEOUT_MS)
   try {
     environment.progress?.(`${host} writes a snapshot`)
-    const response = await requestAdmin(admin, 'snapshot?streaming=true', connector, null, silence.signal)
+    const response = await streamAdminCommand(admin, 'snapshot?streaming=true', connector, null, silence.signal)
     if (response.statusCode !== 200 || response.headers['content-type']?.startsWith('application/octet-stream') !== true) {
       const { status, error } = await readAdminResponse(admin, response)
       const advice = status === 401 || status === 403 ? `. A backup ${RIGHTS_ADVICE}` : ''

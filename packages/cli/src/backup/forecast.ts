@@ -1,7 +1,7 @@
 // Reads a member's view of the ensemble, before and after a restore.
 
 import { CommandError } from '../command/command-error.ts'
-import { askAdmin, type Caller } from '../connect/admin-client.ts'
+import { type Caller, sendAdminCommand } from '../connect/admin-client.ts'
 import { RIGHTS_ADVICE } from '../connect/options.ts'
 
 export interface ForecastMember {
@@ -40,7 +40,11 @@ export interface Forecast {
 
 /** Throws a `CommandError` with advice if the server cannot restore the ensemble. */
 export async function forecastOf(server: URL, caller: Caller, hasMarks = false): Promise<Forecast> {
-  const { status, error, fields } = await askAdmin(server, `restore?forecast=true${hasMarks ? '&marks=true' : ''}`, caller)
+  const { status, error, fields } = await sendAdminCommand(
+    server,
+    `restore?forecast=true${hasMarks ? '&marks=true' : ''}`,
+    caller,
+  )
   if (error === null && Array.isArray(fields['members'])) return fields as unknown as Forecast
   if (status === 401 || status === 403) {
     throw new CommandError(`${server.host} refuses: ${error}. A restore ${RIGHTS_ADVICE}`)
@@ -67,7 +71,7 @@ export function skipsEpochs({ skips_epochs, members, leader_id }: Forecast): boo
 /** The digest of the tree that was restored at `zxid`; null if the server does not report it. */
 export async function digestAt(server: URL, zxid: number, caller: Caller): Promise<string | null> {
   try {
-    const { fields } = await askAdmin(server, 'hash', caller)
+    const { fields } = await sendAdminCommand(server, 'hash', caller)
     const digests = (fields['digests'] ?? []) as readonly { readonly zxid: number; readonly digest: string | number }[]
     const found = digests.find((digest) => digest.zxid === zxid)
     return found === undefined ? null : String(found.digest)

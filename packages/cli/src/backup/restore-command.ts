@@ -16,8 +16,8 @@ import { CommandError } from '../command/command-error.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { isAgreedTo } from '../command/question.ts'
 import { missingText, pointText } from '../history/past-doubt.ts'
-import { askEnsemble } from '../survey/ask-ensemble.ts'
 import { checkDefaultServer } from '../survey/find-ensemble.ts'
+import { queryEnsemble } from '../survey/query-ensemble.ts'
 import { isPipe, receive, refuseOtherFormat, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
 import { comparisonOf } from './comparison.ts'
 import { type Forecast, forecastOf, skipsEpochs, withSelfReports } from './forecast.ts'
@@ -102,7 +102,7 @@ async function restore(
   for (const warning of sessions.warnings) environment.error(`Warning: ${warning}\n`)
   if (!skipsEpochs(forecast) && (given.skippedEpochs !== null || backup.zxid > forecast.last_zxid)) environment.error(NO_SKIP)
   const endpoints = given.servers.map((admin) => ({ id: null, client: null, admin }))
-  const { members } = await askEnsemble({ endpoints, membership: null, known: [], areAdminsNamed: true }, connector)
+  const { members } = await queryEnsemble({ endpoints, membership: null, known: [], areAdminsNamed: true }, connector)
   for (const warning of checkRoom(members, backup.plainBytes ?? backup.sizeBytes, backup.sizeBytes)) environment.error(warning)
   if (backup.isRootOpen && forecast.is_root_open === false) environment.error(OPENS_ROOT)
   if (!isAgreed && !(await isAgreedTo(QUESTION, environment))) {

@@ -16,7 +16,7 @@ export interface SessionForecast {
   readonly warnings: readonly string[]
 }
 
-export function sessionForecast(forecast: Forecast, backup: Backup, asked: RestoreArguments['ending']): SessionForecast {
+export function sessionForecast(forecast: Forecast, backup: Backup, requested: RestoreArguments['ending']): SessionForecast {
   const { session_ids, session_marks, server_id, leader_id, members } = forecast
   const present = new Map(session_ids.map((id, index) => [BigInt.asIntN(64, BigInt(id)), session_marks?.[index]]))
   const shared = [...present.keys()].filter((id) => backup.sessionIds.has(id))
@@ -24,13 +24,13 @@ export function sessionForecast(forecast: Forecast, backup: Backup, asked: Resto
   const isAskedOld = session_marks === undefined
   const leader = members.find(({ id }) => id === leader_id)
   const isLeaderOld = server_id === leader_id ? isAskedOld : EARLIER_RELEASE.test(leader?.software ?? '')
-  if (isAskedOld && !isLeaderOld && asked !== 'changed')
+  if (isAskedOld && !isLeaderOld && requested !== 'changed')
     throw new CommandError(
       `Server ${server_id} runs a release before 0.5.0, and would ignore your option for sessions. Name the leader`,
     )
-  const ending = isLeaderOld ? 'none' : asked
+  const ending = isLeaderOld ? 'none' : requested
   const warnings: string[] = []
-  if (isLeaderOld && asked !== 'none') {
+  if (isLeaderOld && requested !== 'none') {
     const who = leader_id === null ? 'the server' : `the leader, server ${leader_id},`
     warnings.push(
       `${who} runs a release before 0.5.0, which keeps all sessions of the backup. So ${RISK}. Upgrade it first, or restart your programs after the restore`,

@@ -4,7 +4,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import type { Backup } from '@tskeeper/server/internal/backup'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
-import { type AdminResponse, askAdmin, withProgress } from '../connect/admin-client.ts'
+import { type AdminResponse, sendAdminCommand, withProgress } from '../connect/admin-client.ts'
 import { type Forecast, forecastOf } from './forecast.ts'
 import type { RestoreArguments } from './restore-options.ts'
 import { beforeStopSignal } from './work-directory.ts'
@@ -36,7 +36,7 @@ export async function upload(
   using _ = beforeStopSignal(() => environment.error(isSent() ? `${unknownText(before)}\n` : 'Nothing was changed.\n'))
   const skip = given.skippedEpochs === null ? '' : `&skip_epochs=${given.skippedEpochs}`
   const command = `restore?anew=true&end_sessions=${given.ending}${skip}`
-  const reply = await askAdmin(server, command, given.connector, pieces()).catch((failure: unknown): AdminResponse => {
+  const reply = await sendAdminCommand(server, command, given.connector, pieces()).catch((failure: unknown): AdminResponse => {
     if (!(failure instanceof CommandError)) throw failure
     if (sentBytes === 0) return { status: 0, error: failure.message, fields: {} }
     const when = isSent() ? 'before its answer' : 'during the upload'

@@ -57,12 +57,12 @@ export function hostPortOf({ hostname, port, protocol }: URL): { readonly host: 
 }
 
 /** Sends an admin command. Throws a `CommandError` if there is no response, or if `signal` aborts. */
-export async function askAdmin(...request: Parameters<typeof requestAdmin>): Promise<AdminResponse> {
-  return readAdminResponse(request[0], await requestAdmin(...request))
+export async function sendAdminCommand(...request: Parameters<typeof streamAdminCommand>): Promise<AdminResponse> {
+  return readAdminResponse(request[0], await streamAdminCommand(...request))
 }
 
-/** Like `askAdmin`, but leaves the body of the response to the caller. */
-export async function requestAdmin(
+/** Like `sendAdminCommand`, but leaves the body of the response to the caller. */
+export async function streamAdminCommand(
   server: URL,
   command: string,
   caller: Caller,

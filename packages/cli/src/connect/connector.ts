@@ -10,11 +10,11 @@ import { CommandError } from '../command/command-error.ts'
 import { listItems } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { adminAddress, type Caller, hostPortOf, type SecureConnection } from './admin-client.ts'
-import { askServer } from './ask-server.ts'
+import { sendFourLetterWord } from './four-letter-client.ts'
 import type { HostPort } from './member-endpoints.ts'
 import { loginsOf, type Target } from './options.ts'
 import { ConnectSettings } from './settings.ts'
-import { askOverTls, connectTls, refusalAdvice, TlsError } from './tls-connection.ts'
+import { connectTls, refusalAdvice, sendFourLetterWordOverTls, TlsError } from './tls-connection.ts'
 
 /** Without a login, the server judges the caller by its IP address. */
 const NO_LOGIN = 'ip'
@@ -113,8 +113,8 @@ export class Connector extends ConnectSettings implements Caller {
   }
 
   /** Sends a four-letter word. It holds no secret, so a port of unknown kind is tried with and without TLS. */
-  async askWord(address: HostPort, word: string): Promise<FourLetterReply> {
-    if (!this.hasTls) return askServer({ ...address, isSecure: false }, word)
+  async sendWord(address: HostPort, word: string): Promise<FourLetterReply> {
+    if (!this.hasTls) return sendFourLetterWord({ ...address, isSecure: false }, word)
     const name = addressText(address)
     const known = address.isSecure ?? this.protocols.get(name)
     // The wrong protocol leaves a warning in the server's log, so the likelier one comes first.
@@ -123,8 +123,8 @@ export class Connector extends ConnectSettings implements Caller {
     for (const isSecure of known === undefined ? [isTlsFirst, !isTlsFirst] : [known]) {
       // A TLS port waits for a fifth byte before it closes the connection.
       const next = isSecure
-        ? await askOverTls(address, word, await this.usableTls())
-        : await askServer({ ...address, isSecure }, known === undefined ? `${word}\n` : word)
+        ? await sendFourLetterWordOverTls(address, word, await this.usableTls())
+        : await sendFourLetterWord({ ...address, isSecure }, known === undefined ? `${word}\n` : word)
       reply = {
         ...reply,
         ...(next instanceof TlsError ? { tlsError: next } : typeof next === 'string' ? { text: next } : next),
@@ -136,7 +136,7 @@ export class Connector extends ConnectSettings implements Caller {
     }
     // A port that closes a plain connection is alive. After a failover, its TLS handshakes wait behind those of returning clients.
     if (reply.isDropped !== true || reply.tlsError?.kind !== 'unreachable') return reply
-    const late = await askOverTls(address, word, await this.usableTls(), BUSY_TLS_TIMEOUT_MS)
+    const late = await sendFourLetterWordOverTls(address, word, await this.usableTls(), BUSY_TLS_TIMEOUT_MS)
     if (late instanceof TlsError) return { ...reply, tlsError: late }
     this.protocols.set(name, true)
     return { text: late }

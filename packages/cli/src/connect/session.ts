@@ -74,12 +74,17 @@ export function attemptLogger(onFailure: (failure: string) => void): Logger {
 
 /** The cause, if the servers that run accept only TLS. Otherwise null. */
 export async function whyPlainFails(servers: string): Promise<string | null> {
-  const [{ askServer }, { clientAddresses }] = await Promise.all([import('./ask-server.ts'), import('./member-endpoints.ts')])
+  const [{ sendFourLetterWord }, { clientAddresses }] = await Promise.all([
+    import('./four-letter-client.ts'),
+    import('./member-endpoints.ts'),
+  ])
   const probes = (await clientAddresses(servers, 'A server').catch(() => [])).map(async (address) => {
     // A TLS port waits for a fifth byte before it closes the connection.
-    const { isConnected, isDropped, text } = await askServer({ ...address, isSecure: false }, 'srvr\n')
+    const { isConnected, isDropped, text } = await sendFourLetterWord({ ...address, isSecure: false }, 'srvr\n')
     if (!isConnected && !isDropped) return []
-    const reply = /\w/.test(text) ? null : await (await import('./tls-connection.ts')).askOverTls(address, 'srvr', {})
+    const reply = /\w/.test(text)
+      ? null
+      : await (await import('./tls-connection.ts')).sendFourLetterWordOverTls(address, 'srvr', {})
     return typeof reply === 'string' || reply?.kind === 'refused' ? [addressText(address)] : [null]
   })
   const names = (await Promise.all(probes)).flat()
@@ -95,20 +100,21 @@ export async function whyPlainFails(servers: string): Promise<string | null> {
 export async function settleTls(settings: ConnectSettings, target: SessionTarget): Promise<SessionTarget> {
   const { tls, ...options } = target.options
   if (tls === undefined) return target
-  const [{ askOverTls }, { askServer }, { clientAddresses, isOnLoopback }, { parseSrvrAnswer }] = await Promise.all([
-    import('./tls-connection.ts'),
-    import('./ask-server.ts'),
-    import('./member-endpoints.ts'),
-    import('@tskeeper/server/internal/tools'),
-  ])
+  const [{ sendFourLetterWordOverTls }, { sendFourLetterWord }, { clientAddresses, isOnLoopback }, { parseSrvrAnswer }] =
+    await Promise.all([
+      import('./tls-connection.ts'),
+      import('./four-letter-client.ts'),
+      import('./member-endpoints.ts'),
+      import('@tskeeper/server/internal/tools'),
+    ])
   type Failure = { readonly name: string; readonly problem: string | null } | null
   /** Rejects unless TLS works: with null for a server that is down, and without a problem for a port that may be used plainly. */
   const probe = async (address: HostPort): Promise<void> => {
-    const reply = await askOverTls(address, 'srvr', tls)
+    const reply = await sendFourLetterWordOverTls(address, 'srvr', tls)
     if (typeof reply === 'string') return
     const fail = (problem: string | null): Promise<void> => Promise.reject<void>({ name: addressText(address), problem })
     if (reply.kind !== 'no TLS') return reply.kind === 'refused' ? fail(reply.message) : Promise.reject<void>(null)
-    const { text } = await askServer({ ...address, isSecure: false }, 'srvr')
+    const { text } = await sendFourLetterWord({ ...address, isSecure: false }, 'srvr')
     // A proxy in front of a restarting server is silent, too, and the client waits for that.
     if (!['report', 'not serving'].includes(parseSrvrAnswer(text).kind))
       return settings.mayBePlain ? fail('it answers neither TLS nor srvr') : Promise.reject<void>(null)

@@ -117,7 +117,7 @@ function tlsErrorOf(error: Error & { readonly code?: unknown; readonly reason?: 
 }
 
 /** Sends a four-letter word. The answer is never empty. */
-export async function askOverTls(
+export async function sendFourLetterWordOverTls(
   address: HostPort,
   word: string,
   tls: TlsOptions,

@@ -16,8 +16,8 @@ const EXACT = new RegExp(
 /** Security settings that must be present, with any value. */
 const PRESENT = /^(secureClientPort|java\.security\.auth\.login\.config|ssl\.(quorum\.)?(server\.)?trustStore\.location)$/
 
-/** Returns the settings in `asked` that would not take effect with this file and these `-D` flags. */
-export function lostSettings(asked: ReadonlyMap<string, string>, file: ReadonlyMap<string, string>, flags: string): string[] {
+/** Returns the settings in `requested` that would not take effect with this file and these `-D` flags. */
+export function lostSettings(requested: ReadonlyMap<string, string>, file: ReadonlyMap<string, string>, flags: string): string[] {
   const properties = new Map([...flags.matchAll(/-D([\w.]+)=["']?([^\s"']*)/g)].map(([, name, value]) => [name, value]))
   const inFile = new Map([...file].map(([name, value]) => [entryOfFileKey(name)?.key ?? name, value]))
   const valueOf = (key: string): string => {
@@ -26,13 +26,13 @@ export function lostSettings(asked: ReadonlyMap<string, string>, file: ReadonlyM
   }
   const isDynamic = file.has('dynamicConfigFile')
   const isLost = (key: string, value: string): boolean => {
-    if (/^server\.\d+$/.test(key)) return countServers(asked) > 1 && !isDynamic && countServers(file) < 2
+    if (/^server\.\d+$/.test(key)) return countServers(requested) > 1 && !isDynamic && countServers(file) < 2
     // A reconfiguration moves the address to the list of members.
     if (key === 'clientPortAddress' && isDynamic) return false
     if (key === 'admin.serverAddress' && valueOf('admin.enableServer') === 'false') return false
     return PRESENT.test(key) ? valueOf(key) === '' : EXACT.test(`${key}=${value}`) && valueOf(key) !== value.toLowerCase()
   }
-  return [...asked].flatMap(([key, value]) => (isLost(key, value) ? `${key}=${value}` : []))
+  return [...requested].flatMap(([key, value]) => (isLost(key, value) ? `${key}=${value}` : []))
 }
 
 /** Variables about TLS or logins, without their prefix. */

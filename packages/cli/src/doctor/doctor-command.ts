@@ -10,10 +10,10 @@ import { defaultConfigPath, readLocalConfig } from '../connect/local-config.ts'
 import { ACCESS_OPTIONS, SERVER_OPTIONS, targetOf } from '../connect/options.ts'
 import { readServerSettings } from '../init/server-settings.ts'
 import { reachText } from '../survey/archives.ts'
-import { askEnsemble } from '../survey/ask-ensemble.ts'
 import { withDigests } from '../survey/digests.ts'
 import { diagnosed, type EnsembleFacts } from '../survey/facts.ts'
 import { defaultStart, knownFrom, localSeeds, namedStart, withMembershipReader } from '../survey/find-ensemble.ts'
+import { queryEnsemble } from '../survey/query-ensemble.ts'
 import { followerCountOf, standingOf } from '../survey/standing.ts'
 import { withArchives } from './checks/archives.ts'
 import { openNodeChecks } from './checks/inherited-acls.ts'
@@ -125,8 +125,8 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   const withFile =
     localConfig === null ? start : { ...start, membership: localConfig.facts.membership, known: knownFrom(localConfig) }
   const connector = await Connector.open(values, environment)
-  const asked = await askEnsemble(
-    withMembershipReader({ ...withFile, acceptsAnyList: true, asksArchives: true }, connector),
+  const asked = await queryEnsemble(
+    withMembershipReader({ ...withFile, acceptsAnyList: true, includesArchives: true }, connector),
     connector,
   )
   if (

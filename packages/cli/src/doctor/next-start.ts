@@ -15,7 +15,7 @@ import type { Environment } from '../command/environment.ts'
 import { isAutocreateDisabled } from '../command/launch-settings.ts'
 import type { Connector } from '../connect/connector.ts'
 import { type Flags, readFlags } from '../init/server-settings.ts'
-import { askSettings, type Settings } from '../init/settings.ts'
+import { queryRunningSettings, type Settings } from '../init/settings.ts'
 import { type MemberFacts, softwareOf } from '../survey/facts.ts'
 import { loopbackFinding } from './checks/ports.ts'
 import { type Finding, finding, unchecked } from './finding.ts'
@@ -59,7 +59,7 @@ export async function checksPassedBy(
   const {
     running: [started = settings],
     fileKeys,
-  } = await askSettings([localMember], connector)
+  } = await queryRunningSettings([localMember], connector)
   // A missing flag is no change: the service may still pass it.
   const isUnchanged = (keys: RegExp): boolean =>
     [...settings.keys(), ...fileKeys].every((key) => !keys.test(key) || started.get(key) === settings.get(key))

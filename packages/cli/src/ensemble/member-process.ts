@@ -8,7 +8,7 @@ import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { nodeFlags } from '../command/launch-settings.ts'
 import { programArguments } from '../command/program-file.ts'
-import { askServer } from '../connect/ask-server.ts'
+import { sendFourLetterWord } from '../connect/four-letter-client.ts'
 import { serverEnvironment } from '../server/server-environment.ts'
 import { type EnsemblePlan, HOST, memberConfig, type PlannedMember } from './ensemble-plan.ts'
 
@@ -65,7 +65,7 @@ export class MemberProcess {
 
   /** The mode that the member reports; null while it is not serving. */
   async mode(): Promise<string | null> {
-    const { text } = await askServer({ host: HOST, port: this.member.clientPort, isSecure: false }, 'srvr')
+    const { text } = await sendFourLetterWord({ host: HOST, port: this.member.clientPort, isSecure: false }, 'srvr')
     return /^Mode: (.*)$/m.exec(text)?.[1] ?? null
   }
 

@@ -10,9 +10,9 @@ import { LineOutput } from '../command/line-output.ts'
 import { aclChangeText, dataChangeText } from '../text/change-text.ts'
 import { aclJson, dataJson, type JsonValue } from '../text/json-values.ts'
 import { MOMENT_HELP, parseMoment } from '../text/moment-text.ts'
-import { ask } from './ask.ts'
 import { HISTORY_LOCATION_OPTIONS, locateHistory, onlyPath } from './history-location.ts'
 import { DOUBT } from './past-doubt.ts'
+import { queryHistory } from './query-history.ts'
 
 const SYNTAX = {
   command: 'tskeeper diff',
@@ -41,7 +41,7 @@ export async function runDiff(args: readonly string[], environment: Environment)
   const question = { ask: 'difference', path, from: fromMoment, to: toMoment } as const
   const output = new LineOutput(environment)
   let count = 0
-  for await (const item of ask(location, question, environment)) {
+  for await (const item of queryHistory(location, question, environment)) {
     if (item.item === 'tree' && !item.isExact) environment.error(DOUBT)
     if (item.item === 'denied') environment.error(`skipped ${shownText(item.path)}: Insufficient permission\n`)
     if (item.item !== 'difference') continue

@@ -7,10 +7,10 @@ import type { Environment } from '../command/environment.ts'
 import { LineOutput } from '../command/line-output.ts'
 import { dataChangeText, isCut } from '../text/change-text.ts'
 import { MOMENT_HELP, parseMoment } from '../text/moment-text.ts'
-import { ask, touchesGap } from './ask.ts'
 import { changeJson, gapJson, originJson, reachJson, sessionJson, unknownAclsJson } from './history-json.ts'
 import { HISTORY_LOCATION_OPTIONS, locateHistory, onlyPath } from './history-location.ts'
 import { changeText, gapText, originText, reachText, sessionText, unknownAclsText } from './history-text.ts'
+import { queryHistory, touchesGap } from './query-history.ts'
 
 /** This many changes are printed as soon as they are found. Later ones are buffered. */
 const PROMPT_COUNT = 50
@@ -62,7 +62,7 @@ async function print(
   let sessionCount = 0
   let isIncomplete = false
   let mayHide = false
-  for await (const item of ask(location, question, environment)) {
+  for await (const item of queryHistory(location, question, environment)) {
     if (environment.isOutClosed?.()) return 0
     if (item.item === 'denied') throw new CommandError(`You may not read ${path}`)
     isIncomplete ||= touchesGap(item)

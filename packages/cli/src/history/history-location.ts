@@ -64,7 +64,7 @@ export function onlyPath([path, ...more]: readonly string[], syntax: Syntax): st
 }
 
 /** The connect string of the servers to ask; null if the options or this machine's data directory are the source. */
-export async function serversToAsk(location: HistoryLocation, environment: Environment): Promise<string | null> {
+export async function serversToQuery(location: HistoryLocation, environment: Environment): Promise<string | null> {
   const { server, admin, data, logs, journal } = location
   if (admin !== undefined && (data ?? logs ?? journal) !== undefined)
     environment.error('Warning: with --admin, the options --data, --logs and --journal are ignored\n')
@@ -92,7 +92,7 @@ export async function locateHistory(
   path: string,
   environment: Environment,
 ): Promise<{ readonly place: HistoryLocation; readonly path: string }> {
-  const servers = await serversToAsk(location, environment)
+  const servers = await serversToQuery(location, environment)
   if (servers === null) return { place: location, path }
   return { place: await historyLocationAt(servers, location, environment), path: pathOnServer(servers, path) }
 }

@@ -11,7 +11,7 @@ import {
 import type { PastNode } from '@tskeeper/history/past-tree'
 import { PIN_NAME } from '@tskeeper/protocol'
 import type { TreeClient } from '../subtree/tree-client.ts'
-import type { TreeView } from './ask.ts'
+import type { TreeView } from './query-history.ts'
 
 export class PastClient implements TreeClient {
   private readonly tree: TreeView

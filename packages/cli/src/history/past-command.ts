@@ -18,10 +18,10 @@ import { duCommand, findCommand, treeCommand } from '../shell/commands/tree.ts'
 import type { TreeClient } from '../subtree/tree-client.ts'
 import { describeFailure } from '../text/error-text.ts'
 import { MOMENT_HELP, parseMoment } from '../text/moment-text.ts'
-import { openTree } from './ask.ts'
-import { HISTORY_LOCATION_OPTIONS, historyLocationAt, SOURCE_ADVICE, serversToAsk } from './history-location.ts'
+import { HISTORY_LOCATION_OPTIONS, historyLocationAt, SOURCE_ADVICE, serversToQuery } from './history-location.ts'
 import { PastClient } from './past-client.ts'
 import { DOUBT } from './past-doubt.ts'
+import { openTree } from './query-history.ts'
 
 type PastCommand = (args: readonly string[], environment: Environment) => Promise<number>
 
@@ -66,7 +66,7 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
     const run = async (client: TreeClient): Promise<number> =>
       print(await command.run(call, contextAlone(client, isJson, printLine, environment)), isJson, output, environment)
     const path = call.words.length === 0 ? '/' : call.path
-    const servers = await serversToAsk(given.values, environment)
+    const servers = await serversToQuery(given.values, environment)
     if (servers !== null && moment === null) {
       await using client = await liveClient(servers, given.values, environment)
       return await run(client)
@@ -88,7 +88,7 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
 }
 
 async function liveClient(servers: string, values: AccessValues, environment: Environment): Promise<ZooKeeper> {
-  const { refuseUnreachable } = await import('../connect/ask-server.ts')
+  const { refuseUnreachable } = await import('../connect/four-letter-client.ts')
   await refuseUnreachable(servers).catch((error: unknown) => {
     throw error instanceof CommandError ? new CommandError(`${error.message}\n${SOURCE_ADVICE}`) : error
   })

@@ -6,9 +6,9 @@ import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { durationText, MOMENT_HELP, parseMoment, timeText } from '../text/moment-text.ts'
-import { ask, touchesGap } from './ask.ts'
 import { storyJson } from './history-json.ts'
 import { HISTORY_LOCATION_OPTIONS, locateHistory, onlyPath } from './history-location.ts'
+import { queryHistory, touchesGap } from './query-history.ts'
 
 /** The exit code if relevant transactions are missing from the logs. */
 const EXIT_INCOMPLETE = 3
@@ -35,7 +35,7 @@ export async function runWhy(args: readonly string[], environment: Environment):
   const until = at === undefined ? null : parseMoment('--at', at, Date.now(), (line) => environment.error(line))
   const { place: location, path } = await locateHistory(given.values, typed, environment)
   let exitCode = 0
-  for await (const item of ask(location, { ask: 'story', path, until }, environment)) {
+  for await (const item of queryHistory(location, { ask: 'story', path, until }, environment)) {
     if (item.item === 'denied') throw new CommandError(`You may not read ${path}`)
     if (item.item === 'story')
       environment.out(given.values.json ? storyJson(item.story, whyText(item.story)) : whyText(item.story))

@@ -17,8 +17,8 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
 import type { Connector } from '../connect/connector.ts'
 import { readCredentials } from '../connect/logins.ts'
-import { askFields } from '../survey/ask-member.ts'
 import type { MemberFacts } from '../survey/facts.ts'
+import { queryAdminFields } from '../survey/query-member.ts'
 import { keyOfFlag, readFlags, readServerSettings } from './server-settings.ts'
 
 export type Settings = ReadonlyMap<string, string>
@@ -68,10 +68,13 @@ export interface RunningSettings {
 }
 
 /** The settings with which each member has started, with secrets hidden. Members without an admin port are left out. */
-export async function askSettings(members: readonly MemberFacts[], connector: Connector): Promise<RunningSettings> {
+export async function queryRunningSettings(members: readonly MemberFacts[], connector: Connector): Promise<RunningSettings> {
   const requests = members.map(async ({ diagnosis, endpoint }) => {
-    const ask = (command: string) => askFields(diagnosis === null ? null : endpoint.admin, command, connector)
-    const [{ initial_configuration: text }, flags] = await Promise.all([ask('initial_configuration'), ask('system_properties')])
+    const query = (command: string) => queryAdminFields(diagnosis === null ? null : endpoint.admin, command, connector)
+    const [{ initial_configuration: text }, flags] = await Promise.all([
+      query('initial_configuration'),
+      query('system_properties'),
+    ])
     if (typeof text !== 'string') return []
     const properties = Object.entries(flags).map(([name, value]): [string, string] => [name, String(value)])
     const lines = parseProperties(Buffer.from(text))

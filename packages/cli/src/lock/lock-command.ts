@@ -194,16 +194,16 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
 /** Lets the command outlive the one named member. An unverified address could lead to another ensemble, and so to another lock. */
 async function addOtherMembers(client: ZooKeeper, { servers, values, environment }: ConnectSettings): Promise<void> {
   try {
-    const [{ namedStart }, { askEnsemble }, { Connector }] = await Promise.all([
+    const [{ namedStart }, { queryEnsemble }, { Connector }] = await Promise.all([
       import('../survey/find-ensemble.ts'),
-      import('../survey/ask-ensemble.ts'),
+      import('../survey/query-ensemble.ts'),
       import('../connect/connector.ts'),
     ])
     const start = await namedStart({ server: [servers] }, environment)
     // The search sends no login, and stderr belongs to the command.
     const quiet = { ...withTextOnStderr(environment), error: () => undefined }
     const connector = await Connector.open({ 'client-configuration': values['client-configuration'] }, quiet)
-    const found = start === null ? [] : (await askEnsemble(start, connector)).members
+    const found = start === null ? [] : (await queryEnsemble(start, connector)).members
     const members = found.filter((each) => each.isNamed || (each.isAdminVerified && !connector.speaksTls(each.address)))
     if (members.length > 1) client.updateServers(members.map(({ address }) => address).join(','))
   } catch {

@@ -8,10 +8,10 @@ import { listItems } from '../command/command-line.ts'
 import type { Connector } from '../connect/connector.ts'
 import { type Endpoint, guessMemberEndpoint, type HostPort } from '../connect/member-endpoints.ts'
 import { connectFailure, connectTo } from '../connect/session.ts'
-import { askEnsemble, type Start } from '../survey/ask-ensemble.ts'
-import { askMember } from '../survey/ask-member.ts'
 import { capital, isServing, type MemberFacts, whyNot } from '../survey/facts.ts'
 import { readMembership, whyNoAdmin } from '../survey/find-ensemble.ts'
+import { queryEnsemble, type Start } from '../survey/query-ensemble.ts'
+import { queryMember } from '../survey/query-member.ts'
 import { isReliable, type MemberStanding, type Standing, standingOf } from '../survey/standing.ts'
 import { lineOf, type Newcomer } from './new-member.ts'
 
@@ -41,7 +41,7 @@ export interface View {
 
 /** `known` is the list from the last look, because the named member may be the one that leaves. */
 export async function look(start: Start, known: Membership | null, connector: Connector): Promise<View> {
-  const ensemble = await askEnsemble({ ...start, membership: known ?? start.membership }, connector)
+  const ensemble = await queryEnsemble({ ...start, membership: known ?? start.membership }, connector)
   const { members } = ensemble
   const standing = standingOf(ensemble)
   // A removed member, or one that is down, may have an old list.
@@ -63,7 +63,7 @@ export async function look(start: Start, known: Membership | null, connector: Co
 }
 
 /** A member's own list; null if it cannot be read. Apache's servers tell it only in a session. */
-export async function askList(facts: MemberFacts, connector: Connector): Promise<Membership | null> {
+export async function queryMembership(facts: MemberFacts, connector: Connector): Promise<Membership | null> {
   const { diagnosis, endpoint } = facts
   if (diagnosis !== null || endpoint.client === null || !isServing(facts)) return listOf(facts)
   return (await readMembership(addressText(endpoint.client), connector))?.membership ?? null
@@ -86,7 +86,7 @@ export async function lookAt(
     URL.parse(`${known.protocol}//${addressText({ host: member.addresses[0]?.host ?? '', port: adminPort })}${known.pathname}`)
   const listed = view.members.find((each) => each.id === id)?.endpoint
   const client = endpoint.client ?? listed?.client ?? null
-  const reply = await askMember({ ...endpoint, client, admin }, connector, false)
+  const reply = await queryMember({ ...endpoint, client, admin }, connector, false)
   if (reply.hasOtherId)
     throw new CommandError(`The server at the address of server ${id} has another id. Check the address and its myid`)
   const facts = { ...reply, name: `server ${id}`, id, address: '', isNamed: false, closedPorts: [] }

@@ -21,14 +21,14 @@ import { defaultConfigPath } from '../connect/local-config.ts'
 import { SERVER_OPTIONS } from '../connect/options.ts'
 import { MEMBERS_MAX } from '../init/init-members.ts'
 import { checkDataDir, startSteps } from '../init/member-folder.ts'
-import { accessDifferences, askSettings, currentSettings, filesToCopy, readSettings } from '../init/settings.ts'
+import { accessDifferences, currentSettings, filesToCopy, queryRunningSettings, readSettings } from '../init/settings.ts'
 import { isArchiveInSync } from '../survey/archives.ts'
-import type { Start } from '../survey/ask-ensemble.ts'
 import { whyNot } from '../survey/facts.ts'
 import { startOf } from '../survey/find-ensemble.ts'
+import type { Start } from '../survey/query-ensemble.ts'
 import { isReliable } from '../survey/standing.ts'
 import { timeoutSeconds } from '../text/moment-text.ts'
-import { askList, type Change, commitNoOp, look, lookAt, reconfigure, reliableIds, type View } from './live-ensemble.ts'
+import { type Change, commitNoOp, look, lookAt, queryMembership, reconfigure, reliableIds, type View } from './live-ensemble.ts'
 import { checkRetain, planArchive, RETAIN_DEFAULT } from './new-archive.ts'
 import { lineOf, type Newcomer, planMember, writeFolder } from './new-member.ts'
 import { recordNewDisk, recordOldMachine } from './record-replacement.ts'
@@ -262,7 +262,7 @@ class Job {
     if (path === null)
       throw new CommandError("This machine has no zoo.cfg. Name a running member's file with --config, or set ZOOCFGDIR")
     const staying = view.members.filter((each) => each.id !== id)
-    const source = currentSettings(path, await askSettings(staying, connector), connector)
+    const source = currentSettings(path, await queryRunningSettings(staying, connector), connector)
     const folder = resolve(environment.workingDirectory, options.dir ?? `member-${id}`)
     const role = isReplacement && old !== undefined ? old.role : 'participant'
     const wish = { id, address, role, folder, dataDir: options['data-dir'] } as const
@@ -341,11 +341,11 @@ class Job {
 
   /** The operator may have started the server with another file than the one in its folder. Returns false if that is unknown. */
   private async compareSettings(newcomer: View['members']): Promise<boolean> {
-    const reply = await askSettings(newcomer, this.connector)
+    const reply = await queryRunningSettings(newcomer, this.connector)
     const [own] = reply.running
     if (own === undefined) return false
     const others = this.view.members.filter(({ id }) => id !== this.id)
-    const { running, hasFlags } = await askSettings(others, this.connector)
+    const { running, hasFlags } = await queryRunningSettings(others, this.connector)
     const missing = accessDifferences(own, running)
     if (missing.length > 0)
       throw new CommandError(
@@ -386,7 +386,9 @@ class Job {
   private async membersWhere(condition: (list: Membership) => boolean): Promise<number[]> {
     const { members, membership } = this.view
     const others = members.flatMap((facts) => (facts.id === null || facts.id === this.id ? [] : { id: facts.id, facts }))
-    const lists = await Promise.all(others.map(async ({ id, facts }) => ({ id, list: await askList(facts, this.connector) })))
+    const lists = await Promise.all(
+      others.map(async ({ id, facts }) => ({ id, list: await queryMembership(facts, this.connector) })),
+    )
     this.unreadIds = lists.flatMap(({ id, list }) => (list === null ? id : []))
     return lists.flatMap(({ id, list }) => (condition(list ?? membership) ? id : []))
   }

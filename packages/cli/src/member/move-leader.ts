@@ -3,7 +3,7 @@
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { type AdminResponse, askAdmin } from '../connect/admin-client.ts'
+import { type AdminResponse, sendAdminCommand } from '../connect/admin-client.ts'
 import { RIGHTS_ADVICE, SERVER_OPTIONS, targetOf } from '../connect/options.ts'
 import { type AdminTarget, adminTarget, checkDefaultServer } from '../survey/find-ensemble.ts'
 
@@ -33,10 +33,12 @@ export async function runMoveLeader(args: readonly string[], environment: Enviro
   const server = await chooseServer(target, environment)
   if (target.isDefault) await checkDefaultServer(server, target.connector, 'move-leader')
   const command = id === null ? 'move_leader' : `move_leader?id=${id}`
-  const reply = await askAdmin(server, command, target.connector, [], AbortSignal.timeout(MOVE_MS)).catch((error: unknown) => {
-    if (!(error instanceof CommandError)) throw error
-    throw new CommandError(`${error.message}. The leader may have moved: check it with tskeeper status`)
-  })
+  const reply = await sendAdminCommand(server, command, target.connector, [], AbortSignal.timeout(MOVE_MS)).catch(
+    (error: unknown) => {
+      if (!(error instanceof CommandError)) throw error
+      throw new CommandError(`${error.message}. The leader may have moved: check it with tskeeper status`)
+    },
+  )
   const { previous_leader_id: previousId, leader_id: leaderId } = reply.fields
   if (typeof previousId !== 'number' || typeof leaderId !== 'number') throw new CommandError(failureText(server, reply))
   if (given.values.json) environment.out(`${JSON.stringify({ previousLeaderId: previousId, leaderId })}\n`)
@@ -58,7 +60,7 @@ async function chooseServer({ servers, connector }: AdminTarget, environment: En
   const found: (AdminResponse & { readonly server: URL })[] = []
   for (const server of servers) {
     try {
-      const reply = await askAdmin(server, 'leader', connector.anonymous, null, AbortSignal.timeout(PROBE_MS))
+      const reply = await sendAdminCommand(server, 'leader', connector.anonymous, null, AbortSignal.timeout(PROBE_MS))
       // Other programs often have the default port, and must not get the login.
       if (reply.fields['command'] !== 'leader') connector.trust(server, false)
       found.push({ ...reply, server })

@@ -22,7 +22,7 @@ class Refusal extends Error {
 /** Reads the replica count. Never rejects: errors are passed to `tell`. */
 export async function readSize(pod: PodSettings, tell: (error: unknown) => void): Promise<Size> {
   try {
-    const { spec } = await ask<{ readonly spec: { readonly replicas?: number } }>(pod, 'GET', `${setPath(pod)}/scale`)
+    const { spec } = await callApi<{ readonly spec: { readonly replicas?: number } }>(pod, 'GET', `${setPath(pod)}/scale`)
     // Kubernetes omits the field if it is zero.
     return spec.replicas ?? 0
   } catch (error) {
@@ -81,7 +81,7 @@ export interface ReadPod extends PodStatus {
 
 /** Reads the pods of the StatefulSet. Returns none if all are up to date and ready. */
 export async function readUnsettledPods(pod: PodSettings): Promise<readonly ReadPod[]> {
-  const { spec, status } = await ask<SetObject>(pod, 'GET', setPath(pod))
+  const { spec, status } = await callApi<SetObject>(pod, 'GET', setPath(pod))
   const { type, rollingUpdate } = spec.updateStrategy
   // With `OnDelete` or a partition, an operator decides which pods are replaced.
   if (type !== 'RollingUpdate' || (rollingUpdate?.partition ?? 0) > 0) return []
@@ -109,12 +109,12 @@ export async function readUnsettledPods(pod: PodSettings): Promise<readonly Read
 }
 
 export async function isDeleted(pod: PodSettings): Promise<boolean> {
-  return (await ask<PodObject>(pod, 'GET', podPath(pod, pod.id))).metadata.deletionTimestamp !== undefined
+  return (await callApi<PodObject>(pod, 'GET', podPath(pod, pod.id))).metadata.deletionTimestamp !== undefined
 }
 
 /** Fails if the pod has changed since it was read. */
 export async function deletePod(pod: PodSettings, { id, uid, resourceVersion }: ReadPod): Promise<void> {
-  await ask(pod, 'DELETE', podPath(pod, id), JSON.stringify({ preconditions: { uid, resourceVersion } }))
+  await callApi(pod, 'DELETE', podPath(pod, id), JSON.stringify({ preconditions: { uid, resourceVersion } }))
 }
 
 function setPath({ namespace, set }: PodSettings): string {
@@ -131,14 +131,14 @@ function corePath({ namespace }: PodSettings, object: string): string {
 
 async function find<Answer>(pod: PodSettings, path: string): Promise<Answer | null> {
   try {
-    return await ask<Answer>(pod, 'GET', path)
+    return await callApi<Answer>(pod, 'GET', path)
   } catch (error) {
     if (error instanceof Refusal && error.status === 404) return null
     throw error
   }
 }
 
-async function ask<Answer>({ api }: PodSettings, method: string, path: string, sent = ''): Promise<Answer> {
+async function callApi<Answer>({ api }: PodSettings, method: string, path: string, sent = ''): Promise<Answer> {
   // Read the token for each request, because Kubernetes rotates it.
   const token = readFileSync(`${api.accountDirectory}/token`, 'utf8').trim()
   const ca = readFileSync(`${api.accountDirectory}/ca.crt`)
@@ -151,7 +151,7 @@ async function ask<Answer>({ api }: PodSettings, method: string, path: string, s
 
 function exchange(options: RequestOptions, sent: string): Promise<{ readonly status: number; readonly body: string }> {
   return new Promise((resolve, reject) => {
-    const asked = request({ ...options, agent: false, signal: AbortSignal.timeout(TIMEOUT_MS) }, (response) => {
+    const apiRequest = request({ ...options, agent: false, signal: AbortSignal.timeout(TIMEOUT_MS) }, (response) => {
       let body = ''
       response.setEncoding('utf8')
       response.on('data', (text: string) => {
@@ -160,7 +160,7 @@ function exchange(options: RequestOptions, sent: string): Promise<{ readonly sta
       response.on('end', () => resolve({ status: response.statusCode ?? 0, body }))
       response.on('error', reject)
     })
-    asked.on('error', reject)
-    asked.end(sent)
+    apiRequest.on('error', reject)
+    apiRequest.end(sent)
   })
 }

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { membershipLines, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
-import { askAdmin, type Caller, COMMANDS_PREFIX } from '../connect/admin-client.ts'
+import { type Caller, COMMANDS_PREFIX, sendAdminCommand } from '../connect/admin-client.ts'
 import type { Report } from './decisions.ts'
 import { hostOf, type PodSettings } from './pod-settings.ts'
 
@@ -34,11 +34,12 @@ export async function readReports(pod: PodSettings, ids: readonly number[]): Pro
 
 async function readReport(pod: PodSettings, id: number): Promise<Report | null> {
   const origin = `http://${id === pod.id ? '127.0.0.1' : hostOf(pod, id)}:${pod.adminPort}`
-  const ask = (path: string, name: string) => askAdmin(new URL(path, origin), name, PLAIN, null, AbortSignal.timeout(TIMEOUT_MS))
+  const query = (path: string, name: string) =>
+    sendAdminCommand(new URL(path, origin), name, PLAIN, null, AbortSignal.timeout(TIMEOUT_MS))
   try {
-    const reply = await ask('/health', 'member')
+    const reply = await query('/health', 'member')
     // Release 0.2.0 reports the same fields, except for the intent, in its diagnosis.
-    return parseReport(pod, id, (reply.status === 404 ? await ask(COMMANDS_PREFIX, 'diagnosis') : reply).fields)
+    return parseReport(pod, id, (reply.status === 404 ? await query(COMMANDS_PREFIX, 'diagnosis') : reply).fields)
   } catch (error) {
     // The pod is not running yet, or has no address.
     if (error instanceof CommandError) return null

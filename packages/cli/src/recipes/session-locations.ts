@@ -2,13 +2,13 @@
 
 import { text as readText } from 'node:stream/consumers'
 import { hexText, messageOf } from '@tskeeper/protocol/basics'
-import { requestAdmin } from '../connect/admin-client.ts'
+import { streamAdminCommand } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
 import { clientAddresses } from '../connect/member-endpoints.ts'
 import type { ConnectSettings } from '../connect/settings.ts'
-import { askEnsemble } from '../survey/ask-ensemble.ts'
 import { capital, type MemberFacts, softwareOf } from '../survey/facts.ts'
 import { adminOf } from '../survey/find-ensemble.ts'
+import { queryEnsemble } from '../survey/query-ensemble.ts'
 
 const TIMEOUT_MS = 5000
 
@@ -40,7 +40,7 @@ export async function findSessionLocations(settings: ConnectSettings, ownSession
     const connector = await Connector.open(access, settings.environment)
     // The members announce their admin ports. A guess could reach any service, and its timeout would delay the answer.
     const named = (await clientAddresses(settings.servers, 'A server')).map((client) => ({ id: null, client, admin: null }))
-    const { members } = await askEnsemble({ endpoints: named, membership: null, known: [], areAdminsNamed: true }, connector)
+    const { members } = await queryEnsemble({ endpoints: named, membership: null, known: [], areAdminsNamed: true }, connector)
     const replies = await Promise.all(members.map((member) => connectionsOf(member, connector)))
     const gaps = replies.filter((reply) => typeof reply === 'string')
     const all = members.flatMap((member, index) => {
@@ -65,7 +65,7 @@ async function connectionsOf(member: MemberFacts, connector: Connector): Promise
   if (softwareOf(member)?.startsWith('tskeeper') === false) return `${name} runs Apache ZooKeeper`
   if (admin === null) return `${name} ${member.client.kind === 'silent' ? 'is unreachable' : 'has no usable admin port'}`
   try {
-    const response = await requestAdmin(admin, 'connections', connector.anonymous, null, AbortSignal.timeout(TIMEOUT_MS))
+    const response = await streamAdminCommand(admin, 'connections', connector.anonymous, null, AbortSignal.timeout(TIMEOUT_MS))
     // A JSON number cannot hold the 64 bits of a session id.
     const fields = JSON.parse((await readText(response)).replace(/("session_id"\s*:\s*)(-?\d+)/g, '$1"$2"'))
     if (!Array.isArray(fields.connections)) return `${name} does not list its connections: ${fields.error}`

@@ -19,7 +19,7 @@ import {
   hasLocalData,
   historyLocationAt,
   onlyPath,
-  serversToAsk,
+  serversToQuery,
 } from '../history/history-location.ts'
 import type { Outcome } from '../subtree/apply-plan.ts'
 import { pathList } from '../subtree/comparison.ts'
@@ -103,7 +103,7 @@ async function historyLocation(
   // One connector serves all queries, and warns even during those whose own warnings are left out.
   if (location.admin !== undefined) return { ...location, connector: await connectorOf(location, environment) }
   const isLocal = values.server !== undefined && hasLocalData(environment)
-  return isLocal || (await serversToAsk(location, environment)) === null
+  return isLocal || (await serversToQuery(location, environment)) === null
     ? location
     : historyLocationAt(servers, location, environment)
 }

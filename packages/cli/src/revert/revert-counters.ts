@@ -5,8 +5,8 @@ import type { PastNode } from '@tskeeper/history/past-tree'
 import { baseName, childPath, counterAfterName, counterOfChildName, parentPath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
-import { ask } from '../history/ask.ts'
 import type { HistoryLocation } from '../history/history-location.ts'
+import { queryHistory } from '../history/query-history.ts'
 import type { LiveNode } from '../subtree/node-record.ts'
 import { type CounterRaise, counterAfter, counterOf, type WantedCounter } from '../subtree/sequence-counters.ts'
 import type { RevertPlan } from './revert-plan.ts'
@@ -131,7 +131,7 @@ async function readLaterLives(
   let isComplete = !isBehind
   if (lives.size === 0) return isComplete
   const question = { ask: 'changes', path, isRecursive: true, since: { zxid }, until: null, countMax: null } as const
-  for await (const item of ask(location, question, withoutWarnings(environment))) {
+  for await (const item of queryHistory(location, question, withoutWarnings(environment))) {
     if (item.item === 'gap' && item.gap.beforeZxid > zxid) isComplete = false
     if (item.item !== 'change' || item.change.zxid <= zxid) continue
     const { change } = item
@@ -164,7 +164,7 @@ async function readLivesAfterRestore(
 ): Promise<boolean> {
   let isComplete = true
   const question = { ask: 'changes', path, isRecursive: true, since: null, until: null, countMax: null } as const
-  for await (const item of ask(location, question, withoutWarnings(environment))) {
+  for await (const item of queryHistory(location, question, withoutWarnings(environment))) {
     if (item.item === 'gap') isComplete = false
     if (item.item !== 'change' || item.change.deed.type !== 'created') continue
     const parent = lives.get(parentPath(item.change.path))

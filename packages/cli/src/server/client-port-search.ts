@@ -1,6 +1,6 @@
 // Finds the client port in a configuration, with the same search order and messages as Apache's zkServer.sh.
 
-import type { ClientAddress } from '../connect/ask-server.ts'
+import type { ClientAddress } from '../connect/four-letter-client.ts'
 
 /** Access to the configuration files. */
 export interface ConfigReader {

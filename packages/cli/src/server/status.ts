@@ -4,7 +4,7 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import { configuredDirectory, readKeys } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { type LaunchSettings } from '../command/launch-settings.ts'
-import { askServer, type ClientAddress, type FourLetterResult } from '../connect/ask-server.ts'
+import { type ClientAddress, type FourLetterResult, sendFourLetterWord } from '../connect/four-letter-client.ts'
 import { findClientPort } from './client-port-search.ts'
 
 /** The reply of a server that is starting, stopping or looking for a leader. Its next line gives the reason. */
@@ -20,7 +20,7 @@ export async function status(settings: LaunchSettings, environment: Environment)
   for (const line of search.lines) environment.out(`${line}\n`)
   const { address } = search
   if (address === null) return 1
-  const reply = await askMode(address, settings, environment)
+  const reply = await queryMode(address, settings, environment)
   const mode = reply.text.split('\n').find((line) => line.startsWith('Mode: '))
   if (mode === undefined) {
     const reason = reply.isDropped === true ? limitHint(address, settings, environment) : explain(reply, address)
@@ -31,12 +31,12 @@ export async function status(settings: LaunchSettings, environment: Environment)
   return 0
 }
 
-async function askMode(address: ClientAddress, settings: LaunchSettings, environment: Environment): Promise<FourLetterResult> {
-  if (!address.isSecure) return askServer(address, 'srvr')
+async function queryMode(address: ClientAddress, settings: LaunchSettings, environment: Environment): Promise<FourLetterResult> {
+  if (!address.isSecure) return sendFourLetterWord(address, 'srvr')
   const { tlsIdentities } = await import('./tls-identities.ts')
   let reply: FourLetterResult = { isConnected: false, text: '' }
   for await (const identity of tlsIdentities(settings, environment)) {
-    const next = await askServer(address, 'srvr', identity)
+    const next = await sendFourLetterWord(address, 'srvr', identity)
     reply = { ...next, isConnected: reply.isConnected || next.isConnected }
     if (reply.text !== '') break
   }

@@ -8,10 +8,10 @@ import type { Environment } from '../command/environment.ts'
 import { Connector } from '../connect/connector.ts'
 import { SERVER_OPTIONS, targetOf } from '../connect/options.ts'
 import { type ArchiveStanding, lossTexts, reachText } from '../survey/archives.ts'
-import { askEnsemble, type Start } from '../survey/ask-ensemble.ts'
 import { DIFFERENCE_ADVICE } from '../survey/digests.ts'
 import { capital, isUnlocated, STRANGER_ADVICE, softwareOf, whyNot } from '../survey/facts.ts'
 import { startOf } from '../survey/find-ensemble.ts'
+import { queryEnsemble, type Start } from '../survey/query-ensemble.ts'
 import { isReliable, type MemberStanding, measure, type Standing, separateServersText } from '../survey/standing.ts'
 import { timeoutSeconds } from '../text/moment-text.ts'
 
@@ -50,7 +50,7 @@ export async function runStatus(args: readonly string[], environment: Environmen
   environment.progress?.('Asking the members')
   const { standing, problem } = isWaiting
     ? await untilInSync(start, seconds, connector)
-    : { standing: await measure(await askEnsemble(start, connector), connector), problem: null }
+    : { standing: await measure(await queryEnsemble(start, connector), connector), problem: null }
   environment.out(isJson ? `${JSON.stringify(statusJson(standing), null, 2)}\n` : statusText(standing))
   if (problem !== null) environment.error(`${problem}\n`)
   return standing.hasQuorum && problem === null ? 0 : 1
@@ -72,7 +72,7 @@ async function untilInSync(
   let unknownPolls = 0
   for (;;) {
     // The named member may be the one that restarts, so the membership is kept.
-    const ensemble = await askEnsemble({ ...start, membership }, connector)
+    const ensemble = await queryEnsemble({ ...start, membership }, connector)
     membership = ensemble.membership
     const standing = await measure(ensemble, connector)
     const { members, hasQuorum, leader } = standing

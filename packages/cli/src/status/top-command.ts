@@ -5,7 +5,7 @@ import { type TopReport, TopViewer } from '@tskeeper/server/internal/admin/conso
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { askAdmin } from '../connect/admin-client.ts'
+import { sendAdminCommand } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
 import { SERVER_OPTIONS, targetOf } from '../connect/options.ts'
 import type { MemberFacts } from '../survey/facts.ts'
@@ -97,7 +97,7 @@ class EnsembleMeter {
     const timeout = AbortSignal.timeout(TIMEOUT_MS)
     try {
       const signal = stopped === undefined ? timeout : AbortSignal.any([timeout, stopped])
-      const { status, error, fields } = await askAdmin(admin, 'top', this.connector, null, signal)
+      const { status, error, fields } = await sendAdminCommand(admin, 'top', this.connector, null, signal)
       if (error === null && Array.isArray(fields['clients'])) return { report: fields as TopReport }
       if (REFUSED_LOGIN.includes(status)) {
         const advice = error?.includes('TSKEEPER_AUTH')

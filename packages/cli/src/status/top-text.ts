@@ -3,20 +3,20 @@
 import { shownText } from '@tskeeper/protocol/basics'
 import type { ClientLoad, TopView } from '@tskeeper/server/internal/admin/console/api'
 
-interface AskedMember {
+interface QueriedMember {
   /** Null for a standalone server, and if it is unknown. */
   readonly id: number | null
   readonly address: string
 }
 
-export interface AbsentMember extends AskedMember {
+export interface AbsentMember extends QueriedMember {
   readonly problem: string
 }
 
 /** The output of `--json`. */
 export interface Top extends TopView {
   /** The members whose clients are counted. */
-  readonly members: readonly AskedMember[]
+  readonly members: readonly QueriedMember[]
   readonly absent: readonly AbsentMember[]
 }
 

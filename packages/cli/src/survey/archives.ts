@@ -3,8 +3,8 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import { timeText } from '@tskeeper/server/internal/time-text'
 import { isArchive } from '@tskeeper/server/internal/tools'
-import type { Ensemble } from './ask-ensemble.ts'
 import { type ArchiveReport, type Diagnosis, type MemberFacts, softwareOf } from './facts.ts'
+import type { Ensemble } from './query-ensemble.ts'
 
 /** An archive reports twice a tick, so a healthy one is far below this. */
 const LAG_MS_MAX = 10_000

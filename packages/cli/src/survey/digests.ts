@@ -4,8 +4,8 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import { fingerprintOf, makeQuorumVerifier } from '@tskeeper/server/internal/tools'
 import type { Connector } from '../connect/connector.ts'
-import { askFields } from './ask-member.ts'
 import { type Diagnosis, type EnsembleFacts, isStranger, type MemberFacts } from './facts.ts'
+import { queryAdminFields } from './query-member.ts'
 
 export interface Difference {
   readonly zxid: number
@@ -21,7 +21,7 @@ export const DIFFERENCE_ADVICE = 'See TskeeperDataDiffer in docs/operating/runbo
 export async function withDigests(facts: MemberFacts, connector: Connector): Promise<MemberFacts> {
   const { diagnosis, endpoint } = facts
   if (diagnosis === null || diagnosis.digests !== undefined || diagnosis.serving_state !== 'serving') return facts
-  const { digests } = await askFields(endpoint.admin, 'hash', connector)
+  const { digests } = await queryAdminFields(endpoint.admin, 'hash', connector)
   if (!Array.isArray(digests)) return facts
   const prints = (digests as NonNullable<Diagnosis['digests']>).map(({ zxid, digest }) => ({
     zxid,

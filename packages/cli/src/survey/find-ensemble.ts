@@ -5,7 +5,7 @@ import { type Membership, parseMembershipText } from '@tskeeper/server/internal/
 import { CommandError } from '../command/command-error.ts'
 import { listItems } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { adminAddress, askAdmin } from '../connect/admin-client.ts'
+import { adminAddress, sendAdminCommand } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
 import {
   defaultConfigPath,
@@ -16,8 +16,8 @@ import {
 } from '../connect/local-config.ts'
 import { clientAddresses, type Endpoint, endpointsOf, hasPortOf, type KnownEndpoint } from '../connect/member-endpoints.ts'
 import { DEFAULT_CLIENT_ADDRESS, namedServers, SERVER_VARIABLE, type Target } from '../connect/options.ts'
-import { askEnsemble, type Ensemble, type Start } from './ask-ensemble.ts'
 import { capital, type MemberFacts, whyNot } from './facts.ts'
+import { type Ensemble, queryEnsemble, type Start } from './query-ensemble.ts'
 
 const DEFAULT_ADMIN_ADDRESS = 'localhost:8080'
 const MEMBERSHIP_TIMEOUT_MS = 4000
@@ -34,7 +34,7 @@ export interface AdminTarget {
 
 /** Asks all members. Those that do not answer are part of the result. */
 export async function findEnsemble(connector: Connector): Promise<Ensemble> {
-  return askEnsemble(await startOf(connector), connector)
+  return queryEnsemble(await startOf(connector), connector)
 }
 
 /** Where to begin. Throws a `CommandError` for an invalid address. */
@@ -158,7 +158,7 @@ export async function adminTarget(target: Target, environment: Environment, opti
     for (const url of servers) connector.trust(url, true)
     return { servers, connector, isDefault: admin === undefined }
   }
-  const named = (await askEnsemble(withMembershipReader(start, connector), connector)).members.filter(({ isNamed }) => isNamed)
+  const named = (await queryEnsemble(withMembershipReader(start, connector), connector)).members.filter(({ isNamed }) => isNamed)
   const servers = named.flatMap((member) => (member.isAdminVerified ? (adminOf(member) ?? []) : []))
   if (servers.length === 0) throw new CommandError(named.map(whyNoAdmin).join('\n'))
   return { servers, connector, isDefault: false }
@@ -170,7 +170,7 @@ export async function adminTarget(target: Target, environment: Environment, opti
  * than before. `usage` is the command as far as the address, such as `restore BACKUP`.
  */
 export async function checkDefaultServer(server: URL, { anonymous, environment }: Connector, usage: string): Promise<void> {
-  const { fields } = await askAdmin(server, 'diagnosis', anonymous)
+  const { fields } = await sendAdminCommand(server, 'diagnosis', anonymous)
   const advice = `Name the server with its client port, as in tskeeper ${usage} zk1:2181, or with --admin`
   if (fields['command'] !== 'diagnosis')
     throw new CommandError(`${server.host} is not the admin port of a tskeeper server. ${advice}`)

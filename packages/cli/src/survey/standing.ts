@@ -3,10 +3,10 @@
 import { makeQuorumVerifier, quorumStatus, SyncJudge, type SyncReport } from '@tskeeper/server/internal/tools'
 import type { Connector } from '../connect/connector.ts'
 import { type ArchiveStanding, archivesOf } from './archives.ts'
-import type { Ensemble } from './ask-ensemble.ts'
-import { askClientPort, askFollowerCount, examine } from './ask-member.ts'
 import { type Difference, differenceOf, differenceText, suspicionsOf, withDigests } from './digests.ts'
 import { isServing, isStranger, isUnlocated, type MemberFacts } from './facts.ts'
+import type { Ensemble } from './query-ensemble.ts'
+import { queryClientPort, queryDiagnosis, queryFollowerCount } from './query-member.ts'
 
 export interface MemberStanding {
   readonly facts: MemberFacts
@@ -62,7 +62,7 @@ export async function followerCountOf(members: readonly MemberFacts[], connector
   const [leader] = leaders.toSorted((one, other) => (other.zxid ?? 0) - (one.zxid ?? 0))
   return leader === undefined || leader.facts.diagnosis?.learner_ids !== undefined
     ? null
-    : askFollowerCount(leader.facts, connector)
+    : queryFollowerCount(leader.facts, connector)
 }
 
 /** `followerCount` comes from a leader that does not name its followers. */
@@ -121,8 +121,8 @@ async function readAgain(reading: Reading, connector: Connector): Promise<Readin
   const { endpoint, diagnosis } = facts
   if (reading.zxid === null) return reading
   if (diagnosis?.last_zxid === undefined)
-    return endpoint.client === null ? reading : readingOf({ ...facts, client: await askClientPort(endpoint.client, connector) })
-  const examined = await examine(endpoint.admin, connector, ({ instance }) => instance === diagnosis.instance)
+    return endpoint.client === null ? reading : readingOf({ ...facts, client: await queryClientPort(endpoint.client, connector) })
+  const examined = await queryDiagnosis(endpoint.admin, connector, ({ instance }) => instance === diagnosis.instance)
   return readingOf({ ...facts, ...examined, client: { kind: 'unasked' } })
 }
 

@@ -134,9 +134,9 @@ export class ProtectedCreate {
   }
 
   /** Like `#untilAnswered`, but marks a permanent error, such as session expiry, with `mayHaveBeenApplied`. */
-  async #untilKnown<Result>(cause: ZooKeeperError, ask: () => Promise<Result>): Promise<Result> {
+  async #untilKnown<Result>(cause: ZooKeeperError, sendRequest: () => Promise<Result>): Promise<Result> {
     try {
-      return await this.#untilAnswered(ask)
+      return await this.#untilAnswered(sendRequest)
     } catch (error) {
       if (!isZooKeeperError(error)) throw error
       const details = { path: cause.path, wireCode: error.wireCode, mayHaveBeenApplied: true, cause: error }
@@ -144,11 +144,11 @@ export class ProtectedCreate {
     }
   }
 
-  /** Retries `ask` until a server replies. `ask` must be idempotent. */
-  async #untilAnswered<Result>(ask: () => Promise<Result>): Promise<Result> {
+  /** Retries `sendRequest` until a server replies. `sendRequest` must be idempotent. */
+  async #untilAnswered<Result>(sendRequest: () => Promise<Result>): Promise<Result> {
     for (;;) {
       try {
-        return await ask()
+        return await sendRequest()
       } catch (error) {
         if (!isZooKeeperError(error) || !(error.isRetryable || this.#outlives(error))) throw error
         await pause(this.#context.runtime, LOOK_AGAIN_MS)

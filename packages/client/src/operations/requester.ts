@@ -55,7 +55,7 @@ export class Requester {
   }
 
   /** Sends a request that has no path. */
-  ask<Body, Result>(operation: Operation<Body, Result>, body: Body, options: OperationOptions | undefined): Promise<Result> {
+  request<Body, Result>(operation: Operation<Body, Result>, body: Body, options: OperationOptions | undefined): Promise<Result> {
     return this.repeat(!operation.isWrite, options, (limits) => this.#session.request(operation, null, '', body, null, limits))
   }
 

@@ -95,8 +95,8 @@ export const setWatches2: Operation<SetWatchesBody, MissedEvents | null> = {
   decode: (input, { body }) => (body.relativeZxid < 0n ? readMissedEvents(input) : null),
 }
 
-/** One answer to `askOutcomes`. `write-outcomes.ts` in the protocol package describes the fields. */
-export interface Outcomes {
+/** One answer to `queryWriteOutcomes`. `write-outcomes.ts` in the protocol package describes the fields. */
+export interface WriteOutcomesReply {
   readonly isComplete: boolean
   /** Null if this is the last answer. */
   readonly restAfter: bigint | null
@@ -104,7 +104,7 @@ export interface Outcomes {
 }
 
 /** Asks for the results of the session's writes after a zxid. The result is null if the server does not report them. */
-export const askOutcomes: Operation<bigint, Outcomes | null> = {
+export const queryWriteOutcomes: Operation<bigint, WriteOutcomesReply | null> = {
   op: Op.setWatches,
   name: 'setWatches',
   isWrite: false,

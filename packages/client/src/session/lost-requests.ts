@@ -14,7 +14,7 @@
 import { ByteReader, ErrorCode } from '@tskeeper/protocol'
 import type { HostPort } from '../connect-string.ts'
 import type { ZooKeeperError } from '../errors.ts'
-import { askOutcomes, fenceWrite, type Outcomes } from '../operations/session-operations.ts'
+import { fenceWrite, queryWriteOutcomes, type WriteOutcomesReply } from '../operations/session-operations.ts'
 import type { Connection, InterruptedRequest } from './connection.ts'
 import type { LastZxid } from './last-zxid.ts'
 import { type AnyRequest, internalRequest, type Operation, RequestStatus } from './request.ts'
@@ -42,7 +42,7 @@ export class LostRequests {
   /** The servers that had no records of the writes in doubt, once for each answer. */
   #serversWithGap: HostPort[] = []
   /** Whether calls must wait for the answer to a question. */
-  #isAsking = false
+  #isQuerying = false
   /** Whether a question must precede the next call on the current connection. */
   #isQuestionDue = true
   /** Whether the server of the current connection has answered with a body. */
@@ -64,8 +64,8 @@ export class LostRequests {
     this.#onRecovered = onRecovered
   }
 
-  get isAsking(): boolean {
-    return this.#isAsking
+  get isQuerying(): boolean {
+    return this.#isQuerying
   }
 
   isSettingWatch(serverPath: string): boolean {
@@ -77,8 +77,8 @@ export class LostRequests {
    * server that requires authentication would close it before the program has called `addAuth`.
    */
   admit(connection: Connection, request: AnyRequest): boolean {
-    if (this.#isQuestionDue && !this.#isAsking && request.isRepeatable) this.#probe(connection, request)
-    if (this.#isAsking) return false
+    if (this.#isQuestionDue && !this.#isQuerying && request.isRepeatable) this.#probe(connection, request)
+    if (this.#isQuerying) return false
     // A request that was lost repeatedly goes first, and the others wait for a question behind it. Otherwise an unreliable link
     // could break under a long pipeline each time before the first reply arrives.
     if (request === this.#oldest && this.#oldestLossCount > 1) this.#isQuestionDue = true
@@ -103,16 +103,17 @@ export class LostRequests {
 
   /** Begins the steps on a new connection. If it closes, too, the next one begins them again. */
   recover(connection: Connection): void {
-    this.#isAsking = false
+    this.#isQuerying = false
     this.#isQuestionDue = true
     this.#canFenceCurrent = false
-    if (this.#doubts.size > 0) this.#send(connection, fenceWrite, undefined, () => this.#ask(connection, this.#sinceZxid, false))
+    if (this.#doubts.size > 0)
+      this.#send(connection, fenceWrite, undefined, () => this.#queryOutcomes(connection, this.#sinceZxid, false))
     else if (this.#lost.length > 0) this.#probe(connection, null)
   }
 
   /** Rejects all requests as a client without `retryWrites` does. */
   abandon(): void {
-    this.#isAsking = false
+    this.#isQuerying = false
     for (const { request, isInDoubt } of this.#lost.splice(0)) this.#reject(request, isInDoubt)
     this.#doubts.clear()
   }
@@ -120,16 +121,16 @@ export class LostRequests {
   /** Asks the question, and ignores the outcomes in the answer. `first` is the call that waits for the answer. */
   #probe(connection: Connection, first: AnyRequest | null): void {
     this.#isQuestionDue = false
-    const onReply = (outcomes: Outcomes | null): void => {
+    const onReply = (outcomes: WriteOutcomesReply | null): void => {
       this.#canFenceCurrent = outcomes !== null
       this.#finish(true)
     }
-    this.#send(connection, askOutcomes, this.#lastZxid.value, onReply, first)
+    this.#send(connection, queryWriteOutcomes, this.#lastZxid.value, onReply, first)
   }
 
   /** `hadGap` says that the server lacks records from after the last write that had an outcome. */
-  #ask(connection: Connection, since: bigint, hadGap: boolean): void {
-    this.#send(connection, askOutcomes, since, (outcomes) => {
+  #queryOutcomes(connection: Connection, since: bigint, hadGap: boolean): void {
+    this.#send(connection, queryWriteOutcomes, since, (outcomes) => {
       this.#isQuestionDue = false
       this.#canFenceCurrent = outcomes !== null
       if (outcomes === null) return this.#finish(false)
@@ -137,11 +138,11 @@ export class LostRequests {
         return connection.fail('the server does not have the results of the unanswered writes', this.#cause)
       const hasGap = this.#settle(connection, outcomes, hadGap || !outcomes.isComplete)
       if (outcomes.restAfter === null) this.#finish(!hasGap && (this.#canFenceLost || this.#doubts.size === 0))
-      else this.#ask(connection, outcomes.restAfter, hasGap)
+      else this.#queryOutcomes(connection, outcomes.restAfter, hasGap)
     })
   }
 
-  #isFirstDoubtInGap({ isComplete, list }: Outcomes): boolean {
+  #isFirstDoubtInGap({ isComplete, list }: WriteOutcomesReply): boolean {
     const [first] = this.#doubts.keys()
     return !isComplete && first !== undefined && !list.some(({ xid }) => xid === first)
   }
@@ -156,7 +157,7 @@ export class LostRequests {
   }
 
   /** Settles the writes that have outcomes. Returns whether a gap remains after the last of them. */
-  #settle(connection: Connection, { list }: Outcomes, hasGapBefore: boolean): boolean {
+  #settle(connection: Connection, { list }: WriteOutcomesReply, hasGapBefore: boolean): boolean {
     let hasGap = hasGapBefore
     const doubts = this.#doubts.values()
     for (const { xid, wireCode, body } of list) {
@@ -188,7 +189,7 @@ export class LostRequests {
       }
     }
     this.#doubts.clear()
-    this.#isAsking = false
+    this.#isQuerying = false
     this.#onRecovered(repeated)
   }
 
@@ -199,9 +200,9 @@ export class LostRequests {
     done: (result: Result) => void,
     first: AnyRequest | null = null,
   ): void {
-    this.#isAsking = true
+    this.#isQuerying = true
     const failed = (error: ZooKeeperError): void => {
-      if (!connection.isOpen || !this.#isAsking) return
+      if (!connection.isOpen || !this.#isQuerying) return
       // The server would have refused the call in the same way, and that error tells the caller why the session ends.
       if (error.wireCode === ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH && first !== null)
         return connection.deliver(first, error.wireCode, new ByteReader(new Uint8Array(0)))

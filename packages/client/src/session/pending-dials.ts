@@ -9,11 +9,11 @@ export type LookupCallback<Item> = (error: Error | null, found: readonly Item[])
 
 /** The lookups of one name by successive attempts. The first that succeeds answers the newest attempt. */
 export class LookupRace<Item> {
-  readonly #ask: (done: LookupCallback<Item>) => void
+  readonly #query: (done: LookupCallback<Item>) => void
   #pending: { done: LookupCallback<Item> } | null = null
 
-  constructor(ask: (done: LookupCallback<Item>) => void) {
-    this.#ask = ask
+  constructor(query: (done: LookupCallback<Item>) => void) {
+    this.#query = query
   }
 
   get isPending(): boolean {
@@ -21,11 +21,11 @@ export class LookupRace<Item> {
   }
 
   /** Starts another lookup. An error concerns only the attempt that asked. */
-  ask(done: LookupCallback<Item>): void {
+  query(done: LookupCallback<Item>): void {
     const pending = this.#pending ?? { done }
     this.#pending = pending
     pending.done = done
-    this.#ask((error, found) => {
+    this.#query((error, found) => {
       if (this.#pending !== pending) return
       if (error !== null) return done(error, found)
       this.#pending = null

@@ -21,7 +21,7 @@ export class ReadOnlyProbe {
   #timer: TimerHandle | null = null
   #connection: TransportConnection | null = null
   #intervalMs = INTERVAL_MS_MIN
-  #asked = 0
+  #probeCount = 0
   #isStopped = false
 
   constructor(runtime: ClientRuntime, dialer: Dialer, servers: readonly HostPort[], found: (server: HostPort) => void) {
@@ -40,13 +40,13 @@ export class ReadOnlyProbe {
 
   #schedule(): void {
     if (this.#servers.length === 0) return
-    this.#timer = this.#runtime.timers.after(this.#intervalMs, () => this.#ask())
+    this.#timer = this.#runtime.timers.after(this.#intervalMs, () => this.#probeNext())
     this.#intervalMs = Math.min(this.#intervalMs * 2, INTERVAL_MS_MAX)
   }
 
-  #ask(): void {
-    const server = this.#servers[this.#asked % this.#servers.length]
-    this.#asked += 1
+  #probeNext(): void {
+    const server = this.#servers[this.#probeCount % this.#servers.length]
+    this.#probeCount += 1
     if (server === undefined) return
     this.#dialer.resolve(server, ([target]) => {
       if (this.#isStopped) return

@@ -133,11 +133,11 @@ class RollbackProbe implements ConnectionOwner {
   onGrant(connection: Connection, grant: SessionGrant): void {
     if (grant.timeoutMs <= 0) return connection.close(new Error('no session'))
     this.#stage = 'logging in'
-    if (this.#login === null) this.#ask(connection)
-    else this.#login.start(connection, grant.timeoutMs, () => this.#ask(connection))
+    if (this.#login === null) this.#query(connection)
+    else this.#login.start(connection, grant.timeoutMs, () => this.#query(connection))
   }
 
-  #ask(connection: Connection): void {
+  #query(connection: Connection): void {
     // The replies of a login do not count, because the server may still lag.
     this.#lastZxid.reset()
     this.#stage = 'asking'

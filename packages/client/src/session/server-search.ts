@@ -217,7 +217,7 @@ export class ServerSearch {
     if (service === null || !this.#wasLookup) return this.#dial(attemptAt(this.#hosts.next()))
     // A connection that is never opened represents the lookup, so that the lookup times out and fails like any other attempt.
     const question = this.#begin(attemptAt(isListKnown ? placeholderOf(service.name) : this.#hosts.next()))
-    this.#ask(service.race, (error, servers) => {
+    this.#runLookup(service.race, (error, servers) => {
       if (error !== null) return question.close(error)
       if (!question.isOpen) {
         if (!this.#usesLateResults || this.#service !== service || this.#hosts.holds(servers)) return
@@ -269,7 +269,7 @@ export class ServerSearch {
     const { server } = attempt
     this.#settings.logger.debug('connecting', { server: formatHost(server) })
     const connection = this.#begin(attempt, limitMs)
-    this.#ask(this.#lookupOf(server), (error, addresses) => {
+    this.#runLookup(this.#lookupOf(server), (error, addresses) => {
       const [first, ...others] = addresses
       if (first === undefined) return connection.fail(error?.message ?? 'the name has no address', error)
       attempt.addressCount = addresses.length
@@ -295,9 +295,9 @@ export class ServerSearch {
     return lookup
   }
 
-  #ask<Item>(lookup: LookupRace<Item>, done: LookupCallback<Item>): void {
+  #runLookup<Item>(lookup: LookupRace<Item>, done: LookupCallback<Item>): void {
     if (!this.#usesLateResults) lookup.cancel()
-    lookup.ask(done)
+    lookup.query(done)
   }
 
   #oldestTo(target: TransportTarget): SharedSocket | undefined {

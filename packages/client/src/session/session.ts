@@ -458,7 +458,7 @@ export class Session implements ConnectionOwner, ServerUser {
     this.#renewal.start(connection)
     this.#lost.recover(connection)
     this.#sendWaiting()
-    if (!this.#lost.isAsking) this.#succeed()
+    if (!this.#lost.isQuerying) this.#succeed()
     isQueueSent = true
     proceed()
   }

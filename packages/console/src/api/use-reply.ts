@@ -29,12 +29,12 @@ export function useReply<Reply>(
     const leaving = new AbortController()
     const { signal } = leaving
     let timer: ReturnType<typeof setTimeout> | undefined
-    const askLater = (passedMs = 0): void => {
+    const pollLater = (passedMs = 0): void => {
       if (intervalMs === null || signal.aborted) return
-      timer = setTimeout(() => (document.visibilityState === 'visible' ? ask() : askLater()), intervalMs - passedMs)
+      timer = setTimeout(() => (document.visibilityState === 'visible' ? poll() : pollLater()), intervalMs - passedMs)
     }
-    const ask = (): void => {
-      const askedMs = performance.now()
+    const poll = (): void => {
+      const sentMs = performance.now()
       read<Reply>(name, query, signal)
         .then(
           (value) => {
@@ -46,9 +46,9 @@ export function useReply<Reply>(
             if (!signal.aborted && failure instanceof RequestError) setError(failure)
           },
         )
-        .finally(() => askLater(since === 'request' ? performance.now() - askedMs : 0))
+        .finally(() => pollLater(since === 'request' ? performance.now() - sentMs : 0))
     }
-    ask()
+    poll()
     return () => {
       leaving.abort()
       clearTimeout(timer)

@@ -32,7 +32,7 @@ export class RecentChanges {
   /** The zxids at which the open sessions began, except for those from a snapshot. */
   private readonly sessionStarts = new Map<bigint, number>()
   /** The sessions that may have persistent watches, or null if this server cannot know them. */
-  private askers: Set<bigint> | null = null
+  private requesters: Set<bigint> | null = null
   private isRecording: boolean
   private readonly tree: DataTree
   private newest: ChangePage | null = null
@@ -45,18 +45,18 @@ export class RecentChanges {
 
   /** Records changes only while one of these sessions, or one passed to `keepFor`, is open. */
   keepOnlyFor(sessionIds: Iterable<bigint>): void {
-    this.askers = new Set(sessionIds)
-    this.askersChanged()
+    this.requesters = new Set(sessionIds)
+    this.requestersChanged()
   }
 
   /** Call it when the session sets a persistent watch. */
   keepFor(sessionId: bigint): void {
-    this.askers?.add(sessionId)
-    this.askersChanged()
+    this.requesters?.add(sessionId)
+    this.requestersChanged()
   }
 
-  private askersChanged(): void {
-    this.isRecording = this.pageCountMax > 0 && this.askers?.size !== 0
+  private requestersChanged(): void {
+    this.isRecording = this.pageCountMax > 0 && this.requesters?.size !== 0
   }
 
   /**
@@ -95,7 +95,7 @@ export class RecentChanges {
     // The children of ephemeral nodes, which exist only in replay over a fuzzy snapshot, are removed without a record.
     if (ownedCount > OWNED_COUNT_MAX || (ownedCount > 0 && belowEphemeralCount > 0)) this.forgetChangesUpTo(zxid)
     this.sessionStarts.delete(sessionId)
-    if (this.askers?.delete(sessionId) === true) this.askersChanged()
+    if (this.requesters?.delete(sessionId) === true) this.requestersChanged()
   }
 
   /** Call it after a node was created or changed, or before it is deleted. */

@@ -225,7 +225,7 @@ export class ChangePreparer {
     if (existing !== 0) return ErrorCode.NODE_EXISTS
     if (tree.nodes.kind(parent) === KIND_EPHEMERAL) return ErrorCode.NO_CHILDREN_FOR_EPHEMERALS
     const size = dataLength < 0 ? 0 : dataLength
-    const asked = this.askedCounter(parent, path.bytes, start + length, length - 1 - tree.parentLength)
+    const asked = this.requestedCounter(parent, path.bytes, start + length, length - 1 - tree.parentLength)
     if (isMalformedQuota(path.bytes, start, length, input.bytes, dataStart, size)) return ErrorCode.BAD_ARGUMENTS
     if (!this.isWithinQuota(path.bytes, start, length, size, 1)) return ErrorCode.QUOTA_EXCEEDED
     const mayBeCompact = !isEphemeralMode(flags) && type !== Op.createContainer && type !== Op.createTTL
@@ -289,7 +289,7 @@ export class ChangePreparer {
    * A child with a special name sets its parent's sequence counter. Returns the requested counter, or 0. Setting the counter
    * requires ADMIN, because it can use up the parent's sequence numbers.
    */
-  private askedCounter(parent: number, path: Uint8Array, end: number, nameLength: number): number {
+  private requestedCounter(parent: number, path: Uint8Array, end: number, nameLength: number): number {
     if (nameLength !== COUNTER_CHILD_LENGTH || path[end - nameLength] !== UNDERSCORE) return 0
     return this.isAllowed(parent, Perm.admin) ? counterOfChildName(utf8Read(path, end - nameLength, end)) : 0
   }

@@ -34,7 +34,7 @@ export class DiskFence {
   private readonly empty = new Set<number>()
   /** Servers whose promises have shown a replaced or incomplete disk. A repeated promise at the zxid 0 may come from an intact one. */
   private readonly lost = new Set<number>()
-  /** For each server, the `askedAt` of its last accepted answer. An answer outlives its connection. */
+  /** For each server, the `leaderInfoSentAt` of its last accepted answer. An answer outlives its connection. */
   private readonly replies = new Map<number, number>()
   /** The same, without the answers that a server gave while it had to wait itself. */
   private readonly unfencedReplies = new Map<number, number>()
@@ -59,9 +59,9 @@ export class DiskFence {
   }
 
   /** The leader has accepted an ACKEPOCH, first or repeated. Call after `promised`. See `LearnerState` for the times. */
-  ackEpochReceived(sid: number, askedAt: number): void {
-    this.replies.set(sid, askedAt)
-    if (!this.waiting.has(sid)) this.unfencedReplies.set(sid, askedAt)
+  ackEpochReceived(sid: number, leaderInfoSentAt: number): void {
+    this.replies.set(sid, leaderInfoSentAt)
+    if (!this.waiting.has(sid)) this.unfencedReplies.set(sid, leaderInfoSentAt)
   }
 
   /**

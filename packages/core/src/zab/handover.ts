@@ -33,8 +33,8 @@ const STRAGGLERS_MS = 100
 /** The time that learners have to close their links. If the leader closed first, a reset could discard its last packets. */
 const LINGER_MS = 500
 
-/** What a handover asks of its shell. `Asker` is the shell's token for an operator's request. */
-export interface HandoverEffects<Link, Asker> {
+/** What a handover asks of its shell. `Requester` is the shell's token for an operator's request. */
+export interface HandoverEffects<Link, Requester> {
   /** False for Apache's servers and for releases before 0.4.0. */
   knowsHandover(link: Link): boolean
   /** Whether a change of leader closes connections of this learner's clients, or with null, of this server's. */
@@ -47,7 +47,7 @@ export interface HandoverEffects<Link, Asker> {
   /** `timedOut` must follow after this time, unless `cancelTimer` comes first. There is one timer at most. */
   startTimer(delayMs: number): void
   cancelTimer(): void
-  refuse(asker: Asker, reason: string): void
+  refuse(requester: Requester, reason: string): void
   /** No more writes may be accepted. */
   closeWrites(): void
   /** `progressed` must follow when `isDrained` is true. */
@@ -58,25 +58,25 @@ export interface HandoverEffects<Link, Asker> {
 }
 
 /** `reason` says why the epoch ends. */
-type Stage<Link, Asker> =
+type Stage<Link, Requester> =
   /** `deciding` lies between two stages, so that an effect that closes a link cannot end the same stage again. */
   | { readonly name: 'leading' | 'deciding' | 'over' }
-  | { readonly name: 'checking'; readonly asker: Asker; readonly checkpoint: Checkpoint }
+  | { readonly name: 'checking'; readonly requester: Requester; readonly checkpoint: Checkpoint }
   | { readonly name: 'draining' | 'replying'; readonly reason: string }
   | { readonly name: 'asking' | 'insisting'; readonly reason: string; readonly checkpoint: Checkpoint }
   | { readonly name: 'lingering'; readonly reason: string; readonly links: readonly Link[] }
 
-export class Handover<Link extends object, Asker> {
+export class Handover<Link extends object, Requester> {
   private readonly serverId: number
   private readonly leader: Leader<Link>
-  private readonly effects: HandoverEffects<Link, Asker>
-  private stage: Stage<Link, Asker> = { name: 'leading' }
+  private readonly effects: HandoverEffects<Link, Requester>
+  private stage: Stage<Link, Requester> = { name: 'leading' }
   /** The operator's choice of a successor. */
   private targetId: number | null = null
   /** This server will not be part of the next quorum. */
   private isStopping = false
 
-  constructor(serverId: number, leader: Leader<Link>, effects: HandoverEffects<Link, Asker>) {
+  constructor(serverId: number, leader: Leader<Link>, effects: HandoverEffects<Link, Requester>) {
     this.serverId = serverId
     this.leader = leader
     this.effects = effects
@@ -86,15 +86,15 @@ export class Handover<Link extends object, Asker> {
    * Hands over to `targetId`, or to any follower if that is null. If that is not possible, refuses and keeps leading. `diskProblem` is
    * why this server could not store the next epoch.
    */
-  move(targetId: number | null, asker: Asker, diskProblem: string | null = null): void {
+  move(targetId: number | null, requester: Requester, diskProblem: string | null = null): void {
     const obstacle =
       this.stage.name === 'leading' ? (this.obstacleTo(targetId) ?? diskProblem) : 'the leader is already handing over'
     if (obstacle !== null) {
-      this.effects.refuse(asker, obstacle)
+      this.effects.refuse(requester, obstacle)
       return
     }
     this.targetId = targetId
-    this.enter({ name: 'checking', asker, checkpoint: this.leader.askAll() }, CHECK_MS)
+    this.enter({ name: 'checking', requester, checkpoint: this.leader.pingAll() }, CHECK_MS)
   }
 
   /** Hands over to the best successor, if there is one, and resigns. */
@@ -125,7 +125,7 @@ export class Handover<Link extends object, Asker> {
 
   // --- the stages ------------------------------------------------------------------------------
 
-  private enter(stage: Stage<Link, Asker>, limitMs: number | null = null): void {
+  private enter(stage: Stage<Link, Requester>, limitMs: number | null = null): void {
     this.effects.cancelTimer()
     this.stage = stage
     if (limitMs !== null) this.effects.startTimer(limitMs)
@@ -165,7 +165,7 @@ export class Handover<Link extends object, Asker> {
       case 'checking':
         if (this.successorAt(stage.checkpoint) !== null) this.drain('an operator has asked for another leader')
         else {
-          effects.refuse(stage.asker, this.refusalAt(stage.checkpoint))
+          effects.refuse(stage.requester, this.refusalAt(stage.checkpoint))
           this.targetId = null
           this.enter({ name: 'leading' })
         }
@@ -175,7 +175,7 @@ export class Handover<Link extends object, Asker> {
         else this.retire(stage.reason, [])
         break
       case 'replying':
-        this.enter({ ...stage, name: 'asking', checkpoint: this.leader.askAll() }, STRAGGLERS_MS)
+        this.enter({ ...stage, name: 'asking', checkpoint: this.leader.pingAll() }, STRAGGLERS_MS)
         break
       case 'asking':
         this.enter({ ...stage, name: 'insisting' }, CHECK_MS)

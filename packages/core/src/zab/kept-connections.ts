@@ -49,7 +49,7 @@ export interface LeaderTerm {
 
 export interface KeptConnection {
   readonly session: Pick<Session<never>, 'id' | 'isLocal' | 'isClosing'> | null
-  readonly hasAskedToClose: boolean
+  readonly isCloseRequested: boolean
   readonly hasKeeperFlags: boolean | null
   readonly localResumptionZxid: number
   readonly lastResumptionZxid: number
@@ -102,12 +102,12 @@ export class KeptConnections {
   }
 
   private reasonToClose(connection: KeptConnection, isConnecting: boolean): NotKept | null {
-    const { session, hasAskedToClose } = connection
+    const { session, isCloseRequested } = connection
     if (session === null || isConnecting) return 'opening'
     if (session.isLocal) return 'local'
     // A local session's upgrade may be lost. Its writes would then create ephemeral nodes without a session.
     if (!this.effects.hasSession(session.id)) return 'opening'
-    if (session.isClosing && !hasAskedToClose) return 'expiring'
+    if (session.isClosing && !isCloseRequested) return 'expiring'
     return hasMoved(connection) ? 'moved' : null
   }
 

@@ -89,7 +89,7 @@ export interface LeaderEffects<Link extends object> {
    * Asks the oracle whether this server may continue alone in an ensemble of two voters. While the other voter is absent, the
    * leader asks at each heartbeat and before each commit. Returns false if there is no oracle.
    */
-  askOracle(): boolean
+  queryOracle(): boolean
   /** Gives the empty tree the ACLs of `tskeeper init`, unless it has them. Durable on return. */
   closeRoot(): void
   /** Logs a harmless problem. `text` is a sentence. */

@@ -76,7 +76,7 @@ export class Leader<Link extends object> {
   private phaseBeats = 0
   /** Null until a quorum has acknowledged NEWLEADER. */
   private broadcast: Broadcast<Link> | null = null
-  /** The confirmation round of the last heartbeat or `askAll`, which observers answer too. */
+  /** The confirmation round of the last heartbeat or `pingAll`, which observers answer too. */
   private commonRound = 0
   private anonymousSid = 0
   private greetingCount = 0
@@ -264,7 +264,7 @@ export class Leader<Link extends object> {
 
   /** The role has ended. No effect follows, not even of the current input, except that links are still closed and counted. */
   stop(): void {
-    this.effects = noEffects({ askOracle: () => false, adoptedEpochOf: () => -1, lineage: this.effects.lineage })
+    this.effects = noEffects({ queryOracle: () => false, adoptedEpochOf: () => -1, lineage: this.effects.lineage })
     this.broadcast?.redirect(this.effects)
   }
 
@@ -413,7 +413,7 @@ export class Leader<Link extends object> {
   }
 
   /** Asks every learner for an answer. Returns the checkpoint for `hasReached`. */
-  askAll(): Checkpoint {
+  pingAll(): Checkpoint {
     this.commonRound = this.requestRound(null)
     return { round: this.commonRound, zxid: this.lastProposed }
   }
@@ -593,7 +593,7 @@ export class Leader<Link extends object> {
 
   private tellEpoch(link: Link, learner: LearnerState): void {
     learner.phase = 'epochAck'
-    learner.askedAt = this.greetingCount
+    learner.leaderInfoSentAt = this.greetingCount
     learner.silentBeats = 0
     this.effects.sendLeaderInfo(link, epochStart(this.proposedEpoch))
   }
@@ -623,7 +623,7 @@ export class Leader<Link extends object> {
     learner.phase = 'quorum'
     if (this.state === 'promises' && this.isAhead(sid, currentEpoch, lastZxid))
       return this.refuseAhead(link, learner, currentEpoch)
-    this.fence.ackEpochReceived(sid, learner.askedAt)
+    this.fence.ackEpochReceived(sid, learner.leaderInfoSentAt)
     if (this.state === 'newLeader' && !this.isEpochStored) return
     if (this.state !== 'promises') this.admitLearners()
     else if (currentEpoch === EPOCH_ALREADY_ACKED) this.disks.note(sid, 'repeated')
@@ -726,10 +726,10 @@ export class Leader<Link extends object> {
       else this.beginSynchronisation(link, learner)
     }
     this.openFence()
-    this.askForCommit()
+    this.requestCommit()
   }
 
-  private askForCommit(): void {
+  private requestCommit(): void {
     if (this.state === 'leading' && [...this.fence.waiting.values()].some(({ zxid }) => zxid === this.lastProposed))
       this.effects.proposeNoOp()
   }
@@ -822,7 +822,7 @@ export class Leader<Link extends object> {
     this.state = 'leading'
     this.effects.established(epochStart(this.proposedEpoch))
     for (const [link, learner] of this.learners) if (learner.phase === 'starting') this.startLearner(link, learner)
-    this.askForCommit()
+    this.requestCommit()
   }
 
   private startLearner(link: Link, learner: LearnerState): void {
@@ -950,12 +950,12 @@ export class Leader<Link extends object> {
   /** The absent partner, if this server may act for it now. */
   private replacedPartner(): number | null {
     const partner = this.voters.standsInForPartner ? this.absentPartner() : null
-    return partner !== null && this.effects.askOracle() ? partner : null
+    return partner !== null && this.effects.queryOracle() ? partner : null
   }
 
   private beatPartner(): void {
     const partner = this.absentPartner()
-    this.voters.beatPartner(partner !== null && this.effects.askOracle())
+    this.voters.beatPartner(partner !== null && this.effects.queryOracle())
     if (partner !== null && this.voters.standsInForPartner) this.standInFor(partner)
   }
 

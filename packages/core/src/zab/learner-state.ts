@@ -33,7 +33,7 @@ export class LearnerState {
   isObserver = false
   /** When its FOLLOWERINFO arrived, and when its LEADERINFO was sent. The logical clock is the leader's count of greetings. */
   greetedAt = 0
-  askedAt = 0
+  leaderInfoSentAt = 0
   /** Heartbeats since the last packet from the learner, or since the last progress of its synchronisation. */
   silentBeats = 0
   /** The round of the last heartbeat. The learner's answer, which reports its active sessions, is due at the next one. */

@@ -35,7 +35,7 @@ function play(ensemble: Ensemble, script: readonly Step[]): Step[] {
     isQuorumResponsive: false,
     sidOf: ({ sid }: Link) => sid,
     isInBroadcast: ({ isOpen }: Link) => isOpen,
-    askAll: () => ({ round: ++round }),
+    pingAll: () => ({ round: ++round }),
     hasReached: (link: Link, checkpoint: { round: number }) => link.round >= checkpoint.round,
   }
   const handover = new Handover<Link, null>(1, leader as unknown as Leader<Link>, {
@@ -51,7 +51,7 @@ function play(ensemble: Ensemble, script: readonly Step[]): Step[] {
     cancelTimer: () => {
       timer = null
     },
-    refuse: (_asker, reason) => void effects.push(`refuse: ${reason}`),
+    refuse: (_requester, reason) => void effects.push(`refuse: ${reason}`),
     closeWrites: () => void effects.push('close'),
     awaitDrain: () => void effects.push('drain'),
     nameSuccessor: (id, told) => {

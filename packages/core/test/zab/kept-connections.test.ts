@@ -5,7 +5,7 @@ const TERM: LeaderTerm = { epoch: 5, unloggedEpoch: 0, isBehindObserverMaster: f
 const SESSION = { id: 1n, isLocal: false, isClosing: false }
 const CONNECTION = {
   session: SESSION,
-  hasAskedToClose: false,
+  isCloseRequested: false,
   hasKeeperFlags: null,
   localResumptionZxid: 0,
   lastResumptionZxid: 0,
@@ -53,7 +53,7 @@ test.each<[string, string, Facts]>([
   ['an uncommitted upgrade', 'opening', { session: { ...SESSION, id: 2n } }],
   ['a local session', 'local', { session: { ...SESSION, id: 2n, isLocal: true } }],
   ['an expiry', 'expiring', { session: { ...SESSION, isClosing: true } }],
-  ["the client's closeSession", 'kept', { session: { ...SESSION, isClosing: true }, hasAskedToClose: true }],
+  ["the client's closeSession", 'kept', { session: { ...SESSION, isClosing: true }, isCloseRequested: true }],
   ['its own resumption', 'kept', { localResumptionZxid: 7, lastResumptionZxid: 7 }],
   ['a later resumption (rule close-at-resumption)', 'moved', { localResumptionZxid: 7, lastResumptionZxid: 8 }],
 ])('at the loss of the leader, a connection with %s counts as %s', (_, reason, facts) => {

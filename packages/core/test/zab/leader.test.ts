@@ -544,7 +544,7 @@ test('I20: a learner reaches a checkpoint when it has answered a later PING, and
   bench.leader.proposed(zxidOf(2, 1))
   bench.take()
 
-  const checkpoint = bench.leader.askAll()
+  const checkpoint = bench.leader.pingAll()
   const reached = (): boolean[] => [two, observer].map((link) => bench.leader.hasReached(link, checkpoint))
   bench.leader.beginRound()
   bench.send(two, Packet.ping, 1)

@@ -230,7 +230,7 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
   closeRoot(): void {
     this.lines.push('close root')
   }
-  askOracle(): boolean {
+  queryOracle(): boolean {
     return this.isLoneAllowed
   }
   replyToSync(link: NamedLink | null): void {

@@ -1,10 +1,10 @@
 import { type Acl, type DataInput, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
-import { ACCESS, ASKS, checkRecipe, checks, keptData, rules, WAIT, WAITS } from '../arguments.ts'
+import { ACCESS, checkRecipe, checks, keptData, rules, SERVER_CALL_SIGNATURE, WAIT, WAITS } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, isContainer, pin } from '../line/directory.ts'
 import { createPersistent, isBlank } from '../line/persistent.ts'
 import { writeToCurrent } from '../line/same-node.ts'
-import { asking, Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
+import { Cancellation, unlessAborted, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { isSessionOver, persevereAcrossSessions, untilConnected } from '../session/persevere.ts'
 import { watchNode } from '../session/shared-watch.ts'
@@ -42,7 +42,7 @@ export class Barrier {
     checks.checkMethods(
       Barrier.prototype,
       'Barrier.',
-      { shut: { rejects: { data: rules.optional(keptData), options: WAIT } }, open: ASKS, wait: WAITS },
+      { shut: { rejects: { data: rules.optional(keptData), options: WAIT } }, open: SERVER_CALL_SIGNATURE, wait: WAITS },
       (self) => self.#zk,
     )
   }
@@ -56,7 +56,7 @@ export class Barrier {
 
   /** Closes the gate, unless it is already closed. `data` is only informational. */
   shut(data: DataInput = '', options?: WaitOptions): Promise<void> {
-    return asking(this.#zk, `shutting ${this.path}`, options, (signal) =>
+    return withServerDeadline(this.#zk, `shutting ${this.path}`, options, (signal) =>
       Changes.reported(this.path, (changes) => this.#shut(data, changes, signal)),
     )
   }
@@ -79,7 +79,7 @@ export class Barrier {
 
   /** Opens the gate, unless it is already open. */
   open(options?: WaitOptions): Promise<void> {
-    return asking(this.#zk, `opening ${this.path}`, options, (signal) =>
+    return withServerDeadline(this.#zk, `opening ${this.path}`, options, (signal) =>
       Changes.reported(this.path, (changes) => this.#open(changes, signal)),
     )
   }

@@ -12,7 +12,6 @@ import {
 } from '@tskeeper/client'
 import {
   ACCESS,
-  ASKS,
   CLOSES,
   checkRecipe,
   checks,
@@ -20,6 +19,7 @@ import {
   loggerOf,
   reasonOf,
   rules,
+  SERVER_CALL_SIGNATURE,
   settled,
   WAIT,
   WAITS,
@@ -32,12 +32,12 @@ import { checkDirectory, isContainer, pin, readNode } from '../line/directory.ts
 import { ContainerPinner, createPersistent, isBlank } from '../line/persistent.ts'
 import { writeToCurrent } from '../line/same-node.ts'
 import {
-  asking,
   Cancellation,
   type CleanupOptions,
   unlessAborted,
   type WaitOptions,
   withDefaultDeadline,
+  withServerDeadline,
 } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
@@ -136,7 +136,7 @@ export class Configuration<T> {
       {
         publish: { rejects: { value: settled, options: PUBLISH } },
         publishIfAbsent: { rejects: { value: settled, options: WAIT } },
-        read: ASKS,
+        read: SERVER_CALL_SIGNATURE,
         subscribe: { throws: { listener: rules.lenient('the listener', NO_LISTENER) } },
       },
       (self) => self.#zk,
@@ -298,7 +298,9 @@ export class Configuration<T> {
 
   /** Returns the current value, or null if the node does not exist. Rejects with the codec's errors. */
   async read(options?: WaitOptions): Promise<Versioned<T> | null> {
-    const node = await asking(this.#zk, `reading ${this.path}`, options, (signal) => readNode(this.#zk, this.path, signal))
+    const node = await withServerDeadline(this.#zk, `reading ${this.path}`, options, (signal) =>
+      readNode(this.#zk, this.path, signal),
+    )
     return node === null ? null : versioned(this.#codec.decode(node.data), node.stat.version)
   }
 

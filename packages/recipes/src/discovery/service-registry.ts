@@ -1,9 +1,9 @@
 import { makeUuid, type ZooKeeper } from '@tskeeper/client'
-import { ACCESS, ASKS, CLOSES, checkRecipe, checks, childName, printable, rules, WAIT } from '../arguments.ts'
+import { ACCESS, CLOSES, checkRecipe, checks, childName, printable, rules, SERVER_CALL_SIGNATURE, WAIT } from '../arguments.ts'
 import { inputOf, MaintainedNode, maintain } from '../group/maintained-node.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
-import { asking, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
+import { type CleanupOptions, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import type { LoadBalancer } from './load-balancing.ts'
 import { DESCRIPTION_TABLE, encodeInstance, type ServiceInstance } from './service-instance.ts'
 import { PROVIDER_OPTIONS, ServiceProvider } from './service-provider.ts'
@@ -83,7 +83,7 @@ export class ServiceRegistry {
       {
         register: { rejects: { name: printable, description: DESCRIPTION, options: WAIT } },
         provider: { throws: { name: printable, options: PROVIDER_OPTIONS } },
-        services: ASKS,
+        services: SERVER_CALL_SIGNATURE,
       },
       (self) => self.#zk,
     )
@@ -112,7 +112,7 @@ export class ServiceRegistry {
 
   /** Returns the names of all services that have, or recently had, an instance. */
   services(options?: WaitOptions): Promise<string[]> {
-    return asking(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
+    return withServerDeadline(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
   }
 }
 

@@ -1,12 +1,12 @@
 import { type Acl, decodeText, isZooKeeperError, type NodeValue, type ZooKeeper } from '@tskeeper/client'
-import { ACCESS, ASKS, checkRecipe, checks, layouts } from '../arguments.ts'
+import { ACCESS, checkRecipe, checks, layouts, SERVER_CALL_SIGNATURE } from '../arguments.ts'
 import { FOLLOWS, type FollowOptions } from '../cache/follower.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, ensureDirectory, listDirectory, markUsed, readNode } from '../line/directory.ts'
 import { LINE_KINDS } from '../line/layout.ts'
 import type { SequentialName } from '../line/sequence.ts'
 import { eitherSignal } from '../lock/loss-signal.ts'
-import { asking, firstOf, type WaitOptions } from '../session/cancellation.ts'
+import { firstOf, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { logEnd, untilRecheck } from '../session/keep-running.ts'
 import { isSessionOver, untilConnected } from '../session/persevere.ts'
 import { type Watched, watchChildren, watchExistence, watchNode } from '../session/shared-watch.ts'
@@ -38,7 +38,12 @@ export class LeaderObserver {
   #hasMadeDirectory = false
 
   static {
-    checks.checkMethods(LeaderObserver.prototype, 'LeaderObserver.', { leader: ASKS, changes: FOLLOWS }, (self) => self.#zk)
+    checks.checkMethods(
+      LeaderObserver.prototype,
+      'LeaderObserver.',
+      { leader: SERVER_CALL_SIGNATURE, changes: FOLLOWS },
+      (self) => self.#zk,
+    )
   }
 
   /** With `acl`, `changes` creates a missing directory of the candidates, if the servers allow that. */
@@ -51,7 +56,7 @@ export class LeaderObserver {
 
   /** The current leader; null if there is none. */
   leader(options?: WaitOptions): Promise<LeaderInfo | null> {
-    return asking(this.#zk, `reading the leader of ${this.path}`, options, (signal) => this.#leader(signal))
+    return withServerDeadline(this.#zk, `reading the leader of ${this.path}`, options, (signal) => this.#leader(signal))
   }
 
   async #leader(signal: AbortSignal): Promise<LeaderInfo | null> {

@@ -1,10 +1,10 @@
 import type { DataInput, NodeValue, ZooKeeper } from '@tskeeper/client'
-import { ACCESS, ASKS, checkRecipe, checks, childName, rules, WAIT } from '../arguments.ts'
+import { ACCESS, checkRecipe, checks, childName, rules, SERVER_CALL_SIGNATURE, WAIT } from '../arguments.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
 import { FOLLOWS, type FollowOptions } from '../cache/follower.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
-import { asking, type WaitOptions } from '../session/cancellation.ts'
+import { type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { MaintainedNode, maintain } from './maintained-node.ts'
 
 /** The members of a group, and the changes since the previous view. */
@@ -49,7 +49,7 @@ export class Group {
       'Group.',
       {
         join: { rejects: { id: childName, data: rules.optional(checks.data), options: WAIT } },
-        members: ASKS,
+        members: SERVER_CALL_SIGNATURE,
         changes: FOLLOWS,
       },
       (self) => self.#zk,
@@ -70,7 +70,7 @@ export class Group {
 
   /** The ids of the members now. */
   members(options?: WaitOptions): Promise<string[]> {
-    return asking(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
+    return withServerDeadline(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
   }
 
   /** Yields the current group, with all members in `joined`, and again after each change. Ends when the signal is aborted. */

@@ -1,6 +1,5 @@
 import type { DataInput, ZooKeeper } from '@tskeeper/client'
 import {
-  ASKS,
   checkRecipe,
   checks,
   keptData,
@@ -10,11 +9,12 @@ import {
   namePrefix,
   type Rule,
   rules,
+  SERVER_CALL_SIGNATURE,
 } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory, readNode } from '../line/directory.ts'
 import { exclusiveKinds, type LayoutOptions } from '../line/layout.ts'
-import { asking, type WaitOptions } from '../session/cancellation.ts'
+import { type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { blockedByPredecessor, dataOrName, type LineOptions, sortLine } from '../wait-queue/contender-node.ts'
 import { type Acquirable, type Lease, withLease } from './lease.ts'
 import { acquireInLine, tryAcquireInLine } from './line-lease.ts'
@@ -71,7 +71,7 @@ export class Lock implements Acquirable {
   readonly #line: LineOptions
 
   static {
-    checks.checkMethods(Lock.prototype, 'Lock.', { ...LOCK_METHODS, contenders: ASKS }, (self) => self.#zk)
+    checks.checkMethods(Lock.prototype, 'Lock.', { ...LOCK_METHODS, contenders: SERVER_CALL_SIGNATURE }, (self) => self.#zk)
   }
 
   constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
@@ -104,7 +104,7 @@ export class Lock implements Acquirable {
 
   /** The holder of the lock (the first) and the waiting clients, in order. The list may be outdated when you get it. */
   contenders(options?: WaitOptions): Promise<Contender[]> {
-    return asking(this.#zk, `reading the line of ${this.path}`, options, (signal) => this.#contenders(signal))
+    return withServerDeadline(this.#zk, `reading the line of ${this.path}`, options, (signal) => this.#contenders(signal))
   }
 
   async #contenders(signal: AbortSignal): Promise<Contender[]> {

@@ -1,6 +1,5 @@
 import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import {
-  ASKS,
   acquiringWith,
   checkRecipe,
   checks,
@@ -9,13 +8,21 @@ import {
   LINE_TABLE,
   layouts,
   rules,
+  SERVER_CALL_SIGNATURE,
   waitingWith,
 } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
 import { isKazoo, type LayoutOptions, LINE_KINDS } from '../line/layout.ts'
 import { parseSequence } from '../line/sequence.ts'
-import { asking, Cancellation, firstOf, unlessAborted, untilAborted, type WaitOptions } from '../session/cancellation.ts'
+import {
+  Cancellation,
+  firstOf,
+  unlessAborted,
+  untilAborted,
+  type WaitOptions,
+  withServerDeadline,
+} from '../session/cancellation.ts'
 import { untilConnected } from '../session/persevere.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import {
@@ -84,7 +91,7 @@ export class Semaphore {
         acquire: { rejects: { options: ACQUIRE } },
         tryAcquire: { rejects: { options: waitingWith(PERMITS, PERMITS_ADVICE) } },
         withLock: { rejects: { task: rules.callback, options: ACQUIRE } },
-        permitsTaken: ASKS,
+        permitsTaken: SERVER_CALL_SIGNATURE,
       },
       (self) => self.#zk,
     )
@@ -128,7 +135,7 @@ export class Semaphore {
   /** Acquires the permits if they are available now. Returns null if they are taken, or if another request is being served. */
   async tryAcquire(options: WaitOptions & { readonly permits?: number } = {}): Promise<Lease | null> {
     const permits = this.#checkPermits(options.permits ?? 1)
-    return asking(this.#zk, `asking for ${this.path}`, options, async (signal) => {
+    return withServerDeadline(this.#zk, `asking for ${this.path}`, options, async (signal) => {
       const turn = await this.#lock.tryAcquire({ signal })
       if (turn === null) return null
       await using _ = forThisBlock(turn, signal)
@@ -147,7 +154,7 @@ export class Semaphore {
 
   /** How many permits are taken now. The number may be outdated when you get it. */
   permitsTaken(options?: WaitOptions): Promise<number> {
-    return asking(this.#zk, `counting the leases of ${this.path}`, options, (signal) => this.#countTaken(signal))
+    return withServerDeadline(this.#zk, `counting the leases of ${this.path}`, options, (signal) => this.#countTaken(signal))
   }
 
   async #countTaken(signal: AbortSignal): Promise<number> {

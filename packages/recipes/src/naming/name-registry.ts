@@ -1,9 +1,9 @@
 import { decodeText, type ZooKeeper } from '@tskeeper/client'
-import { ACCESS, ASKS, checkRecipe, checks, printable, WAIT } from '../arguments.ts'
+import { ACCESS, checkRecipe, checks, printable, SERVER_CALL_SIGNATURE, WAIT } from '../arguments.ts'
 import { MaintainedNode, maintain } from '../group/maintained-node.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory, readNode } from '../line/directory.ts'
-import { asking, type WaitOptions } from '../session/cancellation.ts'
+import { type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 
 /**
  * Maps names to short texts, such as an address or a provider.
@@ -34,7 +34,7 @@ export class NameRegistry {
       {
         bind: { rejects: { name: printable, target: checks.data, options: WAIT } },
         resolve: { rejects: { name: printable, options: WAIT } },
-        names: ASKS,
+        names: SERVER_CALL_SIGNATURE,
       },
       (self) => self.#zk,
     )
@@ -54,7 +54,7 @@ export class NameRegistry {
 
   /** Returns the text bound to a name, or null if the name is not bound. */
   async resolve(name: string, options?: WaitOptions): Promise<string | null> {
-    const value = await asking(this.#zk, `looking ${name} up in ${this.path}`, options, (signal) =>
+    const value = await withServerDeadline(this.#zk, `looking ${name} up in ${this.path}`, options, (signal) =>
       readNode(this.#zk, childPath(this.path, name), signal),
     )
     return value === null ? null : decodeText(value.data)
@@ -62,6 +62,6 @@ export class NameRegistry {
 
   /** Returns all bound names. */
   names(options?: WaitOptions): Promise<string[]> {
-    return asking(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
+    return withServerDeadline(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
   }
 }

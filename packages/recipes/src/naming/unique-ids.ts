@@ -1,10 +1,16 @@
 import { type Acl, isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ACCESS, ASKS, checkRecipe, checks, keptData, namePrefix, rules, WAIT } from '../arguments.ts'
+import { ACCESS, checkRecipe, checks, keptData, namePrefix, rules, SERVER_CALL_SIGNATURE, WAIT } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, isContainer, listDirectory, nameOf, pin } from '../line/directory.ts'
 import { createPersistent } from '../line/persistent.ts'
 import { createProtected, deleteSurely } from '../line/protected-create.ts'
-import { asking, Cancellation, unlessAborted, type WaitOptions, withDefaultDeadline } from '../session/cancellation.ts'
+import {
+  Cancellation,
+  unlessAborted,
+  type WaitOptions,
+  withDefaultDeadline,
+  withServerDeadline,
+} from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
 
@@ -47,7 +53,10 @@ export class UniqueIds {
     checks.checkMethods(
       UniqueIds.prototype,
       'UniqueIds.',
-      { nextNumber: ASKS, nextName: { rejects: { prefix: namePrefix, data: rules.optional(keptData), options: WAIT } } },
+      {
+        nextNumber: SERVER_CALL_SIGNATURE,
+        nextName: { rejects: { prefix: namePrefix, data: rules.optional(keptData), options: WAIT } },
+      },
       (self) => self.#zk,
     )
   }
@@ -114,7 +123,7 @@ export class UniqueIds {
    */
   async nextName(prefix: string, data = '', options?: WaitOptions): Promise<{ readonly name: string; readonly path: string }> {
     const create = { directory: this.path, kind: prefix, data, acl: this.#acl, mode: 'persistent-sequential' } as const
-    const { path } = await asking(this.#zk, `asking ${this.path} for a name`, options, (signal) =>
+    const { path } = await withServerDeadline(this.#zk, `asking ${this.path} for a name`, options, (signal) =>
       Changes.reported(this.path, async (changes) => {
         signal.throwIfAborted()
         this.#directory ??= this.#keepDirectory()

@@ -1,5 +1,5 @@
 import { decodeJson, encodeJson, type NodeValue, type ZooKeeper } from '@tskeeper/client'
-import { ACCESS, ASKS, CLOSES, checkRecipe, checks, childName, printable, rules, WAITS } from '../arguments.ts'
+import { ACCESS, CLOSES, checkRecipe, checks, childName, printable, rules, SERVER_CALL_SIGNATURE, WAITS } from '../arguments.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
 import { FOLLOWS, type FollowOptions } from '../cache/follower.ts'
 import { MaintainedNode, startUpdate, type UpdateOutcome } from '../group/maintained-node.ts'
@@ -61,7 +61,7 @@ export class ProgressReporter implements AsyncDisposable {
     checks.checkMethods(
       ProgressReporter.prototype,
       'ProgressReporter.',
-      { report: { throws: { progress: PROGRESS } }, flush: ASKS, close: CLOSES },
+      { report: { throws: { progress: PROGRESS } }, flush: SERVER_CALL_SIGNATURE, close: CLOSES },
       (self) => self.#zk,
     )
   }

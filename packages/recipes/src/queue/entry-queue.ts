@@ -4,7 +4,7 @@ import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper } 
 import { checks, keptData, layouts } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, ensureDirectory, markUsed } from '../line/directory.ts'
-import { asking, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { unlessAborted, type WaitOptions, within, withServerDeadline } from '../session/cancellation.ts'
 import { coalesce } from '../session/coalesce.ts'
 import { recheckMs } from '../session/keep-running.ts'
 import { isOutOfRoom, isSessionOver, persevere, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
@@ -107,14 +107,14 @@ export class EntryQueue<T = never> {
     const encoded = this.#codec === undefined ? job : encodeFor(this.zk, this.path, this.#codec, job as T)
     const [data] = checks.checkArguments(call, { data: keptData }, [encoded as DataInput])
     const entry = { dueMs, kind: entryKind(rank), key: key === undefined ? null : keyMark(key), data, acl: this.#acl }
-    return await asking(this.zk, `putting into ${this.path}`, options, (signal) =>
+    return await withServerDeadline(this.zk, `putting into ${this.path}`, options, (signal) =>
       EntryWriter.of(this.zk, this.path).add(entry, signal),
     )
   }
 
   cancel(jobs: JobSelector, options: WaitOptions | undefined): Promise<boolean> {
     const queue = { zk: this.zk, path: this.path, acl: this.#acl }
-    return asking(this.zk, `cancelling a job of ${this.path}`, options, (signal) => cancelJobs(queue, jobs, signal))
+    return withServerDeadline(this.zk, `cancelling a job of ${this.path}`, options, (signal) => cancelJobs(queue, jobs, signal))
   }
 
   decode(data: Uint8Array): Job<T, Uint8Array> {
@@ -138,7 +138,7 @@ export class EntryQueue<T = never> {
   /** The first entry that may be taken; null if there is none. */
   poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
     const what = `asking ${this.path} for an entry`
-    return asking(this.zk, what, options, async (signal) => {
+    return withServerDeadline(this.zk, what, options, async (signal) => {
       for (;;) {
         const outcome = await this.#tryNow(ONE_SLOT, signal)
         if (outcome !== null) return typeof outcome === 'number' ? null : (outcome[0] as TakenEntry)
@@ -159,7 +159,7 @@ export class EntryQueue<T = never> {
   /** How many entries there are, including those that a client works on. */
   size(options: WaitOptions | undefined): Promise<number> {
     const what = `counting the entries of ${this.path}`
-    return asking(this.zk, what, options, async (signal) => (await readBacklog(this.zk, this.#entries, signal)).size)
+    return withServerDeadline(this.zk, what, options, async (signal) => (await readBacklog(this.zk, this.#entries, signal)).size)
   }
 
   async look(signal: AbortSignal): Promise<Look> {

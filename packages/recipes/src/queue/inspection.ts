@@ -4,7 +4,7 @@ import { isZooKeeperError } from '@tskeeper/client'
 import { layouts } from '../arguments.ts'
 import { childPath, readNode } from '../line/directory.ts'
 import { forThisBlock } from '../lock/lease.ts'
-import { asking, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
+import { unlessAborted, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
 import { compareEntries, type EntryName, isDelayed } from './entry-name.ts'
 import { EntryQueue, type Job } from './entry-queue.ts'
@@ -83,7 +83,7 @@ function least(entries: readonly EntryName[], valueOf: (entry: EntryName) => num
 /** The oldest jobs of the queue `failed`. */
 export function oldestFailures<T>(queue: EntryQueue<T>, options: WaitOptions | undefined): Promise<FailedJobOf<T>[]> {
   const failed = new EntryQueue(...queue.failed)
-  return asking(failed.zk, `reading ${failed.path}`, options, async (signal) =>
+  return withServerDeadline(failed.zk, `reading ${failed.path}`, options, async (signal) =>
     readJobs(queue, failed, (await failedNames(failed, signal)).slice(0, FAILURES_MAX), signal),
   )
 }
@@ -92,7 +92,7 @@ export function oldestFailures<T>(queue: EntryQueue<T>, options: WaitOptions | u
 export async function* allFailures<T>(queue: EntryQueue<T>, signal: AbortSignal | undefined): AsyncGenerator<FailedJobOf<T>> {
   const failed = new EntryQueue(...queue.failed)
   const step = <R>(task: (signal: AbortSignal) => Promise<R>): Promise<R> =>
-    asking(failed.zk, `reading ${failed.path}`, signal === undefined ? {} : { signal }, task)
+    withServerDeadline(failed.zk, `reading ${failed.path}`, signal === undefined ? {} : { signal }, task)
   const names = await step((signal) => failedNames(failed, signal))
   for (let start = 0; start < names.length; start += PAGE) {
     yield* await step((signal) => readJobs(queue, failed, names.slice(start, start + PAGE), signal))
@@ -124,7 +124,7 @@ async function readJob(failed: EntryQueue, name: EntryName): Promise<FailedJob |
   const ending =
     (what: string, end: (entry: TakenEntry, signal: AbortSignal) => Promise<void>) =>
     (options?: WaitOptions): Promise<boolean> =>
-      asking(zk, `${what} ${path}`, options, async (signal) => {
+      withServerDeadline(zk, `${what} ${path}`, options, async (signal) => {
         const entry = await failed.takeNamed(name, signal)
         if (entry === null) return false
         await using _ = forThisBlock(entry, signal)

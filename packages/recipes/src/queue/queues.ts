@@ -1,7 +1,6 @@
 import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import {
   ACCESS_TABLE,
-  ASKS,
   BLOCKING,
   checkRecipe,
   checks,
@@ -9,9 +8,10 @@ import {
   ITERATES_WITH_OPTIONS,
   type Rule,
   rules,
+  SERVER_CALL_SIGNATURE,
   waitingWith,
 } from '../arguments.ts'
-import { asking, type WaitOptions } from '../session/cancellation.ts'
+import { type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { coalesce } from '../session/coalesce.ts'
 import { type JobSelector } from './cancel.ts'
 import { type JobHandler, PROCESS_OPTIONS, type ProcessOptions } from './consumer.ts'
@@ -76,14 +76,14 @@ const JOBS: Rule = {
   },
 }
 const TAKE_METHODS = {
-  cancel: { rejects: { jobs: JOBS, ...ASKS.rejects } },
+  cancel: { rejects: { jobs: JOBS, ...SERVER_CALL_SIGNATURE.rejects } },
   take: { rejects: { options: waitingWith({}, { ...NO_ATTEMPTS, ...BLOCKING }) } },
   poll: { rejects: { options: waitingWith({}, NO_ATTEMPTS) } },
-  size: ASKS,
+  size: SERVER_CALL_SIGNATURE,
   process: { rejects: { handler: rules.callback, options: PROCESS_OPTIONS } },
-  failures: ASKS,
+  failures: SERVER_CALL_SIGNATURE,
   allFailures: ITERATES_WITH_OPTIONS,
-  jobCounts: ASKS,
+  jobCounts: SERVER_CALL_SIGNATURE,
 }
 
 /** The hint for an option that belongs to another kind of queue. A value of 0 is harmless and gets none. */
@@ -181,7 +181,7 @@ abstract class Queue<T> implements TakeSide {
 
   /** Counts the waiting, running, delayed and failed jobs. This client's clock decides which are due. */
   jobCounts(options?: PollOptions): Promise<JobCounts> {
-    return asking(clientOf(this), `counting the jobs of ${this.path}`, options, (signal) =>
+    return withServerDeadline(clientOf(this), `counting the jobs of ${this.path}`, options, (signal) =>
       this.#countJobs(signal).then(([counts]) => ({ ...counts })),
     )
   }

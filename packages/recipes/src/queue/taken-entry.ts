@@ -1,5 +1,5 @@
 import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ASKS, CLOSES, checks, layouts, type Rule, reasonOf, rules, waitingWith } from '../arguments.ts'
+import { CLOSES, checks, layouts, type Rule, reasonOf, rules, SERVER_CALL_SIGNATURE, waitingWith } from '../arguments.ts'
 import { childPath, ensureDirectory, parentOf } from '../line/directory.ts'
 import { SameNode } from '../line/same-node.ts'
 import { leaseAsJson, type NodeLease } from '../lock/lease.ts'
@@ -90,10 +90,10 @@ export class TakenEntry implements AsyncDisposable {
       TakenEntry.prototype,
       'TakenEntry.',
       {
-        acknowledge: ASKS,
+        acknowledge: SERVER_CALL_SIGNATURE,
         retry: { rejects: { options: RETRY } },
         fail: { rejects: { options: FAIL } },
-        requeue: ASKS,
+        requeue: SERVER_CALL_SIGNATURE,
         release: { rejects: { options: RELEASE } },
         giveBackUnseen: null,
         toJSON: null,

@@ -217,7 +217,8 @@ export function withDefaultDeadline(zk: ZooKeeper, options: WaitOptions | undefi
 }
 
 /** Like `within`, for a call that waits only for servers. */
-export const asking: typeof within = (zk, what, options, task) => within(zk, what, withDefaultDeadline(zk, options), task)
+export const withServerDeadline: typeof within = (zk, what, options, task) =>
+  within(zk, what, withDefaultDeadline(zk, options), task)
 
 /**
  * Waits for a `release`, `unregister` or `close` that has already started. `options` must have passed the rule `CLOSES`. If they end

@@ -1,7 +1,17 @@
 import type { ZooKeeper } from '@tskeeper/client'
-import { ACCESS_TABLE, ASKS, CLOSES, checkRecipe, checks, type Instead, rules, WAIT, waitingWith } from '../arguments.ts'
+import {
+  ACCESS_TABLE,
+  CLOSES,
+  checkRecipe,
+  checks,
+  type Instead,
+  rules,
+  SERVER_CALL_SIGNATURE,
+  WAIT,
+  waitingWith,
+} from '../arguments.ts'
 import type { AccessOptions } from '../line/access.ts'
-import { asking, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
+import { type CleanupOptions, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { AtomicValue } from './atomic-value.ts'
 import { integerCodec, whole, wholeOrDigits } from './codec.ts'
 
@@ -43,7 +53,7 @@ export class AtomicCounter implements AsyncDisposable {
       AtomicCounter.prototype,
       'AtomicCounter.',
       {
-        get: ASKS,
+        get: SERVER_CALL_SIGNATURE,
         add: { rejects: { difference: whole, options: WAIT } },
         increment: { rejects: { options: BY_ONE } },
         decrement: { rejects: { options: BY_ONE } },
@@ -80,7 +90,7 @@ export class AtomicCounter implements AsyncDisposable {
 
   /** Sets the counter to `value` if it currently equals `expected`. Returns whether it did. */
   compareAndSet(expected: bigint, value: bigint, options?: WaitOptions): Promise<boolean> {
-    return asking(this.#zk, `changing ${this.path}`, options, async (signal) => {
+    return withServerDeadline(this.#zk, `changing ${this.path}`, options, async (signal) => {
       for (;;) {
         const now = await this.#value.get({ signal })
         if (now.value !== expected) return false

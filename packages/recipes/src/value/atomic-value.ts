@@ -9,20 +9,30 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { ACCESS_TABLE, ASKS, CLOSES, checkRecipe, checks, codecRule, rules, settled, WAIT } from '../arguments.ts'
+import {
+  ACCESS_TABLE,
+  CLOSES,
+  checkRecipe,
+  checks,
+  codecRule,
+  rules,
+  SERVER_CALL_SIGNATURE,
+  settled,
+  WAIT,
+} from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, isContainer, pin, readNode, rootOf } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
 import { ContainerPinner, createPersistent, isBlank } from '../line/persistent.ts'
 import { deleteWithSession } from '../line/protected-create.ts'
 import {
-  asking,
   awaitCleanup,
   Cancellation,
   type CleanupOptions,
   unlessAborted,
   type WaitOptions,
   withDefaultDeadline,
+  withServerDeadline,
 } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
@@ -152,7 +162,7 @@ export class AtomicValue<T> implements AsyncDisposable {
       AtomicValue.prototype,
       'AtomicValue.',
       {
-        get: ASKS,
+        get: SERVER_CALL_SIGNATURE,
         compareAndSet: { rejects: { version: checks.version, value: settled, options: WAIT } },
         update: { rejects: { change: rules.callback, options: WAIT } },
         close: CLOSES,
@@ -176,7 +186,7 @@ export class AtomicValue<T> implements AsyncDisposable {
 
   /** The value now, creating the node if it is missing. Rejects with the error of the codec if that throws. */
   get(options?: WaitOptions): Promise<Versioned<T>> {
-    return asking(this.#zk, `reading ${this.path}`, options, async (signal) => {
+    return withServerDeadline(this.#zk, `reading ${this.path}`, options, async (signal) => {
       for (;;) {
         const node = await readNode(this.#zk, this.path, signal)
         if (node !== null) {

@@ -27,7 +27,7 @@ export interface HistoryRefusal {
   readonly error: string
 }
 
-export interface Asker {
+export interface HistoryCaller {
   readonly access: Access
   /** True for a signed-in console user, who may read the whole journal. */
   readonly isVisitor: boolean
@@ -45,15 +45,15 @@ export class HistoryAdmission {
   }
 
   /** Returns the answer in batches of lines, or a refusal. */
-  ask(question: Question, asker: Asker): AsyncIterable<string> | HistoryRefusal {
+  submit(question: Question, requester: HistoryCaller): AsyncIterable<string> | HistoryRefusal {
     const { config, runtime, view, accessControl } = this.context
-    const { access, ended } = asker
+    const { access, ended } = requester
     const { threads } = runtime
     if (!config.admin.isHistoryAllowed) return { status: 503, error: 'admin.history.enabled=false' }
     if (threads === undefined) return { status: 503, error: 'this server cannot start a thread for history queries' }
     if (this.queue.count >= WAITING_MAX) return { status: 429, error: BUSY }
     // A restricted caller sees only the journal entries of sessions whose changes it may read, and that check may need a tree.
-    const mayNeedTree = question.ask === 'journal' ? !asker.isVisitor && !access.isUnrestricted : question.ask !== 'ensemble'
+    const mayNeedTree = question.ask === 'journal' ? !requester.isVisitor && !access.isUnrestricted : question.ask !== 'ensemble'
     if (mayNeedTree && !hasMemory(this.context)) return { status: 503, error: NO_MEMORY }
     if (mayNeedTree && view.servingState === 'not serving' && !access.isUnrestricted && !accessControl.isTreeOpen())
       return { status: 503, error: NO_LEADER }
@@ -61,20 +61,25 @@ export class HistoryAdmission {
       // A member may have answered writes that only the others have logged.
       await view.awaitLogs()
       const { askInThread } = await import('./history-thread.ts')
-      const order = { question, dataDir: config.dataDir, dataLogDir: config.dataLogDir, rights: rightsOf(asker, this.context) }
+      const order = {
+        question,
+        dataDir: config.dataDir,
+        dataLogDir: config.dataLogDir,
+        rights: rightsOf(requester, this.context),
+      }
       return askInThread(threads, order, liveReader(question, access, accessControl.database), stopped)
     }
     return this.queue.take(answer, ended, mayNeedTree)
   }
 }
 
-function rightsOf({ access, isVisitor }: Asker, { accessControl }: AdminContext): HistoryOrder['rights'] {
+function rightsOf({ access, isVisitor }: HistoryCaller, { accessControl }: AdminContext): HistoryOrder['rights'] {
   if (access.isUnrestricted) return null
   return { journal: isVisitor ? 'all' : accessControl.isTreeOpen() ? 'servers' : 'changes', readsAll: access.mayReadAll() }
 }
 
 function liveReader(question: Question, access: Access, database: () => Database): LiveReader {
-  const asked = ('path' in question ? question.path : null) ?? '/'
+  const requested = ('path' in question ? question.path : null) ?? '/'
   return {
     mayRead: (acl) => access.isGranted(acl, Perm.read),
     present: (path, top) => ({
@@ -82,7 +87,8 @@ function liveReader(question: Question, access: Access, database: () => Database
       isParentVisible: access.maySee(parentPath(path)),
       firstList: firstList(database(), path),
     }),
-    mayStillSee: (paths) => !('path' in question && access.isUndecidable) && paths.every((path) => access.maySee(path, asked)),
+    mayStillSee: (paths) =>
+      !('path' in question && access.isUndecidable) && paths.every((path) => access.maySee(path, requested)),
   }
 }
 

@@ -133,7 +133,7 @@ export async function answerInThread(thread: OwnThread, { question, dataDir, dat
       waiting.delete(received.number)
     }
   })
-  const askServer = (query: Query): Promise<unknown> => {
+  const queryServer = (query: Query): Promise<unknown> => {
     const key = JSON.stringify(query)
     let reply = replies.get(key)
     if (reply === undefined) {
@@ -148,8 +148,8 @@ export async function answerInThread(thread: OwnThread, { question, dataDir, dat
   }
   const reader: Reader | null = rights && {
     ...rights,
-    mayRead: (acl) => askServer({ acl }) as Promise<boolean>,
-    present: (path, top) => askServer({ path, top }) as Promise<Present>,
+    mayRead: (acl) => queryServer({ acl }) as Promise<boolean>,
+    present: (path, top) => queryServer({ path, top }) as Promise<Present>,
   }
   const send = async (lines: Batch): Promise<void> => {
     const isTaken = new Promise<void>((resolve) => {

@@ -13,7 +13,7 @@ import { isArchive, type Member, membershipLines, type QuorumVerifier } from '@t
 import type { Logger } from '@tskeeper/protocol/basics'
 import { replaceFile } from '@tskeeper/storage/disk/atomic-file'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import { readTextAsBytes } from '@tskeeper/storage/disk/text-file'
 import { mayHoldSecret } from './hidden-secrets.ts'
@@ -44,7 +44,7 @@ export class DynamicConfigFiles {
   *backUpMainFile(): DiskJob {
     const { disk, configPath, logger } = this.options
     // The copy keeps comments and overridden lines, which may hold passwords.
-    yield* replaceFile(disk, `${configPath}.bak`, yield* ask(disk, 'readFile', configPath), { like: configPath, isSecret: true })
+    yield* replaceFile(disk, `${configPath}.bak`, yield* io(disk, 'readFile', configPath), { like: configPath, isSecret: true })
     logger.info(`${configPath} will be rewritten when the ensemble has formed; the original is kept as ${configPath}.bak`)
   }
 
@@ -57,9 +57,9 @@ export class DynamicConfigFiles {
   /** Removes the file of the proposed configuration. */
   *nextDone(): DiskJob {
     const { disk } = this.options
-    if (!(yield* ask(disk, 'exists', this.nextPath))) return
-    yield* ask(disk, 'remove', this.nextPath)
-    yield* ask(disk, 'syncDirectory', directoryOf(this.nextPath))
+    if (!(yield* io(disk, 'exists', this.nextPath))) return
+    yield* io(disk, 'remove', this.nextPath)
+    yield* io(disk, 'syncDirectory', directoryOf(this.nextPath))
   }
 
   /** Writes the dynamic file of the newly active configuration, and points the main file to it. */
@@ -73,7 +73,7 @@ export class DynamicConfigFiles {
   /** Rereads the main file, so that edits since the start are kept, and replaces only the lines that the ensemble manages. */
   private *rewriteMainFile(dynamicPath: string, local: Member | null): DiskJob {
     const { disk, configPath } = this.options
-    const written = readWrittenLines(readTextAsBytes(yield* ask(disk, 'readFile', configPath), configPath), configPath)
+    const written = readWrittenLines(readTextAsBytes(yield* io(disk, 'readFile', configPath), configPath), configPath)
     const lastOfEach = new Map(written.map((line) => [line.key, line]))
     const kept = [...lastOfEach.values()].filter(({ key }) => !isDecidedByEnsemble(key, local))
     const lines = [...kept.map(rewrittenLine), formatProperty('dynamicConfigFile', dynamicPath)]
@@ -84,7 +84,7 @@ export class DynamicConfigFiles {
   private *write(path: string, text: string, isSecret = false): DiskJob {
     const { disk, logger, configPath } = this.options
     const bytes = Buffer.from(text, 'latin1')
-    if (this.written.get(path) === text && (yield* ask(disk, 'exists', path)) && bytes.equals(yield* ask(disk, 'readFile', path)))
+    if (this.written.get(path) === text && (yield* io(disk, 'exists', path)) && bytes.equals(yield* io(disk, 'readFile', path)))
       return
     this.written.delete(path)
     yield* replaceFile(disk, path, bytes, { like: configPath, isSecret })

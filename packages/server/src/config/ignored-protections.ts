@@ -95,12 +95,12 @@ export function warnOfIdleProtections(settings: Settings, config: ServerConfig, 
     ],
     ['acl.inherit', config.skipAcl, 'skipACL=yes turns all ACLs off'],
   ]
-  const asked = configEntries.filter(({ key }) => {
+  const requested = configEntries.filter(({ key }) => {
     const text = settings.given(key) ?? ''
     return text !== '' && (protects(key, text) || key.endsWith('keyStore.location'))
   })
   for (const [keys, isIdle, reason] of cases) {
-    const names = isIdle ? asked.map(({ key }) => key).filter((key) => anyOf(keys).test(key)) : []
+    const names = isIdle ? requested.map(({ key }) => key).filter((key) => anyOf(keys).test(key)) : []
     if (names.length > 0) logger.warn(`${names.join(', ')} ${names.length > 1 ? 'protect' : 'protects'} nothing: ${reason}`)
   }
   for (const path of config.inheritingPaths.filter((each) => /[*?[\]{}$%|^<>"'\s]|:\/|\/\.{3}$/.test(each)))

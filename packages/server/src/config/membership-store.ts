@@ -7,7 +7,7 @@
 import { ConfigError, type Membership, type QuorumVerifier } from '@tskeeper/core'
 import { counterOf, silentLogger } from '@tskeeper/protocol/basics'
 import { DiskError } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import { TextError } from '@tskeeper/storage/disk/text-file'
 import { type TxnLog } from '@tskeeper/storage/log/txn-log'
@@ -65,10 +65,10 @@ export class MembershipStore {
   start(isInline: boolean): void {
     const { disk, configPath, dataDir } = this.deps
     // A killed process may have left a rename only in the page cache.
-    const sync = ask(disk, 'syncDirectory', directoryOf(configPath))
+    const sync = io(disk, 'syncDirectory', directoryOf(configPath))
     // The member will acknowledge the proposal that it has read without storing it again, so a failed sync counts as a failed write.
     runNow(failureOf(this.next === null || this.record !== null ? sync : this.store({ next: this.next }, sync)))
-    runNow(failureOf(ask(disk, 'syncDirectory', dataDir)))
+    runNow(failureOf(io(disk, 'syncDirectory', dataDir)))
     this.needsBackup = isInline
     // A failure is reported later, when the main file has to be rewritten.
     runNow(failureOf(this.backUp()))
@@ -180,8 +180,8 @@ export class MembershipStore {
     const { disk, dataDir, sideJobs, logger } = this.deps
     yield* this.next === null ? this.files.nextDone() : this.files.proposed({ membership: this.next })
     yield* this.writeCommitted()
-    if (yield* ask(disk, 'exists', recordPath(dataDir))) yield* ask(disk, 'remove', recordPath(dataDir))
-    yield* ask(disk, 'syncDirectory', dataDir)
+    if (yield* io(disk, 'exists', recordPath(dataDir))) yield* io(disk, 'remove', recordPath(dataDir))
+    yield* io(disk, 'syncDirectory', dataDir)
     this.record = null
     sideJobs.succeeded('configuration files', logger)
   }
@@ -219,7 +219,7 @@ export class MembershipStore {
   private *listInFiles(): DiskJob<Membership | null> {
     const { configPath, disk } = this.deps
     try {
-      const fileProperties = parseProperties(yield* ask(disk, 'readFile', configPath), configPath)
+      const fileProperties = parseProperties(yield* io(disk, 'readFile', configPath), configPath)
       const { membership } = yield* readMembership({
         disk,
         workingDirectory: process.cwd(),

@@ -4,7 +4,7 @@
 import { ConfigError, isMembershipKey, type Membership, parseMembership, participants } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io } from '@tskeeper/storage/disk/disk-job'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { entryOfFileKey } from './config-table.ts'
@@ -59,7 +59,7 @@ export function* readMembership(sources: MembershipSources): DiskJob<MembershipF
   refuseCutFile(membership, path, sources.isStandaloneEnabled)
   warnOfRepeatedLines(repeated, path, sources.logger)
   const nextPath = sources.configPath === null ? null : `${sources.configPath}.dynamic.next`
-  const hasNext = nextPath !== null && (yield* ask(sources.disk, 'exists', nextPath))
+  const hasNext = nextPath !== null && (yield* io(sources.disk, 'exists', nextPath))
   const next = hasNext ? (yield* readDynamicFile(sources, nextPath, true)).membership : null
   // Ignore a stale proposal, which remains if the server stopped just before removing it.
   return { membership, lastSeen: next !== null && next.version > membership.version ? next : null, repeated }
@@ -117,9 +117,9 @@ interface DynamicFile {
 }
 
 function* readDynamicFile(sources: MembershipSources, path: string, hasVersionInside: boolean): DiskJob<DynamicFile> {
-  if (!(yield* ask(sources.disk, 'exists', path)))
+  if (!(yield* io(sources.disk, 'exists', path)))
     throw new ConfigError(`Error processing ${path}`, 'the file is missing; dynamicConfigFile names it')
-  const bytes = yield* ask(sources.disk, 'readFile', path)
+  const bytes = yield* io(sources.disk, 'readFile', path)
   // A power failure can leave a file of zeros.
   const lines = bytes.every((byte) => byte === 0) ? [] : readLines(readText(bytes, path), path)
   const properties = lastOfEach(lines)

@@ -201,7 +201,7 @@ export class Handshake {
     const { authority } = this.sessions
     const { tracker, clock } = this.deps
     if (authority !== null) {
-      this.ask(authority, connection, sessionId, timeoutMs)
+      this.requestRevalidation(authority, connection, sessionId, timeoutMs)
       return
     }
     const session = tracker.get(sessionId)
@@ -210,7 +210,12 @@ export class Handshake {
     else this.refuseWhenOver(connection)
   }
 
-  private ask(authority: SessionAuthority, connection: ClientConnection, sessionId: bigint, timeoutMs: number): void {
+  private requestRevalidation(
+    authority: SessionAuthority,
+    connection: ClientConnection,
+    sessionId: bigint,
+    timeoutMs: number,
+  ): void {
     connection.state = ConnectionState.CONNECTING
     // The question makes the leader accept the session's writes from this server again. An old connection must not add any by then:
     // its client may have sent them again through another server.
@@ -221,22 +226,22 @@ export class Handshake {
     standIn.confirmedMs = this.deps.clock.monotonicMs()
     this.sessions.waits.addStandIn(standIn)
     const question: Question = { connection, standIn, olderRequests: this.deps.writes }
-    const asking = this.questions.get(sessionId)
-    if (asking === undefined) this.questions.set(sessionId, [question])
-    else asking.push(question)
+    const pendingForSession = this.questions.get(sessionId)
+    if (pendingForSession === undefined) this.questions.set(sessionId, [question])
+    else pendingForSession.push(question)
     authority.revalidate(sessionId, timeoutMs)
     // Later requests belong to other sessions, unless the connection of an earlier question opens. On a busy server, waiting for them
     // would take a second commit.
-    if (asking === undefined) question.olderRequests = requestsSoFar(this.deps.writes)
+    if (pendingForSession === undefined) question.olderRequests = requestsSoFar(this.deps.writes)
     // An earlier connection must not open before this answer closes it: its writes would follow the record of this resumption.
-    else for (const earlier of asking) earlier.olderRequests = this.deps.writes
+    else for (const earlier of pendingForSession) earlier.olderRequests = this.deps.writes
   }
 
   /** The leader's answer about a session. */
   revalidated(sessionId: bigint, { isValid, resumptionZxid }: Revalidation): void {
-    const asking = this.questions.get(sessionId)
-    const question = asking?.shift()
-    if (asking?.length === 0) {
+    const pendingForSession = this.questions.get(sessionId)
+    const question = pendingForSession?.shift()
+    if (pendingForSession?.length === 0) {
       this.questions.delete(sessionId)
       this.sessions.waits.dropStandIn(sessionId)
     }

@@ -75,7 +75,7 @@ export class RequestLimits {
     this.deps = deps
     this.resume = resume
     this.budget = new WriteBudget(deps.metrics.flow, deps.leases.hasGrantor, deps.writeRoom)
-    deps.leases.onAsk = () => this.echoSent()
+    deps.leases.onRequest = () => this.echoSent()
   }
 
   stop(): void {
@@ -184,7 +184,7 @@ export class RequestLimits {
   private scheduleEcho(): void {
     this.echoTimer ??= this.deps.timers.after(ECHO_DELAY_MS, () => {
       this.echoTimer = null
-      this.deps.leases.ask()
+      this.deps.leases.requestConfirmation()
     })
   }
 

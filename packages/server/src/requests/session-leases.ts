@@ -71,7 +71,7 @@ export interface SessionLeasesDeps {
 
 export class SessionLeases {
   /** Called for each request for a confirmation. Returns the function to call when it is confirmed. */
-  onAsk: (() => () => void) | null = null
+  onRequest: (() => () => void) | null = null
   private readonly deps: SessionLeasesDeps
   private grantor: LeaseGrantor | null
   /** The sessions for the next renewal, and the connections that wait for it. */
@@ -102,7 +102,7 @@ export class SessionLeases {
   }
 
   /** Asks for a confirmation that renews no lease. */
-  ask(): void {
+  requestConfirmation(): void {
     this.confirm([], () => {})
   }
 
@@ -192,19 +192,19 @@ export class SessionLeases {
     if (onCurrent === undefined && this.grantor === null) return
     this.signTimer = timers.after(delayMs, () => {
       this.scheduleSign(HEARTBEAT_INTERVAL_MS)
-      const askedMs = clock.nowMs()
-      if (this.grantor === null) onCurrent?.(askedMs)
-      else this.confirm([], () => onCurrent?.(askedMs))
+      const requestedMs = clock.nowMs()
+      if (this.grantor === null) onCurrent?.(requestedMs)
+      else this.confirm([], () => onCurrent?.(requestedMs))
     })
   }
 
   private confirm(sessions: readonly ClientSession[], confirmed: () => void): void {
     const { grantor } = this
     const { clock, silent } = this.deps
-    const askedMs = clock.monotonicMs()
-    const echoed = this.onAsk?.()
+    const requestedMs = clock.monotonicMs()
+    const echoed = this.onRequest?.()
     grantor?.confirm(sessions, (isVouchedFor) => {
-      if (silent.confirmed(askedMs, clock.monotonicMs(), isVouchedFor)) {
+      if (silent.confirmed(requestedMs, clock.monotonicMs(), isVouchedFor)) {
         this.endSilences()
         grantor.carry(silent.silences())
       }

@@ -192,7 +192,7 @@ export class SessionService {
   /** Handles a client's closeSession request. */
   close(connection: ClientConnection, session: Session<ClientConnection>, { xid, arrivedMs }: RequestCursor): void {
     this.deps.tracker.markClosing(session)
-    connection.hasAskedToClose = true
+    connection.isCloseRequested = true
     connection.queue.pushMark()
     this.deps.writes.submitCloseSession(connection, session.id, xid, this.deps.clock.nowMs(), arrivedMs)
   }

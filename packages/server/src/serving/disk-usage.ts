@@ -1,7 +1,7 @@
 // The size and the free space of a data directory, for metrics and commands, which must not wait for the disk.
 
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf, LOG_PREFIX, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 
@@ -52,7 +52,7 @@ export class DiskUsage {
 
   constructor(disk: Disk, directory: string, queue: DiskQueue) {
     this.size = new Reading(queue, () => this.sizeOf(disk, directory))
-    this.free = new Reading(queue, () => ask(disk, 'freeBytes', directoryOf(directory)))
+    this.free = new Reading(queue, () => io(disk, 'freeBytes', directoryOf(directory)))
   }
 
   /** Call about once a second. */
@@ -65,13 +65,13 @@ export class DiskUsage {
   }
 
   private *sizeOf(disk: Disk, directory: string): DiskJob<number> {
-    const names = yield* ask(disk, 'list', directory)
+    const names = yield* io(disk, 'list', directory)
     this.fileCount = names.length
     let bytes = names.reduce((sum, name) => sum + (this.oldSizes.get(name) ?? 0), 0)
     const unknown = names.filter((name) => !this.oldSizes.has(name))
     const old = new Set([LOG_PREFIX, SNAPSHOT_PREFIX].flatMap((prefix) => allButNewest(unknown, prefix)))
     for (const name of unknown) {
-      const size = yield* orNull(ask(disk, 'size', `${directory}/${name}`))
+      const size = yield* orNull(io(disk, 'size', `${directory}/${name}`))
       if (size !== null && old.has(name)) this.oldSizes.set(name, size)
       bytes += size ?? 0
     }

@@ -365,7 +365,7 @@ export class Endpoints implements WordService {
     }
     this.deps.logger.debug(`Processing ${word.name} command from ${connection.name}`)
     connection.statistics.isProbe = word.name === 'srvr' || word.name === 'admn'
-    this.view.asking = connection
+    this.view.requester = connection
     try {
       const said = executeFourLetterWord(word, this.view, rest, this.accessControl.ofClient(connection.identities))
       if (typeof said === 'string') return said
@@ -377,7 +377,7 @@ export class Endpoints implements WordService {
       this.warnings.warn('word', connection.socket.remoteAddress, `${word.name} failed: ${error.message}`)
       return `${word.name} failed: see the server's log\n`
     } finally {
-      this.view.asking = null
+      this.view.requester = null
     }
   }
 

@@ -5,7 +5,7 @@ import { messageOf } from '@tskeeper/protocol/basics'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { isDamage } from '@tskeeper/storage/directory/recovery'
 import { DiskError, type DiskFile } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, orNull, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, orNull, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
 import { type DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import { readRange } from '@tskeeper/storage/disk/read-file'
@@ -101,7 +101,7 @@ export class FileCheck {
   private *identify(file: NeededFile): DiskJob {
     yield* this.deps.ownFiles.add(file.path)
     file.size = Math.max((yield* this.sizeOf(file.path)) ?? 0, file.size)
-    file.writtenAtMs = (yield* orNull(ask(this.deps.runtime.disk, 'modifiedMs', file.path))) ?? file.writtenAtMs
+    file.writtenAtMs = (yield* orNull(io(this.deps.runtime.disk, 'modifiedMs', file.path))) ?? file.writtenAtMs
   }
 
   private get files(): NeededFile[] {
@@ -111,7 +111,7 @@ export class FileCheck {
   /** -1 for a missing file; null if the disk does not tell. */
   private *sizeOf(path: string): DiskJob<number | null> {
     try {
-      return yield* ask(this.deps.runtime.disk, 'size', path)
+      return yield* io(this.deps.runtime.disk, 'size', path)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       return error.code === 'ENOENT' ? -1 : null
@@ -205,17 +205,17 @@ export class FileCheck {
   }
 
   private async readSnapshot(file: NeededFile): Promise<null> {
-    const opened = await this.run(file, ask(this.deps.runtime.disk, 'open', file.path, 'read'))
+    const opened = await this.run(file, io(this.deps.runtime.disk, 'open', file.path, 'read'))
     try {
       await loadSnapshotStream(this.slicesOf(file, opened), IGNORING_TARGET)
       return null
     } finally {
-      await this.run(file, orNull(ask(opened, 'close')))
+      await this.run(file, orNull(io(opened, 'close')))
     }
   }
 
   private async *slicesOf(file: NeededFile, opened: DiskFile): AsyncGenerator<Uint8Array> {
-    const size = await this.run(file, ask(opened, 'size'))
+    const size = await this.run(file, io(opened, 'size'))
     for (let position = 0; position < size; position += SLICE_BYTES) {
       if (position > 0) await this.pause(SLICE_PAUSE_MS)
       if (!this.isNeeded(file)) return
@@ -238,7 +238,7 @@ export class FileCheck {
       }
       return null
     } finally {
-      await this.run(file, orNull(ask(cursor.file, 'close')))
+      await this.run(file, orNull(io(cursor.file, 'close')))
     }
   }
 }

@@ -1,7 +1,7 @@
 import { type Database, EphemeralMarks, type RestoreRequest, type SnapshotTarget, type Steps } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import { ownerKind } from '@tskeeper/protocol/server'
-import { ask } from '@tskeeper/storage/disk/disk-job'
+import { io } from '@tskeeper/storage/disk/disk-job'
 import { readRange } from '@tskeeper/storage/disk/read-file'
 import { missingAclText } from '@tskeeper/storage/snapshot/missing-acls'
 import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-intake'
@@ -84,8 +84,8 @@ export class LiveDataControl implements DataControl {
   async takeSnapshot(isKept = true): Promise<SnapshotFile> {
     const { zxid, file } = await this.deps.replica.snapshots.take(isKept)
     const queue = this.deps.replica.disk.snapshotQueue
-    const close = (): void => queue.run(ask(file, 'close'))
-    const sizeBytes = await queue.promise(ask(file, 'size'))
+    const close = (): void => queue.run(io(file, 'close'))
+    const sizeBytes = await queue.promise(io(file, 'size'))
     return {
       zxid,
       sizeBytes,

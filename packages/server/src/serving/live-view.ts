@@ -94,7 +94,7 @@ export class LiveView implements ServerView, MetricReadings {
   role: RoleView = STANDALONE
   traceMask: bigint = TRACE_MASK_DEFAULT
   /** The connection whose four-letter word is being answered. */
-  asking: ClientConnection | null = null
+  requester: ClientConnection | null = null
   private readonly deps: LiveServerViewDeps
   /** In a directory's queue, a command's reads would wait for the syncs of the disk record and of snapshots. */
   private readonly reads = new DiskQueue()
@@ -373,24 +373,24 @@ export class LiveView implements ServerView, MetricReadings {
 
   connections(): Iterable<ConnectionView | null> {
     // Copy the list, because it changes while the answer is sent in slices.
-    return this.connectionViews([...this.deps.listener().connections], this.asking)
+    return this.connectionViews([...this.deps.listener().connections], this.requester)
   }
 
   private *connectionViews(
     connections: readonly ClientConnection[],
-    asking: ClientConnection | null,
+    requester: ClientConnection | null,
   ): Generator<ConnectionView | null> {
-    for (const connection of connections) yield connection.isOpen ? this.connectionView(connection, asking) : null
+    for (const connection of connections) yield connection.isOpen ? this.connectionView(connection, requester) : null
   }
 
-  private connectionView(connection: ClientConnection, asking: ClientConnection | null): ConnectionView {
+  private connectionView(connection: ClientConnection, requester: ClientConnection | null): ConnectionView {
     const { statistics, session, socket } = connection
     const isAnswered = statistics.latencyCount > 0
     return {
       remoteAddress: socket.remoteAddress,
       remotePort: socket.remotePort,
       isEncrypted: socket.encryption !== undefined,
-      interestOps: connection === asking ? 0 : connection.interestOps,
+      interestOps: connection === requester ? 0 : connection.interestOps,
       outstandingCount: connection.queue.size,
       packetsReceived: statistics.received,
       packetsSent: statistics.sent,

@@ -6,7 +6,7 @@ import type { Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findSurplus, removeSurplus } from '@tskeeper/storage/directory/purge'
 import { removeExpired } from '@tskeeper/storage/directory/set-aside-removal'
-import { ask, type DiskJob, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { Runtime, TimerHandle } from '../runtime/runtime.ts'
@@ -69,7 +69,7 @@ export class PurgeSchedule {
 
   /** No file disappears after this call. A removal in progress cannot be recalled, so it is completed, blocking. */
   interrupt(): void {
-    if (this.removing !== null) runNow(orNull(ask(this.deps.runtime.disk, 'remove', this.removing)))
+    if (this.removing !== null) runNow(orNull(io(this.deps.runtime.disk, 'remove', this.removing)))
     if (this.job !== null) this.rest(RETRY_MS)
   }
 

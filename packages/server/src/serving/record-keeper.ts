@@ -7,7 +7,7 @@ import type { DataDirectories } from '@tskeeper/storage/directory/data-directori
 import { LOG_ENDS_MAX, openRecord, overwriteRecord, recordPaths, writeRecordNow } from '@tskeeper/storage/directory/disk-record'
 import { FOREIGN_DIRECTORY } from '@tskeeper/storage/disk/directory-guards'
 import { DiskError } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, orNull } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, orNull } from '@tskeeper/storage/disk/disk-job'
 import { asOneCall, type DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { SideJobs } from '../runtime/side-jobs.ts'
@@ -190,7 +190,7 @@ export class RecordKeeper {
 
   private *update(copy: Copy, isTick: boolean): DiskJob {
     const { clock, disk } = this.deps.runtime
-    if (isTick && !(yield* ask(disk, 'exists', copy.path))) copy.due = 'sync'
+    if (isTick && !(yield* io(disk, 'exists', copy.path))) copy.due = 'sync'
     const beganMs = clock.monotonicMs()
     const isSynced = copy.due === 'sync' || (isTick && beganMs >= copy.restUntilMs)
     if (isTick && copy.due === 'nothing' && !(copy.isUnsynced && isSynced)) return

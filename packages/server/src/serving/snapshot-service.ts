@@ -8,7 +8,7 @@ import { BackupAbortedError, beginBackup, beginSnapshot, type Database, type Sna
 import { messageOf } from '@tskeeper/protocol/basics'
 import { writeFirstSnapshot } from '@tskeeper/storage/directory/recovery'
 import { DiskError, type DiskFile, type Done } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
 import { parseFileZxid, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
@@ -231,10 +231,10 @@ export class SnapshotService {
       return yield* this.checking(rollsLog, bytes)
     }
     for (const directory of rollsLog ? [snapshotDirectory, logDirectory] : [snapshotDirectory]) {
-      const inodes = (yield* ask(disk, 'inodes', directory)) ?? null
+      const inodes = (yield* io(disk, 'inodes', directory)) ?? null
       if (inodes !== null && inodes.free <= RESERVED_INODES)
         throw noRoomError(snapshotDirectory, `${directory} has only ${inodes.free} inodes left`)
-      if (!(yield* ask(disk, 'isWritable', directory))) throw new DiskError('create a file in', directory, 'it is not writable')
+      if (!(yield* io(disk, 'isWritable', directory))) throw new DiskError('create a file in', directory, 'it is not writable')
     }
   }
 
@@ -291,18 +291,18 @@ export class SnapshotService {
     const { snapshotDirectory } = this.deps.directories
     const files: DiskFile[] = []
     try {
-      for (const _ of this.waiting) files.push(yield* ask(disk, 'open', unfinishedPath, 'read'))
+      for (const _ of this.waiting) files.push(yield* io(disk, 'open', unfinishedPath, 'read'))
       if (this.isWanted || this.waiting.some(({ isKept }) => isKept)) {
         this.deps.makeWayFor(`${snapshotDirectory}/${name}`)
-        yield* ask(disk, 'rename', unfinishedPath, `${snapshotDirectory}/${name}`)
-        yield* ask(disk, 'syncDirectory', snapshotDirectory)
+        yield* io(disk, 'rename', unfinishedPath, `${snapshotDirectory}/${name}`)
+        yield* io(disk, 'syncDirectory', snapshotDirectory)
         if (this.writer !== writer) return
         this.stored()
         this.deps.onStored(`${snapshotDirectory}/${name}`, parseFileZxid(name, SNAPSHOT_PREFIX))
-      } else yield* ask(disk, 'remove', unfinishedPath)
+      } else yield* io(disk, 'remove', unfinishedPath)
       if (this.writer === writer) opened.push(...files.splice(0))
     } finally {
-      for (const file of files) yield* ask(file, 'close')
+      for (const file of files) yield* io(file, 'close')
     }
   }
 

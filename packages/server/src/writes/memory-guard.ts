@@ -192,14 +192,14 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
   }
 
   /**
-   * Frees buffer memory for `asker` by closing other connections first. Otherwise clients that never read their replies could
+   * Frees buffer memory for `requester` by closing other connections first. Otherwise clients that never read their replies could
    * lock out newer clients.
    */
-  private makeRoomForBuffers(asker: MemoryHolder): boolean {
+  private makeRoomForBuffers(requester: MemoryHolder): boolean {
     const counted = new Set<object>()
-    const ownBytes = asker.bufferBytes(counted)
+    const ownBytes = requester.bufferBytes(counted)
     const others = [...this.holders]
-      .filter((holder) => holder !== asker)
+      .filter((holder) => holder !== requester)
       .map((holder) => ({ holder, bytes: holder.bufferBytes(counted) }))
     let heldBytes = others.reduce((sum, { bytes }) => sum + bytes, ownBytes)
     const room = this.measure(bufferRoomOf, heldBytes)

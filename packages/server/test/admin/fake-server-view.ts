@@ -190,7 +190,7 @@ export function wholeText(said: string | Iterable<string>): string {
 }
 
 /** The connection whose four-letter word is being answered. */
-export const askingConnection: ConnectionView = {
+export const requestingConnection: ConnectionView = {
   remoteAddress: '127.0.0.1',
   remotePort: 42980,
   isEncrypted: false,

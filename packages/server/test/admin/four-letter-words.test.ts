@@ -6,7 +6,7 @@ import type { Word } from '../../src/admin/word.ts'
 import { SERVER_VERSION, VERSION_TEXT } from '../../src/config/version.ts'
 import { Whitelist } from '../../src/config/whitelist.ts'
 import { recordTraffic } from '../telemetry/metrics/record-traffic.ts'
-import { askingConnection, FakeServerView, fakeConnection, fakeEnsemble, wholeText } from './fake-server-view.ts'
+import { FakeServerView, fakeConnection, fakeEnsemble, requestingConnection, wholeText } from './fake-server-view.ts'
 
 beforeEach(() => vi.stubEnv('TZ', 'UTC'))
 afterEach(() => vi.unstubAllEnvs())
@@ -205,7 +205,7 @@ test('srvr of a leader has a line with proposal sizes, which are -1 before the f
 
 test('stat shows the clients between the version and the state', () => {
   const view = busyView()
-  view.connectionList = [fakeConnection(), askingConnection]
+  view.connectionList = [fakeConnection(), requestingConnection]
   expect(ask(view, 'stat')).toBe(
     lines(
       `Zookeeper version: ${VERSION_TEXT}`,
@@ -237,7 +237,7 @@ test('srvr and stat of a read-only server say so on the second line', () => {
 
 test('cons shows a line for each connection, with the last operation of its session', () => {
   const view = new FakeServerView()
-  view.connectionList = [fakeConnection(), askingConnection]
+  view.connectionList = [fakeConnection(), requestingConnection]
   expect(ask(view, 'cons')).toBe(
     lines(
       ' /127.0.0.1:41680[1](queued=0,recved=8,sent=8,sid=0x100000dfeea0010,lop=ADDW,est=1795190099470,to=30000,lcxid=0x7,lzxid=0x6f,lresp=1110519,llat=0,minlat=0,avglat=0,maxlat=2)',

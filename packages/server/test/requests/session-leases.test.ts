@@ -16,7 +16,7 @@ test('a member without a leader and without clients accumulates no renewals', ()
     clock: new ManualClock(),
     timers,
   })
-  leases.onAsk = vi.fn(() => () => {})
+  leases.onRequest = vi.fn(() => () => {})
   for (let count = 0; count < 10; count++) timers.turn()
-  expect(leases.onAsk).not.toHaveBeenCalled()
+  expect(leases.onRequest).not.toHaveBeenCalled()
 })

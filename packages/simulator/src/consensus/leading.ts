@@ -109,7 +109,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
       closesConnections: (wire) => wire?.greeting?.enclosure.hasClients === false,
       isOpen: (wire) => wire.isOpen,
       isDrained: () => this.proposals.length === 0,
-      refuse: (_asker, reason) => this.report(reason),
+      refuse: (_requester, reason) => this.report(reason),
       closeWrites: () => {
         this.acceptsWrites = false
       },
@@ -338,7 +338,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     shared.ledger.guarantee(due !== undefined && contains(replica.tree, due), 'sync', 'a sync must show all earlier commits')
   }
 
-  askOracle(): boolean {
+  queryOracle(): boolean {
     return this.host.isFavouredByOracle
   }
 

@@ -31,7 +31,7 @@ export interface ArmedWatch {
 }
 
 /** What the clients knew when a request was sent. */
-export interface Asked {
+export interface RequestBaseline {
   readonly session: SessionView
   /** The newest transaction that the session has seen. */
   readonly lastSeen: number
@@ -62,7 +62,7 @@ export class ClientPromises {
     this.nodes = nodes
   }
 
-  asks(session: SessionView, isOrderedWrite: boolean): Asked {
+  beginRequest(session: SessionView, isOrderedWrite: boolean): RequestBaseline {
     return {
       session,
       lastSeen: session.lastSeen,
@@ -72,8 +72,8 @@ export class ClientPromises {
   }
 
   /** Checks the answer of a write. `data` is a value that no other write uses. */
-  wrote(asked: Asked, data: string, zxid: number): void {
-    const { session } = asked
+  wrote(baseline: RequestBaseline, data: string, zxid: number): void {
+    const { session } = baseline
     const writer = this.nodes.writerOf(data)
     if (writer !== zxid) {
       const truth = writer === null ? 'no committed transaction did that' : `${hexText(writer)} did`
@@ -82,13 +82,13 @@ export class ClientPromises {
         `${session.who} was told that ${hexText(zxid)} wrote ${data}, but ${truth}`,
       )
     }
-    if (zxid <= asked.newestAcknowledged) {
+    if (zxid <= baseline.newestAcknowledged) {
       throw new Violation(
         'linearizable writes',
-        `${session.who} got the zxid ${hexText(zxid)} for a write that it sent after ${hexText(asked.newestAcknowledged)} was acknowledged`,
+        `${session.who} got the zxid ${hexText(zxid)} for a write that it sent after ${hexText(baseline.newestAcknowledged)} was acknowledged`,
       )
     }
-    if (asked.write >= 0) this.checkOrder(asked, zxid)
+    if (baseline.write >= 0) this.checkOrder(baseline, zxid)
     this.acknowledged.set(data, zxid)
     this.acknowledge(zxid)
     session.lastSeen = Math.max(session.lastSeen, zxid)
@@ -102,7 +102,7 @@ export class ClientPromises {
     return [...this.lasting.values()].filter((write) => write.zxid > zxid)
   }
 
-  private checkOrder({ session, write }: Asked, zxid: number): void {
+  private checkOrder({ session, write }: RequestBaseline, zxid: number): void {
     for (const other of session.answeredWrites) {
       if (other.number < write !== other.zxid < zxid) {
         throw new Violation(
@@ -118,23 +118,23 @@ export class ClientPromises {
    * Checks the answer to a delete of a path that no other client deletes. `upTo` is the newest zxid that the session has seen,
    * including this answer.
    */
-  deleted(asked: Asked, path: string, upTo: number): void {
-    if (!this.nodes.wasDeleted(path, asked.lastSeen, upTo)) {
+  deleted(baseline: RequestBaseline, path: string, upTo: number): void {
+    if (!this.nodes.wasDeleted(path, baseline.lastSeen, upTo)) {
       throw new Violation(
         'no acknowledged write is lost',
-        `${asked.session.who} was told that ${path} was deleted, but no committed transaction deleted it`,
+        `${baseline.session.who} was told that ${path} was deleted, but no committed transaction deleted it`,
       )
     }
     this.acknowledge(this.nodes.model.lastChange(path))
-    asked.session.lastSeen = Math.max(asked.session.lastSeen, upTo)
+    baseline.session.lastSeen = Math.max(baseline.session.lastSeen, upTo)
   }
 
   /**
    * Checks the reply to a read. `upTo` is the newest zxid that the session has seen by now. For a linearizable read, or one after
    * a sync, `sinceSync` is the newest write that had been acknowledged to any client when that call began.
    */
-  read(asked: Asked, path: string, seen: SeenNode | null, upTo: number, sinceSync: number): void {
-    const { session, lastSeen } = asked
+  read(baseline: RequestBaseline, path: string, seen: SeenNode | null, upTo: number, sinceSync: number): void {
+    const { session, lastSeen } = baseline
     const to = Math.max(upTo, lastSeen)
     this.nodes.checkRead(session.who, path, seen, { from: lastSeen, to }, 'sequential reads')
     if (sinceSync > lastSeen)

@@ -56,7 +56,7 @@ export class KeeperModel {
     this.model = model
   }
 
-  asked(sessionId: bigint, xid: number, request: KeeperRequest): void {
+  requested(sessionId: bigint, xid: number, request: KeeperRequest): void {
     if (!isRead(request.op)) this.writes.set(`${sessionId} ${xid}`, { request, due: null })
   }
 

@@ -60,7 +60,7 @@ export const ELECTIONS: readonly Mutant[] = [
     'keeps-silent-links',
     'a dead election link is never replaced',
     ElectionLinks,
-    'ask',
+    'sendExpectingReply',
     () =>
       function (this: ElectionLinks, serverId: number, frame: Uint8Array): void {
         this.send(serverId, frame)

@@ -54,7 +54,7 @@ export const RETRIES: readonly Mutant[] = [
     'old-connection-stays',
     "a learner keeps a session's old connection open while it asks the leader about the session",
     Handshake,
-    'ask',
+    'requestRevalidation',
     (original) =>
       function (this: object, ...call: never[]): void {
         whileReplaced(

@@ -105,5 +105,5 @@ async function run(world: World): Promise<void> {
 }
 
 function write(connection: RawConnection | null, onReply?: (reply: RawReply) => void): void {
-  void connection?.ask(Op.setData, (out) => writeSetDataRequest(out, { path: '/', data: null, version: -1 }), onReply)
+  void connection?.sendRequest(Op.setData, (out) => writeSetDataRequest(out, { path: '/', data: null, version: -1 }), onReply)
 }

@@ -55,7 +55,7 @@ export class SteadySession {
   private ask(op: number, record: (out: ByteWriter) => void, waitMsMax: number, onDone: () => void): void {
     const { world } = this.deps.network
     if (this.waitingCount++ === 0) this.waitingSinceMs = world.nowMs
-    void this.connection.ask(op, record, ({ code }) => {
+    void this.connection.sendRequest(op, record, ({ code }) => {
       const waitMs = Math.round(world.nowMs - this.waitingSinceMs)
       if (code !== ErrorCode.OK) this.fail(`gets the error ${code}`)
       if (waitMs > waitMsMax) this.fail(`waits ${waitMs} ms for a ${op === Op.exists ? 'read' : 'write'}`)

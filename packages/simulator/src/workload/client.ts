@@ -2,7 +2,7 @@
 // ones.
 
 import { type CreateOptions, isZooKeeperError, type NodeValue, type Stat, type WatchEvent, ZooKeeper } from '@tskeeper/client'
-import { type Asked, SessionView } from '../invariants/client-promises.ts'
+import { type RequestBaseline, SessionView } from '../invariants/client-promises.ts'
 import type { SeenNode } from '../invariants/node-history.ts'
 import { Violation } from '../invariants/violation.ts'
 import { type Operation, type RoamingStep, SHARED_KEYS } from '../scenario/scenario.ts'
@@ -292,12 +292,12 @@ export class WorkloadClient {
     const value = this.newValue()
     const data = value.padEnd(length, '.')
     const path = `${isEphemeral ? '/e' : '/k'}-${value.slice(1)}`
-    const asked = this.deps.promises.asks(view, true)
+    const baseline = this.deps.promises.beginRequest(view, true)
     const options = { mode: isEphemeral ? 'ephemeral' : 'persistent' } as const
     const { stat } = await (this.deps.hasLogins
       ? this.createOwned(zk, path, data, options)
       : zk.createWithStat(path, data, options))
-    this.wrote(asked, data, stat.czxid, isEphemeral ? [] : [path])
+    this.wrote(baseline, data, stat.czxid, isEphemeral ? [] : [path])
     if (!isEphemeral) this.created.push(path)
     return path
   }
@@ -313,9 +313,9 @@ export class WorkloadClient {
 
   private async set({ zk, view }: Session, path: string, version: number): Promise<string> {
     const data = this.newValue()
-    const asked = this.deps.promises.asks(view, true)
+    const baseline = this.deps.promises.beginRequest(view, true)
     const stat = await zk.set(path, data, { version })
-    this.wrote(asked, data, stat.mzxid, SHARED_PATH.test(path) ? [path] : [])
+    this.wrote(baseline, data, stat.mzxid, SHARED_PATH.test(path) ? [path] : [])
     return `${path} ${data}`
   }
 
@@ -326,9 +326,9 @@ export class WorkloadClient {
 
   private async createNode(path: string, data: string, options: CreateOptions): Promise<string> {
     const { zk, view } = this.session
-    const asked = this.deps.promises.asks(view, options.protected !== true)
+    const baseline = this.deps.promises.beginRequest(view, options.protected !== true)
     const created = await zk.createWithStat(path, data, options)
-    this.wrote(asked, data, created.stat.czxid)
+    this.wrote(baseline, data, created.stat.czxid)
     return created.path
   }
 
@@ -342,15 +342,15 @@ export class WorkloadClient {
   }
 
   private async deleteNode({ zk, view }: Session, path: string): Promise<void> {
-    const asked = this.deps.promises.asks(view, true)
+    const baseline = this.deps.promises.beginRequest(view, true)
     await zk.delete(path)
     this.acknowledgedCount++
-    this.deps.promises.deleted(asked, path, Number(zk.lastZxid))
+    this.deps.promises.deleted(baseline, path, Number(zk.lastZxid))
   }
 
   private async multi({ zk, view }: Session, paths: readonly string[], fails: boolean): Promise<string> {
     const data = this.newValue()
-    const asked = this.deps.promises.asks(view, true)
+    const baseline = this.deps.promises.beginRequest(view, true)
     let transaction = zk.transaction()
     for (const path of paths) transaction = transaction.set(path, data)
     if (fails) transaction = transaction.check(paths[0] as string, 1_000_000)
@@ -358,7 +358,7 @@ export class WorkloadClient {
     const zxids = new Set(results.map((result) => (result.type === 'set' ? result.stat.mzxid : -1n)))
     if (zxids.size !== 1)
       throw new Violation('transactions are one', `${view.who} set ${paths.join(' and ')} with different zxids`)
-    for (const zxid of zxids) this.wrote(asked, data, zxid, paths)
+    for (const zxid of zxids) this.wrote(baseline, data, zxid, paths)
     return `${paths.join(' ')} ${data}`
   }
 
@@ -368,7 +368,7 @@ export class WorkloadClient {
   }
 
   private async syncGet(session: Session, path: string): Promise<string> {
-    const { newestAcknowledged } = this.deps.promises.asks(session.view, false)
+    const { newestAcknowledged } = this.deps.promises.beginRequest(session.view, false)
     await session.zk.sync(path)
     // A sync applies only to the connection that it was sent on, and the read may be sent on a later connection.
     return this.get(session, path, { sinceSync: newestAcknowledged })
@@ -377,15 +377,15 @@ export class WorkloadClient {
   private async read({ zk, view }: Session, path: string, manner: ReadManner): Promise<NodeValue | null> {
     const { isWatched = false, isLinearizable = false } = manner
     const { promises } = this.deps
-    const asked = promises.asks(view, false)
-    const sinceSync = isLinearizable ? asked.newestAcknowledged : (manner.sinceSync ?? 0)
+    const baseline = promises.beginRequest(view, false)
+    const sinceSync = isLinearizable ? baseline.newestAcknowledged : (manner.sinceSync ?? 0)
     const watch = { path, mzxid: -1, hasFired: false }
     const listener = (event: WatchEvent): void => {
       watch.hasFired = true
       this.deps.note(view.who, `watch of ${path}: ${event.type}`)
     }
     const value = await orNull(zk.get(path, { linearizable: isLinearizable, ...(isWatched ? { watch: listener } : {}) }))
-    promises.read(asked, path, value === null ? null : seenNode(value), Number(zk.lastZxid), sinceSync)
+    promises.read(baseline, path, value === null ? null : seenNode(value), Number(zk.lastZxid), sinceSync)
     if (isWatched && value !== null) view.watches.push(Object.assign(watch, { mzxid: Number(value.stat.mzxid) }))
     return value
   }
@@ -407,9 +407,9 @@ export class WorkloadClient {
     return ''
   }
 
-  private wrote(asked: Asked, data: string, zxid: bigint, lastingPaths: readonly string[] = []): void {
+  private wrote(baseline: RequestBaseline, data: string, zxid: bigint, lastingPaths: readonly string[] = []): void {
     this.acknowledgedCount++
-    this.deps.promises.wrote(asked, data, Number(zxid))
+    this.deps.promises.wrote(baseline, data, Number(zxid))
     for (const path of lastingPaths) this.deps.promises.mustLast({ path, data, zxid: Number(zxid) })
   }
 

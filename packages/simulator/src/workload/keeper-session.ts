@@ -41,7 +41,7 @@ export class KeeperSession {
       session: NO_SESSION,
       lastZxidSeen: 0,
       onResponse: (session) => {
-        if (session !== NO_SESSION) void this.connection.ask(Op.getData, writeFlagsRequest, becomeReady)
+        if (session !== NO_SESSION) void this.connection.sendRequest(Op.getData, writeFlagsRequest, becomeReady)
       },
       onLost: () => {
         this.isUsable = false
@@ -55,10 +55,10 @@ export class KeeperSession {
   }
 
   /** Settles when the reply has been checked, or the connection is lost. */
-  ask(request: KeeperRequest): Promise<void> {
+  sendRequest(request: KeeperRequest): Promise<void> {
     const { op, parts } = request
     const xid = this.connection.xid + 1
-    this.deps.keeper.asked(this.id, xid, request)
+    this.deps.keeper.requested(this.id, xid, request)
     const writeRecord = (out: ByteWriter): void => {
       for (const part of parts) {
         if (hasParts(op)) writeMultiHeader(out, { type: part.type, done: false, err: -1 })
@@ -66,13 +66,13 @@ export class KeeperSession {
       }
       if (hasParts(op)) writeMultiHeader(out, { type: -1, done: true, err: -1 })
     }
-    return this.connection.ask(op, writeRecord, (reply) => this.check(xid, request, reply))
+    return this.connection.sendRequest(op, writeRecord, (reply) => this.check(xid, request, reply))
   }
 
   close(): void {
     this.isUsable = false
     this.connection.retire()
-    void this.connection.ask(Op.closeSession, () => {})
+    void this.connection.sendRequest(Op.closeSession, () => {})
   }
 
   private check(xid: number, request: KeeperRequest, { zxid, code, body }: RawReply): void {

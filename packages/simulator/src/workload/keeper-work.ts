@@ -49,7 +49,7 @@ export class KeeperWork {
         model = tryWrite(model, stamp, request).after
         stamp = { ...stamp, zxid: stamp.zxid + 1 }
       }
-      return session.ask(request)
+      return session.sendRequest(request)
     })
     if (random.next() < 0.15) session.close()
     await Promise.all(replies)

@@ -97,7 +97,7 @@ export class RawConnection {
   }
 
   /** Sends a request. Settles when `check` has seen the reply, or the connection is lost. */
-  ask(op: number, writeRecord: WriteRecord, check: Check = () => {}): Promise<void> {
+  sendRequest(op: number, writeRecord: WriteRecord, check: Check = () => {}): Promise<void> {
     return new Promise((done) => {
       this.queue(op, writeRecord, check, done)
       this.flush()

@@ -80,7 +80,7 @@ export class RoamingWork {
       acl: [...OPEN_ACL],
       flags: CreateMode.ephemeral,
     }
-    await this.current.connection.ask(Op.create, (out) => writeCreateRequest(out, request))
+    await this.current.connection.sendRequest(Op.create, (out) => writeCreateRequest(out, request))
     return request.path
   }
 
@@ -99,9 +99,9 @@ export class RoamingWork {
   private async write(visit: Visit | null, path: string, data: string): Promise<string> {
     if (visit?.connection.isOpen !== true) return NO_CONNECTION
     const { promises } = this.deps
-    const asked = promises.asks(visit.view, true)
+    const baseline = promises.beginRequest(visit.view, true)
     let outcome = 'has no reply'
-    const reply = visit.connection.ask(
+    const reply = visit.connection.sendRequest(
       Op.setData,
       (out) => {
         out.writeString(path)
@@ -110,7 +110,7 @@ export class RoamingWork {
       },
       ({ code, body }) => {
         outcome = `gives ${code}`
-        if (code === ErrorCode.OK) promises.wrote(asked, data, readStat(body).mzxid)
+        if (code === ErrorCode.OK) promises.wrote(baseline, data, readStat(body).mzxid)
       },
     )
     const { xid } = visit.connection
@@ -123,14 +123,14 @@ export class RoamingWork {
     if (this.current?.connection.isOpen !== true) return NO_CONNECTION
     const { connection, view } = this.current
     const { promises } = this.deps
-    const asked = promises.asks(view, false)
+    const baseline = promises.beginRequest(view, false)
     let sinceSync = 0
     let outcome = 'has no reply'
     const synced = ({ code }: RawReply): void => {
-      if (code === ErrorCode.OK) sinceSync = asked.newestAcknowledged
+      if (code === ErrorCode.OK) sinceSync = baseline.newestAcknowledged
     }
-    if (isSynced) void connection.ask(Op.sync, (out) => out.writeString(path), synced)
-    await connection.ask(
+    if (isSynced) void connection.sendRequest(Op.sync, (out) => out.writeString(path), synced)
+    await connection.sendRequest(
       Op.getData,
       (out) => {
         out.writeString(path)
@@ -138,10 +138,10 @@ export class RoamingWork {
       },
       ({ zxid, code, body }) => {
         outcome = `gives ${code}`
-        if (code === ErrorCode.NO_NODE) promises.read(asked, path, null, zxid, sinceSync)
+        if (code === ErrorCode.NO_NODE) promises.read(baseline, path, null, zxid, sinceSync)
         if (code !== ErrorCode.OK) return
         outcome = text(body.readBuffer())
-        promises.read(asked, path, { data: outcome, ...readStat(body) }, zxid, sinceSync)
+        promises.read(baseline, path, { data: outcome, ...readStat(body) }, zxid, sinceSync)
       },
     )
     return `${path} ${outcome}`

@@ -24,63 +24,65 @@ const SECOND = { mzxid: 12, version: 2, data: '#2' }
 
 test('correct answers pass', () => {
   const { promises, session } = setting()
-  promises.read(promises.asks(session, false), '/r', FIRST, 11, 0)
-  promises.wrote(promises.asks(session, true), '#2', 12)
-  promises.read(promises.asks(session, false), '/r', SECOND, 12, 0)
-  promises.read(promises.asks(session, false), '/gone', null, 12, 0)
-  promises.deleted(promises.asks(session, true), '/gone', 14)
+  promises.read(promises.beginRequest(session, false), '/r', FIRST, 11, 0)
+  promises.wrote(promises.beginRequest(session, true), '#2', 12)
+  promises.read(promises.beginRequest(session, false), '/r', SECOND, 12, 0)
+  promises.read(promises.beginRequest(session, false), '/gone', null, 12, 0)
+  promises.deleted(promises.beginRequest(session, true), '/gone', 14)
   expect(session.lastSeen).toBe(14)
 })
 
 test('an acknowledged write without a committed transaction is a violation', () => {
   const { promises, session } = setting()
-  expect(() => promises.wrote(promises.asks(session, true), '#3', 13)).toThrow(/^no acknowledged write is lost/)
-  expect(() => promises.wrote(promises.asks(session, true), '#1', 12)).toThrow(/^no acknowledged write is lost/)
-  expect(() => promises.deleted(promises.asks(session, true), '/r', 14)).toThrow(/^no acknowledged write is lost/)
+  expect(() => promises.wrote(promises.beginRequest(session, true), '#3', 13)).toThrow(/^no acknowledged write is lost/)
+  expect(() => promises.wrote(promises.beginRequest(session, true), '#1', 12)).toThrow(/^no acknowledged write is lost/)
+  expect(() => promises.deleted(promises.beginRequest(session, true), '/r', 14)).toThrow(/^no acknowledged write is lost/)
 })
 
 test('a write that was sent after the reply to another must have a later zxid', () => {
   const { promises, session, other } = setting()
-  promises.wrote(promises.asks(session, true), '#2', 12)
-  expect(() => promises.wrote(promises.asks(other, true), '#1', 11)).toThrow(/^linearizable writes/)
+  promises.wrote(promises.beginRequest(session, true), '#2', 12)
+  expect(() => promises.wrote(promises.beginRequest(other, true), '#1', 11)).toThrow(/^linearizable writes/)
 })
 
 test('the writes of a session keep their order', () => {
   const { promises, session } = setting()
-  const [first, second] = [promises.asks(session, true), promises.asks(session, true)]
+  const [first, second] = [promises.beginRequest(session, true), promises.beginRequest(session, true)]
   promises.wrote(second, '#1', 11)
   expect(() => promises.wrote(first, '#2', 12)).toThrow(/^session order/)
 })
 
 test('a session must not see an older state again', () => {
   const { promises, session, other } = setting()
-  promises.read(promises.asks(session, false), '/r', SECOND, 12, 0)
-  expect(() => promises.read(promises.asks(session, false), '/r', FIRST, 12, 0)).toThrow(/^sequential reads/)
-  expect(() => promises.read(promises.asks(session, false), '/r', null, 12, 0)).toThrow(/^sequential reads/)
-  promises.read(promises.asks(other, false), '/r', FIRST, 11, 0)
+  promises.read(promises.beginRequest(session, false), '/r', SECOND, 12, 0)
+  expect(() => promises.read(promises.beginRequest(session, false), '/r', FIRST, 12, 0)).toThrow(/^sequential reads/)
+  expect(() => promises.read(promises.beginRequest(session, false), '/r', null, 12, 0)).toThrow(/^sequential reads/)
+  promises.read(promises.beginRequest(other, false), '/r', FIRST, 11, 0)
 })
 
 test('after a sync, a session must see every write that was acknowledged before the sync began', () => {
   const { promises, session, other } = setting()
-  promises.wrote(promises.asks(other, true), '#2', 12)
-  const { newestAcknowledged } = promises.asks(session, false)
-  expect(() => promises.read(promises.asks(session, false), '/r', FIRST, 11, newestAcknowledged)).toThrow(/^linearizable sync/)
+  promises.wrote(promises.beginRequest(other, true), '#2', 12)
+  const { newestAcknowledged } = promises.beginRequest(session, false)
+  expect(() => promises.read(promises.beginRequest(session, false), '/r', FIRST, 11, newestAcknowledged)).toThrow(
+    /^linearizable sync/,
+  )
 })
 
 test('reading an uncommitted change, or one newer than the zxid of the reply, is a violation', () => {
   const { promises, session } = setting()
   const unknown = { mzxid: 15, version: 3, data: '#3' }
-  expect(() => promises.read(promises.asks(session, false), '/r', unknown, 15, 0)).toThrow(/^reads are committed/)
-  expect(() => promises.read(promises.asks(session, false), '/r', SECOND, 11, 0)).toThrow(/^reads are committed/)
+  expect(() => promises.read(promises.beginRequest(session, false), '/r', unknown, 15, 0)).toThrow(/^reads are committed/)
+  expect(() => promises.read(promises.beginRequest(session, false), '/r', SECOND, 11, 0)).toThrow(/^reads are committed/)
 })
 
 test('a watch event must arrive before the client sees the change', () => {
   const { promises, session } = setting()
   const watch = { path: '/r', mzxid: 11, hasFired: false }
   session.watches.push(watch)
-  expect(() => promises.read(promises.asks(session, false), '/r', SECOND, 12, 0)).toThrow(/^watch before data/)
+  expect(() => promises.read(promises.beginRequest(session, false), '/r', SECOND, 12, 0)).toThrow(/^watch before data/)
   watch.hasFired = true
-  promises.read(promises.asks(session, false), '/r', SECOND, 12, 0)
+  promises.read(promises.beginRequest(session, false), '/r', SECOND, 12, 0)
 })
 
 test('a value that is written twice and an impossible transaction are violations', () => {
@@ -108,8 +110,8 @@ test('ephemeral nodes are gone with their session', () => {
   commit(sessionBytes(14, Op.createSession))
   commit(createBytes(15, '/e', '#f', true))
   commit(sessionBytes(16, Op.closeSession))
-  promises.read(promises.asks(session, false), '/e', null, 16, 0)
-  expect(() => promises.read(promises.asks(session, false), '/e', { mzxid: 15, version: 0, data: '#f' }, 17, 0)).toThrow(
+  promises.read(promises.beginRequest(session, false), '/e', null, 16, 0)
+  expect(() => promises.read(promises.beginRequest(session, false), '/e', { mzxid: 15, version: 0, data: '#f' }, 17, 0)).toThrow(
     /^sequential reads/,
   )
 })

@@ -9,7 +9,7 @@ import { changedRecord, type DiskRecord, type RecordChange } from '@tskeeper/cor
 import { adler32OfView, ByteReader, ByteWriter } from '@tskeeper/protocol/server'
 import { writeFileAtomically } from '../disk/atomic-file.ts'
 import { type Disk, DiskError, type DiskFile, errorCodeOf } from '../disk/disk.ts'
-import { ask, type DiskJob } from '../disk/disk-job.ts'
+import { type DiskJob, io } from '../disk/disk-job.ts'
 import { isFullDisk } from '../disk/full-disk.ts'
 import { SECTOR_SIZE } from '../log/torn-tail.ts'
 import type { DataDirectories } from './data-directories.ts'
@@ -75,7 +75,7 @@ function readIfIntact(read: () => Uint8Array | null): Uint8Array | null {
 export function* overwriteRecord(disk: Disk, path: string, latest: () => DiskRecord | null, isSynced: boolean): DiskJob {
   let file: DiskFile
   try {
-    file = yield* ask(disk, 'open', path, 'update')
+    file = yield* io(disk, 'open', path, 'update')
   } catch (error) {
     if (errorCodeOf(error) !== 'ENOENT' || latest() === null) throw error
     file = openRecord(disk, path)
@@ -83,10 +83,10 @@ export function* overwriteRecord(disk: Disk, path: string, latest: () => DiskRec
   try {
     const record = latest()
     if (record === null) return
-    yield* ask(file, 'write', recordBytes(record), 0, SECTOR_SIZE, 0)
-    if (isSynced) yield* ask(file, 'datasyncNow')
+    yield* io(file, 'write', recordBytes(record), 0, SECTOR_SIZE, 0)
+    if (isSynced) yield* io(file, 'datasyncNow')
   } finally {
-    yield* ask(file, 'close')
+    yield* io(file, 'close')
   }
 }
 

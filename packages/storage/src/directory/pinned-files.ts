@@ -5,7 +5,7 @@
 // files that are put back must stop nothing.
 
 import { type Disk, DiskError, type Pin } from '../disk/disk.ts'
-import { ask, type DiskJob, runLater } from '../disk/disk-job.ts'
+import { type DiskJob, io, runLater } from '../disk/disk-job.ts'
 import { directoryOf, LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
 import type { DataDirectories } from './data-directories.ts'
 
@@ -54,9 +54,9 @@ export class PinnedFiles {
     this.forget(path)
     this.files.set(path, awaited)
     this.unpin([...this.files.keys()].at(-PINNED_FILES_MAX - 1) ?? '')
-    const pin = (yield* ask(this.disk, 'pin', path)) ?? UNPINNED
+    const pin = (yield* io(this.disk, 'pin', path)) ?? UNPINNED
     if (this.files.get(path) === awaited) this.files.set(path, pin)
-    else yield* ask(pin, 'release')
+    else yield* io(pin, 'release')
   }
 
   /** If the path was added, any file there counts as the server's own from now on. */
@@ -64,7 +64,7 @@ export class PinnedFiles {
     const pin = this.files.get(path)
     if (pin === undefined) return
     this.files.set(path, UNPINNED)
-    runLater(ask(pin, 'release'), () => {})
+    runLater(io(pin, 'release'), () => {})
   }
 
   forget(path: string): void {
@@ -74,7 +74,7 @@ export class PinnedFiles {
 
   /** Whether another file or directory has taken the path of an own one. */
   isReplaced(path: string): DiskJob<boolean> {
-    return ask(this.files.get(path) ?? this.directories.get(path) ?? UNPINNED, 'isReplaced')
+    return io(this.files.get(path) ?? this.directories.get(path) ?? UNPINNED, 'isReplaced')
   }
 
   forgetAll(): void {

@@ -2,7 +2,7 @@
 
 import { assert, type Logger } from '@tskeeper/protocol/basics'
 import { type Disk, DiskError } from '../disk/disk.ts'
-import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
 import { LOG_PREFIX, namedFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
 import { isPlausibleSnapshotJob } from '../snapshot/snapshot-format.ts'
 
@@ -85,7 +85,7 @@ export function* removeSurplus(
   for (const file of surplus) {
     try {
       onRemove?.(file.path)
-      yield* ask(disk, 'remove', file.path)
+      yield* io(disk, 'remove', file.path)
       removed.push(file.path)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error

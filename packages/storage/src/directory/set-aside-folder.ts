@@ -9,7 +9,7 @@
 
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { type Disk, DiskError } from '../disk/disk.ts'
-import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
 import { directoryOf, stagedName } from '../disk/file-names.ts'
 import { type DataDirectories, VERSION_DIRECTORY } from './data-directories.ts'
 
@@ -145,8 +145,8 @@ export function* listSetAsideJob(disk: Disk, { dataDir, dataLogDir }: DataDirect
   for (const base of new Set([dataDir, dataLogDir])) {
     for (const position of ['beside', 'inside'] as const) {
       const root = rootOf(base, position)
-      if (!(yield* ask(disk, 'exists', root))) continue
-      for (const name of yield* ask(disk, 'list', root)) {
+      if (!(yield* io(disk, 'exists', root))) continue
+      for (const name of yield* io(disk, 'list', root)) {
         const files = yield* fileNamesIn(disk, `${root}/${name}`)
         if (files === null) continue
         found.set(name, [...(found.get(name) ?? []), `${root}/${name}`])
@@ -165,8 +165,8 @@ export function* listSetAsideJob(disk: Disk, { dataDir, dataLogDir }: DataDirect
 /** Null for an operator's archive or private copy of a folder, whose name may begin like the folder's. */
 function* fileNamesIn(disk: Disk, folder: string): DiskJob<string[] | null> {
   try {
-    const names = yield* ask(disk, 'list', folder)
-    const inner = names.includes(VERSION_DIRECTORY) ? yield* ask(disk, 'list', `${folder}/${VERSION_DIRECTORY}`) : []
+    const names = yield* io(disk, 'list', folder)
+    const inner = names.includes(VERSION_DIRECTORY) ? yield* io(disk, 'list', `${folder}/${VERSION_DIRECTORY}`) : []
     return [...names.filter((name) => name !== VERSION_DIRECTORY), ...inner]
   } catch (error) {
     if (error instanceof DiskError && ['ENOTDIR', 'ENOENT', 'EACCES', 'EPERM'].includes(error.code)) return null
@@ -188,11 +188,11 @@ export function* contentsOf(
   const directories: string[] = []
   for (const path of paths) {
     const version = `${path}/${VERSION_DIRECTORY}`
-    if (yield* ask(disk, 'exists', version)) {
-      for (const name of (yield* ask(disk, 'list', version)).sort()) files.push(`${version}/${name}`)
+    if (yield* io(disk, 'exists', version)) {
+      for (const name of (yield* io(disk, 'list', version)).sort()) files.push(`${version}/${name}`)
       directories.push(version)
     }
-    for (const name of (yield* ask(disk, 'list', path)).sort()) if (name !== VERSION_DIRECTORY) files.push(`${path}/${name}`)
+    for (const name of (yield* io(disk, 'list', path)).sort()) if (name !== VERSION_DIRECTORY) files.push(`${path}/${name}`)
     directories.push(path)
   }
   return { files, directories }

@@ -2,7 +2,7 @@
 // accepting writes matters more than keeping them. That does not hold for an operator's files, or for the only copy of a tree.
 
 import { DiskError } from '../disk/disk.ts'
-import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
 import { asOneCall } from '../disk/disk-queue.ts'
 import { allocatedBytesOf } from '../disk/free-bytes.ts'
 import { readEarlierParts } from './earlier-lineage.ts'
@@ -42,7 +42,7 @@ export function* removeExpired(options: ExpiryOptions): DiskJob<PurgeResult> {
     for (const path of [...files, ...emptied]) {
       try {
         if (files.includes(path)) onRemove?.(path)
-        yield* ask(disk, 'remove', path)
+        yield* io(disk, 'remove', path)
         if (files.includes(path)) removed.push(path)
       } catch (error) {
         if (!(error instanceof DiskError)) throw error

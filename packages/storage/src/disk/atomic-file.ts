@@ -1,5 +1,5 @@
 import type { Disk, DiskFile, FileAccess } from './disk.ts'
-import { ask, concurrently, type DiskJob, orNull, runLater, runNow } from './disk-job.ts'
+import { concurrently, type DiskJob, io, orNull, runLater, runNow } from './disk-job.ts'
 import { directoryOf } from './file-names.ts'
 
 /** The suffix of the temporary file. */
@@ -16,14 +16,14 @@ export function writeFileAtomically(disk: Disk, path: string, bytes: Uint8Array,
 export function* replaceFile(disk: Disk, path: string, bytes: Uint8Array, access: FileAccess = { like: path }): DiskJob {
   const temporaryPath = path + ATOMIC_SUFFIX
   try {
-    yield* fillAndClose(yield* ask(disk, 'open', temporaryPath, 'create', access), bytes)
-    yield* ask(disk, 'rename', temporaryPath, path)
+    yield* fillAndClose(yield* io(disk, 'open', temporaryPath, 'create', access), bytes)
+    yield* io(disk, 'rename', temporaryPath, path)
   } catch (error) {
     // The next attempt overwrites a leftover file.
-    yield* orNull(ask(disk, 'remove', temporaryPath))
+    yield* orNull(io(disk, 'remove', temporaryPath))
     throw error
   }
-  yield* ask(disk, 'syncDirectory', directoryOf(path))
+  yield* io(disk, 'syncDirectory', directoryOf(path))
 }
 
 /**
@@ -33,19 +33,19 @@ export function* replaceFile(disk: Disk, path: string, bytes: Uint8Array, access
 export function* replaceSector(disk: Disk, path: string, bytes: Uint8Array): DiskJob {
   // A failover waits for four of these writes in a row, and each step costs a turn of a busy event loop.
   const [linkCount, size, file] = yield* concurrently(
-    ask(disk, 'linkCount', path),
-    ask(disk, 'size', path),
-    ask(disk, 'open', path, 'update'),
+    io(disk, 'linkCount', path),
+    io(disk, 'size', path),
+    io(disk, 'open', path, 'update'),
   )
   if (file === null || linkCount !== 1 || size !== bytes.length) {
-    if (file !== null) yield* orNull(ask(file, 'close'))
+    if (file !== null) yield* orNull(io(file, 'close'))
     return yield* replaceFile(disk, path, bytes)
   }
   try {
     yield* fill(file, bytes)
   } finally {
     // The sync has reported any lost write.
-    runLater(ask(file, 'close'), () => {})
+    runLater(io(file, 'close'), () => {})
   }
 }
 
@@ -53,11 +53,11 @@ export function* fillAndClose(file: DiskFile, bytes: Uint8Array): DiskJob {
   try {
     yield* fill(file, bytes)
   } finally {
-    yield* ask(file, 'close')
+    yield* io(file, 'close')
   }
 }
 
 function* fill(file: DiskFile, bytes: Uint8Array): DiskJob {
-  yield* ask(file, 'write', bytes, 0, bytes.length, 0)
-  yield* ask(file, 'datasyncNow')
+  yield* io(file, 'write', bytes, 0, bytes.length, 0)
+  yield* io(file, 'datasyncNow')
 }

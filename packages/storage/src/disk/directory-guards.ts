@@ -1,7 +1,7 @@
 // The guards of `Disk.guard`, for the real disk and the one in memory.
 
 import { DiskError, type Pin } from './disk.ts'
-import { ask, type DiskJob } from './disk-job.ts'
+import { type DiskJob, io } from './disk-job.ts'
 import { directoryOf } from './file-names.ts'
 
 /** The code of a `DiskError` that a guard has caused. */
@@ -21,7 +21,7 @@ export class DirectoryGuards {
   *checking(...paths: readonly string[]): DiskJob {
     for (const directory of new Set(paths.map(directoryOf))) {
       const pin = this.guards.get(directory)?.pinOf()
-      if (pin === undefined || (yield* ask(pin, 'isReplaced')))
+      if (pin === undefined || (yield* io(pin, 'isReplaced')))
         this.check(...paths.filter((path) => directoryOf(path) === directory))
     }
   }

@@ -24,7 +24,7 @@ export function* perform<T>(call: DiskCall<T>): DiskJob<T> {
  * Calls a blocking method of a disk, a file or a pin from a job: `const names = yield* ask(disk, 'list', directory)`. A missing
  * optional method gives undefined. Anything can happen meanwhile, so check afterwards what the job assumes.
  */
-export function ask<Target extends Background, Name extends keyof Target & string>(
+export function io<Target extends Background, Name extends keyof Target & string>(
   target: Target,
   method: Name,
   ...args: ArgumentsOf<Target[Name]>

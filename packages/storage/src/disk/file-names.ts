@@ -5,7 +5,7 @@
 import { posix, resolve, sep } from 'node:path'
 import { bareHexText, ZXID_MAX } from '@tskeeper/protocol/basics'
 import type { Disk } from './disk.ts'
-import { ask, type DiskJob, runNow } from './disk-job.ts'
+import { type DiskJob, io, runNow } from './disk-job.ts'
 import { StartupError } from './startup-error.ts'
 
 /** First part of a transaction log's name. */
@@ -85,7 +85,7 @@ export function filesIn(disk: Disk, directory: string): string[] {
 }
 
 export function* fileNames(disk: Disk, directory: string): DiskJob<string[]> {
-  return (yield* ask(disk, 'listFiles', directory)) ?? (yield* ask(disk, 'list', directory))
+  return (yield* io(disk, 'listFiles', directory)) ?? (yield* io(disk, 'list', directory))
 }
 
 /** Removes the unfinished files of an earlier run and returns their paths. */

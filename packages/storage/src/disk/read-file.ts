@@ -2,17 +2,17 @@
 
 import { utf8Read } from '@tskeeper/protocol/server'
 import type { Disk, DiskFile } from './disk.ts'
-import { ask, type DiskJob } from './disk-job.ts'
+import { type DiskJob, io } from './disk-job.ts'
 import { asOneCall } from './disk-queue.ts'
 
 /** Opens the file for `read`, and closes it. It all counts as one call, so a cancelled job leaves no file open. */
 export function withFile<T>(disk: Disk, path: string, read: (file: DiskFile) => DiskJob<T>): DiskJob<T> {
   function* job(): DiskJob<T> {
-    const file = yield* ask(disk, 'open', path, 'read')
+    const file = yield* io(disk, 'open', path, 'read')
     try {
       return yield* read(file)
     } finally {
-      yield* ask(file, 'close')
+      yield* io(file, 'close')
     }
   }
   return asOneCall(job())
@@ -21,12 +21,12 @@ export function withFile<T>(disk: Disk, path: string, read: (file: DiskFile) => 
 /** Gives fewer bytes at the end of the file. */
 export function* readRange(file: DiskFile, position: number, length: number): DiskJob<Uint8Array> {
   const bytes = new Uint8Array(length)
-  return bytes.subarray(0, yield* ask(file, 'read', bytes, 0, length, position))
+  return bytes.subarray(0, yield* io(file, 'read', bytes, 0, length, position))
 }
 
 /** For the server's own small files, which are UTF-8. */
 export function* readTextIfExists(disk: Disk, path: string): DiskJob<string | null> {
-  if (!(yield* ask(disk, 'exists', path))) return null
-  const bytes = yield* ask(disk, 'readFile', path)
+  if (!(yield* io(disk, 'exists', path))) return null
+  const bytes = yield* io(disk, 'readFile', path)
   return utf8Read(bytes, 0, bytes.length)
 }

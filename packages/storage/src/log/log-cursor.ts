@@ -16,7 +16,7 @@ import {
   txnZxid,
 } from '@tskeeper/protocol/server'
 import type { Disk, DiskFile } from '../disk/disk.ts'
-import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
 import { CorruptLogError, REMEDY_FOR_DAMAGE } from './corrupt-log-error.ts'
 import { inspectTail, type LogEnding, SECTOR_SIZE } from './torn-tail.ts'
 import { beginsWithPath } from './transaction-fields.ts'
@@ -112,17 +112,17 @@ export class LogCursor {
 
   /** The constructor as a job. */
   static *open(disk: Disk, path: string, entryLengthMax: number, buffer?: LogBuffer): DiskJob<LogCursor> {
-    const cursor = new LogCursor(disk, path, entryLengthMax, buffer, yield* ask(disk, 'open', path, 'read'))
+    const cursor = new LogCursor(disk, path, entryLengthMax, buffer, yield* io(disk, 'open', path, 'read'))
     yield* cursor.begin()
     return cursor
   }
 
   private *begin(): DiskJob {
     try {
-      this.fileSize = yield* ask(this.file, 'size')
+      this.fileSize = yield* io(this.file, 'size')
       yield* this.checkHeader()
     } catch (error) {
-      yield* ask(this.file, 'close')
+      yield* io(this.file, 'close')
       throw error
     }
   }
@@ -357,7 +357,7 @@ export class LogCursor {
     const bytes = this.buffer.bytes
     while (this.filled < count) {
       const from = this.bufferOffset + this.filled
-      const read = yield* ask(this.file, 'read', bytes, this.filled, wanted - this.filled, from)
+      const read = yield* io(this.file, 'read', bytes, this.filled, wanted - this.filled, from)
       if (read === 0) {
         this.fileSize = from
         return false

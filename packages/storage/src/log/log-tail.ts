@@ -1,7 +1,7 @@
 // Follows the log that this server is writing, like `tail -f`. `load` reads from the disk, and `advance` moves through what it has read.
 
 import type { Disk } from '../disk/disk.ts'
-import { ask, type DiskJob, runLater } from '../disk/disk-job.ts'
+import { type DiskJob, io, runLater } from '../disk/disk-job.ts'
 import { LOG_PREFIX, type StoredFile, storedFiles } from '../disk/file-names.ts'
 import { ANY_ENTRY_LENGTH, LogCursor } from './log-cursor.ts'
 import type { TxnLog } from './txn-log.ts'
@@ -62,7 +62,7 @@ export class LogTail {
   private *readOn(): DiskJob<boolean> {
     const { cursor } = this
     if (cursor === null) return false
-    cursor.seek(cursor.nextOffset, this.options.log.readableBytes(this.fileZxid) ?? (yield* ask(cursor.file, 'size')))
+    cursor.seek(cursor.nextOffset, this.options.log.readableBytes(this.fileZxid) ?? (yield* io(cursor.file, 'size')))
     yield* cursor.load(Math.min(READ_BYTES_MIN + 4 * cursor.nextOffset, READ_BYTES_MAX))
     this.advance()
     return this.entry !== null
@@ -70,7 +70,7 @@ export class LogTail {
 
   /** Not during `load`. */
   close(): void {
-    if (this.cursor !== null) runLater(ask(this.cursor.file, 'close'), () => {})
+    if (this.cursor !== null) runLater(io(this.cursor.file, 'close'), () => {})
     this.cursor = null
   }
 }

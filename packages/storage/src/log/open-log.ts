@@ -12,7 +12,7 @@
 import { asError, assert, NO_BYTES, Ring } from '@tskeeper/protocol/basics'
 import { ByteWriter, FILE_FORMAT_VERSION, LOG_DBID, LOG_MAGIC, writeFileHeader } from '@tskeeper/protocol/server'
 import type { DiskFile, Done } from '../disk/disk.ts'
-import { ask, type DiskJob, orNull, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, orNull, runNow } from '../disk/disk-job.ts'
 import { LOG_HEADER_SIZE } from './log-cursor.ts'
 
 /**
@@ -288,7 +288,7 @@ export class OpenLog {
     const ends = [...this.sampleEnds]
     const found = new Uint8Array(SAMPLE_BYTES)
     for (const [slot, end] of ends.entries()) {
-      const count = yield* orNull(ask(this.opened, 'read', found, 0, SAMPLE_BYTES, end - SAMPLE_BYTES))
+      const count = yield* orNull(io(this.opened, 'read', found, 0, SAMPLE_BYTES, end - SAMPLE_BYTES))
       // The check of all content reports a disk that cannot read.
       if (count === null) break
       if (count < SAMPLE_BYTES || found.some((byte, at) => byte !== samples[slot * SAMPLE_BYTES + at])) return true

@@ -1,7 +1,7 @@
 // Opens one log, reads it and closes it. Corruption is returned as a value, because it means something else to each caller.
 
 import type { Disk } from '../disk/disk.ts'
-import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
 import { asOneCall } from '../disk/disk-queue.ts'
 import { CorruptLogError } from './corrupt-log-error.ts'
 import { ANY_ENTRY_LENGTH, type LogBuffer, LogCursor } from './log-cursor.ts'
@@ -28,7 +28,7 @@ export function readLog<T>(source: LogSource, read: (cursor: LogCursor) => DiskJ
       if (error instanceof CorruptLogError) return error
       throw error
     } finally {
-      if (cursor !== null) yield* ask(cursor.file, 'close')
+      if (cursor !== null) yield* io(cursor.file, 'close')
     }
   }
   return asOneCall(job())

@@ -11,7 +11,7 @@ import { assert } from '@tskeeper/core'
 import { asError, type Clock, hexText, type Logger, type Timers } from '@tskeeper/protocol/basics'
 import { txnTimeMs } from '@tskeeper/protocol/server'
 import type { Disk, DiskFile, Done } from '../disk/disk.ts'
-import { ask, type DiskJob, orNull, runLater, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, orNull, runLater, runNow } from '../disk/disk-job.ts'
 import { logName, unfinishedName } from '../disk/file-names.ts'
 import { SnapshotInterval, type SnapshotIntervalOptions } from '../snapshot/snapshot-interval.ts'
 import { CorruptLogError } from './corrupt-log-error.ts'
@@ -275,7 +275,7 @@ export class TxnLog {
       this.retired = []
       if (this.failure === null) this.fail(new Error('the transaction log is closed'))
       for (const { file, isNamed, firstZxid } of files) {
-        if (file !== null && !isNamed) runNow(orNull(ask(this.options.disk, 'remove', this.unfinishedPath(firstZxid))))
+        if (file !== null && !isNamed) runNow(orNull(io(this.options.disk, 'remove', this.unfinishedPath(firstZxid))))
         file?.close()
       }
     }
@@ -319,8 +319,8 @@ export class TxnLog {
   private *create(firstZxid: number): DiskJob<DiskFile> {
     const { disk, directory, watcher } = this.options
     const path = `${directory}/${logName(firstZxid)}`
-    const open = (): DiskJob<DiskFile> => ask(disk, 'open', this.unfinishedPath(firstZxid), 'create')
-    let file = (yield* ask(disk, 'exists', path)) ? null : yield* orNull(open())
+    const open = (): DiskJob<DiskFile> => io(disk, 'open', this.unfinishedPath(firstZxid), 'create')
+    let file = (yield* io(disk, 'exists', path)) ? null : yield* orNull(open())
     if (file === null && this.failure === null) {
       // Only a crash or an operator leads here, so these calls may block.
       watcher?.makeWay(path)
@@ -341,7 +341,7 @@ export class TxnLog {
     for (const file of files) {
       if (file.isNamed) continue
       yield* this.giveName(file)
-      if (isSyncForced) yield* ask(disk, 'syncDirectory', directory)
+      if (isSyncForced) yield* io(disk, 'syncDirectory', directory)
     }
   }
 
@@ -350,7 +350,7 @@ export class TxnLog {
     const oldest = this.retired.find((each) => !each.isDurable) ?? file
     assert(oldest === file, 'all earlier logs must be durable before a log gets its final name')
     const name = logName(file.firstZxid)
-    yield* ask(file.opened, 'rename', `${this.options.directory}/${name}`)
+    yield* io(file.opened, 'rename', `${this.options.directory}/${name}`)
     this.assertUsable()
     file.isNamed = true
     this.options.watcher?.named(file.opened.path, file.firstZxid)
@@ -436,7 +436,7 @@ export class TxnLog {
     this.retired = this.retired.filter((file) => {
       if (!file.isDurable || this.syncs.some(({ files }) => files.includes(file))) return true
       // The entries are safe, whatever the result.
-      runLater(ask(file.opened, 'close'), () => {})
+      runLater(io(file.opened, 'close'), () => {})
       return false
     })
   }

@@ -2,7 +2,7 @@
 
 import { bareHexText } from '@tskeeper/protocol/basics'
 import type { Disk, DiskFile } from '../disk/disk.ts'
-import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
 import { listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
 import { readRange, withFile } from '../disk/read-file.ts'
 import { SNAPPY_MAGIC } from './snappy-frames.ts'
@@ -42,7 +42,7 @@ export function* isPlausibleSnapshotJob(disk: Disk, file: StoredFile): DiskJob<b
   const format = formatOfName(file.name)
   return yield* withFile(disk, file.path, function* (handle) {
     if (format !== 'plain') return yield* hasBytesAt(handle, 0, format === 'gz' ? GZIP_MAGIC : SNAPPY_MAGIC)
-    const size = yield* ask(handle, 'size')
+    const size = yield* io(handle, 'size')
     return size >= PLAIN_SIZE_MIN && (yield* hasBytesAt(handle, size - SEAL_END.length, SEAL_END))
   })
 }

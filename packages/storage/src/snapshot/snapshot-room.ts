@@ -1,7 +1,7 @@
 // The room that a snapshot needs, and the reserve that it leaves to the log.
 
 import { type Disk, DiskError } from '../disk/disk.ts'
-import { ask, type DiskJob } from '../disk/disk-job.ts'
+import { type DiskJob, io } from '../disk/disk-job.ts'
 
 const MIB = 1024 * 1024
 const RESERVE_SHARE = 0.05
@@ -31,11 +31,11 @@ export function noRoomError(directory: string, reason: string): DiskError {
 
 /** Throws a `DiskError` unless `bytes` fit beside the log's reserve. Returns how many more would fit. */
 export function* requireRoom(disk: Disk, directory: string, bytes: number): DiskJob<number> {
-  const totalBytes = yield* ask(disk, 'totalBytes', directory)
+  const totalBytes = yield* io(disk, 'totalBytes', directory)
   // Some network file systems report no size at all.
   if (totalBytes === 0) return Number.POSITIVE_INFINITY
   const neededBytes = bytes + logReserveOf(totalBytes)
-  const freeBytes = yield* ask(disk, 'freeBytes', directory)
+  const freeBytes = yield* io(disk, 'freeBytes', directory)
   if (freeBytes >= neededBytes) return freeBytes - neededBytes
   throw noRoomError(directory, `no space left: with the reserve for its log, the server ${roomText(neededBytes, freeBytes)}`)
 }

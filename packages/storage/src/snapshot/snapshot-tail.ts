@@ -4,7 +4,7 @@
 import { numberAt } from '@tskeeper/protocol/basics'
 import { DIGEST_VERSION } from '@tskeeper/protocol/server'
 import type { Disk } from '../disk/disk.ts'
-import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
 import type { StoredFile } from '../disk/file-names.ts'
 import { readRange, withFile } from '../disk/read-file.ts'
 import { formatOfName } from './snapshot-format.ts'
@@ -37,7 +37,7 @@ export function* recordedEndOf(disk: Disk, file: StoredFile): DiskJob<number | n
 function* readTail(disk: Disk, { name, path }: StoredFile): DiskJob<DataView | null> {
   if (formatOfName(name) !== 'plain') return null
   return yield* withFile(disk, path, function* (file) {
-    const position = (yield* ask(file, 'size')) - TAIL_SIZE
+    const position = (yield* io(file, 'size')) - TAIL_SIZE
     if (position < 0) return null
     const bytes = yield* readRange(file, position, TAIL_SIZE)
     return bytes.length < TAIL_SIZE ? null : new DataView(bytes.buffer)

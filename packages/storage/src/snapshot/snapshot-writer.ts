@@ -15,7 +15,7 @@ import {
   writeVector,
 } from '@tskeeper/protocol/server'
 import { type Disk, type DiskFile, type Done, errorCodeOf } from '../disk/disk.ts'
-import { ask, type DiskJob, orNull, runLater, runNow } from '../disk/disk-job.ts'
+import { type DiskJob, io, orNull, runLater, runNow } from '../disk/disk-job.ts'
 import { asOneCall, DiskQueue } from '../disk/disk-queue.ts'
 import { unfinishedName } from '../disk/file-names.ts'
 import { createSnapshotEncoder, type SnapshotEncoder } from './snapshot-encoder.ts'
@@ -284,7 +284,7 @@ export class SnapshotWriter {
     const { disk, directory, keepsReserve, check } = this.options
     if (this.file === null) {
       if (check !== undefined) yield* check
-      if (this.isActive) this.file = yield* ask(disk, 'open', this.unfinishedPath, 'create')
+      if (this.isActive) this.file = yield* io(disk, 'open', this.unfinishedPath, 'create')
       if (this.file !== null && !this.isActive) return yield* this.discard()
     }
     const { bytes, position: length } = this.unwritten
@@ -294,7 +294,7 @@ export class SnapshotWriter {
     // The log grows meanwhile, so only half of the spare room counts.
     if (keepsReserve === true && end > this.roomTo)
       this.roomTo = end + Math.min((yield* requireRoom(disk, directory, length)) / 2, SYNC_EVERY_BYTES)
-    if (this.file !== null) yield* ask(this.file, 'write', bytes, 0, length, this.position)
+    if (this.file !== null) yield* io(this.file, 'write', bytes, 0, length, this.position)
     this.position = end
   }
 
@@ -306,7 +306,7 @@ export class SnapshotWriter {
       this.isSyncing = false
       this.advance()
     }
-    runLater(ask(this.file, 'datasyncNow'), this.ifActive(synced))
+    runLater(io(this.file, 'datasyncNow'), this.ifActive(synced))
   }
 
   private *publish(): DiskJob {
@@ -318,8 +318,8 @@ export class SnapshotWriter {
     if (publishing !== undefined) yield* publishing(this.unfinishedPath, this.name)
     else if (publish !== undefined) publish(this.unfinishedPath, this.name)
     else {
-      yield* ask(disk, 'rename', this.unfinishedPath, this.path)
-      yield* ask(disk, 'syncDirectory', directory)
+      yield* io(disk, 'rename', this.unfinishedPath, this.path)
+      yield* io(disk, 'syncDirectory', directory)
     }
     logger.info(`Snapshot taken in ${Math.round(clock.monotonicMs() - this.startMs)} ms`)
   }
@@ -344,14 +344,14 @@ export class SnapshotWriter {
   private *close(): DiskJob {
     const { file } = this
     this.file = null
-    if (file !== null) yield* ask(file, 'close')
+    if (file !== null) yield* io(file, 'close')
   }
 
   private *discard(): DiskJob {
     const { disk, logger } = this.options
     yield* orNull(this.close())
     try {
-      yield* ask(disk, 'remove', this.unfinishedPath)
+      yield* io(disk, 'remove', this.unfinishedPath)
     } catch (error) {
       // The next start removes the file. Do not let this error hide the original one.
       if (errorCodeOf(error) !== 'ENOENT')

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { DiskError } from '../../src/disk/disk.ts'
-import { ask, type DiskJob, runLater, runNow } from '../../src/disk/disk-job.ts'
+import { type DiskJob, io, runLater, runNow } from '../../src/disk/disk-job.ts'
 import { DiskQueue } from '../../src/disk/disk-queue.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
@@ -24,15 +24,15 @@ const name = fc.constantFrom('a', 'b', 'a/c')
 type Call = readonly [(typeof METHODS)[number], string, string]
 
 function* resultOf(disk: NodeDisk, [method, path, other]: Call): DiskJob<unknown> {
-  if (method === 'writeFile') return yield* ask(disk, method, path, Uint8Array.of(1, 2, 3))
-  if (method === 'rename') return yield* ask(disk, method, path, other)
-  if (method !== 'open') return yield* ask(disk, method, path)
-  const file = yield* ask(disk, method, path, 'update')
+  if (method === 'writeFile') return yield* io(disk, method, path, Uint8Array.of(1, 2, 3))
+  if (method === 'rename') return yield* io(disk, method, path, other)
+  if (method !== 'open') return yield* io(disk, method, path)
+  const file = yield* io(disk, method, path, 'update')
   const bytes = new Uint8Array(8)
-  yield* ask(file, 'write', Uint8Array.of(4, 5), 0, 2, yield* ask(file, 'size'))
-  yield* ask(file, 'truncate', 4)
-  const count = yield* ask(file, 'read', bytes, 1, 7, 1)
-  yield* ask(file, 'close')
+  yield* io(file, 'write', Uint8Array.of(4, 5), 0, 2, yield* io(file, 'size'))
+  yield* io(file, 'truncate', 4)
+  const count = yield* io(file, 'read', bytes, 1, 7, 1)
+  yield* io(file, 'close')
   return { count, bytes }
 }
 
@@ -65,7 +65,7 @@ test('a long job whose calls answer at once does not overflow the stack', () => 
   const disk = new MemoryDisk()
   function* job(): DiskJob<number> {
     let count = 0
-    while (count < 50_000 && (yield* ask(disk, 'exists', '/'))) count++
+    while (count < 50_000 && (yield* io(disk, 'exists', '/'))) count++
     return count
   }
   const outcomes: unknown[] = []

@@ -2,7 +2,7 @@
 
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../../command/command-error.ts'
-import { askAdmin, type Caller } from '../../connect/admin-client.ts'
+import { type Caller, sendAdminCommand } from '../../connect/admin-client.ts'
 import { diagnosed, type EnsembleFacts, isServing, isStranger, type MemberFacts, softwareOf } from '../../survey/facts.ts'
 import type { Check, Finding } from '../finding.ts'
 
@@ -56,12 +56,16 @@ export async function openNodeChecks(facts: EnsembleFacts, caller: Caller): Prom
   const able = diagnosed(facts).filter((each) => each.diagnosis.acl_inherit !== undefined && isServing(each))
   const member = able.find(({ isAdminVerified }) => isAdminVerified) ?? able[0]
   if (member === undefined || member.endpoint.admin === null) return []
-  const reply = await askAdmin(member.endpoint.admin, 'open_nodes', caller, null, AbortSignal.timeout(SEARCH_TIMEOUT_MS)).catch(
-    (error: unknown) => {
-      if (error instanceof CommandError) return { fields: {}, error: error.message }
-      throw error
-    },
-  )
+  const reply = await sendAdminCommand(
+    member.endpoint.admin,
+    'open_nodes',
+    caller,
+    null,
+    AbortSignal.timeout(SEARCH_TIMEOUT_MS),
+  ).catch((error: unknown) => {
+    if (error instanceof CommandError) return { fields: {}, error: error.message }
+    throw error
+  })
   const failure: Finding = {
     severity: 'warning',
     problem: `The search for open nodes failed on ${member.name}: ${reply.error ?? 'it sent no result'}`,

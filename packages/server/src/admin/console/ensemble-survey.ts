@@ -33,18 +33,18 @@ export async function surveyEnsemble(view: ServerView, outside: Outside): Promis
   const { ensemble } = view
   const server = localState(view)
   if (ensemble === null) {
-    const { state, problem, report } = askSelf(view)
+    const { state, problem, report } = querySelf(view)
     const local = { id: null, address: view.clientAddress, isVoter: true, isSelf: true, state, isHanging: false, problem }
     return { server, members: [{ ...local, report: report === null ? null : { ...report, lag: null } }], quorum: null }
   }
   const { membership, serverId } = ensemble
   // If this server leads, read its zxid first. Otherwise writes during the survey would show up as lag of the followers.
-  const local = view.mode === 'leader' ? askSelf(view) : null
+  const local = view.mode === 'leader' ? querySelf(view) : null
   // An archive has no client address to ask at.
-  const asked = [...membership.members.values()].filter((member) => !isArchive(member) || member.id === serverId)
-  const answered = await Promise.all(asked.map((member) => ask(view, ensemble, member, outside)))
+  const queried = [...membership.members.values()].filter((member) => !isArchive(member) || member.id === serverId)
+  const answered = await Promise.all(queried.map((member) => queryMember(view, ensemble, member, outside)))
   const findings = answered.map((finding) =>
-    finding.member.id === serverId ? { ...finding, ...(local ?? askSelf(view)) } : finding,
+    finding.member.id === serverId ? { ...finding, ...(local ?? querySelf(view)) } : finding,
   )
   const idsIn = (state: MemberState): Set<number> =>
     new Set(findings.filter((finding) => finding.state === state).map(({ member }) => member.id))
@@ -99,7 +99,7 @@ function lagBehind(leaderZxid: number, zxid: number): number | null {
 const TLS_ADVICE = 'This server cannot ask a TLS port, but tskeeper status can'
 const FOREIGN_TEXT = 'something other than a ZooKeeper server answers there'
 
-async function ask(view: ServerView, ensemble: EnsembleView, member: Member, outside: Outside): Promise<Finding> {
+async function queryMember(view: ServerView, ensemble: EnsembleView, member: Member, outside: Outside): Promise<Finding> {
   const endpoint = endpointOf(view, ensemble, member)
   const address = endpoint === null || endpoint.port < 0 ? (member.addresses[0]?.host ?? '') : addressText(endpoint)
   if (member.id === ensemble.serverId) return { member, address, state: 'up', problem: null, report: null }
@@ -111,7 +111,7 @@ async function ask(view: ServerView, ensemble: EnsembleView, member: Member, out
       : `the configuration does not name its client port: append the port to the line server.${member.id}, for example ;2181`
     return { member, address, state: 'unknown', problem, report: null }
   }
-  const reply = await askOther(endpoint, outside)
+  const reply = await queryOther(endpoint, outside)
   // A TLS port waits for more than a word, or hangs up. If this server's own line names its TLS port, the others probably do too.
   const mayBeTls = reply.isHanging === true || reply.problem === FOREIGN_TEXT || reply.problem === SILENCES['ECONNRESET']
   if (mayBeTls && ensemble.membership.members.get(ensemble.serverId)?.client?.port === view.secureClientPort) {
@@ -126,7 +126,7 @@ async function ask(view: ServerView, ensemble: EnsembleView, member: Member, out
 
 type ProbeResult = Pick<Finding, 'state' | 'isHanging' | 'problem' | 'report'>
 
-async function askOther(endpoint: PortAddress, outside: Outside): Promise<ProbeResult> {
+async function queryOther(endpoint: PortAddress, outside: Outside): Promise<ProbeResult> {
   let text: string
   try {
     text = await exchange(outside, endpoint, 'srvr', SRVR_LIMITS)
@@ -165,7 +165,7 @@ function whySilent(error: unknown): string {
   return SILENCES[code] ?? error.message
 }
 
-function askSelf(view: ServerView): ProbeResult {
+function querySelf(view: ServerView): ProbeResult {
   if (view.servingState === 'not serving')
     return { state: 'not serving', problem: 'it is looking for a leader or still starting', report: null }
   const { latency } = view.metrics.requests

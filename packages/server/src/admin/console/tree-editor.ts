@@ -94,7 +94,7 @@ export class TreeEditor {
     const parent = tree.findPath(parentPath(path))
     if (parent === 0) throw new Refused('no such node', `The parent node ${parentPath(path)} does not exist.`)
     const acl = withoutTemporaryEntries(acls.list(tree.nodes.getInt(parent, NodeField.ACL_ID)))
-    const reply = await this.ask(editor, Op.create, (out) => writeCreateRequest(out, { path, data, acl, flags }))
+    const reply = await this.sendRequest(editor, Op.create, (out) => writeCreateRequest(out, { path, data, acl, flags }))
     check(reply.code, path)
     const created = readCreateResponse(reply.body).path ?? path
     this.tell(editor, `created ${created}`)
@@ -104,7 +104,7 @@ export class TreeEditor {
   /** `version` is the data version that the operator saw. */
   async setData(editor: Editor, path: string, data: Uint8Array, { version, czxid }: Seen): Promise<void> {
     this.refuseReplaced(path, czxid)
-    const reply = await this.ask(editor, Op.setData, (out) => writeSetDataRequest(out, { path, data, version }))
+    const reply = await this.sendRequest(editor, Op.setData, (out) => writeSetDataRequest(out, { path, data, version }))
     check(reply.code, path)
     this.tell(editor, `changed the data of ${path}`)
   }
@@ -112,7 +112,7 @@ export class TreeEditor {
   /** `version` is the ACL version that the operator saw. */
   async setAcl(editor: Editor, path: string, acl: readonly Acl[], { version, czxid }: Seen): Promise<void> {
     this.refuseReplaced(path, czxid)
-    const reply = await this.ask(editor, Op.setACL, (out) => writeSetAclRequest(out, { path, acl, version }))
+    const reply = await this.sendRequest(editor, Op.setACL, (out) => writeSetAclRequest(out, { path, acl, version }))
     check(reply.code, path)
     this.tell(editor, `changed the ACL of ${path}`)
   }
@@ -133,7 +133,7 @@ export class TreeEditor {
       // The ACL is part of the check, because another one may have readers whom the operator has not accepted.
       const guard = { ...request, czxid: BigInt(target.czxid), aversion: target.aversion }
       const hasRoom = (data?.length ?? 0) + 2 * utf8Bytes(path).length + GUARD_BYTES <= this.deps.config.juteMaxBuffer
-      if (!hasRoom) check((await this.ask(editor, Op.setData, (out) => writeSetDataRequest(out, request))).code, path)
+      if (!hasRoom) check((await this.sendRequest(editor, Op.setData, (out) => writeSetDataRequest(out, request))).code, path)
       else check((await this.connect(editor, (client) => commit(client, guard, [{ op: Op.setData, request }]))).code, path)
     } else
       await this.createAgain(editor, { path, data, acl: target.acl, flags: CreateMode.persistent }, target.counter ?? 0, zxid)
@@ -174,8 +174,10 @@ export class TreeEditor {
       ...(counter > 0 ? raiseCounterOps(path, counter) : []),
     ]
     if (raises.length === 0)
-      return check((await this.ask(editor, Op.create, (out) => writeCreateRequest(out, request))).code, path)
-    const reply = await this.ask(editor, Op.multi, (out) => writeMultiRequest(out, [{ op: Op.create, request }, ...raises]))
+      return check((await this.sendRequest(editor, Op.create, (out) => writeCreateRequest(out, request))).code, path)
+    const reply = await this.sendRequest(editor, Op.multi, (out) =>
+      writeMultiRequest(out, [{ op: Op.create, request }, ...raises]),
+    )
     check(reply.code, path)
     const [code = ErrorCode.OK, ...others] = readMultiResponse(reply.body).map(codeOf)
     check(code, path)
@@ -276,7 +278,7 @@ export class TreeEditor {
       check(ErrorCode.BAD_VERSION, path)
   }
 
-  private ask(editor: Editor, op: number, write: Parameters<InnerClient['request']>[1]): Promise<InnerReply> {
+  private sendRequest(editor: Editor, op: number, write: Parameters<InnerClient['request']>[1]): Promise<InnerReply> {
     const record = new ByteWriter()
     write(record)
     // The server would close the connection on an oversized request, and the operator would not know the outcome.

@@ -16,7 +16,7 @@ export function historyHandler(admission: HistoryAdmission): RouteHandler {
     const question = parseQuestion(request.query.get('question') ?? '')
     if (question === null)
       return commandFailure(NAME, 'question must be a valid history query in JSON, as tskeeper history sends it', 400)
-    const body = admission.ask(question, { access, isVisitor: false, ended: request.ended })
+    const body = admission.submit(question, { access, isVisitor: false, ended: request.ended })
     if ('error' in body) return commandFailure(NAME, body.error, body.status)
     // JSON may begin with spaces.
     return { status: 200, headers: { 'Content-Type': 'application/x-ndjson' }, body, filler: ' ' }

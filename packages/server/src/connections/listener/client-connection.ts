@@ -81,7 +81,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   /** The session's last resumption that was applied since the connect request. If it is a later one, the session has moved. */
   lastResumptionZxid = 0
   /** The client has sent closeSession. */
-  hasAskedToClose = false
+  isCloseRequested = false
   /** Whether the connect request had the optional read-only byte. The response must then have it too. */
   hasReadOnlyByte = false
   /** Whether the server has announced Keeper's extensions to this client; null unless the client has asked for them. */

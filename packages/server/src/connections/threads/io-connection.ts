@@ -239,7 +239,8 @@ export class IoConnection implements ConnectionHandler {
     if (held.bytes > HELD_BYTES_MAX) return false
     const out = this.output.buffer()
     if (!reads.answer(request, out, this.permit)) {
-      if (reads.lacksGrant) this.send(ToMain.ASK_GRANT, request.record.bytes, reads.pathStart, reads.pathStart + reads.pathLength)
+      if (reads.lacksGrant)
+        this.send(ToMain.REQUEST_GRANT, request.record.bytes, reads.pathStart, reads.pathStart + reads.pathLength)
       return false
     }
     this.noteActivity()

@@ -28,7 +28,7 @@ export class IoListeners {
       new Promise((resolve) => {
         this.lastQuestion = (this.lastQuestion + 1) | 0
         this.questions.set(this.lastQuestion, resolve)
-        this.deps.tell(this.lastQuestion, ToMain.ASK_HANDSHAKE, handshakeBytes(address, null))
+        this.deps.tell(this.lastQuestion, ToMain.REQUEST_HANDSHAKE, handshakeBytes(address, null))
       }),
     end: (address, error) => this.deps.tell(0, ToMain.HANDSHAKE, handshakeBytes(address, error)),
   }

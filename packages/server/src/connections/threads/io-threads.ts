@@ -160,16 +160,16 @@ export class IoThreads implements Network {
    */
   async samplePaths(sink: SampleSink | null): Promise<void> {
     this.sampleSink = sink ?? this.sampleSink
-    await new Promise<void>((resolve) => this.askForReports({ kind: 'sampling', isOn: sink !== null }, resolve))
+    await new Promise<void>((resolve) => this.requestReports({ kind: 'sampling', isOn: sink !== null }, resolve))
     this.sampleSink = sink
   }
 
   /** Calls `done` when the threads have reported all reads that they have answered so far. */
   afterReports(done: () => void): void {
-    this.askForReports({ kind: 'report' }, done)
+    this.requestReports({ kind: 'report' }, done)
   }
 
-  private askForReports(message: MainMessage, done: () => void): void {
+  private requestReports(message: MainMessage, done: () => void): void {
     let missingCount = this.threads.length
     const reported = (): void => {
       if (--missingCount === 0) done()
@@ -226,13 +226,13 @@ export class IoThreads implements Network {
 
   private takeBatch(from: ThreadState, records: Uint8Array): void {
     readRecords(records, (id, kind, start, end, batch) => {
-      if (kind === ToMain.ASK_HANDSHAKE) void this.decideHandshake(from, id, readHandshake(records, start).address)
+      if (kind === ToMain.REQUEST_HANDSHAKE) void this.decideHandshake(from, id, readHandshake(records, start).address)
       else if (kind === ToMain.HANDSHAKE) this.handshakeEnded(records, start)
       else if (kind === ToMain.TOTALS) this.onTotals(records, start)
       else if (kind === ToMain.SAMPLE) this.sampleSink?.(utf8Read(records, start, end), id, 0)
       else if (kind === ToMain.REPORTED) from.onReported.shift()?.()
       else if (kind === ToMain.OPENED) this.open(from, id, records, start)
-      else if (kind === ToMain.ASK_GRANT) this.grant(from.connections.get(id), batch.view, start, end)
+      else if (kind === ToMain.REQUEST_GRANT) this.grant(from.connections.get(id), batch.view, start, end)
       else from.connections.get(id)?.take(kind, batch, start, end)
       if (kind === ToMain.CLOSED) from.connections.delete(id)
     })

@@ -20,7 +20,7 @@ export const ToThread = {
   DESTROY: 7,
   /** The client may read nodes with this ACL. Payload: int id. */
   GRANT: 8,
-  /** The answers to `ASK_HANDSHAKE`, with the same request number. */
+  /** The answers to `REQUEST_HANDSHAKE`, with the same request number. */
   ALLOW_HANDSHAKE: 9,
   REFUSE_HANDSHAKE: 10,
   /** The main thread holds output back, perhaps events. The thread answers no reads until the next `SERVE_READS`. */
@@ -51,11 +51,11 @@ export const ToMain = {
   /** The thread's metrics for all its clients: see `ServedTotals`. */
   TOTALS: 8,
   /** Asks whether the client may read the node at this path. The answer is `GRANT`; a refusal is not sent. */
-  ASK_GRANT: 9,
+  REQUEST_GRANT: 9,
   /**
    * Asks whether a TLS handshake may begin. The payload is as for `HANDSHAKE`, and a request number replaces the connection id.
    */
-  ASK_HANDSHAKE: 10,
+  REQUEST_HANDSHAKE: 10,
   /** The memory that the thread holds for the connection has changed. Payload: bytes, as a double. */
   HOLDS: 11,
   /** A sample for `top`. The number of reads that it stands for replaces the connection id. Payload: the path. */

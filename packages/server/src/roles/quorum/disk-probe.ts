@@ -4,7 +4,7 @@
 
 import { ATOMIC_SUFFIX, fillAndClose } from '@tskeeper/storage/disk/atomic-file'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, orNull, runLater } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, orNull, runLater } from '@tskeeper/storage/disk/disk-job'
 import type { Runtime, TimerHandle } from '../../runtime/runtime.ts'
 
 /** The deadline for a command that can succeed without this disk. */
@@ -44,7 +44,7 @@ export class DiskProbe {
     if (this.jobCount > 0) return
     const jobs = [this.write(disk)]
     // Only a hang matters there. After an error, the member lists go to the data directory.
-    if (this.configDirectory !== null) jobs.push(ask(disk, 'syncDirectory', this.configDirectory))
+    if (this.configDirectory !== null) jobs.push(io(disk, 'syncDirectory', this.configDirectory))
     this.jobCount = jobs.length
     for (const job of jobs) runLater(job, () => this.jobEnded())
   }
@@ -53,11 +53,11 @@ export class DiskProbe {
     this.problem = null
     try {
       // Some disks report ENOSPC only at the sync.
-      yield* fillAndClose(yield* ask(disk, 'open', this.path, 'create'), new Uint8Array(1))
+      yield* fillAndClose(yield* io(disk, 'open', this.path, 'create'), new Uint8Array(1))
     } catch (error) {
       this.problem = `the leader cannot write to its dataDir (${error instanceof DiskError ? error.code : String(error)})`
     }
-    yield* orNull(ask(disk, 'remove', this.path))
+    yield* orNull(io(disk, 'remove', this.path))
   }
 
   private jobEnded(): void {

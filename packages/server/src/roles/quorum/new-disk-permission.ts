@@ -4,7 +4,7 @@
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
 import { type DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 
 /** A script may create the file just before it stops and empties the server. */
@@ -56,7 +56,7 @@ export class NewDiskPermission {
   private *check(isServing: () => boolean): DiskJob {
     const { useCount } = this
     let isFound = false
-    for (const path of this.paths) isFound ||= yield* ask(this.disk, 'exists', path)
+    for (const path of this.paths) isFound ||= yield* io(this.disk, 'exists', path)
     this.isPresent = isFound && useCount === this.useCount
     if (!isServing()) return
     // A file that comes too late for one loss must not accept the next.
@@ -79,6 +79,6 @@ export class NewDiskPermission {
     this.isGiven = false
     this.isPresent = false
     this.useCount++
-    for (const path of this.paths) if (yield* ask(this.disk, 'exists', path)) yield* ask(this.disk, 'remove', path)
+    for (const path of this.paths) if (yield* io(this.disk, 'exists', path)) yield* io(this.disk, 'remove', path)
   }
 }

@@ -7,7 +7,7 @@ import type { Agreement, TransactionMark } from '@tskeeper/protocol/server'
 import { ByteReader, readHistoryFacts } from '@tskeeper/protocol/server'
 import { readLineageId, writeLineageId } from '@tskeeper/storage/directory/lineage-id'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { LOG_PREFIX, SNAPSHOT_PREFIX, storedFiles } from '@tskeeper/storage/disk/file-names'
 import { LogCursor } from '@tskeeper/storage/log/log-cursor'
@@ -241,7 +241,7 @@ export class OwnLineage {
           return false
         }
       } finally {
-        yield* ask(reader.file, 'close')
+        yield* io(reader.file, 'close')
       }
     } catch (error) {
       logger.warn(`Cannot compare the history in ${path} with that of other members`, { error })

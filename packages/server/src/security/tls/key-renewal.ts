@@ -1,6 +1,6 @@
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, orNull, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, orNull, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
 import type { StoreSettings, TlsSettings } from '../../config/tls-settings.ts'
 import type { TimerHandle, Timers } from '../../runtime/runtime.ts'
 import type { SecureNetwork } from '../../runtime/tls.ts'
@@ -77,7 +77,7 @@ export class KeyRenewal {
   private *read(): DiskJob<string> {
     let contents = ''
     for (const path of this.paths) {
-      const bytes = yield* orNull(ask(this.deps.disk, 'readFile', path))
+      const bytes = yield* orNull(io(this.deps.disk, 'readFile', path))
       contents += `${bytes === null ? 'missing' : Buffer.from(bytes).toString('base64')} `
     }
     return contents

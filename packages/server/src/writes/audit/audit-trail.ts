@@ -133,7 +133,7 @@ export class AuditTrail {
 
   *answeredInSteps(connection: ClientConnection, op: number, xid: number, code: number = this.database.code): Steps {
     const requests = this.trails.get(connection)?.requests ?? []
-    const index = requests.findIndex((asked) => asked.op === op && asked.xid === xid)
+    const index = requests.findIndex((candidate) => candidate.op === op && candidate.xid === xid)
     const request = requests.splice(0, index + 1)[index]
     if (request === undefined) return
     if (code === ErrorCode.OK) yield* this.succeeded(request)

@@ -8,7 +8,7 @@
 import { dirname } from 'node:path'
 import { type Logger, messageOf } from '@tskeeper/protocol/basics'
 import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import type { TimerHandle, Timers } from '../../runtime/runtime.ts'
 
@@ -108,41 +108,41 @@ export class RollingFile {
     try {
       this.file ??= yield* this.open()
       if (batch.position === null) {
-        const size = yield* ask(this.file, 'size')
+        const size = yield* io(this.file, 'size')
         const isFull = size > 0 && size + bytes.length > this.options.lengthMax
         if (isFull) this.file = yield* this.rotate()
         batch.position = isFull ? 0 : size
       }
-      yield* ask(this.file, 'write', bytes, 0, bytes.length, batch.position)
+      yield* io(this.file, 'write', bytes, 0, bytes.length, batch.position)
       this.recover()
     } catch (error) {
       this.lose(batch.lineCount, messageOf(error))
       // Remove the partial output. Reopening the file may fix the problem.
-      if (this.file !== null && batch.position !== null) yield* orNull(ask(this.file, 'truncate', batch.position))
+      if (this.file !== null && batch.position !== null) yield* orNull(io(this.file, 'truncate', batch.position))
       yield* orNull(this.closeFile())
     }
   }
 
   private *open(): DiskJob<DiskFile> {
     const { disk, path } = this.options
-    if (yield* ask(disk, 'exists', path)) return yield* ask(disk, 'open', path, 'update')
-    yield* ask(disk, 'makeDirectory', dirname(path))
+    if (yield* io(disk, 'exists', path)) return yield* io(disk, 'open', path, 'update')
+    yield* io(disk, 'makeDirectory', dirname(path))
     // Lines contain password digests, so only the owner may read the first file. After a rotation, the new file copies the
     // permissions of the previous one, which an operator may have changed.
     const previous = `${path}.1`
-    return yield* ask(
+    return yield* io(
       disk,
       'open',
       path,
       'create',
-      (yield* ask(disk, 'exists', previous)) ? { like: previous } : { isSecret: true },
+      (yield* io(disk, 'exists', previous)) ? { like: previous } : { isSecret: true },
     )
   }
 
   private *closeFile(): DiskJob {
     const { file } = this
     this.file = null
-    if (file !== null) yield* ask(file, 'close')
+    if (file !== null) yield* io(file, 'close')
   }
 
   private *rotate(): DiskJob<DiskFile> {
@@ -150,7 +150,7 @@ export class RollingFile {
     yield* this.closeFile()
     for (let number = fullFilesMax - 1; number >= 0; number--) {
       const from = number === 0 ? path : `${path}.${number}`
-      if (yield* ask(disk, 'exists', from)) yield* ask(disk, 'rename', from, `${path}.${number + 1}`)
+      if (yield* io(disk, 'exists', from)) yield* io(disk, 'rename', from, `${path}.${number + 1}`)
     }
     return yield* this.open()
   }

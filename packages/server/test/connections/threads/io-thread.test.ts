@@ -317,7 +317,7 @@ test('a thread answers for a node with an ACL once that ACL is granted', () => {
   tree.nodes.setInt(tree.root, NodeField.ACL_ID, aclId)
   stage.client.ask(frameOf(1, Op.getData, '/'))
   stage.turn()
-  expect(stage.kinds).toEqual([ToMain.OPENED, ToMain.ASK_GRANT, ToMain.INPUT])
+  expect(stage.kinds).toEqual([ToMain.OPENED, ToMain.REQUEST_GRANT, ToMain.INPUT])
   stage.tell(ToThread.GRANT, Uint8Array.of(0, 0, 0, aclId))
   stage.tell(ToThread.OUTPUT, frameOf(1))
   stage.turn()

@@ -72,8 +72,8 @@ test('the main thread applies the server-wide limits to the handshakes of an I/O
   const { threads, told, receive } = new Stage()
   await threads.secure({} as TlsOptions, { begin: (address) => address === '::1', end: () => {} })
   const records = new RecordWriter()
-  records.add(1, ToMain.ASK_HANDSHAKE, handshakeBytes('::1', null))
-  records.add(2, ToMain.ASK_HANDSHAKE, handshakeBytes('127.0.0.1', null))
+  records.add(1, ToMain.REQUEST_HANDSHAKE, handshakeBytes('::1', null))
+  records.add(2, ToMain.REQUEST_HANDSHAKE, handshakeBytes('127.0.0.1', null))
   receive({ kind: 'batch', records: records.take() })
   const batch = await vi.waitUntil(() => told.find((message) => message.kind === 'batch'))
   const answers: number[] = []

@@ -10,10 +10,10 @@ import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import type { AbsentMember, HistoryReply, StoryReply, TimelineReply } from '../api.ts'
 import { type Call, type Calls, type ConsoleDeps, inquiryOf, json, neededNumber, pathOf } from '../call.ts'
 import type { Members } from '../members/members.ts'
-import { askEnsemble } from './ask-ensemble.ts'
-import { askHistory, NODE_DATA_BYTES, PAGE_CHANGES } from './ask-history.ts'
 import { ensembleEvents } from './ensemble-events.ts'
 import { changeView } from './past-views.ts'
+import { queryEnsembleHistory } from './query-ensemble-history.ts'
+import { NODE_DATA_BYTES, PAGE_CHANGES, queryLocalHistory } from './query-local-history.ts'
 
 /** The page shows only one line of data for each change in a subtree. */
 const SUBTREE_DATA_BYTES = 256
@@ -31,7 +31,7 @@ async function readHistory(deps: ConsoleDeps, members: Members, call: Call): Pro
   const isRecursive = query.get('scope') === 'subtree'
   const limits = { countMax: PAGE_CHANGES, dataBytesMax: isRecursive ? SUBTREE_DATA_BYTES : NODE_DATA_BYTES }
   const request = { path: pathOf(query), isRecursive, start: startOf(deps, query), ...limits }
-  const { page, isUnreached } = await askEnsemble(deps, members, { ask: 'page', ...request }, call)
+  const { page, isUnreached } = await queryEnsembleHistory(deps, members, { ask: 'page', ...request }, call)
   const sessions = page.changes.map(({ sessionId }) => hexText(sessionId))
   const { entries, absent } = sessions.length === 0 ? { entries: [], absent: [] } : await gatherJournals(members, call, sessions)
   const noted = entriesBySession(entries)
@@ -61,7 +61,7 @@ async function readStory(deps: ConsoleDeps, members: Members, call: Call): Promi
   // end in that case.
   const isNow = 'zxid' in start && !query.has('zxid')
   const until = isNow && isEpochStart(start.zxid) ? null : start
-  const { story, isUnreached } = await askEnsemble(deps, members, { ask: 'story', path: pathOf(query), until }, call)
+  const { story, isUnreached } = await queryEnsembleHistory(deps, members, { ask: 'story', path: pathOf(query), until }, call)
   const { entries } = await gatherJournals(members, call, story.session === null ? [] : [hexText(story.session.id)])
   // `entries` already includes this server's journal. Clear the journal data in the story, so that they do not appear twice.
   const pieces = storyPieces(withJournal({ ...story, clients: [], troubles: [] }, entries))
@@ -72,7 +72,7 @@ async function readStory(deps: ConsoleDeps, members: Members, call: Call): Promi
 
 async function readTimeline(deps: ConsoleDeps, members: Members, call: Call): Promise<TimelineReply> {
   const sinceMs = deps.runtime.clock.nowMs() - neededNumber(call.query, 'spanMs')
-  const { past } = await askHistory(deps, { ask: 'ensemble', sinceMs }, inquiryOf(call))
+  const { past } = await queryLocalHistory(deps, { ask: 'ensemble', sinceMs }, inquiryOf(call))
   const { entries, absent } = await gatherJournals(
     members,
     call,

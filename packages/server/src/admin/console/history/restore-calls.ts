@@ -14,8 +14,8 @@ import { Refused } from '../refused.ts'
 import { checkedPath, numberOf, textOf } from '../request-body.ts'
 import { aclView } from '../tree-reader.ts'
 import { findReadable, requireLogin, treeOf } from '../visible-tree.ts'
-import { askEnsemble } from './ask-ensemble.ts'
 import { base64Of } from './past-views.ts'
+import { queryEnsembleHistory } from './query-ensemble-history.ts'
 
 interface VersionLocation extends ChangePlace {
   readonly path: string
@@ -114,7 +114,7 @@ async function readVersion(
   location: VersionLocation,
   needsShape: boolean,
 ): Promise<NodeVersion> {
-  const { version } = await askEnsemble(deps, members, { ask: 'version', ...location, needsShape }, call)
+  const { version } = await queryEnsembleHistory(deps, members, { ask: 'version', ...location, needsShape }, call)
   if (version !== null) return version
   throw new Refused('no such node', `The history has no version ${hexText(location.zxid)} of ${location.path} that you may read.`)
 }

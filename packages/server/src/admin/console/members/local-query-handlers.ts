@@ -3,7 +3,7 @@
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
 import type { MemberReplies, SessionOrder } from '../api.ts'
 import { type ConsoleDeps, type Inquiry, pathOf } from '../call.ts'
-import { askHistory, handleMemberHistoryQuery } from '../history/ask-history.ts'
+import { handleMemberHistoryQuery, queryLocalHistory } from '../history/query-local-history.ts'
 import { sampleOf } from '../live-feed.ts'
 import { Refused } from '../refused.ts'
 import { describeSession, findAddresses, listSessions, type SessionListDeps } from '../session-list.ts'
@@ -50,7 +50,7 @@ export const LOCAL_QUERY_HANDLERS: {
   async journal(deps, inquiry) {
     if (!deps.config.isJournalKept) throw new Refused('no history', 'It keeps no journal: history.journal=false.')
     const sessions = inquiry.query.get('sessions')?.split(' ') ?? []
-    return (await askHistory(deps, { ask: 'journal', sessions, countMax: ENTRIES_MAX }, inquiry)).entries
+    return (await queryLocalHistory(deps, { ask: 'journal', sessions, countMax: ENTRIES_MAX }, inquiry)).entries
   },
 }
 

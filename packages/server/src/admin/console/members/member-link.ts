@@ -58,7 +58,7 @@ export class MemberLink {
   }
 
   /** Rejects with `Refused` if the member refuses the query, and with another error if it cannot be reached. */
-  async ask<Name extends keyof Replies>(
+  async sendQuery<Name extends keyof Replies>(
     id: number,
     address: PortAddress,
     question: MemberQuestion<Name>,

@@ -56,14 +56,14 @@ export class Members {
     const { members } = isFresh ? last.overview : await this.survey()
     const others = members.flatMap((status) => {
       const member = status.isSelf || status.id === null ? undefined : view.ensemble?.membership.members.get(status.id)
-      return member === undefined ? [] : [this.askOther(name, call, member, status)]
+      return member === undefined ? [] : [this.queryOther(name, call, member, status)]
     })
-    const results = await Promise.all(skipsSelf ? others : [this.askSelf(name, call), ...others])
+    const results = await Promise.all(skipsSelf ? others : [this.querySelf(name, call), ...others])
     results.sort((left, right) => (left.server ?? 0) - (right.server ?? 0))
     return { answers: results.filter((result) => 'reply' in result), absent: results.filter((result) => 'state' in result) }
   }
 
-  private async askSelf<Name extends keyof Replies>(name: Name, call: Call): Promise<Result<Name>> {
+  private async querySelf<Name extends keyof Replies>(name: Name, call: Call): Promise<Result<Name>> {
     const server = this.deps.view.ensemble?.serverId ?? null
     try {
       return { server, reply: await LOCAL_QUERY_HANDLERS[name](this.deps, inquiryOf(call)) }
@@ -73,7 +73,7 @@ export class Members {
     }
   }
 
-  private async askOther<Name extends keyof Replies>(
+  private async queryOther<Name extends keyof Replies>(
     name: Name,
     call: Call,
     member: Member,
@@ -94,7 +94,7 @@ export class Members {
     try {
       const credentials = PERSONAL.has(name) ? call.consoleSession.credentials : []
       const question = { name, query: call.query.toString(), credentials, visitorAddress: call.remoteAddress }
-      return { server: member.id, reply: await this.link.ask(member.id, address, question, call.ended) }
+      return { server: member.id, reply: await this.link.sendQuery(member.id, address, question, call.ended) }
     } catch (error) {
       if (!(error instanceof Error)) throw error
       if (error instanceof Refused) return absent('refusing', error.message)

@@ -3,7 +3,7 @@
 import { formatMembership } from '@tskeeper/core'
 import { listLineages } from '@tskeeper/storage/directory/set-aside-folder'
 import { type Disk, DiskError, HUNG_MS } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, orNull } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, orNull } from '@tskeeper/storage/disk/disk-job'
 import { asOneCall } from '@tskeeper/storage/disk/disk-queue'
 import { logReserveOf } from '@tskeeper/storage/snapshot/snapshot-room'
 import type { ServerConfig } from '../../../config/server-config.ts'
@@ -152,14 +152,14 @@ function* readFiles(config: ServerConfig, disk: Disk, view: ServerView, files: R
 
 /** Free bytes and inodes of a data directory; null if the system does not report them. */
 function* freeSpaceOf(disk: Disk, path: string): DiskJob<JsonValue> {
-  const freeBytes = yield* orNull(ask(disk, 'freeBytes', path))
+  const freeBytes = yield* orNull(io(disk, 'freeBytes', path))
   if (freeBytes === null) return { path, free_bytes: null, inodes: null }
   return {
     path,
     // An in-memory disk may report Infinity.
     free_bytes: Math.min(freeBytes, Number.MAX_SAFE_INTEGER),
-    reserve_bytes: logReserveOf(yield* ask(disk, 'totalBytes', path)),
-    inodes: (yield* ask(disk, 'inodes', path)) ?? null,
+    reserve_bytes: logReserveOf(yield* io(disk, 'totalBytes', path)),
+    inodes: (yield* io(disk, 'inodes', path)) ?? null,
   }
 }
 

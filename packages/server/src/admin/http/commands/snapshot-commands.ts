@@ -80,10 +80,14 @@ export const restore: Command = {
       return restoreForecast(context, request.query.get('marks') === 'true', isEnabled)
     }
     if (!isEnabled) return commandFailure('restore', 'admin.restore.enabled=false', STATUS_OFF)
-    const asked = request.query.get('end_sessions') ?? 'changed'
-    const ending = SESSION_ENDINGS.find((each) => each === asked)
+    const requested = request.query.get('end_sessions') ?? 'changed'
+    const ending = SESSION_ENDINGS.find((each) => each === requested)
     if (ending === undefined)
-      return commandFailure('restore', `end_sessions must be one of ${SESSION_ENDINGS.join(', ')}, not ${asked}`, STATUS_INVALID)
+      return commandFailure(
+        'restore',
+        `end_sessions must be one of ${SESSION_ENDINGS.join(', ')}, not ${requested}`,
+        STATUS_INVALID,
+      )
     const skip = request.query.get('skip_epochs')
     const problem = skip === null ? null : skippedEpochsProblem(skip)
     if (problem !== null) return commandFailure('restore', `skip_epochs ${problem}`, STATUS_INVALID)

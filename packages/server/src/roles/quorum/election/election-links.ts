@@ -133,7 +133,7 @@ export class ElectionLinks {
   }
 
   /** Like `send`, but the link is replaced if nothing arrives over it soon. */
-  ask(serverId: number, frame: Uint8Array): void {
+  sendExpectingReply(serverId: number, frame: Uint8Array): void {
     this.send(serverId, frame)
     const peer = this.peers.get(serverId)
     if (peer === undefined || peer.link === null) return
@@ -144,7 +144,7 @@ export class ElectionLinks {
     })
   }
 
-  /** Cancels the timers that `ask` has started. */
+  /** Cancels the timers that `sendExpectingReply` has started. */
   stopAsking(): void {
     for (const peer of this.peers.values()) stopWaiting(peer)
   }

@@ -193,7 +193,8 @@ export class ElectionService {
    */
   reportLeaderMissed(): void {
     const frame = frameOf({ ...this.machine.leaderMissedNotification, isFailoverAllowed: true })
-    for (const voter of this.configuration.committed.voters) if (voter !== this.serverId) this.links.ask(voter, frame)
+    for (const voter of this.configuration.committed.voters)
+      if (voter !== this.serverId) this.links.sendExpectingReply(voter, frame)
   }
 
   /** Applies a configuration with the same members. Links and rounds continue. */
@@ -239,7 +240,7 @@ export class ElectionService {
     return {
       send: (serverId, notification) => {
         const isAsking = notification.state === PeerState.looking && this.machine.voters.has(serverId)
-        if (isAsking) this.links.ask(serverId, frameOf(notification))
+        if (isAsking) this.links.sendExpectingReply(serverId, frameOf(notification))
         else this.links.send(serverId, frameOf(notification))
       },
       connectAll: () => this.links.connectAll(),

@@ -54,7 +54,7 @@ export interface ObserverUpstream {
   readonly aclInherit: string
   readonly unloggedEpoch: number | undefined
   /** Reports all active sessions to the leader, and calls `confirmed` when the leader has confirmed their leases. */
-  askForLeases(confirmed: () => void): void
+  requestLeases(confirmed: () => void): void
   /** Sends an observer's packet to the leader without changes. */
   forward(packet: Uint8Array): void
   /** Calls `released` when the leader answers the sync that is being forwarded. */
@@ -228,7 +228,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
   /** Handles an observer's revalidation of a session. Returns true if the follower must forward it. */
   private awaitReply(link: QuorumLink, sessionId: bigint, zxid: number): boolean {
     if (sessionId === LEASE_QUESTION) {
-      this.upstream.askForLeases(() => sendRevalidationReply(link, zxid, sessionId, NOT_VALID))
+      this.upstream.requestLeases(() => sendRevalidationReply(link, zxid, sessionId, NOT_VALID))
       return false
     }
     this.deps.metrics.quorum.revalidationsForLearners++

@@ -18,7 +18,7 @@ import {
 import { epochOf, hexText, type Logger } from '@tskeeper/protocol/basics'
 import { ByteWriter, QuorumPacketType, writeBarePacket, writeDataPacket } from '@tskeeper/protocol/server'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, perform } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, perform } from '@tskeeper/storage/disk/disk-job'
 import { SNAPSHOT_PREFIX, type StoredFile, storedFiles } from '@tskeeper/storage/disk/file-names'
 import { EpochGaps } from '@tskeeper/storage/log/epoch-gaps'
 import { LOG_HEADER_SIZE, type LogCursor } from '@tskeeper/storage/log/log-cursor'
@@ -227,7 +227,7 @@ export class SyncSender implements SyncSink {
   private *logBytesMax(newest: StoredFile | undefined): DiskJob<number> {
     const { disk, snapshotSizeFactor, learnerLimit } = this.deps
     if (snapshotSizeFactor === 0) return Number.POSITIVE_INFINITY
-    const shareBytes = newest === undefined ? 0 : Math.floor((yield* ask(disk, 'size', newest.path)) * snapshotSizeFactor)
+    const shareBytes = newest === undefined ? 0 : Math.floor((yield* io(disk, 'size', newest.path)) * snapshotSizeFactor)
     // A snapshot would close the learner's connections, so it gets as much as the window can hold, even if a snapshot is smaller.
     return Math.max(shareBytes, learnerLimit.hasClients ? this.window.limitBytes : 0)
   }

@@ -32,7 +32,7 @@ export function makeHandover(
       timer = timers.after(delayMs, () => handover.timedOut())
     },
     cancelTimer: () => timer?.cancel(),
-    refuse: (asker, reason) => asker(reason),
+    refuse: (requester, reason) => requester(reason),
     closeWrites: () => pipeline.close(),
     awaitDrain: () => pipeline.whenIdle(() => handover.progressed()),
     nameSuccessor: (successorId, links) => {

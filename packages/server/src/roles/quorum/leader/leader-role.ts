@@ -493,7 +493,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       this.serving?.handover.retire(`the new configuration makes server ${designatedLeader} the leader`, this.links.all)
   }
 
-  askOracle(): boolean {
+  queryOracle(): boolean {
     return this.deps.oracle?.isAllowed() ?? false
   }
 

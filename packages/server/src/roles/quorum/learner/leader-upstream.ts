@@ -172,9 +172,9 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
 
   /** Handles the leader's answer to the oldest revalidation of this session. */
   revalidated(sessionId: bigint, revalidation: Revalidation): void {
-    const asking = this.questions.get(sessionId)
-    const answered = asking?.shift() ?? null
-    if (asking?.length === 0) this.questions.delete(sessionId)
+    const pendingForSession = this.questions.get(sessionId)
+    const answered = pendingForSession?.shift() ?? null
+    if (pendingForSession?.length === 0) this.questions.delete(sessionId)
     if (answered !== null) {
       answered(revalidation)
       return
@@ -186,9 +186,9 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   }
 
   private expectReply(sessionId: bigint, answered: ((revalidation: Revalidation) => void) | null): void {
-    const asking = this.questions.get(sessionId)
-    if (asking === undefined) this.questions.set(sessionId, [answered])
-    else asking.push(answered)
+    const pendingForSession = this.questions.get(sessionId)
+    if (pendingForSession === undefined) this.questions.set(sessionId, [answered])
+    else pendingForSession.push(answered)
   }
 
   leftBehind(sessionId: bigint, timeoutMs: number): void {
@@ -216,14 +216,14 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
 
   confirm(sessions: readonly Session[], confirmed: (isVouchedFor: boolean) => void): void {
     for (const { id, timeoutMs } of sessions) this.touched(id, timeoutMs)
-    this.askForLeases(confirmed)
+    this.requestLeases(confirmed)
   }
 
   carry(silences: readonly Silence[]): void {
-    if (silences.length > 0) this.askForLeases(() => {}, silences)
+    if (silences.length > 0) this.requestLeases(() => {}, silences)
   }
 
-  askForLeases(confirmed: (isVouchedFor: boolean) => void, silences?: readonly Silence[]): void {
+  requestLeases(confirmed: (isVouchedFor: boolean) => void, silences?: readonly Silence[]): void {
     const link = this.openLink()
     if (link === null || this.learner.serving === null) return
     this.reportSessions()

@@ -126,11 +126,11 @@ export class MemberAddresses implements Network {
     }
     this.names.set(host, name)
     name.waiting.add(callback)
-    if (name.lookup === 'none') this.ask(lookUp, host, name)
+    if (name.lookup === 'none') this.startLookup(lookUp, host, name)
     return () => name.waiting.delete(callback)
   }
 
-  private ask(lookUp: LookUp, host: string, name: Name): void {
+  private startLookup(lookUp: LookUp, host: string, name: Name): void {
     name.lookup = 'pending'
     const patience = this.runtime.timers.after(LOOKUP_PATIENCE_MS, () => {
       name.lookup = 'overdue'

@@ -243,13 +243,13 @@ test.for([1, 2])('server %i replaces a link over which it gets no answer, and ke
   const [asking, asked] = id === 1 ? [one, two] : [two, one]
   two.send(1, 'vote')
   world.settle()
-  asking.links.ask(asked.id, frame('question'))
+  asking.links.sendExpectingReply(asked.id, frame('question'))
   asked.send(id, 'answer')
   world.settle()
   world.advance(5000)
   expect(world.dialled.length).toBe(1)
 
-  asking.links.ask(asked.id, frame('again'))
+  asking.links.sendExpectingReply(asked.id, frame('again'))
   world.settle()
   asked.take()
   world.advance(1200)

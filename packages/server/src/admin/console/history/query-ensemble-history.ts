@@ -3,19 +3,19 @@ import type { Question } from '@tskeeper/history/question'
 import { parseAnswerLine } from '@tskeeper/history/result-json'
 import { type Call, type ConsoleDeps, inquiryOf } from '../call.ts'
 import type { Members } from '../members/members.ts'
-import { type Item, itemOf, queryLocalHistoryOrFailure } from './ask-history.ts'
+import { type Item, itemOf, queryLocalHistoryOrFailure } from './query-local-history.ts'
 
 /**
- * Like `askHistory`, but also queries the other members if this server's history is incomplete. Each member verifies the
+ * Like `queryLocalHistory`, but also queries the other members if this server's history is incomplete. Each member verifies the
  * operator's credentials itself. `isUnreached` is set if no responding member is known to have all transactions up to the queried
  * time.
  */
-export async function askEnsemble<Ask extends 'page' | 'version' | 'story'>(
+export async function queryEnsembleHistory<Kind extends 'page' | 'version' | 'story'>(
   deps: ConsoleDeps,
   members: Members,
-  question: Question & { readonly ask: Ask },
+  question: Question & { readonly ask: Kind },
   call: Call,
-): Promise<Item<Ask> & { readonly isUnreached: boolean }> {
+): Promise<Item<Kind> & { readonly isUnreached: boolean }> {
   let result = await queryLocalHistoryOrFailure(deps, question, inquiryOf(call))
   if (!isWhole(question, result) && deps.view.ensemble !== null) {
     const query = new URLSearchParams({ question: JSON.stringify(question) })

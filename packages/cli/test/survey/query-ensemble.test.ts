@@ -3,7 +3,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { Connector } from '../../src/connect/connector.ts'
-import { askEnsemble } from '../../src/survey/ask-ensemble.ts'
+import { queryEnsemble } from '../../src/survey/query-ensemble.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
 test('a member named by its TLS port is queried only on its admin port', async () => {
@@ -13,7 +13,7 @@ test('a member named by its TLS port is queried only on its admin port', async (
   await once(admin, 'listening')
   const url = new URL(`http://127.0.0.1:${(admin.address() as AddressInfo).port}/commands`)
   const endpoints = [{ id: null, client: { host: '127.0.0.1', port: 2281 }, admin: url }]
-  const { members } = await askEnsemble(
+  const { members } = await queryEnsemble(
     { endpoints, membership: null, known: [], areAdminsNamed: false },
     await Connector.open({}, new FakeEnvironment()),
   )

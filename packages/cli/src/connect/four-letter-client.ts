@@ -22,7 +22,11 @@ export interface FourLetterResult {
 }
 
 /** Sends a four-letter word. Never rejects. `tls` applies only to a secure address. */
-export async function askServer(address: ClientAddress, word: string, tls: ConnectionOptions = {}): Promise<FourLetterResult> {
+export async function sendFourLetterWord(
+  address: ClientAddress,
+  word: string,
+  tls: ConnectionOptions = {},
+): Promise<FourLetterResult> {
   const { host, port, isSecure } = address
   const socket: Socket = isSecure ? (await import('node:tls')).connect({ ...tls, host, port }) : connect(port, host)
   return new Promise((resolve) => {
@@ -57,7 +61,7 @@ export async function askServer(address: ClientAddress, word: string, tls: Conne
 /** Throws a `CommandError` unless one of the servers accepts a TCP connection. A client would keep trying until its deadline. */
 export async function refuseUnreachable(connectString: string): Promise<void> {
   const probes = (await clientAddresses(connectString.trim(), 'A server')).map(async (address) => {
-    const problem = await problemAt(address.host, address.port)
+    const problem = await tcpConnectProblem(address.host, address.port)
     if (problem !== null) throw new Error(`The server at ${addressText(address)} is unreachable: ${problem}.`)
   })
   await Promise.any(probes).catch(({ errors }: AggregateError) => {
@@ -78,7 +82,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 }
 
 /** Opens and closes a TCP connection. Returns null on success, and otherwise the reason for the failure. */
-export function problemAt(host: string, port: number): Promise<string | null> {
+export function tcpConnectProblem(host: string, port: number): Promise<string | null> {
   return new Promise((resolve) => {
     const socket = connect({ host, port })
     const conclude = (problem: string | null): void => {

@@ -12,20 +12,20 @@ import { parentPath } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 
-export type AskServer = (admin: string, question: Question) => AsyncIterable<AnswerItem>
+export type QueryServerFn = (admin: string, question: Question) => AsyncIterable<AnswerItem>
 
 /** Calls `warn` for each server that fails. Throws a `CommandError` if all fail. */
-export async function askMembers(
+export async function queryMembers(
   admins: readonly string[],
   question: Question,
-  askServer: AskServer,
+  queryServer: QueryServerFn,
   warn: (message: string) => void,
 ): Promise<Answer> {
   const absent = new Map<string, CommandError>()
-  const askOne = async (admin: string, asked: Question): Promise<AnswerItem[] | null> => {
+  const queryOne = async (admin: string, sentQuery: Question): Promise<AnswerItem[] | null> => {
     const items: AnswerItem[] = []
     try {
-      for await (const item of askServer(admin, asked)) items.push(item)
+      for await (const item of queryServer(admin, sentQuery)) items.push(item)
       return items
     } catch (error) {
       if (!(error instanceof Error)) throw error
@@ -36,19 +36,19 @@ export async function askMembers(
       return null
     }
   }
-  const askInTurn = async (asked: Question): Promise<Answer> => {
+  const queryInTurn = async (sentQuery: Question): Promise<Answer> => {
     const responses: Answer[] = []
     for (const admin of admins.filter((each) => !absent.has(each))) {
-      const items = await askOne(admin, asked)
+      const items = await queryOne(admin, sentQuery)
       if (items === null) continue
       responses.push(items)
-      if (isWhole(asked, combineAnswers(asked, responses))) break
+      if (isWhole(sentQuery, combineAnswers(sentQuery, responses))) break
     }
     if (responses.length === 0) throw new CommandError([...absent.values()].map(({ message }) => message).join('\n'))
-    return combineAnswers(asked, responses)
+    return combineAnswers(sentQuery, responses)
   }
-  let response = await askInTurn(question)
-  if (question.ask === 'difference' && !hasMoments(response)) response = (await compareTrees(question, askInTurn)) ?? response
+  let response = await queryInTurn(question)
+  if (question.ask === 'difference' && !hasMoments(response)) response = (await compareTrees(question, queryInTurn)) ?? response
   const entries: ServerEntry[] = []
   const sessions = response.flatMap(
     (each) => (each.item === 'story' ? each.story.session : each.item === 'session' && each.session) || [],
@@ -56,7 +56,7 @@ export async function askMembers(
   if (sessions.length > 0 || response.some(({ item }) => item === 'story')) {
     const path = ('path' in question && question.path) || '/'
     const journal = { ask: 'journal', sessions: sessions.map(({ id }) => hexText(id)), path } as const
-    const replies = await Promise.all(admins.filter((admin) => !absent.has(admin)).map((admin) => askOne(admin, journal)))
+    const replies = await Promise.all(admins.filter((admin) => !absent.has(admin)).map((admin) => queryOne(admin, journal)))
     for (const reply of replies.flat()) if (reply?.item === 'journal') for (const entry of reply.entries) entries.push(entry)
     entries.sort((left, right) => left.ms - right.ms)
   }
@@ -80,14 +80,14 @@ function hasMoments(response: Answer): boolean {
  */
 async function compareTrees(
   { path: top, from, to }: Extract<Question, { ask: 'difference' }>,
-  askInTurn: (question: Question) => Promise<Answer>,
+  queryInTurn: (question: Question) => Promise<Answer>,
 ): Promise<Answer | null> {
   const items: AnswerItem[] = []
   const trees: Extract<AnswerItem, { item: 'tree' }>[] = []
   const nodes = { from: new Map<string, PastNode>(), to: new Map<string, PastNode>() }
   const denied = new Set<string>()
   for (const name of ['from', 'to'] as const) {
-    const response = await askInTurn({ ask: 'tree', path: top, isDeep: true, at: name === 'from' ? from : to })
+    const response = await queryInTurn({ ask: 'tree', path: top, isDeep: true, at: name === 'from' ? from : to })
     if (!hasMoments(response)) return null
     for (const each of response) {
       if (each.item === 'node') nodes[name].set(each.path, each.node)

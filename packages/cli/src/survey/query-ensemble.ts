@@ -3,8 +3,8 @@
 import { addressText } from '@tskeeper/protocol/basics'
 import { isAnyAddress, isArchive, type Member, type Membership, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { hostPortOf } from '../connect/admin-client.ts'
-import { problemAt } from '../connect/ask-server.ts'
 import type { Connector } from '../connect/connector.ts'
+import { tcpConnectProblem } from '../connect/four-letter-client.ts'
 import {
   addressesOf,
   type Endpoint,
@@ -14,8 +14,8 @@ import {
   type KnownEndpoint,
   unmatchedMembers,
 } from '../connect/member-endpoints.ts'
-import { announcementAt, askMember, type MemberProbeResult } from './ask-member.ts'
 import { type ClosedPort, type EnsembleFacts, isServing, type MemberFacts } from './facts.ts'
+import { announcementAt, type MemberProbeResult, queryMember } from './query-member.ts'
 
 export interface Start {
   /** The servers to query first. */
@@ -29,7 +29,7 @@ export interface Start {
   /** Counts a server with a member's id as that member, whatever its own list of members. It gets no login. */
   readonly acceptsAnyList?: true
   /** Also asks the archives that the user has not named. Otherwise one that is out of reach would delay every command. */
-  readonly asksArchives?: true
+  readonly includesArchives?: true
   /** Asks a member that has no diagnosis, such as Apache's, for its id and the membership. */
   readonly readMembership?: (address: string) => Promise<{ readonly id: number | null; readonly membership: Membership } | null>
 }
@@ -37,7 +37,7 @@ export interface Start {
 export type Ensemble = Omit<EnsembleFacts, 'file'>
 
 /** Also tells the connector which admin ports may get the login. */
-export async function askEnsemble(start: Start, connector: Connector): Promise<Ensemble> {
+export async function queryEnsemble(start: Start, connector: Connector): Promise<Ensemble> {
   const ensemble = await search(start, connector)
   // Two members can lead to one port, so the proofs come last.
   for (const { endpoint } of ensemble.members) if (endpoint.admin !== null) connector.trust(endpoint.admin, false)
@@ -50,9 +50,9 @@ export async function askEnsemble(start: Start, connector: Connector): Promise<E
 
 async function search(start: Start, connector: Connector): Promise<Ensemble> {
   const isTlsRequired = start.areAdminsNamed && start.endpoints.some(({ admin }) => admin?.protocol === 'https:')
-  const ask = (endpoint: Endpoint): Promise<MemberProbeResult> => askMember(endpoint, connector, isTlsRequired)
+  const query = (endpoint: Endpoint): Promise<MemberProbeResult> => queryMember(endpoint, connector, isTlsRequired)
   const identified = await Promise.all(
-    start.endpoints.map(async (endpoint) => identify(await withoutOtherServer(await ask(endpoint), endpoint, start), start)),
+    start.endpoints.map(async (endpoint) => identify(await withoutOtherServer(await query(endpoint), endpoint, start), start)),
   )
   const membership = (await prevailing(identified.flatMap((each) => each.membership ?? []))) ?? start.membership
   if (membership === null) return { members: identified.map(({ answer: reply }) => memberFacts(reply, null, true)), membership }
@@ -83,12 +83,12 @@ async function search(start: Start, connector: Connector): Promise<Ensemble> {
   const endpoints = unmatchedMembers(
     membership,
     direct.map((reply) => ({ ...reply.endpoint, id: idOf(reply) })),
-  ).filter((member) => !isArchive(member) || start.asksArchives || aliases.some((each) => idOf(each) === member.id))
+  ).filter((member) => !isArchive(member) || start.includesArchives || aliases.some((each) => idOf(each) === member.id))
   const found = await Promise.all(
     endpoints.map(async (member) => {
       const endpoint = guessMemberEndpoint(member, known, start.areAdminsNamed)
       if (isTlsRequired && endpoint.admin !== null) endpoint.admin.protocol = 'https:'
-      const reply = await ask(endpoint)
+      const reply = await query(endpoint)
       return checked(reply, endpoint, listOf(reply))
     }),
   )
@@ -257,7 +257,7 @@ async function withPorts(facts: MemberFacts, { members }: Membership): Promise<M
   if (member === undefined || isArchive(member) || isServing(facts) || facts.client.kind === 'silent') return facts
   const closed = await Promise.all(
     member.addresses.map(async ({ host, electionPort }): Promise<ClosedPort[]> => {
-      const problem = await problemAt(host, electionPort)
+      const problem = await tcpConnectProblem(host, electionPort)
       return problem === null ? [] : [{ address: addressText({ host, port: electionPort }), problem }]
     }),
   )

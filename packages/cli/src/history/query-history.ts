@@ -9,16 +9,20 @@ import { answer } from '@tskeeper/history/run-query'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
-import { type AskServer, askMembers } from './ask-members.ts'
 import { connectorOf, type HistoryLocation, inWords, openHistoryLocation, outOfReachText } from './history-location.ts'
 import { tellMoment } from './past-doubt.ts'
+import { type QueryServerFn, queryMembers } from './query-members.ts'
 
 const READING = 'Reading the history'
 const UNKNOWN_ACLS =
   'The answer may be incomplete: the logs have a gap after the requested moment, so some ACLs at that moment are unknown. Nodes with an unknown ACL are left out. Ask another member, or log in as the super user\n'
 
 /** Yields the items of the answer. Throws a `CommandError` if the query fails. */
-export async function* ask(location: HistoryLocation, question: Question, environment: Environment): AsyncGenerator<AnswerItem> {
+export async function* queryHistory(
+  location: HistoryLocation,
+  question: Question,
+  environment: Environment,
+): AsyncGenerator<AnswerItem> {
   let isEndTold = false
   environment.progress?.(READING)
   try {
@@ -46,12 +50,12 @@ async function itemsOf(
   const [admin] = admins
   if (admin === undefined) return answer(openHistoryLocation(location, environment), question)
   // Imported on demand, because loading the HTTP modules would slow down queries against a directory.
-  const { askServer } = await import('./ask-server.ts')
+  const { queryServerHistory } = await import('./query-server.ts')
   const connector = await connectorOf(location, environment)
-  const askOne: AskServer = (server, asked) => askServer(server, asked, connector)
+  const queryOne: QueryServerFn = (server, sentQuery) => queryServerHistory(server, sentQuery, connector)
   return admins.length === 1
-    ? askOne(admin, question)
-    : askMembers(admins, question, askOne, (text) => environment.error(`${text}\n`))
+    ? queryOne(admin, question)
+    : queryMembers(admins, question, queryOne, (text) => environment.error(`${text}\n`))
 }
 
 /** Whether this item shows that transactions relevant to the query are missing from the logs. */
@@ -95,7 +99,7 @@ export async function openTree(
   let tree = { zxid: 0, isExact: true }
   let moment: ResolvedMoment | null = null
   let isAbsent = false
-  for await (const item of ask(location, { ask: 'tree', path, isDeep, at }, environment)) {
+  for await (const item of queryHistory(location, { ask: 'tree', path, isDeep, at }, environment)) {
     if (item.item === 'tree') {
       tree = item
       isAbsent = item.hasNode !== true

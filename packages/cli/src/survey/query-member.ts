@@ -3,9 +3,9 @@
 import { addressText } from '@tskeeper/protocol/basics'
 import { type AdminPlace, parseSrvrAnswer } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
-import { askAdmin, hostPortOf } from '../connect/admin-client.ts'
-import { problemAt } from '../connect/ask-server.ts'
+import { hostPortOf, sendAdminCommand } from '../connect/admin-client.ts'
 import type { Connector } from '../connect/connector.ts'
+import { tcpConnectProblem } from '../connect/four-letter-client.ts'
 import { type Endpoint, type HostPort } from '../connect/member-endpoints.ts'
 import { type ClientPortStatus, type Diagnosis, type MemberFacts, TLS_ADVICE } from './facts.ts'
 
@@ -32,29 +32,29 @@ interface Announcement {
 }
 
 /** With `isTlsRequired`, an admin port that the user has not named is used only over HTTPS. */
-export async function askMember(endpoint: Endpoint, connector: Connector, isTlsRequired: boolean): Promise<MemberProbeResult> {
+export async function queryMember(endpoint: Endpoint, connector: Connector, isTlsRequired: boolean): Promise<MemberProbeResult> {
   const { client, secure } = endpoint
-  if (client !== null) return askByClientPort(endpoint, client, connector, isTlsRequired)
-  if (secure === undefined) return askByAdminPort(endpoint, connector)
+  if (client !== null) return queryByClientPort(endpoint, client, connector, isTlsRequired)
+  if (secure === undefined) return queryByAdminPort(endpoint, connector)
   const overTls = connector.hasTls
-    ? await askByClientPort({ ...endpoint, client: secure }, secure, connector, isTlsRequired)
+    ? await queryByClientPort({ ...endpoint, client: secure }, secure, connector, isTlsRequired)
     : null
   if (overTls !== null && (overTls.diagnosis !== null || overTls.client.kind !== 'silent')) return overTls
-  const reply = await askByAdminPort(endpoint, connector)
+  const reply = await queryByAdminPort(endpoint, connector)
   if (reply.diagnosis !== null || endpoint.isAdminConfigured) return reply
   // The guess of the admin port may be wrong. So the member is down only if its TLS port is closed, and otherwise unknown.
-  const problem = await problemAt(secure.host, secure.port)
+  const problem = await tcpConnectProblem(secure.host, secure.port)
   if (problem !== null) return { ...reply, endpoint: { ...endpoint, client: secure }, client: { kind: 'silent', problem } }
   if (overTls?.client.kind === 'silent') connector.warn(`${addressText(secure)} cannot be asked: ${overTls.client.problem}`)
   return { ...reply, adminProblem: null }
 }
 
-async function askByAdminPort(endpoint: Endpoint, connector: Connector): Promise<MemberProbeResult> {
+async function queryByAdminPort(endpoint: Endpoint, connector: Connector): Promise<MemberProbeResult> {
   const { id, admin } = endpoint
-  const examined = await examine(admin, connector, (diagnosis) => id === null || id === diagnosis.server_id)
+  const examined = await queryDiagnosis(admin, connector, (diagnosis) => id === null || id === diagnosis.server_id)
   const port = examined.diagnosis?.client_port ?? -1
   const client = admin !== null && port > 0 ? { host: hostPortOf(admin).host, port } : null
-  const reply = client === null ? { kind: 'unasked' as const } : await askClientPort(client, connector)
+  const reply = client === null ? { kind: 'unasked' as const } : await queryClientPort(client, connector)
   // Without an id, the address can only come from the user.
   const isAdminVerified = id === null || isConfigured(endpoint, examined)
   // If the admin port is forwarded, the number of the client port may lead to another server, which must get no session.
@@ -69,7 +69,7 @@ function isConfigured({ isAdminConfigured }: Endpoint, { diagnosis }: Examinatio
   return isAdminConfigured === true && diagnosis !== null
 }
 
-async function askByClientPort(
+async function queryByClientPort(
   endpoint: Endpoint,
   client: HostPort,
   connector: Connector,
@@ -77,8 +77,8 @@ async function askByClientPort(
 ): Promise<MemberProbeResult> {
   const { id, admin: guess } = endpoint
   const seen: Diagnosis[] = []
-  const ask = (admin: URL | null, isWanted: (diagnosis: Diagnosis) => boolean): Promise<Examination> =>
-    examine(admin, connector, (diagnosis) => {
+  const query = (admin: URL | null, isWanted: (diagnosis: Diagnosis) => boolean): Promise<Examination> =>
+    queryDiagnosis(admin, connector, (diagnosis) => {
       seen.push(diagnosis)
       return isWanted(diagnosis)
     })
@@ -97,13 +97,13 @@ async function askByClientPort(
     }
   }
   // The default port is asked first, to spare a TLS port the plain text. Other guesses may hit any service, so they come last.
-  const usual = guess?.port === USUAL_ADMIN_PORT ? await ask(guess, isPlausible) : null
+  const usual = guess?.port === USUAL_ADMIN_PORT ? await query(guess, isPlausible) : null
   const isSecure = client.port === usual?.diagnosis?.secure_client_port
   if (isSecure && !connector.hasTls) return byGuess(usual, { kind: 'unasked' })
-  const reply = await askClientPort(isSecure ? { ...client, isSecure } : client, connector)
+  const reply = await queryClientPort(isSecure ? { ...client, isSecure } : client, connector)
   const mayAnnounce = reply.kind === 'report' ? !WITHOUT_ANNOUNCEMENT.test(reply.report.software) : reply.kind === 'not serving'
   const announced = mayAnnounce ? await announcementAt(client, connector) : null
-  if (announced === null) return byGuess(usual ?? (await ask(guess, isPlausible)), reply)
+  if (announced === null) return byGuess(usual ?? (await query(guess, isPlausible)), reply)
   const { instance } = announced
   if (announced.admin === null) return { ...byGuess(unexamined('its admin server is not running'), reply), instance }
 
@@ -114,7 +114,7 @@ async function askByClientPort(
   let problem: string | null = null
   for (const admin of guess === null || urls.some(({ href }) => href === guess.href) ? urls : [...urls, guess]) {
     const isAsked = usual !== null && admin.href === guess?.href && (usual.diagnosis === null || isSame(usual.diagnosis))
-    const examined = isAsked ? usual : await ask(admin, isSame)
+    const examined = isAsked ? usual : await query(admin, isSame)
     if (examined.diagnosis === null) {
       problem ??= examined.adminProblem
       continue
@@ -140,7 +140,7 @@ function adminUrls(host: string, admin: AdminPlace, isTlsRequired: boolean): URL
 
 /** Null if the server does not know the word. */
 export async function announcementAt(client: HostPort, connector: Connector): Promise<Announcement | null> {
-  const { text } = await connector.askWord(client, 'admn')
+  const { text } = await connector.sendWord(client, 'admn')
   try {
     const { instance, admin } = JSON.parse(text) as Announcement
     return typeof instance === 'string' && (admin === null || (Number.isInteger(admin.port) && Array.isArray(admin.schemes)))
@@ -151,24 +151,24 @@ export async function announcementAt(client: HostPort, connector: Connector): Pr
   }
 }
 
-export async function askClientPort(client: HostPort, connector: Connector): Promise<ClientPortStatus> {
-  const problem = await problemAt(client.host, client.port)
+export async function queryClientPort(client: HostPort, connector: Connector): Promise<ClientPortStatus> {
+  const problem = await tcpConnectProblem(client.host, client.port)
   if (problem !== null) return { kind: 'silent', problem }
-  const { text, isDropped, tlsError } = await connector.askWord(client, 'srvr')
+  const { text, isDropped, tlsError } = await connector.sendWord(client, 'srvr')
   if (text !== '') return parseSrvrAnswer(text)
   return { kind: 'silent', problem: tlsError?.kind === 'refused' ? tlsError.message : isDropped ? DROPS : SAYS_NOTHING }
 }
 
 /** `isWanted` tells the intended server from another one. */
-export async function examine(
+export async function queryDiagnosis(
   admin: URL | null,
   { anonymous }: Connector,
   isWanted: (diagnosis: Diagnosis) => boolean,
 ): Promise<Examination> {
   if (admin === null) return unexamined(null)
-  const askedMs = Date.now()
+  const sentMs = Date.now()
   try {
-    const { fields, error } = await askAdmin(admin, 'diagnosis', anonymous, null, AbortSignal.timeout(ADMIN_TIMEOUT_MS))
+    const { fields, error } = await sendAdminCommand(admin, 'diagnosis', anonymous, null, AbortSignal.timeout(ADMIN_TIMEOUT_MS))
     const repliedMs = Date.now()
     if (error !== null || typeof fields['limits'] !== 'object')
       return unexamined(
@@ -176,7 +176,7 @@ export async function examine(
       )
     const diagnosis = fields as unknown as Diagnosis
     if (!isWanted(diagnosis)) return unexamined(`${admin.host} belongs to another server`)
-    return { diagnosis, adminProblem: null, clockAheadMs: aheadMs(diagnosis.time, askedMs, repliedMs) }
+    return { diagnosis, adminProblem: null, clockAheadMs: aheadMs(diagnosis.time, sentMs, repliedMs) }
   } catch (cause) {
     if (cause instanceof CommandError) return unexamined(cause.message)
     throw cause
@@ -184,13 +184,15 @@ export async function examine(
 }
 
 /** The answer to a command that needs no login; empty if there is none. */
-export async function askFields(
+export async function queryAdminFields(
   admin: URL | null,
   command: string,
   { anonymous }: Connector,
 ): Promise<Readonly<Record<string, unknown>>> {
   try {
-    return admin === null ? {} : (await askAdmin(admin, command, anonymous, null, AbortSignal.timeout(ADMIN_TIMEOUT_MS))).fields
+    return admin === null
+      ? {}
+      : (await sendAdminCommand(admin, command, anonymous, null, AbortSignal.timeout(ADMIN_TIMEOUT_MS))).fields
   } catch (cause) {
     if (cause instanceof CommandError) return {}
     throw cause
@@ -198,13 +200,13 @@ export async function askFields(
 }
 
 /** A leader's `synced_followers`; null if it does not tell. */
-export async function askFollowerCount({ diagnosis, endpoint }: MemberFacts, connector: Connector): Promise<number | null> {
+export async function queryFollowerCount({ diagnosis, endpoint }: MemberFacts, connector: Connector): Promise<number | null> {
   if (diagnosis !== null) {
-    const count = (await askFields(endpoint.admin, 'monitor', connector))['synced_followers']
+    const count = (await queryAdminFields(endpoint.admin, 'monitor', connector))['synced_followers']
     return typeof count === 'number' ? count : null
   }
   if (endpoint.client === null) return null
-  const found = /^zk_synced_followers\t(\d+)/m.exec((await connector.askWord(endpoint.client, 'mntr')).text)
+  const found = /^zk_synced_followers\t(\d+)/m.exec((await connector.sendWord(endpoint.client, 'mntr')).text)
   return found === null ? null : Number(found[1])
 }
 
@@ -216,7 +218,7 @@ function unexamined(adminProblem: string | null): Examination {
  * A lower bound on how far the server's clock is ahead (positive) or behind (negative). The server read `timeMs` at an unknown
  * point between the request and the response.
  */
-function aheadMs(timeMs: number, askedMs: number, repliedMs: number): number {
-  if (timeMs < askedMs) return timeMs - askedMs
+function aheadMs(timeMs: number, sentMs: number, repliedMs: number): number {
+  if (timeMs < sentMs) return timeMs - sentMs
   return Math.max(timeMs - repliedMs, 0)
 }

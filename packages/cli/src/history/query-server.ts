@@ -16,7 +16,7 @@ const TICK_MS = 1000
 /** Each complete answer has a refusal, this item, or else the item that is named like its question. */
 const REQUIRED_ITEMS: Partial<Record<Question['ask'], AnswerItem['item']>> = { changes: 'reach', difference: 'tree' }
 
-export async function* askServer(admin: string, question: Question, caller: Caller): AsyncGenerator<AnswerItem> {
+export async function* queryServerHistory(admin: string, question: Question, caller: Caller): AsyncGenerator<AnswerItem> {
   const url = adminAddress(admin, '--admin')
   url.pathname = PREFIX
   url.search = new URLSearchParams({ question: JSON.stringify(question) }).toString()

@@ -12,15 +12,15 @@ export const PAGE_CHANGES = 50
 export const NODE_DATA_BYTES = 4096
 
 /** The kinds of query that are answered with a single item. The item's type has the same name as the query. */
-type ShortAsk = 'page' | 'version' | 'story' | 'journal' | 'ensemble'
-export type Item<Ask extends ShortAsk> = Extract<AnswerItem, { readonly item: Ask }>
+type SingleItemQueryKind = 'page' | 'version' | 'story' | 'journal' | 'ensemble'
+export type Item<Kind extends SingleItemQueryKind> = Extract<AnswerItem, { readonly item: Kind }>
 
 /** Queries this server's history with the operator's permissions. Throws `Refused`. */
-export async function askHistory<Ask extends ShortAsk>(
+export async function queryLocalHistory<Kind extends SingleItemQueryKind>(
   deps: ConsoleDeps,
-  question: Question & { readonly ask: Ask },
+  question: Question & { readonly ask: Kind },
   inquiry: Inquiry,
-): Promise<Item<Ask>> {
+): Promise<Item<Kind>> {
   return itemOf(question.ask, await queryLocalHistoryOrFailure(deps, question, inquiry))
 }
 
@@ -51,7 +51,7 @@ export async function queryLocalHistoryOrFailure(
 ): Promise<Answer> {
   const access = accessControl.of(identities, remoteAddress)
   if (question.ask !== 'journal' && question.ask !== 'ensemble') requireLogin(access)
-  const lines = historyAdmission.ask(question, { access, isVisitor: true, ended })
+  const lines = historyAdmission.submit(question, { access, isVisitor: true, ended })
   if ('error' in lines) {
     const message = `The history is not available: ${lines.error}.`
     if (lines.status === 429) throw new Refused('busy', message)
@@ -66,10 +66,10 @@ export async function queryLocalHistoryOrFailure(
   })
 }
 
-export function itemOf<Ask extends ShortAsk>(ask: Ask, result: Answer): Item<Ask> {
+export function itemOf<Kind extends SingleItemQueryKind>(ask: Kind, result: Answer): Item<Kind> {
   const item = result.at(-1)
   if (item?.item === 'failure') throw new Refused('no history', item.message)
   if (item?.item === 'denied') throw new Refused('not allowed', `The ACLs do not let you read the history of ${item.path}.`)
   if (item?.item !== ask) throw new Refused('no history', 'The history query was aborted.')
-  return item as Item<Ask>
+  return item as Item<Kind>
 }
