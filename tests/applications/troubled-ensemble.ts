@@ -81,7 +81,7 @@ export async function look(ensemble: ProcessEnsemble, path: string): Promise<See
     const bytes = data ?? new Uint8Array()
     const text = new TextDecoder().decode(bytes)
     const meaning = meaningOf(path, bytes, text)
-    return { text, stat, meaning: meaning === null ? null : { what: meaning.what, ...Object.fromEntries(meaning.facts) } }
+    return { text, stat, meaning: meaning === null ? null : { what: meaning.what, ...Object.fromEntries(meaning.details) } }
   } catch (error) {
     if (error instanceof RawReplyError && error.code === ErrorCode.NO_NODE) return null
     throw error

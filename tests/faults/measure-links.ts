@@ -12,7 +12,7 @@ import {
   UsageError,
   wholeFrom,
 } from '../../packages/bench/src/command-line.ts'
-import { machineFacts, machineText } from '../../packages/bench/src/compare/machine-facts.ts'
+import { machineText, readMachineInfo } from '../../packages/bench/src/compare/machine-info.ts'
 import { fetchApacheRelease } from '../compat/apache-release.ts'
 import { otherClassPath } from '../support/server-process.ts'
 import { type Cell, measureCell, warmUp } from './links/cell.ts'
@@ -131,7 +131,7 @@ function chooseApache(): string {
 }
 
 function printMachine(): void {
-  const machine = machineFacts(tmpdir())
+  const machine = readMachineInfo(tmpdir())
   console.log(`${machineText(machine)}; ${machine.java}`)
 }
 

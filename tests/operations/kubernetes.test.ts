@@ -287,8 +287,8 @@ test('a server starts with the settings of the chart, without a warning', () => 
       writeFirstMembers(pod, { lines: [1, 2, 3].map((id) => memberLine(pod, id)), hasData: false }),
       'secret',
     )
-    const { facts } = readLocalConfig(configPath(pod), { variables: {}, workingDirectory: folder })
-    expect(facts).toMatchObject({ error: null, warnings: [], myId: 1 })
+    const { info } = readLocalConfig(configPath(pod), { variables: {}, workingDirectory: folder })
+    expect(info).toMatchObject({ error: null, warnings: [], myId: 1 })
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }

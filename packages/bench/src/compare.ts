@@ -8,7 +8,7 @@ import { compareEnsembleLife, ensembleLifeRowNames } from './compare/ensemble-li
 import { compareLifeCycle, type LifeRow, lifeRowNames } from './compare/life-cycle.ts'
 import { compareLoads, type LoadPair } from './compare/load-comparison.ts'
 import { checkLosses } from './compare/loss-check.ts'
-import { fileSystemOf, machineFacts } from './compare/machine-facts.ts'
+import { fileSystemOf, readMachineInfo } from './compare/machine-info.ts'
 import { ENSEMBLE_BLOCK, replaceBlock, SERVER_BLOCK } from './compare/markdown-block.ts'
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
 import { discard, MeasuredServer } from './compare/measured-server.ts'
@@ -73,7 +73,7 @@ async function compare(
   const [a, b] = targets
   // Comparing a target with itself shows the measurement noise. The two sides then need different names.
   const names = a.name === b.name ? { a: `${a.name} (A)`, b: `${b.name} (B)` } : { a: a.name, b: b.name }
-  const machine = machineFacts(options.directory)
+  const machine = readMachineInfo(options.directory)
   const made = (pairs: readonly LoadPair[], life: readonly LifeRow[]): Comparison => ({
     machine,
     command,

@@ -6,7 +6,7 @@ import { table } from './compare/comparison-report.ts'
 import { inTurn } from './compare/in-turn.ts'
 import { runLoadProcess } from './compare/load-process.ts'
 import { sleep } from './compare/loopback.ts'
-import { machineFacts, machineText } from './compare/machine-facts.ts'
+import { machineText, readMachineInfo } from './compare/machine-info.ts'
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
 import { MeasuredServer } from './compare/measured-server.ts'
 import { writeCachesBack } from './compare/resting-machine.ts'
@@ -162,6 +162,6 @@ for (const rows of [plan.alone, plan.ensemble].filter(({ length }) => length > 0
     servers.clear()
   }
 }
-const machine = machineFacts(directory)
+const machine = readMachineInfo(directory)
 console.log(`${machineText(machine)}.\nMeasured on ${machine.date}: medians of ${plan.repeats} pairs of ${plan.durationS} s.\n`)
 console.log(table(`A quiet client: ${targetB.name} / ${targetA.name} (ratio)`, ['noise', ...COLUMNS], lines))

@@ -5,7 +5,7 @@ import { numberAt } from './basics/number.ts'
 import { type ByteReader, DecodeError } from './byte-reader.ts'
 import type { ByteWriter } from './byte-writer.ts'
 import type { LearnerInfo } from './generated/quorum-records.ts'
-import type { TransactionMark } from './history-facts.ts'
+import type { TransactionMark } from './learner-log-info.ts'
 
 /** The packet types. L is the leader or an observer master, F a follower, O an observer. */
 export const QuorumPacketType = {

@@ -8,12 +8,12 @@ export interface RecipeSource {
   /** The names of the children; none if the node is missing. Null if they may not be listed, or are too many. */
   list(path: string): Promise<readonly string[] | null>
   /** Null if the node is missing. `textLengthMax` is passed on to `nameInData`. */
-  node(path: string, textLengthMax?: number): Promise<NodeFacts | 'unreadable' | null>
+  node(path: string, textLengthMax?: number): Promise<RecipeNodeInfo | 'unreadable' | null>
   /** Lets other work run. */
   pause(): Promise<void>
 }
 
-export interface NodeFacts {
+export interface RecipeNodeInfo {
   readonly czxid: bigint
   readonly pzxid: bigint
   readonly ctimeMs: number
@@ -387,7 +387,7 @@ export class RecipeReader {
     return layouts.breakTies(line, czxidOf)
   }
 
-  private async facts(path: string, textLengthMax?: number): Promise<NodeFacts | null> {
+  private async facts(path: string, textLengthMax?: number): Promise<RecipeNodeInfo | null> {
     const node = await this.source.node(path, textLengthMax)
     return node === 'unreadable' ? null : node
   }

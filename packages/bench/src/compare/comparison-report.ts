@@ -1,13 +1,13 @@
 import type { LifeRow } from './life-cycle.ts'
 import type { LoadPair } from './load-comparison.ts'
-import { type MachineFacts, machineText } from './machine-facts.ts'
+import { type MachineInfo, machineText } from './machine-info.ts'
 import { figure, type LoadResult, type MeasuredLoad } from './measured-load.ts'
 import type { LoadRow } from './rows.ts'
 import { ratioOf, type Spread, short, spreadOf, spreadText } from './statistics.ts'
 
 /** All results of a comparison, as `--out` writes them. */
 export interface Comparison {
-  readonly machine: MachineFacts
+  readonly machine: MachineInfo
   /** The command line that repeats the comparison. */
   readonly command: string
   readonly a: string

@@ -1,7 +1,7 @@
 /** `npm run bench:etcd`: linearizable reads from three members of tskeeper and of etcd. See packages/bench/README.md. */
 import { numberOption, parseCommandLine, realFrom, runProgram, UsageError, wholeFrom } from '../command-line.ts'
 import { table } from '../compare/comparison-report.ts'
-import { machineFacts, machineText } from '../compare/machine-facts.ts'
+import { machineText, readMachineInfo } from '../compare/machine-info.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import { measureLoad } from '../compare/measured-load.ts'
 import { untilMachineRests } from '../compare/resting-machine.ts'
@@ -63,7 +63,7 @@ async function main(): Promise<void> {
     await ours.stop()
     await etcd.stop()
   }
-  const machine = machineFacts(directory)
+  const machine = readMachineInfo(directory)
   console.log(`${machineText(machine)}.\nMeasured on ${machine.date}: ${repeats} pairs of ${durationS} s.\n`)
   const head = ['workload', 'tskeeper op/s', `etcd ${version} op/s`, 'ratio', 'p50 us', 'p99 us', 'generator cores']
   console.log(

@@ -3,7 +3,7 @@ import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { numberOption, readCommandLine, realFrom, textOption, UsageError, wholeFrom } from '../command-line.ts'
 import { table } from '../compare/comparison-report.ts'
-import { machineFacts, machineText } from '../compare/machine-facts.ts'
+import { machineText, readMachineInfo } from '../compare/machine-info.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import { scratchDirectory } from '../compare/scratch-directory.ts'
 import { type Spread, spreadOf } from '../compare/statistics.ts'
@@ -82,7 +82,7 @@ for (const makeCluster of systems) {
   }
   await cluster.kill()
 }
-const machine = machineFacts(directory)
+const machine = readMachineInfo(directory)
 console.log(`${machineText(machine)}.\nMeasured on ${machine.date}: median [minimum..maximum] of ${count} changes.\n`)
 const head = ['event', 'system', 'connections lost', 'writes without a result', 'longest delay of a write, ms']
 console.log(table('Changes of leader', head, [...rows.values()].flat()))

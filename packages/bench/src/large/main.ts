@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { numberOption, readCommandLine, textOption, UsageError, wholeFrom } from '../command-line.ts'
 import { table } from '../compare/comparison-report.ts'
-import { machineFacts, machineText } from '../compare/machine-facts.ts'
+import { machineText, readMachineInfo } from '../compare/machine-info.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import type { ExtraConfig } from '../compare/measured-server.ts'
 import { scratchDirectory } from '../compare/scratch-directory.ts'
@@ -115,7 +115,7 @@ for (const part of plan.parts) {
     }
   }
 }
-const machine = machineFacts(directory)
+const machine = readMachineInfo(directory)
 console.log(`${machineText(machine)}; ${machine.java}.`)
 console.log(`Measured on ${machine.date}: median [minimum..maximum] of ${plan.repeats} runs.\n`)
 const lines = [...rows].map(([name, systems]) => {

@@ -18,7 +18,7 @@ import { readAdminResponse, streamAdminCommand, withProgress } from '../connect/
 import { Connector } from '../connect/connector.ts'
 import { RIGHTS_ADVICE, SERVER_OPTIONS, targetOf } from '../connect/options.ts'
 import { differenceText } from '../survey/digests.ts'
-import { capital, whyNot } from '../survey/facts.ts'
+import { capital, whyNot } from '../survey/ensemble-info.ts'
 import { findEnsemble, whyNoAdmin } from '../survey/find-ensemble.ts'
 import { isReliable, type MemberStanding, measure, type Standing } from '../survey/standing.ts'
 import { backupPath, backupsBefore, LocalDiskError, PartialBackup, removeAbandoned, rotate } from './backup-files.ts'
@@ -75,10 +75,10 @@ export async function runBackup(args: readonly string[], environment: Environmen
   const output = isPiped ? withTextOnStderr(environment) : environment
   if (isJson)
     output.out(
-      `${JSON.stringify({ path: isPiped ? typed : path, serverId: source.facts.id, zxid, nodeCount, sizeBytes, removed, kept })}\n`,
+      `${JSON.stringify({ path: isPiped ? typed : path, serverId: source.info.id, zxid, nodeCount, sizeBytes, removed, kept })}\n`,
     )
   else {
-    const content = `${counted(nodeCount, 'node')} of zxid ${zxid}, ${sizeBytes} bytes, from ${source.facts.name}`
+    const content = `${counted(nodeCount, 'node')} of zxid ${zxid}, ${sizeBytes} bytes, from ${source.info.name}`
     const done = isPiped ? 'Checked and written to stdout' : `Saved and checked ${path}`
     output.out([`${done}: ${content}.\n`, ...removed.map((each) => `Removed ${each}\n`)].join(''))
   }
@@ -101,13 +101,13 @@ async function takeBackup(
   const { members, leader, difference } = standing
   const failures: string[] = []
   for (const source of members.filter(({ isMember }) => isMember).toSorted((one, other) => rankOf(one) - rankOf(other))) {
-    const { facts, isUp } = source
+    const { info, isUp } = source
     // An unverified port may belong to another ensemble, whose backups would then push out the right ones.
-    const admin = facts.isAdminVerified ? facts.endpoint.admin : null
-    if (!isUp && (facts.diagnosis !== null || facts.client.kind === 'not serving'))
-      failures.push(`${capital(facts.name)} is not serving. ${whyNot(facts)}`)
-    else if (difference?.minority.includes(facts) === true) failures.push(differenceText(difference))
-    else if (admin === null) failures.push(whyNoAdmin(facts))
+    const admin = info.isAdminVerified ? info.endpoint.admin : null
+    if (!isUp && (info.diagnosis !== null || info.client.kind === 'not serving'))
+      failures.push(`${capital(info.name)} is not serving. ${whyNot(info)}`)
+    else if (difference?.minority.includes(info) === true) failures.push(differenceText(difference))
+    else if (admin === null) failures.push(whyNoAdmin(info))
     else {
       try {
         using file = new PartialBackup(path)
@@ -118,7 +118,7 @@ async function takeBackup(
         const kept = await keepIfReplaced(backup, path, file, environment)
         file.publish()
         const doubt = doubtOf(standing, source, backup.zxid)
-        if (doubt !== null) environment.error(`${doubt}, so it is unknown whether ${facts.name} was up to date.\n`)
+        if (doubt !== null) environment.error(`${doubt}, so it is unknown whether ${info.name} was up to date.\n`)
         for (const warning of standing.dataWarnings) environment.error(`${warning}\n`)
         return { backup, source, kept }
       } catch (error) {

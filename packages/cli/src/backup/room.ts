@@ -2,10 +2,10 @@
 
 import { RESERVED_INODES, roomText } from '@tskeeper/storage/snapshot/snapshot-room'
 import { CommandError } from '../command/command-error.ts'
-import { capital, type MemberFacts } from '../survey/facts.ts'
+import { capital, type MemberInfo } from '../survey/ensemble-info.ts'
 
 /** Throws a `CommandError` if a member reports too little room. Returns a warning for each member that cannot tell. */
-export function checkRoom(members: readonly MemberFacts[], snapshotBytes: number, fileBytes: number = snapshotBytes): string[] {
+export function checkRoom(members: readonly MemberInfo[], snapshotBytes: number, fileBytes: number = snapshotBytes): string[] {
   // Only a backup that is itself compressed shows how small the data get.
   const compressedBytes = fileBytes === snapshotBytes ? 0 : fileBytes
   const warnings: string[] = []

@@ -26,7 +26,7 @@ export function defaultConfigPath(environment: Environment): string | null {
   return existsSync(configPath) ? configPath : null
 }
 
-export interface FileFacts {
+export interface ConfigFileInfo {
   readonly path: string
   /** The error that would stop a server from starting with this file. */
   readonly error: string | null
@@ -41,7 +41,7 @@ export interface FileFacts {
 }
 
 export interface LocalConfig {
-  readonly facts: FileFacts
+  readonly info: ConfigFileInfo
   /** Null if the file cannot be loaded. */
   readonly config: ServerConfig | null
 }
@@ -57,7 +57,7 @@ export function readLocalConfig(
     const config = loadConfig(path, { disk: new NodeDisk(), logger, workingDirectory, properties })
     const isExporterMissing = config.tracing !== null && findPackage(EXPORTER_PACKAGE) === null
     const { myId, membership, isDistributed } = config
-    const facts = {
+    const info = {
       path,
       error: isExporterMissing ? EXPORTER_MISSING : null,
       warnings: [...warnings, ...loginFileWarnings(config)],
@@ -66,9 +66,9 @@ export function readLocalConfig(
       limits: sharedLimits(config),
       aclInherit: config.inheritingPaths.join(),
     }
-    return { facts, config }
+    return { info, config }
   } catch (error) {
-    return { facts: { path, error: reasonOf(error), warnings, myId: null, membership: null, limits: {} }, config: null }
+    return { info: { path, error: reasonOf(error), warnings, myId: null, membership: null, limits: {} }, config: null }
   }
 }
 

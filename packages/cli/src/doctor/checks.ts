@@ -1,5 +1,5 @@
 import { areComparable } from '../survey/digests.ts'
-import { type Diagnosis, type EnsembleFacts, isServing, type MemberFacts, softwareOf } from '../survey/facts.ts'
+import { type Diagnosis, type EnsembleInfo, isServing, type MemberInfo, softwareOf } from '../survey/ensemble-info.ts'
 import { checkAdminPorts } from './checks/admin-ports.ts'
 import { checkArchives, hasArchive, isFollowing, withArchives } from './checks/archives.ts'
 import { checkCertificates } from './checks/certificates.ts'
@@ -33,7 +33,7 @@ export const CHECKS: readonly Check[] = [
   {
     name: 'members',
     needsDiagnosis: true,
-    run: (facts) => [...withArchives(checkMembership, isFollowing)(facts), ...checkListedPorts(facts)],
+    run: (info) => [...withArchives(checkMembership, isFollowing)(info), ...checkListedPorts(info)],
   },
   {
     name: 'ports',
@@ -65,7 +65,7 @@ export const CHECKS: readonly Check[] = [
   {
     name: 'releases',
     needsDiagnosis: false,
-    covers: (member, facts) => softwareOf(member) !== null && isListKnown(member, facts),
+    covers: (member, info) => softwareOf(member) !== null && isListKnown(member, info),
     run: withArchives(checkVersions),
   },
   { name: 'damaged files', needsDiagnosis: true, covers: reports('disk_repairs'), run: withArchives(checkRepairs) },
@@ -75,21 +75,21 @@ export const CHECKS: readonly Check[] = [
 ]
 
 /** The names of the members about which the check can say nothing. */
-export function uncheckedMembers({ needsDiagnosis, covers }: Check, facts: EnsembleFacts): string[] {
-  return facts.members
-    .filter((member) => (needsDiagnosis && member.diagnosis === null) || covers?.(member, facts) === false)
+export function uncheckedMembers({ needsDiagnosis, covers }: Check, info: EnsembleInfo): string[] {
+  return info.members
+    .filter((member) => (needsDiagnosis && member.diagnosis === null) || covers?.(member, info) === false)
     .map(({ name }) => name)
 }
 
-function reports(field: keyof Diagnosis): (member: MemberFacts) => boolean {
+function reports(field: keyof Diagnosis): (member: MemberInfo) => boolean {
   return ({ diagnosis }) => diagnosis?.[field] !== undefined
 }
 
-function isSetAsideRead({ diagnosis }: MemberFacts): boolean {
+function isSetAsideRead({ diagnosis }: MemberInfo): boolean {
   return diagnosis?.is_set_aside_read ?? diagnosis?.security !== undefined
 }
 
 /** False if the server may have peers that were not found. */
-function isListKnown({ diagnosis, client }: MemberFacts, { membership }: EnsembleFacts): boolean {
+function isListKnown({ diagnosis, client }: MemberInfo, { membership }: EnsembleInfo): boolean {
   return membership !== null || diagnosis !== null || (client.kind === 'report' && client.report.mode === 'standalone')
 }

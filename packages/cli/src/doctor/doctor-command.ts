@@ -11,7 +11,7 @@ import { ACCESS_OPTIONS, SERVER_OPTIONS, targetOf } from '../connect/options.ts'
 import { readServerSettings } from '../init/server-settings.ts'
 import { reachText } from '../survey/archives.ts'
 import { withDigests } from '../survey/digests.ts'
-import { diagnosed, type EnsembleFacts } from '../survey/facts.ts'
+import { diagnosed, type EnsembleInfo } from '../survey/ensemble-info.ts'
 import { defaultStart, knownFrom, localSeeds, namedStart, withMembershipReader } from '../survey/find-ensemble.ts'
 import { queryEnsemble } from '../survey/query-ensemble.ts'
 import { followerCountOf, standingOf } from '../survey/standing.ts'
@@ -67,7 +67,7 @@ const SYNTAX = {
 type DoctorArguments = CommandLine<typeof SYNTAX>
 
 interface Examination {
-  readonly facts: EnsembleFacts
+  readonly info: EnsembleInfo
   /** The problems of the local server's keytabs. Null if that server does not use Kerberos. */
   readonly keytabs: readonly Finding[] | null
   /** The problems of the name in the local server's certificate for other members. Null if it was not checked. */
@@ -123,7 +123,7 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   if (localConfig?.config === null) for (const { problem } of sources) environment.error(`${problem}\n`)
   const start = named ?? (localConfig === null ? await defaultStart() : localSeeds(localConfig))
   const withFile =
-    localConfig === null ? start : { ...start, membership: localConfig.facts.membership, known: knownFrom(localConfig) }
+    localConfig === null ? start : { ...start, membership: localConfig.info.membership, known: knownFrom(localConfig) }
   const connector = await Connector.open(values, environment)
   const asked = await queryEnsemble(
     withMembershipReader({ ...withFile, acceptsAnyList: true, includesArchives: true }, connector),
@@ -141,27 +141,24 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   const ownName = localConfig?.config ? await checkLocalCertificateName(localConfig.config) : null
   const members = await Promise.all(asked.members.map((member) => withDigests(member, connector)))
   // Warnings about the scripts' flags are only notes, so that a healthy server keeps the exit code of earlier releases.
-  const plain = flags?.sourceNote && localConfig ? readLocalConfig(localConfig.facts.path, environment) : localConfig
-  const added = localConfig?.facts.warnings.filter((text) => plain?.config && !plain.facts.warnings.includes(text)) ?? []
+  const plain = flags?.sourceNote && localConfig ? readLocalConfig(localConfig.info.path, environment) : localConfig
+  const added = localConfig?.info.warnings.filter((text) => plain?.config && !plain.info.warnings.includes(text)) ?? []
   sources.push(...added.map(finding('note', 'The server logs this at its next start.', 'Check the flags.')))
-  const file = localConfig && {
-    ...localConfig.facts,
-    warnings: localConfig.facts.warnings.filter((text) => !added.includes(text)),
-  }
-  const facts = { ...asked, members, followerCount: await followerCountOf(members, connector), file }
+  const file = localConfig && { ...localConfig.info, warnings: localConfig.info.warnings.filter((text) => !added.includes(text)) }
+  const info = { ...asked, members, followerCount: await followerCountOf(members, connector), file }
   if (flags && localConfig?.config) {
     const passed = await checksPassedBy(
       members,
       localConfig.config,
-      readServerSettings(localConfig.facts.path, flags.properties),
+      readServerSettings(localConfig.info.path, flags.properties),
       connector,
     )
     sources.push(...(await examineStart(localConfig.config, flags, keytabs, passed)))
   }
   const isNew = ({ problem }: { problem: string }): boolean => members.every((each) => each.diagnosis?.loopback_only !== problem)
   return {
-    facts,
-    searches: values.security ? await openNodeChecks(facts, connector) : [],
+    info,
+    searches: values.security ? await openNodeChecks(info, connector) : [],
     keytabs,
     ownName,
     adminCommands: flags && localConfig?.config ? examineAdminCommands(localConfig.config) : [],
@@ -170,28 +167,28 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
 }
 
 function report(
-  { facts, keytabs, ownName, nextStart, adminCommands, searches }: Examination,
+  { info, keytabs, ownName, nextStart, adminCommands, searches }: Examination,
   { values }: DoctorArguments,
   environment: Environment,
 ): number {
   const { json: isJson, security: checksSecurity } = values
-  const isExamined = diagnosed(facts).length > 0
+  const isExamined = diagnosed(info).length > 0
   const checks: Check[] = [
-    ...CHECKS.filter(({ name }) => name !== 'configuration file' || facts.file !== null),
+    ...CHECKS.filter(({ name }) => name !== 'configuration file' || info.file !== null),
     ...(keytabs === null ? [] : [{ name: 'keytabs', needsDiagnosis: false, run: () => keytabs }]),
     ...(ownName === null ? [] : [{ name: 'name in the certificate', needsDiagnosis: false, run: () => ownName }]),
     ...(nextStart === null ? [] : [{ name: 'next start', needsDiagnosis: false, run: () => nextStart }]),
     ...adminCommands.map((note) => ({ name: 'admin commands', needsDiagnosis: false, run: () => [note] })),
-    ...(checksSecurity ? securityChecks(facts).map((check) => ({ ...check, run: withArchives(check.run) })) : []),
+    ...(checksSecurity ? securityChecks(info).map((check) => ({ ...check, run: withArchives(check.run) })) : []),
     ...searches,
   ]
   const results = checks
     .filter(({ needsDiagnosis }) => isExamined || !needsDiagnosis)
     .map((check) => ({
       name: check.name,
-      isProven: check.isConclusive?.(facts) ?? true,
-      unseen: uncheckedMembers(check, facts),
-      findings: check.run(facts),
+      isProven: check.isConclusive?.(info) ?? true,
+      unseen: uncheckedMembers(check, info),
+      findings: check.run(info),
     }))
   const order: readonly Severity[] = ['error', 'warning', 'note']
   const findings = results
@@ -200,12 +197,12 @@ function report(
   const clean = results.filter(({ findings: found, isProven }) => isProven && found.length === 0)
   const passed = clean.filter(({ unseen }) => unseen.length === 0).map(({ name }) => name)
   const unchecked = clean.flatMap(({ name, unseen }) => (unseen.length === 0 ? [] : { check: name, members: unseen }))
-  const members = facts.members.map(({ id, address, diagnosis }) => ({ id, address, isExamined: diagnosis !== null }))
-  const { archives } = standingOf(facts)
+  const members = info.members.map(({ id, address, diagnosis }) => ({ id, address, isExamined: diagnosis !== null }))
+  const { archives } = standingOf(info)
   environment.out(
     isJson
-      ? `${JSON.stringify({ members, ...(archives.length > 0 && { archives }), leaderId: leaderOf(facts)?.id ?? null, findings, passed, unchecked }, null, 2)}\n`
-      : reportText(facts, findings, passed),
+      ? `${JSON.stringify({ members, ...(archives.length > 0 && { archives }), leaderId: leaderOf(info)?.id ?? null, findings, passed, unchecked }, null, 2)}\n`
+      : reportText(info, findings, passed),
   )
   for (const names of new Set(isJson ? [] : unchecked.map((each) => each.members.join(', ')))) {
     const skipped = unchecked.filter((each) => each.members.join(', ') === names).map(({ check }) => check)
@@ -219,14 +216,14 @@ function report(
 const MARGIN = 9
 
 /** Formats the findings as text, each with its consequence and remedy. */
-function reportText(facts: EnsembleFacts, findings: readonly Finding[], passed: readonly string[]): string {
+function reportText(info: EnsembleInfo, findings: readonly Finding[], passed: readonly string[]): string {
   const fine = passed.length === 0 ? [] : [`${'ok'.padEnd(MARGIN)}${passed.join(', ')}`, '']
-  const leader = leaderOf(facts)
-  const reaches = standingOf(facts).archives.map(
+  const leader = leaderOf(info)
+  const reaches = standingOf(info).archives.map(
     (each) => `Archive ${each.id}: ${reachText(each) ?? 'Its oldest restorable moment is unknown.'}`,
   )
   return [
-    `Asked: ${askedText(facts)}`,
+    `Asked: ${askedText(info)}`,
     ...(leader === null ? [] : [`Leader: ${leader.name}`]),
     ...reaches,
     '',
@@ -236,7 +233,7 @@ function reportText(facts: EnsembleFacts, findings: readonly Finding[], passed: 
 }
 
 /** Null unless the members that answer agree on one. */
-function leaderOf({ members }: EnsembleFacts): { readonly id: number | null; readonly name: string } | null {
+function leaderOf({ members }: EnsembleInfo): { readonly id: number | null; readonly name: string } | null {
   const leaders = members.flatMap(({ id, name, diagnosis, client }) => {
     const named = diagnosis?.serving_state === 'serving' ? diagnosis.leader_id : null
     if (named !== null) return [{ id: named, name: `server ${named}` }]
@@ -245,7 +242,7 @@ function leaderOf({ members }: EnsembleFacts): { readonly id: number | null; rea
   return new Set(leaders.map(({ name }) => name)).size === 1 ? (leaders[0] ?? null) : null
 }
 
-function askedText({ members }: EnsembleFacts): string {
+function askedText({ members }: EnsembleInfo): string {
   const ids = members.flatMap(({ id }) => (id === null ? [] : [id]))
   const names = members.flatMap(({ id, name }) => (id === null ? [name] : []))
   return [...(ids.length === 0 ? [] : [serverNames(ids)]), ...names].join(', ')

@@ -1,4 +1,4 @@
-import type { EnsembleFacts, MemberFacts } from '../survey/facts.ts'
+import type { EnsembleInfo, MemberInfo } from '../survey/ensemble-info.ts'
 
 /** `error`: clients are affected or data is at risk. `warning`: that may happen soon. `note`: for information. */
 export type Severity = 'error' | 'warning' | 'note'
@@ -21,10 +21,10 @@ export interface Check {
   /** The check needs the admin port. If no member returned a diagnosis, it is skipped instead of being reported as passed. */
   readonly needsDiagnosis: boolean
   /** If this returns false, a check without findings has proven nothing, and is not reported as passed. */
-  readonly isConclusive?: (facts: EnsembleFacts) => boolean
+  readonly isConclusive?: (info: EnsembleInfo) => boolean
   /** Whether the member has reported all that the check reads, if a diagnosis does not imply that. */
-  readonly covers?: (member: MemberFacts, facts: EnsembleFacts) => boolean
-  readonly run: (facts: EnsembleFacts) => readonly Finding[]
+  readonly covers?: (member: MemberInfo, info: EnsembleInfo) => boolean
+  readonly run: (info: EnsembleInfo) => readonly Finding[]
 }
 
 export function finding(severity: Severity, meaning: string, remedy: string): (problem: string) => Finding {

@@ -52,7 +52,7 @@ const LIST = /(whitelist|schemes|enabledProtocols|ciphersuites|ensembleAuthName)
 /** Only errors stand in the way of the switch. */
 export async function examineMigration(path: string, pid: string, environment: Environment): Promise<Finding[]> {
   const flags = readStartFlags(path, environment)
-  const { config, facts } = readLocalConfig(path, environment, flags.properties)
+  const { config, info } = readLocalConfig(path, environment, flags.properties)
   const findings = examineFlags(flags)
   try {
     const apache = readApacheProcess(pid)
@@ -66,15 +66,15 @@ export async function examineMigration(path: string, pid: string, environment: E
     if (config !== null) findings.push(...compareDefaults(apache, config, new Map([...theirs, ...ours])))
     // The start knows which of the flags that it ignores are protections, such as the JVM's trust store.
     const ignored = [...apache.properties].filter(([name]) => !isEffective(entryOfProperty(name)))
-    const { error } = readLocalConfig(path, environment, new Map([...ignored, ...flags.properties])).facts
-    if (facts.error === null && error !== null) findings.push(blocking(`Apache's flag ${error}`))
+    const { error } = readLocalConfig(path, environment, new Map([...ignored, ...flags.properties])).info
+    if (info.error === null && error !== null) findings.push(blocking(`Apache's flag ${error}`))
     const names = ignored.flatMap(([name]) => (isServerFlag(name) ? `-D${shownFlagName(name)}` : []))
     if (names.length > 0) findings.push(remark(`tskeeper has no use for ${names.join(', ')}.`))
   } catch (error) {
     const remedy = "Name the Java process of Apache's server, and run the command as its user. Or compare the flags by hand."
     findings.push(unchecked(`Cannot compare with process ${pid}: ${messageOf(error)}`, remedy))
   }
-  if (facts.error !== null) findings.push(blocking(`A server cannot start with ${path}: ${facts.error}`))
+  if (info.error !== null) findings.push(blocking(`A server cannot start with ${path}: ${info.error}`))
   if (config === null) return findings
   const keytabs = await examineKeytabs(config, environment)
   return [
@@ -84,7 +84,7 @@ export async function examineMigration(path: string, pid: string, environment: E
     ...(await examineStart(config, flags, keytabs)),
     ...examineAdminCommands(config),
     // The comparison covers overridden flags, without their values.
-    ...facts.warnings.filter((warning) => !warning.includes(' wins over ')).map(remark),
+    ...info.warnings.filter((warning) => !warning.includes(' wins over ')).map(remark),
   ]
 }
 

@@ -16,7 +16,7 @@ import { isAutocreateDisabled } from '../command/launch-settings.ts'
 import type { Connector } from '../connect/connector.ts'
 import { type Flags, readFlags } from '../init/server-settings.ts'
 import { queryRunningSettings, type Settings } from '../init/settings.ts'
-import { type MemberFacts, softwareOf } from '../survey/facts.ts'
+import { type MemberInfo, softwareOf } from '../survey/ensemble-info.ts'
 import { loopbackFinding } from './checks/ports.ts'
 import { type Finding, finding, unchecked } from './finding.ts'
 
@@ -47,7 +47,7 @@ type LocalCheck = keyof Awaited<ReturnType<typeof localErrors>>
 
 /** The checks that the file's server has passed, because it runs, and reports no other values for their settings. */
 export async function checksPassedBy(
-  members: readonly MemberFacts[],
+  members: readonly MemberInfo[],
   config: ServerConfig,
   settings: Settings,
   connector: Connector,

@@ -17,7 +17,7 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
 import type { Connector } from '../connect/connector.ts'
 import { readCredentials } from '../connect/logins.ts'
-import type { MemberFacts } from '../survey/facts.ts'
+import type { MemberInfo } from '../survey/ensemble-info.ts'
 import { queryAdminFields } from '../survey/query-member.ts'
 import { keyOfFlag, readFlags, readServerSettings } from './server-settings.ts'
 
@@ -68,7 +68,7 @@ export interface RunningSettings {
 }
 
 /** The settings with which each member has started, with secrets hidden. Members without an admin port are left out. */
-export async function queryRunningSettings(members: readonly MemberFacts[], connector: Connector): Promise<RunningSettings> {
+export async function queryRunningSettings(members: readonly MemberInfo[], connector: Connector): Promise<RunningSettings> {
   const requests = members.map(async ({ diagnosis, endpoint }) => {
     const query = (command: string) => queryAdminFields(diagnosis === null ? null : endpoint.admin, command, connector)
     const [{ initial_configuration: text }, flags] = await Promise.all([

@@ -8,7 +8,7 @@ import { listItems } from '../command/command-line.ts'
 import type { Connector } from '../connect/connector.ts'
 import { type Endpoint, guessMemberEndpoint, type HostPort } from '../connect/member-endpoints.ts'
 import { connectFailure, connectTo } from '../connect/session.ts'
-import { capital, isServing, type MemberFacts, whyNot } from '../survey/facts.ts'
+import { capital, isServing, type MemberInfo, whyNot } from '../survey/ensemble-info.ts'
 import { readMembership, whyNoAdmin } from '../survey/find-ensemble.ts'
 import { queryEnsemble, type Start } from '../survey/query-ensemble.ts'
 import { queryMember } from '../survey/query-member.ts'
@@ -34,7 +34,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
 }
 
 export interface View {
-  readonly members: readonly MemberFacts[]
+  readonly members: readonly MemberInfo[]
   readonly membership: Membership
   readonly standing: Standing
 }
@@ -45,13 +45,13 @@ export async function look(start: Start, known: Membership | null, connector: Co
   const { members } = ensemble
   const standing = standingOf(ensemble)
   // A removed member, or one that is down, may have an old list.
-  const lists = [standing.leader?.facts, ...members].flatMap((facts) => listOf(facts) ?? [])
-  const list = lists[0] !== undefined && standing.leader?.facts.diagnosis != null ? lists[0] : ensemble.membership
+  const lists = [standing.leader?.info, ...members].flatMap((info) => listOf(info) ?? [])
+  const list = lists[0] !== undefined && standing.leader?.info.diagnosis != null ? lists[0] : ensemble.membership
   if (list === null) {
     throw new CommandError(
       standing.hasQuorum
         ? 'The server is standalone, or does not list its members. See "Convert a standalone server to an ensemble" in docs/operating/ensemble.md'
-        : members.map((facts) => `${capital(facts.name)}: ${whyNot(facts)}`).join('\n'),
+        : members.map((info) => `${capital(info.name)}: ${whyNot(info)}`).join('\n'),
     )
   }
   // A server may have 0.0.0.0 in its own line, so the others must tell its address.
@@ -63,14 +63,14 @@ export async function look(start: Start, known: Membership | null, connector: Co
 }
 
 /** A member's own list; null if it cannot be read. Apache's servers tell it only in a session. */
-export async function queryMembership(facts: MemberFacts, connector: Connector): Promise<Membership | null> {
-  const { diagnosis, endpoint } = facts
-  if (diagnosis !== null || endpoint.client === null || !isServing(facts)) return listOf(facts)
+export async function queryMembership(info: MemberInfo, connector: Connector): Promise<Membership | null> {
+  const { diagnosis, endpoint } = info
+  if (diagnosis !== null || endpoint.client === null || !isServing(info)) return listOf(info)
   return (await readMembership(addressText(endpoint.client), connector))?.membership ?? null
 }
 
-function listOf(facts: MemberFacts | undefined): Membership | null {
-  return facts?.diagnosis?.membership == null ? null : parseMembershipText(facts.diagnosis.membership, true)
+function listOf(info: MemberInfo | undefined): Membership | null {
+  return info?.diagnosis?.membership == null ? null : parseMembershipText(info.diagnosis.membership, true)
 }
 
 /** Asks the new member after the leader, so that a lag of 0 proves that it has all earlier writes. */
@@ -89,14 +89,14 @@ export async function lookAt(
   const reply = await queryMember({ ...endpoint, client, admin }, connector, false)
   if (reply.hasOtherId)
     throw new CommandError(`The server at the address of server ${id} has another id. Check the address and its myid`)
-  const facts = { ...reply, name: `server ${id}`, id, address: '', isNamed: false, closedPorts: [] }
-  const members = [...view.members.filter((each) => each.id !== id), facts]
+  const info = { ...reply, name: `server ${id}`, id, address: '', isNamed: false, closedPorts: [] }
+  const members = [...view.members.filter((each) => each.id !== id), info]
   return standingOf({ members, membership: next }).members.at(-1)
 }
 
 /** The members that the leader can count on. */
 export function reliableIds({ standing }: View): number[] {
-  return standing.members.filter(isReliable).flatMap(({ facts }) => facts.id ?? [])
+  return standing.members.filter(isReliable).flatMap(({ info }) => info.id ?? [])
 }
 
 export type Change = { readonly joining: Member } | { readonly leaving: number }
@@ -110,14 +110,14 @@ function joiningOf(member: Member, { members }: Membership): { joining: string[]
 export async function openAtMember(id: number, { standing }: View, connector: Connector): Promise<ZooKeeper> {
   // A member that is removed may drop its clients before it answers. The answer awaits the member's disk, and a slow one rarely leads.
   const endpoints = standing.members
-    .filter(({ isUp, facts }) => isUp && (facts.isNamed || facts.isAdminVerified))
+    .filter(({ isUp, info }) => isUp && (info.isNamed || info.isAdminVerified))
     .toSorted((one, other) => Number(other.role === 'leader') - Number(one.role === 'leader'))
-    .toSorted((one, other) => Number(one.facts.id === id) - Number(other.facts.id === id))
-    .map(({ facts }) => facts.endpoint)
+    .toSorted((one, other) => Number(one.info.id === id) - Number(other.info.id === id))
+    .map(({ info }) => info.endpoint)
   // The other members are found at their plain ports, so the session must not go there if the user has named a TLS port.
   const tlsPorts = ({ client, secure }: Endpoint): HostPort[] =>
     [client ?? [], secure ?? []].flat().filter((each) => connector.speaksTls(addressText(each)))
-  const isTlsNamed = standing.members.some(({ facts }) => tlsPorts(facts.endpoint).length > 0)
+  const isTlsNamed = standing.members.some(({ info }) => tlsPorts(info.endpoint).length > 0)
   const settings = await connector.session(isTlsNamed || connector.asksForTls)
   const { options } = settings
   const secure = [...endpoints.flatMap(tlsPorts), ...endpoints.map((endpoint) => endpoint.secure)]
@@ -128,7 +128,7 @@ export async function openAtMember(id: number, { standing }: View, connector: Co
     throw new CommandError(
       [
         'No client port has proved to belong to a member. Name a running member with --server.',
-        ...standing.members.flatMap(({ facts }) => (facts.isAdminVerified ? [] : whyNoAdmin(facts))),
+        ...standing.members.flatMap(({ info }) => (info.isAdminVerified ? [] : whyNoAdmin(info))),
       ].join('\n'),
     )
   const isHttpsNamed = listItems(connector.target.admin ?? []).some((text) => /^https:/i.test(text))

@@ -23,7 +23,7 @@ import { MEMBERS_MAX } from '../init/init-members.ts'
 import { checkDataDir, startSteps } from '../init/member-folder.ts'
 import { accessDifferences, currentSettings, filesToCopy, queryRunningSettings, readSettings } from '../init/settings.ts'
 import { isArchiveInSync } from '../survey/archives.ts'
-import { whyNot } from '../survey/facts.ts'
+import { whyNot } from '../survey/ensemble-info.ts'
 import { startOf } from '../survey/find-ensemble.ts'
 import type { Start } from '../survey/query-ensemble.ts'
 import { isReliable } from '../survey/standing.ts'
@@ -192,16 +192,16 @@ class Job {
         continue
       }
       const own = await lookAt(newcomer, this.view, this.connector)
-      const isCompared = own?.facts.diagnosis != null && (await this.compareSettings([own.facts]))
+      const isCompared = own?.info.diagnosis != null && (await this.compareSettings([own.info]))
       // Such a server follows, but no member could follow it.
-      const loopback = own?.facts.diagnosis?.loopback_only
+      const loopback = own?.info.diagnosis?.loopback_only
       if (loopback != null) throw new CommandError(`${loopback} ${LOOPBACK_REMEDY}\nRun the same command again to continue.`)
       const isInSync =
         standing.hasQuorum &&
         (isArchive(member)
           ? isArchiveInSync(
               standing.archives.find((each) => each.id === id),
-              own?.facts.diagnosis?.phase,
+              own?.info.diagnosis?.phase,
             )
           : own !== undefined && isReliable(own) && own.lag === 0 && own.role !== 'standalone')
       // An archive serves no clients, and does not report its settings.
@@ -236,7 +236,7 @@ class Job {
         await this.send({ joining: member })
       } else if (this.options['no-wait'])
         return { ...this.report('prepared', next, `When server ${id} runs, repeat this command without --no-wait.`), ...files() }
-      else await this.pause(`server ${id} to be in sync. ${own?.whyDetached ?? (own?.isUp === false ? whyNot(own.facts) : '')}`)
+      else await this.pause(`server ${id} to be in sync. ${own?.whyDetached ?? (own?.isUp === false ? whyNot(own.info) : '')}`)
     }
   }
 
@@ -301,7 +301,7 @@ class Job {
           `server ${id} is listed already, and --${name} changes no existing zoo.cfg. To change it, edit that file and restart the server`,
         )
     if (!this.isRepeated) {
-      if (!existsSync(folder) && options.archive && (await lookAt(newcomer, view, connector))?.facts.diagnosis != null)
+      if (!existsSync(folder) && options.archive && (await lookAt(newcomer, view, connector))?.info.diagnosis != null)
         connector.warn(`server ${id} runs already, and keeps its retention and other settings until you start it from ${folder}`)
       const inFile = readSettings(path)
       const flagKeys = [...source.keys()].filter((key) => !inFile.has(key))
@@ -385,16 +385,16 @@ class Job {
   /** The other members whose own list meets the condition. The ensemble's list stands in for one that cannot be read. */
   private async membersWhere(condition: (list: Membership) => boolean): Promise<number[]> {
     const { members, membership } = this.view
-    const others = members.flatMap((facts) => (facts.id === null || facts.id === this.id ? [] : { id: facts.id, facts }))
+    const others = members.flatMap((info) => (info.id === null || info.id === this.id ? [] : { id: info.id, info }))
     const lists = await Promise.all(
-      others.map(async ({ id, facts }) => ({ id, list: await queryMembership(facts, this.connector) })),
+      others.map(async ({ id, info }) => ({ id, list: await queryMembership(info, this.connector) })),
     )
     this.unreadIds = lists.flatMap(({ id, list }) => (list === null ? id : []))
     return lists.flatMap(({ id, list }) => (condition(list ?? membership) ? id : []))
   }
 
   private manualSteps(edit: string, pending: readonly number[]): string {
-    const leader = this.view.standing.leader?.facts.id
+    const leader = this.view.standing.leader?.info.id
     const order = pending.toSorted((one, other) => Number(one === leader) - Number(other === leader))
     return `The members lack reconfigEnabled=true, so their list was not changed.
 ${edit} the list of each other member: the file that dynamicConfigFile in its zoo.cfg names, or else zoo.cfg itself.

@@ -7,8 +7,8 @@ import { ENTRIES } from '@tskeeper/protocol/layouts'
 import {
   isRecipeLeaf,
   type LineState,
-  type NodeFacts,
   nameInData,
+  type RecipeNodeInfo,
   RecipeReader,
   type RecipeSource,
 } from '@tskeeper/protocol/recipe-state'
@@ -150,7 +150,7 @@ export class SessionSource implements RecipeSource {
     return count === 0 ? [] : count > this.limit ? this.leaveOut(path, 'limit', count) : this.children(path)
   }
 
-  async node(path: string, textLengthMax?: number): Promise<NodeFacts | 'unreadable' | null> {
+  async node(path: string, textLengthMax?: number): Promise<RecipeNodeInfo | 'unreadable' | null> {
     try {
       const stat = await this.client.exists(path)
       if (stat === null) return null

@@ -6,7 +6,7 @@ import { streamAdminCommand } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
 import { clientAddresses } from '../connect/member-endpoints.ts'
 import type { ConnectSettings } from '../connect/settings.ts'
-import { capital, type MemberFacts, softwareOf } from '../survey/facts.ts'
+import { capital, type MemberInfo, softwareOf } from '../survey/ensemble-info.ts'
 import { adminOf } from '../survey/find-ensemble.ts'
 import { queryEnsemble } from '../survey/query-ensemble.ts'
 
@@ -60,7 +60,7 @@ export async function findSessionLocations(settings: ConnectSettings, ownSession
 }
 
 /** A text says why there is no answer. */
-async function connectionsOf(member: MemberFacts, connector: Connector): Promise<readonly Connection[] | string> {
+async function connectionsOf(member: MemberInfo, connector: Connector): Promise<readonly Connection[] | string> {
   const [admin, name] = [adminOf(member), capital(member.name)]
   if (softwareOf(member)?.startsWith('tskeeper') === false) return `${name} runs Apache ZooKeeper`
   if (admin === null) return `${name} ${member.client.kind === 'silent' ? 'is unreachable' : 'has no usable admin port'}`

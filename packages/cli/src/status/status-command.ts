@@ -9,7 +9,7 @@ import { Connector } from '../connect/connector.ts'
 import { SERVER_OPTIONS, targetOf } from '../connect/options.ts'
 import { type ArchiveStanding, lossTexts, reachText } from '../survey/archives.ts'
 import { DIFFERENCE_ADVICE } from '../survey/digests.ts'
-import { capital, isUnlocated, STRANGER_ADVICE, softwareOf, whyNot } from '../survey/facts.ts'
+import { capital, isUnlocated, STRANGER_ADVICE, softwareOf, whyNot } from '../survey/ensemble-info.ts'
 import { startOf } from '../survey/find-ensemble.ts'
 import { queryEnsemble, type Start } from '../survey/query-ensemble.ts'
 import { isReliable, type MemberStanding, measure, type Standing, separateServersText } from '../survey/standing.ts'
@@ -76,9 +76,9 @@ async function untilInSync(
     membership = ensemble.membership
     const standing = await measure(ensemble, connector)
     const { members, hasQuorum, leader } = standing
-    const unknown = members.filter(({ facts }) => isUnlocated(facts))
+    const unknown = members.filter(({ info }) => isUnlocated(info))
     unknownPolls = unknown.length === 0 ? 0 : unknownPolls + 1
-    const mayStart = unknownPolls < STARTING_POLLS && unknown.every(({ facts }) => facts.endpoint.secure !== undefined)
+    const mayStart = unknownPolls < STARTING_POLLS && unknown.every(({ info }) => info.endpoint.secure !== undefined)
     if (hasQuorum && (areOthersUnknown(standing) || !mayStart))
       return { standing, problem: 'Cannot wait for members that are unknown.' }
     if (standing.difference !== null) return { standing, problem: "Not in sync: the members' data differ." }
@@ -86,7 +86,7 @@ async function untilInSync(
       (member) => member.isMember && !(isReliable(member) && hasCaughtUp(member, leader, earlierZxid)),
     )
     if (hasQuorum && behind.length === 0) return { standing, problem: null }
-    const awaited = behind.map(({ facts }) => facts.name).join(', ') || 'a leader'
+    const awaited = behind.map(({ info }) => info.name).join(', ') || 'a leader'
     if (performance.now() >= endMs) return { standing, problem: `Not in sync after ${seconds} s: still waiting for ${awaited}.` }
     earlierZxid = leader?.zxid ?? null
     environment.progress?.(`Waiting for ${awaited}`)
@@ -107,13 +107,13 @@ function statusJson({ members, archives, leader, hasQuorum, voters, difference }
   return {
     hasQuorum,
     awaitsRestore: members.some(awaitsRestore),
-    leaderId: leader?.facts.id ?? null,
+    leaderId: leader?.info.id ?? null,
     voters,
     difference: difference && { zxid: hexText(difference.zxid), minority: difference.minority.map(({ id }) => id) },
     members: members.map((member) => {
-      const { facts, isUp, role, zxid, lag, connections, latencyMs } = member
-      const { id, address } = facts
-      const release = softwareOf(facts)
+      const { info, isUp, role, zxid, lag, connections, latencyMs } = member
+      const { id, address } = info
+      const release = softwareOf(info)
       return {
         id,
         address,
@@ -125,25 +125,23 @@ function statusJson({ members, archives, leader, hasQuorum, voters, difference }
         connections,
         latencyMs,
         problem: problemOf(member),
-        oldestRestorableMs: facts.diagnosis?.history?.oldest_time,
+        oldestRestorableMs: info.diagnosis?.history?.oldest_time,
       }
     }),
     archives,
   }
 }
 
-function awaitsRestore({ facts }: MemberStanding): boolean {
-  return facts.diagnosis?.awaits_restore === true
+function awaitsRestore({ info }: MemberStanding): boolean {
+  return info.diagnosis?.awaits_restore === true
 }
 
-function problemOf({ facts, isUp, isMember, whyDetached }: MemberStanding): string | null {
+function problemOf({ info, isUp, isMember, whyDetached }: MemberStanding): string | null {
   if (!isMember) return STRANGER_ADVICE
-  const hung = facts.diagnosis?.hung_disk
+  const hung = info.diagnosis?.hung_disk
   if (hung != null) return `Its disk has not finished an operation on ${hung.path} for ${Math.round(hung.duration / 1000)} s.`
   if (isUp) return whyDetached
-  return facts.diagnosis?.serving_state === 'serving'
-    ? 'It is electing a leader, and keeps its clients meanwhile.'
-    : whyNot(facts)
+  return info.diagnosis?.serving_state === 'serving' ? 'It is electing a leader, and keeps its clients meanwhile.' : whyNot(info)
 }
 
 function statusText(standing: Standing): string {
@@ -159,28 +157,26 @@ function statusText(standing: Standing): string {
   )
   const problems = members.flatMap((member) => {
     const problem = problemOf(member)
-    return problem === null ? [] : [shownText(`${capital(member.facts.name)}: ${problem}`)]
+    return problem === null ? [] : [shownText(`${capital(member.info.name)}: ${problem}`)]
   })
   for (const archive of archives)
     for (const text of [archive.problem ?? [], reachText(archive) ?? [], lossTexts(archive)].flat())
       problems.push(shownText(`Archive ${archive.id}: ${text}`))
-  const unseen = members.filter(
-    ({ isUp, facts }) => isUp && facts.diagnosis === null && softwareOf(facts)?.startsWith('tskeeper'),
-  )
+  const unseen = members.filter(({ isUp, info }) => isUp && info.diagnosis === null && softwareOf(info)?.startsWith('tskeeper'))
   if (members.length > 1 && unseen.length > 0)
-    problems.push(`The data of ${unseen.map(({ facts }) => facts.name).join(', ')} was not compared: no usable admin port.`)
+    problems.push(`The data of ${unseen.map(({ info }) => info.name).join(', ')} was not compared: no usable admin port.`)
   for (const warning of dataWarnings) problems.push(`${warning} ${DIFFERENCE_ADVICE}`)
   return [...table, '', ...problems, verdictOf(standing), ...(members.some(awaitsRestore) ? [AWAITS_RESTORE_TEXT] : []), ''].join(
     '\n',
   )
 }
 
-function rowOf({ facts, isUp, isMember, role, lag, connections, latencyMs }: MemberStanding): string[] {
-  const { id, address, diagnosis, client } = facts
+function rowOf({ info, isUp, isMember, role, lag, connections, latencyMs }: MemberStanding): string[] {
+  const { id, address, diagnosis, client } = info
   const isRunning = diagnosis !== null || client.kind === 'not serving' || client.kind === 'report'
-  const state = isUp ? 'serving' : isRunning ? 'not serving' : isUnlocated(facts) ? 'unknown' : 'unreachable'
+  const state = isUp ? 'serving' : isRunning ? 'not serving' : isUnlocated(info) ? 'unknown' : 'unreachable'
   const latency = latencyMs === null ? null : `${latencyMs.average.toFixed(1)}/${latencyMs.max} ms`
-  return [id, address, isMember ? (role ?? state) : 'no member', softwareOf(facts), lag, connections, latency].map((cell) =>
+  return [id, address, isMember ? (role ?? state) : 'no member', softwareOf(info), lag, connections, latency].map((cell) =>
     shownText(String(cell ?? '-')),
   )
 }
@@ -198,8 +194,7 @@ function verdictOf(standing: Standing): string {
       return 'None of the named servers serves. Their addresses must be client ports, as in tskeeper status zk1:2181.'
     return areOthersUnknown(standing)
       ? 'A quorum serves. The other members are unknown, because /zookeeper/config could not be read: set TSKEEPER_AUTH.'
-      : (separateServersText(standing.members.map(({ facts }) => facts)) ??
-          'A standalone server has no other voter to take over.')
+      : (separateServersText(standing.members.map(({ info }) => info)) ?? 'A standalone server has no other voter to take over.')
   }
   const { count, upCount, unknownCount, spareCount } = voters
   if (!hasQuorum)

@@ -8,7 +8,7 @@ import type { Environment } from '../command/environment.ts'
 import { sendAdminCommand } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
 import { SERVER_OPTIONS, targetOf } from '../connect/options.ts'
-import type { MemberFacts } from '../survey/facts.ts'
+import type { MemberInfo } from '../survey/ensemble-info.ts'
 import { adminOf, findEnsemble, whyNoAdmin } from '../survey/find-ensemble.ts'
 import { type AbsentMember, type Top, topLines } from './top-text.ts'
 
@@ -39,7 +39,7 @@ export async function runTop(args: readonly string[], environment: Environment):
   if (given === null) return 0
   const { once = false, json = false } = given.values
   const connector = await Connector.open(targetOf(given.values, given.positionals), environment)
-  const find = async (): Promise<readonly MemberFacts[]> => (await findEnsemble(connector)).members
+  const find = async (): Promise<readonly MemberInfo[]> => (await findEnsemble(connector)).members
   const meter = new EnsembleMeter(await find(), connector)
   // `hasTerminal` is also true for /dev/null.
   if (!once && !json && environment.hasTerminal === true && process.stdout.isTTY) {
@@ -59,11 +59,11 @@ class NoReportError extends CommandError {
 }
 
 class EnsembleMeter {
-  members: readonly MemberFacts[]
+  members: readonly MemberInfo[]
   private readonly connector: Connector
   private readonly viewer = new TopViewer()
 
-  constructor(members: readonly MemberFacts[], connector: Connector) {
+  constructor(members: readonly MemberInfo[], connector: Connector) {
     this.members = members
     this.connector = connector
   }
@@ -84,7 +84,7 @@ class EnsembleMeter {
   }
 
   private async ask(
-    member: MemberFacts,
+    member: MemberInfo,
     stopped?: AbortSignal,
   ): Promise<{ report: TopReport } | { problem: string; status: number }> {
     const { id, address, client, diagnosis } = member
@@ -119,7 +119,7 @@ class EnsembleMeter {
 /** Redraws the view after each measurement, until the user presses q or Ctrl-C. The last view stays on the screen. */
 async function refresh(
   meter: EnsembleMeter,
-  find: () => Promise<readonly MemberFacts[]>,
+  find: () => Promise<readonly MemberInfo[]>,
   environment: Environment,
 ): Promise<void> {
   const { stdin, stdout } = process

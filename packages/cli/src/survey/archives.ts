@@ -3,7 +3,7 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import { timeText } from '@tskeeper/server/internal/time-text'
 import { isArchive } from '@tskeeper/server/internal/tools'
-import { type ArchiveReport, type Diagnosis, type MemberFacts, softwareOf } from './facts.ts'
+import { type ArchiveReport, type Diagnosis, type MemberInfo, softwareOf } from './ensemble-info.ts'
 import type { Ensemble } from './query-ensemble.ts'
 
 /** An archive reports twice a tick, so a healthy one is far below this. */
@@ -32,7 +32,7 @@ export interface ArchiveStanding {
   }[]
 }
 
-export function archivesOf({ membership, archives = [] }: Ensemble, leader: MemberFacts | undefined): ArchiveStanding[] {
+export function archivesOf({ membership, archives = [] }: Ensemble, leader: MemberInfo | undefined): ArchiveStanding[] {
   // The list of a new ensemble lacks the archive of the old one.
   const hosts = new Map(archives.map(({ id, address }) => [id ?? 0, address]))
   for (const member of membership?.members.values() ?? [])

@@ -4,38 +4,36 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import { fingerprintOf, makeQuorumVerifier } from '@tskeeper/server/internal/tools'
 import type { Connector } from '../connect/connector.ts'
-import { type Diagnosis, type EnsembleFacts, isStranger, type MemberFacts } from './facts.ts'
+import { type Diagnosis, type EnsembleInfo, isStranger, type MemberInfo } from './ensemble-info.ts'
 import { queryAdminFields } from './query-member.ts'
 
 export interface Difference {
   readonly zxid: number
   /** The members with equal digests at `zxid`, the group with the most voters first. */
-  readonly groups: readonly (readonly MemberFacts[])[]
+  readonly groups: readonly (readonly MemberInfo[])[]
   /** Empty unless more than half of all voters agree. */
-  readonly minority: readonly MemberFacts[]
+  readonly minority: readonly MemberInfo[]
 }
 
 export const DIFFERENCE_ADVICE = 'See TskeeperDataDiffer in docs/operating/runbook.md.'
 
 /** Earlier releases report their digests only in the command `hash`. */
-export async function withDigests(facts: MemberFacts, connector: Connector): Promise<MemberFacts> {
-  const { diagnosis, endpoint } = facts
-  if (diagnosis === null || diagnosis.digests !== undefined || diagnosis.serving_state !== 'serving') return facts
+export async function withDigests(info: MemberInfo, connector: Connector): Promise<MemberInfo> {
+  const { diagnosis, endpoint } = info
+  if (diagnosis === null || diagnosis.digests !== undefined || diagnosis.serving_state !== 'serving') return info
   const { digests } = await queryAdminFields(endpoint.admin, 'hash', connector)
-  if (!Array.isArray(digests)) return facts
+  if (!Array.isArray(digests)) return info
   const prints = (digests as NonNullable<Diagnosis['digests']>).map(({ zxid, digest }) => ({
     zxid,
     digest: fingerprintOf(digest),
   }))
-  return { ...facts, diagnosis: { ...diagnosis, digests: prints } }
+  return { ...info, diagnosis: { ...diagnosis, digests: prints } }
 }
 
 /** Null if each pair of members agrees at the newest zxid that both report. A later write can repair an earlier difference. */
-export function differenceOf({ members, membership }: Omit<EnsembleFacts, 'file'>): Difference | null {
+export function differenceOf({ members, membership }: Omit<EnsembleInfo, 'file'>): Difference | null {
   if (membership === null) return null
-  const all = members
-    .filter((facts) => !isStranger(facts, membership))
-    .map((facts) => ({ facts, at: digestsOf(facts.diagnosis) }))
+  const all = members.filter((info) => !isStranger(info, membership)).map((info) => ({ info, at: digestsOf(info.diagnosis) }))
   const zxids = all.flatMap((one) =>
     all.flatMap((other) => {
       const common = [...one.at.keys()].filter((zxid) => other.at.has(zxid)).toSorted((left, right) => right - left)
@@ -48,22 +46,22 @@ export function differenceOf({ members, membership }: Omit<EnsembleFacts, 'file'
   if (zxid === undefined) return null
   // Observers do not count: they are often added later, and may have copied a damaged leader.
   const { voters } = makeQuorumVerifier(membership)
-  const votesOf = (group: readonly MemberFacts[]): number => group.filter(({ id }) => id !== null && voters.has(id)).length
+  const votesOf = (group: readonly MemberInfo[]): number => group.filter(({ id }) => id !== null && voters.has(id)).length
   const groups = [...new Set(all.flatMap(({ at }) => at.get(zxid) ?? []))]
-    .map((digest) => all.filter(({ at }) => at.get(zxid) === digest).map(({ facts }) => facts))
+    .map((digest) => all.filter(({ at }) => at.get(zxid) === digest).map(({ info }) => info))
     .toSorted((left, right) => votesOf(right) - votesOf(left))
   const [largest = [], ...others] = groups
   return { zxid, groups, minority: votesOf(largest) * 2 > voters.size ? others.flat() : [] }
 }
 
 /** Whether there are several members, and all report a digest for one zxid. */
-export function areComparable({ members }: EnsembleFacts): boolean {
+export function areComparable({ members }: EnsembleInfo): boolean {
   const [first, ...others] = members.map(({ diagnosis }) => digestsOf(diagnosis))
   return others.length > 0 && [...(first?.keys() ?? [])].some((zxid) => others.every((at) => at.has(zxid)))
 }
 
 /** Reports each member whose digest differs from its leader's last transaction, unless all members agree now. */
-export function suspicionsOf(members: readonly MemberFacts[]): string[] {
+export function suspicionsOf(members: readonly MemberInfo[]): string[] {
   const newest = new Set(members.map(({ diagnosis }) => diagnosis?.digests?.at(-1)?.digest))
   if (members.length > 1 && newest.size === 1 && !newest.has(undefined)) return []
   return members
@@ -75,7 +73,7 @@ export function suspicionsOf(members: readonly MemberFacts[]): string[] {
 }
 
 export function differenceText({ zxid, groups, minority }: Difference): string {
-  const names = (group: readonly MemberFacts[]): string => group.map(({ name }) => name).join(' and ')
+  const names = (group: readonly MemberInfo[]): string => group.map(({ name }) => name).join(' and ')
   return minority.length > 0
     ? `The data of ${names(minority)} differ from those of the majority, by the digests at zxid ${hexText(zxid)}.`
     : `The members' data differ at zxid ${hexText(zxid)}, and no digest has a majority: ${groups.map(names).join(' against ')}.`

@@ -16,7 +16,7 @@ import {
 } from '../connect/local-config.ts'
 import { clientAddresses, type Endpoint, endpointsOf, hasPortOf, type KnownEndpoint } from '../connect/member-endpoints.ts'
 import { DEFAULT_CLIENT_ADDRESS, namedServers, SERVER_VARIABLE, type Target } from '../connect/options.ts'
-import { capital, type MemberFacts, whyNot } from './facts.ts'
+import { capital, type MemberInfo, whyNot } from './ensemble-info.ts'
 import { type Ensemble, queryEnsemble, type Start } from './query-ensemble.ts'
 
 const DEFAULT_ADMIN_ADDRESS = 'localhost:8080'
@@ -80,18 +80,13 @@ async function clientStart(connectStrings: readonly string[], source: string): P
 
 /** Begins with the server of a local configuration file. */
 export function localSeeds(localConfig: LocalConfig): Start {
-  const { facts, config } = localConfig
-  if (config === null) throw new CommandError(`A server cannot start with ${facts.path}: ${facts.error}`)
-  return {
-    endpoints: [localEndpoint(config)],
-    membership: facts.membership,
-    known: knownFrom(localConfig),
-    areAdminsNamed: false,
-  }
+  const { info, config } = localConfig
+  if (config === null) throw new CommandError(`A server cannot start with ${info.path}: ${info.error}`)
+  return { endpoints: [localEndpoint(config)], membership: info.membership, known: knownFrom(localConfig), areAdminsNamed: false }
 }
 
-export function knownFrom({ facts, config }: LocalConfig): readonly KnownEndpoint[] {
-  const { membership, myId } = facts
+export function knownFrom({ info, config }: LocalConfig): readonly KnownEndpoint[] {
+  const { membership, myId } = info
   const member = myId === null ? undefined : membership?.members.get(myId)
   const host = member?.addresses[0]?.host
   const clientPort = config?.clientPort ?? member?.client?.port
@@ -129,12 +124,12 @@ export async function readMembership(
 }
 
 /** The URL of a member's admin commands; null if the member cannot be asked there. A guess must at least have the right ports. */
-export function adminOf({ endpoint, diagnosis, isAdminVerified }: MemberFacts): URL | null {
+export function adminOf({ endpoint, diagnosis, isAdminVerified }: MemberInfo): URL | null {
   return diagnosis !== null || isAdminVerified ? endpoint.admin : null
 }
 
 /** One line that says why a member cannot be asked at its admin port, or why that port is not verified. */
-export function whyNoAdmin(member: MemberFacts): string {
+export function whyNoAdmin(member: MemberInfo): string {
   const { name, id, address, endpoint, diagnosis, client, adminProblem } = member
   const who = capital(id === null ? name : `${name} (${address})`)
   if (diagnosis !== null)

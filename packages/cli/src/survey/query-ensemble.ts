@@ -14,7 +14,7 @@ import {
   type KnownEndpoint,
   unmatchedMembers,
 } from '../connect/member-endpoints.ts'
-import { type ClosedPort, type EnsembleFacts, isServing, type MemberFacts } from './facts.ts'
+import { type ClosedPort, type EnsembleInfo, isServing, type MemberInfo } from './ensemble-info.ts'
 import { announcementAt, type MemberProbeResult, queryMember } from './query-member.ts'
 
 export interface Start {
@@ -34,7 +34,7 @@ export interface Start {
   readonly readMembership?: (address: string) => Promise<{ readonly id: number | null; readonly membership: Membership } | null>
 }
 
-export type Ensemble = Omit<EnsembleFacts, 'file'>
+export type Ensemble = Omit<EnsembleInfo, 'file'>
 
 /** Also tells the connector which admin ports may get the login. */
 export async function queryEnsemble(start: Start, connector: Connector): Promise<Ensemble> {
@@ -55,7 +55,7 @@ async function search(start: Start, connector: Connector): Promise<Ensemble> {
     start.endpoints.map(async (endpoint) => identify(await withoutOtherServer(await query(endpoint), endpoint, start), start)),
   )
   const membership = (await prevailing(identified.flatMap((each) => each.membership ?? []))) ?? start.membership
-  if (membership === null) return { members: identified.map(({ answer: reply }) => memberFacts(reply, null, true)), membership }
+  if (membership === null) return { members: identified.map(({ answer: reply }) => memberInfo(reply, null, true)), membership }
   const checked = async (reply: MemberProbeResult, endpoint: Endpoint, own: Membership | null): Promise<MemberProbeResult> => {
     const reason = await whyForeign(reply, own, membership)
     if (reason === null) return reply
@@ -96,11 +96,11 @@ async function search(start: Start, connector: Connector): Promise<Ensemble> {
   const others = found.map((reply) => {
     const alias = aliases.find((each) => idOf(each) === idOf(reply))
     const isNamed = reply.instance !== undefined && aliases.some(({ instance }) => instance === reply.instance)
-    if (alias !== undefined && !isBetter(reply, alias, isValid)) return memberFacts(alias, memberAt(alias, membership), true)
+    if (alias !== undefined && !isBetter(reply, alias, isValid)) return memberInfo(alias, memberAt(alias, membership), true)
     // A named TLS port must not be forgotten, or a session would take the plain port.
     const client = alias?.endpoint.client ?? null
     const tls = client !== null && connector.speaksTls(addressText(client)) && { secure: client }
-    return memberFacts(
+    return memberInfo(
       { ...reply, endpoint: { ...reply.endpoint, ...tls }, isAdminVerified: reply.isAdminVerified && isValid },
       memberAt(reply, membership),
       isNamed || alias !== undefined,
@@ -108,8 +108,8 @@ async function search(start: Start, connector: Connector): Promise<Ensemble> {
   })
   // A second name of a member is left out.
   const strangers = aliases.filter((reply) => memberAt(reply, membership) === null)
-  const named = [...direct, ...strangers].map((reply) => memberFacts(reply, memberAt(reply, membership), true))
-  const members = await Promise.all([...named, ...others].map((facts) => withPorts(facts, membership)))
+  const named = [...direct, ...strangers].map((reply) => memberInfo(reply, memberAt(reply, membership), true))
+  const members = await Promise.all([...named, ...others].map((info) => withPorts(info, membership)))
   return { members: members.toSorted((left, right) => (left.id ?? 0) - (right.id ?? 0)), membership }
 }
 
@@ -252,23 +252,23 @@ function memberAt({ endpoint, diagnosis }: MemberProbeResult, { members }: Membe
 }
 
 /** Probes the election ports of a member that runs but does not serve, since its peers may be unable to reach it. */
-async function withPorts(facts: MemberFacts, { members }: Membership): Promise<MemberFacts> {
-  const member = facts.id === null ? undefined : members.get(facts.id)
-  if (member === undefined || isArchive(member) || isServing(facts) || facts.client.kind === 'silent') return facts
+async function withPorts(info: MemberInfo, { members }: Membership): Promise<MemberInfo> {
+  const member = info.id === null ? undefined : members.get(info.id)
+  if (member === undefined || isArchive(member) || isServing(info) || info.client.kind === 'silent') return info
   const closed = await Promise.all(
     member.addresses.map(async ({ host, electionPort }): Promise<ClosedPort[]> => {
       const problem = await tcpConnectProblem(host, electionPort)
       return problem === null ? [] : [{ address: addressText({ host, port: electionPort }), problem }]
     }),
   )
-  return { ...facts, closedPorts: closed.flat() }
+  return { ...info, closedPorts: closed.flat() }
 }
 
 function addressOf({ client, admin }: Endpoint): string | undefined {
   return client === null ? admin?.host : addressText(client)
 }
 
-function memberFacts(reply: MemberProbeResult, member: Member | null, isNamed: boolean): MemberFacts {
+function memberInfo(reply: MemberProbeResult, member: Member | null, isNamed: boolean): MemberInfo {
   const { endpoint, diagnosis } = reply
   const id = member?.id ?? diagnosis?.server_id ?? null
   const address = addressOf(endpoint) ?? member?.addresses[0]?.host ?? ''

@@ -7,7 +7,7 @@ import { hostPortOf, sendAdminCommand } from '../connect/admin-client.ts'
 import type { Connector } from '../connect/connector.ts'
 import { tcpConnectProblem } from '../connect/four-letter-client.ts'
 import { type Endpoint, type HostPort } from '../connect/member-endpoints.ts'
-import { type ClientPortStatus, type Diagnosis, type MemberFacts, TLS_ADVICE } from './facts.ts'
+import { type ClientPortStatus, type Diagnosis, type MemberInfo, TLS_ADVICE } from './ensemble-info.ts'
 
 const ADMIN_TIMEOUT_MS = 5000
 const USUAL_ADMIN_PORT = '8080'
@@ -16,14 +16,14 @@ const WITHOUT_ANNOUNCEMENT = /^(ZooKeeper |tskeeper 0\.[123]\.)/
 const SAYS_NOTHING = `it accepts the connection but sends nothing. Either the server is hung, or this is a TLS port, in which case pass ${TLS_ADVICE}`
 const DROPS = `it closes the connection at once. The server is probably at maxCnxns or maxClientCnxns, or this is a TLS port. Pass ${TLS_ADVICE}`
 
-export type MemberProbeResult = Pick<MemberFacts, 'endpoint' | 'client' | 'isAdminVerified'> &
+export type MemberProbeResult = Pick<MemberInfo, 'endpoint' | 'client' | 'isAdminVerified'> &
   Examination & {
     /** The instance that the client port has announced. */
     readonly instance?: string
     /** That instance has another id than the member at this address should have. */
     readonly hasOtherId?: boolean
   }
-type Examination = Pick<MemberFacts, 'diagnosis' | 'adminProblem' | 'clockAheadMs'>
+type Examination = Pick<MemberInfo, 'diagnosis' | 'adminProblem' | 'clockAheadMs'>
 
 /** The answer to the word `admn`. */
 interface Announcement {
@@ -200,7 +200,7 @@ export async function queryAdminFields(
 }
 
 /** A leader's `synced_followers`; null if it does not tell. */
-export async function queryFollowerCount({ diagnosis, endpoint }: MemberFacts, connector: Connector): Promise<number | null> {
+export async function queryFollowerCount({ diagnosis, endpoint }: MemberInfo, connector: Connector): Promise<number | null> {
   if (diagnosis !== null) {
     const count = (await queryAdminFields(endpoint.admin, 'monitor', connector))['synced_followers']
     return typeof count === 'number' ? count : null

@@ -4,12 +4,12 @@ import { makeQuorumVerifier, quorumStatus, SyncJudge, type SyncReport } from '@t
 import type { Connector } from '../connect/connector.ts'
 import { type ArchiveStanding, archivesOf } from './archives.ts'
 import { type Difference, differenceOf, differenceText, suspicionsOf, withDigests } from './digests.ts'
-import { isServing, isStranger, isUnlocated, type MemberFacts } from './facts.ts'
+import { isServing, isStranger, isUnlocated, type MemberInfo } from './ensemble-info.ts'
 import type { Ensemble } from './query-ensemble.ts'
 import { queryClientPort, queryDiagnosis, queryFollowerCount } from './query-member.ts'
 
 export interface MemberStanding {
-  readonly facts: MemberFacts
+  readonly info: MemberInfo
   /** It follows a leader, leads, or serves alone. */
   readonly isUp: boolean
   /** See `isStranger`. */
@@ -52,24 +52,24 @@ export async function measure(ensemble: Ensemble, connector: Connector): Promise
   const first = ensemble.members.map(readingOf)
   const leaders = await Promise.all(first.map(async (each) => (each.role === 'leader' ? readAgain(each, connector) : each)))
   const readings = await Promise.all(leaders.map(async (each) => (each.role === 'leader' ? each : readAgain(each, connector))))
-  const replies = await Promise.all(readings.map(({ facts }) => withDigests(facts, connector)))
+  const replies = await Promise.all(readings.map(({ info }) => withDigests(info, connector)))
   return standingOf({ ...ensemble, members: replies }, await followerCountOf(replies, connector))
 }
 
 /** Asks the newest leader for its number of followers. Null if it names them instead, or does not tell. */
-export async function followerCountOf(members: readonly MemberFacts[], connector: Connector): Promise<number | null> {
+export async function followerCountOf(members: readonly MemberInfo[], connector: Connector): Promise<number | null> {
   const leaders = members.map(readingOf).filter(({ role }) => role === 'leader')
   const [leader] = leaders.toSorted((one, other) => (other.zxid ?? 0) - (one.zxid ?? 0))
-  return leader === undefined || leader.facts.diagnosis?.learner_ids !== undefined
+  return leader === undefined || leader.info.diagnosis?.learner_ids !== undefined
     ? null
-    : queryFollowerCount(leader.facts, connector)
+    : queryFollowerCount(leader.info, connector)
 }
 
 /** `followerCount` comes from a leader that does not name its followers. */
 export function standingOf(ensemble: Ensemble, followerCount: number | null = null): Standing {
   const { members, membership } = ensemble
   const readings = members.map(readingOf).map((each) => {
-    const isMember = !isStranger(each.facts, membership)
+    const isMember = !isStranger(each.info, membership)
     const isJudged = each.isUp && (isMember || each.role === 'leader')
     return { ...each, isMember, report: isJudged ? reportOf(each, followerCount) : null }
   })
@@ -84,14 +84,14 @@ export function standingOf(ensemble: Ensemble, followerCount: number | null = nu
   const difference = differenceOf({ members, membership })
   const dataWarnings = difference === null ? suspicionsOf(members) : [differenceText(difference)]
   const up = standings.filter(({ isUp, isMember }) => isUp && isMember)
-  const found = { members: standings, archives: archivesOf(ensemble, leader?.facts), difference, dataWarnings, leader }
+  const found = { members: standings, archives: archivesOf(ensemble, leader?.info), difference, dataWarnings, leader }
   // A member serves only while it has a leader, so without a membership it stands for a quorum.
   if (membership === null) return { ...found, hasQuorum: up.length > 0, voters: null }
   const verifier = makeQuorumVerifier(membership)
-  const ids = up.flatMap(({ facts }) => facts.id ?? [])
-  const unknownIds = members.flatMap((facts) => (isUnlocated(facts) ? (facts.id ?? []) : []))
+  const ids = up.flatMap(({ info }) => info.id ?? [])
+  const unknownIds = members.flatMap((info) => (isUnlocated(info) ? (info.id ?? []) : []))
   const { voterCount: count, upCount, unknownCount } = quorumStatus(verifier, new Set(ids), new Set(unknownIds))
-  const reliableIds = up.filter(isReliable).flatMap(({ facts }) => facts.id ?? [])
+  const reliableIds = up.filter(isReliable).flatMap(({ info }) => info.id ?? [])
   const { spareCount } = quorumStatus(verifier, new Set(reliableIds), new Set(unknownIds))
   // Followers keep serving for a while after their leader has stopped. But a leader that cannot be asked is taken on their word.
   const isLed = leader !== null || up.some(({ role }) => role === null || unknownCount > 0)
@@ -100,48 +100,48 @@ export function standingOf(ensemble: Ensemble, followerCount: number | null = nu
 }
 
 /** Null unless several standalone servers were named. Two names of one server do not count. */
-export function separateServersText(members: readonly MemberFacts[]): string | null {
+export function separateServersText(members: readonly MemberInfo[]): string | null {
   const alone = members.filter(({ diagnosis }) => diagnosis?.server_state === 'standalone')
   if (new Set(alone.flatMap(({ diagnosis }) => diagnosis?.instance ?? [])).size < 2) return null
   return `The servers at ${alone.map(({ address }) => address).join(', ')} run standalone, and each has its own data.`
 }
 
 /** Whether the leader can count on the member's acknowledgements. */
-export function isReliable({ isUp, whyDetached, facts }: MemberStanding): boolean {
-  return isUp && whyDetached === null && facts.diagnosis?.hung_disk == null
+export function isReliable({ isUp, whyDetached, info }: MemberStanding): boolean {
+  return isUp && whyDetached === null && info.diagnosis?.hung_disk == null
 }
 
-function reportOf({ facts: { id, diagnosis }, role, zxid }: Reading, followerCount: number | null): SyncReport {
+function reportOf({ info: { id, diagnosis }, role, zxid }: Reading, followerCount: number | null): SyncReport {
   const { epoch = null, leader_id: leaderId = null, master_id: masterId = null, learner_ids: learnerIds = null } = diagnosis ?? {}
   return { id, role, zxid, epoch, leaderId, masterId, learnerIds, followerCount }
 }
 
 async function readAgain(reading: Reading, connector: Connector): Promise<Reading> {
-  const { facts } = reading
-  const { endpoint, diagnosis } = facts
+  const { info } = reading
+  const { endpoint, diagnosis } = info
   if (reading.zxid === null) return reading
   if (diagnosis?.last_zxid === undefined)
-    return endpoint.client === null ? reading : readingOf({ ...facts, client: await queryClientPort(endpoint.client, connector) })
+    return endpoint.client === null ? reading : readingOf({ ...info, client: await queryClientPort(endpoint.client, connector) })
   const examined = await queryDiagnosis(endpoint.admin, connector, ({ instance }) => instance === diagnosis.instance)
-  return readingOf({ ...facts, ...examined, client: { kind: 'unasked' } })
+  return readingOf({ ...info, ...examined, client: { kind: 'unasked' } })
 }
 
-function readingOf(facts: MemberFacts): Reading {
-  const { diagnosis, client } = facts
-  const nothing = { facts, role: null, zxid: null, connections: null, latencyMs: null }
+function readingOf(info: MemberInfo): Reading {
+  const { diagnosis, client } = info
+  const nothing = { info, role: null, zxid: null, connections: null, latencyMs: null }
   if (diagnosis?.last_zxid !== undefined) {
     const { phase = null, server_state: role, last_zxid: zxid, connections = 0, avg_latency = 0, max_latency = 0 } = diagnosis
     // A member keeps serving during an election, and a leader with `leaderServes=no` never does.
-    const isUp = phase === null ? isServing(facts) : phase === 'broadcast' && (isServing(facts) || role === 'leader')
+    const isUp = phase === null ? isServing(info) : phase === 'broadcast' && (isServing(info) || role === 'leader')
     if (!isUp) return { ...nothing, isUp }
-    return { facts, isUp, role, zxid, connections, latencyMs: { average: avg_latency, max: max_latency } }
+    return { info, isUp, role, zxid, connections, latencyMs: { average: avg_latency, max: max_latency } }
   }
-  const isUp = isServing(facts) && client.kind !== 'not serving'
+  const isUp = isServing(info) && client.kind !== 'not serving'
   if (!isUp || client.kind !== 'report') return { ...nothing, isUp, role: isUp ? (diagnosis?.server_state ?? null) : null }
   const { mode: role, zxid, connections, latencyMs } = client.report
   // `srvr` counts the connection that asks.
   return {
-    facts,
+    info,
     isUp,
     role,
     zxid,

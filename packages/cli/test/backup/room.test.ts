@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { checkRoom } from '../../src/backup/room.ts'
-import { exampleMember } from '../doctor/example-facts.ts'
+import { exampleMember } from '../doctor/example-info.ts'
 
 const MIB = 1024 * 1024
 const disk = { path: '/data', free_bytes: 12 * MIB, reserve_bytes: 2 * MIB }

@@ -1,6 +1,6 @@
 import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
-import type { FileFacts } from '../../src/connect/local-config.ts'
+import type { ConfigFileInfo } from '../../src/connect/local-config.ts'
 import { checkAdminPorts } from '../../src/doctor/checks/admin-ports.ts'
 import { checkCertificates } from '../../src/doctor/checks/certificates.ts'
 import { checkClocks } from '../../src/doctor/checks/clocks.ts'
@@ -21,8 +21,8 @@ import { checkVersions } from '../../src/doctor/checks/versions.ts'
 import { checkVoters } from '../../src/doctor/checks/voters.ts'
 import { CHECKS } from '../../src/doctor/checks.ts'
 import type { Finding } from '../../src/doctor/finding.ts'
-import type { Diagnosis, EnsembleFacts } from '../../src/survey/facts.ts'
-import { exampleFacts, exampleMember, LINES, lostMember } from './example-facts.ts'
+import type { Diagnosis, EnsembleInfo } from '../../src/survey/ensemble-info.ts'
+import { exampleEnsembleInfo, exampleMember, MEMBER_LINES, unreachableMember } from './example-info.ts'
 
 const MIB = 1024 ** 2
 
@@ -32,13 +32,13 @@ function told(findings: readonly Finding[]): readonly string[] {
 }
 
 test('a healthy ensemble has no findings', () => {
-  expect(CHECKS.flatMap(({ run }) => run(exampleFacts()))).toEqual([])
+  expect(CHECKS.flatMap(({ run }) => run(exampleEnsembleInfo()))).toEqual([])
 })
 
 test('without a quorum each missing voter is named with its reason', () => {
   const reason = 'Server 1 looks for a leader, which takes a quorum.'
   const looking = exampleMember(1, {}, { serving_state: 'not serving', reason, leader_id: null })
-  expect(told(checkQuorum(exampleFacts([looking, lostMember(2), lostMember(3)])))).toEqual([
+  expect(told(checkQuorum(exampleEnsembleInfo([looking, unreachableMember(2), unreachableMember(3)])))).toEqual([
     `error: The ensemble has no quorum: it misses servers 1, 2 and 3 of 3 voters.
 Server 1 (zk1:2181): ${reason}
 Server 2 (zk2:2181): Its client port does not answer: connection refused.
@@ -47,69 +47,70 @@ Server 3 (zk3:2181): Its client port does not answer: connection refused.`,
 })
 
 test('a member that is down causes a warning that says whether another may fail', () => {
-  const [ofThree] = checkQuorum(exampleFacts([exampleMember(1), exampleMember(2), lostMember(3)]))
+  const [ofThree] = checkQuorum(exampleEnsembleInfo([exampleMember(1), exampleMember(2), unreachableMember(3)]))
   expect(ofThree).toMatchObject({
     severity: 'warning',
     meaning: 'The ensemble is serving, but will stop if one more voter fails.',
   })
   const five = parseMembershipText([1, 2, 3, 4, 5].map((id) => `server.${id}=zk${id}:2888:3888`).join('\n'), true)
-  const members = [...[1, 2, 3, 4].map((id) => exampleMember(id)), lostMember(5)]
-  const [ofFive] = checkQuorum({ ...exampleFacts(members), membership: five })
+  const members = [...[1, 2, 3, 4].map((id) => exampleMember(id)), unreachableMember(5)]
+  const [ofFive] = checkQuorum({ ...exampleEnsembleInfo(members), membership: five })
   expect(ofFive).toMatchObject({ severity: 'warning', meaning: expect.stringMatching(/^The ensemble is serving\. /) })
 })
 
 test('a standalone server that does not answer is an error', () => {
-  const facts: EnsembleFacts = {
-    ...exampleFacts([{ ...lostMember(1), name: 'the server at zk1:2181', id: null }]),
+  const info: EnsembleInfo = {
+    ...exampleEnsembleInfo([{ ...unreachableMember(1), name: 'the server at zk1:2181', id: null }]),
     membership: null,
   }
-  expect(told(checkQuorum(facts))).toEqual([
+  expect(told(checkQuorum(info))).toEqual([
     'error: The server at zk1:2181 serves no clients. Its client port does not answer: connection refused.',
   ])
 })
 
 test('members that follow different leaders are an error', () => {
-  const facts = exampleFacts([exampleMember(1), exampleMember(2), exampleMember(3, {}, { leader_id: 3 })])
-  expect(told(checkLeaders(facts))).toEqual([
+  const info = exampleEnsembleInfo([exampleMember(1), exampleMember(2), exampleMember(3, {}, { leader_id: 3 })])
+  expect(told(checkLeaders(info))).toEqual([
     'error: The members follow different leaders: servers 1 and 2 with server 1 as leader; server 3 with server 3 as leader.',
   ])
 })
 
 test('different memberships are reported with the lines that differ', () => {
-  const other = LINES.replace('zk2:2888', 'old2:2888')
-  expect(told(checkMembership(exampleFacts([exampleMember(1), exampleMember(3, {}, { membership: other })])))).toEqual([
+  const other = MEMBER_LINES.replace('zk2:2888', 'old2:2888')
+  expect(told(checkMembership(exampleEnsembleInfo([exampleMember(1), exampleMember(3, {}, { membership: other })])))).toEqual([
     'error: Server 1 and server 3 have different lists of members:\nonly server 1: server.2=zk2:2888:3888:participant;0.0.0.0:2181\nonly server 3: server.2=old2:2888:3888:participant;0.0.0.0:2181',
   ])
 })
 
 test("0.0.0.0 in a server's own line and different client ports are not reported", () => {
-  const own = LINES.replace('=zk3:', '=0.0.0.0:').replaceAll(';0.0.0.0:2181', '')
-  expect(checkMembership(exampleFacts([exampleMember(1), exampleMember(3, {}, { membership: own })]))).toEqual([])
+  const own = MEMBER_LINES.replace('=zk3:', '=0.0.0.0:').replaceAll(';0.0.0.0:2181', '')
+  expect(checkMembership(exampleEnsembleInfo([exampleMember(1), exampleMember(3, {}, { membership: own })]))).toEqual([])
 })
 
 test('limits that differ are named with their values', () => {
   const limits = { tickTime: 2000, 'jute.maxbuffer': 4_194_304 }
-  expect(told(checkLimits(exampleFacts([exampleMember(1), exampleMember(2, {}, { limits })])))).toEqual([
+  expect(told(checkLimits(exampleEnsembleInfo([exampleMember(1), exampleMember(2, {}, { limits })])))).toEqual([
     'warning: The members have different values of jute.maxbuffer (server 1: 1048575, server 2: 4194304).',
   ])
 })
 
 test('clocks may be a second apart', () => {
   const members = (aheadMs: number) =>
-    exampleFacts([exampleMember(1, { clockAheadMs: -500 }), exampleMember(2, { clockAheadMs: aheadMs })])
+    exampleEnsembleInfo([exampleMember(1, { clockAheadMs: -500 }), exampleMember(2, { clockAheadMs: aheadMs })])
   expect(checkClocks(members(500))).toEqual([])
   expect(told(checkClocks(members(2000)))).toEqual(['warning: The clock of server 2 is 2.5 s ahead of that of server 1.'])
 })
 
 test('slow log syncs are reported, unless there were no recent writes', () => {
   const sync = (recent: number | null) =>
-    exampleFacts([exampleMember(2, {}, { log_sync: { count: 9, slow: 0, max: 900, recent_p99: recent } })])
+    exampleEnsembleInfo([exampleMember(2, {}, { log_sync: { count: 9, slow: 0, max: 900, recent_p99: recent } })])
   expect(checkDiskSpeed(sync(null))).toEqual([])
   expect(told(checkDiskSpeed(sync(250.4)))).toEqual(['warning: Server 2 syncs its log slowly: 1 % of syncs take 250 ms or more.'])
 })
 
 test('the required disk space depends on the data size, and a nearly full disk is an error', () => {
-  const disk = (free: number | null) => exampleFacts([exampleMember(2, {}, { disks: [{ path: '/data', free_bytes: free }] })])
+  const disk = (free: number | null) =>
+    exampleEnsembleInfo([exampleMember(2, {}, { disks: [{ path: '/data', free_bytes: free }] })])
   expect(told(checkDiskRoom(disk(1000 * MIB)))).toEqual(['warning: Server 2 has only 1000 MiB left for /data.'])
   expect(told(checkDiskRoom(disk(100 * MIB)))).toEqual(['error: Server 2 has only 100 MiB left for /data.'])
   expect(told(checkDiskRoom(disk(null)))).toEqual(['error: Server 2 cannot access its directory /data.'])
@@ -117,7 +118,7 @@ test('the required disk space depends on the data size, and a nearly full disk i
 
 test('an expiring certificate is a warning in its last month and an error in its last week', () => {
   const certificates = (days: number) =>
-    told(checkCertificates(exampleFacts([exampleMember(2, {}, { certificates: { servers: days } })])))
+    told(checkCertificates(exampleEnsembleInfo([exampleMember(2, {}, { certificates: { servers: days } })])))
   expect(certificates(31)).toEqual([])
   expect(certificates(30)).toEqual(['warning: The certificate that server 2 presents to the other servers expires in 30 days.'])
   expect(certificates(3)).toEqual(['error: The certificate that server 2 presents to the other servers expires in 3 days.'])
@@ -126,40 +127,42 @@ test('an expiring certificate is a warning in its last month and an error in its
 
 test('an unreachable election port is reported with the reason', () => {
   const closedPorts = [{ address: 'zk2:3888', problem: 'connection refused' }]
-  expect(told(checkPorts(exampleFacts([exampleMember(2, { closedPorts })])))).toEqual([
+  expect(told(checkPorts(exampleEnsembleInfo([exampleMember(2, { closedPorts })])))).toEqual([
     'warning: The election port of server 2, zk2:3888, cannot be reached from here: connection refused.',
   ])
 })
 
 test('different releases are a note', () => {
   const version = '3.9.5-tskeeper.0.2.0, built on 2027-01-01 00:00 UTC'
-  expect(told(checkVersions(exampleFacts([exampleMember(1), exampleMember(2, {}, { version })])))).toEqual([
+  expect(told(checkVersions(exampleEnsembleInfo([exampleMember(1), exampleMember(2, {}, { version })])))).toEqual([
     'note: The members run different releases: tskeeper 0.1.0 (server 1); tskeeper 0.2.0 (server 2).',
   ])
 })
 
 test('a failed side job is a warning with its cause', () => {
   const members = [exampleMember(1), exampleMember(2, {}, { failed_side_jobs: { snapshot: 'no room' } })]
-  expect(told(checkSideJobs(exampleFacts(members)))).toEqual(['warning: Server 2 has a failed side job (snapshot): no room'])
+  expect(told(checkSideJobs(exampleEnsembleInfo(members)))).toEqual([
+    'warning: Server 2 has a failed side job (snapshot): no room',
+  ])
 })
 
 test('each repair of a disk is a warning', () => {
   const members = [exampleMember(1), exampleMember(2, {}, { disk_repairs: ['log.1 has been deleted'] })]
-  expect(told(checkRepairs(exampleFacts(members)))).toEqual([
+  expect(told(checkRepairs(exampleEnsembleInfo(members)))).toEqual([
     'warning: Server 2 has found damage on its disk: log.1 has been deleted',
   ])
 })
 
 test('set-aside data is reported as a note that lists its folders', () => {
   const set_aside = ['/data/set-aside/20261222-122501-refused']
-  expect(told(checkSetAside(exampleFacts([exampleMember(2, {}, { set_aside })])))).toEqual([
+  expect(told(checkSetAside(exampleEnsembleInfo([exampleMember(2, {}, { set_aside })])))).toEqual([
     'note: Server 2 has set history aside:\n/data/set-aside/20261222-122501-refused',
   ])
 })
 
 test('the long lists of two closed nodes are two warnings, however many members have sent them', () => {
   const lists = { oversized_lists: [20, 30].map((children) => ({ path: 'a closed node', children, bytes: 2_000_000 })) }
-  expect(told(checkLongLists(exampleFacts([exampleMember(1, {}, lists), exampleMember(2, {}, lists)])))).toEqual([
+  expect(told(checkLongLists(exampleEnsembleInfo([exampleMember(1, {}, lists), exampleMember(2, {}, lists)])))).toEqual([
     'warning: A client has listed a closed node, whose 20 children take about 2000000 bytes.',
     'warning: A client has listed a closed node, whose 30 children take about 2000000 bytes.',
   ])
@@ -173,7 +176,7 @@ test('a sequence counter is a warning when half used and an error when exhausted
     ],
   })
   const members = [exampleMember(1, {}, countersAt(2 ** 30 + 5)), exampleMember(2, {}, countersAt(2 ** 30)), exampleMember(3)]
-  expect(told(checkSequences(exampleFacts(members)))).toEqual([
+  expect(told(checkSequences(exampleEnsembleInfo(members)))).toEqual([
     'error: The sequence counter of /end is used up (2147483647 of 2147483647).',
     'warning: The sequence counter of /half has used 50 % of its range (1073741829 of 2147483647).',
   ])
@@ -181,15 +184,15 @@ test('a sequence counter is a warning when half used and an error when exhausted
 
 test('nearly exhausted memory or file descriptors cause a warning', () => {
   const full = { memory_used_bytes: 90, memory_max_bytes: 100, open_files: 950, open_files_max: 1000 }
-  expect(told(checkResources(exampleFacts([exampleMember(2, {}, full)])))).toEqual([
+  expect(told(checkResources(exampleEnsembleInfo([exampleMember(2, {}, full)])))).toEqual([
     'warning: Server 2 uses 90 % of the memory of its machine or container.',
     'warning: Server 2 has 950 of 1000 files and sockets open.',
   ])
-  expect(checkResources(exampleFacts([exampleMember(2, {}, { open_files: null, open_files_max: null })]))).toEqual([])
+  expect(checkResources(exampleEnsembleInfo([exampleMember(2, {}, { open_files: null, open_files_max: null })]))).toEqual([])
 })
 
 test('two voters cause a warning and four voters a note, and observers do not count as voters', () => {
-  const voters = (lines: string) => told(checkVoters({ ...exampleFacts(), membership: parseMembershipText(lines, true) }))
+  const voters = (lines: string) => told(checkVoters({ ...exampleEnsembleInfo(), membership: parseMembershipText(lines, true) }))
   const two = 'server.1=a:1:2\nserver.2=b:1:2'
   expect(voters(two)).toEqual(['warning: The ensemble has 2 voters.'])
   expect(voters(`${two}\nserver.3=c:1:2\nserver.4=d:1:2`)).toEqual(['note: The ensemble has 4 voters.'])
@@ -198,21 +201,22 @@ test('two voters cause a warning and four voters a note, and observers do not co
 
 test('a serving member without a diagnosis is reported as a note', () => {
   const member = exampleMember(2, { diagnosis: null, adminProblem: 'zk2:8080 belongs to another server' })
-  expect(told(checkAdminPorts(exampleFacts([member, lostMember(3)])))).toEqual([
+  expect(told(checkAdminPorts(exampleEnsembleInfo([member, unreachableMember(3)])))).toEqual([
     'note: Server 2 (unknown release) was not examined: zk2:8080 belongs to another server.',
   ])
 })
 
 test('the configuration file is checked for startup errors, and compared with the running server', () => {
-  const file: FileFacts = {
+  const file: ConfigFileInfo = {
     path: '/etc/zoo.cfg',
     error: null,
     warnings: [],
     myId: 2,
-    membership: parseMembershipText(LINES, true),
+    membership: parseMembershipText(MEMBER_LINES, true),
     limits: { tickTime: 2000, 'jute.maxbuffer': 1_048_575 },
   }
-  const judged = (changed: Partial<FileFacts>) => told(checkFiles({ ...exampleFacts(), file: { ...file, ...changed } }))
+  const judged = (changed: Partial<ConfigFileInfo>) =>
+    told(checkFiles({ ...exampleEnsembleInfo(), file: { ...file, ...changed } }))
   expect(judged({})).toEqual([])
   expect(judged({ error: 'dataDir is not set' })).toEqual(['error: A server cannot start with /etc/zoo.cfg: dataDir is not set'])
   expect(judged({ warnings: ['the key tickTyme is unknown'] })).toEqual(['warning: /etc/zoo.cfg: the key tickTyme is unknown'])
@@ -220,13 +224,13 @@ test('the configuration file is checked for startup errors, and compared with th
   expect(judged({ limits: { tickTime: 3000 } })).toEqual([
     'warning: Server 2 runs with settings that differ from /etc/zoo.cfg:\ntickTime is 3000 in the file and 2000 in the server',
   ])
-  const membership = parseMembershipText(LINES.replace('zk3', 'new3'), true)
+  const membership = parseMembershipText(MEMBER_LINES.replace('zk3', 'new3'), true)
   expect(judged({ membership })).toEqual([expect.stringContaining('\nonly the file: server.3=new3:2888')])
 })
 
 test('a disk that hangs is an error, although its finished syncs were fast', () => {
   const member = exampleMember(1, {}, { hung_disk: { operation: 'sync', path: '/data/version-2/log.1', duration: 35_400 } })
-  expect(checkDiskSpeed(exampleFacts([member]))).toMatchObject([
+  expect(checkDiskSpeed(exampleEnsembleInfo([member]))).toMatchObject([
     { severity: 'error', problem: 'Server 1 has a disk that hangs: a sync of /data/version-2/log.1 has been pending for 35 s.' },
   ])
 })
@@ -238,7 +242,7 @@ test.each([
   [50_000, 1_000_000, []],
 ])('%i free inodes of %i are judged as %j', (free, total, severities) => {
   const member = exampleMember(1, {}, { disks: [{ path: '/data', free_bytes: 50_000 * MIB, inodes: { free, total } }] })
-  expect(checkDiskRoom(exampleFacts([member])).map(({ severity }) => severity)).toEqual(severities)
+  expect(checkDiskRoom(exampleEnsembleInfo([member])).map(({ severity }) => severity)).toEqual(severities)
 })
 
 test.each([
@@ -248,13 +252,13 @@ test.each([
   [85, 0, []],
 ])('%i of 100 clients, with %i refused for lack of descriptors, are judged as %j', (count, refused, severities) => {
   const member = exampleMember(1, {}, { clients: { count, max: 100, refused } })
-  expect(checkResources(exampleFacts([member])).map(({ severity }) => severity)).toEqual(severities)
+  expect(checkResources(exampleEnsembleInfo([member])).map(({ severity }) => severity)).toEqual(severities)
 })
 
 test('a member with TLS that finds no leader gets a hint about the names in certificates', () => {
   const remedyWith = (certificates: Record<string, number>) => {
     const looking = exampleMember(3, {}, { serving_state: 'not serving', leader_id: null, certificates })
-    return checkQuorum(exampleFacts([exampleMember(1), exampleMember(2), looking]))[0]?.remedy
+    return checkQuorum(exampleEnsembleInfo([exampleMember(1), exampleMember(2), looking]))[0]?.remedy
   }
   expect(remedyWith({ servers: 200 })).toContain('ssl.quorum.hostnameVerification=false')
   expect(remedyWith({ clients: 200 })).not.toContain('TLS')
@@ -263,12 +267,12 @@ test('a member with TLS that finds no leader gets a hint about the names in cert
 })
 
 test('a committed list that uses a port twice is a warning', () => {
-  const facts = exampleFacts([exampleMember(1)])
+  const info = exampleEnsembleInfo([exampleMember(1)])
   const membership = parseMembershipText('server.1=a:2888:3888\nserver.2=a:2888:3888', true)
-  expect(checkListedPorts(facts)).toEqual([])
-  expect(checkListedPorts({ ...facts, membership })[0]?.problem).toContain('port 2888 of a is used twice')
+  expect(checkListedPorts(info)).toEqual([])
+  expect(checkListedPorts({ ...info, membership })[0]?.problem).toContain('port 2888 of a is used twice')
   const clients = parseMembershipText('server.1=a:2888:3888;a:2181\nserver.2=a:2889:3889;a:2181', true)
-  expect(checkListedPorts({ ...facts, membership: clients })[0]?.problem).toContain('port 2181 is used twice')
+  expect(checkListedPorts({ ...info, membership: clients })[0]?.problem).toContain('port 2181 is used twice')
 })
 
 test.each<[Partial<Diagnosis>, string[]]>([
@@ -283,6 +287,6 @@ test.each<[Partial<Diagnosis>, string[]]>([
   [{ limits: { tickTime: 1 } }, ['limits']],
 ])('an archive with %j fails the checks %j', (own, names) => {
   const archive = exampleMember(4, {}, { is_archive: true, serving_state: 'not serving', phase: 'broadcast', ...own })
-  const facts = { ...exampleFacts(), archives: [archive] }
-  expect(CHECKS.filter(({ run }) => run(facts).length > 0).map(({ name }) => name)).toEqual(names)
+  const info = { ...exampleEnsembleInfo(), archives: [archive] }
+  expect(CHECKS.filter(({ run }) => run(info).length > 0).map(({ name }) => name)).toEqual(names)
 })

@@ -44,7 +44,7 @@ test('the configuration file is checked together with the flags of the environme
     const line = 'zookeeper.sessionRequireClientSASLAuth=true'
     writeFileSync(path, `dataDir=data\nclientPort=2181\n${line}\n`)
     const errorWith = (flags: string) =>
-      readLocalConfig(path, { variables: { SERVER_JVMFLAGS: flags }, workingDirectory }).facts.error
+      readLocalConfig(path, { variables: { SERVER_JVMFLAGS: flags }, workingDirectory }).info.error
     expect(errorWith('')).toContain('would have no effect')
     expect(errorWith(`-D${line}`)).toBeNull()
     expect(errorWith(`-D${line} -Dzookeeper.enforce.auth.enabled=yes`)).toContain('would count as false')
@@ -87,9 +87,9 @@ test.each([
 })
 
 test('the warnings of the login file are reported', () => {
-  const { facts } = member((folder) => {
+  const { info } = member((folder) => {
     writeFileSync(join(folder, 'jaas.conf'), "Server { DigestLoginModule required\nuser_bob='secret'; };")
     return [`java.security.auth.login.config=${folder}/jaas.conf`]
   })
-  expect(facts.warnings).toContainEqual(expect.stringContaining('jaas.conf:2: only "double quotes"'))
+  expect(info.warnings).toContainEqual(expect.stringContaining('jaas.conf:2: only "double quotes"'))
 })

@@ -3,9 +3,9 @@ import { expect, test } from 'vitest'
 import { checkContact, checkData, isContactKnown } from '../../src/doctor/checks/sync.ts'
 import { type ArchiveStanding, isArchiveInSync } from '../../src/survey/archives.ts'
 import { areComparable } from '../../src/survey/digests.ts'
-import type { Diagnosis } from '../../src/survey/facts.ts'
+import type { Diagnosis } from '../../src/survey/ensemble-info.ts'
 import { isReliable, standingOf } from '../../src/survey/standing.ts'
-import { exampleFacts, exampleMember } from '../doctor/example-facts.ts'
+import { exampleEnsembleInfo, exampleMember } from '../doctor/example-info.ts'
 
 const OLD = 0x100000005
 const START = 0x200000000
@@ -14,12 +14,12 @@ const START = 0x200000000
 function idle(...changed: Partial<Diagnosis>[]) {
   const follower = { last_zxid: OLD, epoch: 2, learner_ids: [] }
   const usual = [{ last_zxid: START, epoch: 2, learner_ids: [2, 3] }, follower, follower]
-  return exampleFacts(usual.map((each, index) => exampleMember(index + 1, {}, { ...each, ...changed[index] })))
+  return exampleEnsembleInfo(usual.map((each, index) => exampleMember(index + 1, {}, { ...each, ...changed[index] })))
 }
 
 function apache(...zxids: number[]) {
   const answers = zxids.map((zxid, index) => parseSrvrAnswer(`Zxid: ${zxid}\nMode: ${index === 0 ? 'leader' : 'follower'}\n`))
-  return exampleFacts(answers.map((client, index) => exampleMember(index + 1, { diagnosis: null, client })))
+  return exampleEnsembleInfo(answers.map((client, index) => exampleMember(index + 1, { diagnosis: null, client })))
 }
 
 const lags = (...given: Parameters<typeof standingOf>) => standingOf(...given).members.map(({ lag }) => lag)
@@ -33,10 +33,10 @@ test('an idle ensemble is in sync before the first write of its epoch', () => {
 })
 
 test('a follower of an older epoch is not in sync, and its backup is not complete', () => {
-  const facts = idle({}, {}, { epoch: 1 })
-  expect(lags(facts)).toEqual([0, 0, null])
-  expect(standingOf(facts).members[2]?.isCompleteAt(OLD)).toBe(false)
-  expect(checkContact(facts)).toMatchObject([
+  const info = idle({}, {}, { epoch: 1 })
+  expect(lags(info)).toEqual([0, 0, null])
+  expect(standingOf(info).members[2]?.isCompleteAt(OLD)).toBe(false)
+  expect(checkContact(info)).toMatchObject([
     { problem: 'Server 3 is not in sync. It is still in epoch 1, but epoch 2 has begun.' },
   ])
 })
@@ -47,8 +47,8 @@ test('a leader is not in sync once a member follows a later epoch', () => {
 
 test('a follower that is unheard or whose disk hangs is no spare voter', () => {
   const hung = { hung_disk: { operation: 'sync', path: '/data', duration: 6000 } }
-  for (const facts of [idle({ learner_ids: [2] }), idle({}, {}, hung)]) {
-    const { members, hasQuorum, voters } = standingOf(facts)
+  for (const info of [idle({ learner_ids: [2] }), idle({}, {}, hung)]) {
+    const { members, hasQuorum, voters } = standingOf(info)
     expect([members.map(isReliable), hasQuorum, voters?.spareCount]).toEqual([[true, true, false], true, 0])
   }
 })

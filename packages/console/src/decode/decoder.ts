@@ -17,16 +17,16 @@ export type JsonObject = Readonly<Record<string, unknown>>
 export interface Meaning {
   /** A heading, such as `Kafka broker 1`. */
   readonly what: string
-  readonly facts: readonly Fact[]
+  readonly details: readonly DecodedField[]
 }
 
-export type Fact = readonly [name: string, value: string]
+export type DecodedField = readonly [name: string, value: string]
 
 export type Decoder = (node: NodeContent) => Meaning | null
 
 /** Returns a fact for each non-empty property in `names`, which maps property names to labels. */
-export function factsOf(object: JsonObject, names: Readonly<Record<string, string>>): Fact[] {
-  return Object.entries(names).flatMap(([key, name]): Fact[] => {
+export function decodedFieldsOf(object: JsonObject, names: Readonly<Record<string, string>>): DecodedField[] {
+  return Object.entries(names).flatMap(([key, name]): DecodedField[] => {
     const value = object[key]
     if (value === undefined || value === null || value === '') return []
     return [[name, valueText(value)]]
@@ -34,12 +34,12 @@ export function factsOf(object: JsonObject, names: Readonly<Record<string, strin
 }
 
 /** Returns a fact for each non-empty property, labelled with the property's name. */
-export function allFactsOf(object: JsonObject): Fact[] {
-  return factsOf(object, Object.fromEntries(Object.keys(object).map((key) => [key, key])))
+export function allDecodedFieldsOf(object: JsonObject): DecodedField[] {
+  return decodedFieldsOf(object, Object.fromEntries(Object.keys(object).map((key) => [key, key])))
 }
 
 /** Returns a fact for a time in milliseconds since 1970, given as a number or a string. */
-export function timeFact(name: string, value: unknown): Fact[] {
+export function timeField(name: string, value: unknown): DecodedField[] {
   const ms = typeof value === 'object' ? 0 : Number(value)
   return !Number.isFinite(ms) || ms <= 0 ? [] : [[name, timeText(ms)]]
 }

@@ -2,7 +2,7 @@
 // rest is a protobuf message.
 
 import { timeText } from '../text/quantities.ts'
-import type { Decoder, Fact } from './decoder.ts'
+import type { DecodedField, Decoder } from './decoder.ts'
 import { type Message, numberAt, readMessage, textAt } from './protobuf.ts'
 
 const MAGIC = 0xff
@@ -14,19 +14,19 @@ export const hbase: Decoder = ({ path, bytes }) => {
   const senderEnd = 5 + new DataView(bytes.buffer, bytes.byteOffset).getInt32(1)
   if (senderEnd < 5 + SALT_BYTES || senderEnd > bytes.length) return null
   const decode = (start: number, end: number): string => new TextDecoder().decode(bytes.subarray(start, end))
-  const sender: Fact = ['written by', decode(5, senderEnd - SALT_BYTES)]
+  const sender: DecodedField = ['written by', decode(5, senderEnd - SALT_BYTES)]
   const start = senderEnd + MESSAGE_MAGIC.length
   const message = decode(senderEnd, start) === MESSAGE_MAGIC ? readMessage(bytes.subarray(start)) : null
-  const [what, facts] = message === null ? ['HBase data', []] : meaningOf(path.slice(path.lastIndexOf('/') + 1), message)
-  return { what, facts: [...facts, sender] }
+  const [what, details] = message === null ? ['HBase data', []] : meaningOf(path.slice(path.lastIndexOf('/') + 1), message)
+  return { what, details: [...details, sender] }
 }
 
-function meaningOf(name: string, message: Message): [what: string, facts: Fact[]] {
+function meaningOf(name: string, message: Message): [what: string, facts: DecodedField[]] {
   switch (name) {
     case 'master':
-      return ['HBase master', [...serverFacts(message), ...numberFact('web UI port', numberAt(message, 3))]]
+      return ['HBase master', [...serverFields(message), ...numberField('web UI port', numberAt(message, 3))]]
     case 'meta-region-server':
-      return ['HBase server with the region hbase:meta', serverFacts(message)]
+      return ['HBase server with the region hbase:meta', serverFields(message)]
     case 'hbaseid':
       return ['HBase cluster', [['id', textAt(message, 1) ?? '']]]
     case 'running':
@@ -37,7 +37,7 @@ function meaningOf(name: string, message: Message): [what: string, facts: Fact[]
 }
 
 /** Field 1 identifies a server by host, port and start time. */
-function serverFacts(message: Message): Fact[] {
+function serverFields(message: Message): DecodedField[] {
   const bytes = message.get(1)
   const server = bytes instanceof Uint8Array ? readMessage(bytes) : null
   if (server === null) return []
@@ -48,6 +48,6 @@ function serverFacts(message: Message): Fact[] {
   ]
 }
 
-function numberFact(name: string, value: number | null): Fact[] {
+function numberField(name: string, value: number | null): DecodedField[] {
   return value === null ? [] : [[name, String(value)]]
 }

@@ -1,4 +1,4 @@
-import { allFactsOf, type Decoder, type Fact, factsOf, objectOf } from './decoder.ts'
+import { allDecodedFieldsOf, type DecodedField, type Decoder, decodedFieldsOf, objectOf } from './decoder.ts'
 
 /** `/service/<cluster>/members/<member>` */
 export const patroniMember: Decoder = ({ path, json }) => {
@@ -15,7 +15,7 @@ export const patroniMember: Decoder = ({ path, json }) => {
   }
   return {
     what: `Patroni member ${member} of the cluster ${cluster}`,
-    facts: [...factsOf(json, names), ...walFact('WAL position', json['xlog_location'])],
+    details: [...decodedFieldsOf(json, names), ...walField('WAL position', json['xlog_location'])],
   }
 }
 
@@ -29,7 +29,7 @@ export const patroniSettings: Decoder = ({ path, json }) => {
     synchronous_mode: 'synchronous',
     pause: 'paused',
   }
-  return { what: `Settings of the Patroni cluster ${cluster}`, facts: factsOf(json, names) }
+  return { what: `Settings of the Patroni cluster ${cluster}`, details: decodedFieldsOf(json, names) }
 }
 
 /** `/service/<cluster>/sync` */
@@ -37,19 +37,19 @@ export const patroniSync: Decoder = ({ path, json }) => {
   const cluster = /\/([^/]+)\/sync$/.exec(path)?.[1]
   if (cluster === undefined || json?.['sync_standby'] === undefined) return null
   const members = { primary: json['leader'], 'synchronous standbys': json['sync_standby'] ?? 'none' }
-  return { what: `Synchronous replication of the Patroni cluster ${cluster}`, facts: allFactsOf(members) }
+  return { what: `Synchronous replication of the Patroni cluster ${cluster}`, details: allDecodedFieldsOf(members) }
 }
 
 /** `/service/<cluster>/status` */
 export const patroniStatus: Decoder = ({ path, json }) => {
   const cluster = /\/([^/]+)\/status$/.exec(path)?.[1]
   if (cluster === undefined || typeof json?.['optime'] !== 'number') return null
-  const slots = Object.entries(objectOf(json['slots']) ?? {}).flatMap(([name, position]) => walFact(`slot ${name}`, position))
-  return { what: `Status of the Patroni cluster ${cluster}`, facts: [...walFact('WAL position', json['optime']), ...slots] }
+  const slots = Object.entries(objectOf(json['slots']) ?? {}).flatMap(([name, position]) => walField(`slot ${name}`, position))
+  return { what: `Status of the Patroni cluster ${cluster}`, details: [...walField('WAL position', json['optime']), ...slots] }
 }
 
 /** Patroni stores a WAL position as a number. PostgreSQL prints its upper and lower 32 bits in hexadecimal. */
-function walFact(name: string, position: unknown): Fact[] {
+function walField(name: string, position: unknown): DecodedField[] {
   if (typeof position !== 'number' || !Number.isSafeInteger(position) || position < 0) return []
   const halves = [Math.floor(position / 2 ** 32), position % 2 ** 32]
   return [[name, halves.map((half) => half.toString(16).toUpperCase()).join('/')]]

@@ -35,21 +35,21 @@ export function SessionPage({ id }: { readonly id: string }): JSX.Element {
           This session has ended. If it expired, the <a href={routeHash({ page: 'timeline' })}>timeline</a> lists it.
         </p>
       )}
-      {best !== undefined && error === null && <SessionFacts {...best} />}
+      {best !== undefined && error === null && <SessionSummary {...best} />}
     </>
   )
 }
 
-function SessionFacts({ server, reply }: MemberAnswer<SessionReply>): JSX.Element {
+function SessionSummary({ server, reply }: MemberAnswer<SessionReply>): JSX.Element {
   const { session, ephemerals, watches } = reply
   const { connection, timeoutMs } = session
   const nowMs = Date.now()
-  const facts: (readonly [string, ComponentChildren])[] = [['Timeout', durationText(timeoutMs)]]
-  if (connection === null) facts.push(['Client', 'no known connection'])
+  const details: (readonly [string, ComponentChildren])[] = [['Timeout', durationText(timeoutMs)]]
+  if (connection === null) details.push(['Client', 'no known connection'])
   else {
     const { address, sinceMs, lastOperation, lastAnswerMs, latencyMs, outstanding, received, sent } = connection
-    if (server !== null) facts.push(['Connected to', `server ${server}`])
-    facts.push(
+    if (server !== null) details.push(['Connected to', `server ${server}`])
+    details.push(
       ['Client', <code>{address}</code>],
       ['Connected since', timeText(sinceMs)],
       ['Last request', lastAnswerMs === null ? 'none yet' : `${operationText(lastOperation)}, ${agoText(lastAnswerMs, nowMs)}`],
@@ -63,7 +63,7 @@ function SessionFacts({ server, reply }: MemberAnswer<SessionReply>): JSX.Elemen
       <section class="panel">
         <h2>Connection</h2>
         <dl class="facts">
-          {facts.map(([name, value]) => (
+          {details.map(([name, value]) => (
             <div key={name}>
               <dt>{name}</dt>
               <dd>{value}</dd>

@@ -143,7 +143,7 @@ function MeaningPanel({ path, bytes, text }: MeaningPanelProps): JSX.Element | n
         <Honest text={meaning.what} />
       </h3>
       <dl class="facts">
-        {meaning.facts.map(([name, value]) => (
+        {meaning.details.map(([name, value]) => (
           <div key={name}>
             <dt>
               <Honest text={name} />

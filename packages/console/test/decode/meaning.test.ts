@@ -13,18 +13,18 @@ test("decodes Kafka's nodes, also below a chroot", () => {
   const broker = { endpoints: ['PLAINTEXT://k1:9092', 'SSL://k1:9093'], rack: null, jmx_port: -1, timestamp: String(STARTED_MS) }
   expect(meaning('/kafka/brokers/ids/1', broker)).toEqual({
     what: 'Kafka broker 1',
-    facts: [
+    details: [
       ['listens at', 'PLAINTEXT://k1:9092, SSL://k1:9093'],
       ['JMX port', 'none'],
       ['since', timeText(STARTED_MS)],
     ],
   })
-  expect(meaning('/controller', { version: 1, brokerid: 3 })?.facts).toEqual([['broker', '3']])
+  expect(meaning('/controller', { version: 1, brokerid: 3 })?.details).toEqual([['broker', '3']])
   expect(meaning('/brokers/topics/orders', { partitions: { 0: [1, 2] } })).toEqual({
     what: 'Kafka topic orders',
-    facts: [['partition 0', 'on brokers 1, 2']],
+    details: [['partition 0', 'on brokers 1, 2']],
   })
-  expect(meaning('/brokers/topics/orders/partitions/0/state', { leader: 1, isr: [1, 2], leader_epoch: 7 })?.facts).toEqual([
+  expect(meaning('/brokers/topics/orders/partitions/0/state', { leader: 1, isr: [1, 2], leader_epoch: 7 })?.details).toEqual([
     ['leader', '1'],
     ['in sync', '1, 2'],
     ['leader epoch', '7'],
@@ -43,7 +43,7 @@ test.each([
 ])('%s with %j is explained as %s', (path, content, text) => {
   expect(
     meaning(path, content)
-      ?.facts.map((fact) => fact.join(': '))
+      ?.details.map((fact) => fact.join(': '))
       .join('; '),
   ).toBe(text)
 })
@@ -65,7 +65,7 @@ test("decodes HBase's header and protobuf message", () => {
   const bytes = Uint8Array.of(0xff, 0, 0, 0, sender.length, ...sender, ...message)
   expect(meaningOf('/hbase/master', bytes, null)).toEqual({
     what: 'HBase master',
-    facts: [
+    details: [
       ['server', 'h1:16000'],
       ['since', timeText(STARTED_MS)],
       ['web UI port', '16010'],
@@ -74,7 +74,7 @@ test("decodes HBase's header and protobuf message", () => {
   })
   // Data truncated at any length is decoded partly or not at all, and never throws.
   for (let length = 0; length < bytes.length; length++)
-    expect(meaningOf('/hbase/master', bytes.slice(0, length), null)?.facts.length ?? 0).toBeLessThan(5)
+    expect(meaningOf('/hbase/master', bytes.slice(0, length), null)?.details.length ?? 0).toBeLessThan(5)
 })
 
 test("decodes the nodes of Solr, ClickHouse, Patroni and Curator's service discovery", () => {
@@ -82,12 +82,12 @@ test("decodes the nodes of Solr, ClickHouse, Patroni and Curator's service disco
     core_node1: { node_name: 's1:8983_solr', state: 'active', leader: 'true' },
     core_node2: { node_name: 's2:8983_solr', state: 'down' },
   }
-  expect(meaning('/collections/books/state.json', { books: { shards: { shard1: { replicas } } } })?.facts).toEqual([
+  expect(meaning('/collections/books/state.json', { books: { shards: { shard1: { replicas } } } })?.details).toEqual([
     ['shard1', 's1:8983_solr: active, leader; s2:8983_solr: down'],
   ])
   expect(meaning('/clickhouse/tables/1/hits/replicas/r1/host', 'host: c1\nport: 9009\ntcp_port: 9000\n')).toEqual({
     what: 'ClickHouse replica r1',
-    facts: [
+    details: [
       ['host', 'c1'],
       ['port', '9009'],
       ['tcp_port', '9000'],
@@ -98,7 +98,7 @@ test("decodes the nodes of Solr, ClickHouse, Patroni and Curator's service disco
   const instance = { name: 'mail', id: 'x', address: '10.0.0.7', port: 25, registrationTimeUTC: STARTED_MS }
   expect(meaning('/anywhere/mail/x', instance)).toEqual({
     what: 'Instance of the service mail',
-    facts: [
+    details: [
       ['address', '10.0.0.7'],
       ['port', '25'],
       ['since', timeText(STARTED_MS)],

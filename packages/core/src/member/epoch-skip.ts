@@ -4,21 +4,21 @@
 
 import { epochEnd } from '@tskeeper/protocol/basics'
 import { epochToSkip } from '../zab/restore-mark.ts'
-import type { MemberFacts } from './member-effects.ts'
+import type { MemberShellInfo } from './member-effects.ts'
 
 export class EpochSkip {
-  private readonly facts: MemberFacts
+  private readonly info: MemberShellInfo
   /** The restore that this server has seen committed as the leader of `epoch`. */
   private committed: { readonly restoredAt: number; readonly epoch: number } | null = null
   private heardEpoch = 0
 
-  constructor(facts: MemberFacts) {
-    this.facts = facts
+  constructor(info: MemberShellInfo) {
+    this.info = info
   }
 
   /** Call when a quorum has this leader's history. Returns true if the leader must resign instead of serving. */
   begins(epoch: number): boolean {
-    const mark = this.facts.restore
+    const mark = this.info.restore
     this.committed = epochToSkip(mark, epoch) === null ? null : { restoredAt: mark.zxid, epoch }
     return this.committed !== null
   }
@@ -30,15 +30,15 @@ export class EpochSkip {
 
   /** The epoch that this server must exceed as a leader. It is not stored, so this server can still follow one of Apache's. */
   get epochToExceed(): number {
-    const accepted = Math.max(this.facts.epochs.accepted, this.heardEpoch)
-    const mark = this.facts.restore
+    const accepted = Math.max(this.info.epochs.accepted, this.heardEpoch)
+    const mark = this.info.restore
     // Rule skip-after-commit.
     return (mark.zxid === this.committed?.restoredAt ? epochToSkip(mark, accepted) : null) ?? accepted
   }
 
   /** No server has more of an epoch than its leader, so that one may claim all of it. */
   get votedZxid(): number {
-    const { current } = this.facts.epochs
-    return current === this.committed?.epoch ? epochEnd(current) : this.facts.replica.lastZxid
+    const { current } = this.info.epochs
+    return current === this.committed?.epoch ? epochEnd(current) : this.info.replica.lastZxid
   }
 }

@@ -25,7 +25,7 @@ export type ForeignData =
   | { readonly kind: 'replaced'; readonly reason: string }
 
 /** The present state of a member's shell, on which its lifecycle decides. */
-export interface MemberFacts {
+export interface MemberShellInfo {
   readonly election: RunningElection
   readonly configuration: ElectionConfiguration
   readonly verdict: DiskVerdict

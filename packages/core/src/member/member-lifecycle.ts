@@ -24,7 +24,7 @@ import { SLOW_SYNC_MS } from '../zab/handover.ts'
 import { noEffects } from '../zab/no-effects.ts'
 import type { ReconfigOutcome } from '../zab/process-reconfig.ts'
 import { EpochSkip } from './epoch-skip.ts'
-import type { Duty, ForeignData, MemberEffects, MemberFacts } from './member-effects.ts'
+import type { Duty, ForeignData, MemberEffects, MemberShellInfo } from './member-effects.ts'
 import { type PauseRandom, type PauseSettings, SearchPause } from './search-pause.ts'
 
 /** Longer than a quorum waits for better votes. */
@@ -72,7 +72,7 @@ export class MemberLifecycle {
   /** The last epoch in which this process has served; 0 before the first. */
   servedEpoch = 0
   private readonly options: MemberOptions
-  private readonly facts: MemberFacts
+  private readonly info: MemberShellInfo
   private effects: MemberEffects
   private state: Phase = { name: 'starting' }
   private standing: DiskStanding
@@ -86,12 +86,12 @@ export class MemberLifecycle {
   /** The leader that a quorum has abandoned since the last election. */
   private givenUpLeaderId: number | null = null
 
-  constructor(options: MemberOptions, facts: MemberFacts, effects: MemberEffects) {
+  constructor(options: MemberOptions, info: MemberShellInfo, effects: MemberEffects) {
     const { config, random, found } = options
     this.options = options
-    this.facts = facts
+    this.info = info
     this.effects = effects
-    this.skip = new EpochSkip(facts)
+    this.skip = new EpochSkip(info)
     this.pause = new SearchPause(config, random)
     this.standing = standingOf(found.hasDatabase || (found.awaitsLeader && config.dbAutocreate), found.awaitsLeader)
     this.duty = found.hasReplayed ? 'snapshot' : null
@@ -107,11 +107,11 @@ export class MemberLifecycle {
   }
 
   get disk(): DiskStatus {
-    return { ...this.facts.verdict, standing: this.standing }
+    return { ...this.info.verdict, standing: this.standing }
   }
 
   get vote(): DiskPosition {
-    return voteOf(this.disk, { lastZxid: this.skip.votedZxid, currentEpoch: this.facts.epochs.current })
+    return voteOf(this.disk, { lastZxid: this.skip.votedZxid, currentEpoch: this.info.epochs.current })
   }
 
   /** Whether a learner must replace its files, whatever its leader sends. */
@@ -120,11 +120,11 @@ export class MemberLifecycle {
   }
 
   private get isObserver(): boolean {
-    return this.facts.configuration.committed.observers.has(this.options.serverId)
+    return this.info.configuration.committed.observers.has(this.options.serverId)
   }
 
   start(): void {
-    if (!mayLead(this.disk) && this.facts.isApproved) this.forgetEpoch('loss at start')
+    if (!mayLead(this.disk) && this.info.isApproved) this.forgetEpoch('loss at start')
     else this.effects.listen()
   }
 
@@ -149,12 +149,12 @@ export class MemberLifecycle {
     const isUnlogged = this.isObserver && !this.options.config.quorum.isObserverLogging
     if (isUnlogged && this.lowerEpoch !== null) return this.forgetEpoch('unlogged vote')
     if (!this.enter({ name: 'looking' })) return
-    const { disk, vote, facts } = this
+    const { disk, vote, info } = this
     // An incomplete disk uses the approval first to become whole.
-    const participation = { disk, isElectorOnly: facts.isElectorOnly, isApproved: mayLead(disk) && facts.isApproved }
-    facts.election.lookForLeader(vote.lastZxid, vote.currentEpoch, participation)
+    const participation = { disk, isElectorOnly: info.isElectorOnly, isApproved: mayLead(disk) && info.isApproved }
+    info.election.lookForLeader(vote.lastZxid, vote.currentEpoch, participation)
     // The election must not wait for the vote of a leader that has been silent for so long.
-    if (this.givenUpLeaderId !== null) facts.election.machine.unreachable(this.givenUpLeaderId)
+    if (this.givenUpLeaderId !== null) info.election.machine.unreachable(this.givenUpLeaderId)
     this.givenUpLeaderId = null
     this.effects.looking(mayServeReadOnly(disk))
   }
@@ -167,23 +167,23 @@ export class MemberLifecycle {
   /** A new disk may need this voter's answer (`disk-fence.ts`), so it ends the backoff. Two new disks would wake each other forever. */
   voterLooks(serverId: number): void {
     if (this.state.name !== 'pausing' || this.state.isDiskBackoff !== true || this.vote.currentEpoch <= 0) return
-    if (this.facts.election.machine.likelyNewDiskIds.includes(serverId)) this.lookAfter(NEW_DISK_DELAY_MS)
+    if (this.info.election.machine.likelyNewDiskIds.includes(serverId)) this.lookAfter(NEW_DISK_DELAY_MS)
   }
 
   /** This server has become able to lead. */
   standForElection(): void {
-    this.facts.election.standForElection(this.vote.lastZxid, this.vote.currentEpoch)
+    this.info.election.standForElection(this.vote.lastZxid, this.vote.currentEpoch)
   }
 
   /** Call regularly while the member looks. Returns true if its disk needs an operator's approval, and has it. */
   takeApproval(): boolean {
-    const { disk, facts } = this
-    const { election } = facts
-    if ((mayLead(disk) && mayVote(disk) && election.machine.awaitedVoters === null) || !facts.isApproved) return false
+    const { disk, info } = this
+    const { election } = info
+    if ((mayLead(disk) && mayVote(disk) && election.machine.awaitedVoters === null) || !info.isApproved) return false
     if (!mayLead(disk)) {
       if (this.state.name !== 'looking' || election.machine.state !== PeerState.looking) return true
       // The round must not end with a role while the disk changes.
-      election.restart(facts.configuration)
+      election.restart(info.configuration)
       this.forgetEpoch('loss')
     } else if (mayVote(disk)) election.approveNewDisk()
     else {
@@ -196,8 +196,8 @@ export class MemberLifecycle {
   // --- the disk between roles ------------------------------------------------------------------
 
   private get lowerEpoch(): number | null {
-    const epoch = remainingEpoch(this.facts.replica.lastZxid)
-    return epoch < this.facts.epochs.current ? epoch : null
+    const epoch = remainingEpoch(this.info.replica.lastZxid)
+    return epoch < this.info.epochs.current ? epoch : null
   }
 
   private forgetEpoch(cause: Storing['cause'], term?: Term): void {
@@ -227,7 +227,7 @@ export class MemberLifecycle {
   private reloadsToVote(term: Term | undefined): boolean {
     if (!this.isAheadOfDisk || this.isObserver) return false
     this.isAheadOfDisk = false
-    this.enter({ name: 'reloading', term, observedZxid: this.facts.replica.lastTransactionZxid })
+    this.enter({ name: 'reloading', term, observedZxid: this.info.replica.lastTransactionZxid })
     this.effects.reload()
     return true
   }
@@ -238,7 +238,7 @@ export class MemberLifecycle {
     if (observedZxid === null) {
       this.standing = standingOf(this.options.config.dbAutocreate, true)
       this.continueAfter(term)
-    } else if (this.facts.replica.lastZxid < observedZxid) this.forgetEpoch('reload', term)
+    } else if (this.info.replica.lastZxid < observedZxid) this.forgetEpoch('reload', term)
     else this.resumeLogging(term)
   }
 
@@ -268,7 +268,7 @@ export class MemberLifecycle {
 
   private refuseRole(invariant: string): void {
     this.effects.violated(invariant)
-    this.facts.election.machine.assume(PeerState.looking)
+    this.info.election.machine.assume(PeerState.looking)
     this.lookAfter(this.options.config.tickTimeMs)
   }
 
@@ -287,7 +287,7 @@ export class MemberLifecycle {
 
   /** This winner needs an absent voter. That may be the former leader, which stays while it seems to synchronise a follower. */
   announceWin(): void {
-    this.facts.election.announceLeadership(this.facts.configuration.committed.voters)
+    this.info.election.announceLeadership(this.info.configuration.committed.voters)
   }
 
   /** A quorum has lost the leader. The role ends next. */
@@ -298,14 +298,14 @@ export class MemberLifecycle {
 
   /** The role ends next, and the following one needs no election. */
   successorNamed(leader: number): void {
-    const { machine } = this.facts.election
+    const { machine } = this.info.election
     this.leaderId = leader
     if (this.state.term !== undefined) this.state.term.skipsElection = true
     machine.designate({
       leader,
       zxid: this.vote.lastZxid,
       round: machine.currentVote.round,
-      peerEpoch: this.facts.epochs.current,
+      peerEpoch: this.info.epochs.current,
     })
   }
 
@@ -319,8 +319,8 @@ export class MemberLifecycle {
     this.pause.served()
     this.effects.serve(epoch, (duty === 'snapshot' ? !hasSnapshot : isLeading) ? duty : null)
     if (this.state.name !== 'role') return
-    this.facts.election.synchronised(epoch)
-    if (isLeading) this.facts.election.announceLeadership(formerLeaderIds)
+    this.info.election.synchronised(epoch)
+    if (isLeading) this.info.election.announceLeadership(formerLeaderIds)
     for (const id of formerLeaderIds) if (id !== this.leaderId) formerLeaderIds.delete(id)
   }
 
@@ -338,8 +338,8 @@ export class MemberLifecycle {
     if (term === undefined) return this.look()
     if (this.reloadsToVote(term) || !this.enter({ name: 'pausing' })) return
     this.restartElection()
-    const { leaderId, facts, pause } = this
-    const { machine } = facts.election
+    const { leaderId, info, pause } = this
+    const { machine } = info.election
     if (term.skipsElection && !machine.isOutcomeOvertaken && mayLead(this.disk)) {
       const { leader } = machine.currentVote
       machine.assume(machine.stateUnder(leader))
@@ -350,15 +350,15 @@ export class MemberLifecycle {
       this.effects.report(`This server could not follow server ${leaderId}, and now prefers any other leader`)
       machine.passOver(leaderId)
     }
-    const delayMs = Math.max(pause.after(wasObserving), facts.pauseMs, this.votesLate(term) ? SLOW_VOTE_DELAY_MS : 0)
+    const delayMs = Math.max(pause.after(wasObserving), info.pauseMs, this.votesLate(term) ? SLOW_VOTE_DELAY_MS : 0)
     if (delayMs <= 0) this.look()
-    else this.lookAfter(delayMs, !wasObserving && facts.pauseMs > NEW_DISK_DELAY_MS)
+    else this.lookAfter(delayMs, !wasObserving && info.pauseMs > NEW_DISK_DELAY_MS)
   }
 
   /** A follower with a slow disk gives the other followers time to elect one of themselves, if they are a quorum. */
   private votesLate(term: Term): boolean {
-    if (term.state !== PeerState.following || this.facts.lastSyncMs < SLOW_SYNC_MS || !this.pause.hasJustServed) return false
-    const { committed } = this.facts.configuration
+    if (term.state !== PeerState.following || this.info.lastSyncMs < SLOW_SYNC_MS || !this.pause.hasJustServed) return false
+    const { committed } = this.info.configuration
     return committed.containsQuorum(
       new Set([...committed.voters].filter((id) => id !== this.options.serverId && id !== this.leaderId)),
     )
@@ -368,13 +368,13 @@ export class MemberLifecycle {
 
   /** Another member's vote has brought a list with other members. */
   configurationAdopted(): void {
-    this.facts.election.restart(this.facts.configuration)
+    this.info.election.restart(this.info.configuration)
     // Every other phase leads to an election by itself, and two elections would start two roles on the same data.
     if (this.state.name === 'looking') this.lookAfter(0)
   }
 
   configurationChanged({ vote, skipsElection, restartsElection }: ReconfigOutcome): void {
-    const { election, configuration } = this.facts
+    const { election, configuration } = this.info
     election.configure(configuration)
     if (vote !== null) {
       this.leaderId = vote.leader
@@ -387,7 +387,7 @@ export class MemberLifecycle {
   }
 
   restartElection(): void {
-    if (this.isElectionOutdated && this.state.name !== 'stopping') this.facts.election.restart(this.facts.configuration)
+    if (this.isElectionOutdated && this.state.name !== 'stopping') this.info.election.restart(this.info.configuration)
     this.isElectionOutdated = false
   }
 }

@@ -121,24 +121,24 @@ export interface PromisedLineage extends LearnerLineage {
 
 /** Reads a learner's facts about its history, which follow the epoch in ACKEPOCH, and compares them with this server's own history. */
 export function readLearnerLineage(reportedZxid: number, data: ByteReader, local: LocalHistoryView): PromisedLineage {
-  const facts = readHistoryFacts(data)
+  const info = readHistoryFacts(data)
   const zxid = reportedZxid === PromisedZxid.wantsRoot ? 0 : reportedZxid
-  if (facts === null) {
+  if (info === null) {
     return { zxid, relation: 'unknown', knowsFingerprints: false, isFromElsewhere: false, isNewDiskApproved: false }
   }
-  const relation = compareLineages(facts, local)
+  const relation = compareLineages(info, local)
   const hasTransactions = zxid > 0 || zxid === PromisedZxid.wantsReplacement
   // The ensemble has a history id, but this disk has neither that id nor any of the ensemble's transactions.
-  const hasNothingInCommon = relation === 'unknown' && hasTransactions && facts.historyId === 0 && local.id !== 0
+  const hasNothingInCommon = relation === 'unknown' && hasTransactions && info.historyId === 0 && local.id !== 0
   return {
     zxid,
     relation,
     knowsFingerprints: true,
-    historyId: facts.historyId,
-    firstRoot: facts.firstRoot,
-    claim: facts.claim,
+    historyId: info.historyId,
+    firstRoot: info.firstRoot,
+    claim: info.claim,
     // With a request for a snapshot or a claim, this flag only tells earlier releases that the disk is new.
-    isFromElsewhere: (facts.isFromElsewhere && zxid === reportedZxid && facts.claim === undefined) || hasNothingInCommon,
-    isNewDiskApproved: facts.isNewDiskApproved,
+    isFromElsewhere: (info.isFromElsewhere && zxid === reportedZxid && info.claim === undefined) || hasNothingInCommon,
+    isNewDiskApproved: info.isNewDiskApproved,
   }
 }

@@ -1,7 +1,7 @@
 import { PeerState } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import type { DiskVerdict } from '../../src/election/disk-verdict.ts'
-import type { MemberEffects, MemberFacts } from '../../src/member/member-effects.ts'
+import type { MemberEffects, MemberShellInfo } from '../../src/member/member-effects.ts'
 import { MemberLifecycle } from '../../src/member/member-lifecycle.ts'
 
 const INCOMPLETE: DiskVerdict = { kind: 'incomplete', lastZxid: 5, missingZxid: 9, isExact: true, cause: '', claim: null }
@@ -16,7 +16,7 @@ function makeMember(verdict: DiskVerdict = { kind: 'whole' }, observers = new Se
           ? Reflect.get(target, name)
           : (...values: unknown[]) => void calls.push([name, ...values.filter((value) => typeof value !== 'object')].join(' ')),
     })
-  const facts = {
+  const info = {
     election: recorder({ machine: { state: PeerState.looking, awaitedVoters: null, assume() {} } }),
     configuration: { committed: { observers } },
     verdict,
@@ -28,16 +28,16 @@ function makeMember(verdict: DiskVerdict = { kind: 'whole' }, observers = new Se
   const quorum = { isObserverLogging: false, leaderSilenceLimitMs: 0, leaderConnectDelayMs: 0, observerElectionDelayMs: 0 }
   const found = { hasDatabase: true, awaitsLeader: false, hasReplayed: false }
   const options = { serverId: 1, config: { tickTimeMs: 2000, dbAutocreate: true, quorum }, random: { below: () => 0 }, found }
-  const member = new MemberLifecycle(options, facts as unknown as MemberFacts, recorder({}) as MemberEffects)
-  return { member, facts, take: () => calls.splice(0) }
+  const member = new MemberLifecycle(options, info as unknown as MemberShellInfo, recorder({}) as MemberEffects)
+  return { member, info, take: () => calls.splice(0) }
 }
 
 test('a loss is accepted only after the lower epoch is stored, and no election runs meanwhile', () => {
-  const { member, facts, take } = makeMember(INCOMPLETE)
+  const { member, info, take } = makeMember(INCOMPLETE)
   member.look()
   expect([member.takeApproval(), take()]).toEqual([false, ['lookForLeader -2 0', 'looking false']])
 
-  facts.isApproved = true
+  info.isApproved = true
   member.takeApproval()
   member.takeApproval()
   member.configurationAdopted()
@@ -48,15 +48,15 @@ test('a loss is accepted only after the lower epoch is stored, and no election r
 
 test('an observer without a log that became a voter reloads and lowers its epoch before it votes', () => {
   const observers = new Set([1])
-  const { member, facts, take } = makeMember(undefined, observers)
+  const { member, info, take } = makeMember(undefined, observers)
   member.begin(PeerState.observing, 2)
-  facts.replica.lastTransactionZxid = 9
+  info.replica.lastTransactionZxid = 9
   observers.clear()
   member.roleEnded()
   expect(take().at(-1)).toBe('reload')
   member.reloaded()
   expect(take()).toEqual(['storeCurrentEpoch 1'])
-  facts.epochs.current = 1
+  info.epochs.current = 1
   member.epochStored()
   expect(take()).toEqual(['setUnlogged false', 'lookForLeader 5 1', 'looking true'])
 })
@@ -78,8 +78,8 @@ test('an incomplete disk does not lead, even if it is elected', () => {
 })
 
 test('after a stop, no late event has an effect', () => {
-  const { member, facts, take } = makeMember(INCOMPLETE)
-  facts.isApproved = true
+  const { member, info, take } = makeMember(INCOMPLETE)
+  info.isApproved = true
   member.start()
   expect([take(), member.isStarting]).toEqual([['storeCurrentEpoch 1'], true])
   member.stop()

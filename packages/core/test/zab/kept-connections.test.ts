@@ -20,25 +20,25 @@ interface Facts extends Partial<KeptConnection> {
 }
 
 /** A member that serves one connection in epoch 5. `effects` collects its timers and its reasons to close that connection. */
-function serving(facts: Facts = {}) {
+function serving(info: Facts = {}) {
   const effects: string[] = []
   const kept = new KeptConnections(
     {
-      hasClients: () => facts.hasClients ?? true,
+      hasClients: () => info.hasClients ?? true,
       isLogSyncing: () => false,
       hasSession: (id) => id === SESSION.id,
       closeAll: (reason) => effects.push(reason),
-      closeEach: (reasonOf) => effects.push(reasonOf({ ...CONNECTION, ...facts }, facts.isConnecting ?? false) ?? 'kept'),
+      closeEach: (reasonOf) => effects.push(reasonOf({ ...CONNECTION, ...info }, info.isConnecting ?? false) ?? 'kept'),
       startTimer: () => effects.push('timer'),
     },
-    facts.isEnabled ?? true,
+    info.isEnabled ?? true,
   )
-  kept.attach({ ...TERM, ...facts.served }, PLAIN)
+  kept.attach({ ...TERM, ...info.served }, PLAIN)
   return { kept, effects }
 }
 
-function leaderless(facts: Facts = {}) {
-  const member = serving(facts)
+function leaderless(info: Facts = {}) {
+  const member = serving(info)
   member.kept.detach(false)
   member.effects.length = 0
   return member
@@ -56,8 +56,8 @@ test.each<[string, string, Facts]>([
   ["the client's closeSession", 'kept', { session: { ...SESSION, isClosing: true }, isCloseRequested: true }],
   ['its own resumption', 'kept', { localResumptionZxid: 7, lastResumptionZxid: 7 }],
   ['a later resumption (rule close-at-resumption)', 'moved', { localResumptionZxid: 7, lastResumptionZxid: 8 }],
-])('at the loss of the leader, a connection with %s counts as %s', (_, reason, facts) => {
-  const { kept, effects } = serving(facts)
+])('at the loss of the leader, a connection with %s counts as %s', (_, reason, info) => {
+  const { kept, effects } = serving(info)
   kept.detach(false)
   expect(effects).toEqual([reason, 'timer'])
 })
@@ -77,8 +77,8 @@ test.each<[Partial<LeaderTerm>, Facts, string[]]>([
   [{ epoch: 5, isBehindObserverMaster: true }, {}, ['master']],
   [{ epoch: 5 }, { served: { isBehindObserverMaster: true } }, ['master']],
   [{ epoch: 6, isBehindObserverMaster: true }, {}, []],
-])('adopting %j after epoch 5 with %j closes for %j', (term, facts, reasons) => {
-  const { kept, effects } = leaderless(facts)
+])('adopting %j after epoch 5 with %j closes for %j', (term, info, reasons) => {
+  const { kept, effects } = leaderless(info)
   kept.adopt({ ...TERM, ...term })
   expect(effects).toEqual(reasons)
 })

@@ -9,7 +9,7 @@
 
 import { bytesAsHex } from '../basics/hex.ts'
 import { utf8Bytes, utf8Read } from '../utf8.ts'
-import { type DigestFacts, digestResponse } from './digest-response.ts'
+import { type DigestInputs, digestResponse } from './digest-response.ts'
 import { type Directives, parseDirectives, quoted, required, single } from './directives.ts'
 import { SaslError } from './sasl-error.ts'
 
@@ -78,7 +78,7 @@ export class DigestMd5Client {
     const realm = challenge.get('realm')?.[0] ?? null
     const nonce = required(challenge, 'nonce')
     const digestUri = `${service.protocol}/${service.serverName}`
-    const facts: DigestFacts = {
+    const inputs: DigestInputs = {
       username,
       realm: realm ?? '',
       password,
@@ -88,7 +88,7 @@ export class DigestMd5Client {
       digestUri,
       authorizationId: null,
     }
-    this.expectedProof = digestResponse(facts, 'server')
+    this.expectedProof = digestResponse(inputs, 'server')
     const parts = [
       'charset=utf-8',
       `username=${quoted(username)}`,
@@ -97,7 +97,7 @@ export class DigestMd5Client {
       `nc=${NONCE_COUNT}`,
       `cnonce=${quoted(cnonce)}`,
       `digest-uri=${quoted(digestUri)}`,
-      `response=${digestResponse(facts, 'client')}`,
+      `response=${digestResponse(inputs, 'client')}`,
       'qop=auth',
     ]
     return utf8Bytes(parts.join(','))
@@ -132,14 +132,14 @@ export class DigestMd5Server {
     }
     if (this.username !== null) throw new SaslError('the exchange is complete already')
     const directives = parseToken(token ?? new Uint8Array(0))
-    const facts = this.factsOf(directives)
-    if (!isSame(digestResponse(facts, 'client'), required(directives, 'response')))
-      throw new SaslError(`the password of the user ${facts.username} is wrong`)
-    this.username = facts.username
-    return utf8Bytes(`rspauth=${digestResponse(facts, 'server')}`)
+    const inputs = this.inputsOf(directives)
+    if (!isSame(digestResponse(inputs, 'client'), required(directives, 'response')))
+      throw new SaslError(`the password of the user ${inputs.username} is wrong`)
+    this.username = inputs.username
+    return utf8Bytes(`rspauth=${digestResponse(inputs, 'server')}`)
   }
 
-  private factsOf(directives: Directives): DigestFacts {
+  private inputsOf(directives: Directives): DigestInputs {
     const { protocol, serverName } = this.service
     const username = required(directives, 'username')
     expectValue(directives, 'nonce', this.nonce)

@@ -2,7 +2,7 @@ import { utf8Bytes } from '../utf8.ts'
 import { md5, md5Hex } from './md5.ts'
 
 /** The inputs of the client's and the server's proof. */
-export interface DigestFacts {
+export interface DigestInputs {
   readonly username: string
   readonly realm: string
   readonly password: string
@@ -15,8 +15,8 @@ export interface DigestFacts {
 }
 
 /** Computes the proof that the client or the server knows the password, as 32 hex digits. */
-export function digestResponse(facts: DigestFacts, prover: 'client' | 'server'): string {
-  const { username, realm, password, nonce, cnonce, nonceCount, digestUri, authorizationId } = facts
+export function digestResponse(inputs: DigestInputs, prover: 'client' | 'server'): string {
+  const { username, realm, password, nonce, cnonce, nonceCount, digestUri, authorizationId } = inputs
   const colon = utf8Bytes(':')
   const secret = md5(join([narrowBytes(username), colon, narrowBytes(realm), colon, narrowBytes(password)]))
   const authorization = authorizationId === null ? '' : `:${authorizationId}`

@@ -5,7 +5,7 @@ import type { Logger } from '@tskeeper/protocol/basics'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
 import type { ServerConfig } from './server-config.ts'
 
-export interface EnsembleFacts {
+export interface EnsembleCheckInput {
   readonly membership: Membership
   readonly myId: number | null
   readonly dataDir: string
@@ -20,17 +20,16 @@ export interface EnsembleFacts {
 const EXTENDED_SERVER_ID_MAX = 254
 
 /** Throws `ConfigError` for the first missing or conflicting setting. */
-export function checkEnsemble(facts: EnsembleFacts, logger: Logger): void {
-  if (facts.initLimit <= 0)
-    throw new ConfigError('initLimit is not set', 'an ensemble needs it, for example initLimit=10 (ticks)')
-  if (facts.syncLimit <= 0) throw new ConfigError('syncLimit is not set', 'an ensemble needs it, for example syncLimit=5 (ticks)')
-  checkId(facts)
+export function checkEnsemble(info: EnsembleCheckInput, logger: Logger): void {
+  if (info.initLimit <= 0) throw new ConfigError('initLimit is not set', 'an ensemble needs it, for example initLimit=10 (ticks)')
+  if (info.syncLimit <= 0) throw new ConfigError('syncLimit is not set', 'an ensemble needs it, for example syncLimit=5 (ticks)')
+  checkId(info)
   try {
-    checkPortsOfMembers(facts.membership)
-    checkLocalPorts(facts)
+    checkPortsOfMembers(info.membership)
+    checkLocalPorts(info)
   } catch (error) {
     // Only a running ensemble can correct a list that it has committed.
-    if (!(error instanceof ConfigError) || facts.membership.version === 0) throw error
+    if (!(error instanceof ConfigError) || info.membership.version === 0) throw error
     logger.warn(`The committed list of members needs a reconfig: ${error.message}`)
   }
 }
@@ -77,7 +76,7 @@ export function portClashOf(membership: Membership): string | null {
   return null
 }
 
-function checkId({ myId, dataDir, areExtendedTypesEnabled }: EnsembleFacts): void {
+function checkId({ myId, dataDir, areExtendedTypesEnabled }: EnsembleCheckInput): void {
   const path = resolvePath(dataDir, 'myid')
   if (myId === null) {
     throw new ConfigError('myid file is missing', `write the id of this server, the N of its line server.N, into ${path}`)
@@ -114,7 +113,7 @@ function claim(users: Map<string, string>, host: string, port: number, user: str
   users.set(address, user)
 }
 
-function checkLocalPorts({ membership, myId, clientPorts }: EnsembleFacts): void {
+function checkLocalPorts({ membership, myId, clientPorts }: EnsembleCheckInput): void {
   const local = myId === null ? undefined : membership.members.get(myId)
   for (const [key, port] of Object.entries(clientPorts)) {
     if (port === null || port === 0) continue

@@ -13,17 +13,17 @@ export interface ConfFacts {
 }
 
 /** The output of the four-letter word `conf` for a standalone server. */
-export function confOutput(config: ServerConfig, facts: ConfFacts): string {
-  return confLines(config, facts, 0).map(withNewline).join('')
+export function confOutput(config: ServerConfig, info: ConfFacts): string {
+  return confLines(config, info, 0).map(withNewline).join('')
 }
 
 /** The output of `conf` for an ensemble member, including the active membership. Like Apache's, it has no final newline. */
-export function ensembleConfOutput(config: ServerConfig, facts: ConfFacts, membership: Membership): string {
+export function ensembleConfOutput(config: ServerConfig, info: ConfFacts, membership: Membership): string {
   const id = config.myId ?? 0
   const local = membership.members.get(id)
   const ports = (kind: 'quorumPort' | 'electionPort'): string => local?.addresses.map((address) => address[kind]).join('|') ?? ''
   const lines = [
-    ...confLines(config, facts, id),
+    ...confLines(config, info, id),
     `initLimit=${config.initLimit}`,
     `syncLimit=${config.syncLimit}`,
     'electionAlg=3',
@@ -35,14 +35,14 @@ export function ensembleConfOutput(config: ServerConfig, facts: ConfFacts, membe
   return lines.map(withNewline).join('') + formatMembership(membership)
 }
 
-function confLines(config: ServerConfig, facts: ConfFacts, serverId: number): string[] {
+function confLines(config: ServerConfig, info: ConfFacts, serverId: number): string[] {
   return [
-    `clientPort=${facts.clientPort}`,
-    `secureClientPort=${facts.secureClientPort}`,
+    `clientPort=${info.clientPort}`,
+    `secureClientPort=${info.secureClientPort}`,
     `dataDir=${resolvePath(config.dataDir, 'version-2')}`,
-    `dataDirSize=${facts.dataDirSize}`,
+    `dataDirSize=${info.dataDirSize}`,
     `dataLogDir=${resolvePath(config.dataLogDir, 'version-2')}`,
-    `dataLogSize=${facts.dataLogSize}`,
+    `dataLogSize=${info.dataLogSize}`,
     `tickTime=${config.tickTimeMs}`,
     `maxClientCnxns=${config.maxClientCnxns}`,
     `minSessionTimeout=${config.minSessionTimeoutMs}`,

@@ -327,14 +327,14 @@ export class LiveView implements ServerView, MetricReadings {
 
   configurationText(): string {
     const { config } = this.deps
-    const facts = {
+    const info = {
       clientPort: this.clientPort,
       secureClientPort: this.secureClientPort,
       dataDirSize: this.dataDirectorySizeBytes(),
       dataLogSize: this.logDirectorySizeBytes(),
     }
     const { ensemble } = this.role
-    return ensemble === null ? confOutput(config, facts) : ensembleConfOutput(config, facts, ensemble.membership)
+    return ensemble === null ? confOutput(config, info) : ensembleConfOutput(config, info, ensemble.membership)
   }
 
   dataDirectorySizeBytes(): number {

@@ -20,7 +20,7 @@ import { AppliedWaiters } from './applied-waiters.ts'
 import type { CommitStage } from './commit-stage.ts'
 import { KeptRecords } from './kept-records.ts'
 import { syncReplyOf } from './sync-reply.ts'
-import type { SessionFacts, SyncPath, WritePath } from './write-path.ts'
+import type { NewSessionInfo, SyncPath, WritePath } from './write-path.ts'
 import { type SentRequest, traceSync } from './write-traces.ts'
 
 /** The bytes before a request's record in a packet: long session id, int xid, int opcode. */
@@ -129,9 +129,9 @@ export class ForwardedRequests implements WritePath, SyncPath {
     this.sender?.sendSync(sync.sessionId)
   }
 
-  submitCreateSession(connection: ClientConnection | null, session: SessionFacts, timeMs: number, arrivedMs: number): void {
-    const facts = { sessionId: session.id, xid: 0, op: Op.createSession, arrivedMs }
-    if (connection !== null) this.addWrite(this.forwarded(connection, facts, this.records.end, null))
+  submitCreateSession(connection: ClientConnection | null, session: NewSessionInfo, timeMs: number, arrivedMs: number): void {
+    const info = { sessionId: session.id, xid: 0, op: Op.createSession, arrivedMs }
+    if (connection !== null) this.addWrite(this.forwarded(connection, info, this.records.end, null))
     this.sender?.submitCreateSession(connection, session, timeMs, arrivedMs)
   }
 
@@ -146,8 +146,8 @@ export class ForwardedRequests implements WritePath, SyncPath {
     timeMs: number,
     arrivedMs: number,
   ): void {
-    const facts = { sessionId, xid, op: Op.closeSession, arrivedMs }
-    if (connection !== null) this.addWrite(this.forwarded(connection, facts, this.records.end, null))
+    const info = { sessionId, xid, op: Op.closeSession, arrivedMs }
+    if (connection !== null) this.addWrite(this.forwarded(connection, info, this.records.end, null))
     this.sender?.submitCloseSession(connection, sessionId, xid, timeMs, arrivedMs)
   }
 
@@ -161,7 +161,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
   /** The request's record, if it has one, is the last one in `records` and begins at `recordAt`. */
   private forwarded(
     connection: ClientConnection,
-    facts: RequestFacts,
+    info: RequestFacts,
     recordAt: number,
     echo: Uint8Array | null,
     identities: readonly Identity[] = connection.identities,
@@ -171,11 +171,11 @@ export class ForwardedRequests implements WritePath, SyncPath {
     return {
       serial: this.unanswered.nextSerial(),
       connection,
-      sessionId: facts.sessionId,
+      sessionId: info.sessionId,
       identities,
-      xid: facts.xid,
-      op: facts.op,
-      arrivedMs: facts.arrivedMs,
+      xid: info.xid,
+      op: info.op,
+      arrivedMs: info.arrivedMs,
       sentMs: this.slowRequests === null ? 0 : this.clock.monotonicMs(),
       recordAt,
       recordLength: this.records.end - recordAt,

@@ -20,7 +20,7 @@ import type { Scheduler } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { WriteBatch } from './write-batch.ts'
 import { aclLoadOf, loadOf } from './write-load.ts'
-import type { SessionFacts } from './write-path.ts'
+import type { NewSessionInfo } from './write-path.ts'
 import { type LongPreparation, type WaitingWrite, WriteQueue } from './write-queue.ts'
 
 /** The smallest size of one part of a multi: a header, a one-byte path and a version. */
@@ -39,7 +39,7 @@ export interface PrepareStageDeps {
   readonly seal: () => void
 }
 
-type WriteFacts = Pick<WaitingWrite, 'sessionId' | 'op' | 'xid' | 'arrivedMs'>
+type WriteInfo = Pick<WaitingWrite, 'sessionId' | 'op' | 'xid' | 'arrivedMs'>
 
 export class PrepareStage {
   gathering: WriteBatch = new WriteBatch()
@@ -82,7 +82,7 @@ export class PrepareStage {
 
   createSession(
     connection: ClientConnection | null,
-    { id, createdTimeoutMs }: SessionFacts,
+    { id, createdTimeoutMs }: NewSessionInfo,
     xid: number,
     timeMs: number,
     arrivedMs: number,
@@ -93,14 +93,14 @@ export class PrepareStage {
   }
 
   closeSession(connection: ClientConnection | null, sessionId: bigint, xid: number, timeMs: number, arrivedMs: number): void {
-    const facts = { sessionId, op: Op.closeSession, xid, arrivedMs }
-    const prepare = (): void => finishSteps(this.prepareSessionEnd(connection, facts, timeMs, false))
+    const info = { sessionId, op: Op.closeSession, xid, arrivedMs }
+    const prepare = (): void => finishSteps(this.prepareSessionEnd(connection, info, timeMs, false))
     const long = {
       isNeeded: () => isLong(this.tree, ownedCountOf(this.tree, sessionId)),
-      steps: () => this.prepareSessionEnd(connection, facts, timeMs, true),
+      steps: () => this.prepareSessionEnd(connection, info, timeMs, true),
     }
     if (this.queue.isOpen && !long.isNeeded()) prepare()
-    else this.wait(facts, prepare, long)
+    else this.wait(info, prepare, long)
   }
 
   /** Prepares an error transaction for a request whose session has expired or moved. */
@@ -116,18 +116,18 @@ export class PrepareStage {
     )
   }
 
-  private inTurn(facts: WriteFacts, connection: ClientConnection | null, write: (entries: WriteBatch['entries']) => void): void {
+  private inTurn(info: WriteInfo, connection: ClientConnection | null, write: (entries: WriteBatch['entries']) => void): void {
     const prepare = (): void => {
       const { entries } = this.gathering
       const start = beginEntry(entries)
       write(entries)
-      this.add(connection, facts, start, false)
+      this.add(connection, info, start, false)
     }
     if (this.queue.isOpen) prepare()
-    else this.wait(facts, prepare)
+    else this.wait(info, prepare)
   }
 
-  private wait({ sessionId, op, xid, arrivedMs }: WriteFacts, prepare: () => void, long: LongPreparation | null = null): void {
+  private wait({ sessionId, op, xid, arrivedMs }: WriteInfo, prepare: () => void, long: LongPreparation | null = null): void {
     const largeBytes = this.nextLargeBytes
     this.nextLargeBytes = 0
     this.queue.add({ sessionId, op, xid, arrivedMs, largeBytes, prepare, long })
@@ -176,22 +176,17 @@ export class PrepareStage {
     if (ops !== null) this.gathering.recordRequestedOps(ops)
   }
 
-  private *prepareSessionEnd(connection: ClientConnection | null, facts: WriteFacts, timeMs: number, isLongEnd: boolean): Steps {
+  private *prepareSessionEnd(connection: ClientConnection | null, info: WriteInfo, timeMs: number, isLongEnd: boolean): Steps {
     const { clock, metrics } = this.deps
     const { entries } = this.gathering
     const beganMs = clock.monotonicMs()
     const start = beginEntry(entries)
-    yield* this.preparer.prepareCloseSessionInSteps(facts.sessionId, facts.xid, timeMs, entries)
+    yield* this.preparer.prepareCloseSessionInSteps(info.sessionId, info.xid, timeMs, entries)
     metrics.prep.closeSessionTimeMs.record(clock.monotonicMs() - beganMs)
-    this.add(connection, facts, start, isLongEnd)
+    this.add(connection, info, start, isLongEnd)
   }
 
-  private add(
-    connection: ClientConnection | null,
-    { op, xid, arrivedMs }: WriteFacts,
-    start: number,
-    isLongWrite: boolean,
-  ): void {
+  private add(connection: ClientConnection | null, { op, xid, arrivedMs }: WriteInfo, start: number, isLongWrite: boolean): void {
     const { gathering, preparer, queue } = this
     const { entries } = gathering
     endEntry(entries, start)

@@ -26,7 +26,7 @@ import { ProposalTimes } from './proposal-times.ts'
 import { ReceivedBatch } from './received-batch.ts'
 import type { Replication } from './replication.ts'
 import { outstandingOf, WriteBatch } from './write-batch.ts'
-import type { SessionFacts, WritePath } from './write-path.ts'
+import type { NewSessionInfo, WritePath } from './write-path.ts'
 
 /** The maximum number of empty batches that are kept for reuse. */
 const SPARES_MAX = 8
@@ -157,7 +157,7 @@ export class ProposingPipeline implements WritePath {
       this.prepare.request(connection, request)
   }
 
-  submitCreateSession(connection: ClientConnection | null, session: SessionFacts, timeMs: number, arrivedMs: number): void {
+  submitCreateSession(connection: ClientConnection | null, session: NewSessionInfo, timeMs: number, arrivedMs: number): void {
     if (this.mayPrepare()) this.prepare.createSession(connection, session, 0, timeMs, arrivedMs)
   }
 
@@ -177,7 +177,7 @@ export class ProposingPipeline implements WritePath {
   }
 
   /** Logs another createSession, which records that a client has resumed the session. */
-  submitResumption(session: SessionFacts): void {
+  submitResumption(session: NewSessionInfo): void {
     const { clock } = this.deps
     if (this.mayPrepare()) this.prepare.createSession(null, session, RESUMPTION_CXID, clock.nowMs(), clock.monotonicMs())
   }

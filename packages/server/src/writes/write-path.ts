@@ -4,7 +4,7 @@ import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { OutstandingRequestView } from '../telemetry/server-view.ts'
 
 /** The fields needed to create a session. */
-export interface SessionFacts {
+export interface NewSessionInfo {
   readonly id: bigint
   /** The timeout of the new session, in milliseconds. */
   readonly createdTimeoutMs: number
@@ -23,7 +23,7 @@ export interface WritePath {
   addLargeRequest(length: number): void
   submit(connection: ClientConnection, request: RequestCursor): void
   /** `connection` is null if no client waits for the reply, as when a local session becomes global. */
-  submitCreateSession(connection: ClientConnection | null, session: SessionFacts, timeMs: number, arrivedMs: number): void
+  submitCreateSession(connection: ClientConnection | null, session: NewSessionInfo, timeMs: number, arrivedMs: number): void
   /** Called when a client resumes its session here. Only a leader acts on this. Returns false if it cannot, because its epoch is ending. */
   sessionResumed?(session: Session<ClientConnection>): boolean
   /** Called when the record of a session's resumption is applied. Only the members of an ensemble have such records. */

@@ -43,7 +43,7 @@ export function traceBatch(
     stages.push([awaited, committedMs], ['apply', doneMs])
     const client = batch.connections[i]?.socket ?? null
     const request = { op: batch.ops[i] as number, xid: batch.xids[i] as number, arrivedMs: batch.arrivedMs[i] as number }
-    slow.add({ ...request, stages, client, ...factsOf(batch, i, batch.firstZxid + i) })
+    slow.add({ ...request, stages, client, ...infoOf(batch, i, batch.firstZxid + i) })
   }
 }
 
@@ -64,7 +64,7 @@ export function traceForwarded(
     ['quorum', committedMs],
     ['apply', doneMs],
   ]
-  slow.add({ op, xid, arrivedMs, stages, client: connection.socket, ...factsOf(batch, index, batch.zxids[index] as number) })
+  slow.add({ op, xid, arrivedMs, stages, client: connection.socket, ...infoOf(batch, index, batch.zxids[index] as number) })
 }
 
 /** Traces a forwarded sync if it was slow. */
@@ -77,7 +77,7 @@ export function traceSync(slow: SlowRequests, { op, xid, arrivedMs, sentMs, conn
   slow.add({ op, xid, arrivedMs, stages, client: connection.socket, path: null, transaction: null })
 }
 
-function factsOf(batch: WriteBatch | ReceivedBatch, index: number, zxid: number): Pick<SlowRequest, 'path' | 'transaction'> {
+function infoOf(batch: WriteBatch | ReceivedBatch, index: number, zxid: number): Pick<SlowRequest, 'path' | 'transaction'> {
   const start = batch.starts[index] as number
   const sizeBytes = (batch.ends[index] as number) - start
   return { path: pathOf(batch.entries, start), transaction: { zxid, sizeBytes, code: codeOf(batch.entries, start) } }

@@ -188,10 +188,10 @@ export class Following implements LearnerEffects, WireHost {
       mayKeepOtherRoot: false,
       wantsReplacement: hasRefusedTruncation(this.joining, refusedTruncation),
     })
-    const facts = { historyId: disk.historyId, isNewDiskApproved: disk.isApproved, marks: replica.latestMarks() }
+    const info = { historyId: disk.historyId, isNewDiskApproved: disk.isApproved, marks: replica.latestMarks() }
     const bytes = encode((out) => {
       out.writeInt(promise.currentEpoch)
-      writeHistoryFacts(out, { ...promise, ...facts, agreement })
+      writeHistoryFacts(out, { ...promise, ...info, agreement })
     })
     this.wire?.send(QuorumPacketType.ackEpoch, promise.lastZxid, bytes)
   }

@@ -6,8 +6,8 @@ import {
   type ForeignData,
   type Joining,
   type MemberEffects,
-  type MemberFacts,
   MemberLifecycle,
+  type MemberShellInfo,
   type Membership,
   makeQuorumVerifier,
   mayVote,
@@ -44,7 +44,7 @@ export interface Home {
   note(event: EventName): void
 }
 
-export class Member implements RoleHost, MemberFacts, MemberEffects {
+export class Member implements RoleHost, MemberShellInfo, MemberEffects {
   readonly id: number
   readonly shared: Shared
   readonly config: ServerConfig
@@ -57,7 +57,7 @@ export class Member implements RoleHost, MemberFacts, MemberEffects {
   readonly replacements: Replacements = new Replacements((id) => this.shared.replacementIn(this.replica.tree, id))
   readonly joinState: JoinState
   readonly lifecycle: MemberLifecycle
-  readonly restore: MemberFacts['restore'] = { zxid: 0, backupZxid: 0, endsSessions: false, skipsEpochs: false }
+  readonly restore: MemberShellInfo['restore'] = { zxid: 0, backupZxid: 0, endsSessions: false, skipsEpochs: false }
   readonly pauseMs = 0
   readonly lastSyncMs = 0
   readonly port: LeadingPort
@@ -123,7 +123,7 @@ export class Member implements RoleHost, MemberFacts, MemberEffects {
     return this.role instanceof Leading ? this.role : null
   }
 
-  get epochs(): MemberFacts['epochs'] {
+  get epochs(): MemberShellInfo['epochs'] {
     return { accepted: this.disk.acceptedEpoch, current: this.disk.currentEpoch }
   }
 

@@ -16,7 +16,7 @@ import {
 import type { ServerNode } from '../world/server-node.ts'
 import type { ConnectionTap } from '../world/virtual-network.ts'
 import type { AuditWatch } from './audit-watch.ts'
-import type { ConnectionFacts } from './closing-reasons.ts'
+import type { ObservedConnection } from './closing-reasons.ts'
 import type { KeptConnections } from './kept-connections.ts'
 import { checkRead, READ_NAMES } from './model-comparison.ts'
 import type { NodeHistory } from './node-history.ts'
@@ -70,17 +70,17 @@ export class ClientConnections {
 
   opened(node: ServerNode, clientPort: number): ConnectionTap {
     const { kept } = this
-    const facts = kept.opened(node, clientPort)
-    const connection = new Connection(facts, this.history, this.nodes, this.lifetimes, this.audit)
-    connection.onResuming = (sessionId) => kept.asksToResume(facts, sessionId)
+    const info = kept.opened(node, clientPort)
+    const connection = new Connection(info, this.history, this.nodes, this.lifetimes, this.audit)
+    connection.onResuming = (sessionId) => kept.asksToResume(info, sessionId)
     this.byClientPort.set(clientPort, connection)
     return {
       clientSent: (bytes) => this.check(() => connection.clientSent(bytes)),
       serverSent: (bytes) => this.check(() => connection.serverSent(bytes)),
       clientReceived: (length) => connection.clientReceived(length),
       clientClosed: () => this.lostRequests.push(...connection.outstanding()),
-      serverCloses: () => kept.closes(facts),
-      serverClosed: () => kept.closed(facts),
+      serverCloses: () => kept.closes(info),
+      serverClosed: () => kept.closed(info),
     }
   }
 
@@ -107,7 +107,7 @@ export class ClientConnections {
 
 class Connection {
   onResuming: (sessionId: bigint) => void = () => {}
-  private readonly facts: ConnectionFacts
+  private readonly info: ObservedConnection
   private readonly audit: AuditWatch | null
   private readonly server: string
   private readonly history: ReplicatedHistory
@@ -130,14 +130,14 @@ class Connection {
   private isKeeper = false
 
   constructor(
-    facts: ConnectionFacts,
+    info: ObservedConnection,
     history: ReplicatedHistory,
     nodes: NodeHistory,
     lifetimes: SessionLifetimes,
     audit: AuditWatch | null,
   ) {
-    const server = facts.node.machine.name
-    this.facts = facts
+    const server = info.node.machine.name
+    this.info = info
     this.audit = audit
     this.lifetimes = lifetimes
     this.history = history
@@ -147,9 +147,9 @@ class Connection {
   }
 
   clientSent(bytes: Uint8Array): void {
-    this.facts.sentMs = this.lifetimes.world.nowMs
+    this.info.sentMs = this.lifetimes.world.nowMs
     for (const body of this.fromClient.add(bytes)) {
-      this.facts.longestRequestBytes = Math.max(this.facts.longestRequestBytes, body.remaining())
+      this.info.longestRequestBytes = Math.max(this.info.longestRequestBytes, body.remaining())
       if (this.expiredBefore === null) this.connecting(readConnectRequest(body).sessionId)
       else
         this.unanswered.push({
@@ -160,7 +160,7 @@ class Connection {
           expiredBy: null,
         })
     }
-    this.facts.longestRequestBytes = Math.max(this.facts.longestRequestBytes, this.fromClient.announcedBytes)
+    this.info.longestRequestBytes = Math.max(this.info.longestRequestBytes, this.fromClient.announcedBytes)
   }
 
   private connecting(sessionId: bigint): void {
@@ -196,9 +196,9 @@ class Connection {
     this.sessionId = sessionId
     this.isReadOnly = readOnly === true
     if (timeoutMs <= 0 || this.isReadOnly) return
-    this.facts.sessionId = sessionId
-    this.facts.timeoutMs = timeoutMs
-    this.lifetimes.accepted(this, sessionId, timeoutMs, this.facts.openedMs)
+    this.info.sessionId = sessionId
+    this.info.timeoutMs = timeoutMs
+    this.lifetimes.accepted(this, sessionId, timeoutMs, this.info.openedMs)
     this.checkSession('connect request', sessionId, this.expiredBefore ?? 0)
   }
 
@@ -232,8 +232,8 @@ class Connection {
   }
 
   private succeeded(op: number, zxid: number, askedMs: number): void {
-    this.facts.heardMs = askedMs
-    if (op === Op.ping || READ_NAMES.has(op)) this.facts.leasedMs = askedMs
+    this.info.heardMs = askedMs
+    if (op === Op.ping || READ_NAMES.has(op)) this.info.leasedMs = askedMs
     this.audit?.succeeded(this.server, op, zxid)
   }
 

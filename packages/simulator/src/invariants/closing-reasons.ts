@@ -21,7 +21,7 @@ const UNSYNCED_MS = 1000
 const CONFIGURED: readonly string[] = ['off', 'unlogged', 'notServing']
 
 /** What the checks know about one client connection. */
-export class ConnectionFacts {
+export class ObservedConnection {
   readonly node: ServerNode
   readonly openedMs: number
   /** The session of a connection that the server has accepted. Null before that, and in read-only mode. */
@@ -109,7 +109,7 @@ export class ClosingReasons {
   }
 
   /** `reason` is that of `StateObserver.closing`, for a connection that the server has accepted. */
-  isTrue(connection: ConnectionFacts, reason: string): boolean {
+  isTrue(connection: ObservedConnection, reason: string): boolean {
     const { mustKeepConnections, settings = {} } = this.scenario
     const member = this.member(connection.node.machine.name)
     const hasLostLeader = member.losses.some(({ atMs }) => atMs >= connection.openedMs)
@@ -123,7 +123,7 @@ export class ClosingReasons {
     return hasLostLeader && this.isTrueAfterLoss(connection, member, reason)
   }
 
-  private isTrueAfterLoss(connection: ConnectionFacts, member: MemberFacts, reason: string): boolean {
+  private isTrueAfterLoss(connection: ObservedConnection, member: MemberFacts, reason: string): boolean {
     const { traits, voterCount, isReconfigEnabled, settings = {} } = this.scenario
     const { id, machine } = connection.node
     const hasLed = this.history.leaderOf(member.servedEpoch) === machine.name
@@ -161,16 +161,16 @@ export class ClosingReasons {
     return (this.world.nowMs - sinceMs) * CLOCK_RATE_MAX >= durationMs
   }
 
-  private isSilent({ timeoutMs, heardMs }: ConnectionFacts): boolean {
+  private isSilent({ timeoutMs, heardMs }: ObservedConnection): boolean {
     return this.hasPassed(timeoutMs, heardMs)
   }
 
-  private isTooLong({ node, longestRequestBytes }: ConnectionFacts): boolean {
+  private isTooLong({ node, longestRequestBytes }: ObservedConnection): boolean {
     return longestRequestBytes > (this.scenario.traits.requestBytesMax?.[node.id - 1] ?? REQUEST_BYTES_MAX)
   }
 
   /** The lease must have ended a third of the timeout ago, and that needs a recent fault or change of leader. */
-  private hasLostLease({ timeoutMs, leasedMs, sentMs }: ConnectionFacts): boolean {
+  private hasLostLease({ timeoutMs, leasedMs, sentMs }: ObservedConnection): boolean {
     const { nowMs } = this.world
     // The report of a request that ends so long a silence may come after the expiry.
     if (sentMs > leasedMs && this.hasPassed((timeoutMs * 15) / 16, leasedMs)) return true
@@ -191,12 +191,12 @@ export class ClosingReasons {
     return (database?.lastTransactionZxid ?? 0) > laggingZxid
   }
 
-  private isEndProposed({ sessionId }: ConnectionFacts): boolean {
+  private isEndProposed({ sessionId }: ObservedConnection): boolean {
     return [...this.history.transactions.values()].some((one) => one.type === Op.closeSession && one.sessionId === sessionId)
   }
 
   /** A member that rejoins its leader serves its clients only after a sync, so the time may count from an earlier loss in the epoch. */
-  private isLeaderless({ openedMs }: ConnectionFacts, { losses, servedEpoch }: MemberFacts): boolean {
+  private isLeaderless({ openedMs }: ObservedConnection, { losses, servedEpoch }: MemberFacts): boolean {
     return losses.some(({ epoch, atMs }) => epoch === servedEpoch && atMs >= openedMs && this.hasPassed(LEADERLESS_MS, atMs))
   }
 

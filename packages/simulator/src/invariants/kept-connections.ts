@@ -4,7 +4,7 @@
 import type { Scenario } from '../scenario/scenario.ts'
 import type { ServerNode } from '../world/server-node.ts'
 import type { World } from '../world/world.ts'
-import { ClosingReasons, ConnectionFacts } from './closing-reasons.ts'
+import { ClosingReasons, ObservedConnection } from './closing-reasons.ts'
 import type { NodeHistory } from './node-history.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
 import { Violation } from './violation.ts'
@@ -15,9 +15,9 @@ export class KeptConnections {
   private readonly world: World
   private readonly scenario: Scenario
   private readonly nodes: NodeHistory
-  private readonly byClientPort = new Map<number, ConnectionFacts>()
+  private readonly byClientPort = new Map<number, ObservedConnection>()
   /** For each session, the connections that have asked to resume it. */
-  private readonly resumptions = new Map<bigint, ConnectionFacts[]>()
+  private readonly resumptions = new Map<bigint, ObservedConnection[]>()
 
   constructor(world: World, scenario: Scenario, nodes: NodeHistory, history: ReplicatedHistory) {
     this.reasons = new ClosingReasons(world, scenario, history)
@@ -26,13 +26,13 @@ export class KeptConnections {
     this.nodes = nodes
   }
 
-  opened(node: ServerNode, clientPort: number): ConnectionFacts {
-    const connection = new ConnectionFacts(node, this.world.nowMs)
+  opened(node: ServerNode, clientPort: number): ObservedConnection {
+    const connection = new ObservedConnection(node, this.world.nowMs)
     this.byClientPort.set(clientPort, connection)
     return connection
   }
 
-  asksToResume(connection: ConnectionFacts, sessionId: bigint): void {
+  asksToResume(connection: ObservedConnection, sessionId: bigint): void {
     this.onResuming(connection.node.machine.name)
     this.resumptions.set(sessionId, [...(this.resumptions.get(sessionId) ?? []), connection])
   }
@@ -47,12 +47,12 @@ export class KeptConnections {
     if (!isTrue) this.fail(connection, sessionId, `${reason}, wrongly`)
   }
 
-  closed(connection: ConnectionFacts): void {
+  closed(connection: ObservedConnection): void {
     connection.closedMs = this.world.nowMs
   }
 
   /** The server closes the connection. */
-  closes(connection: ConnectionFacts): void {
+  closes(connection: ObservedConnection): void {
     const { node, sessionId, hasReason } = connection
     const { voterCount, faults } = this.scenario
     // A standalone server also closes its connections for a restore.
@@ -62,7 +62,7 @@ export class KeptConnections {
     this.fail(connection, sessionId, 'none')
   }
 
-  private fail({ node }: ConnectionFacts, sessionId: bigint, reason: string): void {
+  private fail({ node }: ObservedConnection, sessionId: bigint, reason: string): void {
     const { incarnation, name } = node.machine
     // A server that fails closes its connections, and exits in the same event.
     this.world.after(0, () => {
@@ -72,7 +72,7 @@ export class KeptConnections {
     })
   }
 
-  private mayHaveMoved(connection: ConnectionFacts, sessionId: bigint): boolean {
+  private mayHaveMoved(connection: ObservedConnection, sessionId: bigint): boolean {
     const others = (this.resumptions.get(sessionId) ?? []).filter((other) => other !== connection)
     // An unanswered request to resume the session can reach the leader at any later time.
     return others.some((other) => other.sessionId === null || other.closedMs >= connection.openedMs)

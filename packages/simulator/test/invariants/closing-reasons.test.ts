@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ClosingReasons, ConnectionFacts } from '../../src/invariants/closing-reasons.ts'
+import { ClosingReasons, ObservedConnection } from '../../src/invariants/closing-reasons.ts'
 import { ReplicatedHistory } from '../../src/invariants/replicated-history.ts'
 import { scenarioWith } from '../../src/scenario/generator.ts'
 import type { Settings } from '../../src/scenario/scenario.ts'
@@ -14,7 +14,7 @@ function setting(settings: Settings = {}) {
   const reasons = new ClosingReasons(world, { ...scenarioWith(1), settings }, history)
   history.established('server 3', 1, 0)
   reasons.serving('server 1', 1)
-  const connection = new ConnectionFacts({ id: 1, machine: { name: 'server 1' } } as ServerNode, 0)
+  const connection = new ObservedConnection({ id: 1, machine: { name: 'server 1' } } as ServerNode, 0)
   connection.timeoutMs = 9000
   const trueAt = (nowMs: number): string[] => {
     world.nowMs = nowMs

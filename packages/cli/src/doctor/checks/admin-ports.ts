@@ -1,8 +1,8 @@
-import { capital, type EnsembleFacts, softwareOf } from '../../survey/facts.ts'
+import { capital, type EnsembleInfo, softwareOf } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports members that are reachable but returned no diagnosis. */
-export function checkAdminPorts({ members }: EnsembleFacts): readonly Finding[] {
+export function checkAdminPorts({ members }: EnsembleInfo): readonly Finding[] {
   return members
     .filter((member) => member.diagnosis === null && member.client.kind !== 'silent')
     .map((member) => ({

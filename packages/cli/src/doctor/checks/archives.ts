@@ -1,12 +1,12 @@
 import { isArchive } from '@tskeeper/server/internal/tools'
 import { archivesOf, lossTexts } from '../../survey/archives.ts'
-import type { EnsembleFacts, MemberFacts } from '../../survey/facts.ts'
+import type { EnsembleInfo, MemberInfo } from '../../survey/ensemble-info.ts'
 import { standingOf } from '../../survey/standing.ts'
 import type { Check, Finding } from '../finding.ts'
 
 /** Reports archives that are behind, or have lost moments within their retention. */
-export function checkArchives(facts: EnsembleFacts): readonly Finding[] {
-  return archivesOf(facts, standingOf(facts).leader?.facts).flatMap((archive): Finding[] => [
+export function checkArchives(info: EnsembleInfo): readonly Finding[] {
+  return archivesOf(info, standingOf(info).leader?.info).flatMap((archive): Finding[] => [
     ...[archive.problem ?? []].flat().map(
       (text): Finding => ({
         severity: 'warning',
@@ -28,19 +28,19 @@ export function checkArchives(facts: EnsembleFacts): readonly Finding[] {
 }
 
 /** Lets a check of the members examine the archives, too. One that is out of this machine's reach is no finding. */
-export function withArchives(run: Check['run'], isIncluded: (archive: MemberFacts) => boolean = isReached): Check['run'] {
-  return (facts) => run({ ...facts, members: [...facts.members, ...(facts.archives ?? []).filter(isIncluded)] })
+export function withArchives(run: Check['run'], isIncluded: (archive: MemberInfo) => boolean = isReached): Check['run'] {
+  return (info) => run({ ...info, members: [...info.members, ...(info.archives ?? []).filter(isIncluded)] })
 }
 
-function isReached({ diagnosis, client }: MemberFacts): boolean {
+function isReached({ diagnosis, client }: MemberInfo): boolean {
   return diagnosis !== null || client.kind === 'not serving'
 }
 
 /** An archive that refuses its leader keeps the list of another ensemble on purpose. */
-export function isFollowing({ diagnosis }: MemberFacts): boolean {
+export function isFollowing({ diagnosis }: MemberInfo): boolean {
   return diagnosis?.phase === 'broadcast'
 }
 
-export function hasArchive({ membership }: EnsembleFacts): boolean {
+export function hasArchive({ membership }: EnsembleInfo): boolean {
   return [...(membership?.members.values() ?? [])].some(isArchive)
 }

@@ -1,12 +1,12 @@
-import { capital, diagnosed, type EnsembleFacts } from '../../survey/facts.ts'
+import { capital, diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 const WARNING_DAYS = 30
 const ERROR_DAYS = 7
 
 /** Reports certificates that have expired or expire soon. */
-export function checkCertificates(facts: EnsembleFacts): readonly Finding[] {
-  return diagnosed(facts).flatMap(({ name, diagnosis }) =>
+export function checkCertificates(info: EnsembleInfo): readonly Finding[] {
+  return diagnosed(info).flatMap(({ name, diagnosis }) =>
     Object.entries(diagnosis.certificates).flatMap(([use, daysLeft]): Finding[] => {
       if (daysLeft > WARNING_DAYS) return []
       const when = daysLeft < 0 ? 'has expired' : daysLeft < 1 ? 'expires today' : `expires in ${Math.floor(daysLeft)} days`

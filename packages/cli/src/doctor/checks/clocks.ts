@@ -1,11 +1,11 @@
-import { diagnosed, type EnsembleFacts } from '../../survey/facts.ts'
+import { diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 const APART_MAX_MS = 1000
 
 /** Reports clocks that differ by more than a second. */
-export function checkClocks(facts: EnsembleFacts): readonly Finding[] {
-  const clocks = diagnosed(facts)
+export function checkClocks(info: EnsembleInfo): readonly Finding[] {
+  const clocks = diagnosed(info)
     .flatMap(({ name, clockAheadMs }) => (clockAheadMs === null ? [] : [{ name, clockAheadMs }]))
     .toSorted((left, right) => left.clockAheadMs - right.clockAheadMs)
   const [slowest, fastest] = [clocks[0], clocks.at(-1)]

@@ -1,4 +1,4 @@
-import { capital, type DiskFacts, diagnosed, type EnsembleFacts } from '../../survey/facts.ts'
+import { capital, type DiskInfo, diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 const MIB = 1024 * 1024
@@ -10,12 +10,12 @@ const INODES_WANTED = 1000
 const INODES_WANTED_SHARE = 0.05
 
 /** Reports disks with too little space for the next snapshots and logs. */
-export function checkDiskRoom(facts: EnsembleFacts): readonly Finding[] {
-  const inodes = diagnosed(facts).flatMap(({ name, diagnosis }) => diagnosis.disks.flatMap((disk) => checkInodes(name, disk)))
-  return [...checkBytes(facts), ...inodes]
+export function checkDiskRoom(info: EnsembleInfo): readonly Finding[] {
+  const inodes = diagnosed(info).flatMap(({ name, diagnosis }) => diagnosis.disks.flatMap((disk) => checkInodes(name, disk)))
+  return [...checkBytes(info), ...inodes]
 }
 
-function checkInodes(name: string, { path, inodes }: DiskFacts): readonly Finding[] {
+function checkInodes(name: string, { path, inodes }: DiskInfo): readonly Finding[] {
   if (inodes == null || inodes.free >= Math.max(INODES_WANTED, INODES_WANTED_SHARE * inodes.total)) return []
   return [
     {
@@ -28,8 +28,8 @@ function checkInodes(name: string, { path, inodes }: DiskFacts): readonly Findin
   ]
 }
 
-function checkBytes(facts: EnsembleFacts): readonly Finding[] {
-  return diagnosed(facts).flatMap(({ name, diagnosis }) =>
+function checkBytes(info: EnsembleInfo): readonly Finding[] {
+  return diagnosed(info).flatMap(({ name, diagnosis }) =>
     diagnosis.disks.flatMap(({ path, free_bytes: free }): Finding[] => {
       if (free === null) return [unreadable(name, path)]
       // A snapshot is about as large as the data, and the old one stays until the next purge.

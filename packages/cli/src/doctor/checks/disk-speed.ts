@@ -1,12 +1,12 @@
-import { capital, diagnosed, type EnsembleFacts } from '../../survey/facts.ts'
+import { capital, diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** A healthy disk syncs in less than 10 ms, even a spinning disk with a write cache. */
 const SLOW_MS = 100
 
 /** Reports disks that hang or sync slowly. */
-export function checkDiskSpeed(facts: EnsembleFacts): readonly Finding[] {
-  return diagnosed(facts).flatMap(({ name, diagnosis }): Finding[] => {
+export function checkDiskSpeed(info: EnsembleInfo): readonly Finding[] {
+  return diagnosed(info).flatMap(({ name, diagnosis }): Finding[] => {
     if (diagnosis.hung_disk != null) {
       const { operation, path, duration } = diagnosis.hung_disk
       return [

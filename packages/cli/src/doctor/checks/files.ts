@@ -1,4 +1,4 @@
-import { capital, diagnosed, type EnsembleFacts } from '../../survey/facts.ts'
+import { capital, diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 import { membershipDifferences } from '../membership-differences.ts'
 
@@ -6,8 +6,8 @@ import { membershipDifferences } from '../membership-differences.ts'
 const IDLE_PROTECTION = / protects? nothing: /
 
 /** Reports a local configuration file that is invalid, or differs from the running server's settings. */
-export function checkFiles(facts: EnsembleFacts): readonly Finding[] {
-  const { file } = facts
+export function checkFiles(info: EnsembleInfo): readonly Finding[] {
+  const { file } = info
   if (file === null) return []
   if (file.error !== null) {
     return [
@@ -27,18 +27,18 @@ export function checkFiles(facts: EnsembleFacts): readonly Finding[] {
       remedy: 'Correct the file, and restart the server at a convenient time.',
     }),
   )
-  return [...warnings, ...changesSinceStart(facts, file)]
+  return [...warnings, ...changesSinceStart(info, file)]
 }
 
-function changesSinceStart(facts: EnsembleFacts, file: NonNullable<EnsembleFacts['file']>): readonly Finding[] {
-  const running = diagnosed(facts).find(({ id }) => id !== null && id === file.myId)
+function changesSinceStart(info: EnsembleInfo, file: NonNullable<EnsembleInfo['file']>): readonly Finding[] {
+  const running = diagnosed(info).find(({ id }) => id !== null && id === file.myId)
   if (running === undefined) return []
   const changes = Object.entries(file.limits)
     .filter(([name, value]) => running.diagnosis.limits[name] !== value)
     .map(([name, value]) => `${name} is ${value} in the file and ${running.diagnosis.limits[name]} in the server`)
   const [inFile, inServer] = [file.aclInherit, running.diagnosis.acl_inherit].map((paths) => paths || 'not set')
   if (inFile !== inServer) changes.push(`acl.inherit is ${inFile} in the file and ${inServer} in the server`)
-  const { membership } = facts
+  const { membership } = info
   if (file.membership !== null && membership !== null) {
     changes.push(
       ...membershipDifferences({ name: 'the file', membership: file.membership }, { name: 'the ensemble', membership }),

@@ -3,23 +3,23 @@
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../../command/command-error.ts'
 import { type Caller, sendAdminCommand } from '../../connect/admin-client.ts'
-import { diagnosed, type EnsembleFacts, isServing, isStranger, type MemberFacts, softwareOf } from '../../survey/facts.ts'
+import { diagnosed, type EnsembleInfo, isServing, isStranger, type MemberInfo, softwareOf } from '../../survey/ensemble-info.ts'
 import type { Check, Finding } from '../finding.ts'
 
 const GUIDE = 'docs/operating/security.md'
 const SEARCH_TIMEOUT_MS = 60_000
 const SHOWN_MAX = 20
 
-export function isInheritanceUsed({ members }: EnsembleFacts): boolean {
+export function isInheritanceUsed({ members }: EnsembleInfo): boolean {
   return members.some(({ diagnosis }) => diagnosis?.acl_inherit)
 }
 
 /** Any voter can become the leader, whose setting decides. */
-export function checkInheritance({ members, membership }: EnsembleFacts): readonly Finding[] {
+export function checkInheritance({ members, membership }: EnsembleInfo): readonly Finding[] {
   const known = members.filter((member) => !isStranger(member, membership))
   if (!known.some(({ diagnosis }) => diagnosis?.acl_inherit)) return []
-  const isVoter = ({ id }: MemberFacts): boolean => membership?.members.get(id ?? -1)?.role !== 'observer'
-  const areAlike = (some: readonly MemberFacts[]): boolean => new Set(some.flatMap((each) => settingOf(each) ?? [])).size < 2
+  const isVoter = ({ id }: MemberInfo): boolean => membership?.members.get(id ?? -1)?.role !== 'observer'
+  const areAlike = (some: readonly MemberInfo[]): boolean => new Set(some.flatMap((each) => settingOf(each) ?? [])).size < 2
   const voters = known.filter(isVoter)
   if (areAlike(known) && voters.every((voter) => settingOf(voter) !== null)) return []
   const values = known.map((member) => `${member.name}: ${settingOf(member) ?? 'unknown'}`).join('; ')
@@ -36,7 +36,7 @@ export function checkInheritance({ members, membership }: EnsembleFacts): readon
 }
 
 /** Null if the member does not tell, and may support the setting. */
-function settingOf(member: MemberFacts): string | null {
+function settingOf(member: MemberInfo): string | null {
   const { diagnosis } = member
   if (diagnosis?.acl_inherit !== undefined) return shownText(diagnosis.acl_inherit) || 'not set'
   const software = softwareOf(member)
@@ -52,8 +52,8 @@ interface OpenNodes {
 }
 
 /** Has one member search its tree. Returns no check if no member can. */
-export async function openNodeChecks(facts: EnsembleFacts, caller: Caller): Promise<readonly Check[]> {
-  const able = diagnosed(facts).filter((each) => each.diagnosis.acl_inherit !== undefined && isServing(each))
+export async function openNodeChecks(info: EnsembleInfo, caller: Caller): Promise<readonly Check[]> {
+  const able = diagnosed(info).filter((each) => each.diagnosis.acl_inherit !== undefined && isServing(each))
   const member = able.find(({ isAdminVerified }) => isAdminVerified) ?? able[0]
   if (member === undefined || member.endpoint.admin === null) return []
   const reply = await sendAdminCommand(

@@ -1,5 +1,5 @@
 import { serverNames } from '@tskeeper/server/internal/tools'
-import { diagnosed, type EnsembleFacts } from '../../survey/facts.ts'
+import { diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
 import { separateServersText } from '../../survey/standing.ts'
 import type { Finding } from '../finding.ts'
 
@@ -11,11 +11,11 @@ const SEPARATE = {
 } as const
 
 /** Reports members that follow different leaders, and servers that have formed no ensemble. */
-export function checkLeaders(facts: EnsembleFacts): readonly Finding[] {
-  const problem = separateServersText(facts.members)
+export function checkLeaders(info: EnsembleInfo): readonly Finding[] {
+  const problem = separateServersText(info.members)
   const separate: Finding[] = problem === null ? [] : [{ ...SEPARATE, problem }]
   const followersOf = new Map<number, number[]>()
-  for (const { diagnosis } of diagnosed(facts)) {
+  for (const { diagnosis } of diagnosed(info)) {
     const { leader_id: leader, server_id: id, serving_state: state } = diagnosis
     if (leader === null || id === null || state !== 'serving') continue
     followersOf.set(leader, [...(followersOf.get(leader) ?? []), id])

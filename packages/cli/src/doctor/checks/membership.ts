@@ -1,10 +1,10 @@
 import { parseMembershipText, portClashOf } from '@tskeeper/server/internal/tools'
-import { capital, diagnosed, type EnsembleFacts } from '../../survey/facts.ts'
+import { capital, diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 import { membershipDifferences } from '../membership-differences.ts'
 
 /** Reports a list that uses a port twice, which `reconfig` can commit. */
-export function checkListedPorts({ membership }: EnsembleFacts): readonly Finding[] {
+export function checkListedPorts({ membership }: EnsembleInfo): readonly Finding[] {
   const clash = membership === null ? null : portClashOf(membership)
   if (clash === null) return []
   return [
@@ -18,8 +18,8 @@ export function checkListedPorts({ membership }: EnsembleFacts): readonly Findin
 }
 
 /** Reports members that disagree about the membership. */
-export function checkMembership(facts: EnsembleFacts): readonly Finding[] {
-  const [first, ...others] = diagnosed(facts).flatMap(({ name, diagnosis }) =>
+export function checkMembership(info: EnsembleInfo): readonly Finding[] {
+  const [first, ...others] = diagnosed(info).flatMap(({ name, diagnosis }) =>
     diagnosis.membership === null ? [] : [{ name, membership: parseMembershipText(diagnosis.membership, true) }],
   )
   if (first === undefined) return []

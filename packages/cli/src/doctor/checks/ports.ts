@@ -1,5 +1,5 @@
 import { LOOPBACK_REMEDY } from '@tskeeper/server/internal/tools'
-import type { EnsembleFacts } from '../../survey/facts.ts'
+import type { EnsembleInfo } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 export function loopbackFinding(problem: string): Finding {
@@ -8,7 +8,7 @@ export function loopbackFinding(problem: string): Finding {
 }
 
 /** Reports election ports that this machine cannot reach. */
-export function checkPorts({ members }: EnsembleFacts): readonly Finding[] {
+export function checkPorts({ members }: EnsembleInfo): readonly Finding[] {
   return members.flatMap<Finding>(({ name, closedPorts, diagnosis }) =>
     diagnosis?.loopback_only != null
       ? loopbackFinding(diagnosis.loopback_only)

@@ -1,20 +1,20 @@
 import { type Membership, makeQuorumVerifier, serverNames } from '@tskeeper/server/internal/tools'
 import {
   capital,
-  type EnsembleFacts,
+  type EnsembleInfo,
   isServing,
   isStranger,
   isUnlocated,
-  type MemberFacts,
+  type MemberInfo,
   STRANGER_ADVICE,
   whyNot,
-} from '../../survey/facts.ts'
+} from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports a lost quorum, or else each member that is not serving. */
-export function checkQuorum({ members, membership }: EnsembleFacts): readonly Finding[] {
+export function checkQuorum({ members, membership }: EnsembleInfo): readonly Finding[] {
   // A member that serves has a quorum. So members that cannot be asked are left to the check of the admin ports.
-  const mayServe = (member: MemberFacts): boolean => isServing(member) || (isUnlocated(member) && members.some(isServing))
+  const mayServe = (member: MemberInfo): boolean => isServing(member) || (isUnlocated(member) && members.some(isServing))
   const away = members.filter((member) => !mayServe(member))
   if (membership === null) return away.map(aloneAndAway)
   const verifier = makeQuorumVerifier(membership)
@@ -28,7 +28,7 @@ export function checkQuorum({ members, membership }: EnsembleFacts): readonly Fi
   }))
 }
 
-function aloneAndAway(member: MemberFacts): Finding {
+function aloneAndAway(member: MemberInfo): Finding {
   return {
     severity: 'error',
     problem: `${capital(member.name)} serves no clients. ${whyNot(member)}`,
@@ -37,7 +37,7 @@ function aloneAndAway(member: MemberFacts): Finding {
   }
 }
 
-function noQuorum({ members }: Membership, missing: readonly number[], away: readonly MemberFacts[]): Finding {
+function noQuorum({ members }: Membership, missing: readonly number[], away: readonly MemberInfo[]): Finding {
   const reasons = away.map((member) => `${capital(member.name)} (${member.address}): ${whyNot(member)}`)
   const voterCount = [...members.values()].filter(({ role }) => role === 'participant').length
   return {
@@ -49,7 +49,7 @@ function noQuorum({ members }: Membership, missing: readonly number[], away: rea
   }
 }
 
-function oneAway(member: MemberFacts, isFragile: boolean): Finding {
+function oneAway(member: MemberInfo, isFragile: boolean): Finding {
   return {
     severity: 'warning',
     problem: `${capital(member.name)} (${member.address}) serves no clients. ${whyNot(member)}`,
@@ -61,8 +61,8 @@ function oneAway(member: MemberFacts, isFragile: boolean): Finding {
 }
 
 /** A hint for members that run without a leader. Without a diagnosis, they may or may not use TLS. */
-function tlsHint(away: readonly MemberFacts[]): string {
-  const mayBeRefused = ({ diagnosis, client }: MemberFacts): boolean =>
+function tlsHint(away: readonly MemberInfo[]): string {
+  const mayBeRefused = ({ diagnosis, client }: MemberInfo): boolean =>
     diagnosis === null ? client.kind === 'not serving' : diagnosis.leader_id === null && 'servers' in diagnosis.certificates
   return away.some(mayBeRefused)
     ? "\nWith TLS between members, each certificate must name its member's host, unless ssl.quorum.hostnameVerification=false. Apache's 3.9 does not check that by default."

@@ -1,4 +1,4 @@
-import { capital, diagnosed, type EnsembleFacts } from '../../survey/facts.ts'
+import { capital, diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 import { checkRefusedZxids } from './refused-zxids.ts'
 
@@ -6,8 +6,8 @@ const FULL = 0.85
 const RAISE_LIMIT = 'Raise the limit (LimitNOFILE= in a systemd unit, ulimit -n in a shell) and restart the server.'
 
 /** Reports members that are running out of memory or file descriptors. */
-export function checkResources(facts: EnsembleFacts): readonly Finding[] {
-  return diagnosed(facts).flatMap(({ name, diagnosis }) => {
+export function checkResources(info: EnsembleInfo): readonly Finding[] {
+  return diagnosed(info).flatMap(({ name, diagnosis }) => {
     const findings: Finding[] = []
     const { memory_used_bytes: used, memory_max_bytes: max, open_files: open, open_files_max: openMax, clients } = diagnosis
     if (used > FULL * max) {
@@ -39,12 +39,12 @@ export function checkResources(facts: EnsembleFacts): readonly Finding[] {
 }
 
 /** Reports members that are at or near `maxCnxns`. */
-export function checkConnections(facts: EnsembleFacts): readonly Finding[] {
-  return [...checkConnectionCounts(facts), ...checkRefusedZxids(facts)]
+export function checkConnections(info: EnsembleInfo): readonly Finding[] {
+  return [...checkConnectionCounts(info), ...checkRefusedZxids(info)]
 }
 
-function checkConnectionCounts(facts: EnsembleFacts): readonly Finding[] {
-  return diagnosed(facts).flatMap(({ name, diagnosis: { connections: count = 0, connections_max: max = 0 } }): Finding[] => {
+function checkConnectionCounts(info: EnsembleInfo): readonly Finding[] {
+  return diagnosed(info).flatMap(({ name, diagnosis: { connections: count = 0, connections_max: max = 0 } }): Finding[] => {
     if (max <= 0 || count <= FULL * max) return []
     return [
       {
@@ -63,8 +63,8 @@ function percent(share: number): string {
 }
 
 /** Only a leader or a standalone server deletes such nodes, so at most one member has a backlog. */
-export function checkContainers(facts: EnsembleFacts): readonly Finding[] {
-  return diagnosed(facts)
+export function checkContainers(info: EnsembleInfo): readonly Finding[] {
+  return diagnosed(info)
     .filter(({ diagnosis }) => (diagnosis.container_backlog ?? 0) > 0)
     .map(({ diagnosis: { container_backlog: count, container_max_per_minute: limit = null } }) => ({
       severity: 'warning',
@@ -77,6 +77,6 @@ export function checkContainers(facts: EnsembleFacts): readonly Finding[] {
     }))
 }
 
-export function isBacklogKnown(facts: EnsembleFacts): boolean {
-  return diagnosed(facts).every(({ diagnosis }) => diagnosis.container_backlog !== undefined)
+export function isBacklogKnown(info: EnsembleInfo): boolean {
+  return diagnosed(info).every(({ diagnosis }) => diagnosis.container_backlog !== undefined)
 }

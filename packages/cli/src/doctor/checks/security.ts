@@ -1,7 +1,7 @@
 // The checks of `doctor --security`: one for each item of docs/operating/security.md that a server can check itself.
 
 import type { SecurityItem } from '@tskeeper/server/internal/tools'
-import { capital, type EnsembleFacts } from '../../survey/facts.ts'
+import { capital, type EnsembleInfo } from '../../survey/ensemble-info.ts'
 import type { Check, Finding } from '../finding.ts'
 
 /**
@@ -121,9 +121,9 @@ const ITEMS: Readonly<Record<SecurityItem, Finding>> = {
 }
 
 /** Leaves out the item checks if no member reported its checklist, so that they are not listed as passed. */
-export function securityChecks(facts: EnsembleFacts): readonly Check[] {
+export function securityChecks(info: EnsembleInfo): readonly Check[] {
   const coverage: Check = { name: 'security: members checked', needsDiagnosis: false, run: checkCoverage }
-  if (facts.members.every(({ diagnosis }) => diagnosis?.security === undefined)) return [coverage]
+  if (info.members.every(({ diagnosis }) => diagnosis?.security === undefined)) return [coverage]
   const items = Object.keys(ITEMS) as SecurityItem[]
   return [
     coverage,
@@ -138,7 +138,7 @@ export function securityChecks(facts: EnsembleFacts): readonly Check[] {
   ]
 }
 
-function checkItem(item: SecurityItem, { members }: EnsembleFacts): readonly Finding[] {
+function checkItem(item: SecurityItem, { members }: EnsembleInfo): readonly Finding[] {
   const lines = members.flatMap(({ name, diagnosis }) => {
     const open = diagnosis?.security?.[item] ?? []
     return open.length === 0 ? [] : [`${capital(name)}: ${open.join(', ')}`]
@@ -147,7 +147,7 @@ function checkItem(item: SecurityItem, { members }: EnsembleFacts): readonly Fin
   return lines.length === 0 ? [] : [{ ...finding, problem: [finding.problem, ...lines].join('\n') }]
 }
 
-function checkCoverage({ members }: EnsembleFacts): readonly Finding[] {
+function checkCoverage({ members }: EnsembleInfo): readonly Finding[] {
   const names = members.filter(({ diagnosis }) => diagnosis?.security === undefined).map(({ name }) => name)
   if (names.length === 0) return []
   return [

@@ -1,9 +1,9 @@
-import { capital, diagnosed, type EnsembleFacts } from '../../survey/facts.ts'
+import { capital, diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports set-aside data, which an operator may want to recover. */
-export function checkSetAside(facts: EnsembleFacts): readonly Finding[] {
-  return diagnosed(facts).flatMap(({ name, diagnosis }): Finding[] =>
+export function checkSetAside(info: EnsembleInfo): readonly Finding[] {
+  return diagnosed(info).flatMap(({ name, diagnosis }): Finding[] =>
     diagnosis.set_aside.length === 0
       ? []
       : [
@@ -20,8 +20,8 @@ export function checkSetAside(facts: EnsembleFacts): readonly Finding[] {
 }
 
 /** Reports the damaged files that a server has found in the last day. */
-export function checkRepairs(facts: EnsembleFacts): readonly Finding[] {
-  return diagnosed(facts).flatMap(({ name, diagnosis }) =>
+export function checkRepairs(info: EnsembleInfo): readonly Finding[] {
+  return diagnosed(info).flatMap(({ name, diagnosis }) =>
     (diagnosis.disk_repairs ?? []).map(
       (repair): Finding => ({
         severity: 'warning',

@@ -1,9 +1,9 @@
-import { capital, diagnosed, type EnsembleFacts } from '../../survey/facts.ts'
+import { capital, diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports work that has failed without ending the server, such as a snapshot. */
-export function checkSideJobs(facts: EnsembleFacts): readonly Finding[] {
-  return diagnosed(facts).flatMap(({ name, diagnosis }) =>
+export function checkSideJobs(info: EnsembleInfo): readonly Finding[] {
+  return diagnosed(info).flatMap(({ name, diagnosis }) =>
     Object.entries(diagnosis.failed_side_jobs ?? {}).map(
       ([job, problem]): Finding => ({
         severity: 'warning',

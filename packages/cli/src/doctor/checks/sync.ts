@@ -1,13 +1,13 @@
 import { DIFFERENCE_ADVICE, differenceOf, differenceText, suspicionsOf } from '../../survey/digests.ts'
-import { capital, type EnsembleFacts } from '../../survey/facts.ts'
+import { capital, type EnsembleInfo } from '../../survey/ensemble-info.ts'
 import { standingOf } from '../../survey/standing.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports members that serve although the present leader is not in contact with them. */
-export function checkContact(facts: EnsembleFacts): readonly Finding[] {
-  return standingOf(facts, facts.followerCount)
+export function checkContact(info: EnsembleInfo): readonly Finding[] {
+  return standingOf(info, info.followerCount)
     .members.filter(({ whyDetached }) => whyDetached !== null)
-    .map(({ facts: { name }, whyDetached }) => ({
+    .map(({ info: { name }, whyDetached }) => ({
       severity: 'warning',
       problem: `${capital(name)} is not in sync. ${whyDetached}`,
       meaning: 'Its clients may read old data, and it does not help the quorum. This can also appear briefly after an election.',
@@ -16,20 +16,20 @@ export function checkContact(facts: EnsembleFacts): readonly Finding[] {
 }
 
 /** Whether a leader has named or counted its followers. */
-export function isContactKnown(facts: EnsembleFacts): boolean {
-  return facts.followerCount != null || standingOf(facts).leader?.facts.diagnosis?.learner_ids != null
+export function isContactKnown(info: EnsembleInfo): boolean {
+  return info.followerCount != null || standingOf(info).leader?.info.diagnosis?.learner_ids != null
 }
 
 /** Reports members whose trees differ. */
-export function checkData(facts: EnsembleFacts): readonly Finding[] {
+export function checkData(info: EnsembleInfo): readonly Finding[] {
   const meaning = 'Clients get different answers from different members.'
-  const difference = differenceOf(facts)
+  const difference = differenceOf(info)
   if (difference !== null) {
     const step =
       difference.minority.length > 0 ? 'Replace the data of the minority only, even if it leads.' : 'Replace no data yet.'
     return [{ severity: 'error', problem: differenceText(difference), meaning, remedy: `${step} ${DIFFERENCE_ADVICE}` }]
   }
-  return suspicionsOf(facts.members).map((problem) => ({
+  return suspicionsOf(info.members).map((problem) => ({
     severity: 'warning',
     problem,
     meaning: "Either its data or its leader's are damaged.",

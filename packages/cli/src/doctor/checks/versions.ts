@@ -1,8 +1,8 @@
-import { type EnsembleFacts, softwareOf } from '../../survey/facts.ts'
+import { type EnsembleInfo, softwareOf } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports members that run different releases. */
-export function checkVersions({ members }: EnsembleFacts): readonly Finding[] {
+export function checkVersions({ members }: EnsembleInfo): readonly Finding[] {
   const namesOf = new Map<string, string[]>()
   for (const member of members) {
     const software = softwareOf(member)

@@ -1,8 +1,8 @@
-import type { EnsembleFacts } from '../../survey/facts.ts'
+import type { EnsembleInfo } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports an even number of voters. */
-export function checkVoters({ membership }: EnsembleFacts): readonly Finding[] {
+export function checkVoters({ membership }: EnsembleInfo): readonly Finding[] {
   const voters = [...(membership?.members.values() ?? [])].filter(({ role }) => role === 'participant').length
   if (membership?.hierarchy != null || voters === 0 || voters % 2 === 1) return []
   return [

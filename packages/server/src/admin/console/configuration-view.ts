@@ -11,7 +11,7 @@ export function describeConfiguration(config: ServerConfig, view: ServerView): C
     file: config.configPath,
     settings: settingsOf(config),
     membership: view.ensemble === null ? null : formatMembership(view.ensemble.membership),
-    facts: factsOf(config, view),
+    facts: infoOf(config, view),
   }
 }
 
@@ -34,7 +34,7 @@ function settingsOf({ fileProperties, systemProperties }: ServerConfig): Setting
   return [...given, ...others].sort((left, right) => Number(right.isSet) - Number(left.isSet))
 }
 
-function factsOf(config: ServerConfig, view: ServerView): ConfigurationReply['facts'] {
+function infoOf(config: ServerConfig, view: ServerView): ConfigurationReply['facts'] {
   const environment = view.environment()
   const { openFileDescriptorCount, maxFileDescriptorCount } = view.readings
   const facts: [string, string | null][] = [

@@ -2,7 +2,7 @@
 
 import { FrozenWalk, NodeField, nodesBelow } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
-import { type NodeFacts, nameInData, RecipeReader, type RecipeSource } from '@tskeeper/protocol/recipe-state'
+import { nameInData, type RecipeNodeInfo, RecipeReader, type RecipeSource } from '@tskeeper/protocol/recipe-state'
 import type { RecipeReply } from './api.ts'
 import { Refused } from './refused.ts'
 import type { SearchParts } from './tree-search.ts'
@@ -71,7 +71,7 @@ class TreeSource implements RecipeSource {
     }
   }
 
-  async node(path: string, textLengthMax?: number): Promise<NodeFacts | 'unreadable' | null> {
+  async node(path: string, textLengthMax?: number): Promise<RecipeNodeInfo | 'unreadable' | null> {
     const { tree } = this.deps
     const { nodes } = tree
     const node = this.find(path)

@@ -22,12 +22,12 @@ const BYTES_PER_MEGABYTE = 1024 * 1024
 export const envi: Word = defineWord(
   'envi',
   'version, host, operating system, user, memory',
-  (view) => ['Environment:', ...environmentFacts(view.environment()).map(([key, value]) => `${key}=${value}`), ''].join('\n'),
+  (view) => ['Environment:', ...environmentEntries(view.environment()).map(([key, value]) => `${key}=${value}`), ''].join('\n'),
   { notServingText: null },
 )
 
 /** Keys and values, in the order of Apache's server. */
-export function environmentFacts(environment: EnvironmentView): readonly (readonly [string, string])[] {
+export function environmentEntries(environment: EnvironmentView): readonly (readonly [string, string])[] {
   return [
     ['zookeeper.version', VERSION_TEXT],
     ['host.name', environment.hostName],

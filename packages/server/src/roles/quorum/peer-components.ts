@@ -5,8 +5,8 @@ import {
   type DiskVerdict,
   type ElectionConfiguration,
   type MemberEffects,
-  type MemberFacts,
   MemberLifecycle,
+  type MemberShellInfo,
   type Membership,
   makeQuorumVerifier,
   type ReconfigOutcome,
@@ -71,7 +71,7 @@ export interface PeerHost extends MemberEffects, MovingMember {
   fail(error: Error): void
 }
 
-export class PeerComponents implements MemberFacts {
+export class PeerComponents implements MemberShellInfo {
   readonly member: MemberLifecycle
   readonly replica: Replica
   readonly serverId: number
@@ -174,7 +174,7 @@ export class PeerComponents implements MemberFacts {
     return this.replica.disk.verdict
   }
 
-  get restore(): MemberFacts['restore'] {
+  get restore(): MemberShellInfo['restore'] {
     return restoreMarkOf(this.replica.database)
   }
 

@@ -8,7 +8,7 @@ import type { EnsembleMembership } from './ensemble-membership.ts'
 import { observerViewOf } from './feeding/observer-link.ts'
 import type { Role } from './role.ts'
 
-export interface PeerFacts {
+export interface PeerViewSource {
   readonly serverId: number
   readonly isArchive: boolean
   readonly membership: EnsembleMembership
@@ -21,8 +21,8 @@ export interface PeerFacts {
 }
 
 /** Returns a live view that is valid until the member begins another role. */
-export function peerViewOf(facts: PeerFacts): RoleView {
-  const { membership, state, role } = facts
+export function peerViewOf(info: PeerViewSource): RoleView {
+  const { membership, state, role } = info
   return {
     mode: MODES[state],
     get peerState(): string {
@@ -40,11 +40,11 @@ export function peerViewOf(facts: PeerFacts): RoleView {
       return role?.leadership?.leaderReadings ?? null
     },
     isLearner: state !== PeerState.leading,
-    ensemble: ensembleViewOf(facts),
+    ensemble: ensembleViewOf(info),
   }
 }
 
-function ensembleViewOf({ serverId, isArchive, membership, role, leaderId, waitingFor }: PeerFacts): EnsembleView {
+function ensembleViewOf({ serverId, isArchive, membership, role, leaderId, waitingFor }: PeerViewSource): EnsembleView {
   return {
     serverId,
     isArchive,

@@ -34,10 +34,10 @@ export const diagnosis: Command = {
   summary: 'what [`tskeeper doctor`](runbook.md#doctor) compares between the members',
   isAlwaysReady: true,
   takesPost: false,
-  answer: async (context, _request, access) => commandResponse('diagnosis', factsOf(context, access, await filesOf(context))),
+  answer: async (context, _request, access) => commandResponse('diagnosis', infoOf(context, access, await filesOf(context))),
 }
 
-function factsOf({ config, runtime, view }: CommandContext, access: Access, files: CommandFields): CommandFields {
+function infoOf({ config, runtime, view }: CommandContext, access: Access, files: CommandFields): CommandFields {
   return {
     server_id: view.ensemble?.serverId ?? null,
     instance: view.instanceId,

@@ -87,8 +87,8 @@ function memberState(view: ServerView, ensemble: NonNullable<ServerView['ensembl
   return {
     myid: ensemble.serverId,
     is_leader: ensemble.leaderId === ensemble.serverId,
-    quorum_address: addressFacts(addresses, ({ quorumPort }) => quorumPort),
-    election_address: addressFacts(addresses, ({ electionPort }) => electionPort),
+    quorum_address: addressInfo(addresses, ({ quorumPort }) => quorumPort),
+    election_address: addressInfo(addresses, ({ electionPort }) => electionPort),
     client_address: member === undefined ? view.clientAddress : clientAddress(view, ensemble.serverId, member),
     voting: member?.role === 'participant',
     last_zxid: hexText(view.lastZxid),
@@ -99,7 +99,7 @@ function memberState(view: ServerView, ensemble: NonNullable<ServerView['ensembl
 }
 
 /** Reachability is not tested: every address is reported as reachable. */
-function addressFacts(addresses: readonly MemberAddress[], portOf: (address: MemberAddress) => number): JsonValue {
+function addressInfo(addresses: readonly MemberAddress[], portOf: (address: MemberAddress) => number): JsonValue {
   const all = addresses.map((address) => `${bracketedHost(address.host)}:${portOf(address)}`)
   const first = all[0] ?? ''
   return {

@@ -2,7 +2,7 @@
 
 import { hidePropertySecrets, hideSecrets } from '../../../config/hidden-secrets.ts'
 import { whyNoClients } from '../../why-not-serving.ts'
-import { environmentFacts } from '../../words/status.ts'
+import { environmentEntries } from '../../words/status.ts'
 import { type Command, commandResponse, defineCommand } from '../command.ts'
 
 export const configuration: Command = defineCommand(
@@ -42,7 +42,7 @@ export const environment: Command = defineCommand(
   'environment',
   ['env', 'envi'],
   'version, host, operating system, user, memory',
-  ({ view }) => Object.fromEntries(environmentFacts(view.environment())),
+  ({ view }) => Object.fromEntries(environmentEntries(view.environment())),
   { isAlwaysReady: true },
 )
 

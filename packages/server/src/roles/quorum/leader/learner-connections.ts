@@ -18,7 +18,7 @@ import { BackupReceiver, leaderGone } from './backup-receiver.ts'
 import type { LeaderServing } from './leader-serving.ts'
 
 /** The state that a leader keeps for each link. */
-interface LinkFacts {
+interface LinkState {
   isObserver: boolean
   /** The highest ACK that is not yet passed to the state machine, or -1. */
   ackedZxid: number
@@ -47,7 +47,7 @@ export class LearnerConnections implements LinkHost {
   private readonly leader: Leader<QuorumLink>
   private readonly lifeSigns: LifeSigns<QuorumLink>
   private readonly role: OwningRole
-  private readonly links = new Map<QuorumLink, LinkFacts>()
+  private readonly links = new Map<QuorumLink, LinkState>()
   /** Connections over which other members send a backup for the ensemble. They may last longer than the role. */
   private readonly backups = new Map<QuorumLink, BackupReceiver>()
   private readonly listeners: Listener[] = []
@@ -125,11 +125,11 @@ export class LearnerConnections implements LinkHost {
   /** Starts the metrics for a learner that receives live packets from now on. */
   measure(link: QuorumLink): void {
     const { metrics, runtime } = this.deps
-    const facts = this.links.get(link)
+    const linkState = this.links.get(link)
     const sid = this.leader.sidOf(link)
     link.queue = learnerQueueOf(this.deps, sid)
-    if (facts?.isObserver === false)
-      facts.probe = new AcknowledgementProbe(runtime.clock, metrics.quorum.ackLatencyMs.get(String(sid)))
+    if (linkState?.isObserver === false)
+      linkState.probe = new AcknowledgementProbe(runtime.clock, metrics.quorum.ackLatencyMs.get(String(sid)))
   }
 
   proposed(batch: WriteBatch): void {
@@ -138,13 +138,13 @@ export class LearnerConnections implements LinkHost {
 
   probeLimit(link: QuorumLink): void {
     const { limits } = this.deps
-    const facts = this.links.get(link)
-    if (facts === undefined || limits.of(link).isTold) return
+    const linkState = this.links.get(link)
+    if (linkState === undefined || limits.of(link).isTold) return
     const onRead = (): void => {
       limits.proved(link)
       this.role.serving?.checkMembers()
     }
-    facts.limitProbe = limits.probe(String(this.leader.sidOf(link)), { link, type: QuorumPacketType.ping, onRead })
+    linkState.limitProbe = limits.probe(String(this.leader.sidOf(link)), { link, type: QuorumPacketType.ping, onRead })
   }
 
   stopListening(): void {
@@ -166,24 +166,24 @@ export class LearnerConnections implements LinkHost {
   // --- LinkHost --------------------------------------------------------------------------------
 
   linkPacket(link: QuorumLink, packet: QuorumPacketSpan, bytes: Uint8Array, view: DataView): void {
-    const facts = this.links.get(link)
-    if (facts === undefined) {
+    const linkState = this.links.get(link)
+    if (linkState === undefined) {
       this.backups.get(link)?.packet(packet, bytes)
       return
     }
     const { type, zxid, dataStart, dataLength } = packet
     // An unsolicited session report is a PING with round 0.
     if (type === QuorumPacketType.revalidate || (type === QuorumPacketType.ping && zxid === 0 && this.leader.round !== 0))
-      facts.hasAsked = true
-    else facts.hasAnswered = true
+      linkState.hasAsked = true
+    else linkState.hasAnswered = true
     if (type === QuorumPacketType.ack && this.leader.isInBroadcast(link)) {
       // Of consecutive ACKs, keep only the highest zxid. The last ACK is not always the highest, because Apache's followers mix
       // in late ACKs from their synchronisation.
-      facts.ackedZxid = Math.max(facts.ackedZxid, zxid)
+      linkState.ackedZxid = Math.max(linkState.ackedZxid, zxid)
       return
     }
     if (type === QuorumPacketType.observerInfo) {
-      facts.isObserver = true
+      linkState.isObserver = true
       link.traffic = new LinkTraffic(this.deps.runtime.clock.nowMs())
     }
     if (type === HandoverPacketType.move && this.leader.isInBroadcast(link)) {
@@ -201,9 +201,9 @@ export class LearnerConnections implements LinkHost {
       this.backups.set(link, new BackupReceiver(link, this.deps.endpoints.data, packet, bytes))
       return
     }
-    this.deliverAck(link, facts)
+    this.deliverAck(link, linkState)
     // The answer to a probe is also a session report, so processing continues after this call.
-    facts.limitProbe?.take(packet, view)
+    linkState.limitProbe?.take(packet, view)
     const dataEnd = dataStart + Math.max(dataLength, 0)
     if (type === QuorumPacketType.ackEpoch) {
       const deliver = (data: Uint8Array): unknown => this.leader.packet(link, type, zxid, data, 0, data.length)
@@ -212,28 +212,28 @@ export class LearnerConnections implements LinkHost {
     const isForShell = this.leader.packet(link, type, zxid, bytes, dataStart, dataEnd)
     if (isIntroduction(type) && link.isOpen) {
       link.learnerId = this.leader.sidOf(link)
-      this.deps.limits.greeted(link, bytes.subarray(dataStart, dataEnd), facts.isObserver)
+      this.deps.limits.greeted(link, bytes.subarray(dataStart, dataEnd), linkState.isObserver)
       this.role.serving?.checkMembers()
     }
     if (isForShell && link.isOpen) this.role.serving?.requests.serve(link, packet, bytes, view)
   }
 
   linkChunkDone(link: QuorumLink): void {
-    const facts = this.links.get(link)
-    if (facts === undefined) return
+    const linkState = this.links.get(link)
+    if (linkState === undefined) return
     // A chunk without a complete packet also counts as contact, because it is part of a long request.
-    if (facts.hasAnswered || !facts.hasAsked) this.lifeSigns.heard(link)
-    facts.hasAsked = false
-    facts.hasAnswered = false
-    this.deliverAck(link, facts)
+    if (linkState.hasAnswered || !linkState.hasAsked) this.lifeSigns.heard(link)
+    linkState.hasAsked = false
+    linkState.hasAnswered = false
+    this.deliverAck(link, linkState)
     this.role.serving?.handover.progressed()
   }
 
-  private deliverAck(link: QuorumLink, facts: LinkFacts): void {
-    const zxid = facts.ackedZxid
+  private deliverAck(link: QuorumLink, linkState: LinkState): void {
+    const zxid = linkState.ackedZxid
     if (zxid < 0) return
-    facts.ackedZxid = -1
-    facts.probe?.acknowledged(zxid)
+    linkState.ackedZxid = -1
+    linkState.probe?.acknowledged(zxid)
     this.lifeSigns.acknowledged(link, zxid)
     this.leader.packet(link, QuorumPacketType.ack, zxid, NO_BYTES, 0, 0)
   }

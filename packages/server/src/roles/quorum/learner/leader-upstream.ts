@@ -8,7 +8,7 @@ import type { ConnectAttempt } from '../../../requests/connect-queue.ts'
 import type { LeaseGrantor } from '../../../requests/session-leases.ts'
 import type { SessionAuthority } from '../../../requests/session-service.ts'
 import type { RequestSender } from '../../../writes/forwarded-requests.ts'
-import type { SessionFacts } from '../../../writes/write-path.ts'
+import type { NewSessionInfo } from '../../../writes/write-path.ts'
 import type { LimitProbe } from '../feeding/limit-probe.ts'
 import type { ObserverService, ObserverUpstream } from '../feeding/observer-service.ts'
 import { sendMove } from '../link/handover-packets.ts'
@@ -145,7 +145,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     this.deps.replica.tooLongReports.notForwarded(sessionId, op, bytes, this.requestBytesMax)
   }
 
-  submitCreateSession(_connection: ClientConnection | null, { id, createdTimeoutMs }: SessionFacts): void {
+  submitCreateSession(_connection: ClientConnection | null, { id, createdTimeoutMs }: NewSessionInfo): void {
     const out = this.beginRequest()
     if (out !== null) writeIntRequest(out, id, Op.createSession, createdTimeoutMs)
   }

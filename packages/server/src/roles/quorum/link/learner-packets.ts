@@ -43,10 +43,10 @@ export function writeLearnerInfo(
 }
 
 /** The answer to the leader's epoch; `epoch` is -1 if the learner has accepted this epoch before. */
-export function writeAckEpoch(out: ByteWriter, lastZxid: number, epoch: number, facts: HistoryFacts): void {
+export function writeAckEpoch(out: ByteWriter, lastZxid: number, epoch: number, info: HistoryFacts): void {
   const start = beginDataPacket(out, QuorumPacketType.ackEpoch, lastZxid)
   out.writeInt(epoch)
-  writeHistoryFacts(out, facts)
+  writeHistoryFacts(out, info)
   endDataPacket(out, start)
 }
 

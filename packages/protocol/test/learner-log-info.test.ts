@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { ByteReader } from '../src/byte-reader.ts'
 import { ByteWriter } from '../src/byte-writer.ts'
-import { type HistoryFacts, readHistoryFacts, TRANSACTION_MARKS_MAX, writeHistoryFacts } from '../src/history-facts.ts'
+import { type HistoryFacts, readHistoryFacts, TRANSACTION_MARKS_MAX, writeHistoryFacts } from '../src/learner-log-info.ts'
 
-const facts: HistoryFacts = {
+const info: HistoryFacts = {
   agreement: 'other',
   historyId: 77,
   isNewDiskApproved: true,
@@ -21,13 +21,13 @@ function bytesOf(value: HistoryFacts): Uint8Array {
 }
 
 test("a learner's history extension is read back unchanged", () => {
-  expect(readHistoryFacts(new ByteReader(bytesOf(facts)))).toEqual(facts)
+  expect(readHistoryFacts(new ByteReader(bytesOf(info)))).toEqual(info)
   const plain: HistoryFacts = { agreement: 'unknown', historyId: 0, isNewDiskApproved: false, isFromElsewhere: false, marks: [] }
   expect(readHistoryFacts(new ByteReader(bytesOf(plain)))).toEqual(plain)
 })
 
 test('a missing, foreign or truncated extension is read as null', () => {
-  const bytes = bytesOf(facts)
+  const bytes = bytesOf(info)
   for (let length = 0; length < bytes.length; length++) {
     expect(readHistoryFacts(new ByteReader(bytes.subarray(0, length)))).toBeNull()
   }
@@ -36,5 +36,5 @@ test('a missing, foreign or truncated extension is read as null', () => {
 
 test('too many fingerprints are refused before they are read', () => {
   const marks = Array.from({ length: TRANSACTION_MARKS_MAX + 1 }, (_, index) => ({ zxid: index, fingerprint: index }))
-  expect(readHistoryFacts(new ByteReader(bytesOf({ ...facts, marks })))).toBeNull()
+  expect(readHistoryFacts(new ByteReader(bytesOf({ ...info, marks })))).toBeNull()
 })

@@ -3,7 +3,7 @@ import { readFileSync, realpathSync } from 'node:fs'
 import { cpus, release, totalmem } from 'node:os'
 
 /** The machine of the measurement. */
-export interface MachineFacts {
+export interface MachineInfo {
   readonly processor: string
   readonly cores: number
   readonly memoryGb: number
@@ -17,7 +17,7 @@ export interface MachineFacts {
 }
 
 /** Describes the machine; the servers keep their data in `directory`. */
-export function machineFacts(directory: string): MachineFacts {
+export function readMachineInfo(directory: string): MachineInfo {
   return {
     processor: cpus()[0]?.model.trim() ?? 'unknown processor',
     cores: cpus().length,
@@ -32,17 +32,17 @@ export function machineFacts(directory: string): MachineFacts {
 }
 
 /** The commit, the machine and the version of Node, for the top of a result page. */
-export function machineText({ cores, processor, memoryGb, kernel, fileSystem, node, commit }: MachineFacts): string {
+export function machineText({ cores, processor, memoryGb, kernel, fileSystem, node, commit }: MachineInfo): string {
   return `Commit: ${commit}. Machine: ${cores} x ${processor}, ${memoryGb} GB, Linux ${kernel}, ${fileSystem}; Node ${node}`
 }
 
 /** The name of the directory's file system: on tmpfs a sync costs nothing, and every set would be too fast. */
 export function fileSystemOf(directory: string): string {
-  return mountedOver(realpathSync(directory), readFileSync('/proc/self/mounts', 'utf8'))
+  return fileSystemInMounts(realpathSync(directory), readFileSync('/proc/self/mounts', 'utf8'))
 }
 
 /** Finds the file system of a path in the text of /proc/self/mounts: the longest mount point that the path begins with. */
-export function mountedOver(path: string, mounts: string): string {
+export function fileSystemInMounts(path: string, mounts: string): string {
   let longest = -1
   let name = 'unknown file system'
   for (const line of mounts.split('\n')) {

@@ -41,7 +41,7 @@ export interface HistoryFacts {
 }
 
 /** The marker that identifies this extension: "TSK1". */
-const FACTS_MARK = 0x54534b31
+const LOG_INFO_MARK = 0x54534b31
 const FLAG_APPROVED = 1
 const FLAG_SAME = 2
 const FLAG_OTHER = 4
@@ -50,17 +50,17 @@ const ROOT_FLAGS = { open: 16, closed: 32 }
 const FLAG_CLAIM = 64
 const CLAIM_BYTES = 13
 const MARK_BYTES = 12
-const FACTS_SIZE_MIN = 20
+const LOG_INFO_SIZE_MIN = 20
 
 /** The most fingerprints accepted. A few are enough to tell two histories apart. */
 export const TRANSACTION_MARKS_MAX = 64
 
-export function writeHistoryFacts(out: ByteWriter, facts: HistoryFacts): void {
-  const { agreement, historyId, isNewDiskApproved, isFromElsewhere, marks, claim } = facts
+export function writeHistoryFacts(out: ByteWriter, info: HistoryFacts): void {
+  const { agreement, historyId, isNewDiskApproved, isFromElsewhere, marks, claim } = info
   const agreementFlag = agreement === 'same' ? FLAG_SAME : agreement === 'other' ? FLAG_OTHER : 0
-  const rootFlag = facts.firstRoot === undefined ? 0 : ROOT_FLAGS[facts.firstRoot]
+  const rootFlag = info.firstRoot === undefined ? 0 : ROOT_FLAGS[info.firstRoot]
   const diskFlags = (isFromElsewhere ? FLAG_ELSEWHERE : 0) | (claim === undefined ? 0 : FLAG_CLAIM)
-  out.writeInt(FACTS_MARK)
+  out.writeInt(LOG_INFO_MARK)
   out.writeInt((isNewDiskApproved ? FLAG_APPROVED : 0) | diskFlags | agreementFlag | rootFlag)
   out.writeNumber(historyId)
   out.writeInt(marks.length)
@@ -76,7 +76,7 @@ export function writeHistoryFacts(out: ByteWriter, facts: HistoryFacts): void {
 
 /** Reads the extension from the rest of a packet's data. Returns null if there is none, as from Apache's learners. */
 export function readHistoryFacts(input: ByteReader): HistoryFacts | null {
-  if (input.remaining() < FACTS_SIZE_MIN || input.readInt() !== FACTS_MARK) return null
+  if (input.remaining() < LOG_INFO_SIZE_MIN || input.readInt() !== LOG_INFO_MARK) return null
   const flags = input.readInt()
   const historyId = input.readNumber()
   const count = input.readInt()

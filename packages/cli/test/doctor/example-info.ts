@@ -1,9 +1,9 @@
 // A healthy ensemble of three. Each test overrides the facts that it is about.
 
 import { parseMembershipText } from '@tskeeper/server/internal/tools'
-import type { Diagnosis, EnsembleFacts, MemberFacts } from '../../src/survey/facts.ts'
+import type { Diagnosis, EnsembleInfo, MemberInfo } from '../../src/survey/ensemble-info.ts'
 
-export const LINES =
+export const MEMBER_LINES =
   'server.1=zk1:2888:3888:participant;0.0.0.0:2181\nserver.2=zk2:2888:3888:participant;0.0.0.0:2181\nserver.3=zk3:2888:3888:participant;0.0.0.0:2181\nversion=0'
 
 const GIB = 1024 ** 3
@@ -19,7 +19,7 @@ export function exampleDiagnosis(id: number, changed: Partial<Diagnosis> = {}): 
     leader_id: 1,
     client_port: 2181,
     secure_client_port: -1,
-    membership: LINES,
+    membership: MEMBER_LINES,
     limits: { tickTime: 2000, 'jute.maxbuffer': 1_048_575 },
     disks: [{ path: '/data', free_bytes: 50 * GIB }],
     log_sync: { count: 10, slow: 0, max: 12, recent_p99: 4 },
@@ -34,7 +34,7 @@ export function exampleDiagnosis(id: number, changed: Partial<Diagnosis> = {}): 
   }
 }
 
-export function exampleMember(id: number, changed: Partial<MemberFacts> = {}, diagnosis: Partial<Diagnosis> = {}): MemberFacts {
+export function exampleMember(id: number, changed: Partial<MemberInfo> = {}, diagnosis: Partial<Diagnosis> = {}): MemberInfo {
   return {
     name: `server ${id}`,
     id,
@@ -52,10 +52,10 @@ export function exampleMember(id: number, changed: Partial<MemberFacts> = {}, di
 }
 
 /** An unreachable member. */
-export function lostMember(id: number): MemberFacts {
+export function unreachableMember(id: number): MemberInfo {
   return exampleMember(id, { diagnosis: null, client: { kind: 'silent', problem: 'connection refused' }, clockAheadMs: null })
 }
 
-export function exampleFacts(members: readonly MemberFacts[] = [1, 2, 3].map((id) => exampleMember(id))): EnsembleFacts {
-  return { members, membership: parseMembershipText(LINES, true), file: null }
+export function exampleEnsembleInfo(members: readonly MemberInfo[] = [1, 2, 3].map((id) => exampleMember(id))): EnsembleInfo {
+  return { members, membership: parseMembershipText(MEMBER_LINES, true), file: null }
 }

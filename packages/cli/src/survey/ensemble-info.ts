@@ -1,23 +1,23 @@
 // The facts collected about an ensemble. They are the only input of `status` and of the checks of `doctor`.
 
 import { type Membership, type SecurityChecklist, type SrvrAnswer, softwareName } from '@tskeeper/server/internal/tools'
-import type { FileFacts } from '../connect/local-config.ts'
+import type { ConfigFileInfo } from '../connect/local-config.ts'
 import type { Endpoint } from '../connect/member-endpoints.ts'
 
-export interface EnsembleFacts {
+export interface EnsembleInfo {
   /** The queried servers, sorted by id. */
-  readonly members: readonly MemberFacts[]
+  readonly members: readonly MemberInfo[]
   /** The queried archives. They are not in `members`, because they serve no clients. */
-  readonly archives?: readonly MemberFacts[]
+  readonly archives?: readonly MemberInfo[]
   /** Null for a standalone server, and if no member reports it. */
   readonly membership: Membership | null
   /** From a leader that counts its followers, but does not name them. */
   readonly followerCount?: number | null
   /** The local configuration file; null if none was read. */
-  readonly file: FileFacts | null
+  readonly file: ConfigFileInfo | null
 }
 
-export interface MemberFacts {
+export interface MemberInfo {
   /** `server 2`, or an address while the id is unknown. */
   readonly name: string
   readonly id: number | null
@@ -92,7 +92,7 @@ export interface Diagnosis {
   /** The paths of `acl.inherit`, separated by commas. Missing in earlier releases. */
   readonly acl_inherit?: string
   /** Empty while a disk hangs. */
-  readonly disks: readonly DiskFacts[]
+  readonly disks: readonly DiskInfo[]
   /** An operation that has been pending for `duration` milliseconds. Missing in earlier releases. */
   readonly hung_disk?: { readonly operation: string; readonly path: string; readonly duration: number } | null
   readonly log_sync: { readonly count: number; readonly slow: number; readonly max: number; readonly recent_p99: number | null }
@@ -148,7 +148,7 @@ export interface ArchiveReport extends HistoryReport {
   readonly lag_time: number
 }
 
-export interface DiskFacts {
+export interface DiskInfo {
   readonly path: string
   readonly free_bytes: number | null
   /** The free bytes that snapshots leave to the log. Missing in earlier releases. */
@@ -158,18 +158,18 @@ export interface DiskFacts {
 }
 
 /** Whether the member accepts reads and writes. */
-export function isServing({ diagnosis, client }: MemberFacts): boolean {
+export function isServing({ diagnosis, client }: MemberInfo): boolean {
   if (diagnosis !== null) return diagnosis.serving_state === 'serving'
   return client.kind === 'refused' || (client.kind === 'report' && client.report.mode !== 'read-only')
 }
 
 /** The membership does not say where the member listens, so it may well be serving. */
-export function isUnlocated({ endpoint, diagnosis, adminProblem }: MemberFacts): boolean {
+export function isUnlocated({ endpoint, diagnosis, adminProblem }: MemberInfo): boolean {
   return endpoint.client === null && diagnosis === null && adminProblem === null
 }
 
 /** A named server that the membership lacks, for example because it was removed. */
-export function isStranger({ id }: MemberFacts, membership: Membership | null): boolean {
+export function isStranger({ id }: MemberInfo, membership: Membership | null): boolean {
   return membership !== null && (id === null || !membership.members.has(id))
 }
 
@@ -178,7 +178,7 @@ export const STRANGER_ADVICE = 'No member has this address. If the server was re
 export const TLS_ADVICE = 'your TLS settings with --ca FILE or --client-configuration FILE, or the admin ports with --admin'
 
 /** Explains why a member is not serving, using its own reason if it reports one. */
-export function whyNot({ endpoint, diagnosis, client, adminProblem }: MemberFacts): string {
+export function whyNot({ endpoint, diagnosis, client, adminProblem }: MemberInfo): string {
   if (diagnosis?.reason != null) return diagnosis.reason
   if (diagnosis?.serving_state === 'read-only' || client.kind === 'report')
     return 'It has no leader and serves in read-only mode.'
@@ -192,11 +192,11 @@ export function whyNot({ endpoint, diagnosis, client, adminProblem }: MemberFact
 }
 
 /** The members that returned a diagnosis. */
-export function diagnosed(facts: EnsembleFacts): readonly (MemberFacts & { readonly diagnosis: Diagnosis })[] {
-  return facts.members.flatMap((member) => (member.diagnosis === null ? [] : [{ ...member, diagnosis: member.diagnosis }]))
+export function diagnosed(info: EnsembleInfo): readonly (MemberInfo & { readonly diagnosis: Diagnosis })[] {
+  return info.members.flatMap((member) => (member.diagnosis === null ? [] : [{ ...member, diagnosis: member.diagnosis }]))
 }
 
-export function softwareOf({ diagnosis, client }: MemberFacts): string | null {
+export function softwareOf({ diagnosis, client }: MemberInfo): string | null {
   if (diagnosis !== null) return softwareName(diagnosis.version)
   return client.kind === 'report' ? client.report.software : null
 }

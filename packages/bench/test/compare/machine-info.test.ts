@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { mountedOver } from '../../src/compare/machine-facts.ts'
+import { fileSystemInMounts } from '../../src/compare/machine-info.ts'
 
 const MOUNTS = '/dev/vda / ext4 rw 0 0\ntmpfs /tmp tmpfs rw 0 0\n/dev/vdb /tmp/disk xfs rw 0 0\n'
 
@@ -11,5 +11,5 @@ test.each([
   ['/tmpfile', 'ext4'],
   ['/tmp/disk/data', 'xfs'],
 ])('%s lies on %s', (path, name) => {
-  expect(mountedOver(path, MOUNTS)).toBe(name)
+  expect(fileSystemInMounts(path, MOUNTS)).toBe(name)
 })
