@@ -232,7 +232,7 @@ test.each([
   async (layout, line) => {
     const running = script(`
       stalls.allowWatchdog({ descriptor: 1, ${layout} })
-      stalls.beginEnding()
+      stalls.beginExit()
       new NodeDisk().readFile(${JSON.stringify(namedPipe())})`)
     running.read()
     expect(await running.exited).toEqual([null, 'SIGKILL'])
@@ -266,7 +266,7 @@ test(
       }
       const hangs = ${JSON.stringify(namedPipe())}
       console.log(read(hangs), read(hangs), await settled(process.argv[1]), await settled(hangs + '.missing'))
-      stalls.beginEnding(({ operation }) => console.log(operation))
+      stalls.beginExit(({ operation }) => console.log(operation))
       await stalls.whenIdle()`)
     running.read()
     expect(await running.exited).toEqual([null, 'SIGKILL'])

@@ -27,8 +27,8 @@ export { RecentChanges } from './database/recent-changes.ts'
 export {
   EphemeralMarks,
   endRestoredSessions,
-  SESSION_ENDINGS,
-  type SessionEnding,
+  SESSION_CLOSE_POLICIES,
+  type SessionClosePolicy,
   sharesSessions,
 } from './database/restored-sessions.ts'
 export type {

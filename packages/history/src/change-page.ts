@@ -8,7 +8,7 @@ import { type HistoryPoint, isAfter, type Moment } from './moment.ts'
 import { NodeHistory } from './node-history.ts'
 import { findOrigin } from './node-origin.ts'
 import { ReadableChanges, type Reader } from './readable-changes.ts'
-import type { SessionEnding } from './session-life.ts'
+import type { SessionEndReason } from './session-life.ts'
 
 /** Identifies one change. `part` is its index among the matching changes of its transaction, counted from the last. */
 export interface ChangePlace {
@@ -30,7 +30,7 @@ export interface PagedChange extends Change, ChangePlace {
   /** The length of the data before truncation. */
   readonly dataLength: number
   /** How the change's session ended; null if it is still open. */
-  readonly ending: SessionEnding | null
+  readonly ending: SessionEndReason | null
   /** True if the change is known only from a snapshot, so its session is unknown. */
   readonly isBeforeLogs: boolean
 }

@@ -12,7 +12,7 @@ import type { PathBytes } from './path-bytes.ts'
 /** The digest at the end of an entry: an int version and a long value. */
 const TXN_DIGEST_SIZE = 12
 /** A filter that matches no path. */
-const NO_ENDING: PathEnding = { at: 0, mask: 0, bits: -1, isRecursive: false }
+const NO_PATH_SUFFIX: PathEnding = { at: 0, mask: 0, bits: -1, isRecursive: false }
 
 /** The beginning or the end of a session. */
 export interface SessionEvent {
@@ -73,7 +73,7 @@ export function searchLogFile(
   if (disk.size(path) === 0) return { ...found, damage: null }
   // Skipping must not pass `zxidMax`.
   const maySkip = !Number.isFinite(zxidMax) || (nextZxid >= 0 && nextZxid <= zxidMax)
-  const ending = maySkip ? (wanted?.ending ?? NO_ENDING) : null
+  const ending = maySkip ? (wanted?.ending ?? NO_PATH_SUFFIX) : null
   const damage = readLogNow({ disk, path, buffer }, (cursor) => {
     if (cursor.next() && cursor.zxid <= zxidMax) {
       Object.assign(found, { firstZxid: cursor.zxid, firstMs: cursor.timeMs, lastZxid: cursor.zxid - 1 })

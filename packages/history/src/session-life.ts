@@ -3,7 +3,7 @@
 import type { SessionEvent } from './log-file-search.ts'
 
 /** `closed`: the client requested the end. `expired`: the servers ended the session, which shows as cxid 0 in the log. */
-export type SessionEnding = 'closed' | 'expired'
+export type SessionEndReason = 'closed' | 'expired'
 
 export interface SessionLife {
   readonly id: bigint
@@ -13,7 +13,7 @@ export interface SessionLife {
   /** Null while the session is open. */
   endedMs: number | null
   endedZxid: number | null
-  ending: SessionEnding | null
+  ending: SessionEndReason | null
 }
 
 /** Collects session lifetimes while the logs are read from newest to oldest. */

@@ -119,7 +119,7 @@ function deletion(story: NodeStory, { timeMs, deed }: Change, name: string): str
   if (deed.type !== 'deleted') return at
   if (deed.by === 'servers') return `${at} by the servers: ${whyServers(story)}.`
   if (deed.by === 'request') return `${at} ${by(story, story.last)}.`
-  return `${at} with ${sessionOf(story)}, which ${endingOf(story)}`
+  return `${at} with ${sessionOf(story)}, which ${endReasonOf(story)}`
 }
 
 function whyServers({ created, set }: NodeStory): string {
@@ -166,7 +166,7 @@ function unknownClient(sessionId: bigint): string {
 }
 
 /** Completes the sentence "... the session, which ", and adds the likely causes of an expiry. */
-function endingOf(story: NodeStory): string {
+function endReasonOf(story: NodeStory): string {
   const { session, isEndedByOperator, troubles } = story
   if (isEndedByOperator) return 'an operator ended.'
   if (session?.ending !== 'expired') return 'its client closed.'

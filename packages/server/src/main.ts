@@ -129,7 +129,7 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
       print(STDOUT, 'For another port add --port N, for example npm start -- --port 2182')
     return exitCode
   } finally {
-    beginEnding(logger)
+    beginExit(logger)
   }
 }
 
@@ -169,7 +169,7 @@ function useJson(logger: ConsoleLogger): void {
 
 /** Exits without returning to the event loop, because the server's state is unknown. */
 function exitAbnormally(error: unknown, logger: ConsoleLogger): never {
-  beginEnding(logger)
+  beginExit(logger)
   finishOutputs()
   logger.error('Unexpected exception, exiting abnormally', { error })
   finishOutputs()
@@ -183,8 +183,8 @@ function stopWaitingForHost(logger: ConsoleLogger): void {
   for (const descriptor of [STDOUT, STDERR]) outputOf(descriptor).goToBackground()
 }
 
-function beginEnding(logger: ConsoleLogger): void {
-  stalls.beginEnding(({ operation, path, durationMs }) =>
+function beginExit(logger: ConsoleLogger): void {
+  stalls.beginExit(({ operation, path, durationMs }) =>
     logger.error(
       `The disk hangs: a ${operation} of ${path} has been pending for ${Math.floor(durationMs / 1000)} s. The process ends without waiting for it`,
     ),
@@ -261,7 +261,7 @@ async function tellServiceManager(logger: ConsoleLogger): Promise<void> {
 async function serve(server: RunningServer, signals: StopSignals, logger: ConsoleLogger, config: ServerConfig): Promise<number> {
   signals.onFirst((signal) => {
     logger.info(`Received ${signal}, stopping`)
-    beginEnding(logger)
+    beginExit(logger)
     server.stop().catch((error: unknown) => exitAbnormally(error, logger))
   })
   const failure = await server.closed

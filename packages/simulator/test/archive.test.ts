@@ -354,7 +354,7 @@ test.each([
   [{ 'autopurge.purgeInterval': '0' }, 'an archive has autopurge.purgeInterval=0'],
 ])('an archive does not start with %j', async (overrides, message) => {
   const trio = await Trio.start({}, 1, 0, { 4: { ...OWN, ...overrides } })
-  expect(String(trio.node(ARCHIVE).ending?.cause)).toContain(message)
+  expect(String(trio.node(ARCHIVE).exitError?.cause)).toContain(message)
 })
 
 test('an archive whose line gives it a vote stays outside', async () => {

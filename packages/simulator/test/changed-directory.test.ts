@@ -63,7 +63,7 @@ function serves(trio: Trio, id: number): boolean {
 async function start(trio: Trio, ...ids: number[]): Promise<void> {
   for (const id of ids) trio.world.after(0, () => trio.node(id).start())
   await trio.pass(6000)
-  expect(trio.nodes.map(({ ending }) => ending)).toEqual([null, null, null])
+  expect(trio.nodes.map(({ exitError }) => exitError)).toEqual([null, null, null])
 }
 
 async function write(trio: Trio, paths: string[]): Promise<void> {
@@ -157,7 +157,7 @@ describe.each(Object.entries(OPERATIONS))('under a running member, with an older
     operate(disk, DATA, copy)
     if (random.isLikely(0.5)) await write(trio, paths)
     else await trio.pass(random.pick([0, 1100]))
-    expect(trio.node(changedId).ending).toBeNull()
+    expect(trio.node(changedId).exitError).toBeNull()
     trio.node(otherId).killProcess()
     trio.world.after(0, () => trio.node(changedId).stop())
     await trio.pass(3000)
@@ -242,7 +242,7 @@ test('a member that waits with an incomplete disk leaves a late volume alone, an
   swapDirectory(disk, DATA, volume)
   await trio.pass(1500)
 
-  expect(trio.node(1).ending?.message).toMatch(/another directory with data has taken the place of \/data\/version-2/)
+  expect(trio.node(1).exitError?.message).toMatch(/another directory with data has taken the place of \/data\/version-2/)
   expect(filesOf(disk, DATA)).toEqual(volume)
   await start(trio, 1, 2)
   await expectNodes(trio, 1, paths)
@@ -288,6 +288,6 @@ test.each(UNREADABLE)('a log from a later epoch than the member knows is refused
   await trio.pass(6000)
 
   expect(trio.nodes.map(({ id }) => serves(trio, id))).toEqual([false, true, true])
-  expect(trio.node(1).ending?.message).toMatch(/(not a number|different servers)\. Restore all files from one backup/)
+  expect(trio.node(1).exitError?.message).toMatch(/(not a number|different servers)\. Restore all files from one backup/)
   await expectNodes(trio, 2, paths)
 })

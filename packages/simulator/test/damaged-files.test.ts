@@ -90,8 +90,8 @@ async function restart(trio: Trio, id: number, change: (disk: MemoryDisk) => voi
   await trio.until(() => !node.machine.isUp)
   change(node.disk.disk)
   trio.world.after(0, () => node.start())
-  await trio.until(() => node.ending !== null || typeof node.server?.mode === 'string')
-  expect(node.ending).toBeNull()
+  await trio.until(() => node.exitError !== null || typeof node.server?.mode === 'string')
+  expect(node.exitError).toBeNull()
 }
 
 /** Both `/first` and `/second` are the last nodes of their epochs. Member 1 misses the second epoch if `isAway`. */

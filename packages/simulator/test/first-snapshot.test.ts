@@ -10,7 +10,7 @@ test('a member without data that an operator lets lead starts again with its wri
   const world = new World(1)
   const { nodes, network, clientMachine } = createVirtualServers(world, 3, { properties: { 'db.autocreate': 'false' } })
   const until = (isDone: () => boolean) => world.runUntil(world.nowMs + 10_000, isDone)
-  const modes = () => nodes.map(({ server, ending }) => ending?.message ?? server?.mode ?? null).sort()
+  const modes = () => nodes.map(({ server, exitError }) => exitError?.message ?? server?.mode ?? null).sort()
   const allServe = () => modes().join() === 'follower,follower,leader'
   for (const node of nodes) world.after(0, () => node.start())
   await world.runUntil(world.nowMs + 2000)

@@ -25,7 +25,7 @@ import { beforeStopSignal } from './work-directory.ts'
 /** The names sort by time. Rotation touches no other file. */
 const ROTATED_NAME = /^backup-\d{8}T\d{6}\.\d{3}Z\.snap$/
 /** A file with this ending beside a backup keeps it out of the rotation. */
-const KEPT_ENDING = '.keep'
+const RETAINED_SUFFIX = '.keep'
 const TEMPORARY_NAME = /^\.backup-[\dT.]+Z\.snap\.\d+\.part$/
 /** A temporary file that has not changed for this long was left by a killed command. */
 const ABANDONED_MS = 3_600_000
@@ -85,10 +85,10 @@ export class PartialBackup implements Disposable {
   keep(earlier: string, reason: string): string {
     this.onDisk(() => {
       const time = new Date(statSync(earlier).mtimeMs - KEPT_EARLIER_MS)
-      writeFileSync(earlier + KEPT_ENDING, `${reason}\n`)
-      utimesSync(earlier + KEPT_ENDING, time, time)
+      writeFileSync(earlier + RETAINED_SUFFIX, `${reason}\n`)
+      utimesSync(earlier + RETAINED_SUFFIX, time, time)
     })
-    return earlier + KEPT_ENDING
+    return earlier + RETAINED_SUFFIX
   }
 
   /** Gives the file its name, durably. */
@@ -136,7 +136,7 @@ export function backupsBefore(newBackup: string): string[] {
 /** Keeps `newBackup` and the backups just before it, `count` in all, and those out of the rotation. Returns the removed paths. */
 export function rotate(newBackup: string, count: number): string[] {
   const removed = backupsBefore(newBackup)
-    .filter((path) => !existsSync(path + KEPT_ENDING))
+    .filter((path) => !existsSync(path + RETAINED_SUFFIX))
     .slice(count - 1)
   for (const path of removed) rmSync(path, { force: true })
   return removed

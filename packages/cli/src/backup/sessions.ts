@@ -28,7 +28,7 @@ export function sessionForecast(forecast: Forecast, backup: Backup, requested: R
     throw new CommandError(
       `Server ${server_id} runs a release before 0.5.0, and would ignore your option for sessions. Name the leader`,
     )
-  const ending = isLeaderOld ? 'none' : requested
+  const closePolicy = isLeaderOld ? 'none' : requested
   const warnings: string[] = []
   if (isLeaderOld && requested !== 'none') {
     const who = leader_id === null ? 'the server' : `the leader, server ${leader_id},`
@@ -39,17 +39,21 @@ export function sessionForecast(forecast: Forecast, backup: Backup, requested: R
     warnings.push(
       `server ${server_id} runs a release before 0.5.0. It does not count the sessions that will end because their ephemeral nodes have changed. Name the leader instead`,
     )
-  } else if (ending === 'none' && changed.length > 0) {
+  } else if (closePolicy === 'none' && changed.length > 0) {
     warnings.push(
       `the ephemeral nodes of ${counted(changed.length, 'session')} have changed since the backup. With --keep-sessions, ${RISK}`,
     )
   }
   const unknownCount = backup.sessionIds.size - shared.length
-  if (unknownCount > 0 && ending === 'changed') {
+  if (unknownCount > 0 && closePolicy === 'changed') {
     warnings.push(
       `the backup brings back ${counted(unknownCount, 'session')} that these servers do not know. If their programs still run, ${RISK}. --end-sessions ends all sessions`,
     )
   }
-  const endedCount = { none: 0, changed: changed.length, all: shared.length }[ending]
-  return { endingCount: present.size - shared.length + endedCount, changedCount: ending === 'changed' ? endedCount : 0, warnings }
+  const endedCount = { none: 0, changed: changed.length, all: shared.length }[closePolicy]
+  return {
+    endingCount: present.size - shared.length + endedCount,
+    changedCount: closePolicy === 'changed' ? endedCount : 0,
+    warnings,
+  }
 }

@@ -71,7 +71,7 @@ export function sessionText(session: SessionLife, clients: readonly SessionClien
   const began = beganMs === null ? `from before the logs${hasGaps ? ' or a gap' : ''}` : `from ${timeText(beganMs)}`
   const length = beganMs === null || endedMs === null ? '' : ` (${durationText(endedMs - beganMs)})`
   const open = hasGaps ? ', still open or ended in a gap' : ', still open'
-  const ended = endedMs === null ? open : ` to ${timeText(endedMs)}${length}, ${endingText[ending ?? 'closed']}`
+  const ended = endedMs === null ? open : ` to ${timeText(endedMs)}${length}, ${endReasonText[ending ?? 'closed']}`
   const timeout = timeoutMs === null ? '' : `; time-out ${durationText(timeoutMs)}`
   const connections = clients.slice(-CLIENTS_SHOWN).map((client) => `${' '.repeat(SESSION_WIDTH + 2)}${clientText(client)}\n`)
   return `${hexText(id).padEnd(SESSION_WIDTH)}  ${began}${ended}${timeout}\n${connections.join('')}`
@@ -85,7 +85,7 @@ function clientText({ client, users, server, sinceMs, heardMs }: SessionClient):
   return `${shownText(client)}${who}${where} since ${timeText(sinceMs)}${until}`
 }
 
-const endingText: Readonly<Record<NonNullable<SessionLife['ending']>, string>> = {
+const endReasonText: Readonly<Record<NonNullable<SessionLife['ending']>, string>> = {
   closed: 'closed by its client',
   expired: 'expired',
 }

@@ -10,7 +10,7 @@ import { constants } from 'node:os'
 import { Worker } from 'node:worker_threads'
 import { readStatus } from '../command/process-status.ts'
 
-export interface Ending {
+export interface ExitStatus {
   /** As a shell reports it: 128 + N for signal N. */
   readonly exitCode: number
   readonly isBySignal: boolean
@@ -65,7 +65,7 @@ export class CommandProcess {
   }
 
   /** If the command cannot be started, `pid` is null and `ended` rejects. */
-  start(): { readonly pid: number | null; readonly ended: Promise<Ending> } {
+  start(): { readonly pid: number | null; readonly ended: Promise<ExitStatus> } {
     let signalNumber = 0
     process.on('SIGCHLD', () => {
       const status = readStatus(`${Atomics.load(this.cells, PID)}`)
@@ -77,7 +77,7 @@ export class CommandProcess {
     this.allow(MAY_START)
     Atomics.wait(this.cells, PID, 0)
     const pid = Atomics.load(this.cells, PID)
-    const ended = once(this.thread, 'message').then(([report]): Ending => {
+    const ended = once(this.thread, 'message').then(([report]): ExitStatus => {
       const { error, code, signal } = report as Report
       if (error !== undefined) throw error
       if (signal !== null) return { exitCode: exitCodeOf(signal), isBySignal: true }

@@ -11,7 +11,7 @@
 
 import { EXIT_NOT_FOUND } from '../command/command-error.ts'
 import { callersVariables, stdioWith } from '../command/inheritance.ts'
-import { CommandProcess, type Ending, exitCodeOf } from './command-process.ts'
+import { CommandProcess, type ExitStatus, exitCodeOf } from './command-process.ts'
 import { ProcessGroup } from './process-group.ts'
 
 /** The command has not run. This is EX_TEMPFAIL of sysexits.h. */
@@ -49,7 +49,7 @@ export interface Outcome {
   /** A line for stderr. */
   readonly message?: string
   /** Unset if the command has not started. */
-  readonly ending?: Ending
+  readonly ending?: ExitStatus
 }
 
 /** The arguments are the fencing token, the caller's descriptors as JSON, and the command. */
@@ -157,7 +157,7 @@ class Watchdog {
     this.loss ??= reason
   }
 
-  private awaitGroup(group: ProcessGroup, ending: Ending): void {
+  private awaitGroup(group: ProcessGroup, ending: ExitStatus): void {
     if (!group.hasEnded()) return void setTimeout(() => this.awaitGroup(group, ending), GROUP_POLL_MS)
     // After a pause of this process, the exit may be reported before the timers run.
     if (performance.now() > this.killAtMs) this.loss ??= 'its watchdog was paused'

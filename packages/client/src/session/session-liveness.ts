@@ -17,7 +17,7 @@ export class SessionLiveness {
   /** Whether the listeners know that the session is suspect. */
   #isTold = false
   /** Whether the client has asked a server to end the session. */
-  #isEnding = false
+  #isClosing = false
 
   constructor(runtime: ClientRuntime, tell: (isSuspect: boolean) => void) {
     this.#runtime = runtime
@@ -26,7 +26,7 @@ export class SessionLiveness {
 
   /** Each call reads the clock, so the answer is right even if timers are late because the program was busy. */
   get isSuspect(): boolean {
-    return this.#isActive && (this.#isEnding || this.#remainingMs() <= 0)
+    return this.#isActive && (this.#isClosing || this.#remainingMs() <= 0)
   }
 
   /** Called when a server has granted the session with this timeout. */
@@ -50,8 +50,8 @@ export class SessionLiveness {
    * Marks the session as suspect when the client asks to close it, because the server ends the session before the client gets the
    * reply.
    */
-  ending(): void {
-    this.#isEnding = true
+  beginClose(): void {
+    this.#isClosing = true
     if (!this.#isActive || this.#isTold) return
     this.#isTold = true
     this.#tell(true)

@@ -295,7 +295,7 @@ export class Session implements ConnectionOwner, ServerUser {
         const request = internalRequest(closeSession, undefined, end, end)
         if (!this.#trySend(request)) this.#waiting.add(request)
         // The server may release our locks before the reply to `close` arrives.
-        this.#liveness.ending()
+        this.#liveness.beginClose()
       }
     }
     const limit = this.#isOver ? null : afterDeadline(this.#runtime, deadlineMs, () => this.#finish('closed', null))

@@ -9,7 +9,7 @@ import { type EventPathMapper, unchangedPaths } from './event-paths.ts'
 import { type MissedValueFn, missedValueFns } from './missed-events.ts'
 import type { PersistentWatchMode, WatchFn, WatchHandle, WatchKind } from './watch-event.ts'
 
-const PIN_ENDING = `/${PIN_NAME}`
+const PIN_SUFFIX = `/${PIN_NAME}`
 
 /** Adds and removes persistent watches. */
 export class PersistentWatches {
@@ -37,8 +37,8 @@ export class PersistentWatches {
   ): Promise<WatchHandle> {
     // Wrap the callback, so that it can be registered twice and each handle removes only its own registration.
     const mapped = this.mapPaths(watcher)
-    const hidesPins = mode === 'persistent-recursive' && !serverPath.endsWith(PIN_ENDING)
-    const wrapper: WatchFn = (event) => (hidesPins && event.path.endsWith(PIN_ENDING) ? undefined : mapped(event))
+    const hidesPins = mode === 'persistent-recursive' && !serverPath.endsWith(PIN_SUFFIX)
+    const wrapper: WatchFn = (event) => (hidesPins && event.path.endsWith(PIN_SUFFIX) ? undefined : mapped(event))
     if (onMissedValue !== undefined) missedValueFns.set(wrapper, onMissedValue)
     const key = `${mode} ${serverPath}`
     this.#adding.set(key, (this.#adding.get(key) ?? 0) + 1)

@@ -7,8 +7,8 @@ import { CZXID } from '../nodes/node-fields.ts'
 import type { Database } from './database.ts'
 
 /** Which sessions of a backup a restore ends. `changed` are those that the present data have, too, with other ephemeral nodes. */
-export const SESSION_ENDINGS = ['changed', 'none', 'all'] as const
-export type SessionEnding = (typeof SESSION_ENDINGS)[number]
+export const SESSION_CLOSE_POLICIES = ['changed', 'none', 'all'] as const
+export type SessionClosePolicy = (typeof SESSION_CLOSE_POLICIES)[number]
 
 const NODES_PER_STEP = 512
 
@@ -51,17 +51,22 @@ function hashOf(text: string, factor: number): number {
 }
 
 /** Whether the outcome of `endRestoredSessions` depends on further writes to `present`. */
-export function sharesSessions(backup: Database, present: Database, ending: SessionEnding): boolean {
-  return ending === 'changed' && [...backup.sessions.keys()].some((id) => present.sessions.has(id))
+export function sharesSessions(backup: Database, present: Database, policy: SessionClosePolicy): boolean {
+  return policy === 'changed' && [...backup.sessions.keys()].some((id) => present.sessions.has(id))
 }
 
 /**
  * Removes sessions and their nodes from a backup that is about to replace `present` at `zxid`, and returns their number. If the two
  * share sessions, `present` must not change from the first step until it is replaced.
  */
-export function* endRestoredSessions(backup: Database, present: Database, ending: SessionEnding, zxid: number): Steps<number> {
-  let ended = ending === 'all' ? [...backup.sessions.keys()] : []
-  if (sharesSessions(backup, present, ending)) {
+export function* endRestoredSessions(
+  backup: Database,
+  present: Database,
+  policy: SessionClosePolicy,
+  zxid: number,
+): Steps<number> {
+  let ended = policy === 'all' ? [...backup.sessions.keys()] : []
+  if (sharesSessions(backup, present, policy)) {
     const [then, now] = [yield* EphemeralMarks.of(backup), yield* EphemeralMarks.of(present)]
     ended = [...backup.sessions.keys()].filter((id) => present.sessions.has(id) && then.markOf(id) !== now.markOf(id))
   }

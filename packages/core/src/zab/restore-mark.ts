@@ -12,7 +12,7 @@
 
 import { COUNTER_EXHAUSTED, counterOf, epochOf } from '@tskeeper/protocol/basics'
 import type { Database } from '../database/database.ts'
-import type { SessionEnding } from '../database/restored-sessions.ts'
+import type { SessionClosePolicy } from '../database/restored-sessions.ts'
 import { type RestoreMark, restoreMarkOf } from '../database/stored-restore-mark.ts'
 import { ADOPTED_EPOCH_MAX } from '../membership/reconfig.ts'
 import { CTIME, CZXID, FIRST_CHILD } from '../nodes/node-fields.ts'
@@ -25,7 +25,7 @@ export const SKIPPED_EPOCHS = 1000
 const COMPARED_CHILDREN_MAX = 1000
 
 export interface RestoreRequest {
-  readonly ending: SessionEnding
+  readonly ending: SessionClosePolicy
   /** Replaces `SKIPPED_EPOCHS`, and applies even if the present data seem to continue the backup's history. */
   readonly skippedEpochs?: number | undefined
 }

@@ -37,7 +37,7 @@ export class Follower<O extends { readonly gap: boolean }, T extends { readonly 
   readonly #path: string
   readonly #source: Source<O>
   readonly #stateOf: (observation: O) => T
-  readonly #ending = new AbortController()
+  readonly #closeController = new AbortController()
   readonly #loop: Promise<void>
   /** A failure ends this series, and a recovery begins a new one. */
   #latest = new Latest<{ readonly observation: O; readonly state: T; readonly number: number } | null>(null)
@@ -87,12 +87,12 @@ export class Follower<O extends { readonly gap: boolean }, T extends { readonly 
 
   /** Stops following. */
   async close(options?: CleanupOptions): Promise<void> {
-    this.#ending.abort()
+    this.#closeController.abort()
     await awaitCleanup(this.zk, `the view of ${this.#path} to close`, options, this.#loop)
   }
 
   async #run(): Promise<void> {
-    const { signal } = this.#ending
+    const { signal } = this.#closeController
     const isClosed = (): boolean => signal.aborted || this.zk.state === 'closed'
     while (!isClosed()) {
       try {
@@ -120,7 +120,7 @@ export class Follower<O extends { readonly gap: boolean }, T extends { readonly 
   /** Publishes observations. Returns when the follower or the client is closed, or if events may have been dropped. */
   async #follow(): Promise<void> {
     const round = new AbortController()
-    using ending = eitherSignal(this.#ending.signal, round.signal)
+    using ending = eitherSignal(this.#closeController.signal, round.signal)
     let checking: Promise<void> | null = null
     try {
       for await (const observation of this.#source.observe(this.zk, this.#path, ending.signal)) {
@@ -142,7 +142,7 @@ export class Follower<O extends { readonly gap: boolean }, T extends { readonly 
   async #checkPermission(observation: O): Promise<void> {
     try {
       // On older Apache servers, `exists` needs no permission.
-      await readNode(this.zk, this.#path, this.#ending.signal)
+      await readNode(this.zk, this.#path, this.#closeController.signal)
     } catch (error) {
       // `ready` resolves with an empty view if a tree is unreadable from the start.
       if (this.#latest.value === null && isZooKeeperError(error, 'NO_AUTH')) this.#keep(observation)

@@ -359,13 +359,13 @@ class Subscription<T> implements ConfigurationSubscription<T> {
     } finally {
       warning?.cancel()
     }
-    const ending: ZooKeeperError = signal.aborted
+    const endReason: ZooKeeperError = signal.aborted
       ? signal.reason
       : new ZooKeeperError('CLOSED', `the subscription of ${path} has ended before it received a valid value`, { path })
     const { problem } = this.state
-    if (problem === null) throw ending
-    const message = `${ending.message}. The value of ${path} is invalid: ${reasonOf(problem)}`
-    throw new ZooKeeperError(ending.code, message, { path, cause: ending.cause ?? problem })
+    if (problem === null) throw endReason
+    const message = `${endReason.message}. The value of ${path} is invalid: ${reasonOf(problem)}`
+    throw new ZooKeeperError(endReason.code, message, { path, cause: endReason.cause ?? problem })
   }
 
   states(options?: AbortSignal | FollowOptions): AsyncIterable<ConfigurationState<T>> {

@@ -56,7 +56,7 @@ export class LeaderLatch implements AsyncDisposable {
   readonly id: string
   readonly #zk: ZooKeeper
   readonly #line: LineOptions
-  readonly #ending = new AbortController()
+  readonly #closeController = new AbortController()
   readonly #state = new Latest<LatchState>(WAITING)
   readonly #loop: Promise<void>
 
@@ -114,7 +114,7 @@ export class LeaderLatch implements AsyncDisposable {
    * background.
    */
   async close(options?: CleanupOptions): Promise<void> {
-    this.#ending.abort(closedError(this.path))
+    this.#closeController.abort(closedError(this.path))
     await awaitCleanup(this.#zk, `the candidate for ${this.path} to leave`, options, this.#loop)
   }
 
@@ -123,7 +123,7 @@ export class LeaderLatch implements AsyncDisposable {
   }
 
   async #run(): Promise<void> {
-    const { signal } = this.#ending
+    const { signal } = this.#closeController
     try {
       for (;;) await this.#serve(signal)
     } catch (cause) {

@@ -86,7 +86,7 @@ export class MaintainedNode implements AsyncDisposable {
   readonly #zk: ZooKeeper
   readonly #serverPath: string
   readonly #acl: readonly Acl[]
-  readonly #ending = new AbortController()
+  readonly #closeController = new AbortController()
   readonly #state = new Latest<MaintainedState>({ type: 'absent' })
   readonly #loop: Promise<void>
   /** Resolves when the node has been deleted after `close`. */
@@ -126,7 +126,7 @@ export class MaintainedNode implements AsyncDisposable {
     this.#content = contentOf(data, 0, null)
     this.#serverPath = zk.chroot + path
     const other = nodesOf(zk).get(this.#serverPath) ?? null
-    const isInUse = other !== null && !other.#ending.signal.aborted
+    const isInUse = other !== null && !other.#closeController.signal.aborted
     if (isInUse) {
       const message = `this client maintains ${path} already`
       // Earlier releases accepted a second object in a client from `at`, which works as long as both have the same data.
@@ -165,7 +165,7 @@ export class MaintainedNode implements AsyncDisposable {
    */
   async close(options?: CleanupOptions): Promise<void> {
     const closed = new ZooKeeperError('CLOSED', `${this.path} is not maintained any more`, { path: this.path })
-    this.#ending.abort(closed)
+    this.#closeController.abort(closed)
     this.#waking.abort()
     await awaitCleanup(this.#zk, `the deletion of ${this.path}`, options, this.#loop)
   }
@@ -207,7 +207,7 @@ export class MaintainedNode implements AsyncDisposable {
   }
 
   async #run(predecessor: MaintainedNode | null): Promise<void> {
-    const { signal } = this.#ending
+    const { signal } = this.#closeController
     let cause: unknown
     try {
       if (predecessor !== null) await unlessAborted(signal, predecessor.#untilDeleted())
@@ -216,7 +216,7 @@ export class MaintainedNode implements AsyncDisposable {
       cause = error
     }
     if (!signal.aborted) logEnd(this.#zk, `maintaining ${this.path}`, cause)
-    this.#ending.abort(cause)
+    this.#closeController.abort(cause)
     // A refused delete is logged and retried. Otherwise it fails only without a session, and the node disappears with that.
     this.#deleted = this.#deleteOwnNode(predecessor).catch(() => undefined)
     await withinSession(this.#zk, this.#zk.sessionId, this.#deleted)

@@ -109,14 +109,14 @@ export class Partitioner {
   async run(work: ShardWork, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
     using stopping = new Cancellation(this.#zk, `taking part in ${this.path}`, options)
     const failing = new AbortController()
-    using ending = eitherSignal(stopping.signal, failing.signal)
+    using stopController = eitherSignal(stopping.signal, failing.signal)
     const failures: unknown[] = []
     const fail = (error: unknown): void => {
-      if (!isConsequence(error, ending.signal)) logEnd(this.#zk, `taking part in ${this.path}`, error)
-      if (!ending.signal.aborted) failures.push(error)
+      if (!isConsequence(error, stopController.signal)) logEnd(this.#zk, `taking part in ${this.path}`, error)
+      if (!stopController.signal.aborted) failures.push(error)
       failing.abort(error)
     }
-    await this.#follow(work, ending.signal, fail).catch(fail)
+    await this.#follow(work, stopController.signal, fail).catch(fail)
     if (failures.length > 0) throw failures[0]
   }
 
@@ -125,9 +125,9 @@ export class Partitioner {
     const owned = new Map<string, AbortController>()
     const running = new Set<Promise<void>>()
     const begin = (shard: string): void => {
-      const ending = new AbortController()
-      owned.set(shard, ending)
-      const task = this.#ownShard(shard, work, ending.signal)
+      const stopController = new AbortController()
+      owned.set(shard, stopController)
+      const task = this.#ownShard(shard, work, stopController.signal)
         .catch(fail)
         .finally(() => running.delete(task))
       running.add(task)
@@ -142,16 +142,16 @@ export class Partitioner {
         checking = new AbortController()
         // The check is only advice, so neither its end nor a refused read concerns the run.
         if (lists === null) this.#warnAboutOrphans(share, checking.signal).catch(() => undefined)
-        for (const [shard, ending] of owned) {
+        for (const [shard, stopController] of owned) {
           if (share.has(shard)) continue
-          ending.abort()
+          stopController.abort()
           owned.delete(shard)
         }
         for (const shard of share) if (!owned.has(shard)) begin(shard)
       }
     } finally {
       checking.abort()
-      for (const ending of owned.values()) ending.abort()
+      for (const stopController of owned.values()) stopController.abort()
       // The others ask for these shards only once the member has left. The locks keep them out until each work has settled.
       await Promise.all([member.close(), ...running])
     }
@@ -215,20 +215,20 @@ export class Partitioner {
   async #workWith(shard: string, work: ShardWork, lease: Lease, signal: AbortSignal, failures: number): Promise<number> {
     const { clock } = this.#zk.runtime
     // In this order the release aborts the signal, which stops the tasks that failed work leaves behind.
-    using ending = eitherSignal(lease.signal, signal)
+    using stopController = eitherSignal(lease.signal, signal)
     await using _ = lease
     // The member waits with the lock, so that the others do not report a shard without an owner.
-    if (failures > 0) await idle(this.#zk, backoffMs(this.#zk, failures), ending.signal)
+    if (failures > 0) await idle(this.#zk, backoffMs(this.#zk, failures), stopController.signal)
     // The shard may have moved during the grant. Work that waits for the abort event would then never end.
-    if (ending.signal.aborted) return failures
+    if (stopController.signal.aborted) return failures
     const startMs = clock.monotonicMs()
     try {
-      using _warning = this.#warnIfSlow(shard, ending.signal)
-      await work(shard, ending.signal, lease)
-      await untilAborted(ending.signal)
+      using _warning = this.#warnIfSlow(shard, stopController.signal)
+      await work(shard, stopController.signal, lease)
+      await untilAborted(stopController.signal)
       return 0
     } catch (error) {
-      if (isConsequence(error, ending.signal)) return 0
+      if (isConsequence(error, stopController.signal)) return 0
       if (!this.#restarts) throw error
       loggerOf(this.#zk).error(`the work on the shard ${shard} of ${this.path} failed${signal.aborted ? '' : ', and restarts'}`, {
         error,

@@ -27,7 +27,7 @@ interface Successor {
   readonly reason?: { readonly path: string; readonly text: string }
 }
 
-type Ending = 'acknowledging' | 'retrying' | 'failing' | 'requeuing'
+type EndReason = 'acknowledging' | 'retrying' | 'failing' | 'requeuing'
 
 const FAIL_OPTIONS = waitingWith({ reason: rules.anything }, { error: 'reason' })
 /** `fail(error)` means `fail({ reason: error })`. */
@@ -83,7 +83,7 @@ export class TakenEntry implements AsyncDisposable {
   readonly #name: EntryName
   readonly #undoAttempt: Attempt['undo']
   readonly #takenMs: number
-  readonly #endings = new Map<Ending, Promise<void>>()
+  readonly #endings = new Map<EndReason, Promise<void>>()
 
   static {
     checks.checkMethods(
@@ -240,10 +240,10 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   /** Runs `acknowledge`, `retry` or `fail`. Each runs at most once, and only if none of the others has succeeded. */
-  async #end(ending: Ending, options: WaitOptions | undefined, successor: Successor | null): Promise<void> {
+  async #end(endReason: EndReason, options: WaitOptions | undefined, successor: Successor | null): Promise<void> {
     const earlier = [...this.#endings.values()]
     const ended =
-      this.#endings.get(ending) ??
+      this.#endings.get(endReason) ??
       Changes.reported(this.path, async (changes) => {
         if (earlier.length > 0 && (await Promise.allSettled(earlier)).some(({ status }) => status === 'fulfilled')) {
           const message = `${this.path} is finished already: call only one of acknowledge, retry and fail`
@@ -252,9 +252,9 @@ export class TakenEntry implements AsyncDisposable {
         await this.#replace(successor, changes)
         if (successor?.reason !== undefined) void sweepSometimes(this.#zk, `${this.#queue.path}/${layouts.FAILED}`)
       })
-    this.#endings.set(ending, ended)
+    this.#endings.set(endReason, ended)
     if (options === undefined) return await ended
-    await within(this.#zk, `${ending} ${this.path}`, options, (signal) =>
+    await within(this.#zk, `${endReason} ${this.path}`, options, (signal) =>
       unlessAborted(signal, ended).catch((error: unknown) => {
         throw signal.aborted ? asUncertain(error, this.path) : error
       }),

@@ -1,8 +1,8 @@
 // Pairs of faults that leave a bare quorum of a healthy ensemble, which must commit quickly. A storm rarely aims so well, and the
 // ensemble may take minutes to recover from one.
 
-import { EVENTUALLY_MS, expectCommit, quickMs } from './ending.ts'
 import type { Ensemble, Server } from './ensemble.ts'
+import { EVENTUALLY_MS, expectCommit, quickMs } from './healing-phase.ts'
 import { type Feature, QUORUM_PORT } from './settings.ts'
 import type { EventName } from './shared-context.ts'
 

@@ -2,9 +2,9 @@
 // election links, timers and backoffs. `member.ts`, `leading.ts` and `following.ts` take the place of the roles.
 
 import { asError, SeededRandom } from '@tskeeper/protocol/basics'
-import { healAll, healQuorum, replaceDiskBesideStuckFollower } from './ending.ts'
 import { Ensemble } from './ensemble.ts'
 import { strikePair } from './fault-pairs.ts'
+import { healAll, healQuorum, replaceDiskBesideStuckFollower } from './healing-phase.ts'
 import { drawFenceSettings, drawSettings } from './settings.ts'
 import { Storm } from './storm.ts'
 

@@ -1,7 +1,7 @@
 // An operator loses all servers with their disks, and restores the last backup into new ones while the programs keep running. The new
 // servers use the zxids of the lost ones again, so the invariants of ordinary runs, which know one history, do not apply.
 
-import type { SeededRandom, SessionEnding } from '@tskeeper/core'
+import type { SeededRandom, SessionClosePolicy } from '@tskeeper/core'
 import { asError, epochOf, hexText } from '@tskeeper/protocol/basics'
 import { silentLogger } from '@tskeeper/server'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
@@ -48,7 +48,7 @@ class Disaster {
   private readonly random: SeededRandom
   private readonly nodes: readonly ServerNode[]
   private readonly programs: Program[] = []
-  private readonly ending: SessionEnding
+  private readonly ending: SessionClosePolicy
   /** If false, the programs reach the new servers while those are empty, and no promise about locks holds. */
   private readonly areProgramsKeptAway: boolean
   /** A member whose disk outlives the others, with two more epochs than the backup. */

@@ -168,10 +168,10 @@ export class ServiceWatch {
   }
 
   /** A server that exited by itself counts as healthy, unless its disk failed or it was removed: it had no reason. */
-  private isHealthy({ machine, ending, isOutsider, startedMs }: ServerNode): boolean {
+  private isHealthy({ machine, exitError, isOutsider, startedMs }: ServerNode): boolean {
     if (
       !machine.isUp &&
-      (ending === null || isOutsider || /EIO|ENOSPC|full|EADDRINUSE/.test(`${ending.message} ${String(ending.cause)}`))
+      (exitError === null || isOutsider || /EIO|ENOSPC|full|EADDRINUSE/.test(`${exitError.message} ${String(exitError.cause)}`))
     )
       return false
     // A server remembers only the addresses that it has resolved since its start.

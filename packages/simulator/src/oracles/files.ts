@@ -89,9 +89,9 @@ async function startCopies(scenario: Scenario, { moment, servers, writes }: Copi
     return node
   })
   world.afterEvent = () => {
-    for (const { ending, isOutsider, machine } of nodes)
-      if (ending !== null && !isOutsider)
-        throw new Violation(STARTS, `after a power failure ${moment}, ${machine.name} exits: ${ending.message}`)
+    for (const { exitError, isOutsider, machine } of nodes)
+      if (exitError !== null && !isOutsider)
+        throw new Violation(STARTS, `after a power failure ${moment}, ${machine.name} exits: ${exitError.message}`)
   }
   if (!(await world.runUntil(LIMIT_MS, () => nodes.every((node) => node.server !== null || node.isOutsider))))
     throw new Violation(STARTS, `after a power failure ${moment}, a server has not started in ${LIMIT_MS} ms`)

@@ -1,6 +1,6 @@
 // An operator creates a backup and restores it later, with the two commands of the admin server.
 
-import type { SessionEnding } from '@tskeeper/core'
+import type { SessionClosePolicy } from '@tskeeper/core'
 import type { RunningServer } from '@tskeeper/server'
 import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
 import { Violation } from '../invariants/violation.ts'
@@ -18,7 +18,7 @@ export interface DataCommands {
   takeSnapshot(): Promise<{ readonly zxid: number; read(): AsyncIterable<Uint8Array> }>
   restore(
     pieces: AsyncIterable<Uint8Array>,
-    options: { readonly isAnew: boolean; readonly ending: SessionEnding },
+    options: { readonly isAnew: boolean; readonly ending: SessionClosePolicy },
   ): Promise<number>
 }
 

@@ -128,8 +128,8 @@ export class PlanConditions {
   }
 
   /** A process that has exited by itself counts as running, unless the plan has given it a reason. */
-  private shouldRun({ id, ending, isOutsider, startedMs }: ServerNode, stores: MemberConditions['stores']): boolean {
-    if (ending === null || isOutsider) return false
+  private shouldRun({ id, exitError, isOutsider, startedMs }: ServerNode, stores: MemberConditions['stores']): boolean {
+    if (exitError === null || isOutsider) return false
     return this.mayExit.get(id) !== startedMs || (stores === 'epoch' && this.scenario.settings?.restartMs !== undefined)
   }
 

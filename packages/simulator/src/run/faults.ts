@@ -72,8 +72,8 @@ export class Faults {
   supervise(restartMs: number): void {
     for (const node of this.deps.ensemble.nodes) {
       node.onFailure = () => {
-        const { ending } = node
-        if (!node.isOutsider) this.deps.world.after(restartMs, () => node.ending === ending && this.restart(node))
+        const { exitError } = node
+        if (!node.isOutsider) this.deps.world.after(restartMs, () => node.exitError === exitError && this.restart(node))
       }
     }
   }
@@ -160,9 +160,12 @@ export class Faults {
   /** Starts servers that have ended by themselves, for example because of a disk error. */
   restart(node: ServerNode): void {
     if (node.machine.isUp || [...this.lasting.keys()].some((fault) => fault.staysDown && afflicts(fault, node))) return
-    if (node.ending !== null && SIDE_JOB_FAILURE.test(node.ending.message))
-      this.deps.world.fail(new Violation('recovery', `${node.machine.name} exited for a side job: ${node.ending.message}`))
-    this.deps.note(node.machine.name, node.ending === null ? 'starts' : `starts again; it ended with ${node.ending.message}`)
+    if (node.exitError !== null && SIDE_JOB_FAILURE.test(node.exitError.message))
+      this.deps.world.fail(new Violation('recovery', `${node.machine.name} exited for a side job: ${node.exitError.message}`))
+    this.deps.note(
+      node.machine.name,
+      node.exitError === null ? 'starts' : `starts again; it ended with ${node.exitError.message}`,
+    )
     this.deps.disks.beforeStart(node)
     if (!node.isOutsider || node.restoreConfigFile(this.deps.administrator?.away)) node.start()
     else this.deps.note(node.machine.name, 'stays down: its configuration file cannot be written')
@@ -319,7 +322,7 @@ export class Faults {
   private trouble(fault: Fault & { readonly server: number }, node: ServerNode): (() => void) | null {
     const start = (): void => this.restart(node)
     // From now on the plan keeps it down, even if it had exited by itself.
-    if (fault.staysDown === true) node.ending = null
+    if (fault.staysDown === true) node.exitError = null
     switch (fault.kind) {
       case 'crash':
         node.crash()

@@ -447,7 +447,7 @@ class Simulation {
     world.after(0, () => first.start())
     world.after(growsAtMs, () => {
       this.transcript.note(world.nowMs, 'operator', `turns ${first.machine.name} into an ensemble member`)
-      if (first.ending !== null) world.fail(first.ending)
+      if (first.exitError !== null) world.fail(first.exitError)
       first.killProcess()
       first.isAlone = false
     })
@@ -466,7 +466,7 @@ class Simulation {
     const isForeign = this.invariants.disks.isForeign(node.machine.name)
     if (isForeign && this.world.nowMs >= this.calmSinceMs + FOREIGN_PATIENCE_MS) this.disks.empty(node)
     if (node.machine.isUp) return
-    if (node.ending !== null && !node.isOutsider && !isForeign) this.refuseEnding(node.ending)
+    if (node.exitError !== null && !node.isOutsider && !isForeign) this.refuseEnding(node.exitError)
     // Restart the server in a separate event, because only one process may act in an event.
     this.world.after(0, () => this.faults.restart(node))
   }

@@ -175,7 +175,7 @@ export const CLIENT_FAULTS: Features = {
 const LASTING =
   /^(crash|power-off|kill|stop|depose|pause|hang|partition|isolate|cut|lag|reconfigure|unknown-name|slow-.*|.*-port|(full|hung)-disk)$/
 
-export const ENDINGS: Features = {
+export const FINAL_PHASE_FEATURES: Features = {
   lasting: [
     0.35,
     (d) => {

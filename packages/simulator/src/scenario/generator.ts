@@ -4,7 +4,7 @@
 import { SeededRandom } from '@tskeeper/core'
 import { Draft, type Features } from './draft.ts'
 import { EXCLUSIONS } from './exclusions.ts'
-import { CLIENT_FAULTS, DISK_CHANGES, ENDINGS, SERVER_FAULTS, STRICT_FAULTS } from './fault-features.ts'
+import { CLIENT_FAULTS, DISK_CHANGES, FINAL_PHASE_FEATURES, SERVER_FAULTS, STRICT_FAULTS } from './fault-features.ts'
 import { LOADS } from './load-features.ts'
 import { ORACLES, OUTAGES } from './outage-features.ts'
 import type { Scenario } from './scenario.ts'
@@ -14,7 +14,7 @@ import { SETTINGS } from './setting-features.ts'
 const GROUPS: readonly Features[] = [
   SETTINGS,
   { ...STRICT_FAULTS, ...OUTAGES, ...SERVER_FAULTS, ...DISK_CHANGES },
-  { ...ENDINGS, ...ORACLES },
+  { ...FINAL_PHASE_FEATURES, ...ORACLES },
   LOADS,
   CLIENT_FAULTS,
 ]

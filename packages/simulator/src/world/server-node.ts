@@ -50,7 +50,7 @@ export class ServerNode {
   readonly disk: MachineDisk
   server: RunningServer | null = null
   /** The reason why the server has ended by itself, for example a disk error. */
-  ending: Error | null = null
+  exitError: Error | null = null
   startedMs = 0
   /** True from `stop` until the next start. */
   isStopping = false
@@ -134,7 +134,7 @@ export class ServerNode {
 
   /** Whether the server refused to start because it has left the ensemble and is missing from its own configuration. */
   get isOutsider(): boolean {
-    return this.options.hasConfigFile && this.ending !== null && isOutsiderError(this.ending)
+    return this.options.hasConfigFile && this.exitError !== null && isOutsiderError(this.exitError)
   }
 
   /**
@@ -188,7 +188,7 @@ export class ServerNode {
     this.network.plugIn(machine.address)
     const incarnation = machine.boot()
     const runtime = machineRuntime(machine, this.network, this.disk.forServer(), options.hasFanOut === true)
-    this.ending = null
+    this.exitError = null
     this.isStopping = false
     this.startedMs = machine.world.nowMs
     this.onStart()
@@ -226,7 +226,7 @@ export class ServerNode {
 
   /** The process has ended by itself; the error is null after a normal stop. */
   fail(error: Error | null): void {
-    this.ending = error
+    this.exitError = error
     this.die()
     if (error !== null) this.onFailure()
   }

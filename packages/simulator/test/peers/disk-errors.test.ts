@@ -19,7 +19,7 @@ function breakFile(peers: FakePeers, pathPart: string): void {
 
 async function untilEnded(peers: FakePeers): Promise<void> {
   await peers.until(() => !peers.node.machine.isUp)
-  expect(peers.node.ending).toMatchObject({ code: 'EIO' })
+  expect(peers.node.exitError).toMatchObject({ code: 'EIO' })
   expect(peers.says('Severe unrecoverable error')).toBe(true)
 }
 
@@ -65,8 +65,8 @@ test('a leader that is a quorum by itself does not adopt an epoch that it could 
   await untilEnded(peers)
 
   peers.node.start()
-  await peers.until(() => peers.node.ending !== null || peers.says('LEADING in epoch 1'))
-  expect(peers.node.ending).toBe(null)
+  await peers.until(() => peers.node.exitError !== null || peers.says('LEADING in epoch 1'))
+  expect(peers.node.exitError).toBe(null)
 })
 
 test('a leader that cannot remove the file that approves new disks exits without serving', async () => {
@@ -133,7 +133,7 @@ test('a member reports a failed log sync during shutdown', async () => {
   peers.node.stop()
 
   await peers.until(() => !peers.node.machine.isUp)
-  expect(peers.node.ending).toMatchObject({ code: 'EIO' })
+  expect(peers.node.exitError).toMatchObject({ code: 'EIO' })
   expect(peers.says('The transaction log could not be closed')).toBe(true)
 })
 

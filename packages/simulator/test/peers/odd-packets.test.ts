@@ -69,7 +69,7 @@ test('a committed transaction that cannot be applied stops the server', async ()
   const unreadable = transaction(EPOCH + 1, Op.create, (out) => out.writeInt(1000))
   link.send([QuorumPacketType.proposal, EPOCH + 1, unreadable], [QuorumPacketType.commit, EPOCH + 1])
   await peers.until(() => !peers.node.machine.isUp)
-  expect(peers.node.ending?.message).toContain('100000001')
+  expect(peers.node.exitError?.message).toContain('100000001')
 })
 
 const NEWER_TYPE = 77
@@ -96,7 +96,7 @@ for (const [what, bytes] of newerTransactions) {
     const link = await serveBelow(peers, 'FOLLOWING')
     link.send([QuorumPacketType.proposal, EPOCH + 1, bytes])
     await peers.until(() => !peers.node.machine.isUp)
-    expect(peers.node.ending?.message).toContain('of the type 77')
+    expect(peers.node.exitError?.message).toContain('of the type 77')
     expect(link.received.filter(({ type, zxid }) => type === QuorumPacketType.ack && zxid > EPOCH)).toEqual([])
     expect(peers.node.disk.disk.list('/data/version-2').filter((name) => name.startsWith('log.'))).toEqual([])
   })
@@ -106,7 +106,7 @@ for (const [what, bytes] of newerTransactions) {
     const link = await serveBelow(peers, 'OBSERVING')
     link.send([QuorumPacketType.inform, EPOCH + 1, bytes])
     await peers.until(() => !peers.node.machine.isUp)
-    expect(peers.node.ending?.message).toContain('of the type 77')
+    expect(peers.node.exitError?.message).toContain('of the type 77')
     expect(peers.node.disk.disk.list('/data/version-2').filter((name) => name.startsWith('log.'))).toEqual([])
   })
 }

@@ -204,7 +204,7 @@ export class Stalls {
   }
 
   /** Starts the shutdown: from now on a hung operation kills the process. `report` is called shortly before the kill. */
-  beginEnding(report: (hung: PendingOperation) => void = () => {}): void {
+  beginExit(report: (hung: PendingOperation) => void = () => {}): void {
     if (Atomics.exchange(this.cells, Cell.isEnding, 1) === 1) return
     this.startWatchdog()
     // An operation counts as hung only if two checks in a row find it pending. After a pause of the process, this timer runs

@@ -55,11 +55,11 @@ const LISTENING = '0A'
 
 /** Whether the port is the local end of a connection and has no listener. False on systems without `/proc/net/tcp`. */
 export function isUsedByConnection(port: number): boolean {
-  const ending = `:${port.toString(16).toUpperCase().padStart(4, '0')}`
+  const suffix = `:${port.toString(16).toUpperCase().padStart(4, '0')}`
   const states = ['/proc/net/tcp', '/proc/net/tcp6']
     .flatMap((file) => readSystemFile(file).split('\n'))
     .map((line) => line.trim().split(/\s+/))
-    .flatMap(([, local, , state]) => (local?.endsWith(ending) === true ? [state] : []))
+    .flatMap(([, local, , state]) => (local?.endsWith(suffix) === true ? [state] : []))
   return states.length > 0 && !states.includes(LISTENING)
 }
 

@@ -157,7 +157,7 @@ class Exchange implements HttpRequest, RunningRequest, MemoryHolder {
   private readonly idleTimeoutMs: number
   private readonly memory: RequestMemory | undefined
   private readonly onProgress: () => void
-  private readonly ending = new AbortController()
+  private readonly abortController = new AbortController()
   /** The size of the request body that the handler keeps, or of the response that the client has not read. */
   private heldBytes = 0
   /** The client waits for `100 Continue` before it sends the body. */
@@ -183,10 +183,10 @@ class Exchange implements HttpRequest, RunningRequest, MemoryHolder {
     this.query = new URLSearchParams(queries.join('?'))
     this.method = message.method === 'HEAD' ? 'GET' : (message.method ?? '')
     this.remoteAddress = peerAddress(message.socket.remoteAddress)
-    this.ended = this.ending.signal
+    this.ended = this.abortController.signal
     reply.once('close', () => {
       memory?.release(this)
-      this.ending.abort()
+      this.abortController.abort()
     })
     reply.setTimeout(0)
   }
@@ -217,7 +217,7 @@ class Exchange implements HttpRequest, RunningRequest, MemoryHolder {
     const head = `HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Type: text/plain; charset=utf-8\r\n`
     if (!this.hasBegun) socket.write(`${head}Content-Length: ${Buffer.byteLength(reason) + 1}\r\n\r\n${reason}\n`)
     socket.destroy()
-    this.ending.abort()
+    this.abortController.abort()
   }
 
   get hasBegun(): boolean {

@@ -74,11 +74,11 @@ export class CertificateWatch {
   private warnDaily(): void {
     const { use, settings, logger } = this.deps
     const { keyStore, trustStore, isReloaded } = settings
-    const ending = this.localCertificates.filter((certificate) => this.daysLeft(certificate) < WARNED_DAYS)
-    if (ending.length > 0) {
+    const expiring = this.localCertificates.filter((certificate) => this.daysLeft(certificate) < WARNED_DAYS)
+    if (expiring.length > 0) {
       const remedy = isReloaded ? 'replace it' : 'replace it and restart this server'
       logger.warn(
-        `A certificate that this server presents to ${AUDIENCES[use]} ${this.list(ending)}; it is in ${keyStore.key}.location=${keyStore.path}: ${remedy}`,
+        `A certificate that this server presents to ${AUDIENCES[use]} ${this.list(expiring)}; it is in ${keyStore.key}.location=${keyStore.path}: ${remedy}`,
       )
     }
     const trusted = this.trusted.filter((certificate) => this.daysLeft(certificate) < WARNED_DAYS)

@@ -2,7 +2,7 @@
 
 import type { ChangePlace } from '@tskeeper/history/change-page'
 import type { ServerTrouble } from '@tskeeper/history/server-trouble'
-import type { SessionEnding } from '@tskeeper/history/session-life'
+import type { SessionEndReason } from '@tskeeper/history/session-life'
 import type { StoryPiece } from '@tskeeper/history/story-text'
 import type { AbsentMember } from './members.ts'
 import type { AclEntryView, NodeKind } from './tree.ts'
@@ -29,7 +29,7 @@ export interface PastChange extends ChangePlace {
   readonly timeMs: number
   readonly deed: PastDeed
   /** `unknown` for a change that is older than the logs. */
-  readonly author: (ClientView & { readonly ending: SessionEnding | null }) | 'servers' | 'unknown'
+  readonly author: (ClientView & { readonly ending: SessionEndReason | null }) | 'servers' | 'unknown'
 }
 
 export type PastDeed =

@@ -1,6 +1,6 @@
 // Backup and restore: `GET /commands/snapshot` downloads the data, `POST /commands/restore` uploads them.
 
-import { hasScheme, SESSION_ENDINGS, skippedEpochsProblem } from '@tskeeper/core'
+import { hasScheme, SESSION_CLOSE_POLICIES, skippedEpochsProblem } from '@tskeeper/core'
 import { hexText, messageOf } from '@tskeeper/protocol/basics'
 import { NAMED_PATHS_MAX } from '@tskeeper/storage/snapshot/missing-acls'
 import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-intake'
@@ -81,11 +81,11 @@ export const restore: Command = {
     }
     if (!isEnabled) return commandFailure('restore', 'admin.restore.enabled=false', STATUS_OFF)
     const requested = request.query.get('end_sessions') ?? 'changed'
-    const ending = SESSION_ENDINGS.find((each) => each === requested)
-    if (ending === undefined)
+    const closePolicy = SESSION_CLOSE_POLICIES.find((each) => each === requested)
+    if (closePolicy === undefined)
       return commandFailure(
         'restore',
-        `end_sessions must be one of ${SESSION_ENDINGS.join(', ')}, not ${requested}`,
+        `end_sessions must be one of ${SESSION_CLOSE_POLICIES.join(', ')}, not ${requested}`,
         STATUS_INVALID,
       )
     const skip = request.query.get('skip_epochs')
@@ -99,7 +99,7 @@ export const restore: Command = {
     const beganMs = view.monotonicMs()
     try {
       const isAnew = request.query.get('anew')?.toLowerCase() === 'true'
-      const lastZxid = await data.restore(bodyOf(request, access), { isAnew, ending, skippedEpochs })
+      const lastZxid = await data.restore(bodyOf(request, access), { isAnew, ending: closePolicy, skippedEpochs })
       snapshots.restoreTimeMs.record(view.monotonicMs() - beganMs)
       const named = data.describe().pathsWithoutAcl.slice(0, NAMED_PATHS_MAX)
       // Without `nodes_without_acl`, the reply has exactly the same fields as Apache's.

@@ -10,7 +10,7 @@
 // A server that does not know these types, such as Apache's, closes the connection at the first packet. So the sender notices that the
 // leader cannot take the backup.
 
-import { SESSION_ENDINGS } from '@tskeeper/core'
+import { SESSION_CLOSE_POLICIES } from '@tskeeper/core'
 import { messageOf } from '@tskeeper/protocol/basics'
 import { type ByteReader, type ByteWriter, beginDataPacket, endDataPacket } from '@tskeeper/protocol/server'
 import { type RestoreOptions, RestoreRefusedError } from '../../../admin/data-control.ts'
@@ -34,7 +34,7 @@ export function writeBackupBegin(out: ByteWriter, { serverId, isAnew, ending, sk
   const start = begin(out, BackupPacketType.begin)
   out.writeNumber(serverId)
   out.writeBoolean(isAnew)
-  out.writeInt(SESSION_ENDINGS.indexOf(ending))
+  out.writeInt(SESSION_CLOSE_POLICIES.indexOf(ending))
   out.writeInt(skippedEpochs)
   endDataPacket(out, start)
 }
@@ -43,7 +43,7 @@ export function writeBackupBegin(out: ByteWriter, { serverId, isAnew, ending, sk
 export function readBackupBegin(input: ByteReader): BackupBegin {
   const [serverId, isAnew] = [input.readNumber(), input.readBoolean()]
   const optional = (): number => (input.remaining() > 0 ? input.readInt() : 0)
-  return { serverId, isAnew, ending: SESSION_ENDINGS[optional()] ?? 'changed', skippedEpochs: optional() || undefined }
+  return { serverId, isAnew, ending: SESSION_CLOSE_POLICIES[optional()] ?? 'changed', skippedEpochs: optional() || undefined }
 }
 
 export function writeBackupPiece(out: ByteWriter, bytes: Uint8Array): void {

@@ -22,7 +22,7 @@ import {
   markRestored,
   planRestore,
   type RestoreRequest,
-  type SessionEnding,
+  type SessionClosePolicy,
   sharesSessions,
 } from '@tskeeper/core'
 import { epochEnd, hexText } from '@tskeeper/protocol/basics'
@@ -175,13 +175,13 @@ export class DataReplacement implements RestoreTarget {
   }
 
   /** Ends the sessions and writes the snapshot. A restart then finds both or neither. */
-  private *write(pendingRestore: PendingRestore, ending: SessionEnding): TaskSteps {
+  private *write(pendingRestore: PendingRestore, closePolicy: SessionClosePolicy): TaskSteps {
     const { runtime, replica, initLimitMs } = this.member
     const { database, role } = pendingRestore
     // A lock that changed hands while the snapshot is written would be missed. The restore would undo those writes anyway.
-    const holdsWrites = sharesSessions(database, replica.database, ending)
+    const holdsWrites = sharesSessions(database, replica.database, closePolicy)
     while (holdsWrites && this.pendingRestore === pendingRestore && !role.holdWrites(true)) yield HOLD_WAIT_MS
-    const steps = endRestoredSessions(database, replica.database, ending, database.lastZxid)
+    const steps = endRestoredSessions(database, replica.database, closePolicy, database.lastZxid)
     while (this.pendingRestore === pendingRestore && steps.next(true).done !== true) yield
     if (this.pendingRestore !== pendingRestore) return
     const beganMs = runtime.clock.monotonicMs()
