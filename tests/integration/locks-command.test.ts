@@ -6,7 +6,7 @@ import { RecipeReader } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue, FifoQueue, LeaderLatch, Lock, Partitioner, ReadWriteLock, ScheduledJob, Semaphore } from '@tskeeper/recipes'
 import type { Gathered, RecipeReply, SessionAddresses } from '@tskeeper/server/internal/admin/console/api'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { lineText, overviewText, type ShownLock } from '../../packages/cli/src/recipes/locks-text.ts'
+import { type DisplayedLock, lineText, overviewText } from '../../packages/cli/src/recipes/locks-text.ts'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
@@ -28,11 +28,12 @@ async function locks(port: number, line: string, variables = {}) {
   return { code, out: environment.stdout, error: environment.stderr, progress }
 }
 
-async function found(port: number, line: string, variables = {}): Promise<ShownLock[]> {
+async function found(port: number, line: string, variables = {}): Promise<DisplayedLock[]> {
   return JSON.parse((await locks(port, `${line} --json`, variables)).out).locks
 }
 
-const brief = ({ path, kind, holderCount, waitingCount }: ShownLock): string => `${path} ${kind} ${holderCount} ${waitingCount}`
+const brief = ({ path, kind, holderCount, waitingCount }: DisplayedLock): string =>
+  `${path} ${kind} ${holderCount} ${waitingCount}`
 
 /** Starts a request that will wait, and resolves when its node exists. */
 async function lineUp(zk: ZooKeeper, directory: string, acquire: () => Promise<unknown>): Promise<void> {
@@ -167,7 +168,7 @@ test.each([3, 1000])('a lock that moves faster than the reads keeps its counts (
   const state = await new RecipeReader({ list: async () => [], node, pause: async () => {} }, 3).line('/busy', names)
   expect(state).toMatchObject({ holderCount: 1, waitingCount: count - 1, holders: [], waiters: [] })
   expect(node.mock.calls.length).toBeLessThan(30)
-  const shown = { ...state, longestWaitMs: null } as ShownLock
+  const shown = { ...state, longestWaitMs: null } as DisplayedLock
   expect(overviewText([shown])).toMatch(new RegExp(`^/busy +lock +\\(moved on\\) +${count - 1} `, 'm'))
   expect(lineText(shown)).toBe(`/busy: lock, 1 holding, ${count - 1} waiting\n\n(moved on)\n`)
 })

@@ -141,6 +141,6 @@ function parsePort(digits: string, text: string): number {
 
 function refusal(text: string, problem: string): ZooKeeperError {
   // Hide credentials, because the message may be logged.
-  const shown = text.replaceAll(/[^\s,;/]+@/g, '...@')
-  return new ZooKeeperError('BAD_ARGUMENTS', `the connect string "${shown}" cannot be used: ${problem}`)
+  const redacted = text.replaceAll(/[^\s,;/]+@/g, '...@')
+  return new ZooKeeperError('BAD_ARGUMENTS', `the connect string "${redacted}" cannot be used: ${problem}`)
 }

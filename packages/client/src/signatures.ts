@@ -394,7 +394,7 @@ const eventName: rules.Rule = {
     const form = "'state' or 'suspect'; changes such as { state: 'expired' } go to listeners of 'state'"
     // A program that misses the end of its session keeps writing without its locks.
     if (typeof name !== 'string' || /expir/i.test(name)) throw rules.mustBe(form, name)
-    warn(`${rules.shown(name)} counts as 'suspect'; the event must be ${form}`)
+    warn(`${rules.formatValue(name)} counts as 'suspect'; the event must be ${form}`)
     return 'suspect'
   },
 }

@@ -61,7 +61,7 @@ function asText(fields: LogFields): LogFields {
 
 /** Leaves out a cause that the platform cannot print. */
 function emitWarning(runtime: Pick<ClientRuntime, 'warn'>, message: string, cause: unknown): void {
-  const emit = (shown: unknown): void => runtime.warn?.(`client: ${message}`, shown)
+  const emit = (displayed: unknown): void => runtime.warn?.(`client: ${message}`, displayed)
   guarded(
     () => emit(cause),
     () => inspected(() => emit(null), undefined),

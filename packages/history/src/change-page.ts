@@ -71,10 +71,10 @@ export async function readChangePage(
         break
       }
       oldest = change
-      const shown = await readable.shown(change)
+      const visible = await readable.visible(change)
       const ending = history.sessions.get(change.sessionId)?.ending ?? null
-      if (shown === null) hiddenCount++
-      else changes.push({ ...cut(shown, dataBytesMax), part, ending, isBeforeLogs: false })
+      if (visible === null) hiddenCount++
+      else changes.push({ ...cut(visible, dataBytesMax), part, ending, isBeforeLogs: false })
     }
   } finally {
     readable.close()
@@ -110,7 +110,7 @@ export function* changesFrom(history: NodeHistory, start: ChangePlace | Moment):
 export async function changeBeforeLogs(source: HistorySource, path: string, reader: Reader | null): Promise<Change | null> {
   const origin = await findOrigin(source, path, logsBegin(source)?.zxid ?? Number.POSITIVE_INFINITY)
   const readable = new ReadableChanges(source, path, false, reader)
-  const changed = (await readable.shownOrigin(origin).finally(() => readable.close()))?.changed ?? null
+  const changed = (await readable.visibleOrigin(origin).finally(() => readable.close()))?.changed ?? null
   // Zxid 0 marks a reserved node that was never written.
   if (changed === null || changed.zxid === 0) return null
   const { zxid, timeMs, version, data } = changed

@@ -164,7 +164,7 @@ async function lastChanges(
   if (reader !== null && gapsWithin(history.gaps, last.zxid, Number.POSITIVE_INFINITY).length > 0) {
     // A gap may hide the ACL of older changes. Drop them, so that the caller falls back to the snapshot after the gap.
     const readable = new ReadableChanges(source, path, false, reader)
-    if ((await readable.shown(last).finally(() => readable.close())) === null) return { last: null, set: null, created: null }
+    if ((await readable.visible(last).finally(() => readable.close())) === null) return { last: null, set: null, created: null }
   }
   const isWhole = created !== null || last.deed.type === 'created'
   return { last, set, created, hasEarlierGap: !isWhole && gapsWithin(history.gaps, -1, last.zxid).length > 0 }

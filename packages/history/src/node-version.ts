@@ -42,7 +42,7 @@ export async function findVersion(
   const [logged] = changesFrom(new NodeHistory({ source, path, isRecursive: false, until: { zxid } }), { zxid, part })
   const readable = new ReadableChanges(source, path, false, reader)
   try {
-    const change = await (logged === undefined ? changeBeforeLogs(source, path, reader) : readable.shown(logged[0]))
+    const change = await (logged === undefined ? changeBeforeLogs(source, path, reader) : readable.visible(logged[0]))
     if (change?.zxid !== zxid || !('data' in change.deed)) return null
     const shape = needsShape ? await findShape(source, request) : null
     if (shape === null) return { data: change.deed.data, shape }

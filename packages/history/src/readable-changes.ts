@@ -72,7 +72,7 @@ export class ReadableChanges {
   }
 
   /** Returns the change, or null if the reader may not see it. Password hashes are masked for a restricted reader. */
-  async shown(change: Change): Promise<Change | null> {
+  async visible(change: Change): Promise<Change | null> {
     const { path, zxid, deed } = change
     if (this.reader === null) return change
     const acls = 'acl' in deed ? [deed.acl] : await this.listsAt(path, zxid, this.reader)
@@ -82,8 +82,8 @@ export class ReadableChanges {
     return 'acl' in deed ? { ...change, deed: { ...deed, acl: maskAcl(deed.acl) } } : change
   }
 
-  /** Like `shown`, for the origin of the queried node. */
-  async shownOrigin(origin: NodeOrigin | null): Promise<NodeOrigin | null> {
+  /** Like `visible`, for the origin of the queried node. */
+  async visibleOrigin(origin: NodeOrigin | null): Promise<NodeOrigin | null> {
     if (origin === null || this.reader === null) return origin
     return (await this.mayRead(this.top, origin.aclZxid ?? origin.created.zxid, [origin.acl]))
       ? { ...origin, acl: maskAcl(origin.acl) }

@@ -23,7 +23,7 @@ import { lastReplaced } from './replaced-history.ts'
 import { compareTrees, differsAfterSameWrite, surveyTree, type TreeSurvey } from './tree-survey.ts'
 
 const PROGRESS_INTERVAL = 50_000
-const SHOWN_PATHS_MAX = 5
+const DISPLAYED_PATHS_MAX = 5
 /** The most differing nodes that are looked for in the logs. */
 const TRACED_PATHS_MAX = 10_000
 const STOP = new Error('the replay has reached a digest mismatch')
@@ -181,7 +181,7 @@ class PartCheck {
     // The fuzzy range is replayed onto both trees, which would hide a bug. So its nodes are first compared with the snapshot's.
     const shown = new Set<string>()
     const inspect: OnLogEntry = (bytes, start, end, zxid) => {
-      if (zxid <= next.database.lastZxid || shown.size >= SHOWN_PATHS_MAX) return
+      if (zxid <= next.database.lastZxid || shown.size >= DISPLAYED_PATHS_MAX) return
       for (const path of pathsIn(bytes, start, end)) if (differsAfterSameWrite(database, next.database, path)) shown.add(path)
     }
     this.replay(tree, next.heldZxid, false, inspect)
@@ -193,7 +193,7 @@ class PartCheck {
 
     const unexplained = new Set<string>()
     compareTrees(database, next.database, (path, changedZxid) => {
-      if (shown.size < SHOWN_PATHS_MAX) shown.add(path)
+      if (shown.size < DISPLAYED_PATHS_MAX) shown.add(path)
       // Without an equal digest, only a change that the logs lack counts. Zxids do not show the lost end of an epoch.
       const isTraced = changedZxid < firstZxid && (agreedZxid > 0 || changedZxid > soundZxid)
       if (isTraced && unexplained.size < TRACED_PATHS_MAX) unexplained.add(path)
@@ -234,7 +234,7 @@ class PartCheck {
         else if (!isCompared) this.count(tree, database.type === Op.error ? 'failed' : 'absent')
         else if (!stops) this.count(tree, 'different')
         else {
-          const paths = pathsIn(bytes, start, end).slice(0, SHOWN_PATHS_MAX)
+          const paths = pathsIn(bytes, start, end).slice(0, DISPLAYED_PATHS_MAX)
           const reason = 'the logs reach no later snapshot to compare the nodes with. Do not migrate before there is one'
           mismatch = { zxid: hexText(zxid), operation: opName(database.type), paths, verdict: 'inconclusive', reason }
           throw STOP

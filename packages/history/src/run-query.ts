@@ -91,21 +91,21 @@ async function* queryChanges(
   const countMax = reader === null ? wantedCount : Number.POSITIVE_INFINITY
   const history = new NodeHistory({ source, path, isRecursive, since, until, countMax })
   const readable = new ReadableChanges(source, path, isRecursive, reader)
-  const shownIds = new Set<bigint>()
+  const visibleIds = new Set<bigint>()
   let oldest: Change | null = null
   let count = 0
   try {
     for (const each of history.changes()) {
-      const change = await readable.shown(each)
+      const change = await readable.visible(each)
       if (change === null) continue
       if (++count >= wantedCount) history.stop()
       yield { item: 'change', change }
-      shownIds.add(change.sessionId)
+      visibleIds.add(change.sessionId)
       oldest = change
     }
     const isLimited = since !== null || until !== null || question.countMax !== null
     if (!isRecursive && !isLimited && oldest?.deed.type !== 'created') {
-      const origin = await readable.shownOrigin(await findOrigin(source, path, history.reach?.zxid ?? Number.POSITIVE_INFINITY))
+      const origin = await readable.visibleOrigin(await findOrigin(source, path, history.reach?.zxid ?? Number.POSITIVE_INFINITY))
       if (origin !== null) yield { item: 'origin', origin }
     }
   } finally {
@@ -114,7 +114,7 @@ async function* queryChanges(
   const sinceZxid = Math.max(since !== null && 'zxid' in since ? since.zxid : 0, count >= wantedCount ? (oldest?.zxid ?? 0) : 0)
   const untilZxid = until !== null && 'zxid' in until ? until.zxid : Number.POSITIVE_INFINITY
   for (const gap of gapsWithin(history.gaps, sinceZxid - 1, untilZxid)) yield { item: 'gap', gap }
-  const sessions = [...history.sessions.values()].filter(({ id }) => shownIds.has(id))
+  const sessions = [...history.sessions.values()].filter(({ id }) => visibleIds.has(id))
   const ids = new Set(sessions.map(({ id }) => hexText(id)))
   const journal = ids.size === 0 ? [] : readJournals(source.disk, source.journalDirectories, ids)
   for (const session of sessions) yield { item: 'session', session, clients: clientsOf(hexText(session.id), journal) }
@@ -153,7 +153,7 @@ async function authorsAmong(
   try {
     for (const change of history.changes()) {
       const id = hexText(change.sessionId)
-      if (wanted.has(id) && !found.has(id) && (await readable.shown(change)) !== null) found.add(id)
+      if (wanted.has(id) && !found.has(id) && (await readable.visible(change)) !== null) found.add(id)
       if (found.size === wanted.size) break
     }
   } finally {
@@ -170,10 +170,10 @@ async function* answerStory(
   const story = await tellStory(source, path, until, reader)
   const readable = new ReadableChanges(source, path, false, reader)
   try {
-    const last = story.last && (await readable.shown(story.last))
-    const set = story.set && (await readable.shown(story.set))
-    const created = story.created && (await readable.shown(story.created))
-    const origin = await readable.shownOrigin(story.origin)
+    const last = story.last && (await readable.visible(story.last))
+    const set = story.set && (await readable.visible(story.set))
+    const created = story.created && (await readable.visible(story.created))
+    const origin = await readable.visibleOrigin(story.origin)
     const isDenied = (story.last !== null && last === null) || (story.origin !== null && origin === null)
     const isPartlyHidden = (story.set !== null && set === null) || (story.created !== null && created === null)
     const told = story.isContradicted && last ? { last: null, lastLogged: { zxid: last.zxid, timeMs: last.timeMs } } : { last }
@@ -203,7 +203,7 @@ async function* queryTree(
         yield { item: 'denied', path: each }
         continue
       }
-      yield { item: 'node', path: each, node: shownTo(reader, node) }
+      yield { item: 'node', path: each, node: visibleTo(reader, node) }
       if (isDeep) for (const name of node.children) waiting.push(childPath(each, name))
     }
     if (isAnyDenied && readable.isUncertainAfter(tree.zxid)) yield { item: 'unknown-acls', zxid: tree.zxid }
@@ -232,10 +232,10 @@ async function* queryDifference(
   try {
     for (const { path: each, before, after } of nodes) {
       if (reader !== null && !(await mayKnow(each))) continue
-      const isShown = async (node: PastNode | null, at: number): Promise<boolean> =>
+      const isDisclosed = async (node: PastNode | null, at: number): Promise<boolean> =>
         node === null || readable.mayRead(each, at, [node.acl])
-      if ((await isShown(before, moments[0].zxid)) && (await isShown(after, zxid))) {
-        const difference = { path: each, before: before && shownTo(reader, before), after: after && shownTo(reader, after) }
+      if ((await isDisclosed(before, moments[0].zxid)) && (await isDisclosed(after, zxid))) {
+        const difference = { path: each, before: before && visibleTo(reader, before), after: after && visibleTo(reader, after) }
         yield { item: 'difference', difference }
       } else yield { item: 'denied', path: each }
     }
@@ -247,6 +247,6 @@ async function* queryDifference(
 }
 
 /** Only an unrestricted reader sees password hashes. */
-function shownTo(reader: Reader | null, node: PastNode): PastNode {
+function visibleTo(reader: Reader | null, node: PastNode): PastNode {
   return reader === null ? node : { ...node, acl: maskAcl(node.acl) }
 }

@@ -2,13 +2,13 @@
 
 import { hexText } from '@tskeeper/protocol/basics'
 import type { Change } from './change.ts'
+import { shownData, shownText } from './data-preview.ts'
 import type { Gap } from './gaps.ts'
 import type { NodeOrigin } from './node-origin.ts'
 import type { NodeStory } from './node-story.ts'
 import { isFromLeader, placeText, type ReplacedHistory } from './replaced-history.ts'
 import type { ServerTrouble } from './server-trouble.ts'
 import { formatClientAddress, type SessionClient } from './session-clients.ts'
-import { shownData, shownText } from './shown-text.ts'
 
 /** The top byte of a session id is the id of the server that created the session. */
 const SERVER_SHIFT = 56n

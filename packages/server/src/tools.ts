@@ -56,14 +56,14 @@ export { excludesTls13, opensslCiphers } from './security/tls/cipher-suites.ts'
 export async function loadServerTrust(
   store: string,
   isRevocationChecked = false,
-): Promise<(shown: readonly Uint8Array[], nowMs: number) => boolean> {
+): Promise<(presented: readonly Uint8Array[], nowMs: number) => boolean> {
   const { CertificateTrust } = await import('./runtime/certificates/certificate-trust.ts')
   const { X509Certificate } = process.getBuiltinModule('node:crypto')
   const certificates = store.match(/-----BEGIN CERTIFICATE-----[^]+?-----END CERTIFICATE-----/g) ?? []
   const lists = (isRevocationChecked && store.match(/-----BEGIN X509 CRL-----[^]+?-----END X509 CRL-----/g)) || []
-  return (shown, nowMs) =>
+  return (presented, nowMs) =>
     new CertificateTrust(certificates, lists).accepts(
-      shown.map((certificate) => new X509Certificate(certificate)),
+      presented.map((certificate) => new X509Certificate(certificate)),
       'server',
       nowMs,
     )

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { connect, type ZooKeeper } from '@tskeeper/client'
 import { LeaderLatch } from '@tskeeper/recipes'
-import type { ShownLock } from '../../../packages/cli/src/recipes/locks-text.ts'
+import type { DisplayedLock } from '../../../packages/cli/src/recipes/locks-text.ts'
 import { runCommand } from '../../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../../packages/cli/test/fake-environment.ts'
 import { until } from '../../support/waiting.ts'
@@ -74,7 +74,7 @@ async function checkLine(address: string, zk: ZooKeeper, path: string, line: Lin
   const [words, holderCount, kind] = line
   const recipes = words.split(' ')
   const answers: Promise<unknown>[] = []
-  const contenders = async (): Promise<ShownLock['holders']> =>
+  const contenders = async (): Promise<DisplayedLock['holders']> =>
     (await locksAt(address, path)).flatMap(({ holders, waiters }) => [...holders, ...waiters])
   for (const [index, partner] of partners.entries()) {
     answers.push(partner.ask('acquire', recipes[index] ?? '', path))
@@ -110,7 +110,7 @@ async function checkLine(address: string, zk: ZooKeeper, path: string, line: Lin
   }
 }
 
-async function locksAt(address: string, path: string): Promise<ShownLock[]> {
+async function locksAt(address: string, path: string): Promise<DisplayedLock[]> {
   const environment = new FakeEnvironment({ TSKEEPER_SERVER: address })
   checkEqual(await runCommand(['locks', path, '--json'], environment), 0, `the exit code (${environment.stderr})`)
   return JSON.parse(environment.stdout).locks

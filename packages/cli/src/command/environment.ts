@@ -104,10 +104,10 @@ const ERASE_LINE = '\r\x1b[K'
 
 function progressLine(): (text: string) => void {
   const isShown = isTerminal(2) && process.env['TERM'] !== 'dumb'
-  let shown = ''
+  let displayed = ''
   return (text) => {
-    if (!isShown || text === shown) return
-    shown = text
+    if (!isShown || text === displayed) return
+    displayed = text
     // Stdout removes the line before it writes, and may still work.
     failureOf(() => write(2, ERASE_LINE + shownText(text).slice(0, PROGRESS_LENGTH_MAX)))
   }

@@ -190,7 +190,7 @@ export class ClientConfiguration {
     if (store === null) return {}
     const isTrusted = await (await import('@tskeeper/server/internal/tools')).loadServerTrust(store, hasCrl)
     // The client calls `verifyCertificate` only for chains that `ca` does not accept, and only that function knows the lists.
-    return { ca: hasCrl ? [] : store, verifyCertificate: (shown) => isTrusted(shown, Date.now()) }
+    return { ca: hasCrl ? [] : store, verifyCertificate: (peerChain) => isTrusted(peerChain, Date.now()) }
   }
 
   private async protocols(): Promise<TlsOptions> {

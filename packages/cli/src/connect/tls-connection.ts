@@ -63,17 +63,17 @@ export async function connectTls(
 function whyRefused(socket: TLSSocket, host: string, { verifyCertificate, verifyHostName }: TlsOptions): string | null {
   if (socket.authorized) return null
   const peerCertificate = socket.getPeerX509Certificate()
-  const shown: Uint8Array[] = []
-  for (let one = peerCertificate; one !== undefined; one = one.issuerCertificate) shown.push(one.raw)
+  const peerChain: Uint8Array[] = []
+  for (let one = peerCertificate; one !== undefined; one = one.issuerCertificate) peerChain.push(one.raw)
   const code = String(socket.authorizationError)
   const wrongName = `its certificate is not for ${host}. Use a name that the certificate lists`
-  if (typeof verifyCertificate === 'function' && verifyCertificate(shown))
+  if (typeof verifyCertificate === 'function' && verifyCertificate(peerChain))
     return verifyHostName === false ||
       (isIP(host) ? peerCertificate?.checkIP(host) : peerCertificate?.checkHost(host)) !== undefined
       ? null
       : wrongName
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return wrongName
-  const outdated = /^CERT_(HAS_EXPIRED|NOT_YET_VALID)$/.test(code) ? whyOutdated(shown) : null
+  const outdated = /^CERT_(HAS_EXPIRED|NOT_YET_VALID)$/.test(code) ? whyOutdated(peerChain) : null
   if (outdated !== null) return `its certificate is refused (${code}): ${outdated}`
   return `its certificate is refused (${code}). ${code === 'CERT_HAS_EXPIRED' ? 'Renew it' : TRUST_ADVICE}`
 }

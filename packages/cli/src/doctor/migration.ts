@@ -9,8 +9,8 @@ import {
   entryOfFileKey,
   entryOfProperty,
   mergeSettings,
+  redactFlagName,
   type ServerConfig,
-  shownFlagName,
 } from '@tskeeper/server/internal/config/index'
 import type { Environment } from '../command/environment.ts'
 import { readLocalConfig } from '../connect/local-config.ts'
@@ -68,7 +68,7 @@ export async function examineMigration(path: string, pid: string, environment: E
     const ignored = [...apache.properties].filter(([name]) => !isEffective(entryOfProperty(name)))
     const { error } = readLocalConfig(path, environment, new Map([...ignored, ...flags.properties])).info
     if (info.error === null && error !== null) findings.push(blocking(`Apache's flag ${error}`))
-    const names = ignored.flatMap(([name]) => (isServerFlag(name) ? `-D${shownFlagName(name)}` : []))
+    const names = ignored.flatMap(([name]) => (isServerFlag(name) ? `-D${redactFlagName(name)}` : []))
     if (names.length > 0) findings.push(remark(`tskeeper has no use for ${names.join(', ')}.`))
   } catch (error) {
     const remedy = "Name the Java process of Apache's server, and run the command as its user. Or compare the flags by hand."
@@ -165,10 +165,10 @@ function compareSettings(apache: ApacheProcess, theirs: Settings, ours: Settings
     if (ours.has(key) && CLOSING.test(line)) return remark(`tskeeper would get a stricter ${key}.`)
     if (!theirs.has(key)) {
       const isRisky = (PROTECTION.test(key) || CRITICAL.test(key)) && !SAFE_TO_ADD.some((safe) => safe.test(line))
-      return (isRisky ? added : remark)(`Only tskeeper would get ${shownFlagName(key)}.`)
+      return (isRisky ? added : remark)(`Only tskeeper would get ${redactFlagName(key)}.`)
     }
     const [flag] = [...apache.properties].find(([name, text]) => keyOfFlag(name) === key && text === theirs.get(key)) ?? []
-    const name = flag === undefined ? `the line ${key}` : `-D${shownFlagName(flag)}`
+    const name = flag === undefined ? `the line ${key}` : `-D${redactFlagName(flag)}`
     if (ours.get(key) === theirs.get(key))
       return blocking(`The path in ${name} depends on the working directory: make it absolute.`)
     return lost(ours.has(key) ? `tskeeper would get ${name} with another value.` : `tskeeper would not get ${name}.`)

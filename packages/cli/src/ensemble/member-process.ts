@@ -15,7 +15,7 @@ import { type EnsemblePlan, HOST, memberConfig, type PlannedMember } from './ens
 /** A member that does not stop within this time is killed. */
 const STOP_TIMEOUT_MS = 15_000
 /** The number of log lines shown when a member fails to start. */
-const LOG_LINES_SHOWN = 10
+const DISPLAYED_LOG_LINES = 10
 
 /** The process of one member. */
 export class MemberProcess {
@@ -84,6 +84,6 @@ export class MemberProcess {
 
   /** The last lines of the member's log. */
   logTail(): string {
-    return readFileSync(this.member.logPath, 'utf8').trimEnd().split('\n').slice(-LOG_LINES_SHOWN).join('\n')
+    return readFileSync(this.member.logPath, 'utf8').trimEnd().split('\n').slice(-DISPLAYED_LOG_LINES).join('\n')
   }
 }

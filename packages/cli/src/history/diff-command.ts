@@ -1,7 +1,7 @@
 // `tskeeper diff`: compares a subtree at two moments.
 
+import { shownData } from '@tskeeper/history/data-preview'
 import type { PastNode } from '@tskeeper/history/past-tree'
-import { shownData } from '@tskeeper/history/shown-text'
 import { differingFields, type NodeDifference } from '@tskeeper/history/tree-difference'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { readCommandLine } from '../command/command-line.ts'

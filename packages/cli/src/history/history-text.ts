@@ -1,6 +1,7 @@
 // The text output of `history`: one line for each change and each session.
 
 import type { Change, Deed } from '@tskeeper/history/change'
+import { shownData } from '@tskeeper/history/data-preview'
 import type { HistoryPoint } from '@tskeeper/history/moment'
 import type { LogGap } from '@tskeeper/history/node-history'
 import type { NodeOrigin } from '@tskeeper/history/node-origin'
@@ -8,7 +9,6 @@ import type { AnswerItem } from '@tskeeper/history/question'
 import { isFromLeader, placeText } from '@tskeeper/history/replaced-history'
 import type { SessionClient } from '@tskeeper/history/session-clients'
 import type { SessionLife } from '@tskeeper/history/session-life'
-import { shownData } from '@tskeeper/history/shown-text'
 import { formatAcl } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { durationText, timeText } from '../text/moment-text.ts'
@@ -17,7 +17,7 @@ import { durationText, timeText } from '../text/moment-text.ts'
 const ZXID_WIDTH = 12
 const SESSION_WIDTH = 18
 /** Only the latest connections of a session are shown, because some clients reconnect constantly. */
-const CLIENTS_SHOWN = 5
+const DISPLAYED_CLIENTS_MAX = 5
 
 /**
  * Formats `2026-12-22 14:03:07.120  0x300000a12   0x1000a4f7b1c0000   set to version 3: "10.0.0.7"`. With `hasPath`, the path
@@ -73,7 +73,9 @@ export function sessionText(session: SessionLife, clients: readonly SessionClien
   const open = hasGaps ? ', still open or ended in a gap' : ', still open'
   const ended = endedMs === null ? open : ` to ${timeText(endedMs)}${length}, ${endReasonText[ending ?? 'closed']}`
   const timeout = timeoutMs === null ? '' : `; time-out ${durationText(timeoutMs)}`
-  const connections = clients.slice(-CLIENTS_SHOWN).map((client) => `${' '.repeat(SESSION_WIDTH + 2)}${clientText(client)}\n`)
+  const connections = clients
+    .slice(-DISPLAYED_CLIENTS_MAX)
+    .map((client) => `${' '.repeat(SESSION_WIDTH + 2)}${clientText(client)}\n`)
   return `${hexText(id).padEnd(SESSION_WIDTH)}  ${began}${ended}${timeout}\n${connections.join('')}`
 }
 

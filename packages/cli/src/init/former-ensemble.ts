@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { parseEnv } from 'node:util'
 import { addressText, messageOf, shownText } from '@tskeeper/protocol/basics'
-import { formatProperty, shownFlagName, shownLine } from '@tskeeper/server/internal/config/index'
+import { formatProperty, redactFlagName, shownLine } from '@tskeeper/server/internal/config/index'
 import { generateDigest, isArchive, isKnownHash, type Member, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
@@ -62,7 +62,7 @@ export function readFormerEnsemble(path: string, environment: Environment): Form
     throw new CommandError(`${path} names no client port. Add the old clientPort or secureClientPort to it`)
   const dropped = [...settings.keys()].filter((key) => DROPPED.test(key) || (wasArchive && ARCHIVE_ONLY.test(key)))
   for (const key of [...dropped, 'dataDir', 'standaloneEnabled', 'awaitRestore']) settings.delete(key)
-  dropped.push(...droppedLines, ...unknownFlags.map((name) => `-D${shownFlagName(name)}`), ...debianFlags)
+  dropped.push(...droppedLines, ...unknownFlags.map((name) => `-D${redactFlagName(name)}`), ...debianFlags)
   if (auth === null) settings.delete(SUPER_DIGEST)
   for (const key of RESTORE_NEEDS.filter((each) => settings.get(each)?.toLowerCase() === 'false'))
     environment.error(`Warning: ${key}=false is kept, but prevents the restore. Set it to true on one member until then.\n`)

@@ -84,7 +84,7 @@ export async function runInit(args: readonly string[], environment: Environment)
   writeAllOrNone(contents(plan, former))
   const count = plan.members.length
   if (count % 2 === 0) environment.error(`${count} members tolerate no more failures than ${count - 1}. Prefer an odd number.\n`)
-  const members = plan.members.map(({ isOnLoopback, sharesHost, ...shown }) => shown)
+  const members = plan.members.map(({ isOnLoopback, sharesHost, ...displayed }) => displayed)
   environment.out(
     values.json === true ? `${JSON.stringify({ ...plan, members, ...former?.report }, null, 2)}\n` : nextSteps(plan, former),
   )

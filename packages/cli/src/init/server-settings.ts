@@ -8,7 +8,7 @@ import {
   mergeSettings,
   parseLaunchArguments,
   parseProperties,
-  shownFlagName,
+  redactFlagName,
 } from '@tskeeper/server/internal/config/index'
 import { isSameDirectory } from '@tskeeper/server/internal/tools'
 import { readText } from '@tskeeper/storage/disk/text-file'
@@ -87,7 +87,7 @@ function readDebianFlags(path: string, properties: Flags['properties']): Pick<Fl
     const names = [...new Set(text.match(/(?<=[\s"'=]-D)[\w.-]+/g))].filter(isServerFlag)
     const debianFlags = names
       .filter((name) => !readServerSettings(path, properties).has(keyOfFlag(name)))
-      .map((name) => `-D${shownFlagName(name)}`)
+      .map((name) => `-D${redactFlagName(name)}`)
     return { debianFlags, debianNote: debianFlags.length > 0 ? note(debianFlags.join(', ')) : null }
   } catch {
     return { debianFlags: [], debianNote: note('any flags') }

@@ -11,7 +11,7 @@ import { SESSION_OPTIONS } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { forEachWide } from '../subtree/tree-walk.ts'
-import { leftOutText, lineText, overviewText, type ShownContender, type ShownLock } from './locks-text.ts'
+import { type DisplayedContender, type DisplayedLock, leftOutText, lineText, overviewText } from './locks-text.ts'
 import { type Findings, searchLocks } from './recipe-search.ts'
 import { findSessionLocations, type SessionLocations } from './session-locations.ts'
 
@@ -89,7 +89,7 @@ async function withLocations(
   client: ZooKeeper,
   locks: readonly LineState[],
   { locations, gaps }: SessionLocations,
-): Promise<ShownLock[]> {
+): Promise<DisplayedLock[]> {
   // A client that has finished since the search has no connection either, but its node is gone.
   const disconnected = new Set<Contender>()
   const unplaced = locks
@@ -98,7 +98,7 @@ async function withLocations(
   await forEachWide(unplaced, async (contender) => {
     if ((await client.exists(contender.path).catch(() => null)) !== null) disconnected.add(contender)
   })
-  const shown = (contender: Contender): ShownContender => {
+  const displayed = (contender: Contender): DisplayedContender => {
     const location = locations.get(contender.session ?? '')
     const isConnected = location !== undefined ? true : disconnected.has(contender) ? false : null
     return { ...contender, isConnected, address: null, memberId: null, memberAddress: null, ...location }
@@ -107,6 +107,6 @@ async function withLocations(
   return locks.map((lock) => {
     const askedAtMs = lock.waiters[0]?.askedAtMs ?? null
     const longestWaitMs = askedAtMs === null ? null : Math.max(0, nowMs - askedAtMs)
-    return { ...lock, longestWaitMs, holders: lock.holders.map(shown), waiters: lock.waiters.map(shown) }
+    return { ...lock, longestWaitMs, holders: lock.holders.map(displayed), waiters: lock.waiters.map(displayed) }
   })
 }

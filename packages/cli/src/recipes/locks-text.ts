@@ -5,13 +5,13 @@ import type { Contender, LineState, RunningJob } from '@tskeeper/protocol/recipe
 import { durationText, timeText } from '../text/moment-text.ts'
 import type { LeftOut } from './recipe-search.ts'
 
-const LEFT_OUT_SHOWN_MAX = 10
+const SKIPPED_DISPLAYED_MAX = 10
 /** A longer cell does not widen its column for all other rows. */
 const COLUMN_WIDTH_MAX = 60
 /** Stands for holders that were counted, but had left before they could be read. */
 const MOVED_ON = '(moved on)'
 
-export interface ShownContender extends Contender {
+export interface DisplayedContender extends Contender {
   /** Null if that is unknown. */
   readonly isConnected: boolean | null
   readonly address: string | null
@@ -19,14 +19,14 @@ export interface ShownContender extends Contender {
   readonly memberAddress: string | null
 }
 
-export interface ShownLock extends LineState {
+export interface DisplayedLock extends LineState {
   readonly longestWaitMs: number | null
-  readonly holders: readonly ShownContender[]
-  readonly waiters: readonly ShownContender[]
+  readonly holders: readonly DisplayedContender[]
+  readonly waiters: readonly DisplayedContender[]
 }
 
 /** One row for each lock. */
-export function overviewText(locks: readonly ShownLock[]): string {
+export function overviewText(locks: readonly DisplayedLock[]): string {
   const rows = locks.map(({ path, kind, holders, holderCount, waitingCount, longestWaitMs, schedule }) => {
     const more = (holderCount ?? 0) - holders.length
     const rest = holders.length === 0 ? MOVED_ON : ` and ${more} more`
@@ -50,7 +50,7 @@ function sinceText(timeMs: number | null): string {
     : `${timeText(timeMs).replace(/\.\d+/, '')} (${durationText(Math.max(0, Date.now() - timeMs))} ago)`
 }
 
-function holderText({ name, address, session, side, isReadable, isConnected }: ShownContender): string {
+function holderText({ name, address, session, side, isReadable, isConnected }: DisplayedContender): string {
   if (!isReadable) return '(no permission)'
   const where = address ?? (session === null ? 'a persistent node' : `session ${session}`)
   const marks = `${side === 'read' ? ' [reads]' : ''}${isConnected === false ? ' [not connected]' : ''}`
@@ -58,8 +58,8 @@ function holderText({ name, address, session, side, isReadable, isConnected }: S
 }
 
 /** One row for each client in the line of one lock. */
-export function lineText({ path, kind, holders, waiters, holderCount, waitingCount, schedule }: ShownLock): string {
-  const rowOf = (state: string, contender: ShownContender): string[] => {
+export function lineText({ path, kind, holders, waiters, holderCount, waitingCount, schedule }: DisplayedLock): string {
+  const rowOf = (state: string, contender: DisplayedContender): string[] => {
     const { side, name, session, address, memberId, memberAddress, isConnected, isReadable, askedAtMs } = contender
     return [
       side === null ? state : `${state} to ${side}`,
@@ -89,7 +89,7 @@ export function runningText(jobs: readonly RunningJob[]): string {
 }
 
 export function leftOutText(leftOut: readonly LeftOut[], limit: string): string {
-  const lines = leftOut.slice(0, LEFT_OUT_SHOWN_MAX).map(({ path, reason, children }) => {
+  const lines = leftOut.slice(0, SKIPPED_DISPLAYED_MAX).map(({ path, reason, children }) => {
     const what = reason === 'limit' ? `${children} children of ${path}, beyond the limit` : `${path}, for lack of permission`
     return `Left out: ${shownText(what)}.\n`
   })

@@ -24,7 +24,7 @@ const RUNNING_MAX = 50
 const QUEUES_MAX = 50
 /** The search for queues is only a hint, so it must end soon. */
 const SEARCHED_MAX = 10_000
-const DATA_SHOWN_MAX = 200
+const DISPLAYED_DATA_MAX = 200
 /** How many jobs are requeued or discarded at once. */
 const AT_ONCE = 32
 
@@ -193,12 +193,12 @@ function jobJson(job: FailedJob): object {
 
 function jobText(job: FailedJob): string {
   const { data, encoding } = dataJson({ data: job.data, isNull: false })
-  const isCut = encoding !== 'utf8' || (data ?? '').length > DATA_SHOWN_MAX
-  const shown = `${encoding === 'utf8' ? data?.slice(0, DATA_SHOWN_MAX) : ''}${isCut ? `... (${job.data.length} bytes)` : ''}`
+  const isCut = encoding !== 'utf8' || (data ?? '').length > DISPLAYED_DATA_MAX
+  const displayed = `${encoding === 'utf8' ? data?.slice(0, DISPLAYED_DATA_MAX) : ''}${isCut ? `... (${job.data.length} bytes)` : ''}`
   const lines = [
     `${jobIdOf(job.path)}  failed at ${new Date(job.failedAtMs).toISOString()}`,
     `  reason  ${job.reason ?? 'unknown'}`,
-    `  data    ${shown}`,
+    `  data    ${displayed}`,
   ]
   return `\n${lines.map(escapeControls).join('\n')}\n`
 }

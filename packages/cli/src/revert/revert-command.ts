@@ -193,9 +193,9 @@ async function refuseOutdated(client: ZooKeeper, { steps }: RevertPlan): Promise
   const changed = new Set<string>()
   await forEachWide(steps, async (step) => {
     const stat = await client.exists(step.path)
-    const shown = step.type === 'create' ? null : step.now.stat
-    const hasOtherChildren = step.type === 'delete' && stat?.pzxid !== shown?.pzxid
-    if (stat?.mzxid !== shown?.mzxid || stat?.aversion !== shown?.aversion || hasOtherChildren) changed.add(step.path)
+    const displayed = step.type === 'create' ? null : step.now.stat
+    const hasOtherChildren = step.type === 'delete' && stat?.pzxid !== displayed?.pzxid
+    if (stat?.mzxid !== displayed?.mzxid || stat?.aversion !== displayed?.aversion || hasOtherChildren) changed.add(step.path)
   })
   if (changed.size === 0) return
   throw new CommandError(

@@ -1,8 +1,8 @@
 // Plans the steps that return a subtree to an earlier state.
 
 import { hasNewReaders } from '@tskeeper/history/acl-readers'
+import { shownData } from '@tskeeper/history/data-preview'
 import type { PastNode } from '@tskeeper/history/past-tree'
-import { shownData } from '@tskeeper/history/shown-text'
 import { isSameData } from '@tskeeper/history/tree-difference'
 import { baseName, childPath, PIN_NAME, parentPath, withoutTemporaryEntries } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'

@@ -1,7 +1,7 @@
 import { ShellError } from '../command/shell-error.ts'
 
 /** The number of entries that `history` prints, including the `history` command itself. */
-const SHOWN_COUNT = 11
+const DISPLAYED_COUNT = 11
 
 /** The lines that were entered, numbered from 0. */
 export class History {
@@ -27,7 +27,7 @@ export class History {
 
   /** The most recent entries with their numbers. */
   recent(): { readonly number: number; readonly line: string }[] {
-    const first = Math.max(0, this.count - SHOWN_COUNT)
+    const first = Math.max(0, this.count - DISPLAYED_COUNT)
     return this.lines.slice(first).map((line, index) => ({ number: first + index, line }))
   }
 }

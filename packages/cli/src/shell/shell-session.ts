@@ -20,7 +20,7 @@ import { keeperErrorText } from '../text/error-text.ts'
 const CLOSE_TIMEOUT_MS = 5_000
 
 /** An event to print. Session events have the type None and no path. */
-export interface ShownEvent {
+export interface DisplayedEvent {
   readonly state: string
   readonly type: string
   readonly path: string | null
@@ -35,7 +35,7 @@ export interface ShellSessionOptions {
   readonly settle?: (target: SessionTarget) => Promise<SessionTarget>
   /** How long a command waits for a connection. */
   readonly patienceMs: number
-  readonly onEvent: (event: ShownEvent) => void
+  readonly onEvent: (event: DisplayedEvent) => void
   /** Called when the state or the servers change, so that the prompt can be redrawn. */
   readonly onChange: () => void
 }
@@ -278,7 +278,7 @@ function loginRefused(path: string | null, schemes: readonly string[], kerberosF
 }
 
 /** Formats an event as Apache's shell does: `WATCHER::` and the event, each after an empty line. */
-export function eventText(event: ShownEvent): string {
+export function eventText(event: DisplayedEvent): string {
   const { state, type, path, zxid } = event
   return `\nWATCHER::\n\nWatchedEvent state:${state} type:${type} path:${path} zxid: ${zxid}\n`
 }

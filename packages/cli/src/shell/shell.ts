@@ -11,7 +11,7 @@ import { type Builtin, builtins, extrasText, type ShellControl, usageText } from
 import { CommandCall, type CommandContext, type CommandResult, type ShellCommand } from './command.ts'
 import { olderSpellings, serverCommands } from './command-table.ts'
 import { History } from './history.ts'
-import { eventText, type ShellSession, type ShownEvent } from './shell-session.ts'
+import { type DisplayedEvent, eventText, type ShellSession } from './shell-session.ts'
 import type { Paint } from './terminal.ts'
 import { SuperfluousWordsError } from './word-checks.ts'
 import { commandWords, JSON_WORD, type Syntax } from './words.ts'
@@ -122,7 +122,7 @@ export class Shell implements ShellControl {
   }
 
   /** Prints an event, unless `printwatches` is off. */
-  showEvent(event: ShownEvent): void {
+  showEvent(event: DisplayedEvent): void {
     if (!this.printsWatches) return
     const { output, hasColour, isAlone, isJson, hasPlainOutput } = this.options
     if (isJson) {
@@ -133,7 +133,7 @@ export class Shell implements ShellControl {
     }
     const text = eventText(event)
     if (hasPlainOutput && event.path === null) output.error(text)
-    else output.out(text, hasColour ? (shown) => `\u001b[2m${shown.slice(0, -1)}\u001b[22m\n` : undefined)
+    else output.out(text, hasColour ? (displayed) => `\u001b[2m${displayed.slice(0, -1)}\u001b[22m\n` : undefined)
   }
 
   private async dispatch(words: readonly string[], isJson: boolean): Promise<number> {
@@ -264,7 +264,7 @@ export class Shell implements ShellControl {
     } else if (failure.code === 'CLOSED') {
       output.out(`${failure.message}\n`)
     } else {
-      output.error(`${text}\n`, hasColour ? (shown) => `\u001b[31m${shown.slice(0, -1)}\u001b[39m\n` : undefined)
+      output.error(`${text}\n`, hasColour ? (displayed) => `\u001b[31m${displayed.slice(0, -1)}\u001b[39m\n` : undefined)
     }
   }
 }

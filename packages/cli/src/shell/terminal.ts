@@ -123,7 +123,7 @@ export class InteractiveTerminal implements Terminal {
     this.editor.on('SIGINT', () => this.interrupt())
   }
 
-  out(text: string, paint: Paint = (shown) => shown): void {
+  out(text: string, paint: Paint = (escaped) => escaped): void {
     this.above(paint(shownLines(text)))
   }
 

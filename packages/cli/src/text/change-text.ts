@@ -1,6 +1,6 @@
 // Shows the differing parts of two values on one line. Time and output are bounded for values of any size.
 
-import { shownData, textOf } from '@tskeeper/history/shown-text'
+import { shownData, textOf } from '@tskeeper/history/data-preview'
 import { type Acl, formatAcl } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { diffArrays } from 'diff'
@@ -53,8 +53,10 @@ export function aclChangeText(before: readonly Acl[], after: readonly Acl[]): st
   const [old, fresh] = [before.map(formatAcl), after.map(formatAcl)]
   const isShort = Math.max(old.length, fresh.length) <= ACL_ENTRIES_MAX
   const side = (own: readonly string[], other: ReadonlySet<string>): string => {
-    const shown = isShort ? own : own.filter((entry) => !other.has(entry)).slice(0, ACL_ENTRIES_MAX)
-    return shownText(shown.length === own.length ? shown.join(',') : `${[...shown, '...'].join(',')} (${own.length} entries)`)
+    const displayed = isShort ? own : own.filter((entry) => !other.has(entry)).slice(0, ACL_ENTRIES_MAX)
+    return shownText(
+      displayed.length === own.length ? displayed.join(',') : `${[...displayed, '...'].join(',')} (${own.length} entries)`,
+    )
   }
   const [oldSide, newSide] = [side(old, new Set(fresh)), side(fresh, new Set(old))]
   return oldSide === newSide ? `${oldSide}, in another order or with other passwords` : pairText(oldSide, newSide)
@@ -101,9 +103,9 @@ function excerpt(text: string, start: number, end: number, isText: boolean): str
   const from = Math.max(start - CONTEXT_LENGTH, 0)
   const to = Math.min(end + CONTEXT_LENGTH, start + EXCERPT_LENGTH_MAX, text.length)
   const part = text.slice(characterStart(text, from), characterStart(text, to))
-  const shown = isText ? shownText(JSON.stringify(part)) : Buffer.from(part, 'latin1').toString('hex')
+  const displayed = isText ? shownText(JSON.stringify(part)) : Buffer.from(part, 'latin1').toString('hex')
   const rest = end > to ? ` and ${end - to} more ${isText ? 'characters' : 'bytes'}` : ''
-  return `${from > 0 ? '...' : ''}${shown}${to < text.length ? '...' : ''}${rest}`
+  return `${from > 0 ? '...' : ''}${displayed}${to < text.length ? '...' : ''}${rest}`
 }
 
 /** Steps back from the middle of a surrogate pair. */

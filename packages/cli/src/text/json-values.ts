@@ -2,7 +2,7 @@
 // milliseconds.
 
 import type { NodeValue, Stat } from '@tskeeper/client'
-import { textOf } from '@tskeeper/history/shown-text'
+import { textOf } from '@tskeeper/history/data-preview'
 import { type Acl, formatPerms } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
 

@@ -138,13 +138,13 @@ function certificateError(socket: TLSSocket, target: TransportTarget, tls: TlsOp
   const { verifyCertificate, verifyHostName = true, serverName: name = target.host } = tls
   if (typeof verifyCertificate !== 'function' || socket.authorized) return null
   const certificate = socket.getPeerX509Certificate()
-  const shown: Uint8Array[] = []
-  for (let one = certificate; one !== undefined; one = one.issuerCertificate) shown.push(one.raw)
+  const peerChain: Uint8Array[] = []
+  for (let one = certificate; one !== undefined; one = one.issuerCertificate) peerChain.push(one.raw)
   const reason = String(socket.authorizationError)
   // WRONG_NAME means a valid chain for another host name, which `verifyCertificate` cannot override.
   const refusal = `the certificate of the server is refused: ${reason}`
   try {
-    const verdict: unknown = reason !== WRONG_NAME && verifyCertificate(shown)
+    const verdict: unknown = reason !== WRONG_NAME && verifyCertificate(peerChain)
     if (!verdict) return new Error(refusal)
     if (typeof Reflect.get(Object(verdict), 'then') === 'function') {
       Promise.resolve(verdict).catch(() => {})

@@ -7,7 +7,7 @@ import { Honest } from '../text/honest.tsx'
 import { clockText, countText } from '../text/quantities.ts'
 
 /** Older changes are dropped from the list. */
-const SHOWN_MAX = 200
+const DISPLAYED_MAX = 200
 
 const DONE: Readonly<Record<ChangeKind, string>> = { created: 'created', changed: 'data changed', deleted: 'deleted' }
 
@@ -16,7 +16,7 @@ export function ChangesPanel({ path }: { readonly path: string }): JSX.Element {
   const [changes, setChanges] = useState<readonly TreeChange[]>([])
   const [missedCount, setMissedCount] = useState(0)
   const state = useSubtreeFeed(path, (event) => {
-    setChanges((before) => [...event.changes.toReversed(), ...before].slice(0, SHOWN_MAX))
+    setChanges((before) => [...event.changes.toReversed(), ...before].slice(0, DISPLAYED_MAX))
     setMissedCount((before) => before + event.missedCount)
   })
   return (

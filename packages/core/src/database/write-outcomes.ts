@@ -130,9 +130,10 @@ function writeOutcomes(
     out.writeInt(view.getInt32(at + OutcomeField.XID))
     out.writeInt(view.getInt32(at + OutcomeField.CODE))
     const bodyAt = at + OutcomeField.ACL_IDS + 4 * view.getInt32(at + OutcomeField.ACL_COUNT)
-    let isShown = true
-    for (let idAt = at + OutcomeField.ACL_IDS; isShown && idAt < bodyAt; idAt += 4) isShown = mayKnowAcl(view.getInt32(idAt))
-    if (isShown) writeSlice(out, records, bodyAt, end - bodyAt)
+    let isDisclosed = true
+    for (let idAt = at + OutcomeField.ACL_IDS; isDisclosed && idAt < bodyAt; idAt += 4)
+      isDisclosed = mayKnowAcl(view.getInt32(idAt))
+    if (isDisclosed) writeSlice(out, records, bodyAt, end - bodyAt)
     else out.writeInt(-1)
   }
   return out.position > begin

@@ -38,7 +38,7 @@ const HANDOVER_MS = 10_000
 const LIST_BYTES_MAX = 256 * 1024
 /** The lists of many members that start together must leave a quota's free bytes to the locks and the program. */
 const QUOTA_SHARE_MAX = 0.005
-const SHOWN_SHARDS_MAX = 10
+const DISPLAYED_SHARDS_MAX = 10
 
 const SHARDS = rules.list("an array of names such as ['inbox-1', 'inbox-2']", rules.text)
 const OPTIONS = rules.options<PartitionerOptions>({
@@ -188,9 +188,10 @@ export class Partitioner {
       }
     }
     if (orphans.size === 0) return
-    const shown = [...orphans].slice(0, SHOWN_SHARDS_MAX).join(', ') + (orphans.size > SHOWN_SHARDS_MAX ? ' and more' : '')
+    const displayed =
+      [...orphans].slice(0, DISPLAYED_SHARDS_MAX).join(', ') + (orphans.size > DISPLAYED_SHARDS_MAX ? ' and more' : '')
     checks.warn(
-      `there is no owner for ${orphans.size} of the shards of ${this.path}: ${shown}. All members must name the same shards while one of them stores no list, as releases before 0.6.0 do`,
+      `there is no owner for ${orphans.size} of the shards of ${this.path}: ${displayed}. All members must name the same shards while one of them stores no list, as releases before 0.6.0 do`,
       this.#zk,
     )
   }

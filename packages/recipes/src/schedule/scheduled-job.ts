@@ -353,7 +353,7 @@ export class ScheduledJob {
     if (rules.isPromise(next)) Promise.resolve(next).catch(() => undefined)
     const nextMs = Math.ceil(Number(next))
     if (isTime(nextMs) && nextMs > afterMs) return nextMs
-    const result = isTime(nextMs) ? dateOf(nextMs).toISOString() : rules.shown(next)
+    const result = isTime(nextMs) ? dateOf(nextMs).toISOString() : rules.formatValue(next)
     const message = `the schedule of ${this.path} returned ${result} for ${dateOf(afterMs).toISOString()}; it must return a later time, or null to end`
     throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
   }

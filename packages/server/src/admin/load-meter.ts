@@ -90,16 +90,16 @@ export class LoadMeter {
 
   private visible(figures: readonly SubtreeFigures[], access: Access): SubtreeFigures[] {
     const database = this.deps.accessControl.database()
-    const shown: SubtreeFigures[] = []
+    const displayed: SubtreeFigures[] = []
     let hidden: SubtreeFigures | null = null
     for (const entry of figures) {
       const [path, first, second] = entry
       // The ACL of a node that has been deleted since the measurement is unknown.
       const isThere = path !== null && database.find(path) !== 0
-      if (isThere && access.maySee(path, '/')) shown.push(entry)
+      if (isThere && access.maySee(path, '/')) displayed.push(entry)
       else if (isThere) hidden = [null, first + (hidden?.[1] ?? 0), second + (hidden?.[2] ?? 0)]
     }
-    return hidden === null ? shown : [...shown, hidden]
+    return hidden === null ? displayed : [...displayed, hidden]
   }
 
   private async measure(): Promise<TopReport | null> {

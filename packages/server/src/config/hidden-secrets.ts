@@ -41,19 +41,19 @@ export function usedValue(entry: ConfigEntry, value: string): string {
 }
 
 /** Whether an unknown key may be shown. A password on a line of its own parses as a key without a value. */
-export function isKeyShown({ key, value }: Property): boolean {
+export function isKeySafeToDisplay({ key, value }: Property): boolean {
   return /^[\w.-]+$/.test(key) && !/^=*$/.test(value)
 }
 
 /** The name of an unknown flag, which includes the value if the `=` was mistyped or left out. */
-export function shownFlagName(name: string): string {
+export function redactFlagName(name: string): string {
   return upToStrayText(name, /[^\w.-]|(?:password|superDigest)(?!Path)(?=[\w.-])/i)
 }
 
 /** Formats a configuration line with any secrets hidden. */
 export function shownLine({ key, value }: Property): string {
   const entry = entryOfFileKey(key)
-  return entry !== null || isKeyShown({ key, value }) ? `${key}=${shownValue(entry, value)}` : HIDDEN
+  return entry !== null || isKeySafeToDisplay({ key, value }) ? `${key}=${shownValue(entry, value)}` : HIDDEN
 }
 
 /** The text of a configuration file without comments and secrets. Harmless lines stay as they were written. */
@@ -68,14 +68,14 @@ export function hideSecrets(text: string): string {
 
 /** The system properties, sorted by name, with any secrets hidden. */
 export function hidePropertySecrets(properties: ReadonlyMap<string, string>): Record<string, string> {
-  const shown: [string, string][] = []
+  const displayed: [string, string][] = []
   for (const name of [...properties.keys()].sort()) {
     const value = properties.get(name) ?? ''
     const entry = entryOfProperty(name)
-    if (HARMLESS_PROPERTIES.has(name)) shown.push([name, upToStrayText(value, STRAY_TEXT)])
-    else if (entry !== null || isKeyShown({ key: name, value })) shown.push([name, shownValue(entry, value)])
+    if (HARMLESS_PROPERTIES.has(name)) displayed.push([name, upToStrayText(value, STRAY_TEXT)])
+    else if (entry !== null || isKeySafeToDisplay({ key: name, value })) displayed.push([name, shownValue(entry, value)])
   }
-  return Object.fromEntries(shown)
+  return Object.fromEntries(displayed)
 }
 
 /** Whether a configuration line may contain a secret. */

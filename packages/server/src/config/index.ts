@@ -2,7 +2,7 @@
 
 export { rules } from '@tskeeper/protocol/basics'
 export { entryOfFileKey, entryOfProperty } from './config-table.ts'
-export { shownFlagName, shownLine, shownValue } from './hidden-secrets.ts'
+export { redactFlagName, shownLine, shownValue } from './hidden-secrets.ts'
 export { hoursOf } from './hours.ts'
 export { type ConfigSources, directoryNames, loadConfig } from './load-config.ts'
 export { findLogFormat, type LauncherLog, launcherLogIn } from './log-format.ts'

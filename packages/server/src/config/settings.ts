@@ -13,7 +13,7 @@ import {
   PROPERTIES_OF_LAUNCHERS,
   propertyNames,
 } from './config-table.ts'
-import { HIDDEN, isKeyShown, shownFlagName, shownValue, usedValue } from './hidden-secrets.ts'
+import { HIDDEN, isKeySafeToDisplay, redactFlagName, shownValue, usedValue } from './hidden-secrets.ts'
 import { hoursOf } from './hours.ts'
 
 /** A setting as the user wrote it. */
@@ -83,7 +83,7 @@ export class Settings {
       const entry = entryOfProperty(name)
       if (entry !== null) take(entry, name, text, false, `-D${name}=${shownValue(entry, text)}`)
       else this.warnAboutUnknownProperty(name)
-      if (isIgnored(entry)) this.ignored.push({ name, text, origin: `-D${shownFlagName(name)}`, isFromFile: false })
+      if (isIgnored(entry)) this.ignored.push({ name, text, origin: `-D${redactFlagName(name)}`, isFromFile: false })
     }
     let location = 'at the start'
     for (const [key, text] of file) {
@@ -91,9 +91,9 @@ export class Settings {
       if (entry !== null) location = `after ${key}`
       if (entry === null || isMembershipKey(key)) this.written.set(key, text)
       if (isMembershipKey(key)) continue
-      const shownKey = isKeyShown({ key, value: text }) ? key : `${HIDDEN} ${location}`
-      if (isIgnored(entry)) this.ignored.push({ name: key, text, origin: `${shownKey} in ${fileName}`, isFromFile: true })
-      if (entry === null) this.warnAboutUnknownKey(key, shownKey, fileName)
+      const displayedKey = isKeySafeToDisplay({ key, value: text }) ? key : `${HIDDEN} ${location}`
+      if (isIgnored(entry)) this.ignored.push({ name: key, text, origin: `${displayedKey} in ${fileName}`, isFromFile: true })
+      if (entry === null) this.warnAboutUnknownKey(key, displayedKey, fileName)
       else take(entry, key, text, true, `${key}=${shownValue(entry, text)} in ${fileName}`)
       if (entry?.isField !== true) systemProperties.set(exportedName(entry, key), text)
     }
@@ -299,7 +299,7 @@ export class Settings {
     return this.values.get(key)?.origin ?? key
   }
 
-  private warnAboutUnknownKey(key: string, shownKey: string, fileName: string): void {
+  private warnAboutUnknownKey(key: string, displayedKey: string, fileName: string): void {
     // Many guides recommend this key, although Apache's server has never read it.
     if (key === 'requireClientAuthScheme') {
       this.logger.warn(
@@ -309,7 +309,9 @@ export class Settings {
     }
     const isPrefixed = key.startsWith(PROPERTY_PREFIX) && entryOfFileKey(key.slice(PROPERTY_PREFIX.length)) !== null
     const meant = isPrefixed ? key.slice(PROPERTY_PREFIX.length) : nearestName(key, fileKeys())
-    this.logger.warn(`Unknown key ${shownKey} in ${fileName} has no effect${meant === null ? '' : `; did you mean ${meant}?`}`)
+    this.logger.warn(
+      `Unknown key ${displayedKey} in ${fileName} has no effect${meant === null ? '' : `; did you mean ${meant}?`}`,
+    )
   }
 
   /** Warns only about properties with the `zookeeper.` prefix. Others belong to the runtime or to other programs. */
@@ -317,11 +319,11 @@ export class Settings {
     if (!name.startsWith(PROPERTY_PREFIX) || PROPERTIES_OF_LAUNCHERS.has(name)) return
     const key = name.slice(PROPERTY_PREFIX.length)
     if (entryOfFileKey(key) !== null) {
-      this.logger.warn(`-D${shownFlagName(name)} has no effect: ${key} can only be set in the configuration file`)
+      this.logger.warn(`-D${redactFlagName(name)} has no effect: ${key} can only be set in the configuration file`)
       return
     }
     const meant = nearestName(name, configEntries.flatMap(propertyNames))
-    this.logger.warn(`Unknown property ${shownFlagName(name)} has no effect${meant === null ? '' : `; did you mean ${meant}?`}`)
+    this.logger.warn(`Unknown property ${redactFlagName(name)} has no effect${meant === null ? '' : `; did you mean ${meant}?`}`)
   }
 }
 

@@ -267,9 +267,9 @@ export class ReadHandler {
     const { identities } = connection
     if (!isAllowed(list, Perm.read | Perm.admin, identities, this.schemes, this.isAclSkipped)) return ErrorCode.NO_AUTH
     const isAdmin = isAllowed(list, Perm.admin, identities, this.schemes, this.isAclSkipped)
-    const shown = isAdmin ? list : maskAcl(list)
-    out.writeInt(shown.length)
-    for (const acl of shown) writeAcl(out, acl)
+    const visible = isAdmin ? list : maskAcl(list)
+    out.writeInt(visible.length)
+    for (const acl of visible) writeAcl(out, acl)
     tree.nodes.writeStat(node, out)
     if (input.remaining() === 4 && input.readInt() === CONTAINER_QUESTION)
       out.writeBoolean(tree.nodes.kind(node) === NodeField.KIND_CONTAINER)

@@ -90,12 +90,12 @@ export class HistoryWatch {
       const { oldestMs, gaps } = found
       const sinceMs = Math.ceil(runtime.clock.nowMs() - config.historyRetainHours * HOUR_MS)
       const owedMs = Math.max(sinceMs, isArchive ? this.startMs(oldestMs, stored) : Number.POSITIVE_INFINITY)
-      const shown = gaps.filter(({ untilMs }) => untilMs == null || untilMs > sinceMs).slice(-GAPS_MAX)
+      const displayed = gaps.filter(({ untilMs }) => untilMs == null || untilMs > sinceMs).slice(-GAPS_MAX)
       this.last = {
         // No gap that is left out may follow the oldest moment.
-        oldestMs: gaps.at(-shown.length - 1)?.untilMs ?? oldestMs,
+        oldestMs: gaps.at(-displayed.length - 1)?.untilMs ?? oldestMs,
         lostFromMs: owedMs < (oldestMs ?? Number.POSITIVE_INFINITY) ? owedMs : null,
-        gaps: shown,
+        gaps: displayed,
       }
       if (this.startText !== null && this.startText !== stored)
         yield* asOneCall(replaceFile(runtime.disk, this.startPath, utf8Bytes(this.startText)))

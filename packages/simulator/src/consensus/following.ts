@@ -41,7 +41,7 @@ export class Following implements LearnerEffects, WireHost {
     this.isObserver = isObserver
     this.joining = { leaderId, currentEpoch: disk.currentEpoch }
     this.admission = host.election.machine.admission
-    this.hasClients = host.replica.tree === host.shownTree && shared.random.isLikely(shared.settings.clientShare)
+    this.hasClients = host.replica.tree === host.visibleTree && shared.random.isLikely(shared.settings.clientShare)
     this.configs = new ProposedConfigs({
       config,
       membership,

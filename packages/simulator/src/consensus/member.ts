@@ -62,7 +62,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
   readonly lastSyncMs = 0
   readonly port: LeadingPort
   refusedTruncation: Joining | null = null
-  shownTree: Transaction | null = null
+  visibleTree: Transaction | null = null
   role: Leading | Following | null = null
   isServing = false
   private readonly home: Home
@@ -321,7 +321,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
     this.runtime.timers.soon(() => {
       if (role === null || this.role !== role) return
       this.logger.warn(`The role is over: ${reason}`)
-      if (this.isServing) this.shownTree = replica.tree
+      if (this.isServing) this.visibleTree = replica.tree
       this.role = null
       this.isServing = false
       this.isSyncing = false

@@ -59,7 +59,7 @@ export interface RoleHost {
   readonly port: LeadingPort
   readonly isFavouredByOracle: boolean
   /** The tree when the member last served. Clients can have stayed only if it is unchanged. */
-  readonly shownTree: Transaction | null
+  readonly visibleTree: Transaction | null
   refusedTruncation: Joining | null
   /** Does not return if a fault kills the process. */
   note(event: EventName): void

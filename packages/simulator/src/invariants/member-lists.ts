@@ -58,7 +58,7 @@ export class MemberLists {
       const subject = `after ${mishap} now, ${node.machine.name}`
       const read = this.read(subject, node, left)
       if (read === null || (fits(read.committed, due.committed) && fits(read.lastSeen, due.lastSeen))) continue
-      throw new Violation(INVARIANT, `${subject} would start with ${shown(read)} instead of ${shown(due)}`)
+      throw new Violation(INVARIANT, `${subject} would start with ${formatVersions(read)} instead of ${formatVersions(due)}`)
     }
   }
 
@@ -90,6 +90,6 @@ function withoutFirst({ committed, lastSeen }: ListVersions): ListVersions {
   return { committed: changed(committed), lastSeen: changed(lastSeen) }
 }
 
-function shown({ committed, lastSeen }: ListVersions): string {
+function formatVersions({ committed, lastSeen }: ListVersions): string {
   return `the list ${hexText(committed)} and ${lastSeen > committed ? `the proposal ${hexText(lastSeen)}` : 'no proposal'}`
 }

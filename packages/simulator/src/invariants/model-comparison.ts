@@ -24,7 +24,7 @@ export const READ_NAMES: ReadonlyMap<number, string> = new Map(READ_OPS.map((nam
 export const GUARDED_PATH = '/guarded'
 const QUOTA_USAGE_PATH = /^\/zookeeper\/quota(\/.+)\/zookeeper_stats$/
 /** The maximum length of a value in an error message. */
-const SHOWN_LENGTH_MAX = 600
+const DISPLAYED_LENGTH_MAX = 600
 
 /** A read and its reply, both without their headers. */
 export interface CompletedRead {
@@ -57,14 +57,14 @@ export function checkRead(model: TreeModel, read: CompletedRead): void {
 
 function checkPart(model: TreeModel, read: CompletedRead, op: number, path: string, code: number): void {
   if (path === GUARDED_PATH && code === ErrorCode.NO_AUTH) return
-  const shown = code === ErrorCode.OK ? readContent(op, read.reply) : { code }
+  const actual = code === ErrorCode.OK ? readContent(op, read.reply) : { code }
   const what = (): string => `${read.server} answers ${READ_NAMES.get(op)} ${path} at ${hexText(read.zxid)} with`
   const quotaPath = QUOTA_USAGE_PATH.exec(path)?.[1]
   if (isModelled(path) || op === Op.getEphemerals)
-    compare('reads equal the model', what, shown, dueContent(model, read, op, path))
+    compare('reads equal the model', what, actual, dueContent(model, read, op, path))
   // The usage of a new quota is empty until the server has counted the nodes.
-  else if (quotaPath !== undefined && shown.data)
-    compare('reads equal the model', what, shown.data, usageOf(model, quotaPath, read.zxid))
+  else if (quotaPath !== undefined && actual.data)
+    compare('reads equal the model', what, actual.data, usageOf(model, quotaPath, read.zxid))
 }
 
 interface Content extends Partial<ModelNode> {
@@ -131,10 +131,10 @@ export function nodeOf({ tree, acls }: Database, path: string): ModelNode | null
   return { data: text(tree.data(node)), acl, stat: readStat(new ByteReader(statBytes.written())) }
 }
 
-export function compare(invariant: string, what: () => string, shown: unknown, due: unknown): void {
-  if (!isDeepStrictEqual(shown, due)) throw new Violation(invariant, `${what()} ${describe(shown)} instead of ${describe(due)}`)
+export function compare(invariant: string, what: () => string, actual: unknown, due: unknown): void {
+  if (!isDeepStrictEqual(actual, due)) throw new Violation(invariant, `${what()} ${describe(actual)} instead of ${describe(due)}`)
 }
 
 function describe(value: unknown): string {
-  return JSON.stringify(value, (_, field) => (typeof field === 'bigint' ? hexText(field) : field)).slice(0, SHOWN_LENGTH_MAX)
+  return JSON.stringify(value, (_, field) => (typeof field === 'bigint' ? hexText(field) : field)).slice(0, DISPLAYED_LENGTH_MAX)
 }

@@ -55,13 +55,13 @@ function checkRead(read: RaceRead, nodes: Nodes, eventCount: number): void {
     throw new Violation('sequential reads', `${what} is stale: it began after ${hexText(read.zxidMin)} was acknowledged`)
   if (read.eventCount !== null && read.eventCount !== eventCount)
     throw new Violation('watch before data', `${what} was answered after ${read.eventCount} events, expected ${eventCount}`)
-  const shown = shownBy(read)
+  const actual = observedBy(read)
   const due = dueFor(read, nodes)
-  if (shown !== due)
-    throw new Violation('reads are committed', `${what} shows "${shown.slice(0, 40)}", not "${due.slice(0, 40)}"`)
+  if (actual !== due)
+    throw new Violation('reads are committed', `${what} shows "${actual.slice(0, 40)}", not "${due.slice(0, 40)}"`)
 }
 
-function shownBy({ op, reply: { code, body } }: RaceRead): string {
+function observedBy({ op, reply: { code, body } }: RaceRead): string {
   if (code !== ErrorCode.OK) return `error ${code}`
   if (op === Op.getChildren) return (readGetChildrenResponse(body).children ?? []).map(String).sort().join()
   const data = op === Op.getData ? body.readString() : ''

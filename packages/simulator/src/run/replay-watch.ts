@@ -83,8 +83,8 @@ export class ReplayWatch {
   private checkTree(invariant: string, subject: string, database: Database, zxid: number): void {
     const { model, history } = this
     const { tree } = database
-    const check = (what: string, shown: unknown, due: unknown): void =>
-      compare(invariant, () => `at ${hexText(zxid)} ${subject} has ${what} as`, shown, due)
+    const check = (what: string, actual: unknown, due: unknown): void =>
+      compare(invariant, () => `at ${hexText(zxid)} ${subject} has ${what} as`, actual, due)
     const due = { ephemerals: [] as string[], containers: [] as string[], ttlNodes: [] as string[] }
     const hasQuotas = czxidsOfChildren(database, '/zookeeper/quota').length > 0
     for (const path of model.paths()) {

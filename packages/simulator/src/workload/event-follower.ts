@@ -46,16 +46,16 @@ export class EventFollower {
     if (last !== null) {
       if (zxid < last)
         throw new Violation(INVARIANT, `${this.who} got events out of order: ${hexText(zxid)} after ${hexText(last)}`)
-      const missed = this.owed[0] ?? shown(changes.filter((change) => change.zxid > last && change.zxid < zxid))[0]
+      const missed = this.owed[0] ?? formatChanges(changes.filter((change) => change.zxid > last && change.zxid < zxid))[0]
       if (missed !== undefined)
         throw new Violation(INVARIANT, `${this.who} missed ${missed} between ${hexText(last)} and ${hexText(zxid)}`)
     }
     this.zxid = zxid
-    this.owed = shown(changes.filter((change) => change.zxid === zxid))
+    this.owed = formatChanges(changes.filter((change) => change.zxid === zxid))
   }
 }
 
 /** Describes the changes that a program must see. The client hides the recipes' pins from recursive watches. */
-function shown(changes: readonly CommittedChange[]): string[] {
+function formatChanges(changes: readonly CommittedChange[]): string[] {
   return changes.filter(({ path }) => !path.endsWith(`/${PIN_NAME}`)).map(({ kind, path }) => `${kind} ${path}`)
 }

@@ -8,7 +8,7 @@ import type { Check, Finding } from '../finding.ts'
 
 const GUIDE = 'docs/operating/security.md'
 const SEARCH_TIMEOUT_MS = 60_000
-const SHOWN_MAX = 20
+const DISPLAYED_MAX = 20
 
 export function isInheritanceUsed({ members }: EnsembleInfo): boolean {
   return members.some(({ diagnosis }) => diagnosis?.acl_inherit)
@@ -88,11 +88,11 @@ function findingsOf({ count, nodes, open_inheriting_paths: openPaths }: OpenNode
     }),
   )
   if (count === 0) return findings
-  const shown = nodes.slice(0, SHOWN_MAX)
-  const lines = shown.map(({ path }) => shownText(path)).sort()
-  if (nodes.length > shown.length) lines.push(`and ${count - shown.length} more`)
-  else if (count > shown.length)
-    lines.push(`${count - shown.length} that you may not list: set TSKEEPER_AUTH='digest super:PASSWORD' to see their names`)
+  const displayed = nodes.slice(0, DISPLAYED_MAX)
+  const lines = displayed.map(({ path }) => shownText(path)).sort()
+  if (nodes.length > displayed.length) lines.push(`and ${count - displayed.length} more`)
+  else if (count > displayed.length)
+    lines.push(`${count - displayed.length} that you may not list: set TSKEEPER_AUTH='digest super:PASSWORD' to see their names`)
   const tops = nodes.length === 0 ? ['PATH'] : [...new Set(nodes.map(({ below }) => shownText(below)))].sort()
   const unlisted = tops.filter((top) => !listed.some((path) => `${top}/`.startsWith(`${shownText(path)}/`))).join()
   findings.push({

@@ -105,8 +105,8 @@ class WatchView {
       return
     }
     const clock = time.toTimeString().slice(0, 8)
-    const paint = (shown: string): string =>
-      `\u001b[2m${clock}\u001b[22m \u001b[${colour}m${shown.slice(clock.length + 1, -1)}\u001b[0m\n`
+    const paint = (displayed: string): string =>
+      `\u001b[2m${clock}\u001b[22m \u001b[${colour}m${displayed.slice(clock.length + 1, -1)}\u001b[0m\n`
     this.context.print(`${clock} ${text}`, this.context.hasColour ? paint : undefined)
   }
 }

@@ -8,7 +8,7 @@ import type { CommandCall, CommandResult, NodeCommand, NodeContext } from '../co
 import { DATA_FILE, dataOf } from '../input.ts'
 import { atMost, SuperfluousWordsError } from '../word-checks.ts'
 
-const SHOWN_LENGTH_MAX = 16
+const DISPLAYED_LENGTH_MAX = 16
 
 export const setCommand: NodeCommand = {
   name: 'set',
@@ -68,7 +68,7 @@ async function set(call: CommandCall, context: NodeContext): Promise<CommandResu
 function decodeBase64(lines: string): Uint8Array {
   // `base64` breaks its lines. The message omits data that could be a key.
   const text = lines.replace(/[\r\n]/g, '')
-  const subject = text.length > SHOWN_LENGTH_MAX ? 'The data' : text
+  const subject = text.length > DISPLAYED_LENGTH_MAX ? 'The data' : text
   if (!isBase64(text)) throw new ShellError(`${subject} is not base64: groups of four of A-Z, a-z, 0-9, + and /, padded with =`)
   return new Uint8Array(Buffer.from(text, 'base64'))
 }

@@ -10,10 +10,10 @@ import { counterPolicy } from '../../subtree/sequence-counters.ts'
 import type { CommandCall, CommandContext } from '../command.ts'
 
 /** The number of paths that an error shows as text. The JSON output has all of them. */
-const SHOWN_MAX = 20
+const DISPLAYED_MAX = 20
 
 function shortened(lines: readonly string[]): string[] {
-  return [...lines.slice(0, SHOWN_MAX), ...(lines.length > SHOWN_MAX ? [`and ${lines.length - SHOWN_MAX} more`] : [])]
+  return [...lines.slice(0, DISPLAYED_MAX), ...(lines.length > DISPLAYED_MAX ? [`and ${lines.length - DISPLAYED_MAX} more`] : [])]
 }
 
 /** The target with the options `-f` and `-counters`. */

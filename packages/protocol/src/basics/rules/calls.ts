@@ -1,7 +1,7 @@
 // Applies the rules of `values.ts` to the arguments of functions and methods, and reports the mistakes.
 
-import { shownText } from '../shown-text.ts'
-import { kindOf, Mistake, NEVER_CALLED, type Rule, shown, WARNINGS_MAX, type Warn } from './values.ts'
+import { shownText } from '../escape-text.ts'
+import { formatValue, kindOf, Mistake, NEVER_CALLED, type Rule, WARNINGS_MAX, type Warn } from './values.ts'
 
 /** The rules of a function's parameters, by name and in their order. */
 export type Signature = Readonly<Record<string, Rule>>
@@ -70,7 +70,7 @@ function judgeSurplus(value: unknown, parts: readonly Rule[], values: readonly u
   if (last === undefined || last.ignoresSurplus === true) return
   // Other clients take mode and flags as extra arguments: `create(path, data, null, 1)`. Flags of 0 are the default.
   if (value !== 0 && last.claims?.(value) === true && (last.isOptions !== true || values[parts.length - 1] === undefined))
-    throw new Mistake(`is ${typeof value === 'string' ? 'a string' : shown(value)}, and would be ignored`)
+    throw new Mistake(`is ${typeof value === 'string' ? 'a string' : formatValue(value)}, and would be ignored`)
   warn('surplus arguments are ignored')
 }
 

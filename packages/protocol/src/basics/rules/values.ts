@@ -5,9 +5,9 @@
 // on loosely typed values, such as null for a missing option or 1 for true. Rules convert those, so that the implementation sees
 // only the declared types.
 
+import { shownText } from '../escape-text.ts'
 import { silentLogger } from '../logger.ts'
 import { editDistance } from '../nearest-name.ts'
-import { shownText } from '../shown-text.ts'
 
 /** Bounds the memory used if a program generates arbitrary keys. */
 export const WARNINGS_MAX = 100
@@ -39,10 +39,10 @@ export class Mistake extends Error {
 /** Creates the error for a value that is not of the expected `form`. */
 export function mustBe(form: string, value: unknown): Mistake {
   const advice = isPromise(value) ? ' (is an await missing?)' : ''
-  return new Mistake(`is ${shown(value)}${advice}; it must be ${form}`)
+  return new Mistake(`is ${formatValue(value)}${advice}; it must be ${form}`)
 }
 
-export function shown(value: unknown): string {
+export function formatValue(value: unknown): string {
   if (typeof value === 'string')
     return `the string ${shownText(JSON.stringify(value.length > 40 ? `${value.slice(0, 40)}...` : value))}`
   if (typeof value === 'bigint') return `${value}n`

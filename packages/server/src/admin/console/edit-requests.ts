@@ -81,8 +81,8 @@ export class EditRequests {
       const { perms } = parsePerms(textOf(entry, 'permissions'))
       if (typeof entry['password'] !== 'string') return { scheme, id, perms }
       const data = utf8Bytes(`${id}:${entry['password']}`)
-      const shown = this.deps.authentication.authenticate(scheme, data, { remoteAddress })
-      const identity = shown?.find((each) => each.scheme === scheme)
+      const presented = this.deps.authentication.authenticate(scheme, data, { remoteAddress })
+      const identity = presented?.find((each) => each.scheme === scheme)
       if (identity === undefined) throw new Refused('bad request', `This server does not know the scheme ${scheme}.`)
       return { ...identity, perms }
     })

@@ -104,17 +104,17 @@ function visibleEvent(
   { database, access }: SubtreeFeedDeps,
 ): ChangesEvent {
   const deleted = new Set<string>()
-  const shown: TreeChange[] = []
+  const visible: TreeChange[] = []
   let unknownCount = 0
   for (const change of changes.toReversed()) {
     const { path, kind } = change
     if (!access.maySee(path, top)) continue
     if (path === top || deleted.has(parentPath(path)) || database().find(parentPath(path)) !== 0) {
-      shown.push(change)
+      visible.push(change)
       if (kind === 'deleted') deleted.add(path)
     } else unknownCount++
   }
-  return { changes: shown.reverse(), missedCount: missedCount + unknownCount }
+  return { changes: visible.reverse(), missedCount: missedCount + unknownCount }
 }
 
 function eventText(event: ChangesEvent): string {

@@ -14,7 +14,7 @@ import { findReadable, noSuchNode, requireLogin, treeOf } from './visible-tree.t
 /** The default and maximum number of children on a page. */
 const CHILDREN_MAX = 500
 /** The data bytes sent by default. The page can request the rest. */
-const DATA_BYTES_SHOWN = 64 * 1024
+const DISPLAYED_DATA_BYTES = 64 * 1024
 /** Concurrent searches are limited, because each one takes time from clients. */
 const SEARCHES_MAX = 4
 
@@ -56,7 +56,7 @@ function readNode(deps: ConsoleDeps, call: Call): NodeReply {
   const { query } = call
   const tree = treeOf(deps, inquiryOf(call))
   const path = pathOf(query)
-  return tree.node(path, findReadable(tree, path), wholeNumber(query.get('bytes'), DATA_BYTES_SHOWN))
+  return tree.node(path, findReadable(tree, path), wholeNumber(query.get('bytes'), DISPLAYED_DATA_BYTES))
 }
 
 function readRecipe(deps: ConsoleDeps, call: Call): Promise<RecipeReply> {

@@ -13,7 +13,7 @@ import { RevocationLists } from './revocation-lists.ts'
 export type CertificateRole = 'client' | 'server'
 
 /** The most certificates of a peer's chain that are examined. Real chains are shorter, and each certificate costs time. */
-const SHOWN_MAX = 10
+const PRESENTED_MAX = 10
 
 /**
  * Extensions that this file or Node checks: basicConstraints, keyUsage, extendedKeyUsage, subjectAltName, certificatePolicies.
@@ -49,8 +49,8 @@ export class CertificateTrust {
   /**
    * Whether the first certificate is trusted in this role. The others are the intermediate CAs that the peer sent, in any order.
    */
-  accepts(shown: readonly X509Certificate[], role: CertificateRole, nowMs: number): boolean {
-    const [leaf, ...between] = shown.slice(0, SHOWN_MAX).map(withFields)
+  accepts(presented: readonly X509Certificate[], role: CertificateRole, nowMs: number): boolean {
+    const [leaf, ...between] = presented.slice(0, PRESENTED_MAX).map(withFields)
     if (leaf === undefined) return false
     if (this.anchors.some(({ x509 }) => x509.raw.equals(leaf.x509.raw)))
       return this.revocationLists.objection(leaf.fields, nowMs) !== 'the certificate was revoked'

@@ -184,8 +184,8 @@ export class PeerTrust {
     if (authorities !== null) {
       this.trust ??= new CertificateTrust(authorities, revocationLists)
       const issuers = issuersOf(certificate)
-      const shown = socket.isSessionReused() ? [...issuers, ...this.between.values()] : issuers
-      if (this.trust.accepts([certificate, ...shown], this.role, Date.now())) {
+      const presented = socket.isSessionReused() ? [...issuers, ...this.between.values()] : issuers
+      if (this.trust.accepts([certificate, ...presented], this.role, Date.now())) {
         this.remember(issuers)
         return
       }

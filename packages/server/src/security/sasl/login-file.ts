@@ -72,9 +72,13 @@ function readModule(tokens: Tokens, className: Token, properties: ReadonlyMap<st
       const found = key === undefined ? reference : properties.get(key === '/' ? 'file.separator' : key)
       if (found !== undefined) return found
       // The reference may be a part of a password.
-      const shown = isCredential ? 'NAME' : key
-      const problem = `${subject} refers to a property that is not set, \${${shown}}`
-      throw new LoginFileError(tokens.path, value.line, `${problem}: add -D${shown}=... to JVMFLAGS, or write the value itself`)
+      const displayed = isCredential ? 'NAME' : key
+      const problem = `${subject} refers to a property that is not set, \${${displayed}}`
+      throw new LoginFileError(
+        tokens.path,
+        value.line,
+        `${problem}: add -D${displayed}=... to JVMFLAGS, or write the value itself`,
+      )
     })
     if (expanded === '' && value.text !== '')
       throw new LoginFileError(tokens.path, value.line, `${subject} refers to a property that is empty`)

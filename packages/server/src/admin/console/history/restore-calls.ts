@@ -39,8 +39,8 @@ export function restoreCalls(deps: ConsoleDeps, members: Members, edits: EditReq
       const readers = warning === null ? {} : ({ warning, hasNewReaders: true } as const)
       if (node !== null) return { data, present: { data: node.data, mzxid: node.stat.mzxid }, shape: null, ...readers }
       const shape = restorableShape(version, location.path)
-      const shown = { kind: shape.kind, acl: aclView(maskAcl(shape.acl)) }
-      return { data, present: null, shape: shown, ...warningOf(deps, call, location.path, shape), ...readers }
+      const visible = { kind: shape.kind, acl: aclView(maskAcl(shape.acl)) }
+      return { data, present: null, shape: visible, ...warningOf(deps, call, location.path, shape), ...readers }
     }),
     'POST restore': edits.edit(async (editor, call) => {
       const { body } = call

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { escapeControls, shownLines, shownText } from '../../src/basics/shown-text.ts'
+import { escapeControls, shownLines, shownText } from '../../src/basics/escape-text.ts'
 
 test.each(['001b', '007f', '0085', '009b', '2028', '2029', '202e', '2066', '200f', '061c', 'feff'])(
   'U+%s is escaped in every form of output',

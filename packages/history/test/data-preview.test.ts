@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { shownData, shownText } from '../src/shown-text.ts'
+import { shownData, shownText } from '../src/data-preview.ts'
 
 test('terminal control characters are escaped', () => {
   expect(shownText('/a\u001b[31mb\r\n\u0085\u202ec\u200f')).toBe('/a\\u001b[31mb\\u000d\\u000a\\u0085\\u202ec\\u200f')
