@@ -251,7 +251,7 @@ inline apply(m) {
   applied[m]++
 }
 
-// --- losing and finding a leader (kept-connections.ts, unanswered-requests.ts) -----------------
+// --- losing and finding a leader (retained-connections.ts, unanswered-requests.ts) -----------------
 
 // Takes the requests that meet the condition, about `type` and `id`, off a link.
 inline lose(m, condition) {

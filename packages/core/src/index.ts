@@ -151,15 +151,6 @@ export { ConfirmationRounds } from './zab/confirmation-rounds.ts'
 export { DiskFence, EMPTY_DISK_WAIT_MS } from './zab/disk-fence.ts'
 export { Handover } from './zab/handover.ts'
 export { JoinedServers } from './zab/joined-servers.ts'
-export {
-  type ConnectionEffects,
-  hasMoved,
-  KeptConnections,
-  LEADERLESS_MS,
-  type LeaderTerm,
-  NOT_KEPT,
-  type NotKept,
-} from './zab/kept-connections.ts'
 export { Leader } from './zab/leader.ts'
 export type { LeaderConfigs, LeaderEffects } from './zab/leader-effects.ts'
 export { LeaderLiveness, LIFE_SIGN_INTERVAL_MS } from './zab/leader-liveness.ts'
@@ -189,4 +180,13 @@ export {
   SKIPPED_EPOCHS,
   skippedEpochsProblem,
 } from './zab/restore-mark.ts'
+export {
+  type ConnectionEffects,
+  FAILOVER_CLOSE_REASONS,
+  type FailoverCloseReason,
+  hasMoved,
+  LEADERLESS_MS,
+  type LeaderTerm,
+  RetainedConnections,
+} from './zab/retained-connections.ts'
 export { type UnansweredRequest, UnansweredRequests } from './zab/unanswered-requests.ts'

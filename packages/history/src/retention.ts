@@ -77,13 +77,13 @@ export function* findRetained({ disk, sinceMs, shareMax }: Retention, surplus: S
   const isEvidence = ({ zxid }: StoredFile): boolean =>
     zxid > 0 && (isEpochStart(zxid) || zxid >= (lastLogs.get(epochOf(zxid)) ?? 0))
   const reserve = yield* diskBudget(disk, sizes, shareMax)
-  const kept = new Set<string>()
+  const retained = new Set<string>()
   for (const file of files.toReversed()) {
     const isRequired = wantedLogs.has(file) || isEvidence(file)
-    if ((isRequired || spaced.has(file)) && reserve(file.path)) kept.add(file.path)
+    if ((isRequired || spaced.has(file)) && reserve(file.path)) retained.add(file.path)
     else if (isRequired) break
   }
-  return kept
+  return retained
 }
 
 /** An unreadable snapshot must not stop the purge. It ages like the others, but none is deleted in its favour. */

@@ -71,7 +71,7 @@ export const codecRule: Rule = rules.rule('a codec such as textCodec, integerCod
 )
 
 /** Data that a recipe sends later. Bytes are copied, because the program may reuse its buffer. */
-export const keptData: Rule = {
+export const copiedDataRule: Rule = {
   ...checks.data,
   check(value, warn) {
     const data = checks.data.check(value, warn)

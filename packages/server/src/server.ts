@@ -82,9 +82,9 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
     tracing = await tracingOf(config, server, options.runtime, logger)
     const slowRequests = tracing?.requests ?? null
     threads = await threadsOf(config, options.runtime, logger)
-    const kept = { ...options, logger, sasl, peerTls, auditLog, journal, ownFiles, threads, slowRequests }
+    const serverDeps = { ...options, logger, sasl, peerTls, auditLog, journal, ownFiles, threads, slowRequests }
     journal?.noteRun({ event: 'start', server, version: SERVER_VERSION })
-    const running = await (config.isDistributed ? startQuorumPeer(config, kept) : startStandaloneServer(config, kept))
+    const running = await (config.isDistributed ? startQuorumPeer(config, serverDeps) : startStandaloneServer(config, serverDeps))
     if (slowRequests !== null) slowRequests.role = () => running.mode
     journal?.open()
     void running.closed.then((error) => {

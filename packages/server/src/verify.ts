@@ -22,7 +22,7 @@ import { asStoredFile } from './backup-replay.ts'
 import { configFromProperties } from './config/load-config.ts'
 import { parseProperties } from './config/properties-file.ts'
 import type { ServerConfig } from './config/server-config.ts'
-import { KeptEpochs } from './roles/quorum/kept-epochs.ts'
+import { EpochStore } from './roles/quorum/epoch-store.ts'
 import { isSameDirectory } from './runtime/node/machine.ts'
 import { nodeRuntime } from './runtime/node/node-runtime.ts'
 import { loadReplica } from './serving/replica-start.ts'
@@ -239,7 +239,7 @@ async function tryStart({ disk, config }: Stage, hasAllSettings: boolean): Promi
       disk: { loss, record },
     } = replica
     replica.dropOrphanedEphemerals()
-    if (config.isDistributed) void new KeptEpochs(disk, directories.snapshotDirectory, database.lastZxid, record)
+    if (config.isDistributed) void new EpochStore(disk, directories.snapshotDirectory, database.lastZxid, record)
     replica.stop()
     const problem = loss && `the member would have to get its data from a leader, because ${lossText(loss)}. Cause: ${loss.cause}`
     return { problem, memoryBytes: BASE_BYTES + database.tree.dataBytes + NODE_BYTES * database.tree.nodeCount, warnings }

@@ -30,7 +30,7 @@ const TEMPORARY_NAME = /^\.backup-[\dT.]+Z\.snap\.\d+\.part$/
 /** A temporary file that has not changed for this long was left by a killed command. */
 const ABANDONED_MS = 3_600_000
 /** A marker is this much older than its backup, so that the newest file is always a backup. Some file systems count in steps of 2 s. */
-const KEPT_EARLIER_MS = 2000
+const RETAINED_EARLIER_MS = 2000
 
 /** The path of the new backup. `typed` is a directory if one exists there, if it ends with a slash, or with `isRotated`. */
 export function backupPath(typed: string, isRotated: boolean, workingDirectory: string): string {
@@ -84,7 +84,7 @@ export class PartialBackup implements Disposable {
   /** Keeps an earlier backup out of the rotation. Returns the path of the file that does so, which `publish` makes durable. */
   keep(earlier: string, reason: string): string {
     this.onDisk(() => {
-      const time = new Date(statSync(earlier).mtimeMs - KEPT_EARLIER_MS)
+      const time = new Date(statSync(earlier).mtimeMs - RETAINED_EARLIER_MS)
       writeFileSync(earlier + RETAINED_SUFFIX, `${reason}\n`)
       utimesSync(earlier + RETAINED_SUFFIX, time, time)
     })

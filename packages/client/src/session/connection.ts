@@ -71,7 +71,7 @@ export function plainXids(): Xids {
  * Xids for which servers keep the outcomes of writes. The first is random, so that two programs that share a session by mistake
  * are unlikely to get each other's outcomes.
  */
-export function keptXids({ random }: ClientRuntime): Xids {
+export function retainedOutcomeXids({ random }: ClientRuntime): Xids {
   return { last: KEPT_XID_MIN + Math.floor(random.next() * (KEPT_XID_MAX - KEPT_XID_MIN)), min: KEPT_XID_MIN, max: KEPT_XID_MAX }
 }
 

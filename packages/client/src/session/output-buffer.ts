@@ -3,7 +3,7 @@ import { ByteWriter } from '@tskeeper/protocol'
 /** The initial capacity. It is small because most clients may be idle, and doubles on demand. */
 const CAPACITY = 512
 /** A buffer that grew beyond this is not kept for the next requests. */
-const CAPACITY_KEPT_MAX = 1024 * 1024
+const RETAINED_CAPACITY_MAX = 1024 * 1024
 
 /** Where an output buffer's bytes go. */
 export interface OutputSink {
@@ -45,7 +45,7 @@ export class OutputBuffer {
 }
 
 function recycled(writer: ByteWriter): ByteWriter {
-  if (writer.bytes.length > CAPACITY_KEPT_MAX) return new ByteWriter(CAPACITY)
+  if (writer.bytes.length > RETAINED_CAPACITY_MAX) return new ByteWriter(CAPACITY)
   writer.reset()
   return writer
 }

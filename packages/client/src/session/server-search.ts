@@ -199,12 +199,12 @@ export class ServerSearch {
 
   /** Cancels the pending lookups and sockets of all other servers. */
   #keepDials(hosts: readonly HostPort[]): void {
-    const isKept = (server: HostPort): boolean => hosts.some((host) => isSame(host, server))
-    for (const socket of this.#sockets) if (socket.isPending && !isKept(socket.target)) socket.discard()
-    for (const { server, lookup } of this.#lookups) if (!isKept(server)) lookup.cancel()
+    const isRetained = (server: HostPort): boolean => hosts.some((host) => isSame(host, server))
+    for (const socket of this.#sockets) if (socket.isPending && !isRetained(socket.target)) socket.discard()
+    for (const { server, lookup } of this.#lookups) if (!isRetained(server)) lookup.cancel()
     this.#sockets = this.#sockets.filter(({ isPending }) => isPending)
-    this.#lookups = this.#lookups.filter(({ server }) => isKept(server))
-    this.#deferred = this.#deferred.filter(({ server }) => isKept(server))
+    this.#lookups = this.#lookups.filter(({ server }) => isRetained(server))
+    this.#deferred = this.#deferred.filter(({ server }) => isRetained(server))
   }
 
   #attempt(): void {

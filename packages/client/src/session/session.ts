@@ -26,7 +26,7 @@ import { WatchDispatcher } from '../watch/watch-dispatcher.ts'
 import type { WatchFn } from '../watch/watch-event.ts'
 import { AuthList } from './auth-list.ts'
 import { ConnectErrors } from './connect-errors.ts'
-import { Connection, type ConnectionContext, type ConnectionOwner, keptXids, plainXids } from './connection.ts'
+import { Connection, type ConnectionContext, type ConnectionOwner, plainXids, retainedOutcomeXids } from './connection.ts'
 import { DeferredCalls } from './deferred-calls.ts'
 import { NO_PASSWORD, type SessionGrant } from './handshake.ts'
 import { LastZxid } from './last-zxid.ts'
@@ -145,7 +145,7 @@ export class Session implements ConnectionOwner, ServerUser {
       requestBytesMax: settings.maxPacketBytes,
       replyBytesMax: settings.maxReplyBytes,
       lastZxid: new LastZxid(),
-      xids: settings.retryWrites ? keptXids(settings.runtime) : plainXids(),
+      xids: settings.retryWrites ? retainedOutcomeXids(settings.runtime) : plainXids(),
     }
     const mayFindOther = (tried: readonly HostPort[]): boolean =>
       this.#search.mayFindOther(tried, this.#runtime.clock.monotonicMs() - this.#startedMs)

@@ -19,7 +19,7 @@ export const MISSING_ACL_ID = -2
 /** A node record stores the id in a signed 32-bit field. The last value is left for a snapshot's placeholder. */
 const ID_MAX = 0x7ffffffe
 /** Snapshots pass the highest id on, so it would grow for ever. A restored table with a higher id than this gets new ids. */
-const KEPT_ID_MAX = 2 ** 30
+const RETAINED_ID_MAX = 2 ** 30
 
 /** At most this many `digest` users are indexed, because a `Map` throws at 2^24 keys. */
 const DIGEST_USERS_MAX = 2 ** 23
@@ -125,7 +125,7 @@ export class AclTable {
    * with an equal list, `OPEN_ACL_ID` or `MISSING_ACL_ID`. Call it after the last `restore`.
    */
   adoptRestored(id: number): number {
-    if (this.lastId > KEPT_ID_MAX) this.renumber()
+    if (this.lastId > RETAINED_ID_MAX) this.renumber()
     if (id === OPEN_ACL_ID) return OPEN_ACL_ID
     const restored = this.byRestoredId.get(id)
     if (restored === undefined || isPlaceholderAcl(restored.list)) return MISSING_ACL_ID

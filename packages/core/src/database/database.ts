@@ -127,7 +127,7 @@ export class Database implements DatabaseState {
   readonly multi: MultiApplier
 
   /** Whether `outcomes` keeps the result of the transaction that is being applied. */
-  private isOutcomeKept = false
+  private isOutcomeRetained = false
   private readonly reader = new ByteReader(new Uint8Array(0))
   private readonly applier: ChangeApplier
 
@@ -324,7 +324,7 @@ export class Database implements DatabaseState {
     this.appliedZxid = reader.readNumber()
     const timeMs = reader.readNumber()
     this.type = reader.readInt()
-    this.isOutcomeKept = this.outcomes.begin(view, start)
+    this.isOutcomeRetained = this.outcomes.begin(view, start)
     return timeMs
   }
 
@@ -336,7 +336,7 @@ export class Database implements DatabaseState {
       this.lastZxid = zxid
       this.lastTransactionZxid = zxid
     }
-    if (this.isOutcomeKept) this.outcomes.record(reader.view, this.applier.transactionStart)
+    if (this.isOutcomeRetained) this.outcomes.record(reader.view, this.applier.transactionStart)
     this.checkDigest(zxid, reader, reader.end)
     this.observer?.applied(this, previousZxid, reader.bytes, reader.view, this.applier.transactionStart, reader.end)
   }

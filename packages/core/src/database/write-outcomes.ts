@@ -87,11 +87,11 @@ export class WriteOutcomes {
     const { database } = this
     const { recent } = database
     if (recent.pageCountMax === 0 || !database.sessions.has(sessionId) || since > database.lastZxid) return
-    const keptAfter = Math.max(recent.outcomesAfter, database.exactAfter)
-    out.writeBoolean(since >= keptAfter)
+    const retainedAfter = Math.max(recent.outcomesAfter, database.exactAfter)
+    out.writeBoolean(since >= retainedAfter)
     const restAt = out.position
     out.writeNumber(-1)
-    const after = Math.max(since, keptAfter)
+    const after = Math.max(since, retainedAfter)
     const pages = recent.pages.filter((page) => page.lastOutcomeZxid > after)
     for (const [index, page] of pages.entries()) {
       const isAnyWritten = writeOutcomes(page, sessionId, after, mayKnowChildren, out)

@@ -274,7 +274,7 @@ export class MemberLifecycle {
 
   /** This server's data conflicts with the ensemble's. The role ends next. */
   foreignData(data: ForeignData): void {
-    if (data.kind === 'outside') this.pause.keptOutside(data.leaderEpoch)
+    if (data.kind === 'outside') this.pause.excluded(data.leaderEpoch)
     if (data.kind === 'outvoted') this.standing = withTrust(this.standing, false)
     if (data.kind === 'replaced' && this.state.name === 'role') this.state.term.conflict = data.reason
     if (data.kind !== 'contradicted' || this.pause.contradicted()) this.effects.reportConflict(data)

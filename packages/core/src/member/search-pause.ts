@@ -62,7 +62,7 @@ export class SearchPause {
     this.attempts.set(leaderId, (this.attempts.get(leaderId) ?? 0) + 1)
   }
 
-  keptOutside(leaderEpoch: number): void {
+  excluded(leaderEpoch: number): void {
     this.outsideOf = leaderEpoch
     this.outsideJoin = this.failedJoins
     this.outsideMs = Math.min(this.outsideMs * 2 || FIRST_OUTSIDE_PAUSE_MS, LONGEST_OUTSIDE_PAUSE_MS)

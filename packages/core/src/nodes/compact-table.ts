@@ -50,7 +50,7 @@ const OWN_HASH = 20
 const CONTENT_REF = 24
 const DATA_BYTES = 28
 const NAME_BYTES = 30
-const KEPT_FLAGS = 31
+const RETAINED_FLAGS = 31
 const PARENT_NODE = 32
 const NEXT = 36
 const PREVIOUS = 40
@@ -123,7 +123,7 @@ export class CompactTable {
     page.setUint32(at + CONTENT_REF, ref)
     page.setUint16(at + DATA_BYTES, size)
     page.setUint8(at + NAME_BYTES, nameLength)
-    page.setUint8(at + KEPT_FLAGS, FLAG_IN_DIGEST | (dataLength < 0 ? FLAG_NULL_DATA : 0))
+    page.setUint8(at + RETAINED_FLAGS, FLAG_IN_DIGEST | (dataLength < 0 ? FLAG_NULL_DATA : 0))
     return node
   }
 
@@ -171,7 +171,7 @@ export class CompactTable {
   }
 
   flags(node: number): number {
-    return this.page(node).getUint8(this.offset(node) + KEPT_FLAGS)
+    return this.page(node).getUint8(this.offset(node) + RETAINED_FLAGS)
   }
 
   /** Reads a field by its offset in a full record. Fields that a compact record lacks are 0. */
@@ -231,7 +231,7 @@ export class CompactTable {
     copyLong(page, at + TIME, to, toAt + MTIME)
     to.setInt32(toAt + ACL_ID, page.getInt32(at + ACL))
     to.setInt32(toAt + DATA_LENGTH, page.getUint16(at + DATA_BYTES))
-    to.setUint8(toAt + FLAGS, page.getUint8(at + KEPT_FLAGS))
+    to.setUint8(toAt + FLAGS, page.getUint8(at + RETAINED_FLAGS))
     to.setInt32(toAt + DIGEST, page.getInt32(at + OWN_DIGEST))
   }
 

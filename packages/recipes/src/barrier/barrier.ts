@@ -1,5 +1,5 @@
 import { type Acl, type DataInput, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
-import { ACCESS, checkRecipe, checks, keptData, rules, SERVER_CALL_SIGNATURE, WAIT, WAITS } from '../arguments.ts'
+import { ACCESS, checkRecipe, checks, copiedDataRule, rules, SERVER_CALL_SIGNATURE, WAIT, WAITS } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, isContainer, pin } from '../line/directory.ts'
 import { createPersistent, isBlank } from '../line/persistent.ts'
@@ -42,7 +42,7 @@ export class Barrier {
     checks.checkMethods(
       Barrier.prototype,
       'Barrier.',
-      { shut: { rejects: { data: rules.optional(keptData), options: WAIT } }, open: SERVER_CALL_SIGNATURE, wait: WAITS },
+      { shut: { rejects: { data: rules.optional(copiedDataRule), options: WAIT } }, open: SERVER_CALL_SIGNATURE, wait: WAITS },
       (self) => self.#zk,
     )
   }

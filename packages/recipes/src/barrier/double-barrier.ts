@@ -9,7 +9,7 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { ACCESS_TABLE, checkRecipe, checks, count, keptData, rules, WAITS } from '../arguments.ts'
+import { ACCESS_TABLE, checkRecipe, checks, copiedDataRule, count, rules, WAITS } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory, rootOf } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
@@ -47,7 +47,7 @@ interface Member {
 }
 
 const OPTIONS = rules.options<DoubleBarrierOptions>(
-  { participants: rules.required(count), data: keptData, ...ACCESS_TABLE },
+  { participants: rules.required(count), data: copiedDataRule, ...ACCESS_TABLE },
   { example: '{ participants: 4 }' },
 )
 

@@ -2,7 +2,7 @@ import type { DataInput, ZooKeeper } from '@tskeeper/client'
 import {
   checkRecipe,
   checks,
-  keptData,
+  copiedDataRule,
   LINE_TABLE,
   LOCK_METHODS,
   layouts,
@@ -37,7 +37,7 @@ export interface Contender {
   readonly sessionId: bigint
 }
 
-export const LOCK_OPTIONS: Rule = rules.options<LockOptions>({ data: keptData, ...LINE_TABLE, kind: namePrefix })
+export const LOCK_OPTIONS: Rule = rules.options<LockOptions>({ data: copiedDataRule, ...LINE_TABLE, kind: namePrefix })
 
 /**
  * An exclusive lock that is granted in the order of the requests.

@@ -1,5 +1,5 @@
 import { afterChange, type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checkRecipe, checks, keptData, LINE_TABLE, LOCK_METHODS, layouts, rules, WAIT } from '../arguments.ts'
+import { checkRecipe, checks, copiedDataRule, LINE_TABLE, LOCK_METHODS, layouts, rules, WAIT } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, nameOf, parentOf } from '../line/directory.ts'
 import { exclusiveKinds, isKazoo, type LayoutOptions } from '../line/layout.ts'
@@ -18,7 +18,7 @@ export interface LockSide extends Acquirable {
   withLock<T>(task: (lease: Lease) => Promise<T> | T, options?: WaitOptions): Promise<T>
 }
 
-const OPTIONS = rules.options({ data: keptData, ...LINE_TABLE })
+const OPTIONS = rules.options({ data: copiedDataRule, ...LINE_TABLE })
 const LEASE = rules.implementing('a lease, from await lock.write.acquire()', 'release')
 
 /**

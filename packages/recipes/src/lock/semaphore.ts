@@ -3,8 +3,8 @@ import {
   acquiringWith,
   checkRecipe,
   checks,
+  copiedDataRule,
   count,
-  keptData,
   LINE_TABLE,
   layouts,
   rules,
@@ -48,7 +48,7 @@ export interface SemaphoreOptions extends AccessOptions, LayoutOptions {
 }
 
 const OPTIONS = rules.options<SemaphoreOptions>(
-  { permitsMax: rules.required(count), data: keptData, ...LINE_TABLE },
+  { permitsMax: rules.required(count), data: copiedDataRule, ...LINE_TABLE },
   { example: '{ permitsMax: 3 }' },
 )
 const PERMITS = { permits: rules.byDefault(1, count) }

@@ -1,5 +1,5 @@
 import { type Acl, isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ACCESS, checkRecipe, checks, keptData, namePrefix, rules, SERVER_CALL_SIGNATURE, WAIT } from '../arguments.ts'
+import { ACCESS, checkRecipe, checks, copiedDataRule, namePrefix, rules, SERVER_CALL_SIGNATURE, WAIT } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, isContainer, listDirectory, nameOf, pin } from '../line/directory.ts'
 import { createPersistent } from '../line/persistent.ts'
@@ -55,7 +55,7 @@ export class UniqueIds {
       'UniqueIds.',
       {
         nextNumber: SERVER_CALL_SIGNATURE,
-        nextName: { rejects: { prefix: namePrefix, data: rules.optional(keptData), options: WAIT } },
+        nextName: { rejects: { prefix: namePrefix, data: rules.optional(copiedDataRule), options: WAIT } },
       },
       (self) => self.#zk,
     )

@@ -1,7 +1,7 @@
 // The common part of the three queues. They differ in the rank of an entry, and in the time from which clients may take it.
 
 import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
-import { checks, keptData, layouts } from '../arguments.ts'
+import { checks, copiedDataRule, layouts } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, ensureDirectory, markUsed } from '../line/directory.ts'
 import { unlessAborted, type WaitOptions, within, withServerDeadline } from '../session/cancellation.ts'
@@ -105,7 +105,7 @@ export class EntryQueue<T = never> {
   async put(call: string, job: unknown, rank: number, dueMs: number, options: PutOptions | undefined): Promise<string | null> {
     const key = options?.deduplicationKey
     const encoded = this.#codec === undefined ? job : encodeFor(this.zk, this.path, this.#codec, job as T)
-    const [data] = checks.checkArguments(call, { data: keptData }, [encoded as DataInput])
+    const [data] = checks.checkArguments(call, { data: copiedDataRule }, [encoded as DataInput])
     const entry = { dueMs, kind: entryKind(rank), key: key === undefined ? null : keyMark(key), data, acl: this.#acl }
     return await withServerDeadline(this.zk, `putting into ${this.path}`, options, (signal) =>
       EntryWriter.of(this.zk, this.path).add(entry, signal),

@@ -32,9 +32,9 @@ export interface DataControl {
   ephemeralMarks(): Steps<EphemeralMarks>
   /**
    * Writes a backup: the exact state at one zxid, including every transaction applied so far. Requests are served meanwhile.
-   * The file stays in the data directory unless `isKept` is false.
+   * The file stays in the data directory unless `isRetained` is false.
    */
-  takeSnapshot(isKept?: boolean): Promise<SnapshotFile>
+  takeSnapshot(isRetained?: boolean): Promise<SnapshotFile>
   /**
    * Reads and verifies a whole snapshot, then replaces the data of this server and of its ensemble with it. Resolves with the
    * snapshot's zxid once this server serves the new data.

@@ -75,9 +75,9 @@ export class DynamicConfigFiles {
     const { disk, configPath } = this.options
     const written = readWrittenLines(readTextAsBytes(yield* io(disk, 'readFile', configPath), configPath), configPath)
     const lastOfEach = new Map(written.map((line) => [line.key, line]))
-    const kept = [...lastOfEach.values()].filter(({ key }) => !isDecidedByEnsemble(key, local))
-    const lines = [...kept.map(rewrittenLine), formatProperty('dynamicConfigFile', dynamicPath)]
-    const isSecret = kept.some(mayHoldSecret)
+    const retained = [...lastOfEach.values()].filter(({ key }) => !isDecidedByEnsemble(key, local))
+    const lines = [...retained.map(rewrittenLine), formatProperty('dynamicConfigFile', dynamicPath)]
+    const isSecret = retained.some(mayHoldSecret)
     yield* this.write(configPath, lines.map((line) => `${line}\n`).join(''), isSecret)
   }
 

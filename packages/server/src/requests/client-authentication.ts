@@ -83,10 +83,10 @@ export class ClientAuthentication {
     const slot = connection.reserveSlot()
     void step.then((result) => {
       if (!connection.isOpen) return
-      const isKept = this.answerSasl(connection, xid, result)
-      if (!isKept) connection.dropInput()
+      const staysOpen = this.answerSasl(connection, xid, result)
+      if (!staysOpen) connection.dropInput()
       slot.close()
-      if (!isKept) connection.end()
+      if (!staysOpen) connection.end()
     })
   }
 

@@ -467,13 +467,13 @@ export class DiskKeeper implements LogWatcher {
 
   /**
    * Sets the damaged files aside, so that no start and no learner reads them. Call it when a snapshot has replaced them. The logs with
-   * transactions after `keptZxid` go too, and the caller must write those again.
+   * transactions after `retainedZxid` go too, and the caller must write those again.
    */
-  endRepair(keptZxid: number = Number.POSITIVE_INFINITY): void {
+  endRepair(retainedZxid: number = Number.POSITIVE_INFINITY): void {
     const { logger, metrics, ownFiles } = this.deps
     const { repair } = this
     if (repair === null) return
-    const paths = [...repair.paths, ...this.check.logsAfter(keptZxid)].filter((path) => ownFiles.has(path))
+    const paths = [...repair.paths, ...this.check.logsAfter(retainedZxid)].filter((path) => ownFiles.has(path))
     const lastZxid = Math.min(repair.zxid, this.record.loggedZxid)
     this.attempt(() => {
       const { snapshots, logs } = this.storedAmong(paths)

@@ -32,16 +32,21 @@ export function giveUpRetained(config: ServerConfig, { disk, directories, logger
 
 /**
  * Whether a leader's snapshot is worth an attempt. A full disk deletes set-aside data, which must not happen for a snapshot that would
- * not fit even then. An incomplete member cannot join without it, so it may also give up its snapshots before `keptZxid`.
+ * not fit even then. An incomplete member cannot join without it, so it may also give up its snapshots before `retainedZxid`.
  */
-export function makeRoomForSnapshot(config: ServerConfig, store: HistoryStore, bytes: number, keptZxid: number | null): boolean {
+export function makeRoomForSnapshot(
+  config: ServerConfig,
+  store: HistoryStore,
+  bytes: number,
+  retainedZxid: number | null,
+): boolean {
   const { disk, directories } = store
   const lackingBytes = (): number => bytes - disk.freeBytes(directories.snapshotDirectory)
   try {
     if (lackingBytes() <= 0 || disk.totalBytes?.(directories.snapshotDirectory) === 0) return true
     while (lackingBytes() > 0 && giveUpRetained(config, store));
     const asideBytes = removableBytes(store, directories.dataDir)
-    if (keptZxid !== null) removeOlderSnapshots(store, keptZxid, lackingBytes() - asideBytes)
+    if (retainedZxid !== null) removeOlderSnapshots(store, retainedZxid, lackingBytes() - asideBytes)
     // A compressed snapshot has an unknown size, so it is tried if that puts no data at risk.
     return lackingBytes() <= asideBytes || (asideBytes === 0 && snapshotFormatOf(config.snapshotCompression) !== 'plain')
   } catch (error) {
@@ -52,8 +57,8 @@ export function makeRoomForSnapshot(config: ServerConfig, store: HistoryStore, b
 }
 
 /** Frees `bytes`, or nothing if they are too many. */
-function removeOlderSnapshots({ disk, directories, logger }: HistoryStore, keptZxid: number, bytes: number): void {
-  const older = storedLineage({ disk, directories }).snapshots.filter(({ zxid }) => zxid < keptZxid)
+function removeOlderSnapshots({ disk, directories, logger }: HistoryStore, retainedZxid: number, bytes: number): void {
+  const older = storedLineage({ disk, directories }).snapshots.filter(({ zxid }) => zxid < retainedZxid)
   if (bytes > older.reduce((sum, { path }) => sum + disk.size(path), 0)) return
   let left = bytes
   for (const { path } of older) {

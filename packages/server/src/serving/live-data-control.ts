@@ -81,8 +81,8 @@ export class LiveDataControl implements DataControl {
     return EphemeralMarks.of(this.deps.replica.database)
   }
 
-  async takeSnapshot(isKept = true): Promise<SnapshotFile> {
-    const { zxid, file } = await this.deps.replica.snapshots.take(isKept)
+  async takeSnapshot(isRetained = true): Promise<SnapshotFile> {
+    const { zxid, file } = await this.deps.replica.snapshots.take(isRetained)
     const queue = this.deps.replica.disk.snapshotQueue
     const close = (): void => queue.run(io(file, 'close'))
     const sizeBytes = await queue.promise(io(file, 'size'))

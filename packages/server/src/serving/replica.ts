@@ -497,10 +497,10 @@ export class Replica {
     const entryLengthMax = deps.config.juteMaxBuffer + deps.config.juteMaxBufferExtraSize
     // The leader may name a transaction that this server never had.
     const index = window.indexAfter(zxid) - 1
-    const keptZxid = Math.max(lastHeldUpTo(zxid, this.heldZxids), index < 0 ? 0 : window.zxidAt(index))
+    const retainedZxid = Math.max(lastHeldUpTo(zxid, this.heldZxids), index < 0 ? 0 : window.zxidAt(index))
     const logEnds = this.disk.record.current?.logEnds ?? []
     try {
-      return truncateLogs({ ...this.disk.store, entryLengthMax, appliedZxid, keptZxid, logEnds }, zxid)
+      return truncateLogs({ ...this.disk.store, entryLengthMax, appliedZxid, retainedZxid, logEnds }, zxid)
     } catch (error) {
       // The logs are read before anything is changed.
       if (!isDamage(error) || error instanceof DiskError) throw error

@@ -65,7 +65,7 @@ export interface WrittenSnapshot {
 }
 
 interface SnapshotRequest {
-  readonly isKept: boolean
+  readonly isRetained: boolean
   readonly resolve: (snapshot: WrittenSnapshot) => void
   readonly reject: (error: Error) => void
 }
@@ -292,7 +292,7 @@ export class SnapshotService {
     const files: DiskFile[] = []
     try {
       for (const _ of this.waiting) files.push(yield* io(disk, 'open', unfinishedPath, 'read'))
-      if (this.isWanted || this.waiting.some(({ isKept }) => isKept)) {
+      if (this.isWanted || this.waiting.some(({ isRetained }) => isRetained)) {
         this.deps.makeWayFor(`${snapshotDirectory}/${name}`)
         yield* io(disk, 'rename', unfinishedPath, `${snapshotDirectory}/${name}`)
         yield* io(disk, 'syncDirectory', snapshotDirectory)
@@ -355,16 +355,16 @@ export class SnapshotService {
 
   /**
    * Writes a backup: the exact state at one zxid, including everything applied so far. Waits for a snapshot in progress to finish
-   * first. With `isKept`, the file stays as one of the server's snapshots.
+   * first. With `isRetained`, the file stays as one of the server's snapshots.
    */
-  take(isKept = true): Promise<WrittenSnapshot> {
+  take(isRetained = true): Promise<WrittenSnapshot> {
     return new Promise((resolve, reject) => {
       if (this.deps.isReplacing()) {
         // The database may still lack transactions that the leader has not sent yet.
         reject(new Error('the data of this server are being replaced: try again when that is done'))
         return
       }
-      const request = { isKept, resolve, reject }
+      const request = { isRetained, resolve, reject }
       if (this.writer !== null) {
         if (this.waitingForNext.length < WAITING_MAX) this.waitingForNext.push(request)
         else reject(new Error('too many backups are waiting for the disk: try again later'))

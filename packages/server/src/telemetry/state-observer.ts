@@ -58,7 +58,7 @@ export interface StateObserver extends DatabaseObserver {
   answering(clientPort: number, xid: number): void
   /** A leader or a learner ends its role. */
   roleEnded(reason: string): void
-  /** The server closes a connection. `reason` is a key of `NOT_KEPT`, or `refused` for a limit or a lease, or `silent`. */
+  /** The server closes a connection. `reason` is a key of `FAILOVER_CLOSE_REASONS`, or `refused` for a limit or a lease, or `silent`. */
   closing(clientPort: number, reason: string): void
 }
 

@@ -18,7 +18,7 @@ import type { OutstandingRequestView } from '../telemetry/server-view.ts'
 import type { SlowRequests } from '../telemetry/tracing/slow-requests.ts'
 import { AppliedWaiters } from './applied-waiters.ts'
 import type { CommitStage } from './commit-stage.ts'
-import { KeptRecords } from './kept-records.ts'
+import { PendingWriteBuffer } from './pending-write-buffer.ts'
 import { syncReplyOf } from './sync-reply.ts'
 import type { NewSessionInfo, SyncPath, WritePath } from './write-path.ts'
 import { type SentRequest, traceSync } from './write-traces.ts'
@@ -45,7 +45,7 @@ export interface ForwardedRequest extends SentRequest, UnansweredRequest {
   readonly connection: ClientConnection
   /** The client's identities when the request arrived. */
   readonly identities: readonly Identity[]
-  /** The position of a write's record in `KeptRecords`, and its length. */
+  /** The position of a write's record in `PendingWriteBuffer`, and its length. */
   readonly recordAt: number
   readonly recordLength: number
   /** The request's size if it counts as large, or else 0. */
@@ -75,7 +75,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
   private readonly slowRequests: SlowRequests | null
   private readonly writes = this.unanswered.writes
   private readonly syncs = this.unanswered.syncs
-  private readonly records = new KeptRecords()
+  private readonly records = new PendingWriteBuffer()
   /** Reads a kept record. */
   private readonly cursor = new RequestCursor()
   private readonly appliedWaiters = new AppliedWaiters()

@@ -39,9 +39,9 @@ export class ReceivedBatch {
 
   /** Returns a new batch with the transactions up to `zxid`. */
   upTo(zxid: number): ReceivedBatch {
-    const kept = new ReceivedBatch()
-    for (let i = 0; i < this.count && (this.zxids[i] as number) <= zxid; i++) kept.addFrom(this, i)
-    return kept
+    const retained = new ReceivedBatch()
+    for (let i = 0; i < this.count && (this.zxids[i] as number) <= zxid; i++) retained.addFrom(this, i)
+    return retained
   }
 
   /** Fills in `transaction` with the one at `index`, and with the request that it answers. */

@@ -7,7 +7,7 @@ import type { OutstandingRequestView } from '../telemetry/server-view.ts'
 import type { CommittedTransaction } from './commit-stage.ts'
 
 /** `clear` releases a buffer that has grown beyond this size. */
-const KEPT_BYTES_MAX = 8 * 1024 * 1024
+const RETAINED_BYTES_MAX = 8 * 1024 * 1024
 
 /**
  * Writes that are proposed and logged together. `entries` holds their log entries, and parallel arrays describe their requests.
@@ -104,7 +104,7 @@ export class WriteBatch {
     this.load = 0
     this.isExclusive = false
     this.config = null
-    if (this.entries.bytes.length > KEPT_BYTES_MAX) this.entries = new ByteWriter(64 * 1024)
+    if (this.entries.bytes.length > RETAINED_BYTES_MAX) this.entries = new ByteWriter(64 * 1024)
     this.entries.reset()
   }
 }

@@ -176,12 +176,12 @@ test.each(['nothing', 'a small disk', 'lost files'])(
             }
             if (step.skipsPurge) continue
             life.purge()
-            const keptBytes = surplus().reduce((sum, { path }) => sum + disk.allocatedBytes(path), 0)
-            if (keptBytes > 0) expect(keptBytes).toBeLessThanOrEqual(0.7 * (disk.freeBytes() + keptBytes))
+            const retainedBytes = surplus().reduce((sum, { path }) => sum + disk.allocatedBytes(path), 0)
+            if (retainedBytes > 0) expect(retainedBytes).toBeLessThanOrEqual(0.7 * (disk.freeBytes() + retainedBytes))
             if (trouble === 'nothing') {
               const epochCount = steps.filter(({ isNewEpoch }) => isNewEpoch).length
               const logBytes = disk.files('log').length * log
-              expect(keptBytes).toBeLessThanOrEqual(1.5 * logBytes + (3 + 2 * epochCount) * snapshot)
+              expect(retainedBytes).toBeLessThanOrEqual(1.5 * logBytes + (3 + 2 * epochCount) * snapshot)
               // Beyond the snapshots that a start needs, the history lasts about two periods at most.
               const neededMs = life.writes.find(({ zxid }) => zxid > neededFrom(3))?.time ?? 0
               expect(life.report().oldestMs).toBeGreaterThan(neededMs - 3 * WEEK_MS)

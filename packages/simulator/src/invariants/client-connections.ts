@@ -17,7 +17,7 @@ import type { ServerNode } from '../world/server-node.ts'
 import type { ConnectionTap } from '../world/virtual-network.ts'
 import type { AuditWatch } from './audit-watch.ts'
 import type { ObservedConnection } from './closing-reasons.ts'
-import type { KeptConnections } from './kept-connections.ts'
+import type { ConnectionRetentionChecker } from './connection-retention.ts'
 import { checkRead, READ_NAMES } from './model-comparison.ts'
 import type { NodeHistory } from './node-history.ts'
 import { OwedEvents } from './owed-events.ts'
@@ -46,7 +46,7 @@ export class ClientConnections {
   audit: AuditWatch | null = null
   private readonly history: ReplicatedHistory
   private readonly nodes: NodeHistory
-  private readonly kept: KeptConnections
+  private readonly retention: ConnectionRetentionChecker
   private readonly lifetimes: SessionLifetimes
   private readonly check: (action: () => void) => void
   /** The requests whose connections closed before the client had the reply, as "session xid". */
@@ -57,11 +57,11 @@ export class ClientConnections {
   constructor(
     history: ReplicatedHistory,
     nodes: NodeHistory,
-    kept: KeptConnections,
+    retention: ConnectionRetentionChecker,
     lifetimes: SessionLifetimes,
     check: (action: () => void) => void,
   ) {
-    this.kept = kept
+    this.retention = retention
     this.lifetimes = lifetimes
     this.history = history
     this.nodes = nodes
@@ -69,18 +69,18 @@ export class ClientConnections {
   }
 
   opened(node: ServerNode, clientPort: number): ConnectionTap {
-    const { kept } = this
-    const info = kept.opened(node, clientPort)
+    const { retention } = this
+    const info = retention.opened(node, clientPort)
     const connection = new Connection(info, this.history, this.nodes, this.lifetimes, this.audit)
-    connection.onResuming = (sessionId) => kept.asksToResume(info, sessionId)
+    connection.onResuming = (sessionId) => retention.asksToResume(info, sessionId)
     this.byClientPort.set(clientPort, connection)
     return {
       clientSent: (bytes) => this.check(() => connection.clientSent(bytes)),
       serverSent: (bytes) => this.check(() => connection.serverSent(bytes)),
       clientReceived: (length) => connection.clientReceived(length),
       clientClosed: () => this.lostRequests.push(...connection.outstanding()),
-      serverCloses: () => kept.closes(info),
-      serverClosed: () => kept.closed(info),
+      serverCloses: () => retention.closes(info),
+      serverClosed: () => retention.closed(info),
     }
   }
 

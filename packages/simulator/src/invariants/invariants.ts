@@ -10,12 +10,12 @@ import type { Hierarchy } from '../scenario/traits.ts'
 import type { World } from '../world/world.ts'
 import { AuditWatch } from './audit-watch.ts'
 import { ClientConnections } from './client-connections.ts'
+import { ConnectionRetentionChecker } from './connection-retention.ts'
 import { DamageWatch } from './damage-watch.ts'
 import { type DiskChange, DiskLedger } from './disk-ledger.ts'
 import { holdsTransactions, isDurable, isSurplus, lastDurable } from './durable-log.ts'
 import { EpochPromises } from './epoch-promises.ts'
 import { KeeperModel } from './keeper-model.ts'
-import { KeptConnections } from './kept-connections.ts'
 import { checkBackup } from './model-comparison.ts'
 import { NodeHistory } from './node-history.ts'
 import { isQuorum } from './quorum.ts'
@@ -61,7 +61,7 @@ export class Invariants implements Probe {
   /** Whether the server is an observer with `syncEnabled=false`. */
   isUnlogged: (server: string) => boolean = () => false
   private readonly votes = new VoteWatch(this.history)
-  private readonly kept: KeptConnections
+  private readonly retention: ConnectionRetentionChecker
   private readonly audit = new AuditWatch(this.history)
   private readonly epochs = new EpochPromises()
   private readonly readable: ReadableProposals
@@ -71,15 +71,15 @@ export class Invariants implements Probe {
 
   constructor(deps: InvariantDeps) {
     this.deps = deps
-    this.kept = new KeptConnections(deps.world, deps.scenario, this.nodes, this.history)
+    this.retention = new ConnectionRetentionChecker(deps.world, deps.scenario, this.nodes, this.history)
     const lifetimes = new SessionLifetimes(deps.world, deps.scenario, this.nodes)
-    this.connections = new ClientConnections(this.history, this.nodes, this.kept, lifetimes, (action) => this.check(action))
+    this.connections = new ClientConnections(this.history, this.nodes, this.retention, lifetimes, (action) => this.check(action))
     if (deps.scenario.settings?.isAudited === true) this.connections.audit = this.audit
-    this.kept.onResuming = (server) => this.onEvent('resumption', server)
+    this.retention.onResuming = (server) => this.onEvent('resumption', server)
     this.readable = new ReadableProposals(deps.requestBytesMax)
     this.disks = new DiskLedger({ ...deps, history: this.history })
     this.damage = new DamageWatch(this.history, deps.diskOf)
-    this.kept.reasons.wasDamaged = (server) => this.damage.wasDamaged(server)
+    this.retention.reasons.wasDamaged = (server) => this.damage.wasDamaged(server)
     this.history.onCommitted = (transaction) => {
       this.keeper.committing(transaction)
       this.nodes.committed(transaction)
@@ -119,7 +119,7 @@ export class Invariants implements Probe {
   }
 
   started(server: string): void {
-    this.kept.reasons.started(server)
+    this.retention.reasons.started(server)
   }
 
   judged(server: string, lastZxid: number, loss: string | null): void {
@@ -174,7 +174,7 @@ export class Invariants implements Probe {
       }
       if (!this.damage.hasDamagedMarker(server)) this.epochs.look(server, this.deps.diskOf(server))
       this.history.established(server, epoch, lastZxid)
-      this.kept.reasons.serving(server, epoch)
+      this.retention.reasons.serving(server, epoch)
       this.replays.checkServer(server)
       // The new leader's initial history is committed now.
       if (this.history.lastCommitted > 0) this.checkQuorum(server, this.history.lastCommitted)
@@ -241,7 +241,7 @@ export class Invariants implements Probe {
 
   adopted(server: string, leaderEpoch: number, lastZxid: number): void {
     this.disks.adopted(server)
-    this.kept.reasons.adopted(server, leaderEpoch)
+    this.retention.reasons.adopted(server, leaderEpoch)
     this.check(() => this.checkHistory(server, leaderEpoch, lastZxid))
   }
 
@@ -291,11 +291,11 @@ export class Invariants implements Probe {
     this.disks.unproven.delete(server)
     this.readable.serving(server, epoch)
     this.check(() => this.replays.checkServer(server))
-    this.kept.reasons.serving(server, epoch)
+    this.retention.reasons.serving(server, epoch)
   }
 
   closing(clientPort: number, reason: string): void {
-    this.kept.claimed(clientPort, reason)
+    this.retention.claimed(clientPort, reason)
   }
 
   answering(clientPort: number, xid: number): void {
@@ -305,7 +305,7 @@ export class Invariants implements Probe {
   roleEnded(server: string, reason: string): void {
     this.deps.note(server, `its role ends: ${reason}`)
     this.readable.ended(server)
-    this.kept.reasons.roleEnded(server)
+    this.retention.reasons.roleEnded(server)
     const [, id, promise, epoch] =
       /^server ([0-9]+) has promised epoch ([0-9]+) and cannot follow in epoch ([0-9]+)/.exec(reason) ?? []
     // Yielding is allowed for a leader without a quorum, and for a new leader that may not have heard from the other members yet.

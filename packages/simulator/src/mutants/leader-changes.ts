@@ -1,6 +1,6 @@
 // Bugs of members that keep their connections through a change of leader.
 
-import { KeptConnections, Learner, UnansweredRequests } from '@tskeeper/core'
+import { Learner, RetainedConnections, UnansweredRequests } from '@tskeeper/core'
 import {
   ClientConnection,
   ClientSide,
@@ -22,7 +22,7 @@ export const LEADER_CHANGES: readonly Mutant[] = [
   mutant(
     'closes-at-election',
     'a member closes connections that it could keep',
-    KeptConnections,
+    RetainedConnections,
     'reasonToClose',
     () => () => 'opening',
   ),
@@ -110,7 +110,7 @@ export const LEADER_CHANGES: readonly Mutant[] = [
   mutant(
     'closes-on-a-pretext',
     'a member that loses its leader takes all sessions for expiring ones',
-    KeptConnections,
+    RetainedConnections,
     'reasonToClose',
     () => () => 'expiring',
   ),
@@ -134,7 +134,7 @@ export const LEADER_CHANGES: readonly Mutant[] = [
   mutant(
     'keeps-half-made-sessions',
     'a member keeps the connections of sessions that are local or not yet created',
-    KeptConnections,
+    RetainedConnections,
     'reasonToClose',
     () => () => null,
   ),

@@ -1,7 +1,7 @@
 import { ByteWriter, ErrorCode, EventType, Op, type Stat, writeStat, Xid } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { ClientConnections } from '../../src/invariants/client-connections.ts'
-import { KeptConnections } from '../../src/invariants/kept-connections.ts'
+import { ConnectionRetentionChecker } from '../../src/invariants/connection-retention.ts'
 import { NodeHistory } from '../../src/invariants/node-history.ts'
 import { ReplicatedHistory } from '../../src/invariants/replicated-history.ts'
 import { SessionLifetimes } from '../../src/invariants/session-lifetimes.ts'
@@ -47,9 +47,9 @@ function setting(isReadOnly = false) {
     history.leaderCommits('server', bytes.zxid)
   }
   for (const bytes of [sessionBytes(1, Op.createSession), createBytes(2, '/p'), createBytes(3, '/p/a')]) commit(bytes)
-  const kept = new KeptConnections(new World(1), scenarioWith(1), nodes, history)
+  const retention = new ConnectionRetentionChecker(new World(1), scenarioWith(1), nodes, history)
   const lifetimes = new SessionLifetimes(new World(1), scenarioWith(1), nodes)
-  const connections = new ClientConnections(history, nodes, kept, lifetimes, (action) => action())
+  const connections = new ClientConnections(history, nodes, retention, lifetimes, (action) => action())
   const tap = connections.opened({ machine: { name: 'server' } } as ServerNode, PORT)
   const handshake = (isRequest: boolean): Uint8Array =>
     frame((out) => {

@@ -22,7 +22,7 @@ export interface TruncateOptions extends HistoryStore {
   /** The last transaction in the server's tree. It limits the content of snapshots that do not record their end. */
   readonly appliedZxid: number
   /** A transaction that the files must have after the truncation: the last one that is known, or 0. */
-  readonly keptZxid?: number
+  readonly retainedZxid?: number
   /** The ends of logs in the disk's record. */
   readonly logEnds?: readonly number[]
 }
@@ -46,7 +46,7 @@ export function truncateLogs(options: TruncateOptions, zxid: number): boolean {
   const laterSnapshots = snapshots.filter((file) => file.zxid > last || overrunning.includes(file))
   const laterLogs = logs.filter((file) => file.zxid > last)
   const log = selectLogFiles(logs, last).find((file) => file.zxid <= last)
-  const { keptZxid, end } = log === undefined ? { keptZxid: 0, end: null } : splitLog(options, log, last)
+  const { retainedZxid, end } = log === undefined ? { retainedZxid: 0, end: null } : splitLog(options, log, last)
   const baseZxid = older.findLast((file) => !overrunning.includes(file))?.zxid ?? 0
   const givenUp = laterSnapshots.at(-1)
   if (givenUp !== undefined && !areLogsWhole(options, logs, baseZxid, zxid, givenUp)) return false
@@ -59,7 +59,7 @@ export function truncateLogs(options: TruncateOptions, zxid: number): boolean {
       lastZxid: Math.max(lastLoggedZxid(disk, directories.logDirectory, options.entryLengthMax), givenUp?.zxid ?? -1),
       snapshots: laterSnapshots,
       logs: laterLogs,
-      record: { kind: 'cut', floor: Math.max(keptZxid, options.keptZxid ?? 0) },
+      record: { kind: 'cut', floor: Math.max(retainedZxid, options.retainedZxid ?? 0) },
     }
     if (log === undefined || end === null) changeLineage(options, change)
     else changeLineage(options, { ...change, cut: { log, length: end.from, rest: stageRest(options, log, end) } })
@@ -139,15 +139,15 @@ function splitLog(
   { disk, entryLengthMax }: TruncateOptions,
   log: StoredFile,
   zxid: number,
-): { readonly keptZxid: number; readonly end: LogEnd | null } {
+): { readonly retainedZxid: number; readonly end: LogEnd | null } {
   const split = readLogNow({ disk, path: log.path, entryLengthMax }, (reader) => {
-    let keptZxid = 0
+    let retainedZxid = 0
     while (reader.next()) {
       const { offset: from, zxid: firstZxid } = reader
-      if (firstZxid > zxid) return { keptZxid, end: { from, to: endOfEntries(reader), firstZxid } }
-      keptZxid = firstZxid
+      if (firstZxid > zxid) return { retainedZxid, end: { from, to: endOfEntries(reader), firstZxid } }
+      retainedZxid = firstZxid
     }
-    return { keptZxid, end: null }
+    return { retainedZxid, end: null }
   })
   return orThrow(split)
 }

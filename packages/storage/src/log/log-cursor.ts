@@ -64,10 +64,10 @@ export class LogBuffer {
     this.view = new DataView(this.bytes.buffer)
   }
 
-  /** Reallocates the buffer with `capacity` bytes, keeping the first `kept`. */
-  grow(capacity: number, kept: number): void {
+  /** Reallocates the buffer with `capacity` bytes, keeping the first `retained`. */
+  grow(capacity: number, retained: number): void {
     const bytes = new Uint8Array(capacity)
-    bytes.set(this.bytes.subarray(0, kept))
+    bytes.set(this.bytes.subarray(0, retained))
     this.bytes = bytes
     this.view = new DataView(bytes.buffer)
   }
@@ -346,13 +346,13 @@ export class LogCursor {
     const position = this.bufferOffset + this.at
     // Check before allocating, because a damaged length can be huge.
     if (this.fileSize - position < count) return false
-    const kept = this.filled - this.at
-    if (kept > 0) this.buffer.bytes.copyWithin(0, this.at, this.filled)
+    const retained = this.filled - this.at
+    if (retained > 0) this.buffer.bytes.copyWithin(0, this.at, this.filled)
     const wanted = Math.min(Math.max(count, aheadBytes), this.fileSize - position)
     this.readAhead = Math.min(8 * this.readAhead, READ_AHEAD_MAX)
-    if (wanted > this.buffer.bytes.length) this.buffer.grow(wanted + (wanted >> 2), kept)
+    if (wanted > this.buffer.bytes.length) this.buffer.grow(wanted + (wanted >> 2), retained)
     this.bufferOffset = position
-    this.filled = kept
+    this.filled = retained
     this.at = 0
     const bytes = this.buffer.bytes
     while (this.filled < count) {

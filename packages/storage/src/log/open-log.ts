@@ -35,7 +35,7 @@ const SAMPLES_MAX = 16
 const SAMPLE_BYTES = 16
 
 /** The size of the largest buffer that is kept for reuse. */
-const KEPT_BYTES_MAX = 4 * 1024 * 1024
+const RETAINED_BYTES_MAX = 4 * 1024 * 1024
 /** Enough for two syncs and the entries that gather meanwhile. */
 const SPARES_MAX = 3
 
@@ -324,7 +324,7 @@ export class PendingWrite {
   clear(): void {
     this.bytes = NO_BYTES
     this.length = 0
-    if (this.copy.bytes.length > KEPT_BYTES_MAX) this.copy = new ByteWriter()
+    if (this.copy.bytes.length > RETAINED_BYTES_MAX) this.copy = new ByteWriter()
     else this.copy.reset()
   }
 }

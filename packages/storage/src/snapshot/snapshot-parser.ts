@@ -101,17 +101,17 @@ export class SnapshotParser {
     this.beforeBytes?.(count)
     if (this.bytes.length - this.filled >= count) return
     this.sumUpTo(this.at)
-    const kept = this.filled - this.at
-    if (kept + count > this.bytes.length) {
-      const bytes = new Uint8Array(Math.max(this.bytes.length * 2, kept + count))
+    const retained = this.filled - this.at
+    if (retained + count > this.bytes.length) {
+      const bytes = new Uint8Array(Math.max(this.bytes.length * 2, retained + count))
       bytes.set(this.bytes.subarray(this.at, this.filled))
       this.bytes = bytes
     } else {
       this.bytes.copyWithin(0, this.at, this.filled)
     }
-    this.reader.reset(this.bytes, new DataView(this.bytes.buffer), 0, kept)
+    this.reader.reset(this.bytes, new DataView(this.bytes.buffer), 0, retained)
     this.offset += this.at
-    this.filled = kept
+    this.filled = retained
     this.at = 0
     this.summedTo = 0
   }

@@ -51,7 +51,7 @@ class Pass {
   private readonly after: Uint8Array
   private readonly filter: string
   private readonly limit: number
-  private readonly kept: Uint8Array[] = []
+  private readonly retained: Uint8Array[] = []
   /** Names from this one on cannot be on the page, because enough smaller names have been found. */
   private last: Uint8Array | null = null
   private readonly out = new ByteWriter(NAME_BYTES)
@@ -78,21 +78,21 @@ class Pass {
   }
 
   private keep(name: Uint8Array): void {
-    this.kept.push(name)
-    if (this.kept.length >= KEPT_FACTOR * (this.limit + 1)) this.shorten()
+    this.retained.push(name)
+    if (this.retained.length >= RETAINED_FACTOR * (this.limit + 1)) this.shorten()
   }
 
   /** Keeps the `limit + 1` smallest names. The extra name shows whether there is another page. */
   private shorten(): void {
-    this.kept.sort((left, right) => compare(left, 0, left.length, right)).splice(this.limit + 1)
-    if (this.kept.length > this.limit) this.last = this.kept.at(-1) ?? null
+    this.retained.sort((left, right) => compare(left, 0, left.length, right)).splice(this.limit + 1)
+    if (this.retained.length > this.limit) this.last = this.retained.at(-1) ?? null
   }
 
   page(): ChildPage {
     this.shorten()
     return {
-      names: this.kept.slice(0, this.limit).map((name) => utf8Read(name, 0, name.length)),
-      hasMore: this.kept.length > this.limit,
+      names: this.retained.slice(0, this.limit).map((name) => utf8Read(name, 0, name.length)),
+      hasMore: this.retained.length > this.limit,
     }
   }
 }
@@ -111,6 +111,6 @@ function compare(bytes: Uint8Array, start: number, end: number, other: Uint8Arra
 const LENGTH_BYTES = 4
 const NAME_BYTES = 256
 /** The pass sorts and trims its candidates when it has this many pages of them. */
-const KEPT_FACTOR = 4
+const RETAINED_FACTOR = 4
 /** The number of children examined between two pauses: about 3 ms of work. */
 const SLICE_CHILDREN = 20_000

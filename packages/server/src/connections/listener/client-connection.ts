@@ -14,7 +14,7 @@ import type { Clock } from '../../runtime/runtime.ts'
 import { ClientOutput, OutputSlot } from './client-output.ts'
 import type { ConnectionList } from './connection-list.ts'
 import { ConnectionStatistics } from './connection-statistics.ts'
-import { KeptInput } from './kept-input.ts'
+import { InputBuffer } from './input-buffer.ts'
 import { type OutputReason, PauseReason, ReadPause } from './read-pause.ts'
 import type { ReplyFlusher } from './reply-flusher.ts'
 import { RequestQueue } from './request-queue.ts'
@@ -101,7 +101,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   sharedEvents: Uint8Array | null = null
 
   /** Unhandled input: an incomplete frame, or complete frames that must wait. */
-  readonly input: KeptInput = new KeptInput()
+  readonly input: InputBuffer = new InputBuffer()
   /** The service is handling the frames in `input`, and removes them only afterwards. */
   isHandlingInput = false
   /** The reasons for which the socket is paused. */

@@ -4,7 +4,7 @@
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { ClientConnection, ConnectionService } from './client-connection.ts'
-import { IDLE_FRAME_LENGTH_MAX } from './kept-input.ts'
+import { IDLE_FRAME_LENGTH_MAX } from './input-buffer.ts'
 import { ReplyFlusher } from './reply-flusher.ts'
 import { handleFourLetterWord, type WordService } from './word-service.ts'
 

@@ -15,7 +15,7 @@ const MARK_BYTES = 8
 const FRAME_PREFIX_BYTES = 16
 const CAPACITY_MIN = 512
 /** A queue that has grown beyond this size frees its memory when it becomes empty. */
-const CAPACITY_KEPT_MAX = 64 * 1024
+const RETAINED_CAPACITY_MAX = 64 * 1024
 
 export class RequestQueue {
   private bytes: Uint8Array = NO_BYTES
@@ -147,7 +147,7 @@ export class RequestQueue {
     this.head += length
     this.size--
     if (this.size > 0) return
-    if (this.bytes.length > CAPACITY_KEPT_MAX) this.clear()
+    if (this.bytes.length > RETAINED_CAPACITY_MAX) this.clear()
     this.head = 0
     this.tail = 0
   }

@@ -8,7 +8,7 @@ import type { ConnectionHandler, NetworkConnection } from '../../runtime/network
 import { HELD_BYTES_MIN } from '../../runtime/process-memory.ts'
 import type { Clock } from '../../runtime/runtime.ts'
 import type { FairShare } from '../fair-share.ts'
-import { IDLE_FRAME_LENGTH_MAX, KeptInput } from '../listener/kept-input.ts'
+import { IDLE_FRAME_LENGTH_MAX, InputBuffer } from '../listener/input-buffer.ts'
 import type { OutputPool } from '../listener/output-pool.ts'
 import { PauseReason, ReadPause } from '../listener/read-pause.ts'
 import { RequestCursor } from '../listener/request-cursor.ts'
@@ -76,7 +76,7 @@ export class IoConnection implements ConnectionHandler {
   readonly id: number
   private readonly socket: NetworkConnection
   private readonly deps: IoConnectionDeps
-  private readonly input = new KeptInput()
+  private readonly input = new InputBuffer()
   private readonly output: IoOutput
   readonly permit: ReadPermit = new ReadPermit()
   private state: State = State.OPEN

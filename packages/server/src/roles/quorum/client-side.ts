@@ -1,8 +1,14 @@
 // The client side of an ensemble member: its connections with their sessions, watches and unanswered requests. It outlives the member's
 // roles, which supply only a `ClientLeader`. Without one, writes and syncs wait, and reads go on while their session's lease lasts.
-// `KeptConnections` decides which connections stay.
+// `RetainedConnections` decides which connections stay.
 
-import { type ConnectionEffects, KeptConnections, type LeaderTerm, NOT_KEPT, type NotKept } from '@tskeeper/core'
+import {
+  type ConnectionEffects,
+  FAILOVER_CLOSE_REASONS,
+  type FailoverCloseReason,
+  type LeaderTerm,
+  RetainedConnections,
+} from '@tskeeper/core'
 import { type ClientConnection, ConnectionState } from '../../connections/listener/client-connection.ts'
 import type { OutputSlot } from '../../connections/listener/client-output.ts'
 import { answerPingsEarly } from '../../requests/early-pings.ts'
@@ -32,7 +38,7 @@ export interface ClientLeader {
 }
 
 export class ClientSide {
-  readonly kept: KeptConnections
+  readonly retained: RetainedConnections
   private readonly deps: MemberDeps
   /** Null until a role needs it, and after the database was replaced. */
   private current: ServingStack<ForwardedRequests> | null = null
@@ -41,11 +47,11 @@ export class ClientSide {
   private isStopping = false
   private leaderlessTimer: TimerHandle | null = null
   /** The connections that were closed since the last line in the log. */
-  private readonly closedCounts = new Map<NotKept, number>()
+  private readonly closedCounts = new Map<FailoverCloseReason, number>()
   /** Each slot holds back the reply to a committed reconfig. */
   private readonly reconfigs = new Map<OutputSlot, ClientConnection>()
   /** The connections whose reply waits only for this server's disk, each with the reason to close it afterwards. */
-  private readonly awaitingDisk = new Map<ClientConnection, NotKept | null>()
+  private readonly awaitingDisk = new Map<ClientConnection, FailoverCloseReason | null>()
 
   constructor(deps: MemberDeps) {
     this.deps = deps
@@ -56,10 +62,10 @@ export class ClientSide {
       closeAll: (reason) => this.closeAll(reason),
       closeEach: (reasonOf) => this.closeEach(reasonOf),
       startTimer: (delayMs) => {
-        this.leaderlessTimer = deps.runtime.timers.after(delayMs, () => this.kept.timerFired())
+        this.leaderlessTimer = deps.runtime.timers.after(delayMs, () => this.retained.timerFired())
       },
     }
-    this.kept = new KeptConnections(effects, deps.config.quorum.keepsConnections)
+    this.retained = new RetainedConnections(effects, deps.config.quorum.keepsConnections)
     deps.replica.onReplacing = () => this.discard()
   }
 
@@ -85,8 +91,8 @@ export class ClientSide {
       onReconfigured: (connection) => this.holdReply(connection),
       receivedZxid: () => this.leader?.receivedZxid?.() ?? 0,
       heartbeatZxidMax: () => (deps.config.forceSync ? Number.POSITIVE_INFINITY : deps.replica.log.readableZxid),
-      isBehindObserverMaster: () => this.kept.servedTerm?.isBehindObserverMaster === true,
-      hasKeeperLeader: () => this.kept.servedTerm?.hasKeeper === true,
+      isBehindObserverMaster: () => this.retained.servedTerm?.isBehindObserverMaster === true,
+      hasKeeperLeader: () => this.retained.servedTerm?.hasKeeper === true,
       local: areLocalSessionsEnabled ? localSessionsOf(deps, areLocalSessionsUpgraded ? 'upgrade' : 'refuse') : null,
       isReadOnly: false,
       outstandingLimit: () => outstandingLimitOf(deps),
@@ -138,7 +144,7 @@ export class ClientSide {
       current.writes.detach()
       current.leases.detach()
     }
-    this.kept.detach(this.isStopping)
+    this.retained.detach(this.isStopping)
     // The role may have ended in the middle of a batch of commits.
     current?.commits.sendReplies()
   }
@@ -146,19 +152,19 @@ export class ClientSide {
   private moved(connection: ClientConnection): void {
     if (this.leader === null) this.close(connection, 'moved')
     else {
-      this.deps.endpoints.warnings.closed('info', connection, `Closing ${connection.name}: ${NOT_KEPT.moved}`)
+      this.deps.endpoints.warnings.closed('info', connection, `Closing ${connection.name}: ${FAILOVER_CLOSE_REASONS.moved}`)
       connection.destroy()
     }
   }
 
   /** Closes all connections of a member without a leader. */
-  closeAll(reason: NotKept): void {
+  closeAll(reason: FailoverCloseReason): void {
     if (reason === 'unlogged' || reason === 'off') this.current?.silent.forgetAll()
     this.closeEach(() => reason)
     this.report(0)
   }
 
-  private closeEach(reasonOf: (connection: ClientConnection, isConnecting: boolean) => NotKept | null): void {
+  private closeEach(reasonOf: (connection: ClientConnection, isConnecting: boolean) => FailoverCloseReason | null): void {
     for (const connection of this.deps.endpoints.listener.connections) {
       const isConnecting = connection.state === ConnectionState.CONNECTING
       const reason =
@@ -169,7 +175,7 @@ export class ClientSide {
     this.current?.sessions.detach()
   }
 
-  private close(connection: ClientConnection, reason: NotKept, how?: 'end'): void {
+  private close(connection: ClientConnection, reason: FailoverCloseReason, how?: 'end'): void {
     const { metrics } = this.deps
     if (this.awaitingDisk.has(connection) && this.postponeClose(connection, reason)) return
     if (connection.isOpen) {
@@ -184,7 +190,7 @@ export class ClientSide {
    * A reconfig that moves the leader still gets its reply, unless the disk hangs. The next role waits for the same writes, so it never
    * sees this connection. Returns false if the connection must close now.
    */
-  private postponeClose(connection: ClientConnection, reason: NotKept): boolean {
+  private postponeClose(connection: ClientConnection, reason: FailoverCloseReason): boolean {
     const { membership, runtime } = this.deps
     const leftMs = membership.progressMs + HUNG_CALL_MS - runtime.clock.monotonicMs()
     if (reason === 'moved' || reason === 'disk' || (reason === 'leaderless' && leftMs <= 0)) return false
@@ -206,7 +212,7 @@ export class ClientSide {
     const { endpoints } = this.deps
     this.current = null
     this.leader = null
-    this.kept.detach(true)
+    this.retained.detach(true)
     this.leaderlessTimer?.cancel()
     current?.service.stop()
     current?.sessions.stop()
@@ -235,7 +241,7 @@ export class ClientSide {
     const { stack } = this
     const { authority, grantor, sender, term } = leader
     const isServing = authority === null ? config.quorum.leaderServes : !config.quorum.isArchive
-    this.kept.attach(term, { isServing, hasKeeper: config.hasKeeperExtensions })
+    this.retained.attach(term, { isServing, hasKeeper: config.hasKeeperExtensions })
     if (config.hasKeeperExtensions && !term.hasKeeper)
       this.deps.logger.warn(
         "Not announcing Keeper's extensions to ClickHouse, because the leader or observer master lacks them. Run tskeeper 0.4.0 or later with keeper.extensions=true on all members",
@@ -259,7 +265,9 @@ export class ClientSide {
   private report(keptCount: number): void {
     if (keptCount === 0 && this.closedCounts.size === 0) return
     const closedCount = [...this.closedCounts.values()].reduce((sum, count) => sum + count, 0)
-    const reasons = [...this.closedCounts].map(([reason, count]) => `; ${count} because ${NOT_KEPT[reason]}`).join('')
+    const reasons = [...this.closedCounts]
+      .map(([reason, count]) => `; ${count} because ${FAILOVER_CLOSE_REASONS[reason]}`)
+      .join('')
     this.deps.logger.info(`Client connections at the change of leader: ${keptCount} kept, ${closedCount} closed${reasons}`)
     this.closedCounts.clear()
   }

@@ -31,9 +31,9 @@ import { DiskProbe } from './disk-probe.ts'
 import { type ElectionOracle, ElectionService, electionAddressesOf, electionSettingsOf } from './election/election-service.ts'
 import { Oracle } from './election/oracle.ts'
 import { EnsembleMembership } from './ensemble-membership.ts'
+import { EpochStore } from './epoch-store.ts'
 import { MemberLimits } from './feeding/member-limits.ts'
 import { JoinState } from './join-state.ts'
-import { KeptEpochs } from './kept-epochs.ts'
 import { LeadingPort } from './leader/leading-port.ts'
 import { LeaderMoves, type MovingMember } from './leader-moves.ts'
 import { AuthenticatedNetwork } from './link/authenticated-network.ts'
@@ -80,7 +80,7 @@ export class PeerComponents implements MemberShellInfo {
   readonly moves: LeaderMoves
   readonly membership: EnsembleMembership
   readonly membershipStore: MembershipStore | null
-  readonly epochs: KeptEpochs
+  readonly epochs: EpochStore
   readonly lineage: OwnLineage
   readonly policy: MemberPolicy
   readonly joinState: JoinState
@@ -114,7 +114,7 @@ export class PeerComponents implements MemberShellInfo {
     this.peerRuntime = { ...runtime, network: this.addresses }
     this.linkRuntime = this.makeLinkRuntime()
     this.limits = new MemberLimits(config)
-    this.epochs = new KeptEpochs(runtime.disk, directories.snapshotDirectory, replica.database.lastZxid, replica.disk.record)
+    this.epochs = new EpochStore(runtime.disk, directories.snapshotDirectory, replica.database.lastZxid, replica.disk.record)
     this.membershipStore = membershipStoreOf(start, member.id, host)
     const configDirectory = config.reconfigEnabled && config.configPath !== null ? directoryOf(config.configPath) : null
     this.diskProbe = new DiskProbe(runtime, directories.snapshotDirectory, configDirectory)

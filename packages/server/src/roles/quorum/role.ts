@@ -7,9 +7,9 @@ import type { MemberPolicy } from './archive.ts'
 import type { ClientSide } from './client-side.ts'
 import type { DiskProbe } from './disk-probe.ts'
 import type { Oracle } from './election/oracle.ts'
+import type { EpochStore } from './epoch-store.ts'
 import type { MemberLimits } from './feeding/member-limits.ts'
 import type { ObserverLink } from './feeding/observer-link.ts'
-import type { KeptEpochs } from './kept-epochs.ts'
 import { LinkQueue } from './link/link-metrics.ts'
 import type { MemberDeps } from './member-deps.ts'
 import type { NewDiskPermission } from './new-disk-permission.ts'
@@ -24,7 +24,7 @@ export interface RoleDeps extends MemberDeps {
   readonly oracle: Oracle | null
   /** The packet size limits of the other members. */
   readonly limits: MemberLimits
-  readonly epochs: KeptEpochs
+  readonly epochs: EpochStore
   readonly diskProbe: DiskProbe
   /** The transactions of this server, for comparisons with those of others. */
   readonly lineage: OwnLineage

@@ -44,7 +44,7 @@ export class SlowRequests {
   role: () => string | null = () => null
   private readonly settings: TracingSettings
   /** Slowest first. */
-  private kept: Trace[] = []
+  private retained: Trace[] = []
   private wantedFromMs: number
 
   constructor(settings: TracingSettings, clock: Clock) {
@@ -59,20 +59,20 @@ export class SlowRequests {
 
   /** Adds a request that `wants` has accepted. */
   add(request: SlowRequest): void {
-    const { kept } = this
+    const { retained } = this
     const { maxPerSecond } = this.settings
     const trace = this.traceOf(request)
-    kept.splice(kept.findLastIndex(({ durationMs }) => durationMs >= trace.durationMs) + 1, 0, trace)
-    if (kept.length > maxPerSecond) kept.pop()
-    const last = kept[maxPerSecond - 1]
+    retained.splice(retained.findLastIndex(({ durationMs }) => durationMs >= trace.durationMs) + 1, 0, trace)
+    if (retained.length > maxPerSecond) retained.pop()
+    const last = retained[maxPerSecond - 1]
     if (last !== undefined) this.wantedFromMs = last.durationMs * REPLACE_FACTOR
   }
 
   take(): readonly Trace[] {
-    const { kept } = this
-    this.kept = []
+    const { retained } = this
+    this.retained = []
     this.wantedFromMs = this.settings.thresholdMs
-    return kept
+    return retained
   }
 
   private traceOf(request: SlowRequest): Trace {

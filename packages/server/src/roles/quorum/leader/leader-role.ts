@@ -66,7 +66,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     this.deps = deps
     this.lineage = deps.lineage
     const { config, membership, epochs, replica } = deps
-    this.unloggedEpoch = deps.clients.kept.unloggedEpochAfter(epochs.current)
+    this.unloggedEpoch = deps.clients.retained.unloggedEpochAfter(epochs.current)
     this.leader = new Leader<QuorumLink>(
       {
         sid: deps.serverId,
@@ -299,7 +299,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     // An operator may have let a server lead that was waiting for a leader's data. To a restart, an epoch without a snapshot is a loss.
     if (!store(this.deps, () => replica.hasSnapshot() || replica.snapshots.writeFirst())) return
     const stored = (): void => {
-      clients.kept.adopt(this.termOf(epoch))
+      clients.retained.adopt(this.termOf(epoch))
       this.leader.epochStored()
     }
     storeEpoch(this.deps, 'currentEpoch', epoch, stored, () => this.lifeSigns.diskWorks())

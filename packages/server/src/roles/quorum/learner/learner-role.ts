@@ -354,7 +354,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     // UPTODATE brings the id, but may never come. The id of a replaced history must not stay with the leader's data.
     if (lineage.id !== 0 && this.leadersHistoryId !== 0 && !store(this.deps, () => lineage.adoptId(this.leadersHistoryId))) return
     storeEpoch(this.deps, 'currentEpoch', epoch, () => {
-      clients.kept.adopt(this.upstream.termOf(epoch))
+      clients.retained.adopt(this.upstream.termOf(epoch))
       this.epochStored()
     })
   }
@@ -365,7 +365,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
 
   sendAckEpoch(lastZxid: number, epoch: number): void {
     if (!this.holds(lastZxid === this.deps.replica.lastTransactionZxid, 'a learner reports the end of its log')) return
-    this.deps.clients.kept.catchUp()
+    this.deps.clients.retained.catchUp()
     this.deps.metrics.stateObserver?.promised(this.learner.leaderEpoch)
     this.introduction.sendAckEpoch(this.openedLink(), lastZxid, epoch)
   }

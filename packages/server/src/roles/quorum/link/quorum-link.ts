@@ -39,7 +39,7 @@ export type PacketFilter = (packet: QuorumPacketSpan, view: DataView) => boolean
 export type StreamPump = (out: ByteWriter) => boolean
 
 /** The size of the largest buffer that is kept for reuse. */
-const KEPT_BYTES_MAX = 4 * 1024 * 1024
+const RETAINED_BYTES_MAX = 4 * 1024 * 1024
 const OUTPUT_BYTES_MIN = 16 * 1024
 /**
  * The most bytes that may wait to be sent. This holds several seconds of writes at full speed, and several packets of the largest
@@ -142,7 +142,7 @@ export class QuorumLink implements ConnectionHandler {
       this.keep(bytes, 0, length)
       return
     }
-    const start = this.completeKept(bytes, length)
+    const start = this.completeBuffered(bytes, length)
     const end = this.deliver(bytes, view, start, length)
     if (end < length && this.isOpen) this.keep(bytes, end, length)
     this.chunkDone()
@@ -152,7 +152,7 @@ export class QuorumLink implements ConnectionHandler {
    * Completes a packet that began in an earlier chunk. Only its bytes are copied; the host reads the following packets directly in the
    * chunk. Returns how many bytes of the chunk it has used.
    */
-  private completeKept(bytes: Uint8Array, length: number): number {
+  private completeBuffered(bytes: Uint8Array, length: number): number {
     let at = 0
     while (this.inputEnd > this.inputStart && at < length && this.isOpen && !this.isHeld) {
       const taken = Math.min(this.wanted - (this.inputEnd - this.inputStart), length - at)
@@ -193,7 +193,7 @@ export class QuorumLink implements ConnectionHandler {
     this.isHeld = false
     this.mayPass = null
     // If called from within `deliver`, that loop continues by itself.
-    if (!this.isInDelivery) this.deliverKept()
+    if (!this.isInDelivery) this.deliverBuffered()
     this.updatePause()
   }
 
@@ -202,7 +202,7 @@ export class QuorumLink implements ConnectionHandler {
     this.isRaw = true
   }
 
-  private deliverKept(): void {
+  private deliverBuffered(): void {
     const end = this.deliver(this.input, this.inputView, this.inputStart, this.inputEnd)
     this.inputStart = end
     if (this.inputStart >= this.inputEnd) this.dropInput()
@@ -283,7 +283,7 @@ export class QuorumLink implements ConnectionHandler {
   private dropInput(): void {
     this.inputStart = 0
     this.inputEnd = 0
-    if (this.input.length <= KEPT_BYTES_MAX) return
+    if (this.input.length <= RETAINED_BYTES_MAX) return
     this.input = NO_BYTES
     this.inputView = NO_VIEW
   }
@@ -373,7 +373,7 @@ export class QuorumLink implements ConnectionHandler {
   private recycle(out: ByteWriter): void {
     out.reset()
     // A stream keeps its buffer. A new one for each piece would cause a full garbage collection every few hundred pieces.
-    if (out !== this.streamed && out.bytes.length <= KEPT_BYTES_MAX) this.spare = out
+    if (out !== this.streamed && out.bytes.length <= RETAINED_BYTES_MAX) this.spare = out
   }
 
   onDrain(): void {

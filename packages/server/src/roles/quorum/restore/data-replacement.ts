@@ -33,7 +33,7 @@ import type { TimerHandle } from '../../../runtime/runtime.ts'
 import { Priority, Scheduler, type TaskSteps } from '../../../runtime/scheduler.ts'
 import type { RestoreTarget } from '../../../serving/live-data-control.ts'
 import { snapshotSteps } from '../../../serving/snapshot-service.ts'
-import type { KeptEpochs } from '../kept-epochs.ts'
+import type { EpochStore } from '../epoch-store.ts'
 import type { MemberDeps } from '../member-deps.ts'
 import { type Leadership, orFail, type Role } from '../role.ts'
 import { sendBackup } from './backup-sender.ts'
@@ -59,7 +59,7 @@ const LOST = 'the members elected another leader meanwhile, and kept their previ
 
 /** The member whose data is replaced. The methods return its current state. */
 export interface ReplacedMember extends Omit<MemberDeps, 'endpoints'> {
-  readonly epochs: KeptEpochs
+  readonly epochs: EpochStore
   /** The largest packet data, in bytes. */
   readonly packetLengthMax: number
   /** The time that a new leader may take for each step until it serves. */

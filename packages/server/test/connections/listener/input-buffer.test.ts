@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { InputSpares, KeptInput } from '../../../src/connections/listener/kept-input.ts'
+import { InputBuffer, InputSpares } from '../../../src/connections/listener/input-buffer.ts'
 
 test('input that is appended in pieces and consumed from the front keeps its order', () => {
   const step = fc.record({ added: fc.uint8Array({ maxLength: 3_000 }), taken: fc.nat(4_000) })
   fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
-      const kept = new KeptInput()
+      const kept = new InputBuffer()
       let expected: number[] = []
       for (const { added, taken } of steps) {
         kept.append(added, 0, added.length)
@@ -23,7 +23,7 @@ test('input that is appended in pieces and consumed from the front keeps its ord
 })
 
 test('the input is copied, and drop discards it', () => {
-  const kept = new KeptInput()
+  const kept = new InputBuffer()
   const chunk = Uint8Array.of(1, 2, 3, 4)
   kept.append(chunk, 1, 3)
   chunk.fill(9)
@@ -33,7 +33,7 @@ test('the input is copied, and drop discards it', () => {
 })
 
 test('only complete, unconsumed frames with a valid length are counted', () => {
-  const kept = new KeptInput()
+  const kept = new InputBuffer()
   const add = (...bytes: number[]): void => kept.append(Uint8Array.from(bytes), 0, bytes.length)
   add(0, 0, 0, 1, 7)
   add(0, 0, 0, 0)
@@ -49,7 +49,7 @@ test('only complete, unconsumed frames with a valid length are counted', () => {
 test('large requests reuse the buffers of earlier ones, but never one that is in use', () => {
   const spares = new InputSpares()
   const buffers = new Set<Uint8Array>()
-  const inputs = [new KeptInput(spares), new KeptInput(spares)]
+  const inputs = [new InputBuffer(spares), new InputBuffer(spares)]
   for (let round = 0; round < 10; round++) {
     for (let piece = 0; piece < 4; piece++) {
       inputs.forEach((input, index) => {
@@ -67,8 +67,8 @@ test('large requests reuse the buffers of earlier ones, but never one that is in
 })
 
 test('a released small buffer serves one other input, and a dropped one serves none', () => {
-  const filled = (): KeptInput => {
-    const input = new KeptInput()
+  const filled = (): InputBuffer => {
+    const input = new InputBuffer()
     input.append(Uint8Array.of(1), 0, 1)
     return input
   }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type KeptConnection, KeptConnections, type LeaderTerm } from '../../src/zab/kept-connections.ts'
+import { type LeaderTerm, type RetainedConnection, RetainedConnections } from '../../src/zab/retained-connections.ts'
 
 const TERM: LeaderTerm = { epoch: 5, unloggedEpoch: 0, isBehindObserverMaster: false, hasKeeper: false }
 const SESSION = { id: 1n, isLocal: false, isClosing: false }
@@ -12,7 +12,7 @@ const CONNECTION = {
 }
 const PLAIN = { isServing: true, hasKeeper: false }
 
-interface Facts extends Partial<KeptConnection> {
+interface Facts extends Partial<RetainedConnection> {
   readonly served?: Partial<LeaderTerm>
   readonly isEnabled?: boolean
   readonly isConnecting?: boolean
@@ -22,7 +22,7 @@ interface Facts extends Partial<KeptConnection> {
 /** A member that serves one connection in epoch 5. `effects` collects its timers and its reasons to close that connection. */
 function serving(info: Facts = {}) {
   const effects: string[] = []
-  const kept = new KeptConnections(
+  const retained = new RetainedConnections(
     {
       hasClients: () => info.hasClients ?? true,
       isLogSyncing: () => false,
@@ -33,13 +33,13 @@ function serving(info: Facts = {}) {
     },
     info.isEnabled ?? true,
   )
-  kept.attach({ ...TERM, ...info.served }, PLAIN)
-  return { kept, effects }
+  retained.attach({ ...TERM, ...info.served }, PLAIN)
+  return { retained, effects }
 }
 
 function leaderless(info: Facts = {}) {
   const member = serving(info)
-  member.kept.detach(false)
+  member.retained.detach(false)
   member.effects.length = 0
   return member
 }
@@ -57,14 +57,14 @@ test.each<[string, string, Facts]>([
   ['its own resumption', 'kept', { localResumptionZxid: 7, lastResumptionZxid: 7 }],
   ['a later resumption (rule close-at-resumption)', 'moved', { localResumptionZxid: 7, lastResumptionZxid: 8 }],
 ])('at the loss of the leader, a connection with %s counts as %s', (_, reason, info) => {
-  const { kept, effects } = serving(info)
-  kept.detach(false)
+  const { retained, effects } = serving(info)
+  retained.detach(false)
   expect(effects).toEqual([reason, 'timer'])
 })
 
 test('a member that stops does not wait for a leader', () => {
-  const { kept, effects } = serving()
-  kept.detach(true)
+  const { retained, effects } = serving()
+  retained.detach(true)
   expect(effects).toEqual([])
 })
 
@@ -78,8 +78,8 @@ test.each<[Partial<LeaderTerm>, Facts, string[]]>([
   [{ epoch: 5 }, { served: { isBehindObserverMaster: true } }, ['master']],
   [{ epoch: 6, isBehindObserverMaster: true }, {}, []],
 ])('adopting %j after epoch 5 with %j closes for %j', (term, info, reasons) => {
-  const { kept, effects } = leaderless(info)
-  kept.adopt({ ...TERM, ...term })
+  const { retained, effects } = leaderless(info)
+  retained.adopt({ ...TERM, ...term })
   expect(effects).toEqual(reasons)
 })
 
@@ -90,12 +90,12 @@ test.each([
   ['catchUp fire fire detach catchUp fire', 'timer timer leaderless'],
   ['catchUp fire fire attach detach catchUp fire', 'timer timer kept timer timer'],
 ])('only a member that catches up waits longer, at most three periods: %s', (script, expected) => {
-  const { kept, effects } = leaderless()
+  const { retained, effects } = leaderless()
   const steps = {
-    fire: () => kept.timerFired(),
-    catchUp: () => kept.catchUp(),
-    attach: () => kept.attach(TERM, PLAIN),
-    detach: () => kept.detach(false),
+    fire: () => retained.timerFired(),
+    catchUp: () => retained.catchUp(),
+    attach: () => retained.attach(TERM, PLAIN),
+    detach: () => retained.detach(false),
   }
   for (const step of script.split(' ')) steps[step as keyof typeof steps]()
   expect(effects.join(' ')).toBe(expected)
@@ -110,8 +110,8 @@ test.each([
 ])(
   'a member with %j attaches, hasKeeper=%s in the leader and %s for the client: %s',
   (own, hasKeeper, hasKeeperFlags, reason) => {
-    const { kept, effects } = leaderless({ hasKeeperFlags })
-    kept.attach({ ...TERM, epoch: 6, hasKeeper }, { ...PLAIN, ...own })
+    const { retained, effects } = leaderless({ hasKeeperFlags })
+    retained.attach({ ...TERM, epoch: 6, hasKeeper }, { ...PLAIN, ...own })
     expect(effects).toEqual([reason])
   },
 )
@@ -121,7 +121,7 @@ test.each([
   [true, 7, 7],
   [false, 6, undefined],
 ])('a leader vouches only for a history that it has adopted: keepConnections=%s, epoch %i', (isEnabled, epoch, announced) => {
-  const { kept } = leaderless({ isEnabled })
-  kept.adopt({ ...TERM, epoch: 6, unloggedEpoch: 2 })
-  expect(kept.unloggedEpochAfter(epoch)).toBe(announced)
+  const { retained } = leaderless({ isEnabled })
+  retained.adopt({ ...TERM, epoch: 6, unloggedEpoch: 2 })
+  expect(retained.unloggedEpochAfter(epoch)).toBe(announced)
 })

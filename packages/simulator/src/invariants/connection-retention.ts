@@ -9,7 +9,7 @@ import type { NodeHistory } from './node-history.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
 import { Violation } from './violation.ts'
 
-export class KeptConnections {
+export class ConnectionRetentionChecker {
   readonly reasons: ClosingReasons
   onResuming: (server: string) => void = () => {}
   private readonly world: World

@@ -1,12 +1,12 @@
 import { ByteReader } from '@tskeeper/protocol/server'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { KeptRecords } from '../../src/writes/kept-records.ts'
+import { PendingWriteBuffer } from '../../src/writes/pending-write-buffer.ts'
 
 test('every record can be read until it is released, however the buffer moves and grows', () => {
   const steps = fc.array(fc.record({ length: fc.nat(3000), releasedCount: fc.nat(2) }), { maxLength: 60, size: 'max' })
   const property = fc.property(steps, (plan) => {
-    const records = new KeptRecords()
+    const records = new PendingWriteBuffer()
     const kept: { at: number; bytes: Uint8Array }[] = []
     const reader = new ByteReader(new Uint8Array(0))
     for (const [index, { length, releasedCount }] of plan.entries()) {

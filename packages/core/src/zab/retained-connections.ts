@@ -7,7 +7,7 @@
 //   abandoned connection at that record, so after the next leader's history it sends only the writes of current connections again.
 // - Only a leader with a quorum renews leases.
 //
-// `NOT_KEPT` lists the cases in which that is not enough.
+// `FAILOVER_CLOSE_REASONS` lists the cases in which that is not enough.
 
 import type { Session } from '../session/session.ts'
 
@@ -19,7 +19,7 @@ const UNSYNCED_MS = 1000
 const CATCHING_UP_FACTOR = 3
 
 /** The reasons for which a connection does not outlive a change of leader, with their texts for the log. */
-export const NOT_KEPT = {
+export const FAILOVER_CLOSE_REASONS = {
   opening: 'the session was being created or resumed',
   expiring: 'the session was expiring',
   local: 'the session is local',
@@ -35,7 +35,7 @@ export const NOT_KEPT = {
   keeper: 'the new leader differs in keeper.extensions, so ClickHouse must ask for the features again',
   off: 'this server has keepConnections=false',
 } as const
-export type NotKept = keyof typeof NOT_KEPT
+export type FailoverCloseReason = keyof typeof FAILOVER_CLOSE_REASONS
 
 /** The facts about a leader that decide whether connections may stay. */
 export interface LeaderTerm {
@@ -47,7 +47,7 @@ export interface LeaderTerm {
   readonly hasKeeper: boolean
 }
 
-export interface KeptConnection {
+export interface RetainedConnection {
   readonly session: Pick<Session<never>, 'id' | 'isLocal' | 'isClosing'> | null
   readonly isCloseRequested: boolean
   readonly hasKeeperFlags: boolean | null
@@ -60,18 +60,18 @@ export interface ConnectionEffects {
   isLogSyncing(): boolean
   /** Whether the session's createSession is applied. */
   hasSession(sessionId: bigint): boolean
-  closeAll(reason: NotKept): void
-  closeEach(reasonOf: (connection: KeptConnection, isConnecting: boolean) => NotKept | null): void
+  closeAll(reason: FailoverCloseReason): void
+  closeEach(reasonOf: (connection: RetainedConnection, isConnecting: boolean) => FailoverCloseReason | null): void
   /** Calls `timerFired` after this time, unless the member has a leader by then. */
   startTimer(delayMs: number): void
 }
 
 /** The rule `close-at-resumption`: a connection must close once the member has applied a later resumption of its session than its own. */
-export function hasMoved(connection: KeptConnection): boolean {
+export function hasMoved(connection: RetainedConnection): boolean {
   return connection.lastResumptionZxid > connection.localResumptionZxid
 }
 
-export class KeptConnections {
+export class RetainedConnections {
   private readonly effects: ConnectionEffects
   /** The setting `keepConnections`. */
   private readonly isEnabled: boolean
@@ -101,7 +101,7 @@ export class KeptConnections {
     this.effects.startTimer(isSyncing ? UNSYNCED_MS : LEADERLESS_MS)
   }
 
-  private reasonToClose(connection: KeptConnection, isConnecting: boolean): NotKept | null {
+  private reasonToClose(connection: RetainedConnection, isConnecting: boolean): FailoverCloseReason | null {
     const { session, isCloseRequested } = connection
     if (session === null || isConnecting) return 'opening'
     if (session.isLocal) return 'local'

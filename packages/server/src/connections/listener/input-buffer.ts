@@ -15,7 +15,7 @@ const smallSpares: ByteArea[] = []
 const SMALL_SPARES_MAX = 2048
 
 /** The buffered input of one connection: an incomplete frame, or frames that the server cannot handle yet. */
-export class KeptInput {
+export class InputBuffer {
   /** The input is `bytes[start, end)`. An empty input has no memory of its own. */
   bytes: Uint8Array = NO_BYTES
   view: DataView = NO_VIEW

@@ -8,7 +8,7 @@ import { type DiskJob, runLater } from '@tskeeper/storage/disk/disk-job'
 import type { RecordKeeper } from '../../serving/record-keeper.ts'
 
 /** The accepted and current epoch of a member. The fields change when the new value is durable. */
-export class KeptEpochs {
+export class EpochStore {
   accepted = 0
   current = 0
   private readonly disk: Disk

@@ -2,10 +2,10 @@ import { writeSlice } from '@tskeeper/core'
 import { type ByteReader, ByteWriter } from '@tskeeper/protocol/server'
 
 /** The size of the largest buffer that is kept while it is empty. */
-const KEPT_BYTES_MAX = 4 * 1024 * 1024
+const RETAINED_BYTES_MAX = 4 * 1024 * 1024
 
 /** Copies of the records of unanswered writes, in one buffer, so that a write needs no allocation. Positions only grow. */
-export class KeptRecords {
+export class PendingWriteBuffer {
   /** The position after the last record. */
   end = 0
   private buffer = new ByteWriter(4096)
@@ -14,11 +14,11 @@ export class KeptRecords {
   add(record: ByteReader, oldestAt: number): number {
     const { buffer, end } = this
     const length = record.end - record.position
-    const keptBytes = end - oldestAt
+    const retainedBytes = end - oldestAt
     // Moving at most half of the buffer keeps the cost for each byte constant.
-    if (buffer.position + length > buffer.bytes.length && keptBytes * 2 <= buffer.position) {
-      buffer.bytes.copyWithin(0, buffer.position - keptBytes, buffer.position)
-      buffer.position = keptBytes
+    if (buffer.position + length > buffer.bytes.length && retainedBytes * 2 <= buffer.position) {
+      buffer.bytes.copyWithin(0, buffer.position - retainedBytes, buffer.position)
+      buffer.position = retainedBytes
     }
     writeSlice(buffer, record, record.position, length)
     this.end += length
@@ -32,7 +32,7 @@ export class KeptRecords {
   }
 
   clear(): void {
-    if (this.buffer.bytes.length > KEPT_BYTES_MAX) this.buffer = new ByteWriter(4096)
+    if (this.buffer.bytes.length > RETAINED_BYTES_MAX) this.buffer = new ByteWriter(4096)
     this.buffer.position = 0
   }
 }
