@@ -78,7 +78,7 @@ export class Journal {
     this.writeNow()
   }
 
-  note(event: JournalEvent): void {
+  record(event: JournalEvent): void {
     if (this.state === 'over' || this.waitingBytes > WAITING_BYTES_MAX) return
     const entry: JournalEntry = { ms: this.deps.clock.nowMs(), ...event }
     const line = `${shownText(JSON.stringify(entry, boundTexts))}\n`
@@ -88,29 +88,29 @@ export class Journal {
   }
 
   /** Records a start or a stop, together with the newest log. If that changes after a stop, another server has used the directory. */
-  noteRun(event: Extract<JournalEvent, { event: 'start' | 'stop' }>): void {
+  recordRun(event: Extract<JournalEvent, { event: 'start' | 'stop' }>): void {
     try {
-      this.note({ ...event, log: newestLog(this.deps.disk, this.deps.directory) })
+      this.record({ ...event, log: newestLog(this.deps.disk, this.deps.directory) })
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      this.note(event)
+      this.record(event)
     }
   }
 
   /** Records a pause if a timer fired at least `PAUSE_MIN_MS` late. */
-  noteDelay(delayMs: number): void {
-    if (delayMs >= PAUSE_MIN_MS) this.note({ event: 'paused', durationMs: Math.round(delayMs) })
+  recordDelay(delayMs: number): void {
+    if (delayMs >= PAUSE_MIN_MS) this.record({ event: 'paused', durationMs: Math.round(delayMs) })
   }
 
-  noteQuota(path: string): void {
+  recordQuota(path: string): void {
     const nowMs = this.deps.clock.monotonicMs()
     if (nowMs - this.lastQuotaMs < QUOTA_INTERVAL_MS) return
     this.lastQuotaMs = nowMs
-    this.note({ event: 'over-quota', path })
+    this.record({ event: 'over-quota', path })
   }
 
   /** Updates the heartbeat file: at `timeMs` the ensemble had committed nothing after `zxid`. */
-  noteCurrent(heartbeat: Heartbeat): void {
+  recordCurrent(heartbeat: Heartbeat): void {
     if (this.state !== 'open' || this.isWritingHeartbeat) return
     this.isWritingHeartbeat = true
     // Errors are ignored, because the previous heartbeat is still true.

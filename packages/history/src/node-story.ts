@@ -24,7 +24,7 @@ const MARGIN_MS = 1000
 const CONFIG_PATH = '/zookeeper/config'
 /** The first transaction of a standalone server, and of an ensemble. */
 const FIRST_ZXIDS: readonly number[] = [1, epochStart(1) + 1]
-const NOTHING_NOTED = { clients: [], troubles: [], isEndedByOperator: false, overQuota: null } as const
+const NOTHING_RECORDED = { clients: [], troubles: [], isEndedByOperator: false, overQuota: null } as const
 
 /** Servers of earlier releases leave the optional fields out. */
 export interface NodeStory {
@@ -96,7 +96,7 @@ export async function tellStory(
       const gaps = [{ afterZxid: 0, beforeZxid: laterGap.beforeZxid }]
       // Omit `reach`: how far the search went would reveal a hidden change.
       const unknown = { origin: null, session: null, replaced: null, reach: null, areAclsUnknown: true }
-      return { ...changes, ...NOTHING_NOTED, ...unknown, path, gaps }
+      return { ...changes, ...NOTHING_RECORDED, ...unknown, path, gaps }
     }
   }
   let gaps: Gap[] = gapsWithin(history.gaps, last?.zxid ?? -1, untilZxid).map(({ afterZxid, beforeZxid }) => ({
@@ -132,7 +132,7 @@ export async function tellStory(
   const story = {
     ...changes,
     ...(isContradicted ? { created: null, set: null, hasEarlierGap: false } : {}),
-    ...{ path, origin, session, gaps, isContradicted, ...NOTHING_NOTED },
+    ...{ path, origin, session, gaps, isContradicted, ...NOTHING_RECORDED },
     replaced: last === null ? await findReplaced(source, path, reader) : null,
     areTroublesHidden: reader?.journal === 'changes',
     reach,
@@ -217,8 +217,8 @@ function troublesBefore(
   if (endedMs === null) return []
   const heardMs = clients.at(-1)?.heardMs ?? endedMs - (timeoutMs ?? 0)
   const id = hexText(session.id)
-  const isNoted = entries.some((entry) => entry.event === 'expired' && entry.session === id)
+  const isRecorded = entries.some((entry) => entry.event === 'expired' && entry.session === id)
   return troublesOf(entries)
     .filter(({ fromMs, toMs }) => fromMs <= endedMs + MARGIN_MS && (toMs === null || toMs >= heardMs - MARGIN_MS))
-    .map((trouble) => (isTakenOver(trouble, isNoted ? null : endedMs) ? { ...trouble, isTakenOver: true } : trouble))
+    .map((trouble) => (isTakenOver(trouble, isRecorded ? null : endedMs) ? { ...trouble, isTakenOver: true } : trouble))
 }

@@ -288,7 +288,7 @@ class PartCheck {
   private causeOf(error: unknown): string {
     if (errorCodeOf(error) === 'ENOENT') return 'their log was purged meanwhile'
     if (!(error instanceof CorruptLogError)) throw error
-    if (error.cause instanceof DecodeError) this.noteCorrupt(error.problem)
+    if (error.cause instanceof DecodeError) this.recordCorrupt(error.problem)
     else if (error instanceof LogGapError || this.checkLog(error.file, true)) return 'the logs lack them'
     return 'their log is corrupt'
   }
@@ -313,7 +313,7 @@ class PartCheck {
     } catch (error) {
       if (errorCodeOf(error) === 'ENOENT') return true
       if (!(error instanceof CorruptLogError)) throw error
-      this.noteCorrupt(error.problem)
+      this.recordCorrupt(error.problem)
       return false
     } finally {
       cursor?.close()
@@ -321,7 +321,7 @@ class PartCheck {
     return true
   }
 
-  private noteCorrupt(problem: string): void {
+  private recordCorrupt(problem: string): void {
     if (!this.report.corrupt.includes(problem)) this.report.corrupt.push(problem)
   }
 
@@ -366,7 +366,7 @@ class PartCheck {
       if (errorCodeOf(error) === 'ENOENT') return null
       if (!(error instanceof CorruptSnapshotError)) throw error
       // Apache's server writes a snapshot under its final name.
-      if (isSealed || !error.isCutShort) this.noteCorrupt(error.message)
+      if (isSealed || !error.isCutShort) this.recordCorrupt(error.message)
       else this.report.skipped.push(`${file.path}, which ends early at byte ${bytes}, as after a crash or while it is written`)
       return null
     }

@@ -45,13 +45,13 @@ function connected(session: string, client: string, isNew = true): JournalEvent 
 test('events are written in the background once the journal is open, with the id of the server', () => {
   const fixture = new Fixture()
   const journal = fixture.journal()
-  journal.note({ event: 'start', server: 2, version: '1' })
+  journal.record({ event: 'start', server: 2, version: '1' })
   fixture.timers.run()
   expect(listJournals(fixture.disk, DIRECTORY)).toEqual([])
   fixture.clock.advance(5)
   journal.open()
-  journal.note(connected('0x1', 'a:1'))
-  journal.note(connected('0x2', 'b:2'))
+  journal.record(connected('0x1', 'a:1'))
+  journal.record(connected('0x2', 'b:2'))
   fixture.timers.run()
   const [start, , session] = fixture.entries('0x1')
   expect(start).toMatchObject({ event: 'start', writer: 2 })
@@ -63,14 +63,14 @@ test('after a restart the journal appends to the same file, even after an incomp
   const fixture = new Fixture()
   const first = fixture.journal()
   first.open()
-  first.note(connected('0x1', 'a:1'))
+  first.record(connected('0x1', 'a:1'))
   first.close()
   const [path = ''] = listJournals(fixture.disk, DIRECTORY)
   const file = fixture.disk.open(path, 'update')
   file.truncate(file.size() - 9)
   const second = fixture.journal()
   second.open()
-  second.note(connected('0x1', 'b:2', false))
+  second.record(connected('0x1', 'b:2', false))
   second.close()
   expect(listJournals(fixture.disk, DIRECTORY)).toEqual([path])
   expect(fixture.entries('0x1').map((entry) => ('client' in entry ? entry.client : entry.event))).toEqual(['server', 'b:2'])
@@ -83,7 +83,7 @@ test('old files make room for new ones', () => {
   const long = 'x'.repeat(300)
   for (let count = 0; count < 100; count++) {
     fixture.clock.advance(1000)
-    journal.note({ event: 'looking', why: `${count} ${long}` })
+    journal.record({ event: 'looking', why: `${count} ${long}` })
     fixture.timers.run()
   }
   const paths = listJournals(fixture.disk, DIRECTORY)
@@ -100,7 +100,7 @@ test('a burst of events is batched without loss', () => {
   journal.open()
   const restsAfter = (count: number): number => {
     for (let index = 0; index < count; index++) {
-      journal.note(connected('0x1', 'a:1'))
+      journal.record(connected('0x1', 'a:1'))
       fixture.timers.run()
     }
     return rests.mock.calls.length
@@ -116,9 +116,9 @@ test('a disk error turns the journal off without throwing', () => {
   const journal = fixture.journal()
   fixture.disk.failNext({ operation: 'open', code: 'EROFS' })
   journal.open()
-  journal.note(connected('0x1', 'a:1'))
+  journal.record(connected('0x1', 'a:1'))
   fixture.timers.run()
-  journal.note(connected('0x1', 'a:1'))
+  journal.record(connected('0x1', 'a:1'))
   journal.close()
   expect(fixture.logger.text('warn')).toMatch(/^warn The session journal is off until the next start: .*EROFS/)
   expect(fixture.entries('0x1')).toEqual([])
@@ -146,7 +146,7 @@ test('the files stay within 64 MiB even with writes of the maximum size', () => 
   let largest = 0
   for (let write = 0; write < 80; write++) {
     fixture.clock.advance(1000)
-    for (let line = 0; line < 330; line++) journal.note({ event: 'over-quota', path: '€'.repeat(1000) })
+    for (let line = 0; line < 330; line++) journal.record({ event: 'over-quota', path: '€'.repeat(1000) })
     fixture.timers.run()
     const sizes = listJournals(fixture.disk, DIRECTORY).map((path) => fixture.disk.size(path))
     largest = Math.max(
@@ -162,7 +162,7 @@ test('a long path is truncated', () => {
   const fixture = new Fixture()
   const journal = fixture.journal()
   journal.open()
-  journal.noteQuota('/'.repeat(101_024))
+  journal.recordQuota('/'.repeat(101_024))
   journal.close()
   expect(fixture.entries().at(-1)).toMatchObject({ path: `${'/'.repeat(512)}[100000 characters cut]${'/'.repeat(512)}` })
 })

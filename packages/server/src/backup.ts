@@ -14,7 +14,7 @@ import type { Moment, ResolvedMoment } from '@tskeeper/history/moment'
 import { numberAt, silentLogger } from '@tskeeper/protocol/basics'
 import { type ByteReader, Perm, ReservedPath, utf8Read } from '@tskeeper/protocol/server'
 import { VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
-import { notedDirectories } from '@tskeeper/storage/directory/log-location'
+import { recordedDirectories } from '@tskeeper/storage/directory/log-location'
 import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
@@ -132,8 +132,8 @@ export async function openBackup(
 
 /** A copy of a directory stands for its own moment, so it must not follow the logs of the original. */
 export function ownLogDirectory(disk: Disk, directory: string): string {
-  const noted = notedDirectories(disk, directory)
-  return noted !== null && isSameDirectory(noted.snapshots, directory) ? noted.logs : directory
+  const recorded = recordedDirectories(disk, directory)
+  return recorded !== null && isSameDirectory(recorded.snapshots, directory) ? recorded.logs : directory
 }
 
 async function save({ database, replayedCount, ...doubts }: Replayed, directory: string): Promise<Backup> {

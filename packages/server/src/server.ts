@@ -83,12 +83,12 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
     const slowRequests = tracing?.requests ?? null
     threads = await threadsOf(config, options.runtime, logger)
     const serverDeps = { ...options, logger, sasl, peerTls, auditLog, journal, ownFiles, threads, slowRequests }
-    journal?.noteRun({ event: 'start', server, version: SERVER_VERSION })
+    journal?.recordRun({ event: 'start', server, version: SERVER_VERSION })
     const running = await (config.isDistributed ? startQuorumPeer(config, serverDeps) : startStandaloneServer(config, serverDeps))
     if (slowRequests !== null) slowRequests.role = () => running.mode
     journal?.open()
     void running.closed.then((error) => {
-      journal?.noteRun({ event: 'stop', why: error?.message ?? null })
+      journal?.recordRun({ event: 'stop', why: error?.message ?? null })
       journal?.close()
       end()
     })

@@ -11,7 +11,7 @@ import { locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/director
 import { lookForDataElsewhere } from '@tskeeper/storage/directory/data-elsewhere'
 import { lossText } from '@tskeeper/storage/directory/disk-inspection'
 import { CURRENT_EPOCH_FILE } from '@tskeeper/storage/directory/epoch-files'
-import { notedDirectories } from '@tskeeper/storage/directory/log-location'
+import { recordedDirectories } from '@tskeeper/storage/directory/log-location'
 import { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { type Disk, errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { filesIn, LOG_PREFIX, listStoredFiles, resolvePath } from '@tskeeper/storage/disk/file-names'
@@ -144,7 +144,7 @@ async function openSource(disk: Disk, options: VerifyOptions, lines: ReadonlyMap
   const isOriginal = isConfigured(disk, directory, options, lines)
   const ownLogs = isApart && isOriginal ? resolvePath(workingDirectory, logs) : ownLogDirectory(disk, directory)
   const source = openHistory(disk, path, logPath ?? ownLogs)
-  const elsewhere = isApart ? logs : notedDirectories(disk, directory)?.logs
+  const elsewhere = isApart ? logs : recordedDirectories(disk, directory)?.logs
   if (
     elsewhere &&
     !isOriginal &&

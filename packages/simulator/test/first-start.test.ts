@@ -34,12 +34,12 @@ test.each([...Array.from({ length: SEED_COUNT }, (_, index) => FIRST_SEED + inde
       }
     }
     const loggerOf = (id: number) => {
-      const note = (line: string): void => {
+      const recordEvent = (line: string): void => {
         log.push(`${world.nowMs.toFixed(1)} server ${id}: ${line}`)
         const isStep = /elect|LOOKING|LEADING|FOLLOWING|Sending|napshot/.test(line)
         if (isStep && random.isLikely(stallRate) && stallsLeft-- > 0) world.after(random.below(8), () => stall(id))
       }
-      return { ...silentLogger, info: note, warn: note, error: note }
+      return { ...silentLogger, info: recordEvent, warn: recordEvent, error: recordEvent }
     }
     const properties = { tickTime: '500', initLimit: String(INIT_LIMIT_MS / 500), syncLimit: '10' }
     const { nodes } = createVirtualServers(world, random.pick([3, 3, 5]), { properties, loggerOf })

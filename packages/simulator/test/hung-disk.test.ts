@@ -14,10 +14,10 @@ const HANG_MS = 40_000
 async function ensemble(seed: number, size = 3) {
   const world = new World(seed)
   const lines: string[] = []
-  const note = (message: string) => void lines.push(message)
+  const recordEvent = (message: string) => void lines.push(message)
   const { network, nodes, clientMachine } = createVirtualServers(world, size, {
     properties: { tickTime: '2000', initLimit: '30', syncLimit: '30', maxClientCnxns: '0', standaloneEnabled: 'false' },
-    loggerOf: () => ({ trace: note, debug: note, info: note, warn: note, error: note }),
+    loggerOf: () => ({ trace: recordEvent, debug: recordEvent, info: recordEvent, warn: recordEvent, error: recordEvent }),
   })
   Object.assign(network.weather, { splitRate: 0 })
   const serving = () => nodes.filter(({ server }) => server?.mode != null)

@@ -18,10 +18,10 @@ const MEGABYTE = 1_000_000
 async function startEnsemble(count: number) {
   const world = new World(1)
   const log: string[] = []
-  const note = (id: number) => (line: string) => void log.push(`${id}: ${line}`)
+  const recordEvent = (id: number) => (line: string) => void log.push(`${id}: ${line}`)
   const { network, nodes, clientMachine } = createVirtualServers(world, count, {
     properties: { tickTime: '2000' },
-    loggerOf: (id) => ({ ...silentLogger, info: note(id), warn: note(id) }),
+    loggerOf: (id) => ({ ...silentLogger, info: recordEvent(id), warn: recordEvent(id) }),
   })
   const onViolation = (error: unknown): void => world.fail(error)
   const deps = { network, machine: clientMachine, sessionTimeoutMs: TIMEOUT_MS, onViolation }

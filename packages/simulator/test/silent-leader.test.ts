@@ -29,7 +29,7 @@ class Scene {
 
   constructor(seed: number, serverCount: number, properties: Readonly<Record<string, string>> = {}, observerCount = 0) {
     this.world = new World(seed)
-    const note = (message: string): void => {
+    const recordEvent = (message: string): void => {
       if (message === 'LOOKING') this.searchCount++
       const expired = /^Expiring session (0x\w+)/.exec(message)?.[1]
       if (expired !== undefined) this.expiredAtMs.set(BigInt(expired), this.world.nowMs)
@@ -37,7 +37,7 @@ class Scene {
     const placed = createVirtualServers(this.world, serverCount, {
       observerCount,
       properties: { tickTime: String(TICK_MS), initLimit: '10', syncLimit: '5', maxClientCnxns: '0', ...properties },
-      loggerOf: () => ({ trace: note, debug: note, info: note, warn: note, error: note }),
+      loggerOf: () => ({ trace: recordEvent, debug: recordEvent, info: recordEvent, warn: recordEvent, error: recordEvent }),
     })
     this.network = placed.network
     this.nodes = placed.nodes

@@ -38,10 +38,10 @@ test.each(Array.from({ length: SEED_COUNT }, (_, index) => drawJoin(index + 1)))
   async ({ seed, voterCount, isSnapshot, downCount, loadShare }) => {
     const world = new World(seed)
     const log: string[] = []
-    const note = (line: string): void => void log.push(line)
+    const recordEvent = (line: string): void => void log.push(line)
     const { network, nodes, clientMachine } = createVirtualServers(world, voterCount, {
       properties: { initLimit: '15', syncLimit: '10', maxSessionTimeout: '60000' },
-      loggerOf: () => ({ ...silentLogger, info: note, warn: note }),
+      loggerOf: () => ({ ...silentLogger, info: recordEvent, warn: recordEvent }),
     })
     network.weather.splitRate = 0
     const until = async (isDone: () => boolean) => expect(await world.runUntil(world.nowMs + 30_000, isDone)).toBe(true)

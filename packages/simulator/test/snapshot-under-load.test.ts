@@ -38,10 +38,10 @@ class Scene {
   private failure: unknown = null
 
   constructor() {
-    const note = (message: string): void => {
+    const recordEvent = (message: string): void => {
       this.lines.push(message)
     }
-    const logger: Logger = { trace: note, debug: note, info: note, warn: note, error: note }
+    const logger: Logger = { trace: recordEvent, debug: recordEvent, info: recordEvent, warn: recordEvent, error: recordEvent }
     const placed = createVirtualServers(this.world, SERVER_COUNT, {
       properties: { tickTime: '200', initLimit: '50', syncLimit: '20', '4lw.commands.whitelist': '*' },
       systemProperties: new Map([['zookeeper.forceSnapshotSync', 'true']]),

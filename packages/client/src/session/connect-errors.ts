@@ -42,7 +42,7 @@ export class ConnectErrors {
     })
   }
 
-  note(server: HostPort, error: Error): void {
+  record(server: HostPort, error: Error): void {
     const name = formatHost(server)
     this.#errors = [...this.#errors.filter((known) => known.server !== name), { server: name, error }]
   }

@@ -395,7 +395,7 @@ export class Connection implements TransportHandler {
       if (request.status !== RequestStatus.settled) request.abandon('CONNECTION_LOSS', true, null)
       throw new RangeError(`received a reply with xid ${xid} instead of ${request.xid}`)
     }
-    this.#context.lastZxid.note(view, start + 4)
+    this.#context.lastZxid.record(view, start + 4)
     if (request.sentMs !== null) this.#confirm(request.sentMs, wireCode)
     if (wireCode === 0 && request.isRepeatable && request.operation.isWrite)
       this.lastWriteZxid = Number(view.getBigInt64(start + 4))

@@ -24,7 +24,7 @@ export class LastZxid {
   }
 
   /** Records the zxid at `offset` if it is the highest so far. */
-  note(view: DataView, offset: number): void {
+  record(view: DataView, offset: number): void {
     const high = view.getInt32(offset)
     if (high < this.#high) return
     const low = view.getUint32(offset + 4)

@@ -341,7 +341,7 @@ export class Session implements ConnectionOwner, ServerUser {
     this.watches.hold(this.lastZxid)
     if (this.#isOver) return
     this.#lastError = error
-    if (!wasEstablished) this.#connectErrors.note(connection.server, error)
+    if (!wasEstablished) this.#connectErrors.record(connection.server, error)
     this.#logger[wasEstablished ? 'info' : 'debug']('connection closed', { server: formatHost(connection.server), error })
     if (wasEstablished) {
       // If the client disconnected only because of an unsupported operation, it reconnects at once without reporting a state
@@ -484,7 +484,7 @@ export class Session implements ConnectionOwner, ServerUser {
   }
 
   onPing(zxid: bigint): void {
-    this.watches.position.notePing(zxid)
+    this.watches.position.recordPing(zxid)
   }
 
   onWatchSet(request: AnyRequest, isMissing: boolean): void {

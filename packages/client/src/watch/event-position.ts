@@ -55,11 +55,11 @@ export class EventPosition {
    * Advances the position to a ping reply's zxid. Otherwise an idle client's position would fall behind the oldest change that
    * servers can replay.
    */
-  notePing(zxid: bigint): void {
+  recordPing(zxid: bigint): void {
     if (zxid > this.#pingZxid) this.#pingZxid = zxid
   }
 
-  noteEvent(type: number, serverPath: string, zxid: bigint, replyZxid: bigint): void {
+  recordEvent(type: number, serverPath: string, zxid: bigint, replyZxid: bigint): void {
     // Changes of the configuration node are not ordered with transactions.
     if (serverPath === ReservedPath.config) return
     if (zxid <= 0n) {

@@ -54,7 +54,7 @@ export class WatchDispatcher {
       this.#logger.warn('ignoring a watch event of unknown type', { type, path: serverPath })
       return
     }
-    if (this.table.hasPersistent) this.position.noteEvent(type, serverPath, zxid, lastZxid.value)
+    if (this.table.hasPersistent) this.position.recordEvent(type, serverPath, zxid, lastZxid.value)
     const watchers = this.table.take(type, serverPath)
     for (const paused of this.#paused) for (const watcher of watchers) if (paused.has(watcher)) watchers.delete(watcher)
     this.#tell(watchers, name, serverPath, zxid > 0n ? zxid : null)

@@ -6,7 +6,7 @@ function noted(...zxids: bigint[]): bigint {
   for (const zxid of zxids) {
     const view = new DataView(new ArrayBuffer(8))
     view.setBigInt64(0, zxid)
-    last.note(view, 0)
+    last.record(view, 0)
   }
   return last.value
 }

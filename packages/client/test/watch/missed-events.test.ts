@@ -73,8 +73,8 @@ test('after an event without a zxid, the client has no resume point for its watc
 test('ping replies advance the resume point of an idle client', () => {
   const position = new EventPosition()
   position.follow()
-  position.noteEvent(CHANGED, '/a', -1n, 5n)
-  position.notePing(70n)
+  position.recordEvent(CHANGED, '/a', -1n, 5n)
+  position.recordPing(70n)
   position.hold(5n)
   expect(position.point).toEqual({ since: 70n, told: [] })
 })

@@ -404,11 +404,11 @@ export class PendingView {
     const at = nodes.wordOffset(node)
     for (let i = 0; i < RECORD_WORDS; i++) this.savedWords[savedAt + i] = source[at + i] as number
     this.savedWordCount += RECORD_WORDS
-    this.noteSaved(node, savedAt)
+    this.recordSaved(node, savedAt)
     this.tree.acls.addReference(nodes.getInt(node, ACL_ID))
   }
 
-  private noteSaved(node: number, savedAt: number): void {
+  private recordSaved(node: number, savedAt: number): void {
     this.savedNodes[this.savedCount] = node
     this.savedAt[this.savedCount++] = savedAt
   }
@@ -422,7 +422,7 @@ export class PendingView {
   private enter(pending: number, hash: number, zxid: number): void {
     this.tree.nodes.setFlag(pending, FLAG_PENDING, true)
     this.index.add(hash, pending)
-    if (this.isInMulti) this.noteSaved(pending, -1)
+    if (this.isInMulti) this.recordSaved(pending, -1)
     this.touch(pending, zxid)
   }
 

@@ -626,7 +626,7 @@ export class Leader<Link extends object> {
     this.fence.ackEpochReceived(sid, learner.leaderInfoSentAt)
     if (this.state === 'newLeader' && !this.isEpochStored) return
     if (this.state !== 'promises') this.admitLearners()
-    else if (currentEpoch === EPOCH_ALREADY_ACKED) this.disks.note(sid, 'repeated')
+    else if (currentEpoch === EPOCH_ALREADY_ACKED) this.disks.record(sid, 'repeated')
     else if (lastZxid !== PromisedZxid.uncounted) {
       this.disks.promised(sid, currentEpoch, lineage)
       this.countPromise(sid)
@@ -646,7 +646,7 @@ export class Leader<Link extends object> {
     const { sid, isObserver } = learner
     this.close(link, 'its history contradicts that of this server, and no quorum has decided between the two yet')
     if (sid === null || isObserver) return
-    this.disks.note(sid, 'diverged')
+    this.disks.record(sid, 'diverged')
     if (!this.disks.isOutvoted(this.quorum.verifiers)) return
     this.effects.outvoted([...this.disks.with('diverged')])
     this.resign(`the history of this server contradicts that of the ensemble: ${serverNames(this.disks.with('diverged'))}`)
@@ -655,7 +655,7 @@ export class Leader<Link extends object> {
   private refuseAhead(link: Link, learner: LearnerState, currentEpoch: number): void {
     const { sid, lineage } = learner
     this.close(link, `it is ahead of this leader: epoch ${currentEpoch}, last zxid ${hexText(lineage.zxid)}`)
-    if (sid !== null && this.configs.committed.voters.has(sid)) this.disks.note(sid, 'ahead')
+    if (sid !== null && this.configs.committed.voters.has(sid)) this.disks.record(sid, 'ahead')
   }
 
   /** Resigns if the quorum needs a server that is ahead. A follower that owes its promise for over a tick may have failed. */

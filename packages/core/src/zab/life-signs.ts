@@ -106,7 +106,7 @@ export class LifeSigns<Link extends object> {
     if (this.stage === 'listening') return this.signForDisk()
     this.effects.startTimer(LIFE_SIGN_INTERVAL_MS)
     this.interval++
-    this.noteProgress()
+    this.recordProgress()
     this.sign()
     this.checkSilence()
   }
@@ -141,7 +141,7 @@ export class LifeSigns<Link extends object> {
     this.ackedZxids.set(link, zxid)
   }
 
-  private noteProgress(): void {
+  private recordProgress(): void {
     const { lastCommitted, lastProposed } = this.leader
     if (lastCommitted !== this.committedZxid || lastCommitted === lastProposed) this.progressIn = this.interval
     this.committedZxid = lastCommitted

@@ -46,14 +46,14 @@ export class PromisedDisks {
   constructor(local: LocalHistoryInfo) {
     this.local = local
     // Rule copied-disk-is-new.
-    if (isBorrowed(local.disk)) this.note(local.sid, 'new')
+    if (isBorrowed(local.disk)) this.record(local.sid, 'new')
   }
 
   get hasHistory(): boolean {
     return this.local.currentEpoch > 0 || this.local.lastZxid > 0
   }
 
-  note(sid: number, finding: Finding): void {
+  record(sid: number, finding: Finding): void {
     this.findings.set(finding, (this.findings.get(finding) ?? new Set<number>()).add(sid))
   }
 
@@ -70,7 +70,7 @@ export class PromisedDisks {
   ackEpochReceived(sid: number, currentEpoch: number, lineage: PromisedLineage, isLate: boolean): void {
     // Rule late-disk-is-doubtful. A new disk that was not there for the promises is as doubtful as a copy.
     const isLateNewDisk = isLate && currentEpoch <= 0 && lineage.zxid <= 0 && lineage.knowsFingerprints
-    if ((isLateNewDisk || lineage.isFromElsewhere) && !lineage.isNewDiskApproved && this.hasHistory) this.note(sid, 'unbound')
+    if ((isLateNewDisk || lineage.isFromElsewhere) && !lineage.isNewDiskApproved && this.hasHistory) this.record(sid, 'unbound')
   }
 
   /** Call with each promise that counts. */
@@ -80,12 +80,12 @@ export class PromisedDisks {
     // servers wait for the other voters in any case, because an absent one may have the first writes.
     const isNewDisk = currentEpoch === 0 && lineage.zxid === 0 && (local.hasTransactions || lineage.knowsFingerprints)
     // Rule copied-disk-is-new.
-    if ((isNewDisk || lineage.isFromElsewhere) && !lineage.isNewDiskApproved && this.hasHistory) this.note(sid, 'new')
+    if ((isNewDisk || lineage.isFromElsewhere) && !lineage.isNewDiskApproved && this.hasHistory) this.record(sid, 'new')
     if (lineage.claim === undefined) return
     // Rule claim-is-met.
     const isMet = meetsClaim(local.currentEpoch, local.lastZxid, lineage.claim)
-    if (!isMet || !lineage.claim.isExact) this.note(sid, 'new')
-    if (!isMet) this.note(sid, 'lacking')
+    if (!isMet || !lineage.claim.isExact) this.record(sid, 'new')
+    if (!isMet) this.record(sid, 'lacking')
   }
 
   /** Tells operators why the leader waits for the `missing` servers, although a quorum is there. */

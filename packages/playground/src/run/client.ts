@@ -24,7 +24,7 @@ export interface ClientDeps {
   /** The server that the client tries first. */
   readonly homeId: number
   readonly serverCount: number
-  readonly note: (who: string, text: string) => void
+  readonly recordEvent: (who: string, text: string) => void
 }
 
 export class Client {
@@ -134,7 +134,7 @@ export class Client {
   }
 
   private readonly become = (part: string): void => void (this.part = part)
-  private readonly say = (text: string): void => this.deps.note(this.machine.name, text)
+  private readonly say = (text: string): void => this.deps.recordEvent(this.machine.name, text)
 
   private readonly watcher = (event: WatchEvent): void => {
     if (event.type === 'none') return

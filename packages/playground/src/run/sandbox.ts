@@ -85,8 +85,10 @@ export class Sandbox extends Run {
     this.beginMs = setup.isCold ? 0 : READY_MS
     this.properties = properties
     this.plan = actions
-    const note = this.note.bind(this)
-    this.clients = setup.homes.map((homeId, index) => new Client({ network, index, homeId, serverCount: ids.length, note }))
+    const recordEvent = this.recordEvent.bind(this)
+    this.clients = setup.homes.map(
+      (homeId, index) => new Client({ network, index, homeId, serverCount: ids.length, recordEvent }),
+    )
     this.clientMachines = this.clients.map(({ machine }) => machine)
     for (const node of nodes) {
       Object.assign(node.disk.pace, { syncMinMs: 3, syncMaxMs: 5 })
@@ -117,8 +119,8 @@ export class Sandbox extends Run {
     return this.clients.find((client) => client.letter === letter) as Client
   }
 
-  note(who: string, text: string): void {
-    this.transcript.note(this.nowMs, who, text)
+  recordEvent(who: string, text: string): void {
+    this.transcript.recordEvent(this.nowMs, who, text)
   }
 
   async advance(untilMs: number, isDone: () => boolean = () => false): Promise<void> {
@@ -148,12 +150,12 @@ export class Sandbox extends Run {
     const process = this.member(who)?.node ?? this.client(who)
     const { machine } = process
     const peers = other === undefined ? this.members : [this.member(other) ?? this.client(other)]
-    this.note('you', `${VERB_TEXTS[verb] ?? verb} ${machine.name}${other ? ` and ${peers[0]?.machine.name}` : ''}`)
+    this.recordEvent('you', `${VERB_TEXTS[verb] ?? verb} ${machine.name}${other ? ` and ${peers[0]?.machine.name}` : ''}`)
     if (verb === 'pause' || verb === 'resume') machine[verb]()
     else if (verb === 'start' && !machine.isUp) process.start()
     else if (verb === 'kill') process.killProcess()
     else if (verb === 'lead' && process instanceof ServerNode) {
-      process.moveLeader(process.id, (outcome) => outcome instanceof Error && this.note(machine.name, outcome.message))
+      process.moveLeader(process.id, (outcome) => outcome instanceof Error && this.recordEvent(machine.name, outcome.message))
     } else if (verb !== 'start') {
       const change = verb === 'cut' || verb === 'isolate' ? 'cut' : 'mend'
       for (const { machine: peer } of peers.filter((one) => one.machine !== machine)) {
@@ -201,8 +203,8 @@ export class Sandbox extends Run {
       const previous = this.roles.get(member)
       if (role === previous) continue
       this.roles.set(member, role)
-      if (role === 'looking') this.note(machine.name, 'looks for a leader')
-      else if (role !== 'down') this.note(machine.name, `${ROLE_TEXTS[role] ?? role} in epoch ${member.epoch}`)
+      if (role === 'looking') this.recordEvent(machine.name, 'looks for a leader')
+      else if (role !== 'down') this.recordEvent(machine.name, `${ROLE_TEXTS[role] ?? role} in epoch ${member.epoch}`)
     }
     const progress = this.progress.at(-1)
     if (progress?.status !== 'running') return

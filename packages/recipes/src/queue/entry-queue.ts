@@ -334,7 +334,7 @@ export class EntryQueue<T = never> {
       this.#batchMax = wonCount < names.length ? doubled : Math.max(this.#batchMax, doubled)
       if (wonCount === 0) this.#line.isCrowded = true
       else {
-        this.#picker.noteClaims(names)
+        this.#picker.recordClaims(names)
         this.#unused.clear()
       }
       held = await this.#claimer.stillHeld(entries, signal)

@@ -70,7 +70,7 @@ export class Picker {
     return { names, hasDeferred, nextMs: Math.min(nextMs, backlog.nextRetryMs) }
   }
 
-  noteClaims(entries: readonly EntryName[]): void {
+  recordClaims(entries: readonly EntryName[]): void {
     this.#hasClaimed = true
     for (const entry of entries) {
       const untilMs = this.#turns.get(this.#priorityOf(entry))
@@ -79,7 +79,7 @@ export class Picker {
   }
 
   /** Records that an attempt has left a repeater behind. */
-  noteRepeat(entry: EntryName, durationMs: number): void {
+  recordRepeat(entry: EntryName, durationMs: number): void {
     if (this.#turns.size >= TURNS_MAX) this.#turns.clear()
     const [priority, untilMs] = [this.#priorityOf(entry), this.#zk.runtime.clock.monotonicMs() + durationMs]
     this.#turns.set(priority, Math.max(this.#turns.get(priority) ?? 0, untilMs))

@@ -169,7 +169,7 @@ export class TakenEntry implements AsyncDisposable {
     const { clock } = this.#zk.runtime
     const retryAtMs = options.delayMs > 0 ? clock.nowMs() + options.delayMs : 0
     if (isRepeater({ attempts: this.attempt, retryAtMs }))
-      this.#queue.picker.noteRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
+      this.#queue.picker.recordRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
     await this.#end('retrying', options, isLast ? this.#putAside(options.reason) : this.#putBack(this.attempt, retryAtMs))
   }
 

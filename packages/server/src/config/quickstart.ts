@@ -13,7 +13,7 @@ const ADMIN_PORT_OFFSET = 5899
 const PORT_MAX = 65_535
 const DATA_DIRECTORY = './data'
 /** A file in `DATA_DIRECTORY`. If a server on a non-default port uses that directory, this file contains the port. */
-const PORT_NOTE = 'quickstart-port'
+const PORT_FILE = 'quickstart-port'
 
 /** Port 8080 is often taken, so a failure to bind the admin port is only a warning. */
 const SETTINGS: ReadonlyMap<string, string> = new Map([
@@ -51,19 +51,19 @@ function adminPort(clientPort: number): string {
 
 /**
  * The data directory for a non-default port, so that several servers can run side by side. The first release used `./data` for
- * all ports. If that directory has data from the first release, this port takes it over and records that in `PORT_NOTE`.
+ * all ports. If that directory has data from the first release, this port takes it over and records that in `PORT_FILE`.
  */
 function ownDirectory(port: number, { disk, workingDirectory, logger }: ConfigSources): string {
   const directory = `${DATA_DIRECTORY}-${port}`
   const shared = resolvePath(workingDirectory, DATA_DIRECTORY)
-  const note = `${shared}/${PORT_NOTE}`
+  const portFile = `${shared}/${PORT_FILE}`
   const hasData = (path: string): boolean => disk.exists(resolvePath(workingDirectory, path, 'version-2'))
   if (hasData(directory) || !hasData(DATA_DIRECTORY)) return directory
-  const isNoted = disk.exists(note)
-  if (isNoted && Number(Buffer.from(disk.readFile(note)).toString()) === port) return DATA_DIRECTORY
+  const hasPortFile = disk.exists(portFile)
+  if (hasPortFile && Number(Buffer.from(disk.readFile(portFile)).toString()) === port) return DATA_DIRECTORY
   // The first release wrote no lineage id, so a directory that has one is from a later release.
-  if (isNoted || disk.exists(`${shared}/version-2/${LINEAGE_ID_FILE}`)) return directory
-  writeFileAtomically(disk, note, Buffer.from(String(port)))
+  if (hasPortFile || disk.exists(`${shared}/version-2/${LINEAGE_ID_FILE}`)) return directory
+  writeFileAtomically(disk, portFile, Buffer.from(String(port)))
   logger.info(`The data in ${DATA_DIRECTORY} were written by the first release: they belong to port ${port} from now on`)
   return DATA_DIRECTORY
 }

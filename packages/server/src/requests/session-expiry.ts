@@ -73,7 +73,7 @@ export class SessionExpiry {
     this.timerDueMs = dueMs
     const setForMs = Math.max(dueMs, clock.monotonicMs() + 1)
     this.timer = timers.after(setForMs - clock.monotonicMs(), () => {
-      this.journal?.noteDelay(clock.monotonicMs() - setForMs)
+      this.journal?.recordDelay(clock.monotonicMs() - setForMs)
       this.timer = null
       this.timerDueMs = Number.POSITIVE_INFINITY
       const firedMs = clock.monotonicMs()

@@ -28,29 +28,29 @@ export class SessionJournal {
 
   connected(connection: ClientConnection, { id, timeoutMs }: Session<ClientConnection>, isNew: boolean): void {
     const users = this.usersOf(connection.identities)
-    this.journal.note({ event: 'connected', session: hexText(id), client: connection.name.slice(1), users, isNew, timeoutMs })
+    this.journal.record({ event: 'connected', session: hexText(id), client: connection.name.slice(1), users, isNew, timeoutMs })
   }
 
   /** Call when the connection has gained identities. `before` is the previous list. */
   loggedIn({ session, identities }: ClientConnection, before: readonly Identity[]): void {
     const users = this.usersOf(identities)
     if (session !== null && users.length > this.usersOf(before).length)
-      this.journal.note({ event: 'login', session: hexText(session.id), users })
+      this.journal.record({ event: 'login', session: hexText(session.id), users })
   }
 
   /** The connection has closed without a closeSession from its client. */
   gone(connection: ClientConnection, { id }: Session<ClientConnection>, by: 'client' | 'server'): void {
     const heardMs = Math.round(this.clock.nowMs() - (this.clock.monotonicMs() - connection.lastHeardMs))
-    this.journal.note({ event: 'gone', session: hexText(id), client: connection.name.slice(1), heardMs, by })
+    this.journal.record({ event: 'gone', session: hexText(id), client: connection.name.slice(1), heardMs, by })
   }
 
   expired({ id }: Session<ClientConnection>, by: 'silence' | 'operator'): void {
-    this.journal.note({ event: 'expired', session: hexText(id), by })
+    this.journal.record({ event: 'expired', session: hexText(id), by })
   }
 
   /** Records that a timer fired `delayMs` late. */
-  noteDelay(delayMs: number): void {
-    this.journal.noteDelay(delayMs)
+  recordDelay(delayMs: number): void {
+    this.journal.recordDelay(delayMs)
   }
 
   /** Omits `ip` identities, because the address has a field of its own. */

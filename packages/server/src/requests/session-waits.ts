@@ -75,7 +75,7 @@ export class SessionWaits {
     for (const sessionTracker of trackers)
       for (const session of sessionTracker.sessions()) if (this.excuse(session, nowMs)) sessionTracker.touch(session, nowMs)
     for (const session of this.standIns.values()) this.excuse(session, nowMs)
-    this.onQueued([...this.connects.waiting()].filter(({ connection, timeoutMs }) => noteWait(connection, timeoutMs, nowMs)))
+    this.onQueued([...this.connects.waiting()].filter(({ connection, timeoutMs }) => recordWait(connection, timeoutMs, nowMs)))
     this.timer = null
     if (this.standIns.size + this.connects.size > 0 || trackers.some(({ size }) => size > 0)) this.watch()
   }
@@ -83,14 +83,14 @@ export class SessionWaits {
   /** Returns true if the session counts as active now. */
   private excuse(session: ClientSession, nowMs: number): boolean {
     const connection = session.attachment
-    if (connection === null || session.isClosing || !noteWait(connection, session.timeoutMs, nowMs)) return false
+    if (connection === null || session.isClosing || !recordWait(connection, session.timeoutMs, nowMs)) return false
     this.deps.leases.heard(session, nowMs)
     return true
   }
 }
 
 /** Returns true if the client waits, and its wait still counts. */
-function noteWait(connection: ClientConnection, timeoutMs: number, nowMs: number): boolean {
+function recordWait(connection: ClientConnection, timeoutMs: number, nowMs: number): boolean {
   if (!connection.isWaitingForServer || nowMs - connection.lastHeardMs > WAIT_TIMEOUTS_MAX * timeoutMs) return false
   connection.lastWaitMs = nowMs
   return true

@@ -3,7 +3,7 @@
 import { type Database, endRestoredSessions, finishSteps, markRestored, planRestore, type RestoreRequest } from '@tskeeper/core'
 import { epochEnd, isEpochStart } from '@tskeeper/protocol/basics'
 import { EXIT_DATA_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
-import { noteServingAlone } from '@tskeeper/storage/directory/disk-owner'
+import { recordStandaloneUse } from '@tskeeper/storage/directory/disk-owner'
 import { newLineageId, readLineageId, writeLineageId } from '@tskeeper/storage/directory/lineage-id'
 import type { Recovery } from '@tskeeper/storage/directory/recovery'
 import { savedText } from '@tskeeper/storage/directory/swapped-directory'
@@ -37,7 +37,7 @@ export async function startStandaloneServer(config: ServerConfig, options: Serve
   const onFailure = (error: Error): void => server?.fail(error)
   const { replica, recovery } = await loadReplica({ config, ...options, metrics, onFailure })
   numberHistory(options.runtime, replica.directories.snapshotDirectory)
-  noteServingAlone(options.runtime.disk, replica.directories.snapshotDirectory)
+  recordStandaloneUse(options.runtime.disk, replica.directories.snapshotDirectory)
   const server: StandaloneServer = new StandaloneServer(config, options, metrics, replica, recovery)
   await server.start()
   return server

@@ -153,7 +153,7 @@ export class Scheduler {
   }
 
   /** Call when a connection is accepted, or its TLS handshake advances. */
-  noteNewClient(): void {
+  recordNewClient(): void {
     this.hasNewClient = true
     this.requestTurn()
   }

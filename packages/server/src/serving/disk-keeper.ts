@@ -499,7 +499,7 @@ export class DiskKeeper implements LogWatcher {
     const text = why === undefined ? what : `${what}. Cause: ${why}`
     this.deps.metrics.stateObserver?.repairing(text)
     this.deps.logger.error(text)
-    this.deps.metrics.failures.noteDiskRepair(text, this.deps.runtime.clock.nowMs())
+    this.deps.metrics.failures.recordDiskRepair(text, this.deps.runtime.clock.nowMs())
   }
 
   stop(): void {

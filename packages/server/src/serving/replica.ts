@@ -268,7 +268,7 @@ export class Replica {
       memory: this.memory,
       onQuotaExcess: ({ path, what, isHard, limit, usage }) => {
         metrics.requests.quotaExceeded.add(path.split('/')[1] ?? '', 1)
-        if (isHard) journal?.noteQuota(path)
+        if (isHard) journal?.recordQuota(path)
         logger.warn(`Quota exceeded: ${path} [current ${what}=${usage}, ${isHard ? 'hard' : 'soft'} ${what} limit=${limit}]`)
       },
       onTooLong: (refused) => {
@@ -588,7 +588,7 @@ export class Replica {
       onSynced: (durationMs) => {
         metrics.log.recordSync(durationMs)
         if (durationMs >= config.fsyncWarningThresholdMs)
-          journal?.note({ event: 'slow-disk', durationMs: Math.round(durationMs) })
+          journal?.record({ event: 'slow-disk', durationMs: Math.round(durationMs) })
       },
     })
   }

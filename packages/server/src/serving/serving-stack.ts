@@ -145,8 +145,8 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       },
     })
     this.writes = deps.makeWrites(this.commits)
-    const noteCurrent = (timeMs: number): void =>
-      deps.journal?.noteCurrent({
+    const recordCurrent = (timeMs: number): void =>
+      deps.journal?.recordCurrent({
         zxid: Math.max(database.lastZxid, deps.receivedZxid?.() ?? 0),
         timeMs,
         // The start of an epoch would not show whether deleted logs had transactions.
@@ -159,7 +159,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       grantor: needsLeader ? NO_LEADER : null,
       loggedTimeouts: database.sessions,
       intervalMs: Math.min(config.tickTimeMs / 2, config.minSessionTimeoutMs / 8),
-      onCurrent: deps.journal === null || deps.isReadOnly ? undefined : noteCurrent,
+      onCurrent: deps.journal === null || deps.isReadOnly ? undefined : recordCurrent,
       clock,
       timers,
     })

@@ -9,7 +9,7 @@ import { Ring } from '@tskeeper/protocol/basics'
 import type { Clock } from '../runtime/runtime.ts'
 import type { QuorumMetrics, ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { WriteBatch } from './write-batch.ts'
-import { noteSynced, traceBatch } from './write-traces.ts'
+import { recordSyncTime, traceBatch } from './write-traces.ts'
 
 export class ProposalTimes {
   private readonly metrics: ServerMetrics
@@ -52,7 +52,7 @@ export class ProposalTimes {
       quorum.proposalAckCreationLatencyMs.recordMany(nowMs - next.startedMs, next.count)
       this.unsynced.shift()
     }
-    if (slowRequests !== null) noteSynced(proposed, zxid, nowMs)
+    if (slowRequests !== null) recordSyncTime(proposed, zxid, nowMs)
   }
 
   /** Records a batch that the server began to apply at `beganMs` and has now finished. Returns the current time. */

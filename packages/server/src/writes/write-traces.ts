@@ -19,7 +19,7 @@ export interface SentRequest extends ReplyContext {
 }
 
 /** Sets `syncedMs` in the batches up to `zxid`, which the leader's own log has synced. */
-export function noteSynced(proposed: readonly WriteBatch[], zxid: number, nowMs: number): void {
+export function recordSyncTime(proposed: readonly WriteBatch[], zxid: number, nowMs: number): void {
   // Iterates backwards, because synced batches pile up at the front while the followers are slow.
   for (let i = proposed.length - 1; i >= 0; i--) {
     const batch = proposed[i] as WriteBatch

@@ -69,7 +69,7 @@ test('a flood of new clients gets half of the time, and queued requests go on as
   const { clock, scheduler, receive, servedInTurn } = setUp()
   receive(200)
   const counts = Array.from({ length: 7 }, () => {
-    scheduler.noteNewClient()
+    scheduler.recordNewClient()
     clock.advance(4)
     return servedInTurn()
   })

@@ -272,7 +272,7 @@ export class Server implements Home {
     return old
   }
 
-  note(event: EventName): void {
+  recordEvent(event: EventName): void {
     this.onEvent(event)
     if (!this.machine.isUp) throw KILLED
   }

@@ -83,7 +83,7 @@ export class Feeding implements SyncSink {
         typeof local === 'number' ? encode((out) => out.writeInt(local)) : EMPTY.bytes,
       )
     }
-    host.note('begins to feed')
+    host.recordEvent('begins to feed')
     if (kind !== 'snap' && sync.isCaughtUp) this.proceed()
     else this.later(() => this.proceed())
   }

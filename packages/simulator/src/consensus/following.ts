@@ -158,7 +158,7 @@ export class Following implements LearnerEffects, WireHost {
   persistAcceptedEpoch(epoch: number): void {
     this.host.afterEpoch(() => {
       this.host.shared.ledger.accept(this.host.disk, epoch)
-      this.host.note('promises')
+      this.host.recordEvent('promises')
       this.learner.epochStored()
     })
   }
@@ -168,7 +168,7 @@ export class Following implements LearnerEffects, WireHost {
     check(disk.durable === this.leadersHistory, 'I9', "a learner must adopt an epoch with exactly its leader's history on disk")
     this.host.afterEpoch(() => {
       shared.ledger.adopt(disk, epoch)
-      this.host.note('adopts')
+      this.host.recordEvent('adopts')
       this.learner.epochStored()
     })
   }
@@ -230,7 +230,7 @@ export class Following implements LearnerEffects, WireHost {
         host.refusedTruncation = this.joining
         return host.end('the snapshot may have later transactions')
       }
-      host.note('stores a history')
+      host.recordEvent('stores a history')
       if (host.disk.last.zxid < zxid && !isEpochStart(zxid)) host.end('this server never had that transaction')
       else this.learner.truncated()
     })
@@ -241,7 +241,7 @@ export class Following implements LearnerEffects, WireHost {
       this.host.disk.replace(this.host.replica.tree)
       this.host.disk.isEmptied = false
       this.isUnstored = false
-      this.host.note('stores a history')
+      this.host.recordEvent('stores a history')
       this.learner.snapshotWritten()
     })
   }
@@ -308,7 +308,7 @@ export class Following implements LearnerEffects, WireHost {
     this.hasJoined = true
     this.liveness.stop()
     this.host.lifecycle.synchronised(this.learner.leaderEpoch, false)
-    this.host.note('serves')
+    this.host.recordEvent('serves')
   }
 
   sendPingReply(zxid: number): void {

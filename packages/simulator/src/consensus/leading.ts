@@ -219,7 +219,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     this.signs.diskWorks()
     this.host.afterEpoch(() => {
       this.host.shared.ledger.accept(this.host.disk, epoch)
-      this.host.note('decides an epoch')
+      this.host.recordEvent('decides an epoch')
       this.leader.epochStored()
     })
   }
@@ -229,7 +229,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     this.signs.diskWorks()
     this.host.afterEpoch(() => {
       this.host.shared.ledger.adopt(this.host.disk, epoch)
-      this.host.note('has promises')
+      this.host.recordEvent('has promises')
       this.leader.epochStored()
     })
   }
@@ -302,7 +302,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     this.acceptsWrites = true
     this.host.lifecycle.synchronised(this.leader.epoch, false)
     this.signs.start()
-    this.host.note('establishes')
+    this.host.recordEvent('establishes')
   }
 
   commit(zxid: number): void {
@@ -311,7 +311,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
       for (const wire of this.leader.forwarding) wire.send(QuorumPacketType.commit, next.zxid)
       for (const wire of this.leader.observing) wire.send(QuorumPacketType.inform, next.zxid, next.bytes)
     }
-    this.host.note('commits')
+    this.host.recordEvent('commits')
   }
 
   commitReconfig(zxid: number, config: QuorumVerifier, designatedLeader: number): void {

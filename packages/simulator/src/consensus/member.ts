@@ -41,7 +41,7 @@ export interface Home {
   readonly syncFailure: SyncFailure | null
   /** Kills the process, and starts it again after a while. */
   exit(): never
-  note(event: EventName): void
+  recordEvent(event: EventName): void
 }
 
 export class Member implements RoleHost, MemberShellInfo, MemberEffects {
@@ -154,13 +154,13 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
       files: {
         proposed: (config) => {
           home.lastSeen = config
-          this.note('learns of a change')
+          this.recordEvent('learns of a change')
         },
         activated: (config) => {
           check(config.version > home.committed.version, 'I14', 'the version of the committed configuration must increase')
           home.committed = config
           if (home.lastSeen.version < config.version) home.lastSeen = config
-          this.note('activates a change')
+          this.recordEvent('activates a change')
         },
         nextDone: () => {
           home.lastSeen = home.committed
@@ -185,7 +185,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
         const isQuorum = this.shared.ledger.isQuorum(this.membership.committed, supporters)
         check(settings.oracle !== null || isQuorum, 'election', 'the supporters must be a quorum')
         this.beginSoon(state, vote.leader)
-        this.note(state === PeerState.leading ? 'wins' : 'follows')
+        this.recordEvent(state === PeerState.leading ? 'wins' : 'follows')
       },
       voterLooking: (id) => (this.leading ?? this.lifecycle).voterLooks(id),
       leaderReplaced: (id) => this.end(`server ${id} leads in a later epoch`),
@@ -197,8 +197,8 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
     })
   }
 
-  note(event: EventName): void {
-    this.home.note(event)
+  recordEvent(event: EventName): void {
+    this.home.recordEvent(event)
   }
 
   afterDisk(action: () => void): void {
@@ -251,7 +251,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
 
   looking(): void {
     this.joinState.watch()
-    this.note('looks')
+    this.recordEvent('looks')
   }
 
   storeCurrentEpoch(epoch: number): void {

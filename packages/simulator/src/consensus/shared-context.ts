@@ -62,7 +62,7 @@ export interface RoleHost {
   readonly visibleTree: Transaction | null
   refusedTruncation: Joining | null
   /** Does not return if a fault kills the process. */
-  note(event: EventName): void
+  recordEvent(event: EventName): void
   /** Calls back after the time that the disk takes, unless the role has ended by then. */
   afterDisk(action: () => void): void
   /** Like `afterDisk`, or at once if storing an epoch blocks the process. */

@@ -44,7 +44,7 @@ export interface InvariantDeps {
   readonly diskOf: (server: string) => MemoryDisk
   /** Virtual time. */
   readonly nowMs: () => number
-  readonly note: (who: string, what: string) => void
+  readonly recordEvent: (who: string, what: string) => void
   readonly onViolation: (error: unknown) => void
 }
 
@@ -125,7 +125,7 @@ export class Invariants implements Probe {
   judged(server: string, lastZxid: number, loss: string | null): void {
     this.check(() => {
       if (loss === null) return this.damage.judgedWhole(server, lastZxid)
-      this.deps.note(server, 'finds its disk incomplete')
+      this.deps.recordEvent(server, 'finds its disk incomplete')
       this.damage.alarmed(server, `finds it incomplete: ${loss}`)
       // A start may need an old file, whose damage has not mattered so far.
       this.diskReplaced({ server, origin: 'damaged', disk: this.deps.diskOf(server) })
@@ -162,7 +162,7 @@ export class Invariants implements Probe {
   }
 
   established(server: string, epoch: number, lastZxid: number): void {
-    this.deps.note(server, `leads epoch ${epoch} from ${hexText(lastZxid)} on`)
+    this.deps.recordEvent(server, `leads epoch ${epoch} from ${hexText(lastZxid)} on`)
     this.onEvent('established', server)
     this.establishedMs = this.deps.nowMs()
     this.check(() => {
@@ -182,7 +182,7 @@ export class Invariants implements Probe {
   }
 
   beganAlone(server: string, lastZxid: number): void {
-    this.deps.note(server, `stands alone, from ${hexText(lastZxid)} on`)
+    this.deps.recordEvent(server, `stands alone, from ${hexText(lastZxid)} on`)
     this.check(() => {
       this.history.beganAlone(server, lastZxid)
       this.replays.checkServer(server)
@@ -190,7 +190,7 @@ export class Invariants implements Probe {
   }
 
   restored(server: string, before: number, backup: Backup): void {
-    this.deps.note(server, `has the data of a backup, at ${hexText(backup.database.lastZxid)}`)
+    this.deps.recordEvent(server, `has the data of a backup, at ${hexText(backup.database.lastZxid)}`)
     this.check(() => {
       checkBackup(this.nodes.model, backup.database, backup.zxid)
       this.history.restored(server, before, backup)
@@ -198,7 +198,7 @@ export class Invariants implements Probe {
   }
 
   committed(server: string, zxid: number): void {
-    this.deps.note(server, `commits ${hexText(zxid)}`)
+    this.deps.recordEvent(server, `commits ${hexText(zxid)}`)
     this.check(() => {
       this.history.leaderCommits(server, zxid)
       if (this.history.leaderOf(this.history.lastEpoch) === server && !this.damage.hasDamagedMarker(server))
@@ -286,7 +286,7 @@ export class Invariants implements Probe {
   }
 
   serving(server: string, epoch: number): void {
-    this.deps.note(server, `serves in epoch ${epoch}`)
+    this.deps.recordEvent(server, `serves in epoch ${epoch}`)
     this.onEvent('serving', server)
     this.disks.unproven.delete(server)
     this.readable.serving(server, epoch)
@@ -303,7 +303,7 @@ export class Invariants implements Probe {
   }
 
   roleEnded(server: string, reason: string): void {
-    this.deps.note(server, `its role ends: ${reason}`)
+    this.deps.recordEvent(server, `its role ends: ${reason}`)
     this.readable.ended(server)
     this.retention.reasons.roleEnded(server)
     const [, id, promise, epoch] =

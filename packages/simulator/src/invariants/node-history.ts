@@ -149,7 +149,7 @@ export class NodeHistory {
       )
     if (kind === 'delete' && this.keptPaths.has(path))
       throw new Violation('persistent values stay', `${hexText(zxid)} deletes ${path}, which holds a persistent value`)
-    if (data.startsWith('#')) this.note(path, data, zxid)
+    if (data.startsWith('#')) this.recordEvent(path, data, zxid)
     if (change.isEphemeral) this.checkOwner(transaction, path)
     this.model.apply(transaction, change)
     if (kind !== 'acl') this.changes.push({ zxid, kind, path })
@@ -157,7 +157,7 @@ export class NodeHistory {
     if (kind === 'delete') this.onDeleted(path)
   }
 
-  private note(path: string, data: string, zxid: number): void {
+  private recordEvent(path: string, data: string, zxid: number): void {
     if (this.forbiddenValues.has(data))
       throw new Violation('abandoned connections write nothing', `${hexText(zxid)} writes ${data}, whose session had moved on`)
     const other = this.writers.get(data)

@@ -35,7 +35,7 @@ export interface ServiceOracleDeps {
   readonly network: VirtualNetwork
   readonly conditions: () => Conditions
   readonly onWritten: (write: AcknowledgedWrite) => void
-  readonly note: (who: string, what: string) => void
+  readonly recordEvent: (who: string, what: string) => void
 }
 
 export class ServiceOracle {
@@ -103,7 +103,7 @@ export class ServiceOracle {
     const verdict = verdictOf(this.deps.conditions())
     if (describe(verdict) !== describe(this.verdict)) {
       this.changedMs = nowMs
-      this.deps.note('service', describe(verdict))
+      this.deps.recordEvent('service', describe(verdict))
     }
     this.verdictMs[this.verdict.kind] += nowMs - this.checkedMs
     this.verdict = verdict

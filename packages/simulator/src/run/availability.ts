@@ -17,7 +17,7 @@ export interface AvailabilityDeps {
   readonly ensemble: Ensemble
   readonly scenario: Scenario
   readonly promises: ClientPromises
-  readonly note: (who: string, what: string) => void
+  readonly recordEvent: (who: string, what: string) => void
 }
 
 export class Availability {
@@ -31,7 +31,7 @@ export class Availability {
   private readonly deps: AvailabilityDeps
 
   constructor(deps: AvailabilityDeps) {
-    const { network, ensemble, scenario, note } = deps
+    const { network, ensemble, scenario, recordEvent } = deps
     this.deps = deps
     this.untilMs = scenario.calmMs + (scenario.judgedMs ?? 0)
     this.conditions = new PlanConditions(network, ensemble.nodes, scenario)
@@ -40,7 +40,7 @@ export class Availability {
       deps.promises.acknowledged.set(write.data, write.zxid)
       deps.promises.mustLast(write)
     }
-    this.service = new ServiceOracle({ network, conditions: () => this.conditions.read(), onWritten, note })
+    this.service = new ServiceOracle({ network, conditions: () => this.conditions.read(), onWritten, recordEvent })
     const ids = ensemble.nodes.map(({ id }) => id)
     this.holders = (scenario.holders ?? []).map((plan, index) => new SessionHolder(network, ids, index, plan))
   }

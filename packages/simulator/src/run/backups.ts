@@ -8,7 +8,7 @@ import type { ServerNode } from '../world/server-node.ts'
 
 export interface BackupOperatorDeps {
   readonly history: ReplicatedHistory
-  readonly note: (who: string, what: string) => void
+  readonly recordEvent: (who: string, what: string) => void
   readonly onError: (error: unknown) => void
 }
 
@@ -65,10 +65,10 @@ export class Backups {
 
   /** Records a failure in the transcript, as an operator would see it. */
   private command(node: ServerNode, name: string, run: (data: DataCommands) => Promise<string>): void {
-    const { note, onError } = this.deps
+    const { recordEvent, onError } = this.deps
     const { machine, server } = node
     if (server === null) {
-      note('operator', `${name} found no server`)
+      recordEvent('operator', `${name} found no server`)
       return
     }
     const command = { incarnation: machine.incarnation }
@@ -76,10 +76,10 @@ export class Backups {
     machine.deliver(machine.incarnation, () => {
       const running = run(dataCommandsOf(server))
       running.then(
-        (outcome) => note('operator', `${name} ${outcome}`),
+        (outcome) => recordEvent('operator', `${name} ${outcome}`),
         (error: unknown) => {
           if (error instanceof Violation || !(error instanceof Error)) onError(error)
-          else note('operator', `${name} failed: ${error.message}`)
+          else recordEvent('operator', `${name} failed: ${error.message}`)
         },
       )
       const end = (): boolean => this.running.delete(command)

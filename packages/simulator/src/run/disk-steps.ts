@@ -31,7 +31,7 @@ export interface DiskFaultInjectorDeps {
   readonly invariants: Invariants
   readonly foreign: ForeignDisks
   readonly conditions: PlanConditions
-  readonly note: (who: string, what: string) => void
+  readonly recordEvent: (who: string, what: string) => void
 }
 
 interface Replacement {
@@ -85,28 +85,28 @@ export class DiskSteps {
 
   /** The member counts as one with a new disk until it has healed, so only a minority is damaged at a time. */
   private damage(node: ServerNode, fault: Damage): void {
-    const { invariants, note } = this.deps
+    const { invariants, recordEvent } = this.deps
     const server = node.machine.name
     const { disk } = node.disk
     const change = { server, origin: 'damaged', disk } as const
     const wasWhole = !invariants.disks.isDamaged(server)
     const isNew = wasWhole && (invariants.disks.isNew(server) || invariants.disks.unproven.has(server))
     if (isNew || node.logDirectory === null || !this.mayReplace([change]))
-      return note(server, 'keeps its files: it is new, or may have the only copy of some data')
+      return recordEvent(server, 'keeps its files: it is new, or may have the only copy of some data')
     invariants.diskReplaced(change)
     this.deps.conditions.diskChanged(node, 'damaged')
     for (const harm of harmsOf(fault)) {
       const earlier = disk.clone()
       inflict(disk, harm, (path, before) => {
         invariants.damage.harmed(server, path, before, earlier)
-        note(server, `has a damaged file: ${path} is ${harm.way}`)
+        recordEvent(server, `has a damaged file: ${path} is ${harm.way}`)
       })
     }
   }
 
   /** From now on, checks the records, and notices when a damaged member has healed. */
   watch(): void {
-    const { world, ensemble, invariants, note } = this.deps
+    const { world, ensemble, invariants, recordEvent } = this.deps
     const { damage, disks } = invariants
     for (const { machine, server } of ensemble.nodes) {
       const { name } = machine
@@ -114,17 +114,17 @@ export class DiskSteps {
       if (!disks.isDamaged(name) || !/leader|follower|observer/.test(server?.mode ?? '')) continue
       if (damage.hasDamagedMarker(name) || damage.hasDamagedLastLog(name) || !damage.isWhole(name)) continue
       disks.healed(name, damage.heldBy(name))
-      note(name, 'has healed')
+      recordEvent(name, 'has healed')
     }
     world.after(LOOK_INTERVAL_MS, () => this.watch())
   }
 
   /** Empties a disk whose damage is beyond the guarantees, because the server might vote as if it were whole. */
   beforeStart(node: ServerNode): void {
-    const { invariants, note } = this.deps
+    const { invariants, recordEvent } = this.deps
     const limit = this.wasDamaged(node) ? invariants.damage.limitOf(node.machine.name) : null
     if (limit === null) return
-    note(node.machine.name, `cannot notice its loss: ${limit}`)
+    recordEvent(node.machine.name, `cannot notice its loss: ${limit}`)
     this.empty(node)
   }
 
@@ -179,13 +179,13 @@ export class DiskSteps {
 
   /** Returns false if the change would lose data forever. */
   private replace(replacements: readonly Replacement[]): boolean {
-    const { note } = this.deps
+    const { recordEvent } = this.deps
     const changes = replacements.map(changeOf)
     if (this.mayReplace(changes)) {
       this.put(replacements)
       return true
     }
-    for (const { server } of changes) note(server, 'keeps its disk: it may have the only copy of some data')
+    for (const { server } of changes) recordEvent(server, 'keeps its disk: it may have the only copy of some data')
     return false
   }
 
@@ -206,7 +206,7 @@ export class DiskSteps {
       node.replaceDisk(disk)
       // A new disk cannot show a forgotten `dataLogDir`, and the server would rightly refuse the setting later.
       node.logDirectory ??= LOG_DIRECTORY
-      this.deps.note(node.machine.name, `has another disk: ${DESCRIPTIONS[origin]}`)
+      this.deps.recordEvent(node.machine.name, `has another disk: ${DESCRIPTIONS[origin]}`)
     }
   }
 }

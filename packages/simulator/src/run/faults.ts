@@ -26,7 +26,7 @@ export interface FaultInjectorDeps {
   readonly backups: Backups
   readonly service: ServiceWatch
   readonly availability: Availability
-  readonly note: (who: string, what: string) => void
+  readonly recordEvent: (who: string, what: string) => void
 }
 
 export class Faults {
@@ -80,7 +80,7 @@ export class Faults {
 
   private release(fault: Fault, subject: ServerNode | null): void {
     if (!this.armed.delete(fault)) return
-    if (subject !== null) this.deps.note('fault', `aims at the ${fault.aim?.event} of ${subject.machine.name}`)
+    if (subject !== null) this.deps.recordEvent('fault', `aims at the ${fault.aim?.event} of ${subject.machine.name}`)
     this.deps.world.after(fault.aim?.delayMs ?? 0, () => this.begin(this.targeted(fault, subject)))
   }
 
@@ -162,17 +162,17 @@ export class Faults {
     if (node.machine.isUp || [...this.lasting.keys()].some((fault) => fault.staysDown && afflicts(fault, node))) return
     if (node.exitError !== null && SIDE_JOB_FAILURE.test(node.exitError.message))
       this.deps.world.fail(new Violation('recovery', `${node.machine.name} exited for a side job: ${node.exitError.message}`))
-    this.deps.note(
+    this.deps.recordEvent(
       node.machine.name,
       node.exitError === null ? 'starts' : `starts again; it ended with ${node.exitError.message}`,
     )
     this.deps.disks.beforeStart(node)
     if (!node.isOutsider || node.restoreConfigFile(this.deps.administrator?.away)) node.start()
-    else this.deps.note(node.machine.name, 'stays down: its configuration file cannot be written')
+    else this.deps.recordEvent(node.machine.name, 'stays down: its configuration file cannot be written')
   }
 
   private begin(fault: Fault): void {
-    this.deps.note('fault', describe(fault))
+    this.deps.recordEvent('fault', describe(fault))
     const { world, service, availability } = this.deps
     if ('server' in fault) this.lastServer = fault.server
     if (this.misses(fault)) this.missed.push(fault)
@@ -232,7 +232,7 @@ export class Faults {
       }
       case 'move-leader':
         ensemble.node(fault.server).moveLeader(fault.to === 0 ? null : fault.to, (outcome) => {
-          this.deps.note('operator', outcome instanceof Error ? outcome.message : `has made server ${outcome} the leader`)
+          this.deps.recordEvent('operator', outcome instanceof Error ? outcome.message : `has made server ${outcome} the leader`)
           if (!(outcome instanceof Error)) this.replied()
         })
         return null
@@ -343,7 +343,7 @@ export class Faults {
         return () => node.machine.resume()
       case 'crash-in-write':
         node.onCrashInWrite = () => {
-          this.deps.note(node.machine.name, 'the power fails in a write')
+          this.deps.recordEvent(node.machine.name, 'the power fails in a write')
           this.deps.world.after(fault.durationMs, start)
         }
         node.crashInWrite(fault.change)
@@ -413,9 +413,9 @@ export class Faults {
   }
 
   private isolate({ roles, way }: Extract<Fault, { readonly kind: 'isolate' }>): () => void {
-    const { ensemble, note } = this.deps
+    const { ensemble, recordEvent } = this.deps
     const inside = roles.flatMap((role) => ensemble.nodes.find(({ server }) => server?.mode === role) ?? [])
-    note('fault', `isolates ${inside.map(({ machine }) => machine.name).join(' and ') || 'no server'}`)
+    recordEvent('fault', `isolates ${inside.map(({ machine }) => machine.name).join(' and ') || 'no server'}`)
     if (way === 'pause' || way === 'hang') {
       for (const { machine } of inside) machine.pause(way === 'hang' ? 'main-thread' : 'process')
       return () => {

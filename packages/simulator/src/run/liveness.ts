@@ -28,7 +28,7 @@ export async function proveLiveness(deps: LivenessDeps, limitMs: number): Promis
   const quorum = chooseQuorum(deps)
   if (quorum === null) return
   const names = quorum.map(({ machine }) => machine.name).join(', ')
-  transcript.note(world.nowMs, 'faults', `stay, but the quorum of ${names} is healthy`)
+  transcript.recordEvent(world.nowMs, 'faults', `stay, but the quorum of ${names} is healthy`)
   const writer = new Writer(network, quorum)
   const untilMs = world.nowMs + limitMs
   // A reconfiguration that was under way can still take the quorum away.
@@ -37,7 +37,7 @@ export async function proveLiveness(deps: LivenessDeps, limitMs: number): Promis
     faults.heal(quorum)
     await world.runUntil(world.nowMs + LOOK_INTERVAL_MS)
   }
-  transcript.note(world.nowMs, 'quorum', writer.isServed ? 'has served' : 'may wait')
+  transcript.recordEvent(world.nowMs, 'quorum', writer.isServed ? 'has served' : 'may wait')
   writer.stop()
 }
 

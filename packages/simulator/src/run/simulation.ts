@@ -164,12 +164,12 @@ class Simulation {
     const world = new World(scenario.seed)
     this.world = world
     this.transcript = new Transcript(options.isTranscriptKept === true)
-    const note = (who: string, what: string): void => this.transcript.note(world.nowMs, who, what)
+    const recordEvent = (who: string, what: string): void => this.transcript.recordEvent(world.nowMs, who, what)
     const network = new VirtualNetwork(world)
     this.network = network
     const { sendBufferBytes, hasLogins = false } = scenario.settings ?? {}
     if (sendBufferBytes !== undefined) network.weather.sendBufferBytes = sendBufferBytes
-    const logger = (server: string): Logger => transcriptLogger(server, options.areLogsKept === true ? note : null)
+    const logger = (server: string): Logger => transcriptLogger(server, options.areLogsKept === true ? recordEvent : null)
     this.ensemble = new Ensemble(world, network, scenario, logger)
     const onViolation = (error: unknown): void => world.fail(error)
     this.invariants = new Invariants({
@@ -182,7 +182,7 @@ class Simulation {
       requestBytesMax: limitsOf(scenario),
       diskOf: (server) => this.diskOf(server),
       nowMs: () => world.nowMs,
-      note,
+      recordEvent,
       onViolation,
     })
     for (const id of scenario.closedRoots ?? []) putClosedRoot(this.ensemble.node(id))
@@ -221,12 +221,12 @@ class Simulation {
         nodes,
         keeper,
         isFollowing,
-        note,
+        recordEvent,
         onViolation,
       }
       return new WorkloadClient(deps, plan)
     })
-    this.administrator = scenario.isReconfigEnabled ? this.makeAdministrator(network, note) : null
+    this.administrator = scenario.isReconfigEnabled ? this.makeAdministrator(network, recordEvent) : null
     const { ensemble, administrator, invariants } = this
     this.files = new FilesOracle({
       scenario,
@@ -234,11 +234,11 @@ class Simulation {
       isTampered: (server) => invariants.damage.wasDamaged(server) || invariants.disks.isForeign(server),
       writes: () => promises.lastingAfter(history.lastProposedRestore),
     })
-    const availability = new Availability({ network, ensemble, scenario, promises, note })
+    const availability = new Availability({ network, ensemble, scenario, promises, recordEvent })
     this.availability = availability
     const { conditions } = availability
-    this.disks = new DiskSteps({ world, network, ensemble, invariants, foreign, conditions, note })
-    this.backups = new Backups({ history, note, onError: onViolation })
+    this.disks = new DiskSteps({ world, network, ensemble, invariants, foreign, conditions, recordEvent })
+    this.backups = new Backups({ history, recordEvent, onError: onViolation })
     if (scenario.memoryLimits !== undefined) limitMemory(network, ensemble.nodes, scenario.memoryLimits)
     this.placeBurst(network)
     const service = new ServiceWatch(network, ensemble.nodes, scenario, invariants)
@@ -255,7 +255,7 @@ class Simulation {
       backups: this.backups,
       service,
       availability,
-      note,
+      recordEvent,
     })
     options.onStart?.({ network, nodes: ensemble.nodes, clients: machines, transcript: this.transcript })
   }
@@ -323,7 +323,7 @@ class Simulation {
     )
   }
 
-  private makeAdministrator(network: VirtualNetwork, note: (who: string, what: string) => void): Administrator {
+  private makeAdministrator(network: VirtualNetwork, recordEvent: (who: string, what: string) => void): Administrator {
     const { world, ensemble } = this
     const machine = new Machine(world, 'admin', '10.0.2.1')
     network.addMachine(machine)
@@ -341,7 +341,7 @@ class Simulation {
       network,
       connectString,
       scenario,
-      note,
+      recordEvent,
       onRequest,
       onError: (error) => world.fail(error),
     })
@@ -357,7 +357,7 @@ class Simulation {
       return null
     } catch (error) {
       const failure = asError(error)
-      this.transcript.note(this.world.nowMs, 'verdict', failure.message)
+      this.transcript.recordEvent(this.world.nowMs, 'verdict', failure.message)
       return failure
     }
   }
@@ -424,7 +424,7 @@ class Simulation {
     this.files.copyDisks('before the repair')
     const { network, service, transcript } = this
     if (faults.isTroubleLeft) await proveLiveness({ network, service, faults, transcript }, RECOVERY_LIMIT_MS)
-    transcript.note(world.nowMs, 'faults', 'are over')
+    transcript.recordEvent(world.nowMs, 'faults', 'are over')
     faults.calm()
     this.calmSinceMs = world.nowMs
     this.watchOver()
@@ -446,7 +446,7 @@ class Simulation {
     first.isAlone = true
     world.after(0, () => first.start())
     world.after(growsAtMs, () => {
-      this.transcript.note(world.nowMs, 'operator', `turns ${first.machine.name} into an ensemble member`)
+      this.transcript.recordEvent(world.nowMs, 'operator', `turns ${first.machine.name} into an ensemble member`)
       if (first.exitError !== null) world.fail(first.exitError)
       first.killProcess()
       first.isAlone = false
@@ -638,14 +638,14 @@ function reasonOf(error: Error): string {
   return error.cause instanceof Error ? `${error.message}: ${error.cause.message}` : error.message
 }
 
-function transcriptLogger(server: string, note: ((who: string, what: string) => void) | null): Logger {
+function transcriptLogger(server: string, recordEvent: ((who: string, what: string) => void) | null): Logger {
   const ignore = (): void => {}
-  if (note === null) return { trace: ignore, debug: ignore, info: ignore, warn: ignore, error: ignore }
+  if (recordEvent === null) return { trace: ignore, debug: ignore, info: ignore, warn: ignore, error: ignore }
   const line =
     (level: string) =>
     (message: string, fields?: Readonly<Record<string, unknown>>): void => {
       const error = fields?.['error']
-      note(server, `${level} ${message}${error instanceof Error ? `: ${error.message}` : ''}`)
+      recordEvent(server, `${level} ${message}${error instanceof Error ? `: ${error.message}` : ''}`)
     }
   return { trace: ignore, debug: ignore, info: line('info'), warn: line('warn'), error: line('error') }
 }

@@ -23,7 +23,7 @@ export class Transcript {
     return (this.state >>> 0).toString(16).padStart(8, '0')
   }
 
-  note(nowMs: number, who: string, what: string): void {
+  recordEvent(nowMs: number, who: string, what: string): void {
     const line = `${nowMs.toFixed(3).padStart(TIME_WIDTH)} ${who.padEnd(WHO_WIDTH)} ${what}`
     this.lines?.push(line)
     for (let i = 0; i < line.length; i++) this.state = Math.imul(this.state ^ line.charCodeAt(i), HASH_FACTOR)

@@ -20,7 +20,7 @@ export interface ReconfigClientDeps {
   readonly network: VirtualNetwork
   readonly connectString: string
   readonly scenario: Scenario
-  readonly note: (who: string, what: string) => void
+  readonly recordEvent: (who: string, what: string) => void
   /** See `PlanConditions.reconfiguring`. */
   readonly onRequest: (voters: readonly number[]) => (server: number | null) => void
   readonly onError: (error: unknown) => void
@@ -99,7 +99,7 @@ export class Administrator {
 
   private async reconfigure(servers: readonly number[], role: 'participant' | 'observer' | null): Promise<void> {
     const change = this.changeTo(servers, role)
-    this.deps.note(this.deps.machine.name, `asks for ${JSON.stringify(change)}`)
+    this.deps.recordEvent(this.deps.machine.name, `asks for ${JSON.stringify(change)}`)
     const voters = Array.from({ length: this.deps.scenario.voterCount }, (_, index) => index + 1)
     const settle = this.deps.onRequest(voters.filter((id) => role === 'participant' || !servers.includes(id)))
     const deadlineMs = this.deps.scenario.judgedMs === undefined ? DEADLINE_MS : JUDGED_DEADLINE_MS
@@ -107,12 +107,12 @@ export class Administrator {
       if (isZooKeeperError(error) && !error.mayHaveBeenApplied) settle(null)
       throw error
     })
-    this.deps.note(this.deps.machine.name, `${JSON.stringify(change)}: version ${stat.mzxid.toString(16)}`)
+    this.deps.recordEvent(this.deps.machine.name, `${JSON.stringify(change)}: version ${stat.mzxid.toString(16)}`)
     settle(voters.find((id) => this.zk.server?.startsWith(`${serverAddress(id)}:`)) ?? 0)
   }
 
   private failed(error: unknown): void {
     if (!isZooKeeperError(error)) this.deps.onError(error)
-    else this.deps.note(this.deps.machine.name, `a change of members failed: ${error.code}`)
+    else this.deps.recordEvent(this.deps.machine.name, `a change of members failed: ${error.code}`)
   }
 }

@@ -25,7 +25,7 @@ export interface WorkloadClientDeps extends CounterWorkloadDeps {
   /** The client watches the whole tree and compares its events with the committed changes. */
   readonly isFollowing: boolean
   /** Adds a line to the transcript. */
-  readonly note: (who: string, what: string) => void
+  readonly recordEvent: (who: string, what: string) => void
   /** The error ends the run. */
   readonly onViolation: (error: unknown) => void
 }

@@ -158,7 +158,7 @@ export class WorkloadClient {
     })
     const session = { zk, view: new SessionView(who) }
     zk.on('state', (change) => {
-      deps.note(who, `${change.state}${change.server === null ? '' : ` to ${change.server}`}`)
+      deps.recordEvent(who, `${change.state}${change.server === null ? '' : ` to ${change.server}`}`)
       if (change.state === 'suspended') deps.calls.connectionLost(session.view)
       if (change.state === 'expired') this.guard(() => this.expired(session))
     })
@@ -187,9 +187,12 @@ export class WorkloadClient {
     this.pendingCount++
     this.carryOut(session, operation)
       .then(
-        (outcome) => this.deps.note(session.view.who, `${operation.kind} ${outcome}`),
+        (outcome) => this.deps.recordEvent(session.view.who, `${operation.kind} ${outcome}`),
         (error: unknown) => {
-          this.deps.note(session.view.who, `${operation.kind} failed: ${isZooKeeperError(error) ? error.code : String(error)}`)
+          this.deps.recordEvent(
+            session.view.who,
+            `${operation.kind} failed: ${isZooKeeperError(error) ? error.code : String(error)}`,
+          )
           if (!isZooKeeperError(error)) this.deps.onViolation(error)
         },
       )
@@ -382,7 +385,7 @@ export class WorkloadClient {
     const watch = { path, mzxid: -1, hasFired: false }
     const listener = (event: WatchEvent): void => {
       watch.hasFired = true
-      this.deps.note(view.who, `watch of ${path}: ${event.type}`)
+      this.deps.recordEvent(view.who, `watch of ${path}: ${event.type}`)
     }
     const value = await orNull(zk.get(path, { linearizable: isLinearizable, ...(isWatched ? { watch: listener } : {}) }))
     promises.read(baseline, path, value === null ? null : seenNode(value), Number(zk.lastZxid), sinceSync)

@@ -76,9 +76,9 @@ export class KeeperSession {
   }
 
   private check(xid: number, request: KeeperRequest, { zxid, code, body }: RawReply): void {
-    const { keeper, note, machine } = this.deps
+    const { keeper, recordEvent, machine } = this.deps
     const results = code === ErrorCode.OK ? readResults(body, request) : [{ code }]
-    note(machine.name, `${nameOf(request)}: ${results.map((result) => result.code).join(' ')}`)
+    recordEvent(machine.name, `${nameOf(request)}: ${results.map((result) => result.code).join(' ')}`)
     if (body.remaining() > 0) throw new Error(`the reply to ${nameOf(request)} has ${body.remaining()} bytes too many`)
     keeper.answered(this.id, xid, request, zxid, results)
   }

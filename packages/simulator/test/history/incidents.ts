@@ -101,7 +101,7 @@ export class Incidents {
       requestBytesMax: new Map(),
       diskOf: (name) => (nodes.at(voters.indexOf(name)) as ServerNode).disk.disk,
       nowMs: () => world.nowMs,
-      note: () => {},
+      recordEvent: () => {},
     })
     this.model = probe.nodes.model
     const { history } = probe
@@ -114,7 +114,7 @@ export class Incidents {
       for (const node of this.serving) this.held.get(node)?.add(transaction.zxid)
     }
     for (const node of nodes) this.held.set(node, new Set())
-    this.backups = new Backups({ history, note: (_, what) => this.note(what), onError: onViolation })
+    this.backups = new Backups({ history, recordEvent: (_, what) => this.recordEvent(what), onError: onViolation })
     listenTo(world, probe, voters)
   }
 
@@ -130,7 +130,7 @@ export class Incidents {
     return items.at(this.random.below(items.length)) as Item
   }
 
-  note(text: string): void {
+  recordEvent(text: string): void {
     this.transcript.push(`after 0x${this.lastZxid.toString(16)}: ${text}`)
   }
 
@@ -211,7 +211,7 @@ export class Incidents {
   private async takeDown(): Promise<void> {
     const node = this.pick(this.servers.nodes)
     const how = this.pick(['stop', 'killProcess', 'crash'] as const)
-    this.note(`${node.machine.name}: ${how}`)
+    this.recordEvent(`${node.machine.name}: ${how}`)
     // A file system commits new names within seconds by itself. The content of files may still be lost.
     this.world.active = null
     node.disk.disk.syncDirectory(FILES)
@@ -225,7 +225,7 @@ export class Incidents {
   /** Each member begins a new log with the new epoch. */
   private async restartAll(): Promise<void> {
     const { nodes } = this.servers
-    this.note('all members restart')
+    this.recordEvent('all members restart')
     for (const node of nodes) node.stop()
     await this.until(() => nodes.every(({ machine }) => !machine.isUp))
     for (const node of nodes) node.start()
@@ -248,7 +248,7 @@ export class Incidents {
     node.start()
     await this.settle()
     const [folder] = namesIn(node, SET_ASIDE).filter((name) => !folders.includes(name))
-    this.note(`${node.machine.name} is back${folder === undefined ? '' : `, and has set aside ${folder}`}`)
+    this.recordEvent(`${node.machine.name} is back${folder === undefined ? '' : `, and has set aside ${folder}`}`)
     if (folder === undefined && held.size > 0) for (const { zxid } of missed) held.add(zxid)
     if (missed.some(({ restored }) => restored !== null)) held.clear()
     const last = this.committed.findLast(({ zxid }) => held.has(zxid) && zxid < (missed[0]?.zxid ?? 0))
@@ -265,7 +265,7 @@ export class Incidents {
     const { network, nodes } = this.servers
     const client = await this.connect([leader], 2000)
     await this.settle()
-    this.note(`${leader.machine.name} logs proposals alone, and is killed`)
+    this.recordEvent(`${leader.machine.name} logs proposals alone, and is killed`)
     for (const { machine } of nodes) if (machine !== leader.machine) network.cut(leader.machine.address, machine.address)
     for (const path of PATHS) client.set(path, 'never committed').catch(() => {})
     await this.pass(20)
@@ -284,7 +284,7 @@ export class Incidents {
     this.world.active = null
     const directories = { snapshotDirectory: FILES, logDirectory: FILES }
     const { removed } = purge({ ...directories, disk: node.disk.disk, retainCount: 3, logger: silentLogger })
-    this.note(`${node.machine.name} purges ${removed.length} files`)
+    this.recordEvent(`${node.machine.name} purges ${removed.length} files`)
     if (removed.length === 0) return
     if (node.disk.disk.exists(SET_ASIDE)) this.purgedPastSetAside.add(node)
     const snapshots = namesIn(node, FILES).filter((name) => name.startsWith('snapshot.'))
@@ -312,12 +312,12 @@ export class Incidents {
   private async stepClock(): Promise<void> {
     const { machine } = this.leader()
     const stepMs = this.pick([-HOUR_MS, -300, 300, HOUR_MS])
-    this.note(`the clock of ${machine.name} steps by ${stepMs} ms`)
+    this.recordEvent(`the clock of ${machine.name} steps by ${stepMs} ms`)
     machine.wallOffsetMs += stepMs
     await this.write(this.pick([1, 1, 4]))
     // Leave some small clock errors uncorrected.
     if (Math.abs(stepMs) < HOUR_MS && this.random.below(2) === 0) return
-    this.note('the clock steps back')
+    this.recordEvent('the clock steps back')
     machine.wallOffsetMs -= stepMs
   }
 
@@ -333,7 +333,7 @@ export class Incidents {
     first.updateServers(`${machine.address}:${CLIENT_PORT}`)
     await this.until(() => first.state === 'connected' && first.server?.startsWith(machine.address) === true)
     await this.pass(100)
-    this.note(`the owner of ${path} falls silent at ${machine.name}`)
+    this.recordEvent(`the owner of ${path} falls silent at ${machine.name}`)
     this.expired.set(first.sessionId, id)
     network.cut(clientMachine.address, machine.address)
     await this.until(() => this.model.at(path) === null)

@@ -133,7 +133,7 @@ export class Operator {
     else writeFileSync(path, bytes.fill(bytes.readUInt8(offset) ^ (1 << incidents.random.below(8)), offset, offset + 1))
     this.damaged.add(node)
     if (how !== 'keep old files' && endsEpoch && (how !== 'flip' || offset >= lastEntryOffset(bytes))) this.cutShort.add(node)
-    incidents.note(`the copy of ${node.machine.name}: ${how}${how === 'keep old files' ? '' : ` ${name}, byte ${offset}`}`)
+    incidents.recordEvent(`the copy of ${node.machine.name}: ${how}${how === 'keep old files' ? '' : ` ${name}, byte ${offset}`}`)
   }
 
   async run(words: readonly string[]): Promise<Outcome> {

@@ -25,8 +25,10 @@ async function visit(site: Site, hour: number, { handler, forMs = 4_000, ...opti
   const [seen, stop] = [[] as (number | string)[], new AbortController()]
   let isOver = false
   site.boot(machine, async (zk) => {
-    const note = (period: Period) => seen.push((period.time.getTime() - MIDNIGHT_MS) / HOUR_MS) && handler?.(period, zk)
-    const ending = await new ScheduledJob(zk, '/job', options).run(note, { signal: stop.signal }).then(() => 'ended', String)
+    const recordEvent = (period: Period) => seen.push((period.time.getTime() - MIDNIGHT_MS) / HOUR_MS) && handler?.(period, zk)
+    const ending = await new ScheduledJob(zk, '/job', options)
+      .run(recordEvent, { signal: stop.signal })
+      .then(() => 'ended', String)
     if (!stop.signal.aborted) seen.push(ending)
     await zk.close()
     isOver = true

@@ -21,7 +21,7 @@ test.each([
   ['from another member is not counted while a voter is silent', ANOTHER, false, -1],
   ['from another member counts once all voters have answered', ANOTHER, true, EPOCH + 1],
   ['that belongs to this member counts', OWN, false, EPOCH + 1],
-])('a disk %s', async (_title, note, isOneThere, zxid) => {
+])('a disk %s', async (_title, recordEvent, isOneThere, zxid) => {
   const peers = new FakePeers()
   const first = await lead(peers, 1)
   await peers.until(() => first.has(QuorumPacketType.ack))
@@ -31,7 +31,7 @@ test.each([
   await peers.until(() => first.received.some((packet) => packet.type === QuorumPacketType.ack && packet.zxid > EPOCH))
 
   peers.node.killProcess()
-  peers.node.disk.disk.writeFile(`/data/version-2/${note.name}`, utf8Bytes(note.text))
+  peers.node.disk.disk.writeFile(`/data/version-2/${recordEvent.name}`, utf8Bytes(recordEvent.text))
   peers.answer = proposeTwo(isOneThere)
   const links = peers.accepted.length
   peers.node.start()

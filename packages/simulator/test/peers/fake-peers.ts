@@ -171,10 +171,10 @@ export class FakePeers {
   }
 
   private logger(): Logger {
-    const note = (message: string): void => {
+    const recordEvent = (message: string): void => {
       this.lines.push(message)
     }
-    return { trace: note, debug: note, info: note, warn: note, error: note }
+    return { trace: recordEvent, debug: recordEvent, info: recordEvent, warn: recordEvent, error: recordEvent }
   }
 
   private makePeer(id: number): Machine {

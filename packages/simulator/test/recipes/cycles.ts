@@ -62,7 +62,7 @@ export async function growthOf(role: Role, cycles: number): Promise<string[]> {
       if (cycle === null) return
       let count = 0
       const repeat = async (times: number): Promise<Record<string, number>> => {
-        for (let left = times; left > 0; left--, lab.notePassedStep()) await cycle(++count)
+        for (let left = times; left > 0; left--, lab.recordPassedStep()) await cycle(++count)
         await lab.pass(100)
         return { ...program.held, nodes: (await lab.nodes()).length, watches: await lab.watchCount() }
       }

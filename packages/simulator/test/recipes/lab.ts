@@ -74,14 +74,14 @@ export class Lab {
     let isDone = false
     const result = this.clear().then(task)
     void Promise.allSettled([result]).then(() => (isDone = true))
-    this.notePassedStep()
+    this.recordPassedStep()
     await this.world.runUntil(Number.POSITIVE_INFINITY, () => isDone || this.world.nowMs > this.deadlineMs)
     if (!isDone) throw new Error('a call hangs')
     return result
   }
 
   /** Gives a long run more time. */
-  notePassedStep(): void {
+  recordPassedStep(): void {
     this.deadlineMs = this.world.nowMs + PATIENCE_MS
   }
 
@@ -189,7 +189,7 @@ export class Program {
     const fail = (): void => {
       if (throws) throw oddValue(lab.machine.random.next32())
     }
-    const note = (message: string): void => {
+    const recordEvent = (message: string): void => {
       this.log.push(message)
       fail()
     }
@@ -197,7 +197,7 @@ export class Program {
     this.zk = new ZooKeeper(ADDRESS, {
       ...options,
       runtime: { ...runtime, transport: this.link, timers: this.counted(runtime.timers) },
-      logger: { ...silentLogger, debug: fail, info: fail, warn: note, error: note },
+      logger: { ...silentLogger, debug: fail, info: fail, warn: recordEvent, error: recordEvent },
       sessionTimeoutMs: options.sessionTimeoutMs ?? SESSION_MS,
     })
     this.zk.on('state', fail)

@@ -13,17 +13,18 @@ import { readTextIfExists } from '../disk/read-file.ts'
 import { CURRENT_EPOCH_FILE } from './epoch-files.ts'
 
 const ALONE_FILE = 'served-alone'
-const ALONE_NOTE = 'A standalone server has written to this directory, which previously belonged to an ensemble member.\n'
+const STANDALONE_MARKER_TEXT =
+  'A standalone server has written to this directory, which previously belonged to an ensemble member.\n'
 /** Contains the member's server id. Apache's servers do not write this file. */
 const MEMBER_FILE = 'memberId'
 /** The owner of a disk that has lost its epochs. Release 0.5.0 writes it for one that has lost logs. */
 const NO_MEMBER = -1
 
 /** Must be called before a standalone server writes. Does nothing if the directory never belonged to an ensemble member. */
-export function noteServingAlone(disk: Disk, snapshotDirectory: string): void {
+export function recordStandaloneUse(disk: Disk, snapshotDirectory: string): void {
   const wasMember = disk.exists(`${snapshotDirectory}/${CURRENT_EPOCH_FILE}`)
   if (wasMember && !hasServedAlone(disk, snapshotDirectory))
-    writeFileAtomically(disk, `${snapshotDirectory}/${ALONE_FILE}`, utf8Bytes(ALONE_NOTE))
+    writeFileAtomically(disk, `${snapshotDirectory}/${ALONE_FILE}`, utf8Bytes(STANDALONE_MARKER_TEXT))
 }
 
 export function hasServedAlone(disk: Disk, snapshotDirectory: string): boolean {

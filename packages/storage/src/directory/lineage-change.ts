@@ -37,7 +37,7 @@ import {
   type SetAsideFolder,
   snapshotsIn,
 } from './set-aside-folder.ts'
-import { noteOf, type SetAsideFiles, warningOf } from './set-aside-text.ts'
+import { formatReadme, type SetAsideFiles, warningOf } from './set-aside-text.ts'
 
 /** The plan. It exists in the snapshot directory while a change is in progress. */
 const PLAN_FILE = 'history-change'
@@ -177,7 +177,7 @@ export function* nameOfOpenFolder(disk: Disk, directories: DataDirectories): Dis
 
 /** Records that this server has no data although its ensemble does. */
 export function beginAwaitingLeader(disk: Disk, directories: DataDirectories): void {
-  writeFileAtomically(disk, awaitingPath(directories), utf8Bytes(AWAITING_NOTE))
+  writeFileAtomically(disk, awaitingPath(directories), utf8Bytes(AWAITING_MARKER_TEXT))
 }
 
 /** Whether the server has no data and is waiting for a leader to send them. */
@@ -219,7 +219,9 @@ function movesOf({ snapshots, logs, cut, isEmptied }: LineageChange): FileMove[]
 function makeFolder(store: HistoryStore, change: LineageChange): SetAsideFolder {
   const { disk, directories, clock } = store
   const atMs = clock.nowMs()
-  const folder = makeSetAsideFolder(disk, directories, atMs, change.reason.word, (paths) => noteOf({ change, atMs, ...paths }))
+  const folder = makeSetAsideFolder(disk, directories, atMs, change.reason.word, (paths) =>
+    formatReadme({ change, atMs, ...paths }),
+  )
   copyIdentity(store, folder)
   return folder
 }
@@ -321,5 +323,5 @@ export function removeUnusedFolders({ disk, directories }: HistoryStore): void {
   }
 }
 
-const AWAITING_NOTE = `This disk is new, or its history was moved to ../set-aside. The server does not vote in elections until a leader has sent it the data of the ensemble.
+const AWAITING_MARKER_TEXT = `This disk is new, or its history was moved to ../set-aside. The server does not vote in elections until a leader has sent it the data of the ensemble.
 `

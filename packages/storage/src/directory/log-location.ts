@@ -17,11 +17,11 @@ import type { HistoryStore } from './lineage-change.ts'
 import { lastLoggedZxid } from './txn-log-truncate.ts'
 
 /** The note in the snapshot directory that points to the logs. */
-export const LOGS_NOTE = 'tskeeper.logs'
+export const LOGS_POINTER_FILE = 'tskeeper.logs'
 /** The note in the log directory that points to the snapshots. */
-export const DATA_NOTE = 'tskeeper.data'
+export const DATA_POINTER_FILE = 'tskeeper.data'
 
-interface Note {
+interface PointerFile {
   readonly directory: string
   readonly id: string
 }
@@ -43,8 +43,8 @@ export function checkLogLocation(options: LogLocationOptions): LogLocation {
   const { disk, directories } = options
   const { snapshotDirectory, logDirectory } = directories
   const isApart = logDirectory !== snapshotDirectory
-  const logs = readNote(disk, `${snapshotDirectory}/${LOGS_NOTE}`)
-  const data = isApart ? readNote(disk, `${logDirectory}/${DATA_NOTE}`) : null
+  const logs = readPointerFile(disk, `${snapshotDirectory}/${LOGS_POINTER_FILE}`)
+  const data = isApart ? readPointerFile(disk, `${logDirectory}/${DATA_POINTER_FILE}`) : null
   const isOtherLocation = logs !== null && data?.id !== logs.id
   if (logs === null) {
     refuseForeignLogs(options, data)
@@ -58,8 +58,8 @@ export function checkLogLocation(options: LogLocationOptions): LogLocation {
     confirm() {
       // Each log directory gets its own id, so that a former one is recognised if it is mounted again.
       const keptId = isOtherLocation ? undefined : data?.id
-      if (isApart) writeNotes(options, keptId ?? newId(options.random), { logs, data })
-      else if (logs !== null) disk.remove(`${snapshotDirectory}/${LOGS_NOTE}`)
+      if (isApart) writePointerFiles(options, keptId ?? newId(options.random), { logs, data })
+      else if (logs !== null) disk.remove(`${snapshotDirectory}/${LOGS_POINTER_FILE}`)
     },
   }
 }
@@ -80,19 +80,19 @@ function warnOfMissingLogs({ disk, directories, logger }: LogLocationOptions): v
 }
 
 /** The directories that the two notes name, if both exist and agree. A copy of `snapshotDirectory` yields those of its original. */
-export function notedDirectories(disk: Disk, snapshotDirectory: string): { snapshots: string; logs: string } | null {
-  const logs = readNote(disk, `${snapshotDirectory}/${LOGS_NOTE}`)
-  const data = logs && readNote(disk, `${logs.directory}/${DATA_NOTE}`)
+export function recordedDirectories(disk: Disk, snapshotDirectory: string): { snapshots: string; logs: string } | null {
+  const logs = readPointerFile(disk, `${snapshotDirectory}/${LOGS_POINTER_FILE}`)
+  const data = logs && readPointerFile(disk, `${logs.directory}/${DATA_POINTER_FILE}`)
   return logs !== null && data?.id === logs.id ? { snapshots: data.directory, logs: logs.directory } : null
 }
 
 /** Whether the directory in the note still exists, and belongs to the same snapshots. */
-function isLogDirectoryOf(disk: Disk, { directory, id }: Note): boolean {
-  return readNote(disk, `${directory}/${DATA_NOTE}`)?.id === id
+function isLogDirectoryOf(disk: Disk, { directory, id }: PointerFile): boolean {
+  return readPointerFile(disk, `${directory}/${DATA_POINTER_FILE}`)?.id === id
 }
 
 /** Throws if the log directory of the last start has transactions that the configured one lacks. */
-function refuseOlderLogs({ disk, directories }: LogLocationOptions, former: Note): void {
+function refuseOlderLogs({ disk, directories }: LogLocationOptions, former: PointerFile): void {
   const { snapshotDirectory, logDirectory, dataLogDir } = directories
   if (former.directory === logDirectory || isAsNew(disk, logDirectory, former.directory)) return
   const formerDataLogDir = former.directory.replace(/\/version-2$/, '')
@@ -106,8 +106,8 @@ function refuseOlderLogs({ disk, directories }: LogLocationOptions, former: Note
 /** The note points to another log directory than this one. */
 function doubtAfterMove(
   { disk, directories, isDistributed, logger }: LogLocationOptions,
-  former: Note,
-  data: Note | null,
+  former: PointerFile,
+  data: PointerFile | null,
 ): string | null {
   const { snapshotDirectory, logDirectory } = directories
   if (newestLog(disk, logDirectory) === null) {
@@ -123,7 +123,7 @@ function doubtAfterMove(
 }
 
 /** Throws if `dataDir` has no snapshots and the logs belong to the snapshots in another directory. */
-function refuseForeignLogs({ disk, directories }: LogLocationOptions, data: Note | null): void {
+function refuseForeignLogs({ disk, directories }: LogLocationOptions, data: PointerFile | null): void {
   const { snapshotDirectory, logDirectory } = directories
   if (data === null || data.directory === snapshotDirectory) return
   if (newestSnapshot(disk, snapshotDirectory) !== null || newestSnapshot(disk, data.directory) === null) return
@@ -134,22 +134,22 @@ function refuseForeignLogs({ disk, directories }: LogLocationOptions, data: Note
   )
 }
 
-function writeNotes(
+function writePointerFiles(
   options: LogLocationOptions,
   id: string,
-  known: { readonly logs: Note | null; readonly data: Note | null },
+  known: { readonly logs: PointerFile | null; readonly data: PointerFile | null },
 ): void {
   const { disk, directories, logger } = options
   const { snapshotDirectory, logDirectory } = directories
-  const write = (path: string, directory: string, before: Note | null): void => {
+  const write = (path: string, directory: string, before: PointerFile | null): void => {
     if (before?.id === id && before.directory === directory) return
     writeFileAtomically(disk, path, Buffer.from(`${JSON.stringify({ directory, id })}\n`))
   }
   try {
     // Write the log directory's note first. After a crash, a note in the snapshot directory alone would suggest that the logs
     // were lost.
-    write(`${logDirectory}/${DATA_NOTE}`, snapshotDirectory, known.data)
-    write(`${snapshotDirectory}/${LOGS_NOTE}`, logDirectory, known.logs)
+    write(`${logDirectory}/${DATA_POINTER_FILE}`, snapshotDirectory, known.data)
+    write(`${snapshotDirectory}/${LOGS_POINTER_FILE}`, logDirectory, known.logs)
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     logger.warn(`Could not note in ${snapshotDirectory} that its logs are in ${logDirectory}: ${error.message}`)
@@ -157,11 +157,11 @@ function writeNotes(
 }
 
 /** Returns null if the file is missing or invalid. */
-function readNote(disk: Disk, path: string): Note | null {
+function readPointerFile(disk: Disk, path: string): PointerFile | null {
   if (!disk.exists(path)) return null
   try {
-    const note = JSON.parse(Buffer.from(disk.readFile(path)).toString()) as Partial<Record<keyof Note, unknown>> | null
-    const { directory, id } = note ?? {}
+    const pointer = JSON.parse(Buffer.from(disk.readFile(path)).toString()) as Partial<Record<keyof PointerFile, unknown>> | null
+    const { directory, id } = pointer ?? {}
     return typeof directory === 'string' && typeof id === 'string' ? { directory, id } : null
   } catch (error) {
     if (error instanceof SyntaxError || error instanceof DiskError) return null

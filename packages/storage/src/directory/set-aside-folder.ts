@@ -15,7 +15,7 @@ import { type DataDirectories, VERSION_DIRECTORY } from './data-directories.ts'
 
 /** The parent directory of all set-aside folders. */
 export const SET_ASIDE = 'set-aside'
-export const NOTE = 'README.txt'
+export const README_FILE = 'README.txt'
 const METADATA_NAME = /^(README\.txt|acceptedEpoch|currentEpoch|historyId)(\.tmp)?$/
 
 /** Error codes that mean that files cannot be created in a location, or renamed into it. */
@@ -64,7 +64,7 @@ function rootOf(base: string, position: Position): string {
 }
 
 /**
- * Durably creates a folder that contains only its README.txt. `word` is the suffix of its name; `noteOf` returns the README's
+ * Durably creates a folder that contains only its README.txt. `word` is the suffix of its name; `formatReadme` returns the README's
  * text.
  */
 export function makeSetAsideFolder(
@@ -72,7 +72,7 @@ export function makeSetAsideFolder(
   directories: DataDirectories,
   nowMs: number,
   word: string,
-  noteOf: (paths: { readonly snapshots: string; readonly logs: string }) => string,
+  formatReadme: (paths: { readonly snapshots: string; readonly logs: string }) => string,
 ): SetAsideFolder {
   const { dataDir, dataLogDir } = directories
   const name = newFolderName(disk, directories, nowMs, word)
@@ -80,11 +80,11 @@ export function makeSetAsideFolder(
   const logs = dataLogDir === dataDir ? snapshots : makePart(disk, dataLogDir, name)
   const folder = { name, snapshots, logs }
   const paths = pathsOf(directories, folder)
-  const note = utf8Bytes(noteOf(paths))
+  const readme = utf8Bytes(formatReadme(paths))
   for (const path of new Set([paths.snapshots, paths.logs])) {
-    const file = disk.open(`${path}/${NOTE}`, 'create')
+    const file = disk.open(`${path}/${README_FILE}`, 'create')
     try {
-      file.write(note, 0, note.length, 0)
+      file.write(readme, 0, readme.length, 0)
       file.datasyncNow()
     } finally {
       file.close()
@@ -124,13 +124,13 @@ function makePartAt(disk: Disk, base: string, name: string, position: Position):
   disk.open(probe, 'create').close()
   disk.syncDirectory(directoryOf(probe))
   try {
-    disk.rename(probe, `${version}/${NOTE}`)
+    disk.rename(probe, `${version}/${README_FILE}`)
   } catch (error) {
     disk.remove(probe)
     for (const path of [version, `${root}/${name}`]) disk.remove(path)
     throw error
   }
-  disk.remove(`${version}/${NOTE}`)
+  disk.remove(`${version}/${README_FILE}`)
   disk.syncDirectory(version)
 }
 

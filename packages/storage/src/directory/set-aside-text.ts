@@ -29,7 +29,7 @@ export interface SetAsideFiles {
   readonly cut?: { readonly log: StoredFile; readonly length: number; readonly rest: string }
 }
 
-export interface NoteParts {
+export interface QuarantineReadmeInput {
   readonly change: SetAsideFiles
   readonly atMs: number
   /** The snapshot folder and the log folder. They differ only with a separate `dataLogDir`. */
@@ -37,7 +37,7 @@ export interface NoteParts {
   readonly logs: string
 }
 
-export function noteOf({ change, atMs, snapshots, logs }: NoteParts): string {
+export function formatReadme({ change, atMs, snapshots, logs }: QuarantineReadmeInput): string {
   const isApart = snapshots !== logs
   const lines = [
     'A tskeeper server set this history aside. No server reads it here.',

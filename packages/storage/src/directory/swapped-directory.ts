@@ -11,8 +11,8 @@ import { noRoomError, roomText } from '../snapshot/snapshot-room.ts'
 import { VERSION_DIRECTORY } from './data-directories.ts'
 import { type HistoryStore, removeUnusedFolders, setFilesAside } from './lineage-change.ts'
 import { isDamage } from './recovery.ts'
-import { listSetAside, logsIn, NOTE, newFolderName, SET_ASIDE, snapshotsIn } from './set-aside-folder.ts'
-import { noteOf, SAVED, SWAPPED } from './set-aside-text.ts'
+import { listSetAside, logsIn, newFolderName, README_FILE, SET_ASIDE, snapshotsIn } from './set-aside-folder.ts'
+import { formatReadme, SAVED, SWAPPED } from './set-aside-text.ts'
 import { lastLoggedZxid } from './txn-log-truncate.ts'
 
 export function swapText(foreign: readonly string[]): string {
@@ -102,7 +102,11 @@ function saveTreeIn({ disk, directories, clock }: HistoryStore, base: string, tr
   const snapshots = listStoredFiles(disk, version, SNAPSHOT_PREFIX)
   const change = { reason: { word: SAVED, text: tree.reason }, lastZxid: tree.zxid, snapshots, logs: [] }
   try {
-    writeFileAtomically(disk, `${folder}/${NOTE}`, utf8Bytes(noteOf({ change, atMs, snapshots: folder, logs: folder })))
+    writeFileAtomically(
+      disk,
+      `${folder}/${README_FILE}`,
+      utf8Bytes(formatReadme({ change, atMs, snapshots: folder, logs: folder })),
+    )
   } catch (error) {
     // The tree is safe, and the server's log says where.
     if (!(error instanceof DiskError)) throw error

@@ -222,7 +222,7 @@ export class TxnLog {
     } catch (error) {
       throw this.fail(error)
     }
-    this.noteDuration(startMs)
+    this.recordDuration(startMs)
     this.reach(this.lastZxid, this.appendedBytes)
     return true
   }
@@ -382,7 +382,7 @@ export class TxnLog {
         'a sync must not succeed before its logs have their final names',
       )
       this.closeRetired()
-      if (first.files.length > 0) this.noteDuration(first.startMs)
+      if (first.files.length > 0) this.recordDuration(first.startMs)
       if (first.appendedBytes > this.syncedBytes) this.reach(first.lastZxid, first.appendedBytes)
       first.done(null)
     }
@@ -407,12 +407,12 @@ export class TxnLog {
     }
   }
 
-  private noteDuration(startMs: number): void {
+  private recordDuration(startMs: number): void {
     const durationMs = this.options.clock.monotonicMs() - startMs
     this.lastSyncMs = durationMs
     if (durationMs >= SLOW_MS) this.slowAtMs = startMs + durationMs
     if (!this.options.isSyncForced) return
-    this.syncSpeed.noteSync(durationMs)
+    this.syncSpeed.recordSync(durationMs)
     this.options.onSynced(durationMs)
     if (durationMs < this.options.fsyncWarningThresholdMs) return
     this.slowSyncCount++
@@ -509,7 +509,7 @@ class SyncSpeed {
     return this.score >= SCORE_RELIABLE
   }
 
-  noteSync(durationMs: number): void {
+  recordSync(durationMs: number): void {
     const change = durationMs < QUICK_SYNC_MS ? 1 : (-10 * durationMs) / QUICK_SYNC_MS
     this.score = Math.max(SCORE_MIN, Math.min(SCORE_MAX, this.score + change))
   }

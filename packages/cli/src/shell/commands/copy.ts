@@ -3,7 +3,7 @@ import { interruptible } from '../../subtree/interruption.ts'
 import { absolutePathUnder, type NodeRecord, readSubtree } from '../../subtree/node-record.ts'
 import { COUNTERS_HELP } from '../../subtree/sequence-counters.ts'
 import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
-import { inSteps } from '../steps.ts'
+import { withPartialChangeReport } from '../partial-changes.ts'
 import { checkCopy, targetOf, writeCopy } from '../subtree/copying.ts'
 import { openNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
 
@@ -44,8 +44,8 @@ async function copy(call: CommandCall, outer: CommandContext): Promise<CommandRe
     const skipped = records.filter(({ kind }) => kind === 'ephemeral').length
     const copied = records.length - skipped - Number(plan.isTopKept)
     if (call.has('c')) {
-      await inSteps(target.path, (note) => {
-        note(`copied ${copied} nodes\nTo finish, run it again with -f`)
+      await withPartialChangeReport(target.path, (recordChanges) => {
+        recordChanges(`copied ${copied} nodes\nTo finish, run it again with -f`)
         return checkCopy(source, target, { context, hasAcl: call.has('a'), isDeep: call.has('r'), closed })
       })
     }

@@ -7,7 +7,7 @@ import { readAcl } from '../../text/acl-text.ts'
 import { describeFailure, keeperErrorText } from '../../text/error-text.ts'
 import { type CommandCall, type CommandResult, type NodeCommand, type NodeContext, validPath } from '../command.ts'
 import { DATA_FILE, dataOf } from '../input.ts'
-import { inSteps, type NoteChanges } from '../steps.ts'
+import { type RecordChangesFn, withPartialChangeReport } from '../partial-changes.ts'
 import { atMostToAcl } from '../word-checks.ts'
 
 /** The largest TTL that fits into the 40 bits reserved for it in an ephemeralOwner. */
@@ -59,7 +59,9 @@ async function create(call: CommandCall, context: NodeContext): Promise<CommandR
     throw explainCreate(error, path, call.has('t'))
   }
   const created = await (call.has('p')
-    ? inSteps(path, (note) => withParents(path, options, context, createNode, note).catch(explain))
+    ? withPartialChangeReport(path, (recordChanges) =>
+        withParents(path, options, context, createNode, recordChanges).catch(explain),
+      )
     : createNode().catch(explain))
   return { err: [`Created ${created}`], json: { path: created } }
 }
@@ -72,7 +74,7 @@ async function withParents(
   { acl }: CreateOptions,
   { client, operation }: NodeContext,
   createNode: () => Promise<string>,
-  note: NoteChanges,
+  recordChanges: RecordChangesFn,
 ): Promise<string> {
   const missing: string[] = []
   for (let parent = parentPath(path); parent !== '/'; parent = parentPath(parent)) {
@@ -87,7 +89,7 @@ async function withParents(
       try {
         await client.create(parent, null, { ...operation, ...list })
         made.add(parent)
-        note(`created ${[...made].join(', ')}`)
+        recordChanges(`created ${[...made].join(', ')}`)
       } catch (error) {
         // Another client created the parent first.
         if (!isZooKeeperError(error, 'NODE_EXISTS')) throw error
@@ -95,7 +97,7 @@ async function withParents(
       }
     }
     const created = await createNode()
-    note(`created ${[...made, created].join(', ')}`)
+    recordChanges(`created ${[...made, created].join(', ')}`)
     await access?.end()
     return created
   } catch (error) {

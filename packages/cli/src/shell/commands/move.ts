@@ -7,7 +7,7 @@ import { interruptible } from '../../subtree/interruption.ts'
 import { absolutePathUnder, collectSubtree, type SourceNode } from '../../subtree/node-record.ts'
 import { COUNTERS_HELP } from '../../subtree/sequence-counters.ts'
 import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
-import { inSteps } from '../steps.ts'
+import { withPartialChangeReport } from '../partial-changes.ts'
 import { checkCopy, targetOf, writeCopy } from '../subtree/copying.ts'
 import { openNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
 
@@ -44,8 +44,8 @@ async function move(call: CommandCall, outer: CommandContext): Promise<CommandRe
     const nodes = await collectSubtree(source.client, source.path, { ...subtree, hasAcl: true, hasCounters })
     refuseEphemerals(source, nodes)
     const closed = await writeCopy(subtree, await planWrite(subtree, nodes.values(), source), context, copyingAgain)
-    const copied = await inSteps(target.path, async (note) => {
-      note(`copied ${nodes.size} nodes, and deleted none\n${STALE_NODES}\nTo finish, ${copyingAgain}`)
+    const copied = await withPartialChangeReport(target.path, async (recordChanges) => {
+      recordChanges(`copied ${nodes.size} nodes, and deleted none\n${STALE_NODES}\nTo finish, ${copyingAgain}`)
       const again = await checkCopy(source, target, { context, hasAcl: true, isDeep: true, closed })
       refuseChangedChildren(source, nodes, again, hasCounters)
       return again

@@ -17,7 +17,7 @@ import {
   type QuotaUsage,
 } from '../../text/quota-text.ts'
 import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
-import { inSteps, type NoteChanges } from '../steps.ts'
+import { type RecordChangesFn, withPartialChangeReport } from '../partial-changes.ts'
 
 const QUOTA_ROOT = '/zookeeper/quota'
 const LIMITS_NAME = 'zookeeper_limits'
@@ -74,10 +74,10 @@ async function setQuota(call: CommandCall, context: CommandContext): Promise<Com
   await checkQuotaPath(client, path, context)
   const existing = await readQuota(client, path, context)
   const limits: QuotaLimits = { ...(existing?.limits ?? NO_LIMITS), [option.field]: value }
-  const usage = await inSteps(path, async (note) => {
-    if (existing === null) await createQuota(client, path, limits, context, note)
+  const usage = await withPartialChangeReport(path, async (recordChanges) => {
+    if (existing === null) await createQuota(client, path, limits, context, recordChanges)
     else await client.set(limitsPath(path), formatLimits(limits), context.operation)
-    note('set the quota')
+    recordChanges('set the quota')
     return (await readQuota(client, path, context))?.usage ?? { count: 0, bytes: 0 }
   })
   return { out: warnings(limits, usage), json: quotaJson(path, limits, usage) }
@@ -135,13 +135,13 @@ async function createQuota(
   path: string,
   limits: QuotaLimits,
   context: CommandContext,
-  note: NoteChanges,
+  recordChanges: RecordChangesFn,
 ): Promise<void> {
   const operation = { ...context.operation, acl: await quotaAcl(client, context) }
   const created: string[] = []
   const create = async (node: string, data: string | null): Promise<void> => {
     created.push(await client.create(node, data, operation))
-    note(`created ${created.join(', ')}`)
+    recordChanges(`created ${created.join(', ')}`)
   }
   let above = QUOTA_ROOT
   for (const name of path.slice(1).split('/')) {
@@ -198,9 +198,9 @@ async function deleteQuota(call: CommandCall, context: CommandContext): Promise<
     await client.set(limitsPath(path), formatLimits(limits), context.operation)
     return { json: quotaJson(path, limits, quota.usage) }
   }
-  await inSteps(path, async (note) => {
+  await withPartialChangeReport(path, async (recordChanges) => {
     await client.delete(limitsPath(path), { ...context.operation, missingOk: true })
-    note('deleted the limits')
+    recordChanges('deleted the limits')
     await client.delete(statsPath(path), { ...context.operation, missingOk: true })
     await pruneEmpty(client, path, context)
   })

@@ -20,7 +20,7 @@ import { readBody, textOf } from './request-body.ts'
 import { jsonResponse, response, textResponse } from './responses.ts'
 import { serverCalls } from './server-calls.ts'
 import { SignIn } from './sign-in.ts'
-import { SignedNotes } from './signed-notes.ts'
+import { TokenSigner } from './token-signer.ts'
 import { treeCalls } from './tree-calls.ts'
 import { describeVisit, type VisitParts, visitCalls } from './visit-calls.ts'
 
@@ -48,11 +48,11 @@ export class Console {
   readonly calls: Calls
 
   constructor(deps: ConsoleDeps) {
-    const notes = deps.config.consolePassword === null ? null : new SignedNotes(deps.password, deps.runtime.clock)
+    const signer = deps.config.consolePassword === null ? null : new TokenSigner(deps.password, deps.runtime.clock)
     const edits = new EditRequests(deps)
-    this.deps = { ...deps, hostName: deps.view.environment().hostName, edits, notes }
-    this.entrance = new SignIn(deps, notes)
-    this.link = notes === null ? null : new MemberLink(deps, notes)
+    this.deps = { ...deps, hostName: deps.view.environment().hostName, edits, signer }
+    this.entrance = new SignIn(deps, signer)
+    this.link = signer === null ? null : new MemberLink(deps, signer)
     const members = new Members(deps, this.link)
     this.calls = {
       ...visitCalls(this.deps),

@@ -6,7 +6,7 @@ import { WrongPasswords } from '../wrong-passwords.ts'
 import type { ConsoleDeps } from './call.ts'
 import { type ConsoleSession, ConsoleSessions, IDLE_MS_MAX } from './console-sessions.ts'
 import { Refused } from './refused.ts'
-import type { SignedNotes } from './signed-notes.ts'
+import type { TokenSigner } from './token-signer.ts'
 
 /** How long a pass for another member is valid. Browsers use it at once, but the members' clocks may differ. */
 const PASS_MS_MAX = 60_000
@@ -21,17 +21,17 @@ export class SignIn {
    */
   private readonly wrongCookies: WrongPasswords
   /** Null unless `console.password` is set. A generated token is valid only for the process that made it. */
-  private readonly notes: SignedNotes | null
+  private readonly signer: TokenSigner | null
   private readonly openedMs: number
   /** Resumed sessions that have signed out since the restart. Their cookies are still correctly signed, but must be refused. */
   private readonly endedIds = new Set<string>()
 
-  constructor({ password, runtime, logger }: ConsoleDeps, notes: SignedNotes | null) {
+  constructor({ password, runtime, logger }: ConsoleDeps, signer: TokenSigner | null) {
     this.logger = logger
     this.consoleSessions = new ConsoleSessions(password, runtime.clock, runtime.random)
     this.wrongPasswords = new WrongPasswords(runtime.clock)
     this.wrongCookies = new WrongPasswords(runtime.clock)
-    this.notes = notes
+    this.signer = signer
     this.openedMs = runtime.clock.nowMs()
   }
 
@@ -39,19 +39,20 @@ export class SignIn {
     const cookie = cookieOf(request)
     const [id = ''] = cookie.split('~')
     const known = this.consoleSessions.find(id)
-    if (known !== null || this.notes === null || cookie === '') return known
-    const note = await this.notes.read('session', cookie.slice(id.length + 1), IDLE_MS_MAX)
+    if (known !== null || this.signer === null || cookie === '') return known
+    const signedToken = await this.signer.read('session', cookie.slice(id.length + 1), IDLE_MS_MAX)
     if (this.wrongCookies.refusalOf(request.remoteAddress) !== null) return null
-    if (note === null) this.wrongCookies.record(request.remoteAddress)
+    if (signedToken === null) this.wrongCookies.record(request.remoteAddress)
     // Only sessions from before the restart can be resumed. A newer session that is not in memory has ended.
-    const isFromBefore = note !== null && note.subject === id && note.writtenMs < this.openedMs && !this.endedIds.has(id)
+    const isFromBefore =
+      signedToken !== null && signedToken.subject === id && signedToken.writtenMs < this.openedMs && !this.endedIds.has(id)
     // A page sends several requests at once. They must all resume the same session, so that a sign-out ends all of them.
     return isFromBefore ? (this.consoleSessions.find(id) ?? this.consoleSessions.add(id)) : null
   }
 
   /** Whether the text is a pass from another member. */
   private async isPass(request: HttpRequest, text: string): Promise<boolean> {
-    const pass = (await this.notes?.read('pass', text, PASS_MS_MAX)) ?? null
+    const pass = (await this.signer?.read('pass', text, PASS_MS_MAX)) ?? null
     // Browsers send host names in lower case.
     return pass !== null && pass.subject.toLowerCase() === request.header('host')?.toLowerCase()
   }
@@ -71,7 +72,7 @@ export class SignIn {
     this.wrongPasswords.forget(remoteAddress)
     // A proxy may terminate TLS, so take the scheme from the browser's `Origin`.
     const isEncrypted = request.header('origin')?.startsWith('https:') === true
-    const signature = this.notes === null ? '' : `~${await this.notes.write('session', consoleSession.id)}`
+    const signature = this.signer === null ? '' : `~${await this.signer.write('session', consoleSession.id)}`
     const cookie = `${cookieName(request)}=${consoleSession.id}${signature}; Path=/console; HttpOnly; SameSite=Strict${isEncrypted ? '; Secure' : ''}`
     return { consoleSession, cookie }
   }

@@ -8,7 +8,7 @@ import type { ConsoleSession } from './console-sessions.ts'
 import type { EditRequests } from './edit-requests.ts'
 import { Refused } from './refused.ts'
 import { textOf } from './request-body.ts'
-import type { SignedNotes } from './signed-notes.ts'
+import type { TokenSigner } from './token-signer.ts'
 
 const IDENTITIES_MAX = 16
 const CREDENTIALS_LENGTH_MAX = 16 * 1024
@@ -16,14 +16,14 @@ const CREDENTIALS_LENGTH_MAX = 16 * 1024
 export interface VisitParts extends ConsoleDeps {
   readonly hostName: string
   readonly edits: EditRequests
-  readonly notes: SignedNotes | null
+  readonly signer: TokenSigner | null
 }
 
 export function visitCalls(deps: VisitParts): Calls {
   return {
     'GET visit': json(({ consoleSession }) => describeVisit(deps, consoleSession)),
     'GET pass': json(
-      async ({ query }): Promise<PassReply> => ({ pass: (await deps.notes?.write('pass', query.get('host') ?? '')) ?? null }),
+      async ({ query }): Promise<PassReply> => ({ pass: (await deps.signer?.write('pass', query.get('host') ?? '')) ?? null }),
     ),
     'POST identity': json((call) => addUser(deps, call)),
     'POST forget-identities': json(({ consoleSession }) => {

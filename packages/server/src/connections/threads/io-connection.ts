@@ -129,10 +129,10 @@ export class IoConnection implements ConnectionHandler {
       this.finish()
     }
     // Buffered bytes keep the session alive too: pings behind unread replies, or a long request on a slow link.
-    if (input.size > 0) this.noteActivity()
+    if (input.size > 0) this.recordActivity()
   }
 
-  private noteActivity(): void {
+  private recordActivity(): void {
     if (!this.isReportDue) this.deps.active(this)
     this.isReportDue = true
   }
@@ -243,7 +243,7 @@ export class IoConnection implements ConnectionHandler {
         this.send(ToMain.REQUEST_GRANT, request.record.bytes, reads.pathStart, reads.pathStart + reads.pathLength)
       return false
     }
-    this.noteActivity()
+    this.recordActivity()
     this.reads.add(request, 4 + request.frameLength, reads.lastReplyBytes, reads.lastZxid)
     share.handled(request.op, request.frameLength)
     if (out.position > GATHERED_BYTES_MAX) {

@@ -121,7 +121,7 @@ export class IoThread {
   private takeBatch(structure: readonly StructureChange[], records: Uint8Array): void {
     for (const change of structure) {
       this.reads.reader.adopt(change)
-      this.garbage.note(change)
+      this.garbage.record(change)
     }
     readRecords(records, (id, kind, start, end, batch) => {
       if (kind === ToThread.ALLOW_HANDSHAKE || kind === ToThread.REFUSE_HANDSHAKE)

@@ -125,7 +125,7 @@ export class IoThreads implements Network {
     this.hasServed = true
     database.tree.share((change) => {
       for (const each of this.threads) each.structure.push(change)
-      this.garbage.note(change)
+      this.garbage.record(change)
     })
     this.endChange()
   }

@@ -16,7 +16,7 @@ export class SharedGarbage {
     this.collect = collect
   }
 
-  note(change: StructureChange): void {
+  record(change: StructureChange): void {
     if (change.part !== 'large' && change.part !== 'chunks') return
     const lengths = this.lengths[change.part]
     this.add(lengths[change.number] ?? 0)

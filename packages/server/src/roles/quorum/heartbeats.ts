@@ -8,7 +8,7 @@ const LATE_BEATS = 3
 
 interface HeartbeatDeps {
   readonly runtime: Pick<Runtime, 'clock' | 'timers'>
-  readonly journal: { noteDelay(delayMs: number): void } | null
+  readonly journal: { recordDelay(delayMs: number): void } | null
 }
 
 /** The timer that drives a role's state machine. It detects from late heartbeats that the process was paused. */
@@ -31,7 +31,7 @@ export class Heartbeats {
     const { clock, timers } = this.deps.runtime
     this.beatMs = clock.monotonicMs()
     this.timer = timers.after(this.intervalMs, () => {
-      this.deps.journal?.noteDelay(clock.monotonicMs() - this.beatMs - this.intervalMs)
+      this.deps.journal?.recordDelay(clock.monotonicMs() - this.beatMs - this.intervalMs)
       this.delayedMs = this.lastDelayMs()
       this.start()
       this.beat()

@@ -313,7 +313,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     )
     metrics.stateObserver?.assume(this.readOnly === null, 'read-only mode ends before a server serves in a quorum')
     if (duty === 'end sessions') this.endInheritedSessions()
-    this.options.journal?.note({ event: 'joined', leader, epoch })
+    this.options.journal?.record({ event: 'joined', leader, epoch })
     metrics.sideJobs.succeeded("leader's snapshot", this.options.logger)
     if (duty === 'snapshot' || replica.snapshots.isOverdue) replica.snapshots.begin()
     this.components.replacement.synchronised(epoch)

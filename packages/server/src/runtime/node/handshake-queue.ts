@@ -53,7 +53,7 @@ export class HandshakeQueue {
 
   /** Call for each connection that the port accepts. */
   accepted(): void {
-    nodeScheduler.noteNewClient()
+    nodeScheduler.recordNewClient()
     this.isAccepting = ++this.acceptCount % ACCEPTS_PER_START !== 0
   }
 
@@ -132,7 +132,7 @@ export class HandshakeQueue {
    */
   private *admitAll(): Steps {
     for (;;) {
-      nodeScheduler.noteNewClient()
+      nodeScheduler.recordNewClient()
       this.endCount = 0
       if (this.suspended.size === 0 && !this.isAccepting) this.startNext()
       this.isAccepting = false

@@ -50,7 +50,7 @@ export class NodeNetwork implements Network {
       if (binding !== null)
         for (const server of group.servers)
           takeConnections(server, (handle) => {
-            nodeScheduler.noteNewClient()
+            nodeScheduler.recordNewClient()
             if (isRefused(ceiling, handle.fd)) handle.close(() => {})
             else accept(listener.open(handle, binding, keepAlive))
           })
@@ -87,7 +87,7 @@ function isRefused(ceiling: DescriptorCeiling | undefined, descriptor: number): 
 
 /** Wraps a paused socket that has just been accepted. */
 export function connectionOver(socket: Socket): NetworkConnection {
-  nodeScheduler.noteNewClient()
+  nodeScheduler.recordNewClient()
   const connection: NodeConnection = new NodeConnection(
     receiveEvents(socket, (bytes, view, length) => connection.handler.onData(bytes, view, length)),
   )

@@ -193,7 +193,7 @@ export class FailureMetrics {
   diskRepairs: number = 0
   private readonly recentDiskRepairs: { readonly text: string; readonly timeMs: number }[] = []
 
-  noteDiskRepair(text: string, timeMs: number): void {
+  recordDiskRepair(text: string, timeMs: number): void {
     this.diskRepairs++
     if (this.recentDiskRepairs.push({ text, timeMs }) > RECENT_REPAIRS_MAX) this.recentDiskRepairs.shift()
   }

@@ -114,11 +114,11 @@ function attachExpiredSessions(
   troubles: ReadonlyMap<ServerTrouble, Draft>,
 ): Draft[] {
   const drafts: Draft[] = []
-  const noted = entriesBySession(entries)
+  const journalBySession = entriesBySession(entries)
   const surroundings = { troubles: [...troubles.keys()], joins: entries.filter((entry) => entry.event === 'joined'), tickTimeMs }
   for (const expiry of past.expiries) {
     const { session, timeMs } = expiry
-    const sessionEntries = noted.get(session) ?? []
+    const sessionEntries = journalBySession.get(session) ?? []
     const client = clientsOf(session, sessionEntries).at(-1)
     const timeoutMs = sessionEntries.findLast((entry) => entry.event === 'connected')?.timeoutMs ?? expiry.timeoutMs
     const type = sessionEntries.some((entry) => entry.event === 'expired' && entry.by === 'operator')

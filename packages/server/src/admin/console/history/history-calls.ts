@@ -34,12 +34,12 @@ async function readHistory(deps: ConsoleDeps, members: Members, call: Call): Pro
   const { page, isUnreached } = await queryEnsembleHistory(deps, members, { ask: 'page', ...request }, call)
   const sessions = page.changes.map(({ sessionId }) => hexText(sessionId))
   const { entries, absent } = sessions.length === 0 ? { entries: [], absent: [] } : await gatherJournals(members, call, sessions)
-  const noted = entriesBySession(entries)
+  const journalBySession = entriesBySession(entries)
   const { changes, reach, gaps, ...rest } = page
   return {
     ...rest,
     hasGaps: gaps.length > 0 || isUnreached,
-    changes: changes.map((change) => changeView(change, noted)),
+    changes: changes.map((change) => changeView(change, journalBySession)),
     reachMs: reach?.timeMs ?? null,
     absent,
   }

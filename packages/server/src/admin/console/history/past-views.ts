@@ -7,13 +7,13 @@ import { hexText } from '@tskeeper/protocol/basics'
 import type { ClientView, PastChange, PastDeed } from '../api.ts'
 import { aclView } from '../tree-reader.ts'
 
-/** `noted` has the journals' entries by session. */
-export function changeView(change: PagedChange, noted: ReadonlyMap<string, readonly ServerEntry[]>): PastChange {
+/** `journalBySession` has the journals' entries by session. */
+export function changeView(change: PagedChange, journalBySession: ReadonlyMap<string, readonly ServerEntry[]>): PastChange {
   const { zxid, part, path, timeMs, sessionId, ending, isBeforeLogs } = change
   const view = { zxid, part, path, timeMs, deed: deedView(change) }
   if (sessionId === 0n) return { ...view, author: isBeforeLogs ? 'unknown' : 'servers' }
   const session = hexText(sessionId)
-  const clients = clientsOf(session, noted.get(session) ?? [])
+  const clients = clientsOf(session, journalBySession.get(session) ?? [])
   // Fall back to the first connection: its server's clock may be ahead of the leader's.
   const client = clients.findLast(({ sinceMs }) => sinceMs <= timeMs) ?? clients[0]
   return { ...view, author: { ...clientView(session, client), ending } }

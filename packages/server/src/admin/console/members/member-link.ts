@@ -17,7 +17,7 @@ import { exchange, type PortAddress } from '../exchange.ts'
 import { Refused } from '../refused.ts'
 import { readBody, textOf } from '../request-body.ts'
 import { textResponse } from '../responses.ts'
-import type { SignedNotes } from '../signed-notes.ts'
+import type { TokenSigner } from '../token-signer.ts'
 import { LOCAL_QUERY_HANDLERS, type Replies } from './local-query-handlers.ts'
 
 export interface MemberQuestion<Name extends keyof Replies> {
@@ -45,14 +45,14 @@ const AGE_MS_MAX = 5 * 60_000
 
 export class MemberLink {
   private readonly deps: ConsoleDeps
-  private readonly notes: SignedNotes
+  private readonly signer: TokenSigner
   private readonly network: AdminNetwork
   /** Separate from the sign-in counter, so that a member with a different password does not lock operators out. */
   private readonly wrongPasswords: WrongPasswords
 
-  constructor(deps: ConsoleDeps, notes: SignedNotes) {
+  constructor(deps: ConsoleDeps, signer: TokenSigner) {
     this.deps = deps
-    this.notes = notes
+    this.signer = signer
     this.wrongPasswords = new WrongPasswords(deps.runtime.clock)
     this.network = new AdminNetwork(deps.config.admin.tls, deps.runtime)
   }
@@ -66,7 +66,7 @@ export class MemberLink {
   ): Promise<Replies[Name]> {
     const { random, clock, timers } = this.deps.runtime
     const envelope: Envelope = { ...question, nonce: makeSecret(random), sentMs: clock.nowMs() }
-    const body = JSON.stringify({ sealed: await this.notes.seal(`question to ${id}`, JSON.stringify(envelope), random) })
+    const body = JSON.stringify({ sealed: await this.signer.seal(`question to ${id}`, JSON.stringify(envelope), random) })
     // With HTTP/1.0 the response is not chunked, and ends when the connection closes.
     const head = `POST /console/api/member HTTP/1.0\r\nHost: ${addressText(address)}\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`
     const limits = {
@@ -75,7 +75,7 @@ export class MemberLink {
       ended,
     }
     const text = await this.network.use((network) => exchange({ network, timers }, address, `${head}\r\n\r\n${body}`, limits))
-    const opened = await this.notes.unseal(`reply to ${envelope.nonce}`, text.slice(text.indexOf('\r\n\r\n')).trim())
+    const opened = await this.signer.unseal(`reply to ${envelope.nonce}`, text.slice(text.indexOf('\r\n\r\n')).trim())
     if (opened === null)
       throw new Error(STATUS_PROBLEMS[/^HTTP\/1\.\d (\d+)/.exec(text)?.[1] ?? ''] ?? 'no console of this ensemble answers there')
     const outcome = JSON.parse(opened) as Outcome<Replies[Name]>
@@ -86,7 +86,7 @@ export class MemberLink {
   async answer(request: HttpRequest): Promise<HttpResponse> {
     const { view, runtime } = this.deps
     const sealed = textOf(await readBody(request, QUESTION_BYTES_MAX), 'sealed')
-    const opened = view.ensemble === null ? null : await this.notes.unseal(`question to ${view.ensemble.serverId}`, sealed)
+    const opened = view.ensemble === null ? null : await this.signer.unseal(`question to ${view.ensemble.serverId}`, sealed)
     const wait = this.wrongPasswords.refusalOf(request.remoteAddress)
     if (wait !== null) throw new Refused('too many attempts', wait)
     if (opened === null) {
@@ -95,7 +95,7 @@ export class MemberLink {
     }
     const envelope = JSON.parse(opened) as Envelope
     const outcome = await this.reply(envelope, request)
-    return textResponse(200, await this.notes.seal(`reply to ${envelope.nonce}`, JSON.stringify(outcome), runtime.random))
+    return textResponse(200, await this.signer.seal(`reply to ${envelope.nonce}`, JSON.stringify(outcome), runtime.random))
   }
 
   private async reply(

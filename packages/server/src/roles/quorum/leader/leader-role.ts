@@ -217,7 +217,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     this.deps.metrics.stateObserver?.roleEnded(reason)
     if (this.phase.name === 'over') return
     this.deps.logger.warn(`LEADING is over: ${reason}`)
-    this.deps.journal?.note({ event: 'looking', why: reason })
+    this.deps.journal?.record({ event: 'looking', why: reason })
     this.closeAll()
     const { serving } = this
     if (serving === null) this.deps.onEnded()

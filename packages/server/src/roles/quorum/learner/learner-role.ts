@@ -206,7 +206,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.deps.metrics.stateObserver?.roleEnded(reason)
     if (this.phase.name === 'over') return
     this.deps.logger.warn(`${this.name} is over: ${reason}`)
-    this.deps.journal?.note({ event: 'looking', why: reason })
+    this.deps.journal?.record({ event: 'looking', why: reason })
     const { name } = this.phase
     this.closeAll()
     // During a truncation, `cut` finishes the role later.

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
-import { SignedNotes } from '../../../src/admin/console/signed-notes.ts'
+import { TokenSigner } from '../../../src/admin/console/token-signer.ts'
 import { nodeRuntime } from '../../../src/runtime/node/node-runtime.ts'
 
 test('a note is valid with the same password and kind, until it expires', async () => {
   const clock = new ManualClock()
-  const [here, there, stranger] = ['zebra', 'zebra', 'horse'].map((password) => new SignedNotes(password, clock))
+  const [here, there, stranger] = ['zebra', 'zebra', 'horse'].map((password) => new TokenSigner(password, clock))
   const note = (await here?.write('pass', 'zk2:8080')) ?? ''
   expect(await there?.read('pass', note, 1000)).toEqual({ subject: 'zk2:8080', writtenMs: clock.nowMs() })
   expect(await stranger?.read('pass', note, 1000)).toBeNull()
@@ -15,7 +15,7 @@ test('a note is valid with the same password and kind, until it expires', async 
 })
 
 test('a modified or malformed note is rejected', async () => {
-  const notes = new SignedNotes('zebra', new ManualClock())
+  const notes = new TokenSigner('zebra', new ManualClock())
   const note = await notes.write('session', 'x')
   for (let at = 0; at < note.length - 1; at++) {
     const changed = `${note.slice(0, at)}${note[at] === 'A' ? 'B' : 'A'}${note.slice(at + 1)}`
@@ -26,11 +26,11 @@ test('a modified or malformed note is rejected', async () => {
 
 test('a sealed text opens only if it is unmodified and the password and purpose match', async () => {
   const { clock, random } = nodeRuntime()
-  const own = new SignedNotes('stripes', clock)
+  const own = new TokenSigner('stripes', clock)
   const sealed = await own.seal('question to 2', 'ops:secret', random)
   expect(atob(sealed)).not.toContain('secret')
   expect(await own.unseal('question to 2', sealed)).toBe('ops:secret')
   expect(await own.unseal('question to 3', sealed)).toBeNull()
   for (const damaged of ['', sealed.slice(4), sealed.slice(0, -4)]) expect(await own.unseal('question to 2', damaged)).toBeNull()
-  expect(await new SignedNotes('spots', clock).unseal('question to 2', sealed)).toBeNull()
+  expect(await new TokenSigner('spots', clock).unseal('question to 2', sealed)).toBeNull()
 })

@@ -3,10 +3,10 @@ import { ShellError } from '../command/shell-error.ts'
 import { describeFailure, LOST_REPLY_TEXT } from '../text/error-text.ts'
 
 /** Records the changes of a command so far, such as "deleted 3 of 9 nodes". Each call replaces the previous text. */
-export type NoteChanges = (changes: string) => void
+export type RecordChangesFn = (changes: string) => void
 
 /** Runs a command that sends several requests. If it fails halfway, the error message lists the changes already made. */
-export async function inSteps<T>(path: string, run: (note: NoteChanges) => Promise<T>): Promise<T> {
+export async function withPartialChangeReport<T>(path: string, run: (recordChanges: RecordChangesFn) => Promise<T>): Promise<T> {
   const lines: string[] = []
   try {
     return await run((changes) => {

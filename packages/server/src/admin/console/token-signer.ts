@@ -8,9 +8,9 @@ import type { Clock, Random } from '../../runtime/runtime.ts'
  * The subject of a `session` note is a console session id. The subject of a `pass` is the host on which the pass is valid for
  * sign-in.
  */
-export type NoteKind = 'session' | 'pass'
+export type SignedTokenKind = 'session' | 'pass'
 
-export interface Note {
+export interface SignedToken {
   readonly subject: string
   /** Wall-clock time. */
   readonly writtenMs: number
@@ -23,7 +23,7 @@ const CIPHER = 'aes-256-gcm'
 const IV_BYTES = 12
 const TAG_BYTES = 16
 
-export class SignedNotes {
+export class TokenSigner {
   private readonly clock: Clock
   /** Derived with scrypt, to slow down offline guessing of the password from a captured note. */
   private readonly key: Promise<Uint8Array>
@@ -36,17 +36,17 @@ export class SignedNotes {
     })
   }
 
-  async write(kind: NoteKind, subject: string): Promise<string> {
+  async write(kind: SignedTokenKind, subject: string): Promise<string> {
     const text = `${kind}.${Buffer.from(subject).toString('base64url')}.${this.clock.nowMs()}`
     return `${text}.${await this.sign(text)}`
   }
 
   /** Verifies a note. Returns null if it is invalid, of another kind, or older than `ageMsMax`. */
-  async read(kind: NoteKind, note: string, ageMsMax: number): Promise<Note | null> {
-    const end = note.lastIndexOf('.')
-    const [written, subject = '', time] = note.slice(0, Math.max(end, 0)).split('.')
+  async read(kind: SignedTokenKind, signedToken: string, ageMsMax: number): Promise<SignedToken | null> {
+    const end = signedToken.lastIndexOf('.')
+    const [written, subject = '', time] = signedToken.slice(0, Math.max(end, 0)).split('.')
     if (written !== kind) return null
-    const [given, right] = [utf8Bytes(note.slice(end + 1)), utf8Bytes(await this.sign(note.slice(0, end)))]
+    const [given, right] = [utf8Bytes(signedToken.slice(end + 1)), utf8Bytes(await this.sign(signedToken.slice(0, end)))]
     if (given.length !== right.length || !process.getBuiltinModule('node:crypto').timingSafeEqual(given, right)) return null
     const writtenMs = Number(time)
     // Members' clocks may differ a little.
