@@ -25,7 +25,7 @@ import { continueFile, LENGTH_MAX, type Replayed, replay } from './backup-replay
 import { isSameDirectory } from './runtime/node/machine.ts'
 import { nodeRuntime } from './runtime/node/node-runtime.ts'
 
-const PIECE_BYTES = 256 * 1024
+const CHUNK_BYTES = 256 * 1024
 const SLASH = 0x2f
 /**
  * The offset of mtime from the end of a node, which ends with: long mtime | int version, cversion, aversion | long owner, pzxid.
@@ -153,15 +153,15 @@ async function save({ database, replayedCount, ...doubts }: Replayed, directory:
 /** Reads the whole snapshot, so that a damaged one is never sent to a server. */
 async function lookThrough(path: string, replayedCount: number | null, isEndRequired = false): Promise<Backup> {
   const target = new LookingTarget()
-  const pieces = piecesOf(path)
+  const chunks = chunksOf(path)
   let plainBytes = 0
   const count = (bytes: number): void => {
     plainBytes += bytes
   }
   // After an error the stream is not exhausted, so its file must be closed here.
-  const { nodeCount, lastProcessedZxid } = await loadSnapshotStream(pieces, target, LENGTH_MAX, count).catch(
+  const { nodeCount, lastProcessedZxid } = await loadSnapshotStream(chunks, target, LENGTH_MAX, count).catch(
     async (error: unknown) => {
-      await pieces.return(undefined)
+      await chunks.return(undefined)
       throw error
     },
   )
@@ -185,19 +185,19 @@ async function lookThrough(path: string, replayedCount: number | null, isEndRequ
     plainBytes,
     marks: target.marks,
     origin: target.origin,
-    read: () => piecesOf(path),
+    read: () => chunksOf(path),
   }
 }
 
-async function* piecesOf(path: string): AsyncGenerator<Uint8Array> {
+async function* chunksOf(path: string): AsyncGenerator<Uint8Array> {
   const file: DiskFile = new NodeDisk().open(path, 'read')
   try {
     for (let position = 0; ; ) {
-      const piece = new Uint8Array(PIECE_BYTES)
-      const length = file.read(piece, 0, piece.length, position)
+      const chunk = new Uint8Array(CHUNK_BYTES)
+      const length = file.read(chunk, 0, chunk.length, position)
       if (length === 0) return
       position += length
-      yield piece.subarray(0, length)
+      yield chunk.subarray(0, length)
     }
   } finally {
     file.close()

@@ -78,15 +78,15 @@ class Site {
 
   async backUp(): Promise<Uint8Array[]> {
     return this.onLeader(async (data) => {
-      const pieces: Uint8Array[] = []
-      for await (const piece of (await data.takeSnapshot()).read()) pieces.push(piece.slice())
-      return pieces
+      const chunks: Uint8Array[] = []
+      for await (const chunk of (await data.takeSnapshot()).read()) chunks.push(chunk.slice())
+      return chunks
     })
   }
 
-  async restore(pieces: readonly Uint8Array[], skippedEpochs?: number): Promise<void> {
+  async restore(chunks: readonly Uint8Array[], skippedEpochs?: number): Promise<void> {
     const stream = async function* () {
-      yield* pieces
+      yield* chunks
     }
     const options = { isAnew: true, ending: 'changed', skippedEpochs } as const
     await this.onLeader((data) => data.restore(stream(), options))

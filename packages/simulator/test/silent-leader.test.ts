@@ -200,10 +200,10 @@ function trickle({ world }: Scene, isSlow: (link: QuorumLink) => boolean): void 
   const busyUntilMs = new Map<QuorumLink, number>()
   const spy = vi.spyOn(QuorumLink.prototype, 'onData').mockImplementation(function (this: QuorumLink, bytes, _view, length) {
     for (let at = 0; at < length; at += 2000) {
-      const piece = Uint8Array.from(bytes.subarray(at, Math.min(at + 2000, length)))
-      const dueMs = Math.max(busyUntilMs.get(this) ?? 0, world.nowMs) + piece.length / (isSlow(this) ? 50 : 100_000)
+      const chunk = Uint8Array.from(bytes.subarray(at, Math.min(at + 2000, length)))
+      const dueMs = Math.max(busyUntilMs.get(this) ?? 0, world.nowMs) + chunk.length / (isSlow(this) ? 50 : 100_000)
       busyUntilMs.set(this, dueMs)
-      world.after(dueMs - world.nowMs, () => onData.value?.call(this, piece, new DataView(piece.buffer), piece.length))
+      world.after(dueMs - world.nowMs, () => onData.value?.call(this, chunk, new DataView(chunk.buffer), chunk.length))
     }
   })
   onTestFinished(() => spy.mockRestore())

@@ -9,7 +9,7 @@ import { create } from './raw-client.ts'
 import { Trio } from './trio.ts'
 
 const DEFAULTS = { tickTime: '2000', initLimit: '10', syncLimit: '5' }
-const PIECE_BYTES = 32
+const CHUNK_BYTES = 32
 
 /** Stops the process, while the other machines go on. */
 function blockFor(machine: ServerNode['machine'], durationMs: number): void {
@@ -52,9 +52,9 @@ async function startSite() {
   }
   const leader = trio.node(trio.leaderId)
   const { old } = await trio.openSession(leader.id, 40_000)
-  const pieces: Uint8Array[] = []
+  const chunks: Uint8Array[] = []
   const backup = command(leader, async (data) => {
-    for await (const piece of (await data.takeSnapshot()).read()) pieces.push(piece.slice())
+    for await (const chunk of (await data.takeSnapshot()).read()) chunks.push(chunk.slice())
     return 'saved'
   })
   await trio.until(() => backup.outcome === 'saved')
@@ -64,12 +64,12 @@ async function startSite() {
   return {
     trio,
     leader,
-    restore: (through: 'leader' | 'follower', skippedEpochs?: number, end?: Promise<void>, afterPiece = () => {}) => {
+    restore: (through: 'leader' | 'follower', skippedEpochs?: number, end?: Promise<void>, afterChunk = () => {}) => {
       const upload = async function* () {
-        const bytes = Buffer.concat(pieces)
-        for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
-          yield bytes.subarray(at, at + PIECE_BYTES)
-          afterPiece()
+        const bytes = Buffer.concat(chunks)
+        for (let at = 0; at < bytes.length; at += CHUNK_BYTES) {
+          yield bytes.subarray(at, at + CHUNK_BYTES)
+          afterChunk()
         }
         await end
       }

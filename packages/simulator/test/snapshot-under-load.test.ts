@@ -181,13 +181,13 @@ async function settled<T>(trio: Trio, work: Promise<T>): Promise<T> {
 }
 
 async function download(stream: AsyncIterable<Uint8Array>): Promise<Uint8Array[]> {
-  const pieces: Uint8Array[] = []
-  for await (const piece of stream) pieces.push(piece)
-  return pieces
+  const chunks: Uint8Array[] = []
+  for await (const chunk of stream) chunks.push(chunk)
+  return chunks
 }
 
-async function* upload(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
-  yield* pieces
+async function* upload(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+  yield* chunks
 }
 
 test('after the restore of a backup from a later epoch, a slow follower gets the nodes whose ACL changes during its snapshot', async () => {
@@ -202,13 +202,13 @@ test('after the restore of a backup from a later epoch, a slow follower gets the
     for (let i = 0; i < NODE_COUNT; i++) await zk.create(`/n${i}`, new Uint8Array(4 * NODE_BYTES))
   })
   const backup = await settled(source, dataOf(source).takeSnapshot())
-  const pieces = await settled(source, download(backup.read()))
+  const chunks = await settled(source, download(backup.read()))
 
   const trio = await Trio.start()
   const [slowId] = trio.followerIds
   const slow = trio.node(slowId)
   trio.network.narrow(serverAddress(trio.leaderId), slow.machine.address, 500)
-  await settled(trio, dataOf(trio).restore(upload(pieces), { isAnew: true, ending: 'changed' }))
+  await settled(trio, dataOf(trio).restore(upload(chunks), { isAnew: true, ending: 'changed' }))
   await withClient(trio, (zk) => zk.setAcl('/app', [{ perms: 3, scheme: 'world', id: 'anyone' }]))
   expect(slow.server?.mode).toBeNull()
   await trio.until(() => slow.server?.mode === 'follower')

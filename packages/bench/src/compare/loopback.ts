@@ -51,8 +51,8 @@ export function fourLetterReply(port: number, word: string): Promise<string> {
     let text = ''
     const socket = connect({ host: HOST, port }, () => socket.write(word))
     socket.setTimeout(ATTEMPT_TIMEOUT_MS, () => socket.destroy())
-    socket.setEncoding('latin1').on('data', (piece: string) => {
-      text += piece
+    socket.setEncoding('latin1').on('data', (chunk: string) => {
+      text += chunk
     })
     // No server listens while it starts: the answer is empty.
     socket.on('error', () => socket.destroy())

@@ -13,7 +13,7 @@ export interface FakeServerOptions {
   /** The number of servers, which all have the same nodes. Default: 1. */
   readonly serverCount?: number
   /** Splits replies into pieces of this length. Without it they arrive whole. */
-  readonly pieceBytes?: number
+  readonly chunkBytes?: number
   /** Changes, repeats or drops replies. */
   readonly cheat?: (reply: FakeReply) => Buffer[]
 }
@@ -224,10 +224,10 @@ class FakeChannel implements Channel {
   }
 
   private deliver(bytes: Buffer): void {
-    const pieceBytes = this.server.options.pieceBytes ?? bytes.length
+    const chunkBytes = this.server.options.chunkBytes ?? bytes.length
     setImmediate(() => {
-      for (let at = 0; at < bytes.length && !this.isDestroyed; at += pieceBytes) {
-        const length = bytes.copy(this.input.bytes, 0, at, Math.min(at + pieceBytes, bytes.length))
+      for (let at = 0; at < bytes.length && !this.isDestroyed; at += chunkBytes) {
+        const length = bytes.copy(this.input.bytes, 0, at, Math.min(at + chunkBytes, bytes.length))
         this.receiver.onBytes(this.input, length)
         this.input.bytes.fill(0xee, 0, length)
       }

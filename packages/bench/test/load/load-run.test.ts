@@ -55,8 +55,8 @@ describe('against a correct server', () => {
     expect(loadLine(report)).toContain('replies verified')
   })
 
-  test.each([1, 3, 7, 61])('replies cut into pieces of %i bytes are put together', async (pieceBytes) => {
-    const report = await run({ pieceBytes }, '--workload', 'mix', '--connections', '2', '--window', '8', '--read-share', '0.5')
+  test.each([1, 3, 7, 61])('replies cut into pieces of %i bytes are put together', async (chunkBytes) => {
+    const report = await run({ chunkBytes }, '--workload', 'mix', '--connections', '2', '--window', '8', '--read-share', '0.5')
     expect(report.outcome.verifiedReplies).toBe(200)
   })
 

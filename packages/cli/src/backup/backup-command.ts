@@ -198,8 +198,8 @@ async function download(admin: URL, connector: Connector, file: PartialBackup, e
     clearTimeout(timer)
     timer = setTimeout(() => silence.abort(), SILENCE_TIMEOUT_MS)
     const transfer = { label: `Receiving from ${host}`, sizeBytes: Number(response.headers['content-length']) }
-    for await (const piece of withProgress(response, transfer, environment)) {
-      file.append(piece)
+    for await (const chunk of withProgress(response, transfer, environment)) {
+      file.append(chunk)
       timer.refresh()
     }
   } catch (error) {

@@ -25,18 +25,18 @@ export async function upload(
   // The server would hang up during a large upload, before its refusal is read.
   if (before.is_enabled === false) throw new CommandError('The backup was not restored: admin.restore.enabled=false')
   let sentBytes = 0
-  async function* pieces(): AsyncGenerator<Uint8Array> {
+  async function* chunks(): AsyncGenerator<Uint8Array> {
     const transfer = { label: `Sending to ${server.host}`, sizeBytes: backup.sizeBytes }
-    for await (const piece of withProgress(backup.read(), transfer, environment)) {
-      sentBytes += piece.length
-      yield piece
+    for await (const chunk of withProgress(backup.read(), transfer, environment)) {
+      sentBytes += chunk.length
+      yield chunk
     }
   }
   const isSent = (): boolean => sentBytes === backup.sizeBytes
   using _ = beforeStopSignal(() => environment.error(isSent() ? `${unknownText(before)}\n` : 'Nothing was changed.\n'))
   const skip = given.skippedEpochs === null ? '' : `&skip_epochs=${given.skippedEpochs}`
   const command = `restore?anew=true&end_sessions=${given.ending}${skip}`
-  const reply = await sendAdminCommand(server, command, given.connector, pieces()).catch((failure: unknown): AdminResponse => {
+  const reply = await sendAdminCommand(server, command, given.connector, chunks()).catch((failure: unknown): AdminResponse => {
     if (!(failure instanceof CommandError)) throw failure
     if (sentBytes === 0) return { status: 0, error: failure.message, fields: {} }
     const when = isSent() ? 'before its answer' : 'during the upload'

@@ -130,22 +130,22 @@ function exchange(request: ClientRequest, body: Body): Promise<IncomingMessage> 
 
 async function send(request: ClientRequest, body: Body): Promise<void> {
   const closed = new Promise((resolve) => request.once('close', resolve))
-  for await (const piece of body ?? []) {
+  for await (const chunk of body ?? []) {
     // The connection is closed, for example because the server has rejected the upload.
     if (request.destroyed) return
-    if (!request.write(piece)) await Promise.race([closed, new Promise((resolve) => request.once('drain', resolve))])
+    if (!request.write(chunk)) await Promise.race([closed, new Promise((resolve) => request.once('drain', resolve))])
   }
   request.end()
 }
 
 export async function readAdminResponse(server: URL, response: IncomingMessage): Promise<AdminResponse> {
-  const pieces: Buffer[] = []
+  const chunks: Buffer[] = []
   try {
-    for await (const piece of response) pieces.push(piece as Buffer)
+    for await (const chunk of response) chunks.push(chunk as Buffer)
   } catch (error) {
     throw noResponseError(server, error)
   }
-  const text = Buffer.concat(pieces).toString('utf8')
+  const text = Buffer.concat(chunks).toString('utf8')
   const status = response.statusCode ?? 0
   const fields = fieldsIn(text)
   const { error } = fields
@@ -173,15 +173,15 @@ function reasonOf(error: Error): string {
 
 /** Passes on the pieces of a transfer, and shows how far it is. `sizeBytes` is NaN if it is unknown. */
 export async function* withProgress(
-  pieces: AsyncIterable<Uint8Array>,
+  chunks: AsyncIterable<Uint8Array>,
   { label, sizeBytes }: { readonly label: string; readonly sizeBytes: number },
   environment: Pick<Environment, 'progress'>,
 ): AsyncGenerator<Uint8Array> {
   const total = Number.isNaN(sizeBytes) ? '' : ` of ${Math.floor(sizeBytes / MIB)}`
   let doneBytes = 0
-  for await (const piece of pieces) {
-    doneBytes += piece.length
+  for await (const chunk of chunks) {
+    doneBytes += chunk.length
     environment.progress?.(`${label}: ${Math.floor(doneBytes / MIB)}${total} MiB`)
-    yield piece
+    yield chunk
   }
 }

@@ -48,8 +48,8 @@ export async function sendFourLetterWord(
     socket.on(isSecure ? 'secureConnect' : 'connect', () => {
       isConnected = true
     })
-    socket.on('data', (piece: string) => {
-      text += piece
+    socket.on('data', (chunk: string) => {
+      text += chunk
     })
     socket.on('close', () =>
       resolve({ isConnected, text, isDropped: isAccepted && !hasFailed && text === '' && !(isSecure && isConnected) }),

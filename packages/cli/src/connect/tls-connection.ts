@@ -128,7 +128,7 @@ export async function sendFourLetterWordOverTls(
     const socket = await connectTls(address, tls, AbortSignal.timeout(timeoutMs))
     socket.setTimeout(timeoutMs, () => socket.destroy(new TlsError('unreachable', 'it did not answer in time')))
     socket.setEncoding('utf8').write(word)
-    for await (const piece of socket) text += piece
+    for await (const chunk of socket) text += chunk
   } catch (error) {
     if (error instanceof TlsError) return error
   }

@@ -1,6 +1,6 @@
 // Invisible characters and bidirectional controls can make one text look like another. They are shown as code points.
 
-export interface TextPiece {
+export interface TextSpan {
   readonly text: string
   /** True if `text` is the code point of a hidden character, such as `U+202E`. */
   readonly isNumber: boolean
@@ -12,19 +12,19 @@ const HIDDEN = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]|(?! )\p{Zs}/gu
 const HIDDEN_IN_LINES = /(?![\t\n\r])[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]|(?! )\p{Zs}/gu
 
 /** Splits a text at hidden characters. With `hasLines`, tabs and line breaks are left as they are. */
-export function honestPieces(text: string, hasLines = false): TextPiece[] {
-  const pieces: TextPiece[] = []
+export function honestPieces(text: string, hasLines = false): TextSpan[] {
+  const textSpans: TextSpan[] = []
   let end = 0
   const keep = (until: number): void => {
-    if (until > end) pieces.push({ text: text.slice(end, until), isNumber: false })
+    if (until > end) textSpans.push({ text: text.slice(end, until), isNumber: false })
   }
   for (const { 0: character, index } of text.matchAll(hasLines ? HIDDEN_IN_LINES : HIDDEN)) {
     keep(index)
-    pieces.push({ text: numberOf(character), isNumber: true })
+    textSpans.push({ text: numberOf(character), isNumber: true })
     end = index + character.length
   }
   keep(text.length)
-  return pieces
+  return textSpans
 }
 
 function numberOf(character: string): string {

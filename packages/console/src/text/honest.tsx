@@ -10,16 +10,16 @@ interface HonestProps {
 
 /** Renders untrusted text. Hidden characters appear as code points, and the text's direction does not affect its surroundings. */
 export function Honest({ text, hasLines = false }: HonestProps): JSX.Element {
-  const pieces = useMemo(() => honestPieces(text, hasLines), [text, hasLines])
+  const textSpans = useMemo(() => honestPieces(text, hasLines), [text, hasLines])
   return (
     <bdi>
-      {pieces.map((piece, index) =>
-        piece.isNumber ? (
+      {textSpans.map((textSpan, index) =>
+        textSpan.isNumber ? (
           <mark key={index} title="invisible character">
-            {piece.text}
+            {textSpan.text}
           </mark>
         ) : (
-          piece.text
+          textSpan.text
         ),
       )}
     </bdi>

@@ -2,9 +2,9 @@ import { assert, COUNTER_EXHAUSTED, counterOf, isEpochStart, isSuccessor } from 
 import type { CommittedWindow } from './committed-window.ts'
 
 /** The most bytes that are sent at once, as a fraction of the window's limit. */
-const PIECE_SHARE = 1 / 16
+const CHUNK_SHARE = 1 / 16
 /** Each piece that leaves counts as progress, so even a slow link must carry one within `initLimit`. */
-const PIECE_BYTES_MAX = 256 * 1024
+const CHUNK_BYTES_MAX = 256 * 1024
 
 /** The kinds of synchronisation. */
 export type SyncKind = 'diff' | 'trunc' | 'snap'
@@ -44,7 +44,7 @@ export interface SyncOptions {
  *     offerLogEntry *  -> reads from disk until it returns false     } only after 'log'
  *     endOfLog         -> then everything is planned                 }
  *     offerFollowing *    while `isBehindWindow`: transactions from the log    } until `isCaughtUp`, as fast as
- *     sendPiece *         otherwise: transactions from the window              } the learner reads
+ *     sendChunk *         otherwise: transactions from the window              } the learner reads
  *     handOver            later committed ones      }
  *     (NEWLEADER)                                   } in one turn, with `leader.handedOver`
  *     forwardProposed     uncommitted proposals     }
@@ -158,7 +158,7 @@ export class LearnerSync {
     // A buffer shows no progress, so it gets no more than the link has just proved to carry in time.
     const isNear = window.indexAfter(this.queued) >= window.extraCount
     const loadBytes = isNear ? Math.min(window.appendedBytes - this.appendedBytesAtStart, this.periodBytes) : 0
-    return !this.isBehindWindow && this.endOfPiece(loadBytes) >= window.committedCount
+    return !this.isBehindWindow && this.endOfChunk(loadBytes) >= window.committedCount
   }
 
   /** Begins a new measurement of the link. A period must be well below the time for which the learner may be silent. */
@@ -167,15 +167,15 @@ export class LearnerSync {
   }
 
   /** Sends the next committed transactions to a learner that is not behind the window. */
-  sendPiece(): void {
-    this.sendCommitted(this.endOfPiece(0))
+  sendChunk(): void {
+    this.sendCommitted(this.endOfChunk(0))
   }
 
-  private endOfPiece(extraBytes: number): number {
+  private endOfChunk(extraBytes: number): number {
     const { window } = this
     let index = window.indexAfter(this.queued)
-    const pieceBytes = Math.min(PIECE_BYTES_MAX, window.limitBytes * PIECE_SHARE)
-    for (let left = pieceBytes + extraBytes; left >= 0 && index < window.committedCount; index++)
+    const chunkBytes = Math.min(CHUNK_BYTES_MAX, window.limitBytes * CHUNK_SHARE)
+    for (let left = chunkBytes + extraBytes; left >= 0 && index < window.committedCount; index++)
       left -= window.endAt(index) - window.startAt(index)
     return index
   }

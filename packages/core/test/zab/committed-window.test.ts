@@ -120,16 +120,16 @@ test('a transaction larger than a slab gets its own memory', () => {
 
 test('a few slabs are reused for any number of transactions', () => {
   const window = new CommittedWindow(500)
-  const pieces = new Set<Uint8Array>()
+  const chunks = new Set<Uint8Array>()
 
   for (let counter = 1; counter <= 20_000; counter++) {
     fill(window, counter, counter, 1024)
-    pieces.add(window.chunkAt(window.size - 1))
+    chunks.add(window.chunkAt(window.size - 1))
     if (counter % 1000 === 0) window.commit(zxidOf(1, counter))
   }
 
   // At most 1,500 entries at a time, and each slab has room for 256.
-  expect(pieces.size).toBeLessThanOrEqual(8)
+  expect(chunks.size).toBeLessThanOrEqual(8)
 })
 
 interface Entry {

@@ -785,7 +785,7 @@ test('a leader does not time out while a snapshot transfer to a voter makes prog
   const bench = new Bench({ voters: [1, 2, 3] })
   const two = bench.greet(2)
   bench.promise(two, 1, zxidOf(1, 5))
-  for (let piece = 0; piece < 10; piece++) {
+  for (let chunk = 0; chunk < 10; chunk++) {
     bench.beat(20)
     bench.leader.progressed(two)
   }

@@ -226,14 +226,14 @@ test('a long difference is sent in pieces, and none of it while it is planned', 
   const sink = new SyncRecorder()
   const sync = new LearnerSync(window, zxidOf(1, 1), sink)
   sync.start({ lastProcessed: zxidOf(1, 7), isSnapshotForced: false, isLogAllowed: true })
-  const pieces = [sink.lines.splice(0)]
+  const chunks = [sink.lines.splice(0)]
   while (!sync.isCaughtUp) {
-    sync.sendPiece()
-    pieces.push(sink.lines.splice(0))
+    sync.sendChunk()
+    chunks.push(sink.lines.splice(0))
   }
   sync.handOver()
 
-  expect(pieces).toEqual([['diff 1.7'], ['committed 1.2', 'committed 1.3'], ['committed 1.4', 'committed 1.5']])
+  expect(chunks).toEqual([['diff 1.7'], ['committed 1.2', 'committed 1.3'], ['committed 1.4', 'committed 1.5']])
   expect(sink.lines).toEqual(['committed 1.6', 'committed 1.7'])
 })
 
@@ -260,7 +260,7 @@ test('a synchronisation fails if the log lacks the planned transactions, and goe
 test.each([
   ['is handed over although the leader commits as fast as the stream sends', 100, [20, 40]],
   ['is not handed over while its link needs more than a period for the rest', 10, [80, 100]],
-])('a learner %s', (_, periodPieces, zxids) => {
+])('a learner %s', (_, periodChunks, zxids) => {
   const window = new CommittedWindow()
   const entry = new Uint8Array(300_000)
   let lastZxid = 0
@@ -280,9 +280,9 @@ test.each([
   sync.start({ lastProcessed: lastZxid, isSnapshotForced: false, isLogAllowed: false })
 
   while (!sync.isCaughtUp && lastZxid < 100) {
-    sync.sendPiece()
+    sync.sendChunk()
     commit()
-    if (lastZxid % periodPieces === 0) sync.beginPeriod()
+    if (lastZxid % periodChunks === 0) sync.beginPeriod()
   }
 
   expect([sync.lastQueued, lastZxid]).toEqual(zxids)

@@ -42,7 +42,7 @@ export interface DataControl {
    * If several members are sent the same backup, the ensemble restores it only once, unless `isAnew` is set. Throws
    * `UnusableSnapshotError` or `RestoreRefusedError` and leaves the data unchanged.
    */
-  restore(pieces: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number>
+  restore(chunks: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number>
 }
 
 /** The data cannot be replaced at the moment. */

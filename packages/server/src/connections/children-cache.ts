@@ -75,7 +75,7 @@ export class ChildrenCache {
     const cached = this.find(node)
     if (!(cached instanceof LongList) || cached.isGivenUp) return this.beginLongList(tree, node)
     if (!cached.isComplete || cached.byteCount > COPIED_BYTES_MAX) return cached
-    for (const piece of cached.pieces) out.writeBytes(piece)
+    for (const chunk of cached.chunks) out.writeBytes(chunk)
     return null
   }
 

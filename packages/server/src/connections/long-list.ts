@@ -3,7 +3,7 @@ import { ByteWriter } from '@tskeeper/protocol/server'
 import type { LongPart } from './long-replies.ts'
 
 /** A slice ends when it has produced this many bytes. */
-export const PIECE_BYTES: number = 240 * 1024
+export const CHUNK_BYTES: number = 240 * 1024
 /** Writing an entry takes as long as visiting this many nodes. */
 const NODES_PER_ENTRY = 2
 
@@ -12,7 +12,7 @@ const NODES_PER_ENTRY = 2
  * the list was created. Several replies may share one list.
  */
 export class LongList implements LongPart {
-  readonly pieces: Uint8Array[] = []
+  readonly chunks: Uint8Array[] = []
   byteCount = 0
   count = 0
   isComplete = false
@@ -30,17 +30,17 @@ export class LongList implements LongPart {
     this.out.writeInt(0)
     this.walk = new FrozenWalk(tree, range, (node) => {
       if (write(node, this.out)) this.count++
-      if (this.out.position >= PIECE_BYTES) this.endPiece()
+      if (this.out.position >= CHUNK_BYTES) this.endChunk()
     })
   }
 
   step(): void {
-    const { pieces } = this
-    const pieceCount = pieces.length
-    for (let left = this.tree.sliceNodes / NODES_PER_ENTRY; left > 0 && pieces.length === pieceCount; left--) {
+    const { chunks } = this
+    const chunkCount = chunks.length
+    for (let left = this.tree.sliceNodes / NODES_PER_ENTRY; left > 0 && chunks.length === chunkCount; left--) {
       if (this.walk.advance()) continue
-      if (this.out.position > 0) this.endPiece()
-      new DataView((pieces[0] as Uint8Array).buffer).setInt32(0, this.count)
+      if (this.out.position > 0) this.endChunk()
+      new DataView((chunks[0] as Uint8Array).buffer).setInt32(0, this.count)
       this.out = new ByteWriter(0)
       this.isComplete = true
       this.onComplete?.()
@@ -55,13 +55,13 @@ export class LongList implements LongPart {
   leave(): void {
     if (--this.userCount > 0 || this.isComplete) return
     this.isGivenUp = true
-    this.pieces.length = 0
+    this.chunks.length = 0
     this.out = new ByteWriter(0)
     this.walk.close()
   }
 
-  private endPiece(): void {
-    this.pieces.push(this.out.toBytes())
+  private endChunk(): void {
+    this.chunks.push(this.out.toBytes())
     this.byteCount += this.out.position
     this.out.reset()
   }

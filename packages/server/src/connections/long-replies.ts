@@ -12,7 +12,7 @@ import { REPLY_HEADER_SIZE } from './listener/reply-frame.ts'
 /** A part of a reply that is built in slices. */
 export interface LongPart {
   /** The part's bytes; final once it `isComplete`. */
-  readonly pieces: readonly Uint8Array[]
+  readonly chunks: readonly Uint8Array[]
   /** The length so far. */
   readonly byteCount: number
   readonly isComplete: boolean
@@ -109,7 +109,7 @@ export class LongReplies {
         if (sizeError() === ErrorCode.MARSHALLING_ERROR)
           logger.warn(`A read of ${connection.name} fails because its reply is too long. Read fewer nodes with each request`)
         fillWithError(frame, sizeError(), slot)
-      } else fillGaps(frame, gaps, slot.pieces)
+      } else fillGaps(frame, gaps, slot.chunks)
       onSent(new DataView(frame.buffer).getInt32(0))
       slot.close()
     }
@@ -137,18 +137,18 @@ function fillWithError(frame: Uint8Array, code: number, slot: OutputSlot): void 
   const header = new DataView(frame.buffer)
   header.setInt32(0, HEADER_BYTES)
   header.setInt32(REPLY_HEADER_SIZE - 4, code)
-  slot.pieces.push(frame.slice(0, REPLY_HEADER_SIZE))
+  slot.chunks.push(frame.slice(0, REPLY_HEADER_SIZE))
   slot.parts = []
 }
 
 /** Appends the pieces of the whole reply. */
-function fillGaps(frame: Uint8Array, gaps: readonly Gap[], pieces: Uint8Array[]): void {
+function fillGaps(frame: Uint8Array, gaps: readonly Gap[], chunks: Uint8Array[]): void {
   new DataView(frame.buffer).setInt32(0, sizeOf(frame, gaps))
   let from = 0
   for (const { at, list, onComplete } of gaps) {
-    pieces.push(frame.subarray(from, at), ...list.pieces)
+    chunks.push(frame.subarray(from, at), ...list.chunks)
     from = at
     onComplete?.()
   }
-  if (from < frame.length) pieces.push(frame.subarray(from))
+  if (from < frame.length) chunks.push(frame.subarray(from))
 }

@@ -37,7 +37,7 @@ export function answerPingsEarly(
     }
     connection.earlyPingCount += count
     statistics.sent += count
-    slot.pieces.push(out.bytes.subarray(0, out.position))
+    slot.chunks.push(out.bytes.subarray(0, out.position))
     connection.continueOutput()
   }
   check()

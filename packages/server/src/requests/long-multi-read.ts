@@ -3,7 +3,7 @@
 
 import { type DataTree, NodeField, type PathReader } from '@tskeeper/core'
 import { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
-import { PIECE_BYTES } from '../connections/long-list.ts'
+import { CHUNK_BYTES } from '../connections/long-list.ts'
 import type { LateList, LongPart } from '../connections/long-replies.ts'
 import { HELD_BYTES_MIN, type RequestMemory } from '../runtime/process-memory.ts'
 import { MultiReadOpCursor, opsPerSlice, STAT_BYTES } from './multi-read-format.ts'
@@ -29,7 +29,7 @@ interface EarlyResult {
 }
 
 export class LongMultiRead implements LongPart, PathReader {
-  readonly pieces: Uint8Array[] = []
+  readonly chunks: Uint8Array[] = []
   isComplete = false
   isOutOfMemory = false
   readsChildren = false
@@ -41,7 +41,7 @@ export class LongMultiRead implements LongPart, PathReader {
   private readonly input: ByteReader
   private readonly part = new MultiReadOpCursor()
   private out = new ByteWriter()
-  private piecesBytes = 0
+  private chunksBytes = 0
   /** The long list of the latest part, while it is being built. */
   private late: LateList | null = null
   /** Built when the tree first changes. */
@@ -60,7 +60,7 @@ export class LongMultiRead implements LongPart, PathReader {
   }
 
   get byteCount(): number {
-    return this.piecesBytes + this.out.position + this.earlyBytes + (this.late?.list.byteCount ?? 0)
+    return this.chunksBytes + this.out.position + this.earlyBytes + (this.late?.list.byteCount ?? 0)
   }
 
   use(): void {
@@ -77,14 +77,14 @@ export class LongMultiRead implements LongPart, PathReader {
     if (this.isOutOfMemory) return
     if (this.late !== null && !this.continueList(this.late)) return
     const { input, part, out } = this
-    for (let left = opsPerSlice(this.tree); left > 0 && this.late === null && out.position < PIECE_BYTES; left--) {
+    for (let left = opsPerSlice(this.tree); left > 0 && this.late === null && out.position < CHUNK_BYTES; left--) {
       const at = input.position
       this.isComplete = !part.read(input)
       if (this.isComplete) break
       this.late = this.early.has(at) ? this.takeEarly(at) : this.answer(part, out, false)
     }
     if (this.isComplete) this.tree.readers.delete(this)
-    if (this.isComplete || this.late !== null || out.position >= PIECE_BYTES) this.endPiece()
+    if (this.isComplete || this.late !== null || out.position >= CHUNK_BYTES) this.endChunk()
   }
 
   private answer(part: MultiReadOpCursor, out: ByteWriter, isEarly: boolean): LateList | null {
@@ -93,30 +93,30 @@ export class LongMultiRead implements LongPart, PathReader {
     return late
   }
 
-  /** Builds more of the list. Returns true once it is complete and has been added to `pieces`. */
+  /** Builds more of the list. Returns true once it is complete and has been added to `chunks`. */
   private continueList({ list, onComplete }: LateList): boolean {
     if (!list.isComplete) {
       list.step()
       return false
     }
-    this.pieces.push(...list.pieces)
-    this.piecesBytes += list.byteCount
+    this.chunks.push(...list.chunks)
+    this.chunksBytes += list.byteCount
     this.late = null
     list.leave()
     onComplete?.()
     return true
   }
 
-  private endPiece(): void {
+  private endChunk(): void {
     const { out } = this
-    this.piecesBytes += out.position
-    if (out.position >= PIECE_BYTES) {
+    this.chunksBytes += out.position
+    if (out.position >= CHUNK_BYTES) {
       // A large buffer becomes the piece itself, because a copy would use memory that the guard does not count.
-      this.pieces.push(out.written())
+      this.chunks.push(out.written())
       this.out = new ByteWriter()
       return
     }
-    if (out.position > 0) this.pieces.push(out.toBytes())
+    if (out.position > 0) this.chunks.push(out.toBytes())
     out.reset()
   }
 
@@ -170,9 +170,9 @@ export class LongMultiRead implements LongPart, PathReader {
     this.earlyBytes -= bytes.length
     if (bytes.length < COPIED_BYTES_MAX) this.out.writeBytes(bytes)
     else {
-      this.endPiece()
-      this.pieces.push(bytes)
-      this.piecesBytes += bytes.length
+      this.endChunk()
+      this.chunks.push(bytes)
+      this.chunksBytes += bytes.length
     }
     return late
   }

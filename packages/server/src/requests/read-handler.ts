@@ -39,7 +39,7 @@ import { ChildrenCache, SHORT_LIST_BYTES_MAX } from '../connections/children-cac
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { REPLY_HEADER_SIZE } from '../connections/listener/reply-frame.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
-import { LongList, PIECE_BYTES } from '../connections/long-list.ts'
+import { CHUNK_BYTES, LongList } from '../connections/long-list.ts'
 import type { LateList, LongReplies } from '../connections/long-replies.ts'
 import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { NamespaceTraffic } from '../telemetry/metrics/namespace-traffic.ts'
@@ -323,7 +323,7 @@ export class ReadHandler {
     if (count > dialect.opCountMax || (multiReadMaxOps > 0 && count > multiReadMaxOps)) return ErrorCode.BAD_ARGUMENTS
     const limit = multiReadMaxResponseBytes > 0 ? new PayloadLimit(multiReadMaxResponseBytes) : null
     const begin = out.position
-    const endMax = begin + PIECE_BYTES
+    const endMax = begin + CHUNK_BYTES
     let left = opsPerSlice(this.database.tree)
     for (let at = input.position; part.read(input); at = input.position) {
       if (left-- === 0 || out.position > endMax || long.isDue) {

@@ -5,16 +5,16 @@ const LENGTH_MIN = 32 * 1024
 
 /**
  * Produces a long text, such as the list of all watches, in slices. The server can do other work between slices, and holds only
- * one in memory. Each of the `pieces` must be quick to compute. An empty piece stands for work that produced no output.
+ * one in memory. Each of the `chunks` must be quick to compute. An empty piece stands for work that produced no output.
  */
 export class SlicedText {
   isDone = false
-  private readonly pieces: Iterator<string>
+  private readonly chunks: Iterator<string>
   /** The first slice, if `whole` has computed it and `next` has not returned it yet. */
   private first = ''
 
-  constructor(pieces: Iterable<string>) {
-    this.pieces = pieces[Symbol.iterator]()
+  constructor(chunks: Iterable<string>) {
+    this.chunks = chunks[Symbol.iterator]()
   }
 
   /** Returns the whole text if it fits into one slice. Otherwise returns null, and `next` starts from the beginning. */
@@ -31,7 +31,7 @@ export class SlicedText {
     this.first = ''
     if (text !== '') return text
     for (let step = 0; step < STEPS_MAX && text.length < LENGTH_MIN; step++) {
-      const { value, done } = this.pieces.next()
+      const { value, done } = this.chunks.next()
       if (done === true) {
         this.isDone = true
         break
@@ -43,7 +43,7 @@ export class SlicedText {
 
   /** Discards the rest of the text. */
   stop(): void {
-    if (!this.isDone) this.pieces.return?.()
+    if (!this.isDone) this.chunks.return?.()
     this.isDone = true
   }
 }

@@ -17,7 +17,7 @@ import type { Runtime } from '../runtime/runtime.ts'
 import type { Replica } from './replica.ts'
 
 /** The number of bytes of a snapshot to read at a time. */
-const PIECE_BYTES = 256 * 1024
+const CHUNK_BYTES = 256 * 1024
 /** The estimated memory for each byte of a snapshot. Small nodes and sessions are several times larger in memory. */
 const MEMORY_PER_BYTE = 4
 
@@ -35,7 +35,7 @@ export interface RestoreTarget {
    * On a learner, forwards the backup to the leader and resolves when the restored data has reached this server. Returns null if
    * this server can restore it itself. Throws `RestoreRefusedError`.
    */
-  handOver(pieces: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> | null
+  handOver(chunks: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> | null
   /**
    * Replaces the server's database with this one, whose `lastZxid` is that of the backup. Calls `onInstalled` when the restore can no longer
    * be undone, and settles when the server serves the new data. Throws `RestoreRefusedError`.
@@ -92,10 +92,10 @@ export class LiveDataControl implements DataControl {
       async *read(): AsyncGenerator<Uint8Array> {
         try {
           for (let position = 0; position < sizeBytes; ) {
-            const piece = await queue.promise(readRange(file, position, Math.min(PIECE_BYTES, sizeBytes - position)))
-            if (piece.length === 0) throw new Error(`the snapshot ${file.path} was truncated while it was being read`)
-            position += piece.length
-            yield piece
+            const chunk = await queue.promise(readRange(file, position, Math.min(CHUNK_BYTES, sizeBytes - position)))
+            if (chunk.length === 0) throw new Error(`the snapshot ${file.path} was truncated while it was being read`)
+            position += chunk.length
+            yield chunk
           }
         } finally {
           close()
@@ -105,31 +105,31 @@ export class LiveDataControl implements DataControl {
     }
   }
 
-  async restore(pieces: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> {
+  async restore(chunks: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> {
     const { target } = this.deps
     return (
-      target.handOver(pieces, options) ??
-      (await this.restoreHere(pieces, { ...options, member: target.serverId, onInstalled: () => {} })).backupZxid
+      target.handOver(chunks, options) ??
+      (await this.restoreHere(chunks, { ...options, member: target.serverId, onInstalled: () => {} })).backupZxid
     )
   }
 
   /** Restores a backup that an operator sent to this server, or to one of its learners. */
-  async restoreHere(pieces: AsyncIterable<Uint8Array>, delivery: Delivery): Promise<InstalledBackup> {
+  async restoreHere(chunks: AsyncIterable<Uint8Array>, delivery: Delivery): Promise<InstalledBackup> {
     if (this.isRestoring) throw new RestoreRefusedError(409, 'another restore is under way: wait until it has finished')
     this.isRestoring = true
     try {
-      return await this.restoreAlone(pieces, delivery)
+      return await this.restoreAlone(chunks, delivery)
     } finally {
       this.isRestoring = false
     }
   }
 
   /** Loads the backup into a second tree. Fails if there is not enough memory for both trees. */
-  private async load(pieces: AsyncIterable<Uint8Array>, target: SnapshotTarget): Promise<SnapshotSummary> {
+  private async load(chunks: AsyncIterable<Uint8Array>, target: SnapshotTarget): Promise<SnapshotSummary> {
     const { memory } = this.deps.replica
     let loadedBytes = 0
     try {
-      return await loadSnapshotStream(this.inTurns(pieces), target, this.deps.nodeLengthMax, (count) => {
+      return await loadSnapshotStream(this.inTurns(chunks), target, this.deps.nodeLengthMax, (count) => {
         loadedBytes += count
         if (memory.takeSpare(count * MEMORY_PER_BYTE, loadedBytes * MEMORY_PER_BYTE)) return
         throw new RestoreRefusedError(
@@ -144,15 +144,15 @@ export class LiveDataControl implements DataControl {
   }
 
   /** Node reads megabytes from a socket before it runs a timer. A slow leader would miss its signs of life, and be replaced. */
-  private async *inTurns(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-    for await (const piece of pieces) {
-      yield piece
+  private async *inTurns(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      yield chunk
       await new Promise<void>((resolve) => this.deps.runtime.timers.soon(resolve))
     }
   }
 
   private async restoreAlone(
-    pieces: AsyncIterable<Uint8Array>,
+    chunks: AsyncIterable<Uint8Array>,
     { member, isAnew, ending, skippedEpochs, onInstalled }: Delivery,
   ): Promise<InstalledBackup> {
     const { replica, runtime, logger, target } = this.deps
@@ -163,7 +163,7 @@ export class LiveDataControl implements DataControl {
     database.onDigestMismatch = () => {
       isMixed = true
     }
-    const summary = await this.load(pieces, restorer.target)
+    const summary = await this.load(chunks, restorer.target)
     database.onDigestMismatch = onDigestMismatch
     refuseLostTtlNodes(database)
     const backupZxid = database.lastZxid

@@ -40,7 +40,7 @@ class Stage {
     const out = new ByteWriter()
     const long = this.cache.writeOrDefer(database.tree, database.find(path), out)
     while (long?.isComplete === false) long.step()
-    for (const piece of long?.pieces ?? []) out.writeBytes(piece)
+    for (const chunk of long?.chunks ?? []) out.writeBytes(chunk)
     const input = new ByteReader(out.toBytes())
     return Array.from({ length: input.readInt() }, () => input.readString() ?? '').sort()
   }

@@ -5,11 +5,11 @@ import { SlicedText } from '../../src/runtime/sliced-text.ts'
 class Pieces implements Iterable<string> {
   made = 0
   isStopped = false
-  private readonly piece: string
+  private readonly chunk: string
   private readonly count: number
 
-  constructor(piece: string, count: number) {
-    this.piece = piece
+  constructor(chunk: string, count: number) {
+    this.chunk = chunk
     this.count = count
   }
 
@@ -17,7 +17,7 @@ class Pieces implements Iterable<string> {
     try {
       while (this.made < this.count) {
         this.made++
-        yield this.piece
+        yield this.chunk
       }
     } finally {
       this.isStopped = true
@@ -31,8 +31,8 @@ test('a short text is returned in one piece', () => {
 })
 
 test('a long text is produced in short slices that add up to the whole text', () => {
-  const pieces = new Pieces('0123456789', 10_000)
-  const text = new SlicedText(pieces)
+  const chunks = new Pieces('0123456789', 10_000)
+  const text = new SlicedText(chunks)
   expect(text.whole()).toBeNull()
   const slices: string[] = []
   while (!text.isDone) slices.push(text.next())
@@ -49,9 +49,9 @@ test('a slice ends at its length limit, or after many empty pieces', () => {
 })
 
 test('a stopped text produces no further pieces', () => {
-  const pieces = new Pieces('x', 10_000)
-  const text = new SlicedText(pieces)
+  const chunks = new Pieces('x', 10_000)
+  const text = new SlicedText(chunks)
   text.next()
   text.stop()
-  expect([text.isDone, pieces.isStopped, pieces.made]).toEqual([true, true, 1000])
+  expect([text.isDone, chunks.isStopped, chunks.made]).toEqual([true, true, 1000])
 })

@@ -94,7 +94,7 @@ async function why(disk: MemoryDisk, path: string, reader: Reader | null = null)
   return [
     isIncomplete(story),
     storyPieces(story)
-      .map((piece) => (typeof piece === 'string' ? piece : 'T'))
+      .map((chunk) => (typeof chunk === 'string' ? chunk : 'T'))
       .join(''),
   ]
 }

@@ -123,7 +123,7 @@ export class Ensemble implements Shared {
   burst(): void {
     const { random, settings } = this
     for (let count = random.between(1, 4); count > 0; count--)
-      this.world.after(random.next() * 2 * settings.pieceMs, () => this.write())
+      this.world.after(random.next() * 2 * settings.chunkMs, () => this.write())
   }
 
   happened(event: EventName, server: Server): void {

@@ -50,7 +50,7 @@ export class Feeding implements SyncSink {
 
   private later(step: () => void): void {
     const { runtime, shared } = this.host
-    runtime.timers.after(shared.random.next() * shared.settings.pieceMs, () => {
+    runtime.timers.after(shared.random.next() * shared.settings.chunkMs, () => {
       if (!this.wire.isOpen) return
       this.sliceCount *= 2
       step()
@@ -98,7 +98,7 @@ export class Feeding implements SyncSink {
     }
     const { lastQueued } = sync
     if (sync.isBehindWindow) this.sendFromLog()
-    else sync.sendPiece()
+    else sync.sendChunk()
     if (sync.lastQueued > lastQueued) leader.progressed(wire)
     this.later(() => this.proceed())
   }

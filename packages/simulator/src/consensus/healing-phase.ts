@@ -51,8 +51,8 @@ export function healQuorum(ensemble: Ensemble, storm: Storm): void {
   expectCommit(ensemble, limitMs, () => (hasDoubtful && healthy.some(isFeeding) ? initLimit * tickTimeMs : 0))
 }
 
-export function quickMs({ syncMs, pieceMs }: Settings): number {
-  return QUICK_MS + 20 * (syncMs + pieceMs)
+export function quickMs({ syncMs, chunkMs }: Settings): number {
+  return QUICK_MS + 20 * (syncMs + chunkMs)
 }
 
 /** `moreMs` may extend the limit when it is reached. */

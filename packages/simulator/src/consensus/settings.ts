@@ -62,7 +62,7 @@ export interface Settings {
   /** The longest time for a message, for a sync, and for one piece of a synchronisation. */
   readonly latencyMs: number
   readonly syncMs: number
-  readonly pieceMs: number
+  readonly chunkMs: number
   /** The longest time between two writes, outside of bursts. */
   readonly writePauseMs: number
   /** The share of the new epochs and synchronisations that get a burst of writes. */
@@ -105,7 +105,7 @@ export function drawSettings(
     windowEntries: random.pick([1, 2, 4, 8, 500]),
     latencyMs: random.pick([1, 1, 20]),
     syncMs: random.pick([1, 10, 60]),
-    pieceMs: random.pick([1, 10, 60]),
+    chunkMs: random.pick([1, 10, 60]),
     writePauseMs: random.pick([500, 3000, 30_000]),
     burstShare: random.pick([0.05, 0.2, 0.6]),
     snapshotShare: random.pick([0, 0.1, 0.5]),

@@ -101,7 +101,7 @@ class Disaster {
     // A restore that fails costs the new ensemble epochs, in which it may rightly overtake the surviving disk.
     for (
       let isDisturbed = survivor === null;
-      !(await this.restore(backup.pieces, isDisturbed));
+      !(await this.restore(backup.chunks, isDisturbed));
       isDisturbed = random.next() < 0.5
     )
       this.failedCount++
@@ -138,12 +138,12 @@ class Disaster {
     }
   }
 
-  private backUp(): Promise<{ readonly zxid: number; readonly pieces: readonly Uint8Array[] }> {
+  private backUp(): Promise<{ readonly zxid: number; readonly chunks: readonly Uint8Array[] }> {
     return this.command(this.random.pick(this.nodes), async (data) => {
       const snapshot = await data.takeSnapshot()
-      const pieces: Uint8Array[] = []
-      for await (const piece of snapshot.read()) pieces.push(piece.slice())
-      return { zxid: snapshot.zxid, pieces }
+      const chunks: Uint8Array[] = []
+      for await (const chunk of snapshot.read()) chunks.push(chunk.slice())
+      return { zxid: snapshot.zxid, chunks }
     }).then((backup) => backup ?? this.backUp())
   }
 
@@ -169,7 +169,7 @@ class Disaster {
   }
 
   /** Returns false if the operator cannot tell that the restore has worked. */
-  private async restore(pieces: readonly Uint8Array[], isDisturbed: boolean): Promise<boolean> {
+  private async restore(chunks: readonly Uint8Array[], isDisturbed: boolean): Promise<boolean> {
     const { random, members } = this
     await this.start(members)
     const faultCount = isDisturbed ? random.below(3) : 0
@@ -180,7 +180,7 @@ class Disaster {
     if (faultCount > 0 && random.next() < 0.5) this.aim = () => promises() > before
     else for (let left = faultCount; left > 0; left--) this.world.after(random.next() * RESTORE_MS, () => this.disturb())
     const options = { isAnew: true, ending: this.ending }
-    const zxid = await this.command(random.pick(members), (data) => data.restore(inTurn(pieces), options))
+    const zxid = await this.command(random.pick(members), (data) => data.restore(inTurn(chunks), options))
     this.aim = null
     await this.pass(faultCount > 0 ? 1500 : 0)
     await this.start(members)

@@ -10,7 +10,7 @@ import { Violation } from './violation.ts'
 /** The documented tenth of the limit, and as much again for proposals in flight and the last chunk from the network. */
 const WINDOW_SHARE_MAX = 0.2
 /** The most bytes that a sender may have collected when its DIFF packet leaves. */
-const FIRST_PIECE_BYTES_MAX = 300_000
+const FIRST_CHUNK_BYTES_MAX = 300_000
 
 /** Gives each server its limit, and checks all of them every millisecond. */
 export function limitMemory(network: VirtualNetwork, nodes: readonly ServerNode[], limits: readonly number[]): void {
@@ -35,7 +35,7 @@ export function limitMemory(network: VirtualNetwork, nodes: readonly ServerNode[
       ...DEAF_TAP,
       serverSent(bytes): void {
         const isDiff = bytes.length >= 4 && new DataView(bytes.buffer, bytes.byteOffset).getInt32(0) === QuorumPacketType.diff
-        if (isDiff) check(`one write of ${server.name}`, bytes.length, FIRST_PIECE_BYTES_MAX)
+        if (isDiff) check(`one write of ${server.name}`, bytes.length, FIRST_CHUNK_BYTES_MAX)
       },
     }
 }

@@ -101,7 +101,7 @@ export const SYNCHRONISATION: readonly Mutant[] = [
     'diff-at-once',
     'a leader copies the whole difference into its link',
     LearnerSync,
-    'endOfPiece',
+    'endOfChunk',
     () =>
       function (this: { readonly window: { readonly committedCount: number } }): number {
         return this.window.committedCount

@@ -17,7 +17,7 @@ export interface DataCommands {
   describe(): { readonly restoredAt: number }
   takeSnapshot(): Promise<{ readonly zxid: number; read(): AsyncIterable<Uint8Array> }>
   restore(
-    pieces: AsyncIterable<Uint8Array>,
+    chunks: AsyncIterable<Uint8Array>,
     options: { readonly isAnew: boolean; readonly ending: SessionClosePolicy },
   ): Promise<number>
 }
@@ -38,26 +38,26 @@ export class Backups {
 
   /** Creates a backup of this server's data. Returns a function that restores it through any server. */
   begin(from: ServerNode): (to: ServerNode) => void {
-    const pieces: Uint8Array[] = []
+    const chunks: Uint8Array[] = []
     const { restoreCount } = this.deps.history
     let zxid = -1
     this.command(from, 'the backup', async (data) => {
       const snapshot = await data.takeSnapshot()
-      for await (const piece of snapshot.read()) pieces.push(piece.slice())
+      for await (const chunk of snapshot.read()) chunks.push(chunk.slice())
       zxid = snapshot.zxid
       return `has the data of 0x${snapshot.zxid.toString(16)}`
     })
     return (to) => {
       // Restore only committed data. A server without a quorum may have applied changes that were never committed.
       if (zxid >= 0 && this.deps.history.isCommitted(zxid))
-        this.command(to, 'the restore', (data) => this.restore(data, pieces, restoreCount))
+        this.command(to, 'the restore', (data) => this.restore(data, chunks, restoreCount))
     }
   }
 
   /** `countBefore` is the number of restores before the backup was created. */
-  private async restore(data: DataCommands, pieces: readonly Uint8Array[], countBefore: number): Promise<string> {
+  private async restore(data: DataCommands, chunks: readonly Uint8Array[], countBefore: number): Promise<string> {
     // Force the restore, because the backup may have the same content as the previous one.
-    const zxid = await data.restore(inTurn(pieces), { isAnew: true, ending: 'changed' })
+    const zxid = await data.restore(inTurn(chunks), { isAnew: true, ending: 'changed' })
     if (this.deps.history.restoreCount === countBefore)
       throw new Violation('restores are whole', 'a restore succeeded, but the members still have their old data')
     return `brought back the data of 0x${zxid.toString(16)}`
@@ -88,8 +88,8 @@ export class Backups {
   }
 }
 
-export async function* inTurn(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
-  yield* pieces
+export async function* inTurn(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+  yield* chunks
 }
 
 export function dataCommandsOf(server: RunningServer): DataCommands {

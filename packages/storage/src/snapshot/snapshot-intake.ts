@@ -23,7 +23,7 @@ export class UnusableSnapshotError extends Error {
  * discard the target then. `beforeBytes` is called with the size of each decompressed chunk before it is parsed, and may throw.
  */
 export async function loadSnapshotStream(
-  pieces: AsyncIterable<Uint8Array>,
+  chunks: AsyncIterable<Uint8Array>,
   target: SnapshotTarget,
   lengthMax: number = Number.POSITIVE_INFINITY,
   beforeBytes: ((count: number) => void) | null = null,
@@ -33,7 +33,7 @@ export async function loadSnapshotStream(
   parser.lengthMax = lengthMax
   parser.beforeBytes = beforeBytes
   try {
-    await feed(parser, pieces)
+    await feed(parser, chunks)
     return parser.finish(({ lastProcessedZxid, digest }) => {
       if (lastProcessedZxid !== null) return lastProcessedZxid
       if (parser.rest().length > 0) throw new DecodeError('the snapshot is truncated after its nodes', 0)
@@ -94,8 +94,8 @@ class ZxidTrackingTarget implements SnapshotTarget {
   }
 }
 
-async function feed(parser: SnapshotParser, pieces: AsyncIterable<Uint8Array>): Promise<void> {
-  const iterator = pieces[Symbol.asyncIterator]()
+async function feed(parser: SnapshotParser, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  const iterator = chunks[Symbol.asyncIterator]()
   const first = await startOf(iterator)
   const format = begins(first, SNAPPY_MAGIC) ? 'snappy' : begins(first, GZIP_MAGIC) ? 'gz' : 'plain'
   await new SnapshotDecoder(format, parser).decodeStream(prepend(first, iterator))

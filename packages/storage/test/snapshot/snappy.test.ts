@@ -113,10 +113,10 @@ test('a stream is cut into blocks of 32 KiB and may arrive in pieces of any size
   let blocks = 0
   for (let at = 16; at < stream.length; at += 4 + stream.readInt32BE(at)) blocks++
   expect(blocks).toBe(4)
-  for (const pieceSize of [1, 7, 1000, stream.length]) {
+  for (const chunkSize of [1, 7, 1000, stream.length]) {
     const sink = new Collected()
     const decoder = new SnappyFrameDecoder(sink)
-    for (let at = 0; at < stream.length; at += pieceSize) decoder.push(stream.subarray(at, at + pieceSize))
+    for (let at = 0; at < stream.length; at += chunkSize) decoder.push(stream.subarray(at, at + chunkSize))
     decoder.finish()
     expect(Buffer.compare(sink.bytes.subarray(0, sink.filled), bytes)).toBe(0)
   }

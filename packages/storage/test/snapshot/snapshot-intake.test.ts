@@ -15,12 +15,12 @@ function snapshot(format: 'plain' | 'snappy' = 'plain', isLastZxidWritten = true
   return disk.readFile(writeSnapshotNow({ ...writerOptions(disk, new ListSource(NODES, ZXID)), format, isLastZxidWritten }))
 }
 
-async function take(bytes: Uint8Array, pieceSize: number): Promise<{ target: CollectingTarget; summary: SnapshotSummary }> {
-  async function* pieces(): AsyncGenerator<Uint8Array> {
-    for (let at = 0; at < bytes.length; at += pieceSize) yield bytes.subarray(at, at + pieceSize)
+async function take(bytes: Uint8Array, chunkSize: number): Promise<{ target: CollectingTarget; summary: SnapshotSummary }> {
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    for (let at = 0; at < bytes.length; at += chunkSize) yield bytes.subarray(at, at + chunkSize)
   }
   const target = new CollectingTarget()
-  return { target, summary: await loadSnapshotStream(pieces(), target) }
+  return { target, summary: await loadSnapshotStream(chunks(), target) }
 }
 
 test.each([
@@ -28,8 +28,8 @@ test.each([
   ['gzip', gzipSync(snapshot())],
   ['snappy', snapshot('snappy')],
 ])('a %s snapshot is recognized with its zxid, in chunks of any size', async (_form, bytes) => {
-  for (const pieceSize of [1, 3, 100, bytes.length]) {
-    const { target, summary } = await take(bytes, pieceSize)
+  for (const chunkSize of [1, 3, 100, bytes.length]) {
+    const { target, summary } = await take(bytes, chunkSize)
     expect(encodeNodes(target.nodes)).toEqual(encodeNodes(NODES))
     expect([target.finished?.zxid, summary.lastProcessedZxid]).toEqual([ZXID, ZXID])
   }

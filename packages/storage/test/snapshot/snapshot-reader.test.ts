@@ -34,10 +34,10 @@ function plainSnapshot(nodes: readonly SampleNode[], zxid = 7): Uint8Array {
   )
 }
 
-function parse(bytes: Uint8Array, pieceSize = bytes.length): CollectingTarget {
+function parse(bytes: Uint8Array, chunkSize = bytes.length): CollectingTarget {
   const target = new CollectingTarget()
   const parser = new SnapshotParser(target)
-  for (let at = 0; at < bytes.length; at += pieceSize) parser.push(bytes.subarray(at, at + pieceSize))
+  for (let at = 0; at < bytes.length; at += chunkSize) parser.push(bytes.subarray(at, at + chunkSize))
   parser.finish(7)
   return target
 }
@@ -115,8 +115,8 @@ test('compressed snapshots of an empty tree are read', async () => {
 test('a snapshot may arrive in pieces of any size', () => {
   const nodes = sampleTree(30, 50)
   const bytes = plainSnapshot(nodes)
-  for (let pieceSize = 1; pieceSize < 200; pieceSize++) {
-    const target = parse(bytes, pieceSize)
+  for (let chunkSize = 1; chunkSize < 200; chunkSize++) {
+    const target = parse(bytes, chunkSize)
     expect(encodeNodes(target.nodes).equals(encodeNodes(nodes))).toBe(true)
     expect(target.finished).toEqual({ zxid: 7, digest: { zxid: 7, version: 2, digest: 5n } })
   }

@@ -128,15 +128,15 @@ export class Console {
     if (stopped.signal.aborted) throw refusal()
     const { body, isEndless = false } = answer
     if (body === undefined || typeof body === 'string' || body instanceof Uint8Array) return answer
-    async function* pieces(all: AsyncIterable<string | Uint8Array>): AsyncGenerator<string | Uint8Array> {
-      for await (const piece of all) {
+    async function* chunks(all: AsyncIterable<string | Uint8Array>): AsyncGenerator<string | Uint8Array> {
+      for await (const chunk of all) {
         if (consoleSessions.endIfIdle(consoleSession) || stopped.signal.aborted) break
-        yield piece
+        yield chunk
       }
       // Fail an interrupted download, so that the browser does not save a partial file as complete.
       if (stopped.signal.aborted && !isEndless) throw refusal()
     }
-    return { ...answer, body: pieces(body) }
+    return { ...answer, body: chunks(body) }
   }
 
   /** Before sign-in a body holds only a password. Afterwards it may hold a node's data, which base64 makes a third longer. */

@@ -3,7 +3,7 @@ import type { Scheduler } from '../../runtime/scheduler.ts'
 import { SlicedText } from '../../runtime/sliced-text.ts'
 import type { Access } from '../../security/auth/access.ts'
 import type { AdminContext } from './admin-context.ts'
-import { type JsonValue, jsonPieces, jsonText, type LongValue } from './json-text.ts'
+import { type JsonValue, jsonChunks, jsonText, type LongValue } from './json-text.ts'
 import type { RateLimit } from './rate-limit.ts'
 
 /** The context of a command, with the rate limits for backup and restore. */
@@ -65,7 +65,7 @@ export function longResponse(name: string, fields: LongFields, scheduler: Schedu
   return {
     status: 200,
     headers: JSON_HEADERS,
-    body: slicedBody(jsonPieces({ ...fields, ...lastFields(name, fields) }), scheduler),
+    body: slicedBody(jsonChunks({ ...fields, ...lastFields(name, fields) }), scheduler),
   }
 }
 
@@ -85,8 +85,8 @@ export function commandFailure(name: string, error: string | null, status = 200)
 const JSON_HEADERS: Readonly<Record<string, string>> = { 'Content-Type': 'application/json' }
 
 /** Returns a short text as one string, so that its length is known, and a long text as a stream of slices. */
-function slicedBody(pieces: Iterable<string>, scheduler: Scheduler): string | AsyncIterable<string> {
-  const text = new SlicedText(pieces)
+function slicedBody(chunks: Iterable<string>, scheduler: Scheduler): string | AsyncIterable<string> {
+  const text = new SlicedText(chunks)
   return text.whole() ?? slicesOf(text, scheduler)
 }
 

@@ -55,17 +55,17 @@ export function jsonText(value: JsonValue): string {
 }
 
 /** Like `jsonText`, but yields the text in pieces, for an object with long members. */
-export function jsonPieces(members: Readonly<Record<string, LongValue>>): Iterable<string> {
-  return objectPieces(Object.entries(members), FIRST_LINE)
+export function jsonChunks(members: Readonly<Record<string, LongValue>>): Iterable<string> {
+  return objectChunks(Object.entries(members), FIRST_LINE)
 }
 
-function* piecesOf(value: LongValue, lineStart: string): Generator<string> {
-  if (value instanceof LongArray) yield* arrayPieces(value.items, lineStart)
-  else if (value instanceof LongObject) yield* objectPieces(value.members, lineStart)
+function* chunksOf(value: LongValue, lineStart: string): Generator<string> {
+  if (value instanceof LongArray) yield* arrayChunks(value.items, lineStart)
+  else if (value instanceof LongObject) yield* objectChunks(value.members, lineStart)
   else yield textOf(value, lineStart)
 }
 
-function* arrayPieces(items: LongArray['items'], lineStart: string): Generator<string> {
+function* arrayChunks(items: LongArray['items'], lineStart: string): Generator<string> {
   let separator = '[ '
   for (const item of items) {
     yield item === undefined ? '' : separator + textOf(item, lineStart)
@@ -74,7 +74,7 @@ function* arrayPieces(items: LongArray['items'], lineStart: string): Generator<s
   yield separator === '[ ' ? '[ ]' : ' ]'
 }
 
-function* objectPieces(members: LongObject['members'], lineStart: string): Generator<string> {
+function* objectChunks(members: LongObject['members'], lineStart: string): Generator<string> {
   const innerStart = lineStart + INDENT
   let separator = '{'
   for (const member of members) {
@@ -84,7 +84,7 @@ function* objectPieces(members: LongObject['members'], lineStart: string): Gener
     }
     yield `${separator}${innerStart}${quoted(member[0])} : `
     separator = ','
-    yield* piecesOf(member[1], innerStart)
+    yield* chunksOf(member[1], innerStart)
   }
   yield separator === '{' ? '{ }' : `${lineStart}}`
 }

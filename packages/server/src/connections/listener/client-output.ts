@@ -129,17 +129,17 @@ export class ClientOutput {
         this.aheadBytes -= first.position
         this.settleEvents(first.position)
         this.write(first)
-      } else if (first.pieces.length > 0) this.writePiece(first)
+      } else if (first.chunks.length > 0) this.writeChunk(first)
       else if (first.isClosed) this.ahead.shift()
       else break
     }
     return false
   }
 
-  private writePiece({ pieces }: OutputSlot): void {
-    const piece = pieces.shift() as Uint8Array
-    this.statistics.measuredBytesOut += piece.length
-    this.isSendingAhead = !this.socket.write(piece, piece.length)
+  private writeChunk({ chunks }: OutputSlot): void {
+    const chunk = chunks.shift() as Uint8Array
+    this.statistics.measuredBytesOut += chunk.length
+    this.isSendingAhead = !this.socket.write(chunk, chunk.length)
   }
 
   /** The socket has sent the buffer that it held. */
@@ -213,7 +213,7 @@ export interface SlotOwner {
 /** A reserved position in a connection's output. All later output waits until the slot has been closed and sent. */
 export class OutputSlot {
   /** The slot's content, if any. The pieces must not be modified, because several connections may share them. */
-  readonly pieces: Uint8Array[] = []
+  readonly chunks: Uint8Array[] = []
   isClosed = false
   /** The sources of the pieces, for memory accounting. Several connections may share one. */
   parts: readonly { readonly byteCount: number }[] = []

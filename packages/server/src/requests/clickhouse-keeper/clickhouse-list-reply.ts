@@ -3,7 +3,7 @@
 
 import { type DataTree, FrozenWalk, NodeField, nodesBelow } from '@tskeeper/core'
 import { ByteWriter, ErrorCode, KeeperOp, ListFilter, Op } from '@tskeeper/protocol/server'
-import { PIECE_BYTES } from '../../connections/long-list.ts'
+import { CHUNK_BYTES } from '../../connections/long-list.ts'
 import type { LongPart } from '../../connections/long-replies.ts'
 import { HELD_BYTES_MIN, type RequestMemory } from '../../runtime/process-memory.ts'
 import { type MultiReadOpCursor, type PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-format.ts'
@@ -57,7 +57,7 @@ export class ContentWalk extends FrozenWalk {
 }
 
 export class KeeperList implements LongPart {
-  readonly pieces: Uint8Array[] = []
+  readonly chunks: Uint8Array[] = []
   byteCount = 0
   isComplete = false
   /** NOAUTH once a child that the client may not read was met. */
@@ -107,7 +107,7 @@ export class KeeperList implements LongPart {
 
   step(): void {
     const { tree, budget } = this.deps
-    const bytesMax = this.byteCount + PIECE_BYTES
+    const bytesMax = this.byteCount + CHUNK_BYTES
     this.isEarly = false
     for (let left = tree.sliceNodes / NODES_PER_CHILD; left > 0 && !this.isComplete && this.byteCount < bytesMax; left--)
       if (this.code !== ErrorCode.OK || budget.code !== ErrorCode.OK || this.walk?.advance() !== true) this.finish()
@@ -149,26 +149,26 @@ export class KeeperList implements LongPart {
   }
 
   private finish(): void {
-    const { pieces, code, op } = this
+    const { chunks, code, op } = this
     const { opType, limit } = this.deps
     this.leave()
     const out = new ByteWriter(2 * STAT_BYTES)
     if (opType !== null) writeMultiHeader(out, opType, false, code)
     if (code === ErrorCode.OK) {
-      this.names.moveTo(out, pieces)
+      this.names.moveTo(out, chunks)
       if (op !== Op.getChildren) out.writeBytes(this.parentStat)
-      if (op === KeeperOp.listWithData) for (const vector of [this.stats, this.data]) (vector ?? new Vector()).moveTo(out, pieces)
+      if (op === KeeperOp.listWithData) for (const vector of [this.stats, this.data]) (vector ?? new Vector()).moveTo(out, chunks)
       limit?.addOverhead(op === KeeperOp.listWithData ? 8 : 0)
     }
-    pieces.push(out.written())
-    this.byteCount = pieces.reduce((sum, piece) => sum + piece.length, 0)
+    chunks.push(out.written())
+    this.byteCount = chunks.reduce((sum, chunk) => sum + chunk.length, 0)
     this.isComplete = true
   }
 }
 
 /** A count and its entries, kept in pieces so that a long one is never copied as a whole. */
 class Vector {
-  private readonly pieces: Uint8Array[] = []
+  private readonly chunks: Uint8Array[] = []
   /** Made for the first entry, because a request may hold very many empty lists. */
   private out: ByteWriter | null = null
   private count = 0
@@ -178,18 +178,18 @@ class Vector {
     this.out ??= new ByteWriter()
     const { out } = this
     this.count++
-    if (out.position >= PIECE_BYTES) {
-      this.pieces.push(out.toBytes())
+    if (out.position >= CHUNK_BYTES) {
+      this.chunks.push(out.toBytes())
       out.reset()
     }
     return out
   }
 
-  /** Appends to a reply that consists of `pieces`, followed by the content of `out`. */
-  moveTo(out: ByteWriter, pieces: Uint8Array[]): void {
+  /** Appends to a reply that consists of `chunks`, followed by the content of `out`. */
+  moveTo(out: ByteWriter, chunks: Uint8Array[]): void {
     out.writeInt(this.count)
-    if (this.pieces.length > 0) {
-      pieces.push(out.toBytes(), ...this.pieces.splice(0))
+    if (this.chunks.length > 0) {
+      chunks.push(out.toBytes(), ...this.chunks.splice(0))
       out.reset()
     }
     if (this.out !== null) out.writeBytes(this.out.written())

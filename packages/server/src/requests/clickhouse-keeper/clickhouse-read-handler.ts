@@ -200,7 +200,7 @@ export class ClickHouseReadHandler extends ReadHandler {
       const path = new DataView(new Uint8Array(view.buffer, view.byteOffset + pathStart, pathLength).slice().buffer)
       return { list, onComplete: () => this.traffic.record(path, 0, pathLength, pathLength + list.byteCount) }
     }
-    for (const piece of list.pieces) out.writeBytes(piece)
+    for (const chunk of list.chunks) out.writeBytes(chunk)
     this.traffic.record(view, pathStart, pathLength, pathLength + list.byteCount)
     return null
   }

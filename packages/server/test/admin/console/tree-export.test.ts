@@ -12,7 +12,7 @@ async function exportWhileClosing(closed: string): Promise<string[]> {
   const pause = async (): Promise<void> => sample.setAcl(closed, CLOSED)
   const deps = { tree: sample.database.tree, reader: sample.readBy(), pause, ended: new AbortController().signal }
   let text = ''
-  for await (const piece of exportTree('/a', deps)) text += piece
+  for await (const chunk of exportTree('/a', deps)) text += chunk
   return text
     .trim()
     .split('\n')
@@ -33,14 +33,14 @@ test('an export fails if the tree is replaced, instead of applying the ACLs of o
   const pause = async (): Promise<void> => {
     sample.successor = new SampleTree().add('/a').add('/a/3', { data: 'public' }).database
   }
-  const pieces = exportTree('/a', {
+  const chunks = exportTree('/a', {
     tree: sample.database.tree,
     reader: sample.readBy(),
     pause,
     ended: new AbortController().signal,
   })
-  expect((await pieces.next()).value).toContain('"/2"')
-  await expect(pieces.next()).rejects.toThrow('replaced its data')
+  expect((await chunks.next()).value).toContain('"/2"')
+  await expect(chunks.next()).rejects.toThrow('replaced its data')
 })
 
 test('an export pauses while it skips unreadable nodes', async () => {
@@ -50,7 +50,7 @@ test('an export pauses while it skips unreadable nodes', async () => {
   const pause = async (): Promise<void> => void pauseCount++
   const deps = { tree: sample.database.tree, reader: sample.readBy(), pause, ended: new AbortController().signal }
   let text = ''
-  for await (const piece of exportTree('/a', deps)) text += piece
+  for await (const chunk of exportTree('/a', deps)) text += chunk
   expect(text.match(/"path":"[^"]*"/g)).toEqual(['"path":"/"', '"path":"/open"'])
   expect(pauseCount).toBeGreaterThanOrEqual(2)
 })

@@ -51,9 +51,9 @@ export class FakeData implements DataControl {
     }
   }
 
-  async restore(pieces: AsyncIterable<Uint8Array>): Promise<number> {
+  async restore(chunks: AsyncIterable<Uint8Array>): Promise<number> {
     let text = ''
-    for await (const piece of pieces) text += new TextDecoder().decode(piece)
+    for await (const chunk of chunks) text += new TextDecoder().decode(chunk)
     if (this.failure !== null) throw this.failure
     this.restored.push(text)
     return 0x72
@@ -114,7 +114,7 @@ export class FakeAdmin {
       ended: new AbortController().signal,
       header: (name) => headers[name] ?? null,
       async *body() {
-        for await (const piece of typeof body === 'string' ? [body] : body) yield new TextEncoder().encode(piece)
+        for await (const chunk of typeof body === 'string' ? [body] : body) yield new TextEncoder().encode(chunk)
       },
     }
     const response = await this.#router.handle(request)
@@ -126,6 +126,6 @@ async function textOf(body: string | Uint8Array | AsyncIterable<string | Uint8Ar
   if (typeof body === 'string') return body
   if (body instanceof Uint8Array) return new TextDecoder().decode(body)
   let text = ''
-  for await (const piece of body) text += await textOf(piece)
+  for await (const chunk of body) text += await textOf(chunk)
   return text
 }

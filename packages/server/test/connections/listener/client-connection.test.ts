@@ -27,7 +27,7 @@ test('the reason follows the front of the output, and the connection is blocked 
   expect(reasons()).toEqual(['REPLIES_UNREAD'])
   connection.onDrain()
   expect(reasons()).toEqual(['SLOT_OPEN'])
-  slot.pieces.push(new Uint8Array(4))
+  slot.chunks.push(new Uint8Array(4))
   slot.close()
   expect(reasons()).toEqual(['REPLIES_UNREAD'])
   expect(service.drained).not.toHaveBeenCalled()

@@ -332,9 +332,9 @@ test.each([
 ] as const)('the main thread can refuse %s by its header, and otherwise gets each byte once', (_, lengthMax, op, permit) => {
   const stage = new Stage(lengthMax)
   const frame = frameOf(1, op, '/'.repeat(70_000))
-  const forwardedAfter = (piece: Uint8Array): Buffer => {
+  const forwardedAfter = (chunk: Uint8Array): Buffer => {
     stage.turn()
-    stage.client.ask(piece)
+    stage.client.ask(chunk)
     stage.turn()
     return Buffer.concat(stage.forwarded)
   }

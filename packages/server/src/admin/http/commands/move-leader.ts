@@ -56,7 +56,7 @@ function mistakeIn(query: URLSearchParams): string | null {
   return `id must be the number of one server, as in ${FORM}, not "${text}"`
 }
 
-async function hasBody(pieces: AsyncIterable<Uint8Array>): Promise<boolean> {
-  for await (const piece of pieces) if (piece.length > 0) return true
+async function hasBody(chunks: AsyncIterable<Uint8Array>): Promise<boolean> {
+  for await (const chunk of chunks) if (chunk.length > 0) return true
   return false
 }

@@ -131,13 +131,13 @@ function bodyOf(request: HttpRequest, access: Access): AsyncIterable<Uint8Array>
 
 /** Checks the caller's permission for each piece and again at the end, because the client can delay the transfer for any time. */
 async function* whileAllowed(
-  pieces: AsyncIterable<Uint8Array>,
+  chunks: AsyncIterable<Uint8Array>,
   access: Access,
   refusal: () => Error,
 ): AsyncGenerator<Uint8Array> {
-  for await (const piece of pieces) {
+  for await (const chunk of chunks) {
     if (!access.mayAdminister()) throw refusal()
-    yield piece
+    yield chunk
   }
   if (!access.mayAdminister()) throw refusal()
 }

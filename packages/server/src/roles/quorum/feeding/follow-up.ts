@@ -14,9 +14,9 @@ import type { QuorumLink } from '../link/quorum-link.ts'
 /** The polling interval for a new log file, which becomes visible only when its first sync renames it. */
 const LOOK_AGAIN_MS = 20
 /** A learner gains on a busy leader only if it gets more in one turn than the leader commits. */
-const PIECES_PER_TURN = 32
+const CHUNKS_PER_TURN = 32
 /** The bytes of the log in one piece, rounded up to a whole entry. */
-const PIECE_BYTES = 128 * 1024
+const CHUNK_BYTES = 128 * 1024
 /** The most bytes of the log that are skipped in one turn, because the learner has their transactions. */
 const SKIPPED_BYTES_MAX = 1024 * 1024
 
@@ -59,9 +59,9 @@ export class FollowUp {
     }
     if (this.needsLoad) return this.load()
     link.stream(
-      (out) => this.writePiece(out),
+      (out) => this.writeChunk(out),
       () => this.close(),
-      PIECES_PER_TURN,
+      CHUNKS_PER_TURN,
     )
   }
 
@@ -69,12 +69,12 @@ export class FollowUp {
    * Returns true to end the current stream. `proceed` then runs in a later turn, because the link calls this method while it
    * flushes.
    */
-  private writePiece(out: ByteWriter): boolean {
+  private writeChunk(out: ByteWriter): boolean {
     const { sync, timers, writeTo, onProgress } = this.deps
     writeTo(out)
     try {
       if (sync.isBehindWindow) this.sendFromLog()
-      else sync.sendPiece()
+      else sync.sendChunk()
       onProgress()
       if (!sync.isCaughtUp && !this.needsLoad) return false
       timers.soon(() => this.proceed())
@@ -106,7 +106,7 @@ export class FollowUp {
     // If the window evicts the remaining transactions before they are sent, reading from the log resumes.
     for (let share = 0; tail?.entry && sync.isBehindWindow && share < 1; tail.advance()) {
       const { zxid, buffer, start, end } = tail.entry
-      share += (end - start) / (zxid > sync.lastQueued ? PIECE_BYTES : SKIPPED_BYTES_MAX)
+      share += (end - start) / (zxid > sync.lastQueued ? CHUNK_BYTES : SKIPPED_BYTES_MAX)
       if (!sync.offerFollowing(zxid, buffer.bytes, start, end)) throw new Error(`the log has a gap before 0x${zxid.toString(16)}`)
     }
   }

@@ -320,13 +320,13 @@ export class SyncSender implements SyncSink {
       writeTo: (out) => {
         this.out = out
       },
-      onProgress: () => this.pieceSent(),
+      onProgress: () => this.chunkSent(),
       onCaughtUp: () => this.handOver(),
       onFailed: (reason) => leader.close(link, reason),
     })
   }
 
-  private pieceSent(): void {
+  private chunkSent(): void {
     const { leader, scheduler, handOverMs } = this.deps
     leader.progressed(this.link)
     const nowMs = scheduler.clock.monotonicMs()

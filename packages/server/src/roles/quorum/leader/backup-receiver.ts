@@ -16,7 +16,7 @@ import type { QuorumLink } from '../link/quorum-link.ts'
 
 export class BackupReceiver {
   private readonly link: QuorumLink
-  private pieces: Uint8Array[] = []
+  private chunks: Uint8Array[] = []
   private hasEnded = false
   private failure: Error | null = null
   /** Continues `read` when a piece, the end or a failure has arrived. */
@@ -40,8 +40,8 @@ export class BackupReceiver {
   }
 
   packet({ type, dataStart, dataLength }: QuorumPacketSpan, bytes: Uint8Array): void {
-    if (type === BackupPacketType.piece) {
-      this.pieces.push(bytes.slice(dataStart, dataStart + Math.max(dataLength, 0)))
+    if (type === BackupPacketType.chunk) {
+      this.chunks.push(bytes.slice(dataStart, dataStart + Math.max(dataLength, 0)))
       this.link.hold()
     } else if (type === BackupPacketType.end) this.hasEnded = true
     else throw new DecodeError(`an unexpected packet of type ${type} in a backup`, dataStart)
@@ -57,10 +57,10 @@ export class BackupReceiver {
   private async *read(): AsyncGenerator<Uint8Array> {
     try {
       for (;;) {
-        const { pieces } = this
-        this.pieces = []
-        yield* pieces
-        if (this.pieces.length > 0) continue
+        const { chunks } = this
+        this.chunks = []
+        yield* chunks
+        if (this.chunks.length > 0) continue
         if (this.hasEnded) return
         if (this.failure !== null) throw this.failure
         await new Promise<void>((resolve) => {
@@ -70,7 +70,7 @@ export class BackupReceiver {
       }
     } finally {
       // If the consumer stops early, resume the link so that the sender does not block before it reads the refusal.
-      this.pieces = []
+      this.chunks = []
       this.link.release()
     }
   }

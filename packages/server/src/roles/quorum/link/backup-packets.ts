@@ -18,7 +18,7 @@ import type { InstalledBackup } from '../../../serving/live-data-control.ts'
 
 export const BackupPacketType = {
   begin: 0x62_01,
-  piece: 0x62_02,
+  chunk: 0x62_02,
   end: 0x62_03,
   ready: 0x62_04,
   installed: 0x62_05,
@@ -46,8 +46,8 @@ export function readBackupBegin(input: ByteReader): BackupBegin {
   return { serverId, isAnew, ending: SESSION_CLOSE_POLICIES[optional()] ?? 'changed', skippedEpochs: optional() || undefined }
 }
 
-export function writeBackupPiece(out: ByteWriter, bytes: Uint8Array): void {
-  const start = begin(out, BackupPacketType.piece)
+export function writeBackupChunk(out: ByteWriter, bytes: Uint8Array): void {
+  const start = begin(out, BackupPacketType.chunk)
   out.writeBytes(bytes)
   endDataPacket(out, start)
 }

@@ -50,7 +50,7 @@ const WAITING_BYTES_MAX = 128 * 1024 * 1024
 const WAITING_WINDOWS_MAX = 2
 const INPUT_BYTES_MIN = 4096
 /** The delay before a stream that returned no data is polled again. */
-const EMPTY_PIECE_MS = 1
+const EMPTY_CHUNK_MS = 1
 /**
  * The largest packet data that is accepted after a link's first packet. Members may have different limits, so a leader may have
  * logged transactions above this server's own limit, and a learner that refused them could never follow. The leader answers
@@ -87,8 +87,8 @@ export class QuorumLink implements ConnectionHandler {
   private pump: StreamPump | null = null
   private onStreamAbort: (() => void) | null = null
   private streamed: ByteWriter | null = null
-  private piecesPerTurn = 1
-  private pieceTimer: TimerHandle | null = null
+  private chunksPerTurn = 1
+  private chunkTimer: TimerHandle | null = null
   private readonly waitingBytesMax: number
   /** True once the host has closed the link or has been told that it is closed. */
   private isOver = false
@@ -301,14 +301,14 @@ export class QuorumLink implements ConnectionHandler {
    * Streams the pieces of the pump after the packets written so far, and before all later ones. Calls `onAbort` if the link closes before
    * the end.
    */
-  stream(pump: StreamPump, onAbort: () => void, piecesPerTurn = 1): void {
+  stream(pump: StreamPump, onAbort: () => void, chunksPerTurn = 1): void {
     if (!this.isOpen) {
       onAbort()
       return
     }
     this.traffic?.sent(this.out)
     this.pump = pump
-    this.piecesPerTurn = piecesPerTurn
+    this.chunksPerTurn = chunksPerTurn
     this.onStreamAbort = onAbort
     this.streamed = this.out
     this.out = this.spare ?? new ByteWriter(OUTPUT_BYTES_MIN)
@@ -345,8 +345,8 @@ export class QuorumLink implements ConnectionHandler {
     return excessBytes > 2 * this.burstBytes
   }
 
-  /** Sends only `piecesPerTurn`, so that other links and clients are served in between. */
-  private flushStream(streamed: ByteWriter, piecesLeft: number = this.piecesPerTurn): void {
+  /** Sends only `chunksPerTurn`, so that other links and clients are served in between. */
+  private flushStream(streamed: ByteWriter, chunksLeft: number = this.chunksPerTurn): void {
     const isLast = this.pump === null || this.pump(streamed)
     if (isLast) {
       this.pump = null
@@ -355,14 +355,14 @@ export class QuorumLink implements ConnectionHandler {
     }
     const isEmpty = streamed.position === 0
     if (!isEmpty) this.give(streamed)
-    if (isEmpty && !isLast) this.awaitPiece()
-    else if (this.sent === null && this.pump !== null && piecesLeft > 1) this.flushStream(streamed, piecesLeft - 1)
+    if (isEmpty && !isLast) this.awaitChunk()
+    else if (this.sent === null && this.pump !== null && chunksLeft > 1) this.flushStream(streamed, chunksLeft - 1)
     else if (this.sent === null) this.flushLater()
   }
 
-  private awaitPiece(): void {
-    this.pieceTimer?.cancel()
-    this.pieceTimer = this.timers.after(EMPTY_PIECE_MS, () => this.flush())
+  private awaitChunk(): void {
+    this.chunkTimer?.cancel()
+    this.chunkTimer = this.timers.after(EMPTY_CHUNK_MS, () => this.flush())
   }
 
   private give(out: ByteWriter): void {
@@ -422,7 +422,7 @@ export class QuorumLink implements ConnectionHandler {
     this.isOpen = false
     this.out = new ByteWriter(OUTPUT_BYTES_MIN)
     this.pump = null
-    this.pieceTimer?.cancel()
+    this.chunkTimer?.cancel()
     this.onStreamAbort?.()
     this.onStreamAbort = null
     this.connection.destroy()

@@ -9,17 +9,17 @@ import { writeSessionsAndAcls } from '@tskeeper/storage/snapshot/snapshot-writer
 import type { StreamPump } from './quorum-link.ts'
 
 /** Bytes of the tree in one piece. */
-const PIECE_BYTES = 128 * 1024
+const CHUNK_BYTES = 128 * 1024
 const SIGNATURE_SIZE = 4 + SNAPSHOT_SIGNATURE.length
 
-/** Writes the snapshot piece by piece. Calls `onPiece` for each, and `onEnd` after the last. */
-export function snapshotPump(source: SnapshotSource, onPiece: () => void, onEnd: () => void): StreamPump {
+/** Writes the snapshot piece by piece. Calls `onChunk` for each, and `onEnd` after the last. */
+export function snapshotPump(source: SnapshotSource, onChunk: () => void, onEnd: () => void): StreamPump {
   let isBegun = false
   return (out) => {
     if (!isBegun) writeSessionsAndAcls(out, source)
     isBegun = true
-    const isLast = source.isHalted !== true && source.writeNodes(out, PIECE_BYTES)
-    onPiece()
+    const isLast = source.isHalted !== true && source.writeNodes(out, CHUNK_BYTES)
+    onChunk()
     if (!isLast) return false
     out.writeString('/')
     out.writeString(SNAPSHOT_SIGNATURE)

@@ -12,14 +12,14 @@ import {
   readBackupInstalled,
   readBackupRefused,
   writeBackupBegin,
-  writeBackupPiece,
+  writeBackupChunk,
   writeBackupSign,
 } from '../link/backup-packets.ts'
 import { LeaderConnection } from '../link/leader-connection.ts'
 
 const CONNECT_LIMIT_MS = 5000
 const CONNECT_PAUSES = { longestMs: 100, count: 3 }
-const PIECE_BYTES_MAX = 64 * 1024
+const CHUNK_BYTES_MAX = 64 * 1024
 /**
  * If the leader closes this connection, wait this long to see whether its quorum link closes too. That tells a failed leader from
  * one that does not support backups.
@@ -36,12 +36,12 @@ export interface BackupSending {
   readonly addresses: readonly MemberAddress[]
   /** True while this server still follows the leader. */
   readonly isFollowed: () => boolean
-  readonly pieces: AsyncIterable<Uint8Array>
+  readonly chunks: AsyncIterable<Uint8Array>
 }
 
 /** Settles when the leader has put the data in place. Rejects with `RestoreRefusedError`, or with the leader's error about the backup. */
 export async function sendBackup(sending: BackupSending): Promise<InstalledBackup> {
-  const { runtime, leaderId, isFollowed, serverId, options, pieces, packetLengthMax } = sending
+  const { runtime, leaderId, isFollowed, serverId, options, chunks, packetLengthMax } = sending
   const connection = await connect(sending)
   const sender = new BackupSender(connection)
   const watch = watchLeader(sending, () => sender.end(null))
@@ -51,10 +51,10 @@ export async function sendBackup(sending: BackupSending): Promise<InstalledBacku
       await new Promise<void>((resolve) => runtime.timers.after(GONE_SHOWS_MS, resolve))
       throw isFollowed() ? otherLeader(leaderId) : leaderLost(leaderId)
     }
-    const lengthMax = Math.min(PIECE_BYTES_MAX, packetLengthMax)
-    for await (const piece of pieces) {
-      for (let at = 0; at < piece.length && !sender.isOver; at += lengthMax) {
-        sender.write((out) => writeBackupPiece(out, piece.subarray(at, at + lengthMax)))
+    const lengthMax = Math.min(CHUNK_BYTES_MAX, packetLengthMax)
+    for await (const chunk of chunks) {
+      for (let at = 0; at < chunk.length && !sender.isOver; at += lengthMax) {
+        sender.write((out) => writeBackupChunk(out, chunk.subarray(at, at + lengthMax)))
         await sender.drained()
       }
       if (sender.isOver) break
@@ -162,7 +162,7 @@ class BackupSender implements ConnectionHandler {
     const view = new DataView(input.buffer)
     let at = 0
     try {
-      while (this.span.scan(view, at, input.length, PIECE_BYTES_MAX) === 0) {
+      while (this.span.scan(view, at, input.length, CHUNK_BYTES_MAX) === 0) {
         this.take(input, view)
         at = this.span.end
       }

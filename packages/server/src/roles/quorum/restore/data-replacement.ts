@@ -111,18 +111,18 @@ export class DataReplacement implements RestoreTarget {
 
   // --- RestoreTarget ---------------------------------------------------------------------------
 
-  handOver(pieces: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> | null {
+  handOver(chunks: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> | null {
     const role = this.member.servingRole()
     if (role !== null && role.leadership !== null) return null
     const leaderId = this.member.leaderId()
     if (role === null || leaderId === null) throw notServing()
-    return this.handTo(leaderId, role, pieces, options)
+    return this.handTo(leaderId, role, chunks, options)
   }
 
   private async handTo(
     leaderId: number,
     role: Role,
-    pieces: AsyncIterable<Uint8Array>,
+    chunks: AsyncIterable<Uint8Array>,
     options: RestoreOptions,
   ): Promise<number> {
     const { member } = this
@@ -137,7 +137,7 @@ export class DataReplacement implements RestoreTarget {
       packetLengthMax,
       addresses: membership.committed.member(leaderId)?.addresses ?? [],
       isFollowed: () => member.servingRole() === role,
-      pieces,
+      chunks,
     })
     await this.served(restoredAt, epoch)
     return backupZxid

@@ -205,11 +205,11 @@ test('a stream is sent in pieces, skipping empty ones, and later packets follow 
   const host = new RecordingHost()
   const { link, connection, world } = linkToSleeper(host)
   connection.release()
-  const pieces = [0, 3, 0, 0, 2, 0]
+  const chunks = [0, 3, 0, 0, 2, 0]
   let aborted = 0
   const pump = (out: ByteWriter): boolean => {
-    out.writeBytes(new Uint8Array(pieces.shift() ?? 0).fill(7))
-    return pieces.length === 0
+    out.writeBytes(new Uint8Array(chunks.shift() ?? 0).fill(7))
+    return chunks.length === 0
   }
   link.out.writeBytes(new Uint8Array([1]))
   link.stream(pump, () => aborted++)
