@@ -191,7 +191,7 @@ function identitiesEnd(view: DataView, authStart: number, end: number, lengthMax
 //
 //     | mark, int | length of what follows, int | readableBytes, long | from a leader: zxid of its last transaction, long | fingerprint, int |
 //     | flags, int | from a leader: unloggedEpoch, int | with the flag INHERITS_ACLS: aclInherit, string |
-//     | with the flag TELLS_HISTORY: historyId, long |
+//     | with the flag SENDS_HISTORY: historyId, long |
 //
 // Apache's servers ignore it. The length tells which of the fields up to `unloggedEpoch` are present, so it counts no later field.
 // A flag announces each of those, and older servers do not read them.
@@ -209,7 +209,7 @@ const HAS_ADOPTED_EPOCH = 16
 const CLOSES_CONNECTIONS = 32
 const CARRIES_SILENCE = 64
 const INHERITS_ACLS = 128
-const TELLS_HISTORY = 256
+const SENDS_HISTORY = 256
 
 /** The tskeeper extension of FOLLOWERINFO, OBSERVERINFO and LEADERINFO. */
 export interface Extension {
@@ -264,7 +264,7 @@ export function writeExtension(out: ByteWriter, extension: Extension): void {
       (extension.closesConnections ? CLOSES_CONNECTIONS : 0) |
       (extension.carriesSilence ? CARRIES_SILENCE : 0) |
       (extension.aclInherit ? INHERITS_ACLS : 0) |
-      (extension.historyId === undefined ? 0 : TELLS_HISTORY),
+      (extension.historyId === undefined ? 0 : SENDS_HISTORY),
   )
   if (unloggedEpoch !== undefined) out.writeInt(unloggedEpoch)
   if (extension.aclInherit) out.writeString(extension.aclInherit)
@@ -293,7 +293,7 @@ export function readExtension(input: ByteReader): Extension | null {
     ...((flags & CARRIES_SILENCE) !== 0 && { carriesSilence: true }),
     ...(length >= flagsEnd + 4 && input.remaining() >= 4 && { unloggedEpoch: input.readInt() }),
     ...((flags & INHERITS_ACLS) !== 0 && input.remaining() >= 4 && { aclInherit: input.readString() ?? '' }),
-    ...((flags & TELLS_HISTORY) !== 0 && input.remaining() >= 8 && { historyId: input.readNumber() }),
+    ...((flags & SENDS_HISTORY) !== 0 && input.remaining() >= 8 && { historyId: input.readNumber() }),
   }
 }
 

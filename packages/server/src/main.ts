@@ -121,7 +121,7 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
     const server = await startServer(withThreads(config), { runtime, logger })
     if (isQuickstart) greet(config, server)
     stopWaitingForHost(logger)
-    await tellServiceManager(logger)
+    await notifyServiceManager(logger)
     return await serve(server, signals, logger, config)
   } catch (error) {
     const exitCode = explainFailure(error, logger, config)
@@ -251,10 +251,10 @@ function greet(config: ServerConfig, server: RunningServer): void {
  * Reports readiness to systemd without waiting for a quorum. Waiting would block the machine's boot, and would keep an operator
  * from starting the members one after another.
  */
-async function tellServiceManager(logger: ConsoleLogger): Promise<void> {
+async function notifyServiceManager(logger: ConsoleLogger): Promise<void> {
   if (!process.env['NOTIFY_SOCKET']) return
-  const { tellReady } = await import('./runtime/node/service-manager.ts')
-  tellReady((error) => logger.warn('Cannot notify systemd that the server is ready, so systemd will stop it', { error }))
+  const { notifySystemdReady } = await import('./runtime/node/service-manager.ts')
+  notifySystemdReady((error) => logger.warn('Cannot notify systemd that the server is ready, so systemd will stop it', { error }))
 }
 
 /** Waits until the server fails or is stopped by a signal. Returns the exit code. */

@@ -26,25 +26,25 @@ export class ClientSocket implements NetworkConnection, ConnectionHandler, Resou
 
   onData(bytes: Uint8Array, view: DataView, length: number): void {
     if (!this.#life.isHeld) {
-      this.#life.tell(() => this.handler.onData(bytes, view, length))
+      this.#life.dispatch(() => this.handler.onData(bytes, view, length))
       return
     }
     // Not `slice`: on a Buffer it shares the memory.
     const copy = new Uint8Array(bytes.subarray(0, length))
-    this.#life.tell(() => this.handler.onData(copy, new DataView(copy.buffer), length))
+    this.#life.dispatch(() => this.handler.onData(copy, new DataView(copy.buffer), length))
   }
 
   onDrain(): void {
-    this.#life.tell(() => this.handler.onDrain())
+    this.#life.dispatch(() => this.handler.onDrain())
   }
 
   onEnd(): void {
-    this.#life.tell(() => this.handler.onEnd())
+    this.#life.dispatch(() => this.handler.onEnd())
   }
 
   onClose(error: Error | null): void {
     this.#life.disown(this)
-    this.#life.tell(() => this.handler.onClose(error))
+    this.#life.dispatch(() => this.handler.onClose(error))
   }
 
   // ---- calls from the server

@@ -54,7 +54,7 @@ class HeldTimers implements Timers, Resource {
     let isCancelled = false
     const handle = this.#timers.after(delayMs, () => {
       this.#running.delete(handle)
-      this.#life.tell(() => {
+      this.#life.dispatch(() => {
         if (!isCancelled) callback()
       })
     })
@@ -70,7 +70,7 @@ class HeldTimers implements Timers, Resource {
   }
 
   soon(callback: () => void): void {
-    this.#timers.soon(() => this.#life.tell(callback))
+    this.#timers.soon(() => this.#life.dispatch(callback))
   }
 
   held(): void {}
@@ -152,9 +152,9 @@ class HeldDisk implements Disk {
   }
 
   syncDirectoryLater(path: string, done: (error: Error | null) => void): void {
-    const told = (error: Error | null): void => this.#life.tell(() => done(error))
-    if (this.#isSynced) this.#living.syncDirectoryLater(path, told)
-    else real.timers.soon(() => told(null))
+    const notify = (error: Error | null): void => this.#life.dispatch(() => done(error))
+    if (this.#isSynced) this.#living.syncDirectoryLater(path, notify)
+    else real.timers.soon(() => notify(null))
   }
 
   open(...args: Parameters<Disk['open']>): DiskFile {
@@ -217,7 +217,7 @@ class HeldFile implements DiskFile, Resource {
     } catch (error) {
       failure = error as Error
     }
-    real.timers.soon(() => this.#life.tell(() => done(failure)))
+    real.timers.soon(() => this.#life.dispatch(() => done(failure)))
   }
 
   truncate(length: number): void {
@@ -226,7 +226,7 @@ class HeldFile implements DiskFile, Resource {
 
   datasync(done: (error: Error | null) => void): void {
     if (!this.#isSynced) {
-      real.timers.soon(() => this.#life.tell(() => done(null)))
+      real.timers.soon(() => this.#life.dispatch(() => done(null)))
       return
     }
     this.#underWay++
@@ -253,7 +253,7 @@ class HeldFile implements DiskFile, Resource {
   #landed(error: Error | null, done: (error: Error | null) => void): void {
     this.#underWay--
     if (!this.#life.isAlive && this.#underWay === 0) this.#closeOnce()
-    this.#life.tell(() => done(error))
+    this.#life.dispatch(() => done(error))
   }
 
   #closeOnce(): void {

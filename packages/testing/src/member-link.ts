@@ -122,7 +122,7 @@ export class LinkEnd implements NetworkConnection, Resource {
   deliverSoon(): void {
     if (this.#isDeliveryDue || this.#inbox.length === 0 || !this.#isReadable) return
     this.#isDeliveryDue = true
-    setImmediate(() => this.#endpoint.life.tell(() => this.#deliver()))
+    setImmediate(() => this.#endpoint.life.dispatch(() => this.#deliver()))
   }
 
   #deliver(): void {
@@ -158,7 +158,7 @@ export class LinkEnd implements NetworkConnection, Resource {
     if (!this.#isWaitingForDrain) return
     this.#isWaitingForDrain = false
     setImmediate(() => {
-      this.#endpoint.life.tell(() => {
+      this.#endpoint.life.dispatch(() => {
         if (this.#isOpen) this.handler.onDrain()
       })
     })
@@ -171,7 +171,7 @@ export class LinkEnd implements NetworkConnection, Resource {
     this.#inboxBytes = 0
     life.disown(this)
     this.#network.ended(this)
-    setImmediate(() => life.tell(() => this.handler.onClose(null)))
+    setImmediate(() => life.dispatch(() => this.handler.onClose(null)))
   }
 
   // ---- pause and kill

@@ -80,7 +80,7 @@ export class MemberNetwork implements LinkNetwork {
     const { life } = listener
     const [near, far] = linkPair(this, from, { host, life }, this.#nextPort++)
     for (const end of [near, far]) this.#ends.add(end)
-    life.tell(() => {
+    life.dispatch(() => {
       if (this.#listeners.get(key) === listener) listener.accept(far)
       else far.destroy()
     })
@@ -146,7 +146,7 @@ class Dial implements ConnectionAttempt, Resource {
   #conclude(error: Error | null, end: LinkEnd | null = null): void {
     if (this.#isOver) return
     this.#finish()
-    this.#place.life.tell(() => {
+    this.#place.life.dispatch(() => {
       if (this.#isCancelled) end?.destroy()
       else this.#ready(error, end)
     })

@@ -33,7 +33,7 @@ export class ServerLife {
   }
 
   /** Calls `action` now, or after the pause. A dead server's action is dropped. */
-  tell(action: () => void): void {
+  dispatch(action: () => void): void {
     if (!this.#isAlive) return
     if (this.isHeld) this.#waiting.push(action)
     else action()

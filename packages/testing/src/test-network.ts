@@ -48,7 +48,7 @@ export class TestNetwork implements Network {
     if (this.#members.hosts.has(options.host)) return this.#members.connect({ host: this.#host, life }, options, handler, ready)
     return this.#clientPort.network.connect(options, idleHandler, (error, connection) => {
       const socket = connection === null ? null : new ClientSocket(life, connection, handler)
-      life.tell(() => ready(error, socket))
+      life.dispatch(() => ready(error, socket))
     })
   }
 
@@ -59,13 +59,13 @@ export class TestNetwork implements Network {
     const close = (): void => this.#clientPort.give(null)
     const resource = { held: () => {}, lost: close }
     life.own(resource)
-    setImmediate(() => life.tell(() => ready(null, port)))
+    setImmediate(() => life.dispatch(() => ready(null, port)))
     return {
       port,
       close: (done) => {
         life.disown(resource)
         close()
-        setImmediate(() => life.tell(done))
+        setImmediate(() => life.dispatch(done))
       },
     }
   }
@@ -75,12 +75,12 @@ export class TestNetwork implements Network {
     const endpoint = { host: this.#host, life }
     const isBound = this.#members.listen(endpoint, port, accept)
     const error = Object.assign(new Error(`listen EADDRINUSE ${this.#host}:${port}`), { code: 'EADDRINUSE' })
-    setImmediate(() => life.tell(() => (isBound ? ready(null, port) : ready(error, 0))))
+    setImmediate(() => life.dispatch(() => (isBound ? ready(null, port) : ready(error, 0))))
     return {
       port,
       close: (done) => {
         if (isBound) this.#members.close(endpoint, port)
-        setImmediate(() => life.tell(done))
+        setImmediate(() => life.dispatch(done))
       },
     }
   }
@@ -91,7 +91,7 @@ export class TestNetwork implements Network {
     const listener = this.#clientPort.network.listen(
       options,
       (connection) => this.#welcome(connection, accept),
-      (error, port) => life.tell(() => ready(error, port)),
+      (error, port) => life.dispatch(() => ready(error, port)),
     )
     const resource = { held: () => {}, lost: () => listener.close(() => {}) }
     life.own(resource)
@@ -101,13 +101,13 @@ export class TestNetwork implements Network {
       },
       close: (done) => {
         life.disown(resource)
-        listener.close(() => life.tell(done))
+        listener.close(() => life.dispatch(done))
       },
     }
   }
 
   #welcome(connection: NetworkConnection, accept: Accept): void {
     const socket = new ClientSocket(this.#life, connection, idleHandler)
-    this.#life.tell(() => accept(socket))
+    this.#life.dispatch(() => accept(socket))
   }
 }

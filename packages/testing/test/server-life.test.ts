@@ -15,14 +15,14 @@ test('events during a pause arrive after it, in order and before later events', 
   const life = new ServerLife()
   const told: string[] = []
   life.pause()
-  for (const name of ['a', 'b', 'c']) life.tell(() => told.push(name))
+  for (const name of ['a', 'b', 'c']) life.dispatch(() => told.push(name))
   await turns(3)
   expect(told).toEqual([])
   life.resume()
-  life.tell(() => told.push('d'))
+  life.dispatch(() => told.push('d'))
   await turns(6)
   expect(told).toEqual(['a', 'b', 'c', 'd'])
-  life.tell(() => told.push('e'))
+  life.dispatch(() => told.push('e'))
   expect(told).toEqual(['a', 'b', 'c', 'd', 'e'])
 })
 
@@ -30,11 +30,11 @@ test('a second pause during the delivery of queued events delays the remaining o
   const life = new ServerLife()
   const told: string[] = []
   life.pause()
-  life.tell(() => {
+  life.dispatch(() => {
     told.push('a')
     life.pause()
   })
-  life.tell(() => told.push('b'))
+  life.dispatch(() => told.push('b'))
   life.resume()
   await turns(5)
   expect(told).toEqual(['a'])
@@ -48,9 +48,9 @@ test('a dead server gets no events and loses its resources', async () => {
   const told: string[] = []
   life.own({ held: (isHeld) => told.push(`held ${isHeld}`), lost: () => told.push('lost') })
   life.pause()
-  life.tell(() => told.push('waiting'))
+  life.dispatch(() => told.push('waiting'))
   life.end()
-  life.tell(() => told.push('later'))
+  life.dispatch(() => told.push('later'))
   life.resume()
   await turns(3)
   expect(told).toEqual(['held true', 'lost'])

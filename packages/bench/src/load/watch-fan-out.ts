@@ -139,8 +139,8 @@ export class WatchFanOut implements SessionHandler {
     this.version += 1
     const data = this.payload.make({ key: KEY, writer: 0, sequence: this.version })
     this.setMs = performance.now()
-    const told = this.settle('notifications')
-    await Promise.all([told, this.control.set(this.path, data)])
+    const notified = this.settle('notifications')
+    await Promise.all([notified, this.control.set(this.path, data)])
     const elapsedMs = this.lastEventMs - this.setMs
     await this.arm()
     return elapsedMs

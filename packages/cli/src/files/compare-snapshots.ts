@@ -118,12 +118,12 @@ class Comparison {
   }
 
   compareAll(): void {
-    this.tellThresholds()
+    this.printThresholds()
     for (let depth = 0; depth < this.levelCount; depth++) this.compareLevel(depth)
     this.say('All layers compared.')
   }
 
-  tellThresholds(): void {
+  printThresholds(): void {
     const { byteThreshold, nodeThreshold } = this.options
     this.say(
       `Printing analysis for nodes difference larger than ${byteThreshold} bytes or node count difference larger than ${nodeThreshold}.`,
@@ -211,7 +211,7 @@ async function converse(comparison: Comparison, output: LineOutput, input: Reada
     output.flush()
     const { value: reply, done } = await replies.next()
     if (done === true) break
-    comparison.tellThresholds()
+    comparison.printThresholds()
     const wanted = parseInteger(reply)
     if (reply === '') comparison.compareLevel(depth++)
     else if (reply.startsWith('/')) comparison.compareBelow(reply)

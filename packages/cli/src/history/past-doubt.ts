@@ -22,7 +22,7 @@ export function missingText(moment: ResolvedMoment): string {
 }
 
 /** Warns about missing transactions. On a terminal, also prints the transaction that the moment resolved to. */
-export function tellMoment(name: string, moment: ResolvedMoment, environment: Environment): void {
+export function reportResolvedMoment(name: string, moment: ResolvedMoment, environment: Environment): void {
   // `history` prints gaps and the start of the logs itself, so `--since` needs a warning only for the end of the logs.
   if (moment.missing !== null && (name !== 'since' || moment.missing === 'end')) environment.error(missingText(moment))
   else if (environment.hasTerminal === true && moment.timeMs !== null)

@@ -10,7 +10,7 @@ import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { connectorOf, type HistoryLocation, inWords, openHistoryLocation, outOfReachText } from './history-location.ts'
-import { tellMoment } from './past-doubt.ts'
+import { reportResolvedMoment } from './past-doubt.ts'
 import { type QueryServerFn, queryMembers } from './query-members.ts'
 
 const READING = 'Reading the history'
@@ -23,14 +23,14 @@ export async function* queryHistory(
   question: Question,
   environment: Environment,
 ): AsyncGenerator<AnswerItem> {
-  let isEndTold = false
+  let isEndReported = false
   environment.progress?.(READING)
   try {
     for await (const item of await itemsOf(location, question, environment)) {
       if (item.item === 'failure') throw new CommandError(item.begin === null ? item.message : outOfReachText(item.begin))
-      if (item.item === 'moment' && !isEndTold) {
-        tellMoment(item.name, item.moment, environment)
-        isEndTold = item.moment.missing === 'end'
+      if (item.item === 'moment' && !isEndReported) {
+        reportResolvedMoment(item.name, item.moment, environment)
+        isEndReported = item.moment.missing === 'end'
       }
       // The `history` command prints its own notice for this item.
       if (item.item === 'unknown-acls' && question.ask !== 'changes') environment.error(UNKNOWN_ACLS)
@@ -89,7 +89,7 @@ export async function openTree(
     environment.progress?.(READING)
     try {
       const { tree, moment } = await PastTree.at(openHistoryLocation(location, environment), at)
-      if (moment !== null) tellMoment('at', moment, environment)
+      if (moment !== null) reportResolvedMoment('at', moment, environment)
       return { zxid: tree.zxid, isExact: tree.isExact, moment, node: (each) => tree.node(each) }
     } catch (error) {
       throw inWords(error)

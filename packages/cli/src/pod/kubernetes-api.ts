@@ -19,14 +19,14 @@ class Refusal extends Error {
   }
 }
 
-/** Reads the replica count. Never rejects: errors are passed to `tell`. */
-export async function readSize(pod: PodSettings, tell: (error: unknown) => void): Promise<Size> {
+/** Reads the replica count. Never rejects: errors are passed to `onError`. */
+export async function readSize(pod: PodSettings, onError: (error: unknown) => void): Promise<Size> {
   try {
     const { spec } = await callApi<{ readonly spec: { readonly replicas?: number } }>(pod, 'GET', `${setPath(pod)}/scale`)
     // Kubernetes omits the field if it is zero.
     return spec.replicas ?? 0
   } catch (error) {
-    tell(error)
+    onError(error)
     return error instanceof Refusal ? 'refused' : 'unknown'
   }
 }

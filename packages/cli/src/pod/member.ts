@@ -38,7 +38,7 @@ export class Member {
   private readonly pod: PodSettings
   private readonly log: (text: string) => void
   /** The last line logged for each subject, so that an unchanged state is logged once. */
-  private readonly told = new Map<string, string>()
+  private readonly lastLogged = new Map<string, string>()
   private servedAtMs = Number.NEGATIVE_INFINITY
   private wake: () => void = () => {}
 
@@ -106,7 +106,7 @@ export class Member {
     const { pod } = this
     const subject = `The size of ${pod.set} is unknown`
     const size = await readSize(pod, (error) => this.tell(subject, error))
-    if (typeof size === 'number') this.told.delete(subject)
+    if (typeof size === 'number') this.lastLogged.delete(subject)
     const localReports = await readReports(pod, [pod.id])
     if (localReports[0]?.isServing) this.servedAtMs = performance.now()
     const last = Math.max(pod.id, FOUNDERS_MAX, typeof size === 'number' ? size : 0, ...(localReports[0]?.podVoters ?? []))
@@ -182,8 +182,8 @@ export class Member {
 
   private tell(subject: string, reason: unknown): void {
     const line = `${subject}: ${messageOf(reason)}\n`
-    if (this.told.get(subject) !== line) this.log(line)
-    this.told.set(subject, line)
+    if (this.lastLogged.get(subject) !== line) this.log(line)
+    this.lastLogged.set(subject, line)
   }
 
   private pause(timeMs: number): Promise<void> {

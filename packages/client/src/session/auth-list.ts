@@ -37,7 +37,7 @@ export class AuthList {
     this.#presentedCount = this.#entries.length
     this.#accepted = accepted
     for (const entry of this.#entries) this.#send(connection, entry)
-    this.#tellIfAccepted()
+    this.#notifyIfAccepted()
   }
 
   /** Adds a credential and sends it when `inTurn` calls back, or on the next connection. Settles with the server's reply. */
@@ -56,7 +56,7 @@ export class AuthList {
     if (wireCode !== 0) return false
     if (this.#presentedCount > 0) this.#presentedCount--
     for (const waiter of entry?.waiters.splice(0) ?? []) waiter.resolve()
-    this.#tellIfAccepted()
+    this.#notifyIfAccepted()
     return true
   }
 
@@ -65,7 +65,7 @@ export class AuthList {
     for (const entry of this.#entries) for (const waiter of entry.waiters.splice(0)) waiter.reject(error)
   }
 
-  #tellIfAccepted(): void {
+  #notifyIfAccepted(): void {
     const accepted = this.#accepted
     if (accepted === null || this.#presentedCount > 0) return
     this.#accepted = null

@@ -8,20 +8,20 @@ import type { ClientRuntime, TimerHandle } from '../runtime/runtime.ts'
  */
 export class SessionLiveness {
   readonly #runtime: ClientRuntime
-  readonly #tell: (isSuspect: boolean) => void
+  readonly #notify: (isSuspect: boolean) => void
   #timer: TimerHandle | null = null
   #confirmedMs = 0
   #timeoutMs = 0
   /** Whether there is a session. */
   #isActive = false
   /** Whether the listeners know that the session is suspect. */
-  #isTold = false
+  #isNotified = false
   /** Whether the client has asked a server to end the session. */
   #isClosing = false
 
-  constructor(runtime: ClientRuntime, tell: (isSuspect: boolean) => void) {
+  constructor(runtime: ClientRuntime, notify: (isSuspect: boolean) => void) {
     this.#runtime = runtime
-    this.#tell = tell
+    this.#notify = notify
   }
 
   /** Each call reads the clock, so the answer is right even if timers are late because the program was busy. */
@@ -43,7 +43,7 @@ export class SessionLiveness {
   confirm(monotonicMs: number): void {
     if (monotonicMs <= this.#confirmedMs) return
     this.#confirmedMs = monotonicMs
-    if (this.#isTold && !this.isSuspect) this.#clear()
+    if (this.#isNotified && !this.isSuspect) this.#clear()
   }
 
   /**
@@ -52,9 +52,9 @@ export class SessionLiveness {
    */
   beginClose(): void {
     this.#isClosing = true
-    if (!this.#isActive || this.#isTold) return
-    this.#isTold = true
-    this.#tell(true)
+    if (!this.#isActive || this.#isNotified) return
+    this.#isNotified = true
+    this.#notify(true)
   }
 
   /** The session is over. */
@@ -69,9 +69,9 @@ export class SessionLiveness {
   }
 
   #clear(): void {
-    if (!this.#isTold) return
-    this.#isTold = false
-    this.#tell(false)
+    if (!this.#isNotified) return
+    this.#isNotified = false
+    this.#notify(false)
     this.#watch()
   }
 
@@ -80,7 +80,7 @@ export class SessionLiveness {
    * when it fires, and is set again for the remaining time.
    */
   #watch(): void {
-    if (this.#timer !== null || this.#isTold) return
+    if (this.#timer !== null || this.#isNotified) return
     const { timers } = this.#runtime
     // `soon` lets the client first read the answers that arrived while the program was busy.
     const timer = timers.after(Math.max(1, this.#remainingMs()), () => timers.soon(() => this.#look(timer)))
@@ -90,9 +90,9 @@ export class SessionLiveness {
   #look(timer: TimerHandle): void {
     if (this.#timer !== timer) return
     this.#timer = null
-    if (this.#isTold) return
+    if (this.#isNotified) return
     if (!this.isSuspect) return this.#watch()
-    this.#isTold = true
-    this.#tell(true)
+    this.#isNotified = true
+    this.#notify(true)
   }
 }

@@ -82,7 +82,7 @@ export class WatchRenewal {
       watches.position.lose()
       // Report a gap if the missed events are unknown. Also report one if the server has not yet applied the transaction of the
       // client's last event, because it would later send some events a second time.
-      if (point === null || missed === null || (point.told.length > 0 && missed.until <= point.since)) this.#tellsGap = true
+      if (point === null || missed === null || (point.delivered.length > 0 && missed.until <= point.since)) this.#tellsGap = true
       else watches.replay(watchers, missed, point)
       this.#settled()
     }
@@ -115,7 +115,7 @@ export class WatchRenewal {
   }
 
   #finish(): void {
-    if (this.#tellsGap) this.#watches.tellGap()
+    if (this.#tellsGap) this.#watches.notifyGap()
     if (!this.#isReadOnly && !this.#isIncomplete) this.#watches.position.follow()
   }
 }

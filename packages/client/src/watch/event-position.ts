@@ -6,7 +6,7 @@
 import { ReservedPath } from '@tskeeper/protocol'
 
 /** The most events of one transaction that the client remembers. */
-const TOLD_COUNT_MAX = 10_000
+const DELIVERED_COUNT_MAX = 10_000
 
 export interface ResumePoint {
   /** The client has all events up to this zxid. */
@@ -15,7 +15,7 @@ export interface ResumePoint {
    * The `eventKey`s of the events already received from the first transaction after `since`. A count would not do, because
    * servers may send these events in different orders.
    */
-  readonly told: readonly string[]
+  readonly delivered: readonly string[]
 }
 
 export function eventKey(type: number, serverPath: string): string {
@@ -28,7 +28,7 @@ export class EventPosition {
   #isFollowing = false
   #pingZxid = 0n
   #eventZxid = 0n
-  #told: string[] = []
+  #delivered: string[] = []
   /**
    * Servers before 3.9 send events without a zxid. This is the zxid of the last reply before the latest such event. The position
    * is unknown until a reply has a higher zxid.
@@ -41,7 +41,7 @@ export class EventPosition {
     this.#isFollowing = true
     this.#pingZxid = 0n
     this.#eventZxid = 0n
-    this.#told = []
+    this.#delivered = []
     this.#blindAfter = -1n
   }
 
@@ -66,9 +66,9 @@ export class EventPosition {
       this.#blindAfter = this.#lastRepliedZxid(replyZxid)
       return
     }
-    if (zxid !== this.#eventZxid) this.#told = []
+    if (zxid !== this.#eventZxid) this.#delivered = []
     this.#eventZxid = zxid
-    if (this.#told.length <= TOLD_COUNT_MAX) this.#told.push(eventKey(type, serverPath))
+    if (this.#delivered.length <= DELIVERED_COUNT_MAX) this.#delivered.push(eventKey(type, serverPath))
   }
 
   /** Computes the resume point when the connection closes. `replyZxid` is the highest zxid of its replies. */
@@ -77,8 +77,9 @@ export class EventPosition {
     this.#isFollowing = false
     const since = this.#lastRepliedZxid(replyZxid)
     if (since <= this.#blindAfter) return
-    if (since >= this.#eventZxid) this.point = { since, told: [] }
-    else if (this.#told.length <= TOLD_COUNT_MAX) this.point = { since: this.#eventZxid - 1n, told: [...this.#told] }
+    if (since >= this.#eventZxid) this.point = { since, delivered: [] }
+    else if (this.#delivered.length <= DELIVERED_COUNT_MAX)
+      this.point = { since: this.#eventZxid - 1n, delivered: [...this.#delivered] }
   }
 
   #lastRepliedZxid(replyZxid: bigint): bigint {

@@ -57,7 +57,7 @@ export class WatchDispatcher {
     if (this.table.hasPersistent) this.position.recordEvent(type, serverPath, zxid, lastZxid.value)
     const watchers = this.table.take(type, serverPath)
     for (const paused of this.#paused) for (const watcher of watchers) if (paused.has(watcher)) watchers.delete(watcher)
-    this.#tell(watchers, name, serverPath, zxid > 0n ? zxid : null)
+    this.#notify(watchers, name, serverPath, zxid > 0n ? zxid : null)
   }
 
   /** Records the position of all watches when the connection closes. `replyZxid` is the highest zxid of the session's replies. */
@@ -78,18 +78,18 @@ export class WatchDispatcher {
   }
 
   /** Delivers the missed events to these persistent watches, except those that the last connection delivered. */
-  replay(resumed: ReadonlySet<WatchFn>, { events }: MissedEvents, { since, told }: ResumePoint): void {
-    const toldCounts = new Map<string, number>()
-    for (const key of told) toldCounts.set(key, (toldCounts.get(key) ?? 0) + 1)
+  replay(resumed: ReadonlySet<WatchFn>, { events }: MissedEvents, { since, delivered }: ResumePoint): void {
+    const deliveredCounts = new Map<string, number>()
+    for (const key of delivered) deliveredCounts.set(key, (deliveredCounts.get(key) ?? 0) + 1)
     for (const { type, zxid, serverPath, value } of events) {
       const name = TYPE_NAMES.get(type)
       if (name === undefined) continue
       const watchers = this.table.persistentFor(type, serverPath)
       for (const watcher of watchers) if (!resumed.has(watcher)) watchers.delete(watcher)
       const key = eventKey(type, serverPath)
-      const toldCount = zxid === since + 1n ? (toldCounts.get(key) ?? 0) : 0
-      if (toldCount > 0) toldCounts.set(key, toldCount - 1)
-      else this.#tell(watchers, name, serverPath, zxid)
+      const deliveredCount = zxid === since + 1n ? (deliveredCounts.get(key) ?? 0) : 0
+      if (deliveredCount > 0) deliveredCounts.set(key, deliveredCount - 1)
+      else this.#notify(watchers, name, serverPath, zxid)
       // Deliver the value even if the previous connection delivered its event. That connection broke before any further reply, so
       // the client cannot have read the value.
       if (value === null && name !== 'deleted') continue
@@ -100,29 +100,29 @@ export class WatchDispatcher {
   }
 
   /** Sends a `gap` event to every persistent watch. */
-  tellGap(): void {
-    for (const [path, watchers] of this.table.persistentWatchers()) this.#tell(watchers, 'gap', path, null)
+  notifyGap(): void {
+    for (const [path, watchers] of this.table.persistentWatchers()) this.#notify(watchers, 'gap', path, null)
   }
 
   /** Removes the watches that a server has removed, and notifies their callbacks. Returns false if there were none. */
   removed(kind: WatchKind, serverPath: string): boolean {
     const removed = this.table.remove(kind, serverPath)
-    for (const { kind: one, watchers } of removed) this.#tell(watchers, removedEvent(one), serverPath, null)
+    for (const { kind: one, watchers } of removed) this.#notify(watchers, removedEvent(one), serverPath, null)
     return removed.some(({ watchers }) => watchers.size > 0)
   }
 
   /** Ends the one-shot watches when the session is renewed. Persistent watches get a gap later. */
   endOneShots(): void {
     this.position.lose()
-    for (const [path, watchers] of this.table.takeOneShots()) this.#tell(watchers, 'none', path, null)
+    for (const [path, watchers] of this.table.takeOneShots()) this.#notify(watchers, 'none', path, null)
   }
 
   /** Ends all watches with a `none` event when the client stops for good. */
   endAll(): void {
-    for (const [path, watchers] of this.table.takeAll()) this.#tell(watchers, 'none', path, null)
+    for (const [path, watchers] of this.table.takeAll()) this.#notify(watchers, 'none', path, null)
   }
 
-  #tell(watchers: ReadonlySet<WatchFn>, type: WatchEventType, serverPath: string, zxid: bigint | null): void {
+  #notify(watchers: ReadonlySet<WatchFn>, type: WatchEventType, serverPath: string, zxid: bigint | null): void {
     if (watchers.size === 0) return
     const event: WatchEvent = withJson({ type, path: this.#chroot.toClient(serverPath), zxid, state: this.#stateNow() })
     soonest(() => {

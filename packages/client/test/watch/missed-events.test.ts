@@ -76,5 +76,5 @@ test('ping replies advance the resume point of an idle client', () => {
   position.recordEvent(CHANGED, '/a', -1n, 5n)
   position.recordPing(70n)
   position.hold(5n)
-  expect(position.point).toEqual({ since: 70n, told: [] })
+  expect(position.point).toEqual({ since: 70n, delivered: [] })
 })

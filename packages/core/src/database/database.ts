@@ -381,7 +381,7 @@ export class Database implements DatabaseState {
    * connections, counting new quotas and compacting memory. Returns true if work is left.
    */
   cleanUp(countMax: number): boolean {
-    this.watches.deferred.tellSome(countMax)
+    this.watches.deferred.notifySome(countMax)
     this.watches.forgetSome(countMax)
     this.tree.quotas.countSome(countMax * COUNTED_PER_UNIT)
     if (this.unfinished === null && this.tree.compaction.isDue) this.tree.compaction.step(countMax * COMPACTED_PER_UNIT)

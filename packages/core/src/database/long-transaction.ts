@@ -70,7 +70,7 @@ export class LongTransaction {
    * Whether the watcher may have received an event of this transaction. If so, a reply sent now would have an older zxid than the
    * event.
    */
-  hasTold(watcher: Watcher): boolean {
+  hasNotified(watcher: Watcher): boolean {
     this.database.watches.catchUp(watcher)
     return watcher.lastEventSerial > this.eventSerial
   }

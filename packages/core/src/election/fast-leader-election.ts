@@ -103,7 +103,7 @@ export class FastLeaderElection {
   private readonly inbox: Ring<Received> = new Ring()
   private readonly repliedAtMs = new Map<number, number>()
   /** When the server last sent its proposal, or opened links for it. `intervalMs` later it sends the proposal again. */
-  private toldAtMs = 0
+  private notifiedAtMs = 0
   private searchBegunMs = 0
   /** The latest end of the phase `finalizing`; Infinity in other phases. */
   private finalizedByMs = Number.POSITIVE_INFINITY
@@ -517,7 +517,7 @@ export class FastLeaderElection {
       const isFinalizing = this.phase === 'finalizing'
       this.finalizedByMs = isFinalizing ? Math.min(this.finalizedByMs, nowMs + FINALIZE_WAIT_MAX_MS) : Number.POSITIVE_INFINITY
       if (isFinalizing) this.schedule(Math.min(nowMs + FINALIZE_WAIT_MS, this.finalizedByMs))
-      else this.schedule(Math.min(this.toldAtMs + this.intervalMs, this.passedOver.endMs))
+      else this.schedule(Math.min(this.notifiedAtMs + this.intervalMs, this.passedOver.endMs))
       return
     }
   }
@@ -734,7 +734,7 @@ export class FastLeaderElection {
 
   /** Sends the proposal to all voters. This server receives it like the others, and so counts its own vote. */
   private sendProposal(nowMs: number): void {
-    this.toldAtMs = nowMs
+    this.notifiedAtMs = nowMs
     const notification = this.notificationOf(this.proposal, this.roundNumber)
     for (const voter of this.electorate.voters) {
       if (voter === this.serverId) this.receive({ from: voter, vote: this.castProposal() })
@@ -743,7 +743,7 @@ export class FastLeaderElection {
   }
 
   private openLinks(nowMs: number): void {
-    this.toldAtMs = nowMs
+    this.notifiedAtMs = nowMs
     this.effects.connectAll()
   }
 

@@ -49,11 +49,11 @@ export class PathIndex {
   }
 
   /** See `NodeTable.describe` and `NodeTable.adopt`. */
-  describe(tell: StructureListener): void {
+  describe(notify: StructureListener): void {
     for (let first = 0; first < this.directory.length; ) {
       const { slots, depth } = this.directory[first] as Segment
       const run = 1 << (this.depth - depth)
-      tell({ part: 'index', first, run, slots, depth })
+      notify({ part: 'index', first, run, slots, depth })
       first += run
     }
   }

@@ -165,9 +165,9 @@ export class RecordPages {
   }
 
   /** See `NodeTable.describe` and `NodeTable.adopt`. */
-  describe(tell: StructureListener): void {
+  describe(notify: StructureListener): void {
     for (const [number, page] of this.views.entries())
-      tell({ part: this.kind.part, number, page: page === NO_PAGE ? null : page })
+      notify({ part: this.kind.part, number, page: page === NO_PAGE ? null : page })
   }
 
   adopt(index: number, page: DataView | null): void {

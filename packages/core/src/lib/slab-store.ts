@@ -310,9 +310,10 @@ export class SlabStore {
   // --- other threads -----------------------------------------------------------------------------
 
   /** See `NodeTable.describe` and `NodeTable.adopt`. */
-  describe(tell: StructureListener): void {
-    for (const [number, area] of this.areas.entries()) tell({ part: 'chunks', number, page: area === NOTHING ? null : area.view })
-    for (const [number, { view }] of this.large.entries()) if (view.byteLength > 0) tell({ part: 'large', number, page: view })
+  describe(notify: StructureListener): void {
+    for (const [number, area] of this.areas.entries())
+      notify({ part: 'chunks', number, page: area === NOTHING ? null : area.view })
+    for (const [number, { view }] of this.large.entries()) if (view.byteLength > 0) notify({ part: 'large', number, page: view })
   }
 
   adopt({ part, number, page }: Exclude<StructureChange, { readonly part: 'index' }>): void {

@@ -73,10 +73,10 @@ export class NodeTable {
   }
 
   /** Reports the current memory layout, so that a table in another thread can `adopt` it. */
-  describe(tell: StructureListener): void {
-    this.records.describe(tell)
-    this.compact.records.describe(tell)
-    this.slabs.describe(tell)
+  describe(notify: StructureListener): void {
+    this.records.describe(notify)
+    this.compact.records.describe(notify)
+    this.slabs.describe(notify)
   }
 
   /** Applies a change in another table's memory layout to this read-only table. */

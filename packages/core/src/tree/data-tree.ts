@@ -156,12 +156,12 @@ export class DataTree implements TreeAccess {
     return findNode(this.index, this.nodes, hash, path, start, length)
   }
 
-  /** Reports the tree's memory layout to `tell`, and then each change of it, for a `TreeReader`. Null stops the reports. */
-  share(tell: StructureListener | null): void {
-    this.memory.onChange = tell
-    if (tell === null) return
-    this.nodes.describe(tell)
-    this.index.describe(tell)
+  /** Reports the tree's memory layout to `notify`, and then each change of it, for a `TreeReader`. Null stops the reports. */
+  share(notify: StructureListener | null): void {
+    this.memory.onChange = notify
+    if (notify === null) return
+    this.nodes.describe(notify)
+    this.index.describe(notify)
   }
 
   /** Returns the parent of a node to create, or 0, and sets `hash` and `parentLength`. Uses the next hint if it is valid. */

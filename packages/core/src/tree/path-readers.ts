@@ -42,12 +42,12 @@ export class PathReaders {
   }
 
   beforeChangeAt(path: DataView, start: number, length: number): void {
-    this.tell(this.hashOf(path, start, length))
+    this.notify(this.hashOf(path, start, length))
   }
 
   beforeChangeOf(node: number): void {
     const { nodes } = this.tree
-    this.tell(nodes.getInt(node, PATH_HASH))
+    this.notify(nodes.getInt(node, PATH_HASH))
     const parent = nodes.getInt(node, PARENT)
     if (parent === 0) return
     for (const reader of this.readers) if (reader.readsChildren === true) reader.beforeChange(nodes.getInt(parent, PATH_HASH))
@@ -67,7 +67,7 @@ export class PathReaders {
     }
   }
 
-  private tell(hash: number): void {
+  private notify(hash: number): void {
     for (const reader of this.readers) reader.beforeChange(hash)
   }
 }

@@ -22,7 +22,7 @@ export interface DeferredEvent {
   /** The one-time mode that the event removes. */
   readonly usedUp: number
   readonly audience: number
-  toldCount: number
+  notifiedCount: number
 }
 
 export interface DeferredEventsDeps {
@@ -37,7 +37,7 @@ export interface DeferredEventsDeps {
 
 export class DeferredEvents {
   /**
-   * Called when an event is queued. The owner must then call `tellSome` until the queue is empty. While this is null, no event is
+   * Called when an event is queued. The owner must then call `notifySome` until the queue is empty. While this is null, no event is
    * deferred.
    */
   onWaiting: (() => void) | null = null
@@ -66,23 +66,24 @@ export class DeferredEvents {
   add(event: DeferredEvent): void {
     this.deps.acls.addReference(event.aclId)
     this.queue.push(event)
-    while (this.count > WAITING_MAX) this.tellFirst(Number.POSITIVE_INFINITY)
+    while (this.count > WAITING_MAX) this.notifyFirst(Number.POSITIVE_INFINITY)
     this.onWaiting?.()
   }
 
   /** Delivers all queued events that the watcher has not had yet. */
   catchUp(holder: Holder): void {
     const { queue, firedCount } = this
-    for (let index = Math.max(holder.deferredEventCount - firedCount, 0); index < queue.length; index++) this.tell(holder, index)
+    for (let index = Math.max(holder.deferredEventCount - firedCount, 0); index < queue.length; index++)
+      this.deliverEvent(holder, index)
   }
 
   /** Delivers queued events to about `countMax` watches. */
-  tellSome(countMax: number): void {
-    for (let left = countMax; left > 0 && this.count > 0; ) left -= this.tellFirst(left)
+  notifySome(countMax: number): void {
+    for (let left = countMax; left > 0 && this.count > 0; ) left -= this.notifyFirst(left)
   }
 
   /** Continues delivering the first event. Returns the number of steps taken, at least one. */
-  private tellFirst(countMax: number): number {
+  private notifyFirst(countMax: number): number {
     const { walk, deps } = this
     const event = this.queue[0] as DeferredEvent
     if (!this.isWalking) walk.begin(event.entry, event.list)
@@ -94,7 +95,7 @@ export class DeferredEvents {
         return count + 1
       }
       const holder = deps.watches.holderOf(watch)
-      if (holder.deferredEventCount <= this.firedCount) this.tell(holder, 0)
+      if (holder.deferredEventCount <= this.firedCount) this.deliverEvent(holder, 0)
     }
     return countMax
   }
@@ -107,7 +108,7 @@ export class DeferredEvents {
     this.deps.onFired(event)
   }
 
-  private tell(holder: Holder, index: number): void {
+  private deliverEvent(holder: Holder, index: number): void {
     const { watches } = this.deps
     const event = this.queue[index] as DeferredEvent
     const { watcher } = holder
@@ -118,7 +119,7 @@ export class DeferredEvents {
     if (watcher.lastEventSerial === event.serial) return
     watcher.lastEventSerial = event.serial
     if (event.aclId !== OPEN_ACL_ID && !watcher.mayRead(event.aclId)) return
-    event.toldCount++
+    event.notifiedCount++
     watcher.notify(event.frame, event.frame.length, event.audience)
   }
 }

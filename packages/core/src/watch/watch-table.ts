@@ -37,7 +37,7 @@ export class WatchTable {
   /** For metrics: called with the type of each delivered event and the number of its recipients. */
   onFired: ((type: number, watcherCount: number) => void) | null = null
   /** The number of watchers that got the current event. */
-  private toldCount = 0
+  private notifiedCount = 0
   /** Running total of the watches that have fired, as a measure of work. */
   firedCount = 0
 
@@ -51,8 +51,8 @@ export class WatchTable {
       watches: this.watches,
       acls,
       isTooMany,
-      onFired: ({ type, toldCount }) => {
-        if (toldCount > 0) this.onFired?.(type, toldCount)
+      onFired: ({ type, notifiedCount }) => {
+        if (notifiedCount > 0) this.onFired?.(type, notifiedCount)
       },
     })
   }
@@ -265,12 +265,12 @@ export class WatchTable {
 
   private begin(type: number, path: ByteArea, start: number, length: number, zxid: number): void {
     this.serial++
-    this.toldCount = 0
+    this.notifiedCount = 0
     this.frame.begin(type, path.bytes, start, length, zxid)
   }
 
   private end(type: number): void {
-    if (this.toldCount > 0 && this.onFired !== null) this.onFired(type, this.toldCount)
+    if (this.notifiedCount > 0 && this.onFired !== null) this.onFired(type, this.notifiedCount)
   }
 
   private fireData(path: ByteArea, start: number, length: number, aclId: number): void {
@@ -302,14 +302,14 @@ export class WatchTable {
       if (deferred.count > 0 && !this.outlastsCatchingUp(watch, list, holder)) continue
       // Update the watch first, because the event may close the connection and remove its watches.
       watches.useUp(watch, usedUp)
-      this.tell(holder.watcher, aclId, audience)
+      this.deliverEvent(holder.watcher, aclId, audience)
     }
   }
 
   private defer(entry: number, list: WatchList, usedUp: number, aclId: number, audience: number): void {
     const { frame, serial } = this
     const bytes = frame.encoded().slice(0, frame.length)
-    this.deferred.add({ type: frame.type, serial, frame: bytes, aclId, entry, list, usedUp, audience, toldCount: 0 })
+    this.deferred.add({ type: frame.type, serial, frame: bytes, aclId, entry, list, usedUp, audience, notifiedCount: 0 })
   }
 
   /** Delivers the watcher's deferred events first. Returns false if one of them used up this watch. */
@@ -318,11 +318,11 @@ export class WatchTable {
     return this.watches.isIn(watch, list)
   }
 
-  private tell(watcher: Watcher, aclId: number, audience: number): void {
+  private deliverEvent(watcher: Watcher, aclId: number, audience: number): void {
     if (watcher.lastEventSerial === this.serial) return
     watcher.lastEventSerial = this.serial
     if (aclId !== OPEN_ACL_ID && !watcher.mayRead(aclId)) return
-    this.toldCount++
+    this.notifiedCount++
     watcher.notify(this.frame.encoded(), this.frame.length, audience)
   }
 }

@@ -209,9 +209,9 @@ export class Handover<Link extends object, Requester> {
       this.retire(reason, [])
       return
     }
-    const told = this.links.filter((link) => effects.knowsHandover(link))
-    effects.nameSuccessor(successor, told)
-    const awaited = told.filter((link) => leader.hasReached(link, checkpoint))
+    const notified = this.links.filter((link) => effects.knowsHandover(link))
+    effects.nameSuccessor(successor, notified)
+    const awaited = notified.filter((link) => leader.hasReached(link, checkpoint))
     this.retire(`${reason}, and server ${successor} takes over`, awaited)
   }
 

@@ -503,7 +503,7 @@ export class Leader<Link extends object> {
         // An outsider's epoch must not be overtaken. A number that is probably wrong is not remembered, so an operator can remove it.
         adoptedEpoch > this.proposedEpoch || epochOf(zxid) >= ADOPTED_EPOCH_MAX ? 0 : epochOf(zxid),
       )
-    } else if (this.state !== 'promises' || this.isEpochStored) this.tellEpoch(link, learner)
+    } else if (this.state !== 'promises' || this.isEpochStored) this.sendEpoch(link, learner)
   }
 
   /**
@@ -587,11 +587,11 @@ export class Leader<Link extends object> {
       this.effects.adoptLastSeen(this.configs.lastSeen)
       this.quorum = this.newQuorum()
     }
-    for (const [link, learner] of this.learners) if (learner.phase === 'epoch') this.tellEpoch(link, learner)
+    for (const [link, learner] of this.learners) if (learner.phase === 'epoch') this.sendEpoch(link, learner)
     this.countPromise(this.options.sid)
   }
 
-  private tellEpoch(link: Link, learner: LearnerState): void {
+  private sendEpoch(link: Link, learner: LearnerState): void {
     learner.phase = 'epochAck'
     learner.leaderInfoSentAt = this.greetingCount
     learner.silentBeats = 0

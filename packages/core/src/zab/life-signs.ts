@@ -46,8 +46,8 @@ export interface LifeSignSettings {
 
 /** What the signs of life ask of their shell. */
 export interface LifeSignEffects<Link> {
-  /** From the learner's first packet. `isTold` is false if that had no extension, as with Apache's servers. */
-  abilitiesOf(link: Link): { readonly isTold: boolean; readonly hasLeases: boolean }
+  /** From the learner's first packet. `isAnnounced` is false if that had no extension, as with Apache's servers. */
+  abilitiesOf(link: Link): { readonly isAnnounced: boolean; readonly hasLeases: boolean }
   /** `intervalPassed` must follow after this time, unless `cancelTimer` comes first. */
   startTimer(delayMs: number): void
   cancelTimer(): void
@@ -134,7 +134,7 @@ export class LifeSigns<Link extends object> {
 
   heard(link: Link): void {
     const sid = this.leader.sidOf(link)
-    if (sid !== null) this.heardIn.set(sid, this.effects.abilitiesOf(link).isTold ? this.interval : Number.POSITIVE_INFINITY)
+    if (sid !== null) this.heardIn.set(sid, this.effects.abilitiesOf(link).isAnnounced ? this.interval : Number.POSITIVE_INFINITY)
   }
 
   acknowledged(link: Link, zxid: number): void {
@@ -184,10 +184,12 @@ export class LifeSigns<Link extends object> {
    * old leader.
    */
   private maySign(link: Link): boolean {
-    const { hasLeases, isTold } = this.effects.abilitiesOf(link)
+    const { hasLeases, isAnnounced } = this.effects.abilitiesOf(link)
     if (hasLeases || this.signedLinks.has(link)) return true
     const { voters, observers } = this.leader.committed
-    return isTold && [...voters, ...observers].every((sid) => sid === this.settings.serverId || this.isNeededForFailover(sid))
+    return (
+      isAnnounced && [...voters, ...observers].every((sid) => sid === this.settings.serverId || this.isNeededForFailover(sid))
+    )
   }
 
   /**

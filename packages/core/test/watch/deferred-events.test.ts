@@ -42,7 +42,7 @@ class Side {
       watchers[index] = new RecordingWatcher()
     } else if (choice < 30) {
       watches.table.catchUp(watcher)
-      this.replies.push([...watcher.told])
+      this.replies.push([...watcher.notifications])
     } else if (choice < 34 || path === '/') watches.dataChanged(path, zxid)
     else if (choice < 37) watches.created(path, zxid)
     else watches.deleted(path, zxid)
@@ -59,12 +59,12 @@ test('deferring events changes neither their order relative to replies nor the r
       plain.act(zxid)
       deferring.act(zxid)
       longestQueue = Math.max(longestQueue, deferred.count)
-      if (random.below(1 + (seed % 10)) === 0) deferred.tellSome(1 + random.below(3))
+      if (random.below(1 + (seed % 10)) === 0) deferred.notifySome(1 + random.below(3))
     }
-    deferred.tellSome(Number.POSITIVE_INFINITY)
+    deferred.notifySome(Number.POSITIVE_INFINITY)
     const outcome = ({ replies, watchers, watches: { table } }: Side): unknown[] => [
       replies,
-      watchers.map(({ told }) => told),
+      watchers.map(({ notifications }) => notifications),
       [table.dataCount, table.childCount, table.dataPathCount],
     ]
     expect(outcome(deferring), `seed ${seed}`).toEqual(outcome(plain))
@@ -77,7 +77,7 @@ test('the queue is bounded', () => {
   const watchers = [new RecordingWatcher(), new RecordingWatcher()]
   for (const watcher of watchers) watches.addPersistent(watcher, '/a', false)
   for (let zxid = 1; zxid <= 1000; zxid++) watches.dataChanged('/a', zxid)
-  expect([watches.table.deferred.count, ...watchers.map(({ told }) => told.length)]).toEqual([256, 744, 744])
+  expect([watches.table.deferred.count, ...watchers.map(({ notifications }) => notifications.length)]).toEqual([256, 744, 744])
 })
 
 test('the ACL of a deleted node filters its deferred event, and is released afterwards', () => {
@@ -91,6 +91,6 @@ test('the ACL of a deleted node filters its deferred event, and is released afte
   watches.deleted('/a', 1, aclId)
   acls.release(aclId)
   expect([alice.take(), acls.size]).toEqual([[], sizeWithList])
-  watches.table.deferred.tellSome(10)
+  watches.table.deferred.notifySome(10)
   expect([alice.take(), bob.take(), acls.size]).toEqual([['deleted /a'], [], sizeWithList - 1])
 })

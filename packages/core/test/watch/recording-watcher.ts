@@ -6,7 +6,7 @@ import type { WatchTable } from '../../src/watch/watch-table.ts'
 import type { Watcher } from '../../src/watch/watcher.ts'
 import { areaOf } from '../txn/workbench.ts'
 
-export interface Told {
+export interface RecordedWatchEvent {
   readonly type: number
   readonly path: string
   readonly zxid: number
@@ -15,7 +15,7 @@ export interface Told {
 export class RecordingWatcher implements Watcher {
   lastEventSerial = 0
   readonly name: string
-  readonly told: Told[] = []
+  readonly notifications: RecordedWatchEvent[] = []
   /** ACL ids that this client may not read. */
   readonly forbidden: Set<number> = new Set()
   /** A log that several watchers share, to show the order of notifications across them. */
@@ -34,7 +34,7 @@ export class RecordingWatcher implements Watcher {
     const { type, state, path } = readWatcherEvent(input)
     // Not `expect`, which is slow for the many events of the randomized tests.
     assert.deepEqual([xid, err, state, input.remaining()], [-1, 0, 3, 0])
-    this.told.push({ type, path: path ?? '', zxid })
+    this.notifications.push({ type, path: path ?? '', zxid })
     this.journal.push([this.name, nameOf(type, path ?? '')])
   }
 
@@ -44,7 +44,7 @@ export class RecordingWatcher implements Watcher {
 
   /** The events since the last call, such as `created /a`. */
   take(): string[] {
-    return this.told.splice(0).map(({ type, path }) => nameOf(type, path))
+    return this.notifications.splice(0).map(({ type, path }) => nameOf(type, path))
   }
 }
 

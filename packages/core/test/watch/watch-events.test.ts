@@ -160,7 +160,7 @@ test('updates of quota usage fire no watch', () => {
 })
 
 test('data and child events of the root have the path /', () => {
-  for (const [kind, told] of [
+  for (const [kind, notifications] of [
     ['data', ['data /']],
     ['child', ['children /']],
     ['persistent', ['children /', 'data /', 'children /']],
@@ -169,7 +169,7 @@ test('data and child events of the root have the path /', () => {
     const { bench, watches } = planted()
     const watcher = watch(watches, kind, '/')
     run(bench, bench.create('/x'), bench.setData('/', 'y'), bench.delete('/x'))
-    expect(watcher.take()).toEqual(told)
+    expect(watcher.take()).toEqual(notifications)
   }
 })
 
@@ -272,7 +272,7 @@ test('every event carries the zxid of the transaction that caused it', () => {
   const { bench, watches } = planted()
   const watcher = watch(watches, 'persistent', '/p')
   run(bench, bench.create('/p/e', '', 1, 7n), bench.create('/p/f', '', 1, 7n), bench.closeSession(7n), bench.setData('/p', ''))
-  expect(watcher.told.map(({ type, zxid }) => [type, zxid])).toEqual([
+  expect(watcher.notifications.map(({ type, zxid }) => [type, zxid])).toEqual([
     [EventType.nodeChildrenChanged, 4],
     [EventType.nodeChildrenChanged, 5],
     [EventType.nodeChildrenChanged, 6],
@@ -362,7 +362,7 @@ test('an event found during setWatches goes only to that watcher, with zxid -1',
   const path = areaOf('/p/n')
   bench.database.watches.notifyNow(one, EventType.nodeDataChanged, path, 0, 4)
   bench.database.watches.notifyNow(one, EventType.nodeDeleted, path, 0, 4)
-  expect(one.told.map(({ zxid }) => zxid)).toEqual([-1, -1])
+  expect(one.notifications.map(({ zxid }) => zxid)).toEqual([-1, -1])
   expect([one.take(), other.take()]).toEqual([['data /p/n', 'deleted /p/n'], []])
   run(bench, bench.setData('/p/n', 'x'))
   expect([one.take(), other.take()]).toEqual([['data /p/n'], ['data /p/n']])

@@ -18,7 +18,7 @@ interface Registration {
 
 class WatchModel {
   registrations: Registration[] = []
-  readonly told: [watcher: number, event: string][] = []
+  readonly notifications: [watcher: number, event: string][] = []
   private toldOfThis = new Set<number>()
 
   add(table: Table, watcher: number, path: string, mode: number): void {
@@ -53,7 +53,7 @@ class WatchModel {
       const isMatch = watched === path || (isAbove && mode === WATCH_RECURSIVE)
       if (where !== table || !isMatch || this.toldOfThis.has(watcher)) continue
       this.toldOfThis.add(watcher)
-      if (!forbidden(watcher)) this.told.push([watcher, nameOf(type, path)])
+      if (!forbidden(watcher)) this.notifications.push([watcher, nameOf(type, path)])
     }
     this.registrations = this.registrations.filter((r) => r.table !== table || r.path !== path || r.mode !== WATCH_STANDARD)
   }
@@ -158,7 +158,7 @@ function fireBoth(watches: TextWatches, model: WatchModel, watchers: readonly Re
     if (index === hiddenFrom) watcher.forbidden.add(NODE_ACL)
     if (index === parentHiddenFrom) watcher.forbidden.add(PARENT_ACL)
   }
-  model.told.length = 0
+  model.notifications.length = 0
   const parent = path.lastIndexOf('/') === 0 ? '/' : path.slice(0, path.lastIndexOf('/'))
   const type = { created: EventType.nodeCreated, deleted: EventType.nodeDeleted, data: EventType.nodeDataChanged }[kind]
   model.fire(type, path, (watcher) => watcher === hiddenFrom)
@@ -168,6 +168,6 @@ function fireBoth(watches: TextWatches, model: WatchModel, watchers: readonly Re
   else watches.dataChanged(path, 1, NODE_ACL)
   // Only the order for each watcher is compared. The order between watchers is unspecified.
   for (const [index, watcher] of watchers.entries()) {
-    expect(watcher.take()).toEqual(model.told.filter(([who]) => who === index).map(([, event]) => event))
+    expect(watcher.take()).toEqual(model.notifications.filter(([who]) => who === index).map(([, event]) => event))
   }
 }

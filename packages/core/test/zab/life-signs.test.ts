@@ -4,9 +4,9 @@ import { LifeSigns } from '../../src/zab/life-signs.ts'
 import { makeConfig } from './configs.ts'
 
 const RELEASES = {
-  new: { isTold: true, hasLeases: true },
-  old: { isTold: true, hasLeases: false },
-  apache: { isTold: false, hasLeases: false },
+  new: { isAnnounced: true, hasLeases: true },
+  old: { isAnnounced: true, hasLeases: false },
+  apache: { isAnnounced: false, hasLeases: false },
 }
 type Release = keyof typeof RELEASES
 

@@ -45,7 +45,7 @@ export class TransactionGate {
     start: number,
     length: number,
   ): boolean {
-    if (connection.state === ConnectionState.FRESH || length < HEADER_BYTES || transaction.hasTold(connection)) return false
+    if (connection.state === ConnectionState.FRESH || length < HEADER_BYTES || transaction.hasNotified(connection)) return false
     const op = frames.view.getInt32(start + 4)
     if (op === Op.ping || isWriteOp(op)) return true
     if (!isPlainRead(op) || length < HEADER_BYTES + 4) return false

@@ -24,8 +24,8 @@ export class WatchRenewal {
     this.input = input
     this.left = pathCount
     // After a restore, the zxids that the client has seen say nothing about the data: every watched node counts as changed.
-    const told = input.readNumber()
-    this.since = told < database.restoredAt ? -1 : told
+    const reported = input.readNumber()
+    this.since = reported < database.restoredAt ? -1 : reported
   }
 
   /** Renews up to `countMax` watches. Returns true when none is left. */

@@ -377,11 +377,11 @@ export class SnapshotService {
 
   /** Returns the requests for the snapshot that has just ended, and begins the next snapshot if one was requested. */
   private takeWaiting(): SnapshotRequest[] {
-    const told = this.waiting
+    const waiters = this.waiting
     this.waiting = this.waitingForNext
     this.waitingForNext = []
     if (this.waiting.length > 0) this.write()
-    return told
+    return waiters
   }
 
   /**
@@ -427,10 +427,10 @@ export class SnapshotService {
     this.applyTimer = null
     this.writer?.cancel()
     this.writer = null
-    const told = [...this.waiting, ...this.waitingForNext]
+    const waiters = [...this.waiting, ...this.waitingForNext]
     this.waiting = []
     this.waitingForNext = []
-    for (const { reject } of told)
+    for (const { reject } of waiters)
       reject(new Error('the snapshot was cancelled, because the data are being replaced or the server is stopping'))
   }
 

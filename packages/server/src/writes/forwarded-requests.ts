@@ -240,7 +240,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
   }
 
   /** Runs the `whenAnswered` callbacks whose requests are all answered. */
-  tellWaiters(): void {
+  notifyWaiters(): void {
     if (this.appliedWaiters.isEmpty) return
     const oldestWrite = this.writes.peek()?.serial ?? Number.POSITIVE_INFINITY
     const oldestSync = this.syncs.peek()?.serial ?? Number.POSITIVE_INFINITY

@@ -130,7 +130,7 @@ export class LearnerPipeline {
     // A long transaction still needs its batch, and its request is not answered yet. This method runs again when the flow resumes.
     if (!this.deps.commits.isBusy) {
       this.dropDone()
-      this.deps.requests.tellWaiters()
+      this.deps.requests.notifyWaiters()
     }
     this.deps.commits.sendReplies()
   }

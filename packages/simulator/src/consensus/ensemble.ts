@@ -46,7 +46,7 @@ export class Ensemble implements Shared {
   readonly batches: Packet[][] = []
   readonly reached: Set<Path | EventName> = new Set()
   /** Null unless the schedule keeps a transcript. */
-  readonly tell: ((text: string) => void) | null
+  readonly trace: ((text: string) => void) | null
   /** A schedule replaces at most one machine. */
   replacement: RunningReplacement | null = null
   onEvent: (event: EventName, server: Server) => void = () => {}
@@ -60,7 +60,7 @@ export class Ensemble implements Shared {
     this.random = random
     this.hasStaleVotes = settings.features.has('stale-vote')
     this.world = new World(random.next32())
-    this.tell = print && ((text) => print(`${this.world.nowMs.toFixed(1).padStart(9)} ${text}`))
+    this.trace = print && ((text) => print(`${this.world.nowMs.toFixed(1).padStart(9)} ${text}`))
     this.network = new VirtualNetwork(this.world)
     this.network.weather.splitRate = 0
     this.network.weather.latencyMaxMs = settings.latencyMs
@@ -130,7 +130,7 @@ export class Ensemble implements Shared {
     const { disk } = server
     this.reached.add(event)
     this.replacement?.memberActs(server)
-    this.tell?.(`${server.id} ${event}: epochs ${disk.acceptedEpoch}/${disk.currentEpoch}, log ${hexText(disk.last.zxid)}`)
+    this.trace?.(`${server.id} ${event}: epochs ${disk.acceptedEpoch}/${disk.currentEpoch}, log ${hexText(disk.last.zxid)}`)
     if (event === 'looks' && !this.settings.features.has('foreign-disk'))
       this.ledger.guarantee(
         server.member?.election.machine['outsiders']['proven'].size === 0,
@@ -156,7 +156,7 @@ export class Ensemble implements Shared {
     const stale = this.servers.find(({ member, disk }) => member?.leading && disk.last !== EMPTY && disk.acceptedEpoch < newest)
     if (!stale?.member || !this.ledger.doubtful.has(server.id) || !this.random.isLikely(0.7)) return
     const vote = stale.member.election.machine.outcomeNotification
-    this.tell?.(`${server.id} hears stale votes for ${stale.id}`)
+    this.trace?.(`${server.id} hears stale votes for ${stale.id}`)
     server.act(({ election }) => {
       for (const id of stale.committed.voters)
         if (id !== server.id)
@@ -203,12 +203,12 @@ export class Server implements Home {
   private onEvent: (event: EventName) => void
 
   constructor(ensemble: Ensemble, id: number) {
-    const { tell, settings } = ensemble
+    const { trace, settings } = ensemble
     this.ensemble = ensemble
     this.id = id
     this.machine = new Machine(ensemble.world, addressOf(id), addressOf(id))
-    const log = (text: string): void => tell?.(`${id}   ${text}`)
-    this.logger = tell === null ? silentLogger : { ...silentLogger, info: log, warn: log }
+    const log = (text: string): void => trace?.(`${id}   ${text}`)
+    this.logger = trace === null ? silentLogger : { ...silentLogger, info: log, warn: log }
     this.committed = settings.members
     this.lastSeen = settings.members
     this.onEvent = (event) => ensemble.happened(event, this)

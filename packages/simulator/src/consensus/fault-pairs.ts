@@ -30,7 +30,7 @@ export function strikePair(ensemble: Ensemble): void {
   if (followers.length >= 4) followers.splice(random.below(followers.length), 1)[0]?.crash()
   const pair = random.pick(PAIRS)
   const follower = random.pick(followers)
-  ensemble.tell?.(`PAIR ${pair.name}, with leader ${leader.id} and follower ${follower.id}`)
+  ensemble.trace?.(`PAIR ${pair.name}, with leader ${leader.id} and follower ${follower.id}`)
   pair({ ensemble, leader, follower, followers })
   // Two documented limits. A short `syncLimit` ends before the followers agree to pass over the mute leader, which then wins again.
   // And beside a copy and a crashed voter, several winners may fail in turn.

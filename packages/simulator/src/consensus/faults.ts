@@ -89,7 +89,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: Strike) => Undo>> = {
       const next = membersOf(voters, observers, [`version=${(leader.lastProposed + 1).toString(16)}`])
       if (leader.lastSeen.version !== leader.committed.version || !leader.isQuorumSynced(next)) return
       if (!isTolerated(ensemble.ledger.doubtful, [next])) return
-      ensemble.tell?.(`the next voters are ${voters.join()}, the observers ${observers.join() || 'none'}`)
+      ensemble.trace?.(`the next voters are ${voters.join()}, the observers ${observers.join() || 'none'}`)
       leading.propose(next)
     })
     return null
@@ -186,7 +186,7 @@ function replaceDisk({ ensemble, server }: Strike, disk: Disk, isHarmless = fals
     ledger.isVoid = true
     ledger.mayReuseZxids = true
   }
-  ensemble.tell?.(`${server.id} gets a disk of epoch ${disk.currentEpoch}${ledger.isVoid ? ', beyond the guarantees' : ''}`)
+  ensemble.trace?.(`${server.id} gets a disk of epoch ${disk.currentEpoch}${ledger.isVoid ? ', beyond the guarantees' : ''}`)
   server.mount(disk)
   return () => server.start()
 }

@@ -18,7 +18,7 @@ export function healQuorum(ensemble: Ensemble, storm: Storm): void {
   const healthy = drawQuorum(ensemble)
   if (healthy === null) return
   ensemble.isQuorumChosen = true
-  ensemble.tell?.(`HEALTHY are ${healthy.map(({ id }) => id).join()}`)
+  ensemble.trace?.(`HEALTHY are ${healthy.map(({ id }) => id).join()}`)
   storm.heal(healthy)
   const needsApproval = healthy.some(({ id }) => ledger.doubtful.has(id))
   storm.cutOff(servers.filter((server) => !healthy.includes(server)))
@@ -32,7 +32,7 @@ export function healQuorum(ensemble: Ensemble, storm: Storm): void {
   for (const one of healthy) for (const other of healthy) network.mend(one.machine.address, other.machine.address)
   if (needsApproval) {
     ensemble.run(ensemble.random.below(1500))
-    ensemble.tell?.('OPERATOR gives up the absent servers')
+    ensemble.trace?.('OPERATOR gives up the absent servers')
     ledger.isVoid = true
     for (const { disk } of healthy) disk.isApproved = true
   }
@@ -83,7 +83,7 @@ function drawQuorum({ servers, ledger, quorums, random, settings: { features } }
 
 export function healAll(ensemble: Ensemble, storm: Storm): void {
   const { servers, ledger, settings } = ensemble
-  ensemble.tell?.('HEALTHY are all')
+  ensemble.trace?.('HEALTHY are all')
   storm.heal(servers)
   for (const server of servers) server.start()
   const isEverywhere = (write: Transaction): boolean => {
@@ -128,7 +128,7 @@ export function replaceDiskBesideStuckFollower(ensemble: Ensemble): void {
     ensemble.run(random.next() * random.pick([0, 300, 5000, 2 * initLimit * tickTimeMs]))
     step()
   }
-  ensemble.tell?.(`STUCK are ${stuck.map(({ id }) => id).join()} (each ${failure}), and ${emptied.id} has an empty disk`)
+  ensemble.trace?.(`STUCK are ${stuck.map(({ id }) => id).join()} (each ${failure}), and ${emptied.id} has an empty disk`)
   // An exclusion: several stuck followers can keep two winners taking turns, or never answer during one wait of the empty disk.
   if (stuck.length > 1) {
     runWithWrites(ensemble, initLimit * tickTimeMs, (write) => contains(ledger.committed, write))
@@ -151,8 +151,8 @@ function isLossFinal({ servers, ledger, quorums }: Ensemble): boolean {
   return !isTolerated(ledger.doubtful, quorums) && !servers.some(hasAll)
 }
 
-function acceptLosses({ servers, ledger, tell }: Ensemble): void {
-  tell?.('OPERATOR accepts the losses')
+function acceptLosses({ servers, ledger, trace }: Ensemble): void {
+  trace?.('OPERATOR accepts the losses')
   ledger.isVoid = true
   for (const { disk } of servers) if (disk.loss !== null) disk.isApproved = true
 }
@@ -185,7 +185,7 @@ function keepOneHistory(ensemble: Ensemble): void {
     const isSame = [0, kept.historyId].includes(historyId) && currentEpoch <= kept.currentEpoch && contains(kept.last, last)
     const isBound = ensemble.leader !== null && server.disk.acceptedEpoch > kept.acceptedEpoch
     if (!isSame || isBound || server.member?.isOutvoted === true) {
-      ensemble.tell?.(`OPERATOR empties the disk of ${server.id}`)
+      ensemble.trace?.(`OPERATOR empties the disk of ${server.id}`)
       server.mount(new Disk())
       server.start()
     }

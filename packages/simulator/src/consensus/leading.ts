@@ -22,7 +22,7 @@ import { addressOf, QUORUM_PORT } from './settings.ts'
 import type { RoleHost } from './shared-context.ts'
 import { type Packet, Wire, type WireHost } from './wire.ts'
 
-const ABILITIES = { isTold: true, hasLeases: true }
+const ABILITIES = { isAnnounced: true, hasLeases: true }
 
 export class Leading implements LeaderEffects<Wire>, WireHost {
   readonly isWaiting = false

@@ -69,7 +69,7 @@ export class MachineReplacement implements RunningReplacement {
       const next = makeQuorumVerifier({ ...membership, members, version: leader.lastProposed + 1 })
       if (leader.lastSeen.version === version && leader.isQuorumSynced(next)) leading.propose(next)
     } else if (!this.isListed) {
-      this.ensemble.tell?.(`OPERATOR starts the successor of ${successor.id}`)
+      this.ensemble.trace?.(`OPERATOR starts the successor of ${successor.id}`)
       this.isListed = true
       successor.committed = makeQuorumVerifier({ ...membership, version: 0 })
       successor.lastSeen = successor.committed
@@ -92,7 +92,7 @@ export class MachineReplacement implements RunningReplacement {
   private oldMachineActs(event: EventName): void {
     const { ensemble, old } = this
     const { ledger } = ensemble
-    ensemble.tell?.(`the old machine of ${old.id} ${event}`)
+    ensemble.trace?.(`the old machine of ${old.id} ${event}`)
     if (this.hasNewList(old)) {
       ensemble.reached.add('old machine learns the list')
       ledger.guarantee(this.isListLeaked, 'replaced', 'a member that knows of a replacement must not answer the old machine')

@@ -70,7 +70,7 @@ export class Storm {
       const name = random.pick(['reset', 'reset', 'crash', 'handover'] as const)
       const server = random.pick(servers)
       const other = random.pick(servers.filter((each) => each !== server))
-      ensemble.tell?.(`FAULT ${name} of ${server.id} (and ${other.id}), for an instant`)
+      ensemble.trace?.(`FAULT ${name} of ${server.id} (and ${other.id}), for an instant`)
       FAULTS[name]({ ensemble, server, other, backups })?.()
     }
     strike()
@@ -179,7 +179,7 @@ export class Storm {
     const { ensemble, backups } = this
     const { random } = ensemble
     const other = random.pick(ensemble.servers.filter((each) => each !== server))
-    ensemble.tell?.(`FAULT ${name} of ${server.id} (and ${other.id})`)
+    ensemble.trace?.(`FAULT ${name} of ${server.id} (and ${other.id})`)
     const undo = FAULTS[name]({ ensemble, server, other, backups })
     if (undo === null) return null
     const fault = { name, server, undo, lastStep: span === 'steps' ? this.step + random.pick([1, 1, 2, 3]) : -1 }
@@ -197,7 +197,7 @@ export class Storm {
 
   private end(fault: Lasting): void {
     if (!this.lasting.delete(fault)) return
-    this.ensemble.tell?.(`END of the ${fault.name} of ${fault.server.id}`)
+    this.ensemble.trace?.(`END of the ${fault.name} of ${fault.server.id}`)
     fault.undo()
   }
 

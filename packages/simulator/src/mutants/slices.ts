@@ -22,7 +22,7 @@ const IN_RACES: readonly Mutant[] = [
     'reply-behind-event',
     'after a watch event from a long transaction, a client still reads the state before that transaction',
     LongTransaction,
-    'hasTold',
+    'hasNotified',
     () => () => false,
   ),
   mutant(

@@ -471,7 +471,7 @@ export class Stream implements NetworkConnection {
   /** Hands the connection to the process and delivers the data received so far. */
   open(): void {
     this.isOpen = true
-    if (this.isClosed) this.tellClosed()
+    if (this.isClosed) this.notifyClosed()
     else this.deliverInbox()
   }
 
@@ -671,11 +671,11 @@ export class Stream implements NetworkConnection {
     this.tap.closed?.()
     this.network.forget(this)
     // A process that has not accepted the connection yet is told in `open`.
-    if (this.isOpen) this.tellClosed()
+    if (this.isOpen) this.notifyClosed()
   }
 
   /** Reports the close in a separate event, never in the middle of other work. */
-  private tellClosed(): void {
+  private notifyClosed(): void {
     this.network.world.after(0, () => this.deliver(() => this.handler.onClose(this.closeError)))
   }
 

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { insteadOf } from '../../src/probe/instead-of.ts'
 import { serverAddress } from '../../src/world/server-node.ts'
 import { create, RawClient } from '../raw-client.ts'
-import { agree, EPOCH, FakePeers, follow, lead, learnerInfo, tellEpoch, transaction } from './fake-peers.ts'
+import { agree, EPOCH, FakePeers, follow, lead, learnerInfo, sendEpoch, transaction } from './fake-peers.ts'
 
 const ARRIVAL_MS = 5
 /** The server is a quorum by itself. */
@@ -28,7 +28,7 @@ test('a follower that cannot store its accepted epoch exits without promising it
   peers.answer = follow(1)
   await peers.until(() => peers.accepted.length > 0)
   breakFile(peers, 'acceptedEpoch')
-  const link = await tellEpoch(peers, 1)
+  const link = await sendEpoch(peers, 1)
   await untilEnded(peers)
   expect(link.has(QuorumPacketType.ackEpoch)).toBe(false)
 })

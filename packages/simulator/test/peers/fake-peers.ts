@@ -210,12 +210,12 @@ export class FakePeers {
     reader.end = end
     const notification = readElectionNotification(reader)
     const answer = notification === null ? null : this.answer(id, notification)
-    if (answer !== null) this.tell(id, answer)
+    if (answer !== null) this.notify(id, answer)
     return end
   }
 
   /** Sends a notification of a peer. */
-  tell(id: number, notification: NewNotification): void {
+  notify(id: number, notification: NewNotification): void {
     const out = new ByteWriter(64)
     writeElectionNotification(out, notification)
     this.elections.get(id)?.write(out)
@@ -296,14 +296,14 @@ export function transaction(zxid: number, type: number, record: (out: ByteWriter
 
 /** Plays the leader of `epoch` until the server serves. */
 export async function lead(peers: FakePeers, epoch: number, config: Uint8Array = new Uint8Array(0)): Promise<PeerLink> {
-  const link = await tellEpoch(peers, epoch)
+  const link = await sendEpoch(peers, epoch)
   await peers.until(() => link.has(QuorumPacketType.ackEpoch))
   link.send([QuorumPacketType.diff, 0], [QuorumPacketType.newLeader, epoch * EPOCH, config])
   return link
 }
 
 /** Plays the leader of `epoch` on the server's next connection until it has sent its epoch. */
-export async function tellEpoch(peers: FakePeers, epoch: number): Promise<PeerLink> {
+export async function sendEpoch(peers: FakePeers, epoch: number): Promise<PeerLink> {
   peers.answer = follow(epoch)
   await peers.until(() => newestLink(peers) !== undefined)
   const link = newestLink(peers) as PeerLink

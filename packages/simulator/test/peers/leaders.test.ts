@@ -20,7 +20,7 @@ async function elect(settings: Readonly<Record<string, string>>): Promise<FakePe
 }
 
 async function lookAgain(peers: FakePeers): Promise<void> {
-  peers.tell(1, { state: 0, leader: 1, zxid: 0, electionEpoch: 1, peerEpoch: 0, config: null })
+  peers.notify(1, { state: 0, leader: 1, zxid: 0, electionEpoch: 1, peerEpoch: 0, config: null })
   await peers.pass(ARRIVAL_MS)
 }
 

@@ -2,7 +2,7 @@ import { PromisedZxid, SESSION_PASSWORD_LENGTH } from '@tskeeper/core'
 import { ByteWriter, Op, QuorumPacketType, utf8Bytes } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { CLIENT_PORT, serverAddress } from '../../src/world/server-node.ts'
-import { EPOCH, FakePeers, follow, isOf, lead, type PeerLink, tellEpoch, transaction } from './fake-peers.ts'
+import { EPOCH, FakePeers, follow, isOf, lead, type PeerLink, sendEpoch, transaction } from './fake-peers.ts'
 
 async function observe(peers: FakePeers): Promise<PeerLink> {
   const link = await lead(peers, 1)
@@ -67,7 +67,7 @@ test('an observer without a log that learns in an election that it is a voter le
   first.close()
   await peers.until(() => peers.says('FOLLOWING: connecting'))
 
-  const second = await tellEpoch(peers, 2)
+  const second = await sendEpoch(peers, 2)
   await peers.until(() => second.has(QuorumPacketType.ackEpoch))
 
   expect(second.received.find(isOf(QuorumPacketType.ackEpoch))?.zxid).toBe(PromisedZxid.wantsRoot)
@@ -78,7 +78,7 @@ test('an observer without a log that becomes a voter does not outvote a complete
   const zxid = 2 * EPOCH + 1
   const members = [1, 2, 3].map((id) => `server.${id}=${serverAddress(id)}:2888:3888:participant`)
   const config = [...members, 'version=200000001'].join('\n')
-  const link = await tellEpoch(peers, 3)
+  const link = await sendEpoch(peers, 3)
   await peers.until(() => link.has(QuorumPacketType.ackEpoch))
   link.send(
     [QuorumPacketType.diff, zxid],
@@ -102,7 +102,7 @@ test('an observer without a log stores the history before it acknowledges NEWLEA
   const peers = new FakePeers({ reconfigEnabled: 'true', syncEnabled: 'false' }, ':observer')
   const zxid = 2 * EPOCH + 1
   const members = [1, 2, 3].map((id) => `server.${id}=${serverAddress(id)}:2888:3888:participant`)
-  const link = await tellEpoch(peers, 3)
+  const link = await sendEpoch(peers, 3)
   await peers.until(() => link.has(QuorumPacketType.ackEpoch))
 
   link.send(

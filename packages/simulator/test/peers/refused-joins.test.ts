@@ -2,7 +2,7 @@
 
 import { QuorumPacketType } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { EPOCH, FakePeers, follow, intBytes, lead, tellEpoch } from './fake-peers.ts'
+import { EPOCH, FakePeers, follow, intBytes, lead, sendEpoch } from './fake-peers.ts'
 
 /** The default of `leaderConnectDelayDuringRetryMs`. */
 const LONGEST_PAUSE_MS = 100
@@ -10,7 +10,7 @@ const LONGEST_PAUSE_MS = 100
 /** A server that has promised epoch 5 to a leader that has disappeared. */
 async function promiseEpochFive(serverLine: string): Promise<FakePeers> {
   const peers = new FakePeers({}, serverLine)
-  const link = await tellEpoch(peers, 5)
+  const link = await sendEpoch(peers, 5)
   await peers.until(() => link.has(QuorumPacketType.ackEpoch))
   peers.answer = follow(3)
   link.close()

@@ -19,9 +19,9 @@ async function serve(peers: FakePeers, name: string): Promise<PeerLink> {
   return link
 }
 
-function tellNewerConfig(peers: FakePeers, serverRole: string): void {
+function announceNewerConfig(peers: FakePeers, serverRole: string): void {
   const vote = { leader: 1, zxid: 0, electionEpoch: 1, peerEpoch: 0 }
-  peers.tell(1, { state: 0, ...vote, config: newerConfig(serverRole) })
+  peers.notify(1, { state: 0, ...vote, config: newerConfig(serverRole) })
 }
 
 test('a newer configuration that arrives while a role ends does not start an election before the log is synced', async () => {
@@ -36,7 +36,7 @@ test('a newer configuration that arrives while a role ends does not start an ele
   link.close()
   await peers.pass(5)
   expect(peers.says('FOLLOWING is over')).toBe(true)
-  tellNewerConfig(peers, 'participant')
+  announceNewerConfig(peers, 'participant')
   await peers.pass(20)
   expect(peers.says('LOOKING')).toBe(false)
 
@@ -55,7 +55,7 @@ test('a newer configuration that arrives while an observer waits to look for a l
   await peers.pass(2)
   expect(peers.says('OBSERVING is over')).toBe(true)
   expect(peers.says('LOOKING')).toBe(false)
-  tellNewerConfig(peers, 'observer')
+  announceNewerConfig(peers, 'observer')
 
   await peers.pass(1000)
   expect(peers.lines.filter((line) => line === 'LOOKING')).toEqual(['LOOKING'])

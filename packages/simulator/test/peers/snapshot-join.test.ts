@@ -5,7 +5,7 @@ import { ByteWriter, Op, QuorumPacketType, SNAPSHOT_SIGNATURE } from '@tskeeper/
 import { Replica } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { shrinkLimits } from '../../src/run/small-limits.ts'
-import { agree, EPOCH, FakePeers, intBytes, lead, learnerInfo, tellEpoch, transaction } from './fake-peers.ts'
+import { agree, EPOCH, FakePeers, intBytes, lead, learnerInfo, sendEpoch, transaction } from './fake-peers.ts'
 
 /** An empty tree without sessions, in the format of the link. */
 function emptyTree(): Uint8Array {
@@ -39,7 +39,7 @@ test('a follower that joins by a snapshot after a restart that replayed its log 
   peers.lines.length = 0
 
   peers.node.start()
-  const second = await tellEpoch(peers, 2)
+  const second = await sendEpoch(peers, 2)
   await peers.until(() => second.has(QuorumPacketType.ackEpoch))
   second.send([QuorumPacketType.snap, EPOCH + 1000])
   second.sendRaw(emptyTree())
@@ -64,7 +64,7 @@ test('a follower that has dropped its tree for a snapshot reloads it if the tran
   first.send([QuorumPacketType.proposal, EPOCH + 1, bytes], [QuorumPacketType.commit, EPOCH + 1])
   await peers.until(() => first.isClosed)
 
-  const second = await tellEpoch(peers, 2)
+  const second = await sendEpoch(peers, 2)
   await peers.until(() => second.has(QuorumPacketType.ackEpoch))
   second.send([QuorumPacketType.snap, EPOCH + 1000])
   second.sendRaw(emptyTree().subarray(0, 100))
@@ -73,7 +73,7 @@ test('a follower that has dropped its tree for a snapshot reloads it if the tran
   expect([replica.database.sessions.size, replica.database.lastZxid]).toEqual([0, EPOCH + 1])
 
   await peers.until(() => second.isClosed)
-  const third = await tellEpoch(peers, 3)
+  const third = await sendEpoch(peers, 3)
   await peers.until(() => third.has(QuorumPacketType.ackEpoch))
   expect([replica.database.sessions.size, replica.database.lastZxid]).toEqual([1, EPOCH + 1])
 })
@@ -84,7 +84,7 @@ test.each(['follows', 'leads'])(
     const replaced = vi.spyOn(Replica.prototype, 'replaceDatabase')
     onTestFinished(() => replaced.mockRestore())
     const peers = new FakePeers()
-    const first = await tellEpoch(peers, 1)
+    const first = await sendEpoch(peers, 1)
     await peers.until(() => first.has(QuorumPacketType.ackEpoch))
     first.send([QuorumPacketType.snap, EPOCH + 1000])
     first.sendRaw(emptyTree())

@@ -395,11 +395,11 @@ export class TxnLog {
     if (isSyncForced) watcher?.synced(zxid)
     else watcher?.written(zxid)
     if (fileSizeLimitBytes > 0 && this.fileBytes() > fileSizeLimitBytes) this.retireFile()
-    this.tellWaiters()
+    this.notifyWaiters()
   }
 
   /** In a later turn, because a waiter may roll or close the log. */
-  private tellWaiters(): void {
+  private notifyWaiters(): void {
     const { waiters, failure } = this
     for (let first = waiters[0]; first && (failure !== null || first.appendedBytes <= this.syncedBytes); first = waiters[0]) {
       waiters.shift()
@@ -458,7 +458,7 @@ export class TxnLog {
   private fail(error: unknown): Error {
     const failure = asError(error)
     this.failure = failure
-    this.tellWaiters()
+    this.notifyWaiters()
     return failure
   }
 }

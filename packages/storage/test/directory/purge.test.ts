@@ -100,7 +100,7 @@ test('files named like a log or snapshot without a zxid are removed, and other f
 test('each path is reported before its removal, and one failure does not stop the purge', () => {
   const disk = diskWith('snapshot.1', 'snapshot.2', 'snapshot.3', 'snapshot.4', 'snapshot.5')
   disk.failNext({ operation: 'remove', code: 'EACCES' })
-  const told: string[] = []
+  const notifications: string[] = []
   const result = purge({
     disk,
     snapshotDirectory: DIRECTORY,
@@ -109,10 +109,10 @@ test('each path is reported before its removal, and one failure does not stop th
     logger: silentLogger,
     onRemove: (path) => {
       expect(disk.exists(path)).toBe(true)
-      told.push(path)
+      notifications.push(path)
     },
   })
-  expect(told).toEqual([`${DIRECTORY}/snapshot.1`, `${DIRECTORY}/snapshot.2`])
+  expect(notifications).toEqual([`${DIRECTORY}/snapshot.1`, `${DIRECTORY}/snapshot.2`])
   expect(result.removed).toEqual([`${DIRECTORY}/snapshot.2`])
   expect(result.failed.map(({ path, error }) => [path, error.code])).toEqual([[`${DIRECTORY}/snapshot.1`, 'EACCES']])
 })

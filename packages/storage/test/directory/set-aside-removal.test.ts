@@ -43,9 +43,9 @@ test('a folder is removed after the retention period, and each of its files is r
   bench.clock.advance(10 * DAY_MS)
   setLogAside(bench, 4)
   bench.clock.advance(20 * DAY_MS - 60_000)
-  const told: string[] = []
+  const notifications: string[] = []
   const remove = (): string[] => {
-    const { removed, failed } = removeExpiredHistory({ ...bench, retainDays: 30, onRemove: (path) => told.push(path) })
+    const { removed, failed } = removeExpiredHistory({ ...bench, retainDays: 30, onRemove: (path) => notifications.push(path) })
     expect(failed).toEqual([])
     return [...removed]
   }
@@ -53,7 +53,7 @@ test('a folder is removed after the retention period, and each of its files is r
   bench.clock.advance(61_000)
   const removed = remove()
   expect(removed.map((path) => path.split('/').at(-1))).toEqual(['log.1', 'README.txt'])
-  expect(told).toEqual(removed)
+  expect(notifications).toEqual(removed)
   expect(names(bench)).toEqual(['20231124-221320-refused'])
   bench.disk.crash()
   expect(names(bench)).toHaveLength(1)

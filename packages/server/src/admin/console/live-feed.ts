@@ -64,7 +64,7 @@ export class LiveFeed {
     // No survey runs without readers, so the last overview is stale.
     if (this.readers.size === 0) this.overview = null
     this.readers.add(reader)
-    this.series.onPoint = (point) => this.tell('sample', sampleOf(point))
+    this.series.onPoint = (point) => this.publish('sample', sampleOf(point))
     const samples = Array.from(this.series.all(), sampleOf)
     reader.events.push(eventText('history', { samples, intervalMs: SERIES_INTERVAL_MS }))
     if (this.overview !== null) reader.events.push(eventText('overview', this.overview))
@@ -88,13 +88,13 @@ export class LiveFeed {
       void this.survey().then((overview) => {
         this.isSurveying = false
         this.overview = overview
-        this.tell('overview', overview)
+        this.publish('overview', overview)
         if (this.readers.size > 0) this.surveyAfter(SURVEY_PAUSE_MS)
       })
     })
   }
 
-  private tell<Name extends keyof LiveEvents>(name: Name, value: LiveEvents[Name]): void {
+  private publish<Name extends keyof LiveEvents>(name: Name, value: LiveEvents[Name]): void {
     const text = eventText(name, value)
     for (const reader of this.readers) {
       if (reader.events.length < WAITING_EVENTS_MAX) reader.events.push(text)

@@ -97,7 +97,7 @@ export class TreeEditor {
     const reply = await this.sendRequest(editor, Op.create, (out) => writeCreateRequest(out, { path, data, acl, flags }))
     check(reply.code, path)
     const created = readCreateResponse(reply.body).path ?? path
-    this.tell(editor, `created ${created}`)
+    this.logEdit(editor, `created ${created}`)
     return created
   }
 
@@ -106,7 +106,7 @@ export class TreeEditor {
     this.refuseReplaced(path, czxid)
     const reply = await this.sendRequest(editor, Op.setData, (out) => writeSetDataRequest(out, { path, data, version }))
     check(reply.code, path)
-    this.tell(editor, `changed the data of ${path}`)
+    this.logEdit(editor, `changed the data of ${path}`)
   }
 
   /** `version` is the ACL version that the operator saw. */
@@ -114,7 +114,7 @@ export class TreeEditor {
     this.refuseReplaced(path, czxid)
     const reply = await this.sendRequest(editor, Op.setACL, (out) => writeSetAclRequest(out, { path, acl, version }))
     check(reply.code, path)
-    this.tell(editor, `changed the ACL of ${path}`)
+    this.logEdit(editor, `changed the ACL of ${path}`)
   }
 
   /**
@@ -137,7 +137,7 @@ export class TreeEditor {
       else check((await this.connect(editor, (client) => commit(client, guard, [{ op: Op.setData, request }]))).code, path)
     } else
       await this.createAgain(editor, { path, data, acl: target.acl, flags: CreateMode.persistent }, target.counter ?? 0, zxid)
-    this.tell(editor, `restored ${path} as it was at ${hexText(zxid)}`)
+    this.logEdit(editor, `restored ${path} as it was at ${hexText(zxid)}`)
   }
 
   /** Keeps the servers from deleting a container or TTL node with its value. Returns false if they refuse that. */
@@ -231,14 +231,14 @@ export class TreeEditor {
       })
     } catch (error) {
       if (deletedCount === 0 || !(error instanceof Refused)) throw error
-      this.tell(editor, `deleted ${deletedCount} nodes below ${path}, and then stopped at an error`)
+      this.logEdit(editor, `deleted ${deletedCount} nodes below ${path}, and then stopped at an error`)
       const others = error.code === 'not serving' ? 'and more may be' : 'the others are not'
       throw new Refused(
         error.code,
         `${deletedCount} nodes are deleted, ${others}. ${error.message} To finish, delete ${path} again.`,
       )
     }
-    this.tell(editor, `deleted ${path}${paths.length === 1 ? '' : ` with all that is below it, ${paths.length} nodes`}`)
+    this.logEdit(editor, `deleted ${path}${paths.length === 1 ? '' : ` with all that is below it, ${paths.length} nodes`}`)
   }
 
   /** The paths of a node and all its descendants, parents first. */
@@ -305,7 +305,7 @@ export class TreeEditor {
     }
   }
 
-  private tell({ name, remoteAddress }: Editor, action: string): void {
+  private logEdit({ name, remoteAddress }: Editor, action: string): void {
     this.deps.logger.info(`Console: ${name} at ${remoteAddress} ${action}`)
   }
 }

@@ -95,8 +95,8 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   lastEventSerial = 0
   watchBytes = 0
   /** The sizes last reported to the memory guard; 0 while they are small. */
-  private toldBufferBytes = 0
-  private toldWatchBytes = 0
+  private reportedBufferBytes = 0
+  private reportedWatchBytes = 0
   /** Events that wait in the queue of `SharedEvent`. They precede all other output. */
   sharedEvents: Uint8Array | null = null
 
@@ -387,11 +387,11 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
     if (!this.isOpen) return true
     const bufferBytes = significant(this.bufferBytes(null))
     const watchBytes = significant(this.watchBytes)
-    const addedBufferBytes = bufferBytes - this.toldBufferBytes
-    const addedWatchBytes = watchBytes - this.toldWatchBytes
+    const addedBufferBytes = bufferBytes - this.reportedBufferBytes
+    const addedWatchBytes = watchBytes - this.reportedWatchBytes
     if (addedBufferBytes === 0 && addedWatchBytes === 0) return true
-    this.toldBufferBytes = bufferBytes
-    this.toldWatchBytes = watchBytes
+    this.reportedBufferBytes = bufferBytes
+    this.reportedWatchBytes = watchBytes
     if (bufferBytes + watchBytes === 0) this.memory.release(this)
     if (addedWatchBytes > 0) this.memory.holdWatches(this, addedWatchBytes)
     return addedBufferBytes <= 0 || !this.isOpen || this.memory.holdBuffers(this, addedBufferBytes)

@@ -11,7 +11,7 @@ export interface IoListenersDeps {
   readonly tls?: TlsRuntime
   readonly toMain: MessageWay<ThreadMessage>
   /** Adds a record for the main thread. */
-  readonly tell: (id: number, kind: number, bytes: Uint8Array) => void
+  readonly notifyMain: (id: number, kind: number, bytes: Uint8Array) => void
   readonly accept: (listener: number, socket: NetworkConnection) => void
 }
 
@@ -28,9 +28,9 @@ export class IoListeners {
       new Promise((resolve) => {
         this.lastQuestion = (this.lastQuestion + 1) | 0
         this.questions.set(this.lastQuestion, resolve)
-        this.deps.tell(this.lastQuestion, ToMain.REQUEST_HANDSHAKE, handshakeBytes(address, null))
+        this.deps.notifyMain(this.lastQuestion, ToMain.REQUEST_HANDSHAKE, handshakeBytes(address, null))
       }),
-    end: (address, error) => this.deps.tell(0, ToMain.HANDSHAKE, handshakeBytes(address, error)),
+    end: (address, error) => this.deps.notifyMain(0, ToMain.HANDSHAKE, handshakeBytes(address, error)),
   }
 
   constructor(deps: IoListenersDeps) {

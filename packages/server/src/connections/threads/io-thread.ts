@@ -61,7 +61,7 @@ export class IoThread {
     this.garbage = new SharedGarbage(deps.engine.collectSoon)
     this.listeners = new IoListeners({
       ...deps,
-      tell: (id, kind, bytes) => this.tell(id, kind, bytes),
+      notifyMain: (id, kind, bytes) => this.notifyMain(id, kind, bytes),
       accept: (listener, socket) => this.accept(listener, socket),
     })
     this.connectionDeps = {
@@ -106,7 +106,7 @@ export class IoThread {
     const report = (): void => {
       prepare?.()
       this.report()
-      this.tell(0, ToMain.REPORTED)
+      this.notifyMain(0, ToMain.REPORTED)
     }
     // The main thread expires the sessions that the report omits, so pings in the sockets and in the queue go first. This turn's poll
     // may have preceded a pause of the process. Only the next turn's is certain to follow the request.
@@ -161,7 +161,7 @@ export class IoThread {
     while (this.connections.has(this.lastId))
     const id = this.lastId
     this.connections.set(id, new IoConnection(id, socket, this.connectionDeps))
-    this.tell(id, ToMain.OPENED, openedBytes(listener, socket))
+    this.notifyMain(id, ToMain.OPENED, openedBytes(listener, socket))
   }
 
   /** Stops accepting, and closes all connections. */
@@ -170,7 +170,7 @@ export class IoThread {
     for (const connection of this.connections.values()) connection.destroy()
   }
 
-  private tell(id: number, kind: number, bytes?: Uint8Array): void {
+  private notifyMain(id: number, kind: number, bytes?: Uint8Array): void {
     this.records.add(id, kind, bytes)
     this.postSoon()
   }
@@ -199,6 +199,6 @@ export class IoThread {
   private report(): void {
     for (const connection of this.unreported) connection.reportReads()
     this.unreported.length = 0
-    this.tell(0, ToMain.TOTALS, this.reads.totals.take())
+    this.notifyMain(0, ToMain.TOTALS, this.reads.totals.take())
   }
 }

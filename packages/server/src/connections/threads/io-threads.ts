@@ -96,7 +96,7 @@ export class IoThreads implements Network {
     this.version = new TreeVersion(version)
     const { engine } = deps.launcher
     this.garbage = new SharedGarbage(engine.collectSoon)
-    this.listeners = new SharedListeners(deps.network, deps.count, (message) => this.tellAll(message))
+    this.listeners = new SharedListeners(deps.network, deps.count, (message) => this.broadcast(message))
     const { frameLengthMax, hasKeeperExtensions = false, childrenCacheSize, reportIntervalMs } = deps
     const data: IoThreadData = { version, frameLengthMax, hasKeeperExtensions, childrenCacheSize, reportIntervalMs }
     this.threads = Array.from({ length: deps.count }, () => {
@@ -119,7 +119,7 @@ export class IoThreads implements Network {
     if (database === this.database) return
     this.stopServing()
     this.database = database
-    this.tellAll({ kind: 'tree', seed: database.options.hashSeed })
+    this.broadcast({ kind: 'tree', seed: database.options.hashSeed })
     // The threads have kept the previous tree until now, so it counts as garbage only from here on.
     if (this.hasServed) this.garbage.treeDropped()
     this.hasServed = true
@@ -139,7 +139,7 @@ export class IoThreads implements Network {
     for (const { connections } of this.threads) for (const connection of connections.values()) connection.stopReads()
     // Send the pending memory pages and ACL grants of this tree now, so that they do not arrive after the next tree.
     this.postAll()
-    this.tellAll({ kind: 'no-tree' })
+    this.broadcast({ kind: 'no-tree' })
   }
 
   /** Call before changing the tree. */
@@ -175,7 +175,7 @@ export class IoThreads implements Network {
       if (--missingCount === 0) done()
     }
     for (const { onReported } of this.threads) onReported.push(reported)
-    this.tellAll(message)
+    this.broadcast(message)
   }
 
   // --- connections -----------------------------------------------------------------------------
@@ -194,7 +194,7 @@ export class IoThreads implements Network {
     // The main thread creates a TLS network too. It reports invalid options at once, and opens the outgoing connections.
     const secureNetwork = await this.deps.tls.secure(options, gate)
     this.gate = gate
-    this.tellAll({ kind: 'tls', options })
+    this.broadcast({ kind: 'tls', options })
     return {
       listen: (address, accept, ready) => this.listen(address, accept, ready, 'always'),
       connect: (address, handler, ready) => secureNetwork.connect(address, handler, ready),
@@ -204,7 +204,7 @@ export class IoThreads implements Network {
       },
       renew: (changed) => {
         secureNetwork.renew(changed)
-        this.tellAll({ kind: 'tls', options: changed })
+        this.broadcast({ kind: 'tls', options: changed })
       },
     }
   }
@@ -273,7 +273,7 @@ export class IoThreads implements Network {
     this.listeners.accept(opened.listener, connection)
   }
 
-  private tellAll(message: MainMessage): void {
+  private broadcast(message: MainMessage): void {
     for (const { thread } of this.threads) thread.post(message)
   }
 

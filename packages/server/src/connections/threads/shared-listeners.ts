@@ -16,17 +16,17 @@ interface SharedListener {
 export class SharedListeners {
   private readonly network: Network
   private readonly threadCount: number
-  private readonly tellAll: (message: MainMessage) => void
+  private readonly broadcast: (message: MainMessage) => void
   private readonly listeners: Map<number, SharedListener> = new Map()
   private nextId = 1
   /** The number of listening sockets that the threads have yet to close. `afterClosing` runs when it reaches 0. */
   private closingCount = 0
   private readonly afterClosing: (() => void)[] = []
 
-  constructor(network: Network, threadCount: number, tellAll: (message: MainMessage) => void) {
+  constructor(network: Network, threadCount: number, broadcast: (message: MainMessage) => void) {
     this.network = network
     this.threadCount = threadCount
-    this.tellAll = tellAll
+    this.broadcast = broadcast
   }
 
   listen(
@@ -67,7 +67,7 @@ export class SharedListeners {
         if (error !== null) this.fail(order.listener, error)
         else
           probe.close(() => {
-            if (this.listeners.has(order.listener)) this.tellAll({ kind: 'listen', order: { ...order, port } })
+            if (this.listeners.has(order.listener)) this.broadcast({ kind: 'listen', order: { ...order, port } })
           })
       },
     )
@@ -101,7 +101,7 @@ export class SharedListeners {
     this.listeners.delete(id)
     this.closingCount += this.threadCount
     this.afterClosing.push(done)
-    this.tellAll({ kind: 'close', listener: id })
+    this.broadcast({ kind: 'close', listener: id })
   }
 
   /** Handles a thread's report that it has closed a listening socket. */

@@ -29,7 +29,7 @@ export interface JoinStateDeps {
 export class JoinState {
   private readonly deps: JoinStateDeps
   /** The last warning about a new disk. An operator may give up the servers that it names, so each change is logged. */
-  private toldWaiting = ''
+  private loggedWaitReason = ''
   private isWatching = false
 
   constructor(deps: JoinStateDeps) {
@@ -54,7 +54,7 @@ export class JoinState {
 
   /** Call when this server begins to serve. */
   synchronised(): void {
-    this.toldWaiting = ''
+    this.loggedWaitReason = ''
   }
 
   /** Starts polling for an operator's permission, and logging what the server waits for. Call when an election begins. */
@@ -81,15 +81,15 @@ export class JoinState {
     if (!member.takeApproval()) {
       const { disk } = member
       const { awaitedVoters } = election().machine
-      if (disk.kind === 'incomplete') this.tellWaiting(this.lossText(disk))
-      else if (awaitedVoters !== null) this.tellWaiting(this.newDiskText(awaitedVoters))
+      if (disk.kind === 'incomplete') this.logWaitReason(this.lossText(disk))
+      else if (awaitedVoters !== null) this.logWaitReason(this.newDiskText(awaitedVoters))
     }
     this.checkAfter(CHECK_INTERVAL_MS)
   }
 
-  private tellWaiting(text: string): void {
-    if (text !== this.toldWaiting) this.deps.logger.warn(`No leader yet: this server waits for ${text}`)
-    this.toldWaiting = text
+  private logWaitReason(text: string): void {
+    if (text !== this.loggedWaitReason) this.deps.logger.warn(`No leader yet: this server waits for ${text}`)
+    this.loggedWaitReason = text
   }
 
   /** Explains to operators what this server waits for. Returns null if it serves or the reason is unknown. */

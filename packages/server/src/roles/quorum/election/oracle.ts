@@ -10,7 +10,7 @@ export class Oracle {
   private readonly disk: Disk
   private readonly logger: Logger
   /** The last logged answer, so that only changes are logged. */
-  private toldAnswer = ''
+  private loggedAnswer = ''
 
   constructor(path: string, disk: Disk, logger: Logger) {
     this.path = path
@@ -23,17 +23,17 @@ export class Oracle {
     try {
       const { disk, path } = this
       const isAllowed = readText(disk.readFileOrTimeOut?.(path) ?? disk.readFile(path), path).startsWith(ALLOWED)
-      this.tell(isAllowed ? 'allows this server to lead alone' : 'does not allow this server to lead alone')
+      this.logAnswer(isAllowed ? 'allows this server to lead alone' : 'does not allow this server to lead alone')
       return isAllowed
     } catch (error) {
-      this.tell(`cannot be read, so this server may not lead alone: ${messageOf(error)}`)
+      this.logAnswer(`cannot be read, so this server may not lead alone: ${messageOf(error)}`)
       return false
     }
   }
 
-  private tell(answer: string): void {
-    if (answer === this.toldAnswer) return
-    this.toldAnswer = answer
+  private logAnswer(answer: string): void {
+    if (answer === this.loggedAnswer) return
+    this.loggedAnswer = answer
     this.logger.warn(`The oracle ${this.path} ${answer}`)
   }
 }

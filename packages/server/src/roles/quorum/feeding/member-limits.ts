@@ -20,7 +20,7 @@ export interface MemberLimit {
   /** Names the server with this limit, for log messages. */
   readonly owner: string
   /** True if the server announced its limit. Otherwise the limit is a guess or the result of a probe. */
-  readonly isTold: boolean
+  readonly isAnnounced: boolean
   /** See `Extension` for the following fields. */
   readonly hasLeases: boolean
   readonly knowsHandover: boolean
@@ -33,8 +33,8 @@ type LearnerLink = Pick<QuorumLink, 'isOpen' | 'name'>
 type LimitSettings = Pick<ServerConfig, 'juteMaxBuffer' | 'juteMaxBufferExtraSize' | 'silentReadableBytes' | 'isSilentLimitSet'>
 
 /** Returns advice for the operator about a limit that is lower than this server's. */
-export function adviceOn({ isTold }: MemberLimit): string {
-  return isTold
+export function adviceOn({ isAnnounced }: MemberLimit): string {
+  return isAnnounced
     ? 'Give all servers the same jute.maxbuffer'
     : 'That limit is a guess. A member of release 0.1.0 is tested when it has joined. If you know the limit, set jute.maxbuffer.others'
 }
@@ -69,7 +69,7 @@ export class MemberLimits {
     this.localLimit = {
       bytes: readableBytesMax(config),
       owner: 'this server',
-      isTold: true,
+      isAnnounced: true,
       hasLeases: true,
       knowsHandover: true,
       hasClients: false,
@@ -84,9 +84,16 @@ export class MemberLimits {
     const introduction = readLearnerInfoData(new ByteReader(data))
     const { serverId, readableBytes, protocolVersion: _protocol, configVersion: _config, ...flags } = introduction
     const name = serverId === null ? `the learner ${link.name}` : `server ${serverId}`
-    const isTold = readableBytes !== null
-    const owner = isTold ? name : `${name} (it does not tell its limit: see jute.maxbuffer.others)`
-    const limit = { bytes: readableBytes ?? this.silentBytes, owner, isTold, knowsHandover: false, hasClients: false, ...flags }
+    const isAnnounced = readableBytes !== null
+    const owner = isAnnounced ? name : `${name} (it does not tell its limit: see jute.maxbuffer.others)`
+    const limit = {
+      bytes: readableBytes ?? this.silentBytes,
+      owner,
+      isAnnounced,
+      knowsHandover: false,
+      hasClients: false,
+      ...flags,
+    }
     this.ofLinks.set(link, limit)
     if (serverId !== null) this.members.set(serverId, { link, isObserver, limit })
   }

@@ -340,7 +340,7 @@ export class SyncSender implements SyncSink {
    */
   private beginSnapshot(): SnapshotSource {
     const { learnerLimit, logger, replica } = this.deps
-    if (learnerLimit.isTold) return beginSnapshot(replica.database)
+    if (learnerLimit.isAnnounced) return beginSnapshot(replica.database)
     let isReported = false
     return beginSnapshot(replica.database, learnerLimit.bytes, (path, dataBytes) => {
       if (isReported) return

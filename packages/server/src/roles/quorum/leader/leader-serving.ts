@@ -159,7 +159,7 @@ export class LeaderServing {
 
   private sendReplies(): void {
     this.stack.commits.sendReplies()
-    this.stack.writes.tellWaiters()
+    this.stack.writes.notifyWaiters()
   }
 
   /**
@@ -263,7 +263,7 @@ export class LeaderServing {
     this.limit = limit
     this.preparer.transactionBytesMax = transactionBytesMaxOf(limit.bytes)
     replica.tooLongReports.limitedBy = limit.owner
-    replica.tooLongReports.advice = limit.isTold ? null : adviceOn(limit)
+    replica.tooLongReports.advice = limit.isAnnounced ? null : adviceOn(limit)
   }
 
   /** Takes over the existing sessions; none expires before `expiresFromMs`, in monotonic milliseconds. */

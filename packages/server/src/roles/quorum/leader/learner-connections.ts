@@ -139,7 +139,7 @@ export class LearnerConnections implements LinkHost {
   probeLimit(link: QuorumLink): void {
     const { limits } = this.deps
     const linkState = this.links.get(link)
-    if (linkState === undefined || limits.of(link).isTold) return
+    if (linkState === undefined || limits.of(link).isAnnounced) return
     const onRead = (): void => {
       limits.proved(link)
       this.role.serving?.checkMembers()

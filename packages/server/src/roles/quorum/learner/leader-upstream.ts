@@ -48,7 +48,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   readonly isRemote = true
   readonly pipeline = null
   limitProbe: LimitProbe | null = null
-  private isLimitTold = false
+  private isLimitReported = false
   private knowsHandover = false
   private isReportDelayed = false
   /** The callback for the leader's refusal of the last `moveLeader`. */
@@ -70,7 +70,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   /** Takes the limits from the leader's LEADERINFO. `extension` is null if it contained only the epoch. */
   leaderGreeted(extension: Extension | null): void {
     this.requestBytesMax = extension?.readableBytes ?? this.deps.config.silentReadableBytes
-    this.isLimitTold = extension !== null
+    this.isLimitReported = extension !== null
     this.areSyncsConfirmed = extension?.hasLeases === true
     this.knowsHandover = extension?.knowsHandover === true
     this.hasKeeper = extension?.hasKeeper === true
@@ -96,7 +96,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     const onSent = (): void => {
       this.requestBytesMax = limits.probeBytes
     }
-    if (!this.isLimitTold) this.limitProbe = limits.probe(masterId, { link, type: QuorumPacketType.revalidate, onSent })
+    if (!this.isLimitReported) this.limitProbe = limits.probe(masterId, { link, type: QuorumPacketType.revalidate, onSent })
   }
 
   /** See `Role`. */

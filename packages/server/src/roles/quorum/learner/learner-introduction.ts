@@ -38,9 +38,9 @@ export class LearnerIntroduction {
 
   writeLearnerInfo(out: ByteWriter, zxid: number, hasAdoptedEpoch: boolean): void {
     const { isObserver, serverId, membership, config, clients } = this.deps
-    const told = this.deps.policy.introduce(zxid, membership.committed.version)
+    const reported = this.deps.policy.introduce(zxid, membership.committed.version)
     const flags = { hasClients: clients.hasClients, hasAdoptedEpoch, closesConnections: !config.quorum.keepsConnections }
-    writeLearnerInfo(out, isObserver, told.zxid, serverId, told.version, readableBytesMax(config), flags)
+    writeLearnerInfo(out, isObserver, reported.zxid, serverId, reported.version, readableBytesMax(config), flags)
   }
 
   /** `extension` is null for an Apache leader. */

@@ -142,9 +142,9 @@ export class MemberAddresses implements Network {
       if (error === null) {
         name.addresses = addresses
         name.isFailing = false
-        tell(name, null)
+        notifyWaiters(name, null)
       } else if (name.addresses.length > 0) this.fallBack(host, name, error)
-      else tell(name, error)
+      else notifyWaiters(name, error)
     })
   }
 
@@ -152,11 +152,11 @@ export class MemberAddresses implements Network {
     if (!name.isFailing)
       this.logger.warn(`Cannot look up ${host} (${error.message}): this server keeps using ${name.addresses.join(', ')}`)
     name.isFailing = true
-    tell(name, null)
+    notifyWaiters(name, null)
   }
 }
 
 /** Iterates over a copy, because a callback may cancel other callbacks or begin the next lookup. */
-function tell({ waiting, addresses }: Name, error: Error | null): void {
+function notifyWaiters({ waiting, addresses }: Name, error: Error | null): void {
   for (const callback of [...waiting]) if (waiting.delete(callback)) callback(error, addresses)
 }

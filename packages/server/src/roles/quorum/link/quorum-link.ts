@@ -386,7 +386,7 @@ export class QuorumLink implements ConnectionHandler {
   private overflow(): void {
     const reason = `it reads too slowly: more than ${this.out.position} bytes are waiting to be sent to it`
     this.shut()
-    this.timers.soon(() => this.tellClosed(reason))
+    this.timers.soon(() => this.notifyClosed(reason))
   }
 
   // --- closing ---------------------------------------------------------------------------------
@@ -402,10 +402,10 @@ export class QuorumLink implements ConnectionHandler {
   private fail(reason: string): void {
     if (!this.isOpen) return
     this.shut()
-    this.tellClosed(reason)
+    this.notifyClosed(reason)
   }
 
-  private tellClosed(reason: string): void {
+  private notifyClosed(reason: string): void {
     if (this.isOver) return
     this.isOver = true
     this.host.linkClosed(this, reason)

@@ -68,10 +68,10 @@ test('the limit of an observer applies only while the observer is connected and 
 test('the configured default limit applies to a member that announces no limit, and to a learner without an id', () => {
   const known = limits()
   known.greeted(new Link(), introduction(2, null), false)
-  expect(known.smallest(members(1, 2, 3))).toMatchObject({ bytes: SILENT, isTold: false })
+  expect(known.smallest(members(1, 2, 3))).toMatchObject({ bytes: SILENT, isAnnounced: false })
   const nameless = new Link()
   known.greeted(nameless, new Uint8Array(0), true)
-  expect(known.of(nameless)).toMatchObject({ bytes: SILENT, isTold: false })
+  expect(known.of(nameless)).toMatchObject({ bytes: SILENT, isAnnounced: false })
 })
 
 test('the advice about a guessed limit does not blame jute.maxbuffer', () => {
