@@ -91,9 +91,9 @@ test('server events are shown without a login only while every node is world-rea
 })
 
 test('history stays closed while the server has freed its tree to load another one', async () => {
-  const hidden = Replica.prototype as unknown as { watchMetrics(): void; hasRoomForTwo(): boolean }
+  const hidden = Replica.prototype as unknown as { watchMetrics(): void; hasMemoryForTwoTrees(): boolean }
   const watched = vi.spyOn(hidden, 'watchMetrics')
-  vi.spyOn(hidden, 'hasRoomForTwo').mockReturnValue(false)
+  vi.spyOn(hidden, 'hasMemoryForTwoTrees').mockReturnValue(false)
   onTestFinished(() => void vi.restoreAllMocks())
   const options = { properties: { ...ADMIN, ioThreads: 0 }, runtime: { threads: inlineHistory }, hasAdminPorts: true }
   await using ensemble = await EnsembleFixture.start(2, options)
@@ -107,7 +107,7 @@ test('history stays closed while the server has freed its tree to load another o
   await until(async () => (await fetch(`${server.adminUrl}/health/ready`)).status === 503, 'the loss of the leader')
   const question = encodeURIComponent('{"ask":"changes","path":"/closed/key"}')
   const replica = (watched.mock.contexts as Replica[]).find(({ directories }) => directories.dataDir.endsWith('server-1'))
-  replica?.makeRoomForTree()
+  replica?.freeMemoryForTree()
   expect(replica?.isUnloaded).toBe(true)
   const reply = await fetch(`${server.adminUrl}/history?question=${question}`, { headers: { authorization: 'ip' } })
   expect([reply.status, await reply.text()]).toEqual([503, expect.stringContaining('ACLs may be outdated')])

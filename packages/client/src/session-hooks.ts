@@ -1,5 +1,5 @@
 import type { Chroot } from './chroot.ts'
-import { roomUntilQuota } from './operations/quota-room.ts'
+import { remainingQuota } from './operations/remaining-quota.ts'
 import { removeWatches } from './operations/watch-operations.ts'
 import { HOOKS, type RecipeHooks } from './recipe-hooks.ts'
 import { GUARD, type RequestOptions } from './session/request.ts'
@@ -28,7 +28,7 @@ export function installHooks(client: object, session: Session, chroot: Chroot, m
       if (session.canRemoveWatches(serverPath))
         session.request<WatchKind, undefined>(removeIfPossible, path, serverPath, 'any').catch(() => undefined)
     },
-    quotaRoom: (path, unit = 'nodes') => roomUntilQuota(session, chroot.toServer(path), unit),
+    quotaRoom: (path, unit = 'nodes') => remainingQuota(session, chroot.toServer(path), unit),
   }
   Object.defineProperty(client, HOOKS, { value: hooks })
 }

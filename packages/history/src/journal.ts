@@ -193,20 +193,20 @@ export class Journal {
     const paths = yield* journalPaths(disk, directory)
     const newest = paths.at(-1)
     const size = newest === undefined ? 0 : yield* io(disk, 'size', newest)
-    const hasRoom = newest !== undefined && size < this.fileBytesMax
-    if (!hasRoom) yield* this.removeOldest(paths)
+    const hasCapacity = newest !== undefined && size < this.fileBytesMax
+    if (!hasCapacity) yield* this.removeOldest(paths)
     // `close` has overtaken this job, and written its lines.
     if (this.state === 'over') throw new Error('the journal is closed')
     const head: JournalEntry = { ms: clock.nowMs(), event: 'server', server }
     const file = yield* io(
       disk,
       'open',
-      hasRoom ? newest : `${directory}/${JOURNAL_PREFIX}${head.ms}`,
-      hasRoom ? 'update' : 'create',
+      hasCapacity ? newest : `${directory}/${JOURNAL_PREFIX}${head.ms}`,
+      hasCapacity ? 'update' : 'create',
     )
     this.closeFile()
     this.file = file
-    this.fileBytes = hasRoom ? size : 0
+    this.fileBytes = hasCapacity ? size : 0
     // Start a new line, in case a crash left the last one incomplete.
     if (this.state === 'open') this.lines.unshift(this.fileBytes > 0 ? '\n' : `${JSON.stringify(head)}\n`)
     return file
@@ -218,10 +218,10 @@ export class Journal {
    */
   private *removeOldest(paths: readonly string[]): DiskJob {
     const { disk } = this.deps
-    let room = FILES_MAX * FILE_BYTES - this.fileBytesMax - 2 * WAITING_BYTES_MAX
+    let freeBytes = FILES_MAX * FILE_BYTES - this.fileBytesMax - 2 * WAITING_BYTES_MAX
     for (const [index, path] of paths.toReversed().entries()) {
-      room -= yield* io(disk, 'size', path)
-      if (room < 0 || index >= FILES_MAX - 1) yield* io(disk, 'remove', path)
+      freeBytes -= yield* io(disk, 'size', path)
+      if (freeBytes < 0 || index >= FILES_MAX - 1) yield* io(disk, 'remove', path)
     }
   }
 

@@ -174,7 +174,7 @@ test('planted bug: the window drops unwritten entries', async () => {
 /** A client writes at a healthy member, while another one's disk cannot keep up. */
 async function overload(role: string, syncMs: number) {
   let backlogBytes = 0
-  plant(MemoryGuard, 'windowRoom', () => () => BACKLOG_BYTES)
+  plant(MemoryGuard, 'windowCapacity', () => () => BACKLOG_BYTES)
   plant(
     TxnLog,
     'append',
@@ -215,7 +215,7 @@ test('planted bug: a leader stays although its backlog holds up the writes', asy
 
 /** All disks are slow, backlogs fill, and new logs begin. */
 async function leadersLostToSlowDisks(callMaxMs: number): Promise<string[]> {
-  plant(MemoryGuard, 'windowRoom', () => () => BACKLOG_BYTES)
+  plant(MemoryGuard, 'windowCapacity', () => () => BACKLOG_BYTES)
   const trio = await Trio.start({ ...DEFAULT_TIMES, txnLogSizeLimitInKb: '30' })
   const writer = await Writer.at(trio, trio.leaderId)
   for (const node of trio.nodes) slowDown(node, callMaxMs)

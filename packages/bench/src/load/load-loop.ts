@@ -192,8 +192,8 @@ export class LoadLoop implements SessionHandler {
     const nowMs = performance.now()
     if (nowMs >= this.endMs || this.isFinished) return
     const index = session.index
-    const room = this.plan.window - ((this.issued[index] as number) - (this.completed[index] as number))
-    for (let count = 0; count < room && this.mayIssue(); count++) this.issue(session, nowMs)
+    const freeSlots = this.plan.window - ((this.issued[index] as number) - (this.completed[index] as number))
+    for (let count = 0; count < freeSlots && this.mayIssue(); count++) this.issue(session, nowMs)
     session.flush()
   }
 

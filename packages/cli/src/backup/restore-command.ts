@@ -21,9 +21,9 @@ import { queryEnsemble } from '../survey/query-ensemble.ts'
 import { isPipe, receive, refuseOtherFormat, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
 import { comparisonOf } from './comparison.ts'
 import { type Forecast, forecastOf, skipsEpochs, withSelfReports } from './forecast.ts'
+import { checkSpaceForRestore } from './free-space.ts'
 import { type RestoreArguments, readRestoreArguments } from './restore-options.ts'
 import { backupText, replacedText } from './restore-text.ts'
-import { checkRoom } from './room.ts'
 import { sessionForecast } from './sessions.ts'
 import { upload } from './upload.ts'
 import { makeWorkDirectory } from './work-directory.ts'
@@ -103,7 +103,8 @@ async function restore(
   if (!skipsEpochs(forecast) && (given.skippedEpochs !== null || backup.zxid > forecast.last_zxid)) environment.error(NO_SKIP)
   const endpoints = given.servers.map((admin) => ({ id: null, client: null, admin }))
   const { members } = await queryEnsemble({ endpoints, membership: null, known: [], areAdminsNamed: true }, connector)
-  for (const warning of checkRoom(members, backup.plainBytes ?? backup.sizeBytes, backup.sizeBytes)) environment.error(warning)
+  for (const warning of checkSpaceForRestore(members, backup.plainBytes ?? backup.sizeBytes, backup.sizeBytes))
+    environment.error(warning)
   if (backup.isRootOpen && forecast.is_root_open === false) environment.error(OPENS_ROOT)
   if (!isAgreed && !(await isAgreedTo(QUESTION, environment))) {
     environment.out('Nothing was changed.\n')

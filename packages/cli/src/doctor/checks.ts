@@ -4,7 +4,7 @@ import { checkAdminPorts } from './checks/admin-ports.ts'
 import { checkArchives, hasArchive, isFollowing, withArchives } from './checks/archives.ts'
 import { checkCertificates } from './checks/certificates.ts'
 import { checkClocks } from './checks/clocks.ts'
-import { checkDiskRoom } from './checks/disk-room.ts'
+import { checkDiskSpace } from './checks/disk-space.ts'
 import { checkDiskSpeed } from './checks/disk-speed.ts'
 import { checkFiles } from './checks/files.ts'
 import { checkInheritance, isInheritanceUsed } from './checks/inherited-acls.ts'
@@ -46,7 +46,7 @@ export const CHECKS: readonly Check[] = [
     name: 'room on disks',
     needsDiagnosis: true,
     covers: ({ diagnosis }) => diagnosis?.disks[0]?.inodes !== undefined,
-    run: withArchives(checkDiskRoom),
+    run: withArchives(checkDiskSpace),
   },
   { name: 'side jobs', needsDiagnosis: true, covers: reports('failed_side_jobs'), run: withArchives(checkSideJobs) },
   { name: 'archives', needsDiagnosis: false, isConclusive: hasArchive, run: checkArchives },

@@ -127,8 +127,8 @@ async function revert(request: RevertRequest, source: RevertSource, counters: Co
   const wanted = counters === 'none' ? [] : await wantedCounters(source, now, plan, request)
   const firstNew = plan.steps.find(({ type }) => type === 'create')?.path ?? null
   const warn = (line: string): void => environment.error(`${line}\n`)
-  const freesRoom = plan.steps.some(({ type }) => type === 'delete')
-  const raises = await planRaises({ client, operation: {}, counters, warn, freesRoom }, wanted, firstNew, '--counters')
+  const freesQuota = plan.steps.some(({ type }) => type === 'delete')
+  const raises = await planRaises({ client, operation: {}, counters, warn, freesQuota }, wanted, firstNew, '--counters')
   const skipped = [...plan.blocked, ...plan.locked]
   const isWhole = skipped.length === 0
   const undone = { steps: plan.steps.map(({ type, path: each }) => ({ type, path: each })), doneCount: 0, skipped }

@@ -52,7 +52,7 @@ export interface CounterTarget {
   readonly counters: CounterPolicy
   readonly warn: (line: string) => void
   /** The command deletes nodes, so a quota that is full now may have room for a raise. */
-  readonly freesRoom?: boolean
+  readonly freesQuota?: boolean
 }
 
 /** Parses the value of the counters option. `name` is its spelling, for the error message. */
@@ -153,7 +153,7 @@ export async function planRaises(
  * or deleted.
  */
 async function tryJump(
-  { client, operation, freesRoom = false }: CounterTarget,
+  { client, operation, freesQuota = false }: CounterTarget,
   path: string,
   to: number,
   isNew: boolean,
@@ -172,7 +172,7 @@ async function tryJump(
     return false
   } catch (error) {
     if (!(error instanceof TransactionError)) throw error
-    if (freesRoom && error.code === 'QUOTA_EXCEEDED') return false
+    if (freesQuota && error.code === 'QUOTA_EXCEEDED') return false
     const fromEnd = operations.length - error.failedIndex
     return fromEnd > 2 ? error : fromEnd === 1
   }

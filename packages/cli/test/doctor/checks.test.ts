@@ -4,7 +4,7 @@ import type { ConfigFileInfo } from '../../src/connect/local-config.ts'
 import { checkAdminPorts } from '../../src/doctor/checks/admin-ports.ts'
 import { checkCertificates } from '../../src/doctor/checks/certificates.ts'
 import { checkClocks } from '../../src/doctor/checks/clocks.ts'
-import { checkDiskRoom } from '../../src/doctor/checks/disk-room.ts'
+import { checkDiskSpace } from '../../src/doctor/checks/disk-space.ts'
 import { checkDiskSpeed } from '../../src/doctor/checks/disk-speed.ts'
 import { checkFiles } from '../../src/doctor/checks/files.ts'
 import { checkLeaders } from '../../src/doctor/checks/leaders.ts'
@@ -111,9 +111,9 @@ test('slow log syncs are reported, unless there were no recent writes', () => {
 test('the required disk space depends on the data size, and a nearly full disk is an error', () => {
   const disk = (free: number | null) =>
     exampleEnsembleInfo([exampleMember(2, {}, { disks: [{ path: '/data', free_bytes: free }] })])
-  expect(told(checkDiskRoom(disk(1000 * MIB)))).toEqual(['warning: Server 2 has only 1000 MiB left for /data.'])
-  expect(told(checkDiskRoom(disk(100 * MIB)))).toEqual(['error: Server 2 has only 100 MiB left for /data.'])
-  expect(told(checkDiskRoom(disk(null)))).toEqual(['error: Server 2 cannot access its directory /data.'])
+  expect(told(checkDiskSpace(disk(1000 * MIB)))).toEqual(['warning: Server 2 has only 1000 MiB left for /data.'])
+  expect(told(checkDiskSpace(disk(100 * MIB)))).toEqual(['error: Server 2 has only 100 MiB left for /data.'])
+  expect(told(checkDiskSpace(disk(null)))).toEqual(['error: Server 2 cannot access its directory /data.'])
 })
 
 test('an expiring certificate is a warning in its last month and an error in its last week', () => {
@@ -242,7 +242,7 @@ test.each([
   [50_000, 1_000_000, []],
 ])('%i free inodes of %i are judged as %j', (free, total, severities) => {
   const member = exampleMember(1, {}, { disks: [{ path: '/data', free_bytes: 50_000 * MIB, inodes: { free, total } }] })
-  expect(checkDiskRoom(exampleEnsembleInfo([member])).map(({ severity }) => severity)).toEqual(severities)
+  expect(checkDiskSpace(exampleEnsembleInfo([member])).map(({ severity }) => severity)).toEqual(severities)
 })
 
 test.each([

@@ -118,7 +118,7 @@ export class RecentChanges {
     const dataLength = nodes.getInt(node, DATA_LENGTH)
     const hasValue = type !== EventType.nodeDeleted && dataLength <= DATA_BYTES_MAX
     const size = ChangeField.PATH + length + (hasValue ? 4 + dataLength + STAT_BYTES : 0)
-    const page = this.pageWithRoom(size)
+    const page = this.pageWithSpace(size)
     const aclId = nodes.getInt(node, ACL_ID)
     const parentAclId = type === EventType.nodeDataChanged ? OPEN_ACL_ID : nodes.getInt(nodes.getInt(node, PARENT), ACL_ID)
     if (aclId !== OPEN_ACL_ID) page.keepAcl(aclId, acls.list(aclId))
@@ -140,7 +140,7 @@ export class RecentChanges {
   }
 
   /** The page for a new record of `size` bytes. If the buffer is full, its oldest page is reused. */
-  pageWithRoom(size: number): ChangePage {
+  pageWithSpace(size: number): ChangePage {
     const { newest, pages } = this
     if (newest !== null && newest.records.position + newest.aclBytes + size <= CHANGE_PAGE_BYTES) return newest
     const page = (pages.length === this.pageCountMax ? pages.shift() : null) ?? new ChangePage()

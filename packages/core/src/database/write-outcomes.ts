@@ -57,7 +57,7 @@ export class WriteOutcomes {
     const fullSize = OutcomeField.ACL_IDS + 4 * parentAcls.size + 4 + body.position
     const hasBody = fullSize <= CHANGE_PAGE_BYTES
     const size = hasBody ? fullSize : OutcomeField.ACL_IDS + 4
-    const page = database.recent.pageWithRoom(size)
+    const page = database.recent.pageWithSpace(size)
     const out = page.records
     const { view, position: at } = out
     view.setInt32(at + ChangeField.LENGTH, size)

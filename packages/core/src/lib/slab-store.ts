@@ -266,10 +266,10 @@ export class SlabStore {
     const sparse = this.chunks.filter((chunk): chunk is Chunk => chunk !== null && chunk.holeBytes >= this.sparseBytes())
     const gainedBytes = sparse.reduce((sum, { holeBytes }) => sum + holeBytes, 0)
     if (sparse.length === 0 || gainedBytes < this.usedBytes * GAINED_SHARE_MIN) return false
-    let roomBytes = Math.max(CHUNK_BYTES - this.sparseBytes(), this.usedBytes * MOVED_SHARE_MAX)
+    let capacityBytes = Math.max(CHUNK_BYTES - this.sparseBytes(), this.usedBytes * MOVED_SHARE_MAX)
     for (const chunk of sparse.sort((one, other) => liveBytesOf(one) - liveBytesOf(other))) {
-      roomBytes -= liveBytesOf(chunk)
-      chunk.isEvacuated = roomBytes >= 0
+      capacityBytes -= liveBytesOf(chunk)
+      chunk.isEvacuated = capacityBytes >= 0
     }
     this.donors = this.donors.map((chunks) => chunks.filter(({ isEvacuated }) => !isEvacuated))
     if (this.current?.isEvacuated === true) this.current = null

@@ -84,7 +84,7 @@ export class SearchPause {
     this.aheadBackoff = 1
   }
 
-  madeRoom(): void {
+  yieldedLeadership(): void {
     this.aheadBackoff *= 2
   }
 

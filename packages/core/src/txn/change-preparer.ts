@@ -78,7 +78,7 @@ export interface PreparerOptions {
   /** Whether the writes of `KeeperOp` are accepted. A `checkStat` inside a multi always is. */
   readonly hasKeeperExtensions?: boolean
   /** Writes that need more memory than this allows are refused. Without it there is no limit. */
-  readonly memory?: MemoryRoom
+  readonly memory?: MemoryHeadroom
   /** Checks reconfig requests. Only the leader of an ensemble has one; other servers refuse such requests. */
   readonly reconfigAuthority?: ReconfigAuthority
   /** Called when a request exceeds a soft or hard quota. */
@@ -88,7 +88,7 @@ export interface PreparerOptions {
 }
 
 /** The memory that the process may still allocate. */
-export interface MemoryRoom {
+export interface MemoryHeadroom {
   /** Whether about `bytes` more can be allocated. */
   take(bytes: number): boolean
   /** Whether a small allowance has `bytes` left, after `take` has refused them. */
@@ -168,13 +168,13 @@ export class ChangePreparer {
    * writing each record and before changing the pending view.
    */
   fits(out: ByteWriter): boolean {
-    if (this.hasRoom(out, 0)) return true
+    if (this.hasCapacity(out, 0)) return true
     this.tooLongBytes = out.position - this.transactionStart + TXN_DIGEST_SIZE
     return false
   }
 
   /** Whether the current transaction has room for `bytes` more, plus its digest. */
-  hasRoom(out: ByteWriter, bytes: number): boolean {
+  hasCapacity(out: ByteWriter, bytes: number): boolean {
     return out.position - this.transactionStart + bytes + TXN_DIGEST_SIZE <= this.transactionBytesMax
   }
 

@@ -97,7 +97,7 @@ export class MultiPreparer {
   private writeFailure(out: ByteWriter): number {
     const { partsStart, goodCount: failedPart, code, partCount } = this
     this.changes.hints.clear()
-    if (!this.changes.hasRoom(out, ERROR_PART_BYTES * (partCount - failedPart))) {
+    if (!this.changes.hasCapacity(out, ERROR_PART_BYTES * (partCount - failedPart))) {
       // Only readers of the log would see the successful parts. Replace them with error parts, which are shorter and give the
       // client the same results.
       out.position = partsStart

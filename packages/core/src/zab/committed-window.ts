@@ -47,10 +47,10 @@ export class CommittedWindow {
   /** Members with clients are away, and should find all that they miss in memory. The size limit still applies. */
   isExtended = false
   /** Returns the bytes that the server's memory allows for a window that now has `heldBytes`. */
-  roomOf: (heldBytes: number) => number = () => Number.POSITIVE_INFINITY
+  capacityOf: (heldBytes: number) => number = () => Number.POSITIVE_INFINITY
   /** The log's files may lack later transactions. The window keeps them, and this one as the link between the two. */
   readableZxid: () => number = () => Number.POSITIVE_INFINITY
-  private roomBytes = 0
+  private capacityBytes = 0
   private bytesUntilReview = 0
 
   constructor(entriesMax: number = COMMITTED_ENTRIES_MIN, bytesMax: number = WINDOW_BYTES_MAX) {
@@ -87,10 +87,10 @@ export class CommittedWindow {
   /** The current size limit. The other buffers for a member that lags are sized after it. */
   get limitBytes(): number {
     if (this.bytesUntilReview <= 0) {
-      this.roomBytes = Math.min(this.bytesMax, this.roomOf(this.byteCount))
-      this.bytesUntilReview = this.roomBytes * REVIEW_SHARE
+      this.capacityBytes = Math.min(this.bytesMax, this.capacityOf(this.byteCount))
+      this.bytesUntilReview = this.capacityBytes * REVIEW_SHARE
     }
-    return this.roomBytes
+    return this.capacityBytes
   }
 
   /** Bytes of the uncommitted entries. */

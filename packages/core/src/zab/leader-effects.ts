@@ -47,7 +47,7 @@ export interface LeaderEffects<Link extends object> {
    */
   outvoted(sids: readonly number[]): void
   /** Precedes `resign` if a server that is ahead should lead instead. */
-  madeRoom?(): void
+  yieldedLeadership?(): void
   /** For metrics: the number of running synchronisations of this kind has changed. */
   synchronising(kind: SyncKind, count: number): void
   /** Sends NEWLEADER, with the text of `config` as data. */

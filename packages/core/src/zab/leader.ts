@@ -659,13 +659,13 @@ export class Leader<Link extends object> {
   }
 
   /** Resigns if the quorum needs a server that is ahead. A follower that owes its promise for over a tick may have failed. */
-  private makeRoom(): void {
+  private yieldLeadership(): void {
     const limitMs = Math.max(this.options.tickTimeMs, PROMISE_WAIT_MIN_MS) * (this.options.aheadBackoff ?? 1)
     const inTouch = new Set([this.options.sid, ...this.quorum.acks])
     for (const [, { sid, owesPackets, silentBeats }] of this.learners)
       if (sid !== null && !(owesPackets && silentBeats * this.heartbeatMs > limitMs)) inTouch.add(sid)
-    if (!this.disks.mustMakeRoom(this.quorum.verifiers, inTouch)) return
-    this.effects.madeRoom?.()
+    if (!this.disks.mustYieldLeadership(this.quorum.verifiers, inTouch)) return
+    this.effects.yieldedLeadership?.()
     this.resign(`server ${Math.max(...this.disks.with('ahead'))}, which is ahead of this one, has to lead`)
   }
 
@@ -906,7 +906,7 @@ export class Leader<Link extends object> {
     if (this.state === 'promises' && this.disks.with('ahead').size > 0 && this.phaseBeats <= this.options.initLimitTicks * 2) {
       // That server can connect before this winner's voters, which wait for better votes or are far away. It may be unable to lead.
       if (this.phaseBeats < Math.floor(FINALIZE_WAIT_MAX_MS / this.heartbeatMs + 1) * (this.options.aheadBackoff ?? 1)) return
-      this.makeRoom()
+      this.yieldLeadership()
     }
     const uncounted = this.state === 'promises' ? this.disks.lostPromises(this.quorum.verifiers, this.quorum.acks) : []
     // A slow disk may be about to make the lost promise needless.

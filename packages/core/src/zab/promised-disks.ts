@@ -133,7 +133,7 @@ export class PromisedDisks {
    * Whether the connected servers, `inTouch`, can form a quorum only by including a server that is ahead of this leader. That
    * server must then lead instead.
    */
-  mustMakeRoom(verifiers: readonly QuorumVerifier[], inTouch: ReadonlySet<number>): boolean {
+  mustYieldLeadership(verifiers: readonly QuorumVerifier[], inTouch: ReadonlySet<number>): boolean {
     const rest = new Set([...inTouch].filter((sid) => !this.with('ahead').has(sid)))
     return this.with('ahead').size > 0 && !verifiers.every((verifier) => verifier.containsQuorum(rest))
   }

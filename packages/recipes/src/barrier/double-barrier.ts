@@ -15,7 +15,7 @@ import { checkDirectory, childPath, listDirectory, rootOf } from '../line/direct
 import { createEphemeral } from '../line/ephemeral.ts'
 import { deleteSurely, deleteWithSession } from '../line/protected-create.ts'
 import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
-import { isOutOfRoom, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
+import { isQuotaOrMemoryError, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { watchExistence, watchNode } from '../session/shared-watch.ts'
 import { isContenderLost, PlaceLostError } from '../wait-queue/contender-node.ts'
 
@@ -226,7 +226,7 @@ export class DoubleBarrier {
         const marked = await unlessAborted(signal, this.#zk.set(this.#readyPath, '', { version: stat.version })).catch(
           (error: unknown) => {
             // A full server may refuse even this write, and the round must still end.
-            if (isOutOfRoom(error)) return stat
+            if (isQuotaOrMemoryError(error)) return stat
             throw error
           },
         )

@@ -176,7 +176,7 @@ export class Semaphore {
     cancellation.isHeadWaiting = true
     const turn = await this.#lock.acquire({ signal })
     await using _ = forThisBlock(turn, signal)
-    await this.#untilRoom(permits, turn.signal, cancellation)
+    await this.#untilPermitsFree(permits, turn.signal, cancellation)
     return await this.#takeAll(permits, turn.signal, signal)
   }
 
@@ -210,7 +210,7 @@ export class Semaphore {
       ])
   }
 
-  async #untilRoom(permits: number, turnSignal: AbortSignal, cancellation: Cancellation): Promise<void> {
+  async #untilPermitsFree(permits: number, turnSignal: AbortSignal, cancellation: Cancellation): Promise<void> {
     const { signal } = cancellation
     const waiterCount = cancellation.lastSighting()?.waiterCount ?? 1
     const lost = untilAborted(turnSignal)

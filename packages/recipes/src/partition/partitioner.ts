@@ -163,9 +163,9 @@ export class Partitioner {
       .hooksOf(this.#zk)
       ?.quotaRoom(this.path, 'bytes')
       .catch(() => undefined)
-    const room = (await unlessAborted(signal, Promise.resolve(reading))) ?? Number.POSITIVE_INFINITY
+    const capacity = (await unlessAborted(signal, Promise.resolve(reading))) ?? Number.POSITIVE_INFINITY
     try {
-      if (list.length <= Math.min(LIST_BYTES_MAX, room * QUOTA_SHARE_MAX))
+      if (list.length <= Math.min(LIST_BYTES_MAX, capacity * QUOTA_SHARE_MAX))
         return await this.#group.join(this.id, list, { signal })
     } catch (error) {
       if (!isZooKeeperError(error, 'QUOTA_EXCEEDED') && !isZooKeeperError(error, 'REQUEST_TOO_LARGE')) throw error

@@ -11,7 +11,7 @@ import { type Backlog } from './backlog.ts'
 import { keyMark, parseEntryName } from './entry-name.ts'
 import { EntryWriter } from './entry-writer.ts'
 import { readBacklog } from './queue-view.ts'
-import { withRemedy } from './room.ts'
+import { withQuotaAdvice } from './quota-reserve.ts'
 
 /** The result of a `put`, or all jobs with a key. */
 export type JobSelector = string | null | { readonly deduplicationKey: string }
@@ -72,7 +72,7 @@ async function remove(
       return 'deleted'
     } catch (error) {
       if (isZooKeeperError(error, 'NODE_EXISTS')) return 'claimed'
-      if (!(error instanceof TransactionError && error.code === 'NO_NODE')) throw withRemedy(error, path, 'cancel a job')
+      if (!(error instanceof TransactionError && error.code === 'NO_NODE')) throw withQuotaAdvice(error, path, 'cancel a job')
       if (error.failedIndex === 0) return 'missing'
       await ensureDirectory(zk, parentOf(claim), acl, signal)
     }

@@ -6,13 +6,13 @@ import { childPath, ensureDirectory, nameOf, readNode, rootOf } from '../line/di
 import { NodeLease, untilGivenBack } from '../lock/lease.ts'
 import { Cancellation, unlessAborted } from '../session/cancellation.ts'
 import { backoffMs } from '../session/keep-running.ts'
-import { isOutOfRoom, isSessionOver, isTransient, persevereAcrossSessions, recover } from '../session/persevere.ts'
+import { isQuotaOrMemoryError, isSessionOver, isTransient, persevereAcrossSessions, recover } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { ATTEMPT, claimsOf, countAttempt } from './attempts.ts'
 import type { EntryName } from './entry-name.ts'
 import { readFailure, reasonPathOf } from './failures.ts'
-import { makeRoom, withRemedy } from './room.ts'
+import { reclaimQuota, withQuotaAdvice } from './quota-reserve.ts'
 import { type Origin, TakenEntry } from './taken-entry.ts'
 
 /** How long a cancelled call waits for its claim to be released. The limit covers a hung server. */
@@ -139,7 +139,7 @@ export class Claimer {
       if (entry.signal.aborted) await entry.release()
       else loggerOf(this.#zk).error(`the job ${path} keeps failing but could not be moved, and is skipped`, { path, error })
       // After other errors the claim stays until the session ends, so that the entry does not block the others.
-      if (isOutOfRoom(error)) await this.passOver(entry, backoffMs(this.#zk, entry.attempt))
+      if (isQuotaOrMemoryError(error)) await this.passOver(entry, backoffMs(this.#zk, entry.attempt))
     }
     return null
   }
@@ -159,7 +159,7 @@ export class Claimer {
     try {
       return await this.#claimSurely(claim)
     } catch (error) {
-      if (!isOutOfRoom(error)) throw error
+      if (!isQuotaOrMemoryError(error)) throw error
       return isFirst ? await this.#claimAtLimit({ ...claim, mark: '' }) : null
     }
   }
@@ -177,9 +177,9 @@ export class Claimer {
         try {
           return await this.#claimSurely(claim)
         } catch (error) {
-          if (!isOutOfRoom(error)) throw error
-          const isWorthRetrying = refusals < LAST_RESORT_FROM || (await makeRoom(this.#zk, this.#queue.path, 0))
-          if (!isWorthRetrying || refusals === REFUSALS_MAX) throw withRemedy(error, this.#queue.path, 'claim an entry')
+          if (!isQuotaOrMemoryError(error)) throw error
+          const isWorthRetrying = refusals < LAST_RESORT_FROM || (await reclaimQuota(this.#zk, this.#queue.path, 0))
+          if (!isWorthRetrying || refusals === REFUSALS_MAX) throw withQuotaAdvice(error, this.#queue.path, 'claim an entry')
         }
       }
     } finally {

@@ -6,12 +6,12 @@ import { nameOf } from '../line/directory.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
 import { backoffMs, keepRunning } from '../session/keep-running.ts'
-import { isOutOfRoom, isSessionOver } from '../session/persevere.ts'
+import { isQuotaOrMemoryError, isSessionOver } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { runLimited, TIME_LIMIT } from '../session/time-limit.ts'
 import { RANK_MAX } from './entry-name.ts'
 import { Isolation, type QueueSettings } from './isolation.ts'
-import { mayLackNodes } from './room.ts'
+import { mayExceedCountQuota } from './quota-reserve.ts'
 import type { TakenEntry } from './taken-entry.ts'
 import { settlesWithin } from './waiting-line.ts'
 
@@ -303,7 +303,7 @@ export class Consumer<T> implements Slots {
       )
       const pauseMs = Math.max(delayMs ?? 0, backoffMs(this.#zk, entry.attempt))
       // Near a count quota, other jobs need the room of the claim.
-      const isCrowded = isOutOfRoom(error) && (await mayLackNodes(this.#zk, this.#source.path))
+      const isCrowded = isQuotaOrMemoryError(error) && (await mayExceedCountQuota(this.#zk, this.#source.path))
       if (isCrowded) await this.#source.passOver(entry, pauseMs)
       else this.#track(this.#held, this.#holdBack(entry, pauseMs))
     }

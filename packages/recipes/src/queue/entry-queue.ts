@@ -7,7 +7,14 @@ import { checkDirectory, ensureDirectory, markUsed } from '../line/directory.ts'
 import { unlessAborted, type WaitOptions, within, withServerDeadline } from '../session/cancellation.ts'
 import { coalesce } from '../session/coalesce.ts'
 import { recheckMs } from '../session/keep-running.ts'
-import { isOutOfRoom, isSessionOver, persevere, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
+import {
+  isQuotaOrMemoryError,
+  isSessionOver,
+  persevere,
+  persevereAcrossSessions,
+  recover,
+  untilConnected,
+} from '../session/persevere.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import { type Codec, encodeFor } from '../value/codec.ts'
 import { cancelJobs, type JobSelector } from './cancel.ts'
@@ -17,7 +24,7 @@ import { type EntryName, entryKind, keyMark } from './entry-name.ts'
 import { EntryWriter } from './entry-writer.ts'
 import { type Choice, type Look, Picker } from './picker.ts'
 import { keepView, readBacklog, watchBacklog } from './queue-view.ts'
-import { claimsAround, isNearlyFull } from './room.ts'
+import { claimsSharingQuota, isNearlyFull } from './quota-reserve.ts'
 import type { TakenEntry } from './taken-entry.ts'
 import { settlesWithin, type Waiter, WaitingLine } from './waiting-line.ts'
 
@@ -198,10 +205,10 @@ export class EntryQueue<T = never> {
       } catch (error) {
         if (signal.aborted) this.#giveUpDirectories()
         // The loser of a race can do without the permission to line up.
-        if (!isOutOfRoom(error) && !(isCrowded && isZooKeeperError(error, 'NO_AUTH'))) throw error
+        if (!isQuotaOrMemoryError(error) && !(isCrowded && isZooKeeperError(error, 'NO_AUTH'))) throw error
         // Without room for a place in line, poll. Without room for a claim, poll as long as other claims exist or come and go.
         if (!hasPolled) {
-          const claims = await unlessAborted(signal, claimsAround(this.zk, this.path))
+          const claims = await unlessAborted(signal, claimsSharingQuota(this.zk, this.path))
           standstills = claims.exist || claims.zxids !== zxids ? 0 : standstills + 1
           if (standstills === STANDSTILLS_MAX) throw error
           zxids = claims.zxids

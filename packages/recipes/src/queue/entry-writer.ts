@@ -29,7 +29,7 @@ import { pause, unlessAborted } from '../session/cancellation.ts'
 import { asUncertain } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { readBacklog, warnIfTooLong } from './queue-view.ts'
-import { refusalOfPut, roomBelow, spareNodes } from './room.ts'
+import { quotaErrorForPut, remainingNodeQuota, spareNodes } from './quota-reserve.ts'
 import { type Waiter, WaitingLine } from './waiting-line.ts'
 
 /** A new entry. */
@@ -95,7 +95,7 @@ export class EntryWriter {
   /** By key: resolves when all its additions have settled, also those whose callers have given up. */
   readonly #keyed = new Map<string, Promise<void>>()
   /** The room below a hard count quota when it was last read. Null if unknown. */
-  #room: number | null = null
+  #capacity: number | null = null
   #isWriting = false
   #receipt: Receipt | null = null
 
@@ -170,14 +170,14 @@ export class EntryWriter {
     this.#isWriting = true
     while (this.#pending.size > 0) {
       const countMax = Math.min(this.#pending.size, BATCH_ENTRIES_MAX)
-      const reading = roomBelow(this.#zk, this.#path)
-      const room = (this.#room ?? 0) < NEAR_QUOTA ? await reading : this.#room
-      this.#room = room
-      const spare = spareNodes(room)
-      const refusal = room !== null && spare < 0 ? await this.#refusal(room) : null
+      const reading = remainingNodeQuota(this.#zk, this.#path)
+      const capacity = (this.#capacity ?? 0) < NEAR_QUOTA ? await reading : this.#capacity
+      this.#capacity = capacity
+      const spare = spareNodes(capacity)
+      const refusal = capacity !== null && spare < 0 ? await this.#refusal(capacity) : null
       const share = Math.max(1, Math.floor(spare / PRODUCERS_MAX))
       await this.#settle(this.#takeBatch(refusal === null ? Math.min(countMax, share) : countMax), refusal)
-      this.#room = await reading
+      this.#capacity = await reading
     }
     this.#isWriting = false
   }
@@ -201,11 +201,11 @@ export class EntryWriter {
     this.#zk.exists(this.#entries).then(check, () => undefined)
   }
 
-  async #refusal(room: number): Promise<unknown> {
+  async #refusal(capacity: number): Promise<unknown> {
     const [first] = this.#pending
     return first === undefined
       ? null
-      : await refusalOfPut(this.#zk, this.#path, room - (this.#receipt === null ? 1 : 0), first.acl)
+      : await quotaErrorForPut(this.#zk, this.#path, capacity - (this.#receipt === null ? 1 : 0), first.acl)
   }
 
   /** Rejects with the refusal. The entries whose keys are in the queue need no room, and get their paths first. */
@@ -267,7 +267,7 @@ export class EntryWriter {
     if (first === undefined) return null
     // The plan takes two round trips. Turns that overlapped more would leave no gap for producers of earlier releases.
     const errand = { acl: first.acl, stayRoundTrips: 1.6, hasWork: async () => true }
-    const mayJoin = (this.#room ?? 0) >= NEAR_QUOTA && !this.#line.hasLeftovers
+    const mayJoin = (this.#capacity ?? 0) >= NEAR_QUOTA && !this.#line.hasLeftovers
     const waiter = mayJoin ? await this.#line.join(errand, null).catch(() => null) : null
     this.#line.isCrowded = false
     await (waiter?.next(null).catch(() => null) ?? pause(this.#zk, this.#zk.runtime.random.next() * OVERTAKEN_MS_MAX, null))

@@ -12,7 +12,7 @@ import { type EntryName, entryKind, isRepeater, nameBeforeFailure, RANK_MAX, ret
 import { type Failure, reasonPathOf, sweepSometimes } from './failures.ts'
 import type { QueueSettings } from './isolation.ts'
 import type { Picker } from './picker.ts'
-import { hasRoomForReason, makeRoom, mayLackNodes, withRemedy } from './room.ts'
+import { hasQuotaForFailureReason, mayExceedCountQuota, reclaimQuota, withQuotaAdvice } from './quota-reserve.ts'
 
 /** The queue of an entry. */
 export interface Origin extends QueueSettings {
@@ -264,7 +264,7 @@ export class TakenEntry implements AsyncDisposable {
   /** Deletes the claim and the entry, and creates the entry's successor, all in one transaction. */
   async #replace(successor: Successor | null, changes: Changes): Promise<void> {
     let hasReasons =
-      (successor?.reason !== undefined && (await hasRoomForReason(this.#zk, this.#queue.path))) ||
+      (successor?.reason !== undefined && (await hasQuotaForFailureReason(this.#zk, this.#queue.path))) ||
       typeof this.failure?.reason === 'string'
     /** A node of the transaction whose directory is missing. */
     let homeless: string | undefined
@@ -282,19 +282,19 @@ export class TakenEntry implements AsyncDisposable {
         if (isAmbiguous && isMissing && (await this.#isEntryGone())) break
         isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
         if (isTransient(error)) await recover(this.#zk, null, failures)
-        else if (!hasFreed && !(hasReasons && successor?.reason) && (await this.#makeRoom(error))) hasFreed = true
+        else if (!hasFreed && !(hasReasons && successor?.reason) && (await this.#reclaimQuota(error))) hasFreed = true
         // An ACL, a quota or the size limit may refuse only the operations on reasons, so try without them.
         else if (hasReasons && !(isMissing && error.path === this.#claim.path)) hasReasons = false
-        else throw isLoss(error) ? lost(this.path, isAmbiguous, error) : withRemedy(error, this.#queue.path, 'move an entry')
+        else throw isLoss(error) ? lost(this.path, isAmbiguous, error) : withQuotaAdvice(error, this.#queue.path, 'move an entry')
       }
     }
     this.#claim.noteDeleted()
     await this.#claim.release()
   }
 
-  async #makeRoom(refusal: unknown): Promise<boolean> {
+  async #reclaimQuota(refusal: unknown): Promise<boolean> {
     if (!isZooKeeperError(refusal, 'QUOTA_EXCEEDED')) return false
-    return (await mayLackNodes(this.#zk, this.#queue.path)) && (await makeRoom(this.#zk, this.#queue.path, 1))
+    return (await mayExceedCountQuota(this.#zk, this.#queue.path)) && (await reclaimQuota(this.#zk, this.#queue.path, 1))
   }
 
   async #commit(claim: SameNode, successor: Successor | null, hasReasons: boolean, changes: Changes): Promise<void> {

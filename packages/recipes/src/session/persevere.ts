@@ -15,7 +15,7 @@ export function isTransient(error: unknown): boolean {
 }
 
 /** Whether a server refused a write because of a hard quota or a full memory. */
-export function isOutOfRoom(error: unknown): boolean {
+export function isQuotaOrMemoryError(error: unknown): boolean {
   return isZooKeeperError(error, 'QUOTA_EXCEEDED') || isZooKeeperError(error, 'SYSTEM_ERROR')
 }
 

@@ -60,7 +60,7 @@ export class RestoreRefusedError extends Error {
 }
 
 /** Refuses a restore unless the directories can take a new lineage, with a snapshot of at least this size. */
-export function checkRoomToRestore(snapshots: { checkDisk(rollsLog: boolean, bytes: number): void }, bytesMin: number): void {
+export function checkSpaceToRestore(snapshots: { checkDisk(rollsLog: boolean, bytes: number): void }, bytesMin: number): void {
   try {
     snapshots.checkDisk(true, bytesMin)
   } catch (error) {

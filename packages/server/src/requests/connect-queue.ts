@@ -129,7 +129,7 @@ export class ConnectQueue {
       this.fraction = 0
       this.sample = null
     }
-    if (this.size === 0 && this.window.room > 0 && !isHeld) {
+    if (this.size === 0 && this.window.available > 0 && !isHeld) {
       this.start(attempt)
       return true
     }
@@ -209,7 +209,7 @@ export class ConnectQueue {
 
   private get mayStart(): boolean {
     const hasNext = this.returning.size + this.newcomers.size > 0 || (this.halfClosed.size > 0 && !this.isHolding)
-    return hasNext && this.window.room > 0
+    return hasNext && this.window.available > 0
   }
 
   private wake(): void {

@@ -144,7 +144,7 @@ export class LongMultiRead implements LongPart, PathReader {
     input.position = at
     part.read(input)
     input.position = next
-    this.isOutOfMemory = !this.hasRoomEarly(part)
+    this.isOutOfMemory = !this.hasCapacityEarly(part)
     if (this.isOutOfMemory) return
     const begin = out.position
     const late = this.answer(part, out, true)
@@ -157,7 +157,7 @@ export class LongMultiRead implements LongPart, PathReader {
   /**
    * Asks the memory guard first: one change can trigger early answers on many connections before any of them reports its memory.
    */
-  private hasRoomEarly({ view, pathStart, pathLength }: MultiReadOpCursor): boolean {
+  private hasCapacityEarly({ view, pathStart, pathLength }: MultiReadOpCursor): boolean {
     const node = this.tree.find(view, pathStart, pathLength)
     const dataBytes = node === 0 ? 0 : Math.max(this.tree.nodes.getInt(node, NodeField.DATA_LENGTH), 0)
     // The data needs room twice: it is written to `out`, and then copied.

@@ -33,7 +33,7 @@ export interface RequestLimitsDeps {
   readonly writes: WritePath
   readonly leases: SessionLeases
   /** See `MemoryGuard`. */
-  readonly writeRoom: () => number
+  readonly writeCapacity: () => number
   /** When more requests than this are in progress, the server pauses every connection that has a write in progress. */
   readonly outstandingLimit: () => number
   /** With this many requests in progress, no further ones are handled. 0 or less means no limit. */
@@ -59,7 +59,7 @@ export class RequestLimits {
   private readonly held = new Set<ClientConnection>()
   /** The connection that is taking its turn, and the cost that it may still add. */
   private turnHolder: ClientConnection | null = null
-  private turnRoom = 0
+  private turnCapacity = 0
   /** Connections that waited for something else at their turn, such as blocked output. They may exceed the budget by one write. */
   private readonly missedTurn = new Set<ClientConnection>()
   /** The held connections that have waited for too long. */
@@ -74,7 +74,7 @@ export class RequestLimits {
   constructor(deps: RequestLimitsDeps, resume: Resume) {
     this.deps = deps
     this.resume = resume
-    this.budget = new WriteBudget(deps.metrics.flow, deps.leases.hasGrantor, deps.writeRoom)
+    this.budget = new WriteBudget(deps.metrics.flow, deps.leases.hasGrantor, deps.writeCapacity)
     deps.leases.onRequest = () => this.echoSent()
   }
 
@@ -148,8 +148,8 @@ export class RequestLimits {
 
   /** Whether the connection's next write must wait. If so, the connection is paused until its turn. */
   holdsWrite(connection: ClientConnection, frameLength: number, nowMs: number): boolean {
-    const hasRoom = connection === this.turnHolder ? this.turnRoom > 0 : this.held.size === 0 && this.budget.room > 0
-    return !hasRoom && this.hold(connection, frameLength, nowMs)
+    const hasCapacity = connection === this.turnHolder ? this.turnCapacity > 0 : this.held.size === 0 && this.budget.available > 0
+    return !hasCapacity && this.hold(connection, frameLength, nowMs)
   }
 
   /** Returns false if the write may pass above the budget. */
@@ -170,7 +170,7 @@ export class RequestLimits {
   admitWrite(frameLength: number, nowMs: number): number {
     const cost = this.budget.costOf(frameLength)
     this.budget.admitted(cost, nowMs)
-    if (this.turnHolder !== null) this.turnRoom -= cost
+    if (this.turnHolder !== null) this.turnCapacity -= cost
     return cost
   }
 
@@ -213,23 +213,23 @@ export class RequestLimits {
     }
     // A connection with more to write joins the end of the line, where this loop meets it again.
     for (const connection of held) {
-      if (budget.room <= promised && !isOwed) return
+      if (budget.available <= promised && !isOwed) return
       isOwed = false
-      this.giveTurn(connection, Math.max(TURN_COST_MIN, Math.floor(budget.room / held.size)), nowMs)
+      this.giveTurn(connection, Math.max(TURN_COST_MIN, Math.floor(budget.available / held.size)), nowMs)
       if (this.missedTurn.has(connection)) promised += connection.input.size
     }
   }
 
-  /** The last write of a turn may exceed `room`. */
-  private giveTurn(connection: ClientConnection, room: number, nowMs: number): void {
+  /** The last write of a turn may exceed `available`. */
+  private giveTurn(connection: ClientConnection, available: number, nowMs: number): void {
     this.held.delete(connection)
     this.overdue.delete(connection)
     connection.statistics.released(nowMs)
     this.turnHolder = connection
-    this.turnRoom = room
+    this.turnCapacity = available
     this.resume(connection, PauseReason.WRITE_BUDGET)
     this.turnHolder = null
-    if (this.turnRoom === room && connection.isOpen && connection.input.size > 0) this.missedTurn.add(connection)
+    if (this.turnCapacity === available && connection.isOpen && connection.input.size > 0) this.missedTurn.add(connection)
   }
 
   private watchOverdue(): void {

@@ -17,7 +17,7 @@ export class SessionExpiry {
   /** Calls `done` when the tracker knows of all activity so far. */
   afterReports: (done: () => void) => void = (done) => done()
   /** How many more sessions may expire now. Its owner must call `reschedule` when that grows. */
-  room: () => number = () => Number.POSITIVE_INFINITY
+  available: () => number = () => Number.POSITIVE_INFINITY
   /** True between `start` and `stop`. */
   isRunning = false
   private readonly tracker: SessionTracker<ClientConnection>
@@ -86,12 +86,12 @@ export class SessionExpiry {
 
   /** Expires the sessions that were due at `firedMs`. Activity since then may be unreported, if the process has paused again. */
   private *expire(firedMs: number): Steps {
-    while (this.isRunning && this.room() > 0) {
+    while (this.isRunning && this.available() > 0) {
       const nowMs = this.clock.monotonicMs()
       const fromMs = this.expiresFromMs()
       if (nowMs < fromMs) return this.schedule(fromMs)
       // A session is marked as closing only when its closeSession is submitted, because a handshake waits for just that write.
-      for (const session of this.tracker.expired(firedMs, Math.min(ENDED_PER_TURN, this.room())))
+      for (const session of this.tracker.expired(firedMs, Math.min(ENDED_PER_TURN, this.available())))
         if (this.isRunning) this.onExpired(session, nowMs)
       if (this.tracker.nextExpiryMs() > firedMs) return this.reschedule()
       yield OTHERS_FIRST

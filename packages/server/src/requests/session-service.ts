@@ -65,7 +65,7 @@ export class SessionService {
       (session, nowMs) => this.expired(session, nowMs),
       deps.journal,
     )
-    this.expiry.room = () => this.expiries.room
+    this.expiry.available = () => this.expiries.available
   }
 
   /**

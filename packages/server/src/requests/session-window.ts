@@ -7,22 +7,22 @@ import type { WritePath } from '../writes/write-path.ts'
 export class SessionWindow {
   private readonly writes: Pick<WritePath, 'whenApplied'>
   private readonly size: () => number
-  private readonly onRoom: () => void
+  private readonly onCapacity: () => void
   private inProcess = { count: 0 }
   /** How many have left the window so far. */
   doneCount = 0
 
-  constructor(writes: Pick<WritePath, 'whenApplied'>, size: () => number, onRoom: () => void) {
+  constructor(writes: Pick<WritePath, 'whenApplied'>, size: () => number, onCapacity: () => void) {
     this.writes = writes
     this.size = size
-    this.onRoom = onRoom
+    this.onCapacity = onCapacity
   }
 
   get count(): number {
     return this.inProcess.count
   }
 
-  get room(): number {
+  get available(): number {
     return Math.ceil(this.size()) - this.inProcess.count
   }
 
@@ -33,7 +33,7 @@ export class SessionWindow {
     this.writes.whenApplied(() => {
       inProcess.count--
       this.doneCount++
-      this.onRoom()
+      this.onCapacity()
     })
   }
 

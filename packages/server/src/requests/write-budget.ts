@@ -62,7 +62,7 @@ abstract class Window {
   }
 
   /** Above 0 if the window is empty, or another write like the last one fits. The excesses of all members would add up. */
-  get room(): number {
+  get available(): number {
     return this.limit - this.used - Math.min(this.used, this.lastCost)
   }
 
@@ -206,11 +206,11 @@ class CommitWindow extends Window {
   private readonly firstCeiling: number
   /** The limit that follows from the last look at the memory. */
   private memoryBytes = UNANSWERED_BYTES_MAX
-  private readonly writeRoom: () => number
+  private readonly writeCapacity: () => number
 
-  constructor(flow: WriteFlow, firstCeiling: number, writeRoom: () => number) {
+  constructor(flow: WriteFlow, firstCeiling: number, writeCapacity: () => number) {
     super(flow)
-    this.writeRoom = writeRoom
+    this.writeCapacity = writeCapacity
     this.firstCeiling = firstCeiling
     this.ceiling = firstCeiling
   }
@@ -257,7 +257,7 @@ class CommitWindow extends Window {
     if (isLight || bytes <= this.floor) this.baseMs = Math.max(this.baseMs, this.unexplainedMs(mark, bytes, nowMs) - ownMs)
     this.measureCeiling(mark, bytes, nowMs)
     // A look at the memory takes system calls, which a light load does not need.
-    if (bytes >= MEMORY_BYTES_MIN / 2) this.memoryBytes = Math.max(MEMORY_BYTES_MIN, this.writeRoom())
+    if (bytes >= MEMORY_BYTES_MIN / 2) this.memoryBytes = Math.max(MEMORY_BYTES_MIN, this.writeCapacity())
     // Even without a backlog, a write can take twice the base, because it waits for the disk's previous sync.
     const waitMs = this.targetMs / TARGET_BASES
     return Math.min(
@@ -293,20 +293,20 @@ export class WriteBudget {
   /** A round lasts until a write that was admitted during it is answered. */
   private roundEnd = 0
 
-  /** `writeRoom` returns the bytes of writes for which the server has memory. */
-  constructor(flow: WriteFlow, hasLinks: boolean, writeRoom: () => number) {
+  /** `writeCapacity` returns the bytes of writes for which the server has memory. */
+  constructor(flow: WriteFlow, hasLinks: boolean, writeCapacity: () => number) {
     // The first bursts of all members add up.
-    this.commits = new CommitWindow(flow, hasLinks ? BATCH_BYTES / 2 : BATCH_BYTES, writeRoom)
+    this.commits = new CommitWindow(flow, hasLinks ? BATCH_BYTES / 2 : BATCH_BYTES, writeCapacity)
     this.links = hasLinks ? new LinkWindow(flow) : null
   }
 
   /** Above 0 if another write may be admitted. */
-  get room(): number {
-    return this.links === null ? this.commits.room : Math.min(this.commits.room, this.links.room)
+  get available(): number {
+    return this.links === null ? this.commits.available : Math.min(this.commits.available, this.links.available)
   }
 
   get areLinksFull(): boolean {
-    return this.links !== null && this.links.room <= 0
+    return this.links !== null && this.links.available <= 0
   }
 
   /** What a write of this length takes from the budget. */

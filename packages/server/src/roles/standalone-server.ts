@@ -9,8 +9,8 @@ import type { Recovery } from '@tskeeper/storage/directory/recovery'
 import { savedText } from '@tskeeper/storage/directory/swapped-directory'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
-import { snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-room'
-import { checkRoomToRestore, RestoreRefusedError } from '../admin/data-control.ts'
+import { snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-space'
+import { checkSpaceToRestore, RestoreRefusedError } from '../admin/data-control.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { Endpoints } from '../serving/endpoints.ts'
@@ -111,7 +111,7 @@ class StandaloneServer implements RunningServer {
       isReadOnly: false,
       syncsOf: null,
       outstandingLimit: () => config.globalOutstandingLimit,
-      writeRoom: () => replica.memory.writeRoom(),
+      writeCapacity: () => replica.memory.writeCapacity(),
       memberCount: () => 1,
       warnings: endpoints.warnings,
       words: endpoints,
@@ -223,7 +223,7 @@ class StandaloneServer implements RunningServer {
     onInstalled: (restoredAt: number) => void,
   ): Promise<void> {
     const { replica, endpoints, options } = this
-    checkRoomToRestore(replica.snapshots, snapshotBytesOf(database.tree))
+    checkSpaceToRestore(replica.snapshots, snapshotBytesOf(database.tree))
     await this.endServing()
     endpoints.closeConnections()
     if (this.stopping !== null) throw new RestoreRefusedError(503, 'this server is stopping')

@@ -65,7 +65,7 @@ export const HELD_BYTES_MIN: number = 128 * 1024
 const HEAP_SHARE_MAX = 0.5
 const MIB = 1 << 20
 /** With less room than this, garbage in the young generation must not count as used. */
-const HEAP_ROOM_LOW_BYTES = 16 * MIB
+const HEAP_FREE_LOW_BYTES = 16 * MIB
 
 /**
  * The limit of V8's old generation, where lasting objects end up. V8 reports only its sum with the young generation, which is 48 MiB on
@@ -99,10 +99,10 @@ export const processMemory: MemoryMeter = {
   // V8 does not know the process's memory limit, so it may collect too late.
   collect: () => collectGarbage('major'),
   heapRoomBytes() {
-    const room = (): number =>
+    const available = (): number =>
       heapLimitBytes() * HEAP_SHARE_MAX - process.getBuiltinModule('node:v8').getHeapStatistics().used_heap_size
-    if (room() < HEAP_ROOM_LOW_BYTES) collectGarbage('minor')
-    return room()
+    if (available() < HEAP_FREE_LOW_BYTES) collectGarbage('minor')
+    return available()
   },
   heapLimitBytes,
   read(configuredBytes) {

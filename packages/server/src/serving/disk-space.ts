@@ -3,7 +3,7 @@
 import { type HistoryStore, storedLineage } from '@tskeeper/storage/directory/lineage-change'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { purge, type SurplusFiles } from '@tskeeper/storage/directory/purge'
-import { makeRoom, removableBytes } from '@tskeeper/storage/directory/set-aside-removal'
+import { freeSpace, removableBytes } from '@tskeeper/storage/directory/set-aside-removal'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { snapshotFormatOf } from '@tskeeper/storage/snapshot/snapshot-format'
@@ -12,7 +12,7 @@ import type { ServerConfig } from '../config/server-config.ts'
 export function freeSpaceWhenFull(config: ServerConfig, store: HistoryStore, ownFiles: PinnedFiles): void {
   const isOwn = (): boolean => ownFiles.foreignDirectories().length === 0
   for (const base of new Set([store.directories.dataDir, store.directories.dataLogDir]))
-    store.disk.whenFull?.(base, () => isOwn() && (giveUpRetained(config, store) || makeRoom(store, base)))
+    store.disk.whenFull?.(base, () => isOwn() && (giveUpRetained(config, store) || freeSpace(store, base)))
 }
 
 /** Deletes the oldest files that only `history.retain` has kept. Returns true if it deleted any. */
@@ -34,7 +34,7 @@ export function giveUpRetained(config: ServerConfig, { disk, directories, logger
  * Whether a leader's snapshot is worth an attempt. A full disk deletes set-aside data, which must not happen for a snapshot that would
  * not fit even then. An incomplete member cannot join without it, so it may also give up its snapshots before `retainedZxid`.
  */
-export function makeRoomForSnapshot(
+export function freeSpaceForSnapshot(
   config: ServerConfig,
   store: HistoryStore,
   bytes: number,

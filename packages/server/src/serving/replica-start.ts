@@ -42,7 +42,7 @@ export async function loadReplica(
   const window = new CommittedWindow(Math.max(config.quorum.committedLogCount, COMMITTED_ENTRIES_MIN))
   const { memory: meter, clock } = runtime
   const memory = new MemoryGuard({ meter, limitBytes: config.memoryLimitBytes, clock, logger, metrics: metrics.prep })
-  window.roomOf = (heldBytes) => memory.windowRoom(heldBytes)
+  window.capacityOf = (heldBytes) => memory.windowCapacity(heldBytes)
   const disk = new DiskKeeper(deps, directories, logLocation)
   const recovery = await disk.load(window)
   metrics.snapshots.databaseInitTimeMs.record(runtime.clock.monotonicMs() - beganMs)

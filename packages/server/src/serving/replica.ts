@@ -33,7 +33,7 @@ import { listStoredFiles, parseFileZxid, SNAPSHOT_PREFIX, stagedName } from '@ts
 import { freeBytesOf } from '@tskeeper/storage/disk/free-bytes'
 import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { TxnLog } from '@tskeeper/storage/log/txn-log'
-import { roomText, snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-room'
+import { formatSpaceShortage, snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-space'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
@@ -42,7 +42,7 @@ import { ReceivedBatch } from '../writes/received-batch.ts'
 import { readableBytesMax, TooLongReports, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
 import { newDatabase } from './database-loading.ts'
 import { type DiskIntegrityDeps, DiskKeeper } from './disk-keeper.ts'
-import { makeRoomForSnapshot } from './disk-space.ts'
+import { freeSpaceForSnapshot } from './disk-space.ts'
 import { HistoryWatch } from './history-watch.ts'
 import { SnapshotService } from './snapshot-service.ts'
 
@@ -307,9 +307,9 @@ export class Replica {
    * Frees the current tree before another one is loaded, unless there is memory for both. The disk is not changed. If no other
    * database follows, the caller must `reload`. The server must not serve clients meanwhile.
    */
-  makeRoomForTree(): void {
+  freeMemoryForTree(): void {
     this.onReplacing()
-    if (this.hasRoomForTwo()) return
+    if (this.hasMemoryForTwoTrees()) return
     this.snapshots.abandon()
     this.unload()
     this.deps.runtime.memory?.collect?.()
@@ -319,7 +319,7 @@ export class Replica {
    * Whether a second tree fits in memory. Its size is unknown, so it is assumed to need all memory except the reserve. The
    * simulator replaces this method.
    */
-  private hasRoomForTwo(): boolean {
+  private hasMemoryForTwoTrees(): boolean {
     const { config, runtime } = this.deps
     const reading = runtime.memory?.read(config.memoryLimitBytes > 0 ? config.memoryLimitBytes : null)
     return reading === undefined || reading.usedBytes <= reserveOf(reading.limitBytes)
@@ -372,12 +372,12 @@ export class Replica {
     const { snapshotDirectory } = this.directories
     const bytes = snapshotBytesOf(this.database.tree)
     const giveUp = (reason: string): void => {
-      const room = roomText(bytes, freeBytesOf(runtime.disk, snapshotDirectory) ?? 0)
-      const problem = `This server cannot store its leader's snapshot, and tries again: ${reason}. It ${room} in ${snapshotDirectory}`
+      const space = formatSpaceShortage(bytes, freeBytesOf(runtime.disk, snapshotDirectory) ?? 0)
+      const problem = `This server cannot store its leader's snapshot, and tries again: ${reason}. It ${space} in ${snapshotDirectory}`
       metrics.sideJobs.failed("leader's snapshot", logger, problem)
       failed()
     }
-    if (!makeRoomForSnapshot(config, this.disk.store, bytes, this.disk.loss && this.loadedZxid)) giveUp('no space left')
+    if (!freeSpaceForSnapshot(config, this.disk.store, bytes, this.disk.loss && this.loadedZxid)) giveUp('no space left')
     else
       this.snapshots.writeNow(done, (error) => {
         if (this.isPublishing && !this.repairFiles(error)) return false
@@ -449,7 +449,7 @@ export class Replica {
   async reload(): Promise<Recovery<Database>> {
     this.snapshots.abandon()
     this.closeQuietLog()
-    this.makeRoomForTree()
+    this.freeMemoryForTree()
     this.isLoading = true
     const recovery = await this.disk.load(this.window)
     this.isLoading = false

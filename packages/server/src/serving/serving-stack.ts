@@ -58,7 +58,7 @@ export interface ServingStackDeps<Writes extends WritePath> {
   /** The server stops reading from connections when this many requests are in process. */
   readonly outstandingLimit: () => number
   /** See `MemoryGuard`. */
-  readonly writeRoom: () => number
+  readonly writeCapacity: () => number
   /** The number of servers that share the leader. */
   readonly memberCount: () => number
   readonly warnings: CountedWarnings
@@ -240,7 +240,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       },
       frameLengthMax: config.juteMaxBuffer,
       outstandingLimit: deps.outstandingLimit,
-      writeRoom: deps.writeRoom,
+      writeCapacity: deps.writeCapacity,
       requestThrottleLimit: config.requestThrottleLimit,
       isLatencyStale: config.requestStaleLatencyCheck,
       isStaleDropped: config.requestThrottleDropStale,

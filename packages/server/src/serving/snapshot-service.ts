@@ -14,7 +14,7 @@ import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
 import { snapshotFormatOf } from '@tskeeper/storage/snapshot/snapshot-format'
-import { noRoomError, RESERVED_INODES, requireRoom, snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-room'
+import { noSpaceError, RESERVED_INODES, requireFreeSpace, snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-space'
 import { type PublishSnapshot, SnapshotWriter, type SnapshotWriterOptions } from '@tskeeper/storage/snapshot/snapshot-writer'
 import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
@@ -225,7 +225,7 @@ export class SnapshotService {
     const { disk } = this.deps.runtime
     const { snapshotDirectory, logDirectory } = this.deps.directories
     try {
-      yield* requireRoom(disk, snapshotDirectory, bytes)
+      yield* requireFreeSpace(disk, snapshotDirectory, bytes)
     } catch (error) {
       if (!isFullDisk(error) || !giveUpRetained(this.deps.config, { ...this.deps, disk })) throw error
       return yield* this.checking(rollsLog, bytes)
@@ -233,7 +233,7 @@ export class SnapshotService {
     for (const directory of rollsLog ? [snapshotDirectory, logDirectory] : [snapshotDirectory]) {
       const inodes = (yield* io(disk, 'inodes', directory)) ?? null
       if (inodes !== null && inodes.free <= RESERVED_INODES)
-        throw noRoomError(snapshotDirectory, `${directory} has only ${inodes.free} inodes left`)
+        throw noSpaceError(snapshotDirectory, `${directory} has only ${inodes.free} inodes left`)
       if (!(yield* io(disk, 'isWritable', directory))) throw new DiskError('create a file in', directory, 'it is not writable')
     }
   }

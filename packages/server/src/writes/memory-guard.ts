@@ -5,7 +5,7 @@
 // The guard measures the process instead of adding up allocations. Callers announce their allocations, and the guard measures
 // again every few megabytes.
 
-import { assert, type MemoryRoom } from '@tskeeper/core'
+import { assert, type MemoryHeadroom } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { MemoryHolder, MemoryMeter, MemoryReading, RequestMemory } from '../runtime/process-memory.ts'
 import type { Clock } from '../runtime/runtime.ts'
@@ -61,7 +61,7 @@ interface Level extends MemoryReading {
   readonly freeBytes: number
 }
 
-export class MemoryGuard implements MemoryRoom, RequestMemory {
+export class MemoryGuard implements MemoryHeadroom, RequestMemory {
   shortage = ''
   private readonly deps: MemoryGuardDeps
   /** For each kind of use, the bytes that may be allocated before the next measurement. */
@@ -129,9 +129,9 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
     const nowMs = this.deps.clock.monotonicMs()
     if (!this.isFull || nowMs - this.lookedMs >= LOOK_AGAIN_MS) {
       this.lookedMs = nowMs
-      const room = this.measure(({ freeBytes }) => freeBytes, 1)
-      this.dataCredit = Math.min(CREDIT_MAX, room.bytes)
-      this.become(room.bytes <= 0, room.level)
+      const available = this.measure(({ freeBytes }) => freeBytes, 1)
+      this.dataCredit = Math.min(CREDIT_MAX, available.bytes)
+      this.become(available.bytes <= 0, available.level)
     }
     if (this.isFull) this.deps.metrics.outOfMemory++
     return !this.isFull
@@ -150,7 +150,7 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
   }
 
   /** The bytes that the window of recent transactions may have, if it now has `heldBytes`. */
-  windowRoom(heldBytes: number): number {
+  windowCapacity(heldBytes: number): number {
     if (this.deps.meter === undefined || this.deps.limitBytes < 0) return Number.POSITIVE_INFINITY
     const { level } = this.measure(({ freeBytes }) => freeBytes, MARGIN_BYTES)
     const bytes = (level.freeBytes - (level.mappedBytes ?? 0) + heldBytes) * WINDOW_FREE_SHARE
@@ -158,8 +158,8 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
   }
 
   /** The bytes of writes that this server may have in flight. */
-  writeRoom(): number {
-    return this.windowRoom(0) / WRITE_COPIES
+  writeCapacity(): number {
+    return this.windowCapacity(0) / WRITE_COPIES
   }
 
   // --- requests --------------------------------------------------------------------------------
@@ -168,11 +168,12 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
     this.garbageBytes += bytes
     this.spareCredit -= bytes
     if (this.spareCredit >= 0 || totalBytes <= REQUEST_BYTES_MIN) return true
-    const heapRoom = (): number => this.deps.meter?.heapRoomBytes?.() ?? Number.POSITIVE_INFINITY
-    const room = this.measure((level) => Math.min(spareOf(level), heapRoom()), bytes)
-    this.spareCredit = Math.min(CREDIT_MAX, room.bytes - bytes)
+    const heapFree = (): number => this.deps.meter?.heapRoomBytes?.() ?? Number.POSITIVE_INFINITY
+    const available = this.measure((level) => Math.min(spareOf(level), heapFree()), bytes)
+    this.spareCredit = Math.min(CREDIT_MAX, available.bytes - bytes)
     if (this.spareCredit >= 0) return true
-    this.shortage = spareOf(room.level) < bytes ? useOf(room.level) : 'its JavaScript heap is nearly full (ZK_SERVER_HEAP)'
+    this.shortage =
+      spareOf(available.level) < bytes ? useOf(available.level) : 'its JavaScript heap is nearly full (ZK_SERVER_HEAP)'
     return false
   }
 
@@ -188,34 +189,34 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
     this.holders.add(holder)
     this.garbageBytes += addedBytes
     this.bufferCredit -= addedBytes
-    return this.bufferCredit >= 0 || this.makeRoomForBuffers(holder)
+    return this.bufferCredit >= 0 || this.freeMemoryForBuffers(holder)
   }
 
   /**
    * Frees buffer memory for `requester` by closing other connections first. Otherwise clients that never read their replies could
    * lock out newer clients.
    */
-  private makeRoomForBuffers(requester: MemoryHolder): boolean {
+  private freeMemoryForBuffers(requester: MemoryHolder): boolean {
     const counted = new Set<object>()
     const ownBytes = requester.bufferBytes(counted)
     const others = [...this.holders]
       .filter((holder) => holder !== requester)
       .map((holder) => ({ holder, bytes: holder.bufferBytes(counted) }))
     let heldBytes = others.reduce((sum, { bytes }) => sum + bytes, ownBytes)
-    const room = this.measure(bufferRoomOf, heldBytes)
-    this.shortage = useOf(room.level)
+    const available = this.measure(bufferCapacityOf, heldBytes)
+    this.shortage = useOf(available.level)
     // Refuse while the memory of the last closed connection is not yet free. Otherwise a burst of new connections would allocate
     // memory faster than closing old ones frees it.
-    if (spareOf(room.level) < 0 && this.deps.clock.monotonicMs() - this.closedMs < FREED_AFTER_MS) return false
+    if (spareOf(available.level) < 0 && this.deps.clock.monotonicMs() - this.closedMs < FREED_AFTER_MS) return false
     this.bufferCredit = CREDIT_MAX
-    if (heldBytes <= room.bytes) return true
+    if (heldBytes <= available.bytes) return true
     // Refuse the asking connection if its buffers would not fit even after closing all others.
-    if (ownBytes > bufferRoomOf({ ...room.level, freeBytes: room.level.freeBytes + heldBytes - ownBytes })) {
+    if (ownBytes > bufferCapacityOf({ ...available.level, freeBytes: available.level.freeBytes + heldBytes - ownBytes })) {
       this.dropped(ownBytes)
       return false
     }
     for (const { holder, bytes } of others.sort((left, right) => right.bytes - left.bytes)) {
-      if (heldBytes <= room.bytes || bytes === 0) break
+      if (heldBytes <= available.bytes || bytes === 0) break
       heldBytes -= bytes
       this.close(holder, bytes, 'unread replies and unfinished requests')
     }
@@ -234,9 +235,9 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
       if (each.watchBytes > largest.watchBytes) largest = each
     }
     if (largest.watchBytes < WATCH_BYTES_MIN) return
-    const room = this.measure((level) => watchRoomOf(level, heldBytes), 0)
-    if (room.bytes >= 0) return
-    this.shortage = useOf(room.level)
+    const available = this.measure((level) => watchCapacityOf(level, heldBytes), 0)
+    if (available.bytes >= 0) return
+    this.shortage = useOf(available.level)
     this.close(largest, largest.watchBytes, 'watches')
   }
 
@@ -254,18 +255,18 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
   // --- measuring -------------------------------------------------------------------------------
 
   /**
-   * Measures the memory and computes the available bytes with `roomOf`. If memory is short and enough garbage is likely, collects
+   * Measures the memory and computes the available bytes with `capacityOf`. If memory is short and enough garbage is likely, collects
    * it first.
    */
-  private measure(roomOf: (level: Level) => number, neededBytes: number): { readonly bytes: number; readonly level: Level } {
+  private measure(capacityOf: (level: Level) => number, neededBytes: number): { readonly bytes: number; readonly level: Level } {
     let level = this.read()
-    const isShort = roomOf(level) < neededBytes || spareOf(level) < 0
+    const isShort = capacityOf(level) < neededBytes || spareOf(level) < 0
     if (isShort && this.garbageBytes >= level.reserveBytes / 4) {
       this.garbageBytes = 0
       this.deps.meter?.collect?.()
       level = this.read()
     }
-    return { bytes: roomOf(level), level }
+    return { bytes: capacityOf(level), level }
   }
 
   private read(): Level {
@@ -294,7 +295,7 @@ function spareOf({ freeBytes, reserveBytes, mappedBytes = 0 }: Level): number {
  * The total bytes that connection buffers may hold. The limit is about the size of the remaining free memory, which leaves room
  * for writes. If no memory is free, the limit is half of the reserve.
  */
-function bufferRoomOf({ freeBytes, reserveBytes, mappedBytes = 0 }: Level): number {
+function bufferCapacityOf({ freeBytes, reserveBytes, mappedBytes = 0 }: Level): number {
   return Math.max(REQUEST_BYTES_MIN, Math.min(Math.max(freeBytes - mappedBytes, 0) + reserveBytes / 2, freeBytes + reserveBytes))
 }
 
@@ -302,7 +303,7 @@ function bufferRoomOf({ freeBytes, reserveBytes, mappedBytes = 0 }: Level): numb
  * The bytes still available for watches. Any client can set watches, so they must not crowd out writes. If watches hold more than
  * half of the data budget, they must leave a quarter of that budget free.
  */
-function watchRoomOf(level: Level, heldBytes: number): number {
+function watchCapacityOf(level: Level, heldBytes: number): number {
   const dataBytesMax = level.limitBytes - level.reserveBytes
   return heldBytes > dataBytesMax / 2 ? level.freeBytes - dataBytesMax / 4 : level.freeBytes + level.reserveBytes / 2
 }

@@ -109,8 +109,8 @@ export class WriteQueue {
   private next(): WaitingWrite | null {
     const first = this.waiting.peek()
     if (first === null || this.isStopped || this.isHeld || this.isThrottled) return null
-    const hasRoom = first.long?.isNeeded() === true ? this.load === 0 : this.load < this.loadMax
-    return hasRoom ? first : null
+    const hasCapacity = first.long?.isNeeded() === true ? this.load === 0 : this.load < this.loadMax
+    return hasCapacity ? first : null
   }
 
   private *prepareAll(): Steps {

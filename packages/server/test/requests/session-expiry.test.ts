@@ -34,11 +34,11 @@ test('stopping leaves the remaining expired sessions alone', () => {
 
 test('sessions beyond the room for expiries stay alive until there is room', () => {
   const { timers, tracker, expiry, ended } = manyExpired()
-  expiry.room = () => 70 - ended.size
+  expiry.available = () => 70 - ended.size
   while (timers.turn() > 0);
   expect([...tracker.sessions()].filter(({ isClosing }) => isClosing)).toHaveLength(70)
   tracker.touchWaiting(500n, 10_000)
-  expiry.room = () => 1000
+  expiry.available = () => 1000
   expiry.reschedule()
   for (let turn = 0; turn < 100; turn++) timers.turn()
   expect([ended.size, ended.has(500n)]).toEqual([999, false])

@@ -348,7 +348,7 @@ export function createRequest(xid: number, path: string, data: Uint8Array | null
 
 /** For tests of the limits behind the budget for writes. A server reaches those once its budget has grown. */
 export function liftWriteBudget(): void {
-  const room = vi.spyOn(WriteBudget.prototype, 'room', 'get').mockReturnValue(2 ** 30)
+  const room = vi.spyOn(WriteBudget.prototype, 'available', 'get').mockReturnValue(2 ** 30)
   onTestFinished(() => room.mockRestore())
 }
 

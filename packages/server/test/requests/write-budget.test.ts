@@ -54,7 +54,7 @@ function saturate({ cost, bytesPerMs, baseMs, isLink = false, memberCount = 1 }:
       budget.update(nowMs)
       if (nowMs >= FLOOD_MS) continue
       if (nowMs % 1000 === 0) echo(budget, nowMs)
-      if (nowMs >= 1000 + 5000 * index) while (budget.room > 0) write(budget, nowMs)
+      if (nowMs >= 1000 + 5000 * index) while (budget.available > 0) write(budget, nowMs)
     }
   }
   return { usage: bytes / (REPORTED_MS * bytesPerMs), longestMs, budget: budgets.at(0) as WriteBudget }
@@ -93,7 +93,7 @@ test.each([
   const { budget } = saturate({ ...WIDE, baseMs: () => 50 })
   budget.admitted(200_000, FLOOD_MS + pauseMs)
   budget.sent(200_000, FLOOD_MS + pauseMs)
-  expect(budget.room > 0).toBe(isKept)
+  expect(budget.available > 0).toBe(isKept)
 })
 
 test('`top` counts the part of each wait that lies within its measurement', () => {

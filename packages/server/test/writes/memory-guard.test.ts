@@ -107,5 +107,5 @@ test.each([
 ])('the window of transactions gets %s', (_, usedMib, roomMib) => {
   const server = new Process()
   server.usedBytes = usedMib * MIB
-  expect(server.guard.windowRoom(30 * MIB) / MIB).toBeCloseTo(roomMib)
+  expect(server.guard.windowCapacity(30 * MIB) / MIB).toBeCloseTo(roomMib)
 })

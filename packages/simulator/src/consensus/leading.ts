@@ -352,8 +352,8 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     wire.close(false)
   }
 
-  madeRoom(): void {
-    this.host.lifecycle.pause.madeRoom()
+  yieldedLeadership(): void {
+    this.host.lifecycle.pause.yieldedLeadership()
   }
 
   resign(reason: string, promisedEpoch = 0): void {

@@ -95,7 +95,7 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
       (original) =>
         function (this: Leader<object>, ...args: unknown[]) {
           original.apply(this, args)
-          this['makeRoom']()
+          this['yieldLeadership']()
         },
     ),
   'waiting-winner-tells-nobody': always(Leader, 'needsAbsentVoter', false),

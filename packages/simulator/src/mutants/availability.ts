@@ -47,7 +47,13 @@ export const AVAILABILITY: readonly Mutant[] = [
         return this['initialVote'].zxid > vote.zxid ? null : original.call(this, vote, nowMs)
       },
   ),
-  mutant('winner-awaits-hung-follower', 'a winner does not resign for a server that is ahead', Leader, 'makeRoom', nothing),
+  mutant(
+    'winner-awaits-hung-follower',
+    'a winner does not resign for a server that is ahead',
+    Leader,
+    'yieldLeadership',
+    nothing,
+  ),
   mutant('reply-before-activation', 'a member answers reconfig before it has stored the list', ClientSide, 'holdReply', nothing),
   mutant(
     'replies-hide-pings',

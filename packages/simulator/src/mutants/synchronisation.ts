@@ -118,7 +118,7 @@ export const SYNCHRONISATION: readonly Mutant[] = [
     'window-ignores-limit',
     'the window does not count as memory',
     MemoryGuard,
-    'windowRoom',
+    'windowCapacity',
     () => () => Number.POSITIVE_INFINITY,
   ),
   mutant(

@@ -30,7 +30,7 @@ export function shrinkLimits(world: World, sliceIntervalMs = 10, replyIntervalMs
     auditedLoadMax: 3,
     threadBatchBytes: 0,
   }
-  return insteadOf(Replica, 'hasRoomForTwo', () => () => false)
+  return insteadOf(Replica, 'hasMemoryForTwoTrees', () => () => false)
 }
 
 /**
@@ -63,7 +63,7 @@ export function shrinkChunks(): () => void {
 export function shrinkRecentPages(): () => void {
   return insteadOf(
     RecentChanges,
-    'pageWithRoom',
+    'pageWithSpace',
     (original) =>
       function (this: RecentChanges, size: number): unknown {
         const isFull = (this.pages.at(-1)?.records.position ?? 0) > SMALL_PAGE_BYTES

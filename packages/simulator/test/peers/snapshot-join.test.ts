@@ -53,8 +53,8 @@ test('a follower that joins by a snapshot after a restart that replayed its log 
 })
 
 test('a follower that has dropped its tree for a snapshot reloads it if the transfer is interrupted', async () => {
-  const madeRoom = vi.spyOn(Replica.prototype, 'makeRoomForTree')
-  onTestFinished(() => madeRoom.mockRestore())
+  const yieldedLeadership = vi.spyOn(Replica.prototype, 'freeMemoryForTree')
+  onTestFinished(() => yieldedLeadership.mockRestore())
   const peers = new FakePeers()
   onTestFinished(shrinkLimits(peers.world))
   const first = await lead(peers, 1)
@@ -68,8 +68,8 @@ test('a follower that has dropped its tree for a snapshot reloads it if the tran
   await peers.until(() => second.has(QuorumPacketType.ackEpoch))
   second.send([QuorumPacketType.snap, EPOCH + 1000])
   second.sendRaw(emptyTree().subarray(0, 100))
-  await peers.until(() => madeRoom.mock.calls.length > 0)
-  const replica = madeRoom.mock.contexts[0] as Replica
+  await peers.until(() => yieldedLeadership.mock.calls.length > 0)
+  const replica = yieldedLeadership.mock.contexts[0] as Replica
   expect([replica.database.sessions.size, replica.database.lastZxid]).toEqual([0, EPOCH + 1])
 
   await peers.until(() => second.isClosed)

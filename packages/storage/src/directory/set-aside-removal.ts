@@ -63,7 +63,7 @@ export function* removeExpired(options: ExpiryOptions): DiskJob<PurgeResult> {
  * Frees space in `base` (`dataDir` or `dataLogDir`) by removing the oldest folder with data there. Returns false if none was
  * removed.
  */
-export function makeRoom(store: HistoryStore, base: string): boolean {
+export function freeSpace(store: HistoryStore, base: string): boolean {
   const { disk, logger } = store
   for (const history of expendable(store)) {
     const { files, directories } = runNow(contentsOf(disk, history))
@@ -84,7 +84,7 @@ export function makeRoom(store: HistoryStore, base: string): boolean {
   return false
 }
 
-/** The most bytes that `makeRoom` can free. */
+/** The most bytes that `freeSpace` can free. */
 export function removableBytes(store: HistoryStore, base: string): number {
   const { disk } = store
   return expendable(store)

@@ -7,7 +7,7 @@ import { writeFileAtomically } from '../disk/atomic-file.ts'
 import { DiskError } from '../disk/disk.ts'
 import { directoryOf, filesIn, LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
 import { ANY_ENTRY_LENGTH } from '../log/log-cursor.ts'
-import { noRoomError, roomText } from '../snapshot/snapshot-room.ts'
+import { formatSpaceShortage, noSpaceError } from '../snapshot/snapshot-space.ts'
 import { VERSION_DIRECTORY } from './data-directories.ts'
 import { type HistoryStore, removeUnusedFolders, setFilesAside } from './lineage-change.ts'
 import { isDamage } from './recovery.ts'
@@ -84,7 +84,8 @@ export function saveTree(store: HistoryStore, tree: SavedTree): string {
 function saveTreeIn({ disk, directories, clock }: HistoryStore, base: string, tree: SavedTree): string {
   const freeBytes = disk.freeBytes(base)
   // Some network file systems report no size at all.
-  if (freeBytes < tree.bytesMin && disk.totalBytes?.(base) !== 0) throw noRoomError(base, roomText(tree.bytesMin, freeBytes))
+  if (freeBytes < tree.bytesMin && disk.totalBytes?.(base) !== 0)
+    throw noSpaceError(base, formatSpaceShortage(tree.bytesMin, freeBytes))
   const atMs = clock.nowMs()
   const folder = `${base}/${SET_ASIDE}/${newFolderName(disk, directories, atMs, SAVED)}`
   const version = `${folder}/${VERSION_DIRECTORY}`

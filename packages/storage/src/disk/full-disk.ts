@@ -13,10 +13,10 @@ export class FullDisk {
   /** How often space has been freed. */
   freedCount = 0
   private readonly callbacks = new Map<string, () => boolean>()
-  private isMakingRoom = false
+  private isFreeingSpace = false
 
-  whenFull(directory: string, makeRoom: () => boolean): void {
-    this.callbacks.set(directory, makeRoom)
+  whenFull(directory: string, freeSpace: () => boolean): void {
+    this.callbacks.set(directory, freeSpace)
   }
 
   /**
@@ -25,11 +25,11 @@ export class FullDisk {
    */
   makeRoomFor(path: string, error: unknown, freedCount: number = this.freedCount): boolean {
     // A callback may itself run out of space; do not recurse.
-    if (!isFullDisk(error) || this.isMakingRoom) return false
+    if (!isFullDisk(error) || this.isFreeingSpace) return false
     if (freedCount !== this.freedCount) return true
-    this.isMakingRoom = true
+    this.isFreeingSpace = true
     try {
-      const isFreed = [...this.callbacks].some(([directory, makeRoom]) => path.startsWith(`${directory}/`) && makeRoom())
+      const isFreed = [...this.callbacks].some(([directory, freeSpace]) => path.startsWith(`${directory}/`) && freeSpace())
       if (isFreed) this.freedCount++
       return isFreed
     } catch (failure) {
@@ -37,7 +37,7 @@ export class FullDisk {
       if (failure instanceof DiskError) return false
       throw failure
     } finally {
-      this.isMakingRoom = false
+      this.isFreeingSpace = false
     }
   }
 }

@@ -353,8 +353,8 @@ export class MemoryDisk implements Disk {
     return this.guards.add(directory, mayChange)
   }
 
-  whenFull(directory: string, makeRoom: () => boolean): void {
-    this.full.whenFull(directory, makeRoom)
+  whenFull(directory: string, freeSpace: () => boolean): void {
+    this.full.whenFull(directory, freeSpace)
   }
 
   // --- for MemoryFile ---------------------------------------------------------------------------

@@ -57,9 +57,9 @@ export class MemoryFile implements DiskFile {
     this.disk.onChange('write', this.path)
     this.disk.writeCount++
     const fault = this.disk.faults.take('write', this.path)
-    const room = fault === null ? this.room(length, position) : Math.min(fault.partialBytes ?? 0, length)
-    if (room > 0) this.disk.change(this.inode, writeOf(position, bytes.slice(offset, offset + room)))
-    if (room === length) return
+    const space = fault === null ? this.space(length, position) : Math.min(fault.partialBytes ?? 0, length)
+    if (space > 0) this.disk.change(this.inode, writeOf(position, bytes.slice(offset, offset + space)))
+    if (space === length) return
     const error = simulatedError('write', this.path, fault?.code ?? 'ENOSPC')
     if (!this.disk.full.makeRoomFor(this.path, error)) throw error
     this.write(bytes, offset, length, position)
@@ -128,7 +128,7 @@ export class MemoryFile implements DiskFile {
   }
 
   /** How many of `length` bytes fit on the disk. Overwriting needs no space. */
-  private room(length: number, position: number): number {
+  private space(length: number, position: number): number {
     const growth = position + length - this.inode.current.allocated
     const free = this.disk.freeBytes()
     return growth <= free || length === 1 ? length : Math.max(0, length - (growth - Math.max(0, free)))

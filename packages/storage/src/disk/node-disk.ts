@@ -130,8 +130,8 @@ export class NodeDisk implements Disk {
     else runNamed(this.jobs, 'syncDirectory', [path], done)
   }
 
-  whenFull(directory: string, makeRoom: () => boolean): void {
-    this.jobs.full.whenFull(directory, makeRoom)
+  whenFull(directory: string, freeSpace: () => boolean): void {
+    this.jobs.full.whenFull(directory, freeSpace)
   }
 
   lock(paths: readonly string[], about: string): LockAttempt {
@@ -197,17 +197,17 @@ class Jobs {
   }
 
   *freeBytes(path: string): DiskJob<number> {
-    const room = yield* roomOf(path)
-    return room.bavail * room.blockBytes
+    const space = yield* spaceOf(path)
+    return space.bavail * space.blockBytes
   }
 
   *totalBytes(path: string): DiskJob<number> {
-    const room = yield* roomOf(path)
-    return room.blocks * room.blockBytes
+    const space = yield* spaceOf(path)
+    return space.blocks * space.blockBytes
   }
 
   *inodes(path: string): DiskJob<{ readonly free: number; readonly total: number } | null> {
-    const { ffree, files } = yield* roomOf(path)
+    const { ffree, files } = yield* spaceOf(path)
     // Some file systems always report that no inode is free.
     return files === 0 || (ffree === 0 && (yield* orNull(createProbeIn(path))) !== null) ? null : { free: ffree, total: files }
   }
@@ -273,9 +273,9 @@ function statsOf(path: string): DiskJob<Stats> {
 }
 
 /** Blocks are counted in `frsize`, which older versions of Node do not report. On virtiofs, `bsize` is 256 times as large. */
-function* roomOf(path: string): DiskJob<StatsFs & { readonly blockBytes: number }> {
-  const room = yield* attempt('look at the room of', path, () => system<StatsFs & { readonly frsize?: number }>('statfs', path))
-  return Object.assign(room, { blockBytes: room.frsize || room.bsize })
+function* spaceOf(path: string): DiskJob<StatsFs & { readonly blockBytes: number }> {
+  const space = yield* attempt('look at the room of', path, () => system<StatsFs & { readonly frsize?: number }>('statfs', path))
+  return Object.assign(space, { blockBytes: space.frsize || space.bsize })
 }
 
 function* createProbeIn(directory: string): DiskJob {

@@ -20,7 +20,7 @@ import { asOneCall, DiskQueue } from '../disk/disk-queue.ts'
 import { unfinishedName } from '../disk/file-names.ts'
 import { createSnapshotEncoder, type SnapshotEncoder } from './snapshot-encoder.ts'
 import { type SnapshotFormat, snapshotName } from './snapshot-format.ts'
-import { requireRoom } from './snapshot-room.ts'
+import { requireFreeSpace } from './snapshot-space.ts'
 
 /**
  * The size of a slice, which takes 0.1 to 0.5 ms. With 256 KiB, the 99th percentile of create latency during a snapshot was 25 %
@@ -111,7 +111,7 @@ export class SnapshotWriter {
   private readonly syncEveryBytes: number
   private position = 0
   /** The file position up to which the disk is known to have room. */
-  private roomTo = 0
+  private spaceTo = 0
   /** Adler-32 of the content before `out`. */
   private sum = 1
   /** The number of bytes of `out` that `sum` includes. */
@@ -292,8 +292,8 @@ export class SnapshotWriter {
     this.unwritten.reset()
     const end = this.position + length
     // The log grows meanwhile, so only half of the spare room counts.
-    if (keepsReserve === true && end > this.roomTo)
-      this.roomTo = end + Math.min((yield* requireRoom(disk, directory, length)) / 2, SYNC_EVERY_BYTES)
+    if (keepsReserve === true && end > this.spaceTo)
+      this.spaceTo = end + Math.min((yield* requireFreeSpace(disk, directory, length)) / 2, SYNC_EVERY_BYTES)
     if (this.file !== null) yield* io(this.file, 'write', bytes, 0, length, this.position)
     this.position = end
   }

@@ -132,8 +132,8 @@ export class TreeEditor {
       const request = { path, data, version: target.version }
       // The ACL is part of the check, because another one may have readers whom the operator has not accepted.
       const guard = { ...request, czxid: BigInt(target.czxid), aversion: target.aversion }
-      const hasRoom = (data?.length ?? 0) + 2 * utf8Bytes(path).length + GUARD_BYTES <= this.deps.config.juteMaxBuffer
-      if (!hasRoom) check((await this.sendRequest(editor, Op.setData, (out) => writeSetDataRequest(out, request))).code, path)
+      const hasCapacity = (data?.length ?? 0) + 2 * utf8Bytes(path).length + GUARD_BYTES <= this.deps.config.juteMaxBuffer
+      if (!hasCapacity) check((await this.sendRequest(editor, Op.setData, (out) => writeSetDataRequest(out, request))).code, path)
       else check((await this.connect(editor, (client) => commit(client, guard, [{ op: Op.setData, request }]))).code, path)
     } else
       await this.createAgain(editor, { path, data, acl: target.acl, flags: CreateMode.persistent }, target.counter ?? 0, zxid)

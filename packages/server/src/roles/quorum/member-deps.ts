@@ -58,7 +58,7 @@ export function stackDepsOf(
     journal,
     database: replica.database,
     serverId: idByteOf(serverId),
-    writeRoom: () => replica.memory.writeRoom(),
+    writeCapacity: () => replica.memory.writeCapacity(),
     memberCount: () => deps.membership.committed.membership.members.size,
     warnings: endpoints.warnings,
     words: endpoints,

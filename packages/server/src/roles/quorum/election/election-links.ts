@@ -415,12 +415,12 @@ export class ElectionLinks {
       waiting: null,
       lastSent: null,
     }
-    if (this.isStranger(peer) && !this.hasRoomForStranger()) return null
+    if (this.isStranger(peer) && !this.canAcceptUnknownPeer()) return null
     this.peers.set(serverId, peer)
     return peer
   }
 
-  private hasRoomForStranger(): boolean {
+  private canAcceptUnknownPeer(): boolean {
     const strangers = [...this.peers.values()].filter((peer) => this.isStranger(peer))
     if (strangers.length < STRANGERS_MAX) return true
     // Evict an unreachable peer. Peers are normally removed when their link closes, but this one has no link.

@@ -375,8 +375,8 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     )
   }
 
-  madeRoom(): void {
-    this.deps.member.pause.madeRoom()
+  yieldedLeadership(): void {
+    this.deps.member.pause.yieldedLeadership()
   }
 
   outvoted(sids: readonly number[]): void {

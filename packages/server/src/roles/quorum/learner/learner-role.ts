@@ -394,7 +394,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   loadSnapshot(zxid: number): void {
     this.deps.lineage.refusedTruncation = null
     this.deps.policy.snapshotBegins()
-    this.deps.replica.makeRoomForTree()
+    this.deps.replica.freeMemoryForTree()
     const { database, target } = this.deps.replica.newDatabaseToRestore()
     this.enter({ name: 'loading', serving: null, receiver: new SnapshotReceiver(database, target, zxid) })
     this.syncKind = 'snap'

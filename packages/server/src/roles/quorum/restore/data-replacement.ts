@@ -28,7 +28,7 @@ import {
 import { epochEnd, hexText } from '@tskeeper/protocol/basics'
 import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { SnapshotWriter } from '@tskeeper/storage/snapshot/snapshot-writer'
-import { checkRoomToRestore, type RestoreOptions, RestoreRefusedError } from '../../../admin/data-control.ts'
+import { checkSpaceToRestore, type RestoreOptions, RestoreRefusedError } from '../../../admin/data-control.ts'
 import type { TimerHandle } from '../../../runtime/runtime.ts'
 import { Priority, Scheduler, type TaskSteps } from '../../../runtime/scheduler.ts'
 import type { RestoreTarget } from '../../../serving/live-data-control.ts'
@@ -54,7 +54,7 @@ const WRITING_MARGIN = 1.5
 
 const STOPS = 'this server is stopping'
 const DEPOSED = 'this server is no longer the leader: nothing was changed'
-const NO_ROOM = 'the disk of the leader has no room for the backup in addition to its current data: nothing was changed'
+const NO_SPACE = 'the disk of the leader has no room for the backup in addition to its current data: nothing was changed'
 const LOST = 'the members elected another leader meanwhile, and kept their previous data: try again'
 
 /** The member whose data is replaced. The methods return its current state. */
@@ -148,7 +148,7 @@ export class DataReplacement implements RestoreTarget {
     const { epochs, runtime, replica } = member
     const role = member.servingRole()?.leadership ?? null
     if (role === null) throw new RestoreRefusedError(503, DEPOSED)
-    checkRoomToRestore(replica.snapshots, 0)
+    checkSpaceToRestore(replica.snapshots, 0)
     const backupZxid = database.lastZxid
     const zxid = epochEnd(epochs.current)
     const plan = planRestore(database, replica.database, request)
@@ -196,7 +196,7 @@ export class DataReplacement implements RestoreTarget {
       if (error === null && neededMs <= initLimitMs) this.install(pendingRestore)
       else if (error === null) this.giveUp(new RestoreRefusedError(409, tooLarge(neededMs, initLimitMs)))
       else if (this.pendingRestore === pendingRestore)
-        this.giveUp(isFullDisk(error) ? new RestoreRefusedError(409, NO_ROOM) : error)
+        this.giveUp(isFullDisk(error) ? new RestoreRefusedError(409, NO_SPACE) : error)
     }
     const options = { ...replica.snapshots.writerOptions(database), publish, keepsReserve: true, isUrgent: true }
     pendingRestore.writer = new SnapshotWriter(options, written)

@@ -21,21 +21,24 @@ export function snapshotBytesOf(tree: { readonly dataBytes: number; readonly nod
   return tree.dataBytes + NODE_BYTES * tree.nodeCount
 }
 
-export function roomText(neededBytes: number, freeBytes: number): string {
+export function formatSpaceShortage(neededBytes: number, freeBytes: number): string {
   return `needs about ${Math.ceil(neededBytes / MIB)} MiB and has ${Math.floor(Math.max(freeBytes, 0) / MIB)} MiB free`
 }
 
-export function noRoomError(directory: string, reason: string): DiskError {
+export function noSpaceError(directory: string, reason: string): DiskError {
   return new DiskError('write a snapshot in', directory, Object.assign(new Error(reason), { code: 'ENOSPC' }))
 }
 
 /** Throws a `DiskError` unless `bytes` fit beside the log's reserve. Returns how many more would fit. */
-export function* requireRoom(disk: Disk, directory: string, bytes: number): DiskJob<number> {
+export function* requireFreeSpace(disk: Disk, directory: string, bytes: number): DiskJob<number> {
   const totalBytes = yield* io(disk, 'totalBytes', directory)
   // Some network file systems report no size at all.
   if (totalBytes === 0) return Number.POSITIVE_INFINITY
   const neededBytes = bytes + logReserveOf(totalBytes)
   const freeBytes = yield* io(disk, 'freeBytes', directory)
   if (freeBytes >= neededBytes) return freeBytes - neededBytes
-  throw noRoomError(directory, `no space left: with the reserve for its log, the server ${roomText(neededBytes, freeBytes)}`)
+  throw noSpaceError(
+    directory,
+    `no space left: with the reserve for its log, the server ${formatSpaceShortage(neededBytes, freeBytes)}`,
+  )
 }

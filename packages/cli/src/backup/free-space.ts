@@ -1,11 +1,15 @@
 // Checks that the members can store a backup. They keep their old files, so it must fit beside those.
 
-import { RESERVED_INODES, roomText } from '@tskeeper/storage/snapshot/snapshot-room'
+import { formatSpaceShortage, RESERVED_INODES } from '@tskeeper/storage/snapshot/snapshot-space'
 import { CommandError } from '../command/command-error.ts'
 import { capital, type MemberInfo } from '../survey/ensemble-info.ts'
 
 /** Throws a `CommandError` if a member reports too little room. Returns a warning for each member that cannot tell. */
-export function checkRoom(members: readonly MemberInfo[], snapshotBytes: number, fileBytes: number = snapshotBytes): string[] {
+export function checkSpaceForRestore(
+  members: readonly MemberInfo[],
+  snapshotBytes: number,
+  fileBytes: number = snapshotBytes,
+): string[] {
   // Only a backup that is itself compressed shows how small the data get.
   const compressedBytes = fileBytes === snapshotBytes ? 0 : fileBytes
   const warnings: string[] = []
@@ -19,10 +23,10 @@ export function checkRoom(members: readonly MemberInfo[], snapshotBytes: number,
       continue
     }
     const { path, free_bytes: freeBytes, reserve_bytes: reserveBytes = 0, inodes } = disk
-    const lack = `${roomText(snapshotBytes + reserveBytes, freeBytes)} in ${path}`
+    const lack = `${formatSpaceShortage(snapshotBytes + reserveBytes, freeBytes)} in ${path}`
     const isCompressed = (diagnosis?.snapshot_compression ?? 'none') !== 'none'
     const leastBytes = reserveBytes + (isCompressed ? compressedBytes : snapshotBytes)
-    if (freeBytes < leastBytes) refusals.push(`${capital(name)} ${roomText(leastBytes, freeBytes)} in ${path}.`)
+    if (freeBytes < leastBytes) refusals.push(`${capital(name)} ${formatSpaceShortage(leastBytes, freeBytes)} in ${path}.`)
     else if (inodes != null && inodes.free <= RESERVED_INODES)
       refusals.push(`${capital(name)} has only ${inodes.free} inodes left in ${path}.`)
     else if (freeBytes < reserveBytes + snapshotBytes)

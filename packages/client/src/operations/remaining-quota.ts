@@ -9,7 +9,7 @@ const PATTERNS = {
 }
 
 /** How many more nodes or bytes the hard quota allows below a path. Infinity without such a quota. Rejects if it cannot be read. */
-export async function roomUntilQuota(session: Session, serverPath: string, unit: 'nodes' | 'bytes'): Promise<number> {
+export async function remainingQuota(session: Session, serverPath: string, unit: 'nodes' | 'bytes'): Promise<number> {
   const isPresent = (path: string): Promise<boolean> =>
     session.request(exists, path, path, undefined).then(
       (stat) => stat !== null,

@@ -10,7 +10,7 @@ const INODES_WANTED = 1000
 const INODES_WANTED_SHARE = 0.05
 
 /** Reports disks with too little space for the next snapshots and logs. */
-export function checkDiskRoom(info: EnsembleInfo): readonly Finding[] {
+export function checkDiskSpace(info: EnsembleInfo): readonly Finding[] {
   const inodes = diagnosed(info).flatMap(({ name, diagnosis }) => diagnosis.disks.flatMap((disk) => checkInodes(name, disk)))
   return [...checkBytes(info), ...inodes]
 }

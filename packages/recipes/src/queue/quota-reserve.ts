@@ -10,12 +10,12 @@ import { type Acl, isZooKeeperError, makeUuid, Perm, retries, type ZooKeeper, Zo
 import { checks, layouts } from '../arguments.ts'
 import { childPath, inDirectory, isContainer, listDirectory, parentOf, rootOf } from '../line/directory.ts'
 import { deleteSurely } from '../line/protected-create.ts'
-import { isOutOfRoom, persevereAcrossSessions } from '../session/persevere.ts'
+import { isQuotaOrMemoryError, persevereAcrossSessions } from '../session/persevere.ts'
 
 /** The nodes that producers leave free: for the directory of the claims, a claim, and the copy that moves an entry. */
 const RESERVE = 3
 /** With this much room, a new entry or a reason leaves the reserve free, even if it needs new directories. */
-const AMPLE_ROOM = RESERVE + 5
+const AMPLE_CAPACITY = RESERVE + 5
 /** Enough to stay above a nearly full quota while consumers delete entries. */
 const PROBE_NODES = 32
 /** The most queues beside its own in which a consumer looks for claims. */
@@ -24,7 +24,7 @@ const SIBLINGS_MAX = 256
 const enforcesQuotas = new WeakMap<ZooKeeper, boolean>()
 
 /** How many more nodes the hard count quota allows below a path. Null if the quota cannot be read. */
-export async function roomBelow(zk: ZooKeeper, path: string): Promise<number | null> {
+export async function remainingNodeQuota(zk: ZooKeeper, path: string): Promise<number | null> {
   const hooks = checks.hooksOf(zk)
   return hooks === undefined || enforcesQuotas.get(rootOf(zk)) === false
     ? Number.POSITIVE_INFINITY
@@ -33,49 +33,49 @@ export async function roomBelow(zk: ZooKeeper, path: string): Promise<number | n
 
 /** Whether new nodes would use up the reserve. Without any room, the servers decide. */
 export async function isNearlyFull(zk: ZooKeeper, path: string): Promise<boolean> {
-  const room = await roomBelow(zk, path)
-  return room !== null && room > 0 && room < AMPLE_ROOM
+  const capacity = await remainingNodeQuota(zk, path)
+  return capacity !== null && capacity > 0 && capacity < AMPLE_CAPACITY
 }
 
 /** Whether a count quota may explain a refusal. Otherwise bytes or memory are short, and free nodes would not help. */
-export async function mayLackNodes(zk: ZooKeeper, path: string): Promise<boolean> {
-  return spareNodes(await roomBelow(zk, path)) < 0
+export async function mayExceedCountQuota(zk: ZooKeeper, path: string): Promise<boolean> {
+  return spareNodes(await remainingNodeQuota(zk, path)) < 0
 }
 
 /** Reasons must not use up the reserve. Beyond the quota the servers decide, because they may not enforce it. */
-export async function hasRoomForReason(zk: ZooKeeper, path: string): Promise<boolean> {
-  const room = await roomBelow(zk, path)
-  return room === null || room < 0 || room >= AMPLE_ROOM
+export async function hasQuotaForFailureReason(zk: ZooKeeper, path: string): Promise<boolean> {
+  const capacity = await remainingNodeQuota(zk, path)
+  return capacity === null || capacity < 0 || capacity >= AMPLE_CAPACITY
 }
 
 /** How many nodes can be added without a closer look at the reserve. Negative near the quota, or if the room is unknown. */
-export function spareNodes(room: number | null): number {
-  return (room ?? 0) - AMPLE_ROOM
+export function spareNodes(capacity: number | null): number {
+  return (capacity ?? 0) - AMPLE_CAPACITY
 }
 
 /** Adds the remedy to a refusal for lack of room. Returns other errors unchanged. */
-export function withRemedy(cause: unknown, path: string, action: string): unknown {
-  if (!isZooKeeperError(cause) || !isOutOfRoom(cause)) return cause
+export function withQuotaAdvice(cause: unknown, path: string, action: string): unknown {
+  if (!isZooKeeperError(cause) || !isQuotaOrMemoryError(cause)) return cause
   const remedy = cause.code === 'QUOTA_EXCEEDED' ? 'raise the hard quota with setquota' : 'give the servers more memory'
   cause.message = `${path} has no room left to ${action}: ${remedy}, or delete nodes (${cause.message})`
   return cause
 }
 
 /** The error for a `put` that would use the reserve, or null. An empty queue only leaves room for a claim, so that tiny quotas work. */
-export async function refusalOfPut(zk: ZooKeeper, queue: string, room: number, acl: readonly Acl[]): Promise<unknown> {
+export async function quotaErrorForPut(zk: ZooKeeper, queue: string, capacity: number, acl: readonly Acl[]): Promise<unknown> {
   // A `put` needs no permission to read these nodes.
   const stats = await Promise.all(
     [`/${layouts.ENTRIES}`, `/${layouts.RECEIPTS}`, ''].map((name) => zk.exists(queue + name).catch(() => undefined)),
   )
   const needed = 1 + stats.filter((stat) => stat === null).length
   const isEmpty = stats[0] === null || stats[0]?.numChildren === 0
-  if (room - needed >= (isEmpty ? 1 : RESERVE) || !(await isEnforced(zk, `${queue}/${layouts.RECEIPTS}`, acl))) return null
-  if (isEmpty && room - needed + (await deleteEmpty(zk, [`${queue}/${layouts.WAITING}`, `${queue}/${layouts.CLAIMS}`])) >= 1)
+  if (capacity - needed >= (isEmpty ? 1 : RESERVE) || !(await isEnforced(zk, `${queue}/${layouts.RECEIPTS}`, acl))) return null
+  if (isEmpty && capacity - needed + (await deleteEmpty(zk, [`${queue}/${layouts.WAITING}`, `${queue}/${layouts.CLAIMS}`])) >= 1)
     return null
   // `isEnforced` may have created these.
   if (stats[1] === null) await deleteEmpty(zk, [`${queue}/${layouts.RECEIPTS}`, ...(stats[2] === null ? [queue] : [])])
   const error = new ZooKeeperError('QUOTA_EXCEEDED', 'QUOTA_EXCEEDED: consumers need the last nodes', { path: queue })
-  return withRemedy(error, queue, 'add an entry')
+  return withQuotaAdvice(error, queue, 'add an entry')
 }
 
 /** Servers without `enforceQuota` ignore hard quotas, and no request tells. So each client exceeds a nearly full quota once, briefly. */
@@ -110,10 +110,10 @@ function familyOf(queue: string): [main: string, failed: string] {
 }
 
 /** The claims whose end makes room for a queue: its own, and those of its siblings below the same quota. `zxids` changes with them. */
-export async function claimsAround(zk: ZooKeeper, queue: string): Promise<{ exist: boolean; zxids: string }> {
+export async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<{ exist: boolean; zxids: string }> {
   const family = familyOf(queue)
   const parent = parentOf(family[0]) || '/'
-  const names = Number.isFinite(await roomBelow(zk, parent)) ? await zk.children(parent).catch(() => []) : []
+  const names = Number.isFinite(await remainingNodeQuota(zk, parent)) ? await zk.children(parent).catch(() => []) : []
   const queues = [...family, ...names.slice(0, SIBLINGS_MAX).map((name) => childPath(parent, name))]
   const stats = await Promise.all(
     queues.map((path) => persevereAcrossSessions(zk, null, () => zk.exists(`${path}/${layouts.CLAIMS}`)).catch(() => null)),
@@ -126,7 +126,7 @@ export async function claimsAround(zk: ZooKeeper, queue: string): Promise<{ exis
  * The last resort: deletes the producers' receipts, which they create again, and empty containers, which the servers would delete
  * later. Does nothing and returns false if the queue has other claims than the caller's, because their end makes room.
  */
-export async function makeRoom(zk: ZooKeeper, queue: string, ownClaims: number): Promise<boolean> {
+export async function reclaimQuota(zk: ZooKeeper, queue: string, ownClaims: number): Promise<boolean> {
   const list = (path: string): Promise<string[]> => listDirectory(zk, path, null).catch(() => [])
   if ((await list(`${queue}/${layouts.CLAIMS}`)).length > ownClaims) return false
   const family = familyOf(queue)

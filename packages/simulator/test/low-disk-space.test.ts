@@ -18,7 +18,7 @@ async function start(settings: Record<string, string> = {}): Promise<Trio> {
   return trio
 }
 
-function leaveRoom(trio: Trio, ids: readonly number[], bytes: number): void {
+function leaveSpace(trio: Trio, ids: readonly number[], bytes: number): void {
   for (const id of ids) {
     const { disk } = trio.node(id).disk
     disk.capacityBytes = disk.usedBytes() + bytes
@@ -42,10 +42,10 @@ async function restore(trio: Trio): Promise<string> {
 
 test('periodic snapshots fail alone, and are written without further writes once there is room', async () => {
   const trio = await start({ snapCount: '10' })
-  leaveRoom(trio, [1, 2, 3], 30_000)
+  leaveSpace(trio, [1, 2, 3], 30_000)
   for (let index = 0; index < 12; index++) await trio.openSession(trio.leaderId)
   await trio.pass(5000)
-  leaveRoom(trio, [1, 2, 3], 1_000_000)
+  leaveSpace(trio, [1, 2, 3], 1_000_000)
   await trio.until(() => count(trio, '"snapshot" works again') === 3)
   expect(count(trio, 'LEADING in epoch')).toBe(1)
 })
@@ -53,12 +53,12 @@ test('periodic snapshots fail alone, and are written without further writes once
 test("a member without room for its leader's snapshot serves nothing, backs off, and joins once there is room", async () => {
   const trio = await start()
   const [id] = trio.followerIds
-  leaveRoom(trio, [id], 30_000)
+  leaveSpace(trio, [id], 30_000)
   expect(await restore(trio)).toBe('restored')
   await trio.pass(5000)
   expect(trio.node(id).server?.mode).toBeNull()
   expect(count(trio, "Took the leader's snapshot")).toBeLessThan(20)
-  leaveRoom(trio, [id], 1_000_000)
+  leaveSpace(trio, [id], 1_000_000)
   await trio.until(() => trio.node(id).server?.mode === 'follower')
   expect(count(trio, `"leader's snapshot" works again`)).toBe(1)
 })
@@ -74,7 +74,7 @@ test('set-aside data are not deleted for a snapshot that would not fit anyway', 
   const setAside = (): string[] => [...node.disk.disk.list('/data/set-aside')]
   const before = setAside()
   expect(before).toHaveLength(1)
-  leaveRoom(trio, [node.id], 10_000)
+  leaveSpace(trio, [node.id], 10_000)
   expect(await restore(trio)).toBe('restored')
   await trio.pass(3000)
   expect([node.server?.mode, setAside()]).toEqual([null, before])
@@ -82,7 +82,7 @@ test('set-aside data are not deleted for a snapshot that would not fit anyway', 
 
 test('followers that cannot store a restored backup continue with their own data', async () => {
   const trio = await start()
-  leaveRoom(trio, trio.followerIds, 30_000)
+  leaveSpace(trio, trio.followerIds, 30_000)
   expect(await restore(trio)).toContain('kept their previous data')
   await trio.openSession(trio.leaderId)
 })
