@@ -108,7 +108,7 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
   },
   'storage/src/directory': {
     'data-directories': [INPUT, IO, SETTINGS],
-    'data-elsewhere': [VIEWS],
+    'misplaced-data': [VIEWS],
     'directory-lock': [IO, safety('two servers on one directory')],
     'disk-inspection': [IO, VIEWS, 'a standalone server with damage'],
     'disk-owner': [PEERS],

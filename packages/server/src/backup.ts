@@ -111,7 +111,7 @@ export async function openBackup(
   if (!isDirectory(disk, path)) {
     if (moment !== null && logPath === null)
       throw new UnusableSnapshotError('it is a snapshot file, which holds only one moment: specify a directory with logs')
-    const file = await lookThrough(path, null, isEndRequired)
+    const file = await validateSnapshot(path, null, isEndRequired)
     if (logPath === null) return file
     const logs = versionDirectory(disk, logPath)
     return save(await continueFile(disk, { path, zxid: file.zxid }, logs, moment), workDirectory)
@@ -147,11 +147,11 @@ async function save({ database, replayedCount, ...doubts }: Replayed, directory:
     clock: nodeRuntime().clock,
     logger: silentLogger,
   })
-  return { ...(await lookThrough(file, replayedCount)), ...doubts }
+  return { ...(await validateSnapshot(file, replayedCount)), ...doubts }
 }
 
 /** Reads the whole snapshot, so that a damaged one is never sent to a server. */
-async function lookThrough(path: string, replayedCount: number | null, isEndRequired = false): Promise<Backup> {
+async function validateSnapshot(path: string, replayedCount: number | null, isEndRequired = false): Promise<Backup> {
   const target = new LookingTarget()
   const chunks = chunksOf(path)
   let plainBytes = 0

@@ -4,8 +4,8 @@
 import { Journal } from '@tskeeper/history/journal'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
-import { lookForDataElsewhere } from '@tskeeper/storage/directory/data-elsewhere'
 import { lockDirectories } from '@tskeeper/storage/directory/directory-lock'
+import { checkForMisplacedData } from '@tskeeper/storage/directory/misplaced-data'
 import { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { RecentLog } from './admin/recent-log.ts'
 import { localMember } from './config/local-member.ts'
@@ -78,7 +78,7 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
     const journal = config.isJournalKept
       ? new Journal({ disk, directory: directories.logDirectory, server, clock, timers, logger })
       : null
-    if (!config.isDistributed) lookForDataElsewhere({ disk, directories, logger })
+    if (!config.isDistributed) checkForMisplacedData({ disk, directories, logger })
     tracing = await tracingOf(config, server, options.runtime, logger)
     const slowRequests = tracing?.requests ?? null
     threads = await threadsOf(config, options.runtime, logger)

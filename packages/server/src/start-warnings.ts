@@ -4,8 +4,8 @@
 import { dirname } from 'node:path'
 import { type Logger, messageOf, silentLogger } from '@tskeeper/protocol/basics'
 import { locateDirectories, openDirectories } from '@tskeeper/storage/directory/data-directories'
-import { lookForDataElsewhere } from '@tskeeper/storage/directory/data-elsewhere'
 import { checkLogLocation } from '@tskeeper/storage/directory/log-location'
+import { checkForMisplacedData } from '@tskeeper/storage/directory/misplaced-data'
 import { errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
 import { overlaps } from './config/client-addresses.ts'
@@ -43,7 +43,7 @@ export async function logStartWarnings(
   const directories = locateDirectories(config.dataDir, config.dataLogDir)
   return errorsOf([
     () => checkAuthentication(config, logger),
-    () => (config.isDistributed ? localMember(config) : lookForDataElsewhere({ disk: runtime.disk, directories, logger })),
+    () => (config.isDistributed ? localMember(config) : checkForMisplacedData({ disk: runtime.disk, directories, logger })),
     ...tlsChecks(config, runtime, logger),
   ])
 }

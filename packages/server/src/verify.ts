@@ -8,10 +8,10 @@ import { checkReplay, ReplayReport } from '@tskeeper/history/replay-check'
 import { messageOf, silentLogger } from '@tskeeper/protocol/basics'
 import { FRAME_LENGTH_MAX_DEFAULT, utf8Bytes } from '@tskeeper/protocol/server'
 import { locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
-import { lookForDataElsewhere } from '@tskeeper/storage/directory/data-elsewhere'
 import { lossText } from '@tskeeper/storage/directory/disk-inspection'
 import { CURRENT_EPOCH_FILE } from '@tskeeper/storage/directory/epoch-files'
 import { recordedDirectories } from '@tskeeper/storage/directory/log-location'
+import { checkForMisplacedData } from '@tskeeper/storage/directory/misplaced-data'
 import { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { type Disk, errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { filesIn, LOG_PREFIX, listStoredFiles, resolvePath } from '@tskeeper/storage/disk/file-names'
@@ -223,7 +223,7 @@ async function tryStart({ disk, config }: Stage, hasAllSettings: boolean): Promi
   try {
     // The providers that the flags require may be named only in the file, and vice versa.
     if (hasAllSettings) checkAuthentication(config, silentLogger)
-    if (!config.isDistributed) lookForDataElsewhere({ disk, directories, logger: silentLogger })
+    if (!config.isDistributed) checkForMisplacedData({ disk, directories, logger: silentLogger })
     const { replica } = await loadReplica({
       config,
       runtime: { ...nodeRuntime(), disk },

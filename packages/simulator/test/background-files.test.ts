@@ -91,7 +91,7 @@ test("a command's reads do not wait for a slow sync of the disk record", async (
   hold(new RegExp(`^sync ${directory}/diskRecord`))
   await write(1)
   await untilHeld()
-  const answer = node.view?.lookAtFiles(io(disk, 'exists', directory))
+  const answer = node.view?.inspectFiles(io(disk, 'exists', directory))
   await trio.pass(2000)
   expect(await answer).toBe(true)
 })

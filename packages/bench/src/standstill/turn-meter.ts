@@ -17,14 +17,14 @@ if (isMainThread) {
   const file = openSync('/proc/thread-self/schedstat', 'r')
   let lastMs = ranMs(file)
   let longestMs = 0
-  const look = (): void => {
+  const sample = (): void => {
     const nowMs = ranMs(file)
     longestMs = Math.max(longestMs, nowMs - lastMs)
     lastMs = nowMs
   }
-  setInterval(look, 1).unref()
+  setInterval(sample, 1).unref()
   createServer((socket) => {
-    look()
+    sample()
     socket.end(String(longestMs))
     longestMs = 0
   })

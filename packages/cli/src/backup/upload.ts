@@ -9,8 +9,8 @@ import { type Forecast, forecastOf } from './forecast.ts'
 import type { RestoreArguments } from './restore-options.ts'
 import { beforeStopSignal } from './work-directory.ts'
 
-const LOOK_COUNT = 20
-const LOOK_PAUSE_MS = 500
+const POLL_COUNT = 20
+const POLL_INTERVAL_MS = 500
 /** From this status on, a proxy may have given up, or the server may have lost its leader in the middle of the restore. */
 const STATUS_UNCLEAR_MIN = 502
 const CLEAR_REFUSAL = /nothing was changed|kept their previous data|enabled=false|not currently serving/
@@ -60,8 +60,8 @@ async function isRestoredSince(
   { connector }: RestoreArguments,
   environment: Environment,
 ): Promise<boolean> {
-  for (let left = LOOK_COUNT; left > 0; left--) {
-    await environment.sleep(LOOK_PAUSE_MS)
+  for (let left = POLL_COUNT; left > 0; left--) {
+    await environment.sleep(POLL_INTERVAL_MS)
     const now = await forecastOf(server, connector).catch((error: unknown) => {
       if (!(error instanceof CommandError)) throw error
     })

@@ -40,7 +40,7 @@ export interface View {
 }
 
 /** `known` is the list from the last look, because the named member may be the one that leaves. */
-export async function look(start: Start, known: Membership | null, connector: Connector): Promise<View> {
+export async function pollEnsemble(start: Start, known: Membership | null, connector: Connector): Promise<View> {
   const ensemble = await queryEnsemble({ ...start, membership: known ?? start.membership }, connector)
   const { members } = ensemble
   const standing = standingOf(ensemble)
@@ -74,7 +74,7 @@ function listOf(info: MemberInfo | undefined): Membership | null {
 }
 
 /** Asks the new member after the leader, so that a lag of 0 proves that it has all earlier writes. */
-export async function lookAt(
+export async function pollNewMember(
   { id, member, listening = member, next, adminPort }: Newcomer,
   view: View,
   connector: Connector,

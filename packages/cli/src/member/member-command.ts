@@ -28,7 +28,16 @@ import { startOf } from '../survey/find-ensemble.ts'
 import type { Start } from '../survey/query-ensemble.ts'
 import { isReliable } from '../survey/standing.ts'
 import { timeoutSeconds } from '../text/moment-text.ts'
-import { type Change, commitNoOp, look, lookAt, queryMembership, reconfigure, reliableIds, type View } from './live-ensemble.ts'
+import {
+  type Change,
+  commitNoOp,
+  pollEnsemble,
+  pollNewMember,
+  queryMembership,
+  reconfigure,
+  reliableIds,
+  type View,
+} from './live-ensemble.ts'
 import { checkRetain, planArchive, RETAIN_DEFAULT } from './new-archive.ts'
 import { lineOf, type Newcomer, planMember, writeFolder } from './new-member.ts'
 import { recordNewDisk, recordOldMachine } from './record-replacement.ts'
@@ -88,7 +97,7 @@ export async function runMember(args: readonly string[], environment: Environmen
   for (const name of ['config', 'dir', 'data-dir', 'no-wait'] as const)
     if (action === 'remove' && values[name] !== undefined) connector.warn(`member remove ignores --${name}`)
   const start = await startOf(connector)
-  const job = new Job(Number(id), values, start, await look(start, null, connector), connector)
+  const job = new Job(Number(id), values, start, await pollEnsemble(start, null, connector), connector)
   const result = action === 'remove' ? await job.remove() : await job.join(action === 'replace', address)
   if (values.json) environment.out(`${JSON.stringify(result, null, 2)}\n`)
   return 0
@@ -191,7 +200,7 @@ class Job {
         await this.send({ joining: isReplacement ? member : observer })
         continue
       }
-      const own = await lookAt(newcomer, this.view, this.connector)
+      const own = await pollNewMember(newcomer, this.view, this.connector)
       const isCompared = own?.info.diagnosis != null && (await this.compareSettings([own.info]))
       // Such a server follows, but no member could follow it.
       const loopback = own?.info.diagnosis?.loopback_only
@@ -301,7 +310,7 @@ class Job {
           `server ${id} is listed already, and --${name} changes no existing zoo.cfg. To change it, edit that file and restart the server`,
         )
     if (!this.isRepeated) {
-      if (!existsSync(folder) && options.archive && (await lookAt(newcomer, view, connector))?.info.diagnosis != null)
+      if (!existsSync(folder) && options.archive && (await pollNewMember(newcomer, view, connector))?.info.diagnosis != null)
         connector.warn(`server ${id} runs already, and keeps its retention and other settings until you start it from ${folder}`)
       const inFile = readSettings(path)
       const flagKeys = [...source.keys()].filter((key) => !inFile.has(key))
@@ -432,7 +441,7 @@ While no further voter may fail, each restart interrupts the service.`
     else {
       // A change of the voters can move the leader.
       await this.environment.sleep(POLL_MS)
-      this.view = await look(this.start, this.view.membership, this.connector)
+      this.view = await pollEnsemble(this.start, this.view.membership, this.connector)
     }
   }
 
@@ -441,7 +450,7 @@ While no further voter may fail, each restart interrupts the service.`
       throw new CommandError(`Still waiting for ${awaited.trim()}\nRun the same command again to continue.`)
     this.environment.progress?.(`Waiting for ${awaited}`)
     await this.environment.sleep(POLL_MS)
-    this.view = await look(this.start, this.view.membership, this.connector)
+    this.view = await pollEnsemble(this.start, this.view.membership, this.connector)
   }
 
   /** Prints the text, and how many failures `result` tolerates once this member is in it or out of it. */

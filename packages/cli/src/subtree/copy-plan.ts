@@ -200,13 +200,13 @@ function isOpen(acl: readonly Acl[]): boolean {
 async function findPresent(target: SubtreeTarget, paths: readonly string[]): Promise<Map<string, Stat>> {
   const { client, root, operation } = target
   const present = new Map<string, Stat>()
-  const look = async (path: string): Promise<void> => {
+  const checkNode = async (path: string): Promise<void> => {
     const stat = await client.exists(path, operation)
     if (stat !== null) present.set(path, stat)
   }
-  await look(root)
+  await checkNode(root)
   // If the root does not exist, neither do its descendants.
   const isBelow = (path: string): boolean => path.startsWith(`${root}/`)
-  await forEachWide(present.has(root) ? paths : paths.filter((path) => !isBelow(path)), look)
+  await forEachWide(present.has(root) ? paths : paths.filter((path) => !isBelow(path)), checkNode)
   return present
 }

@@ -115,8 +115,8 @@ function characterStart(text: string, index: number): number {
 
 /** If both sides would look alike, such as a space and a no-break space, their non-ASCII characters are escaped. */
 function pairText(before: string, after: string): string {
-  const look = (text: string): string => text.normalize('NFKC').replace(/\p{Default_Ignorable_Code_Point}/gu, '')
+  const appearance = (text: string): string => text.normalize('NFKC').replace(/\p{Default_Ignorable_Code_Point}/gu, '')
   const pair = `${before} -> ${after}`
-  if (look(before) !== look(after)) return pair
+  if (appearance(before) !== appearance(after)) return pair
   return pair.replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }

@@ -121,7 +121,7 @@ class NodeSubject<T extends { readonly stat: Stat }> implements Subject<Observat
     this.#heard = { lives: 0, changes: 0, gaps: 0 }
   }
 
-  async look(oneShot: WatchFn | null): Promise<Observation<T> | null> {
+  async refresh(oneShot: WatchFn | null): Promise<Observation<T> | null> {
     // A one-shot watch misses the changes between its event and the next read.
     if (oneShot !== null) this.#heard.gaps += 1
     const before = { ...this.#heard }

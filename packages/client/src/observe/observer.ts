@@ -20,13 +20,13 @@ export interface Subject<T> {
   onEvent(event: WatchEvent): boolean
   /** Set by subjects that deliver the values missed while disconnected. */
   readonly onMissedValue?: MissedValueFn
-  /** Whether the last `look` returned a missed value. Newer values may then follow without an event. */
+  /** Whether the last `refresh` returned a missed value. Newer values may then follow without an event. */
   readonly isBehind?: boolean
   /**
    * Reads the subject and returns the next value, or null if nothing has changed. Throws a `ZooKeeperError` on failure. If
    * `oneShot` is not null, there is no persistent watch, and every read must set `oneShot` as its watch.
    */
-  look(oneShot: WatchFn | null): Promise<T | null>
+  refresh(oneShot: WatchFn | null): Promise<T | null>
 }
 
 /** Servers before 3.6 close the connection when asked for a persistent watch, so each session tries only once. */
@@ -36,7 +36,7 @@ const sessionsWithoutPersistentWatches = new WeakSet<Session>()
  * The iterator behind `observe`, `observeChildren` and `observeTree`. A persistent watch marks the subject as changed, and the
  * subject is read when the consumer asks for the next value. So a slow consumer skips values and builds no queue.
  *
- * `#mustLook` is cleared before a read begins. An event during the read triggers another read, so the last change is never
+ * `#mustRefresh` is cleared before a read begins. An event during the read triggers another read, so the last change is never
  * missed. With servers before 3.6, the reads set one-shot watches instead.
  */
 export class Observer<T> implements AsyncIterableIterator<T> {
@@ -45,11 +45,11 @@ export class Observer<T> implements AsyncIterableIterator<T> {
   readonly #subject: Subject<T>
   #handle: WatchHandle | null = null
   #oneShot: WatchFn | null = null
-  #mustLook = true
+  #mustRefresh = true
   #isEnded = false
   #wake: (() => void) | null = null
   /** Ends the wait for a read, which without a connection can take a session timeout. */
-  #abandonLook: (() => void) | null = null
+  #abandonRefresh: (() => void) | null = null
   /** Serializes concurrent calls of `next`. */
   #steps: Promise<unknown> = Promise.resolve()
   #stopListening: () => void = () => undefined
@@ -70,7 +70,7 @@ export class Observer<T> implements AsyncIterableIterator<T> {
 
   async return(): Promise<IteratorResult<T>> {
     this.#end()
-    this.#abandonLook?.()
+    this.#abandonRefresh?.()
     return { done: true, value: undefined }
   }
 
@@ -80,26 +80,26 @@ export class Observer<T> implements AsyncIterableIterator<T> {
 
   async #step(): Promise<IteratorResult<T>> {
     while (!this.#isEnded) {
-      if (!this.#mustLook) await new Promise<void>((resolve) => (this.#wake = resolve))
+      if (!this.#mustRefresh) await new Promise<void>((resolve) => (this.#wake = resolve))
       if (this.#isEnded) break
-      this.#mustLook = false
+      this.#mustRefresh = false
       const value = await new Promise<T | null>((resolve, reject) => {
-        this.#abandonLook = () => resolve(null)
-        this.#tryLook().then(resolve, reject)
+        this.#abandonRefresh = () => resolve(null)
+        this.#tryRefresh().then(resolve, reject)
       })
-      if (this.#subject.isBehind === true) this.#mustLook = true
+      if (this.#subject.isBehind === true) this.#mustRefresh = true
       if (value !== null && !this.#isEnded) return { done: false, value }
     }
     return { done: true, value: undefined }
   }
 
   /** Reads the subject. After a retryable error it returns null, and the caller tries again. */
-  async #tryLook(): Promise<T | null> {
+  async #tryRefresh(): Promise<T | null> {
     try {
       if (this.#handle === null && this.#oneShot === null) await this.#begin()
-      return await this.#subject.look(this.#oneShot)
+      return await this.#subject.refresh(this.#oneShot)
     } catch (error) {
-      this.#mustLook = true
+      this.#mustRefresh = true
       if (this.#isEnded) return null
       const { state } = this.#session
       const isOver = isZooKeeperError(error) && error.category === 'session' && isFinalState(state)
@@ -138,7 +138,7 @@ export class Observer<T> implements AsyncIterableIterator<T> {
   /** The event consumed the watch, and only a read sets it again. */
   #onOneShotEvent(event: WatchEvent): void {
     this.#subject.onEvent(event.type === 'none' ? { ...event, type: 'gap' } : event)
-    this.#mustLook = true
+    this.#mustRefresh = true
     this.#wakeUp()
   }
 
@@ -153,7 +153,7 @@ export class Observer<T> implements AsyncIterableIterator<T> {
       // Changes cause no events until the watch is set again.
       this.#subject.onEvent({ ...event, type: 'gap' })
     } else if (!this.#subject.onEvent(event)) return
-    this.#mustLook = true
+    this.#mustRefresh = true
     this.#wakeUp()
   }
 

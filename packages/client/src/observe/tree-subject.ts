@@ -52,7 +52,7 @@ export class TreeSubject implements Subject<TreeObservation> {
     return true
   }
 
-  async look(oneShot: WatchFn | null): Promise<TreeObservation | null> {
+  async refresh(oneShot: WatchFn | null): Promise<TreeObservation | null> {
     const dirty = [...this.#dirty]
     this.#dirty = new Set()
     const mustWalk = this.#mustWalk

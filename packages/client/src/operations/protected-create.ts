@@ -25,7 +25,7 @@ import { deleteNode } from './write-operations.ts'
 /** The name prefix of protected nodes, shared with other ZooKeeper libraries. */
 const PROTECTED_PREFIX = '_c_'
 /** Delay between retries. */
-const LOOK_AGAIN_MS = 100
+const RECHECK_MS = 100
 
 /** One protected create. If the caller aborts or times out, a node that was created is deleted in the background. */
 export class ProtectedCreate {
@@ -97,7 +97,7 @@ export class ProtectedCreate {
           const found = await this.#find(error)
           if (found !== null) return found
           if (!repeatsAmbiguous && !(await this.#wasNeverThere(sinceZxid, error))) throw this.#unknownOutcome(error)
-        } else await pause(this.#context.runtime, LOOK_AGAIN_MS)
+        } else await pause(this.#context.runtime, RECHECK_MS)
         if (this.#isUnwanted) throw error
       }
     }
@@ -151,7 +151,7 @@ export class ProtectedCreate {
         return await sendRequest()
       } catch (error) {
         if (!isZooKeeperError(error) || !(error.isRetryable || this.#outlives(error))) throw error
-        await pause(this.#context.runtime, LOOK_AGAIN_MS)
+        await pause(this.#context.runtime, RECHECK_MS)
       }
     }
   }

@@ -32,14 +32,14 @@ export function afterDeadline(
   const judge = (): void => {
     if (!isCancelled) callback()
   }
-  const look = (): void => {
+  const check = (): void => {
     const lateMs = clock.monotonicMs() - dueMs
     // The timer fired early, or the delay was longer than TIMER_MS_MAX.
-    if (lateMs < -1) timer = timers.after(Math.min(-lateMs, TIMER_MS_MAX), look)
+    if (lateMs < -1) timer = timers.after(Math.min(-lateMs, TIMER_MS_MAX), check)
     else if (lateMs < LATE_MS) timers.soon(judge)
     else timer = timers.after(Math.min(lateMs, GRACE_MS_MAX), () => timers.soon(judge))
   }
-  let timer = timers.after(Math.min(delayMs, TIMER_MS_MAX), look)
+  let timer = timers.after(Math.min(delayMs, TIMER_MS_MAX), check)
   return {
     cancel: () => {
       isCancelled = true

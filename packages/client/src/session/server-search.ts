@@ -169,7 +169,7 @@ export class ServerSearch {
   }
 
   /** Looks for a writable server while the client is connected to a read-only one. */
-  lookForWriter(connection: Connection): void {
+  probeForWritableServer(connection: Connection): void {
     const others = this.#hosts.others(connection.server)
     this.#probe = new ReadOnlyProbe(this.#settings.runtime, this.#dialer, others, (server) => {
       this.#hosts.prefer(server)

@@ -83,11 +83,11 @@ export class SessionLiveness {
     if (this.#timer !== null || this.#isNotified) return
     const { timers } = this.#runtime
     // `soon` lets the client first read the answers that arrived while the program was busy.
-    const timer = timers.after(Math.max(1, this.#remainingMs()), () => timers.soon(() => this.#look(timer)))
+    const timer = timers.after(Math.max(1, this.#remainingMs()), () => timers.soon(() => this.#check(timer)))
     this.#timer = timer
   }
 
-  #look(timer: TimerHandle): void {
+  #check(timer: TimerHandle): void {
     if (this.#timer !== timer) return
     this.#timer = null
     if (this.#isNotified) return

@@ -474,7 +474,7 @@ export class Session implements ConnectionOwner, ServerUser {
     const state = grant.isReadOnly ? 'connected-read-only' : 'connected'
     if (!this.#isReconnecting || state !== this.#state) this.#become(state, null)
     this.#isReconnecting = false
-    if (grant.isReadOnly) this.#search.lookForWriter(connection)
+    if (grant.isReadOnly) this.#search.probeForWritableServer(connection)
   }
 
   // ---- events of a connection

@@ -30,16 +30,16 @@ export function untilConnected(session: Session, { signal, deadlineMs }: Connect
     const onAbort = (): void => {
       settle(new ZooKeeperError('ABORTED', 'connect: aborted by the caller (ABORTED)', { cause: signal?.reason }))
     }
-    const look = (): void => {
+    const check = (): void => {
       if (isConnectedState(session.state)) settle(null)
       else if (isFinalState(session.state)) settle(overError(session))
     }
     const timer = afterDeadline(session.settings.runtime, limitMs, () => settle(lateError(session, limitMs ?? 0)))
-    const unsubscribe = session.feed.onState(look)
+    const unsubscribe = session.feed.onState(check)
     const stopListening = whenAborted(signal, onAbort)
     session.start(limitMs)
     if (signal?.aborted === true) onAbort()
-    else look()
+    else check()
   })
 }
 

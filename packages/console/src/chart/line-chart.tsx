@@ -8,11 +8,11 @@ export interface ChartLine {
   readonly samples: readonly Sample[]
   readonly field: number
   /** The index of the line's colour, starting at 0. */
-  readonly look: number
+  readonly styleIndex: number
 }
 
 /** The number of line colours in the style sheet. */
-const LOOK_COUNT = 7
+const LINE_STYLE_COUNT = 7
 /** No value is shown if the nearest sample is further than this from the pointer. */
 const NEAR_MS = 5000
 
@@ -51,9 +51,9 @@ export function LineChart({ subject, lines, fromMs, toMs, pointed, onPoint }: Li
     const { left, width } = event.currentTarget.getBoundingClientRect()
     onPoint((event.clientX - left) / width)
   }
-  const seriesOf = ({ look }: ChartLine): string => `series-${(look % LOOK_COUNT) + 1}`
+  const seriesOf = ({ styleIndex }: ChartLine): string => `series-${(styleIndex % LINE_STYLE_COUNT) + 1}`
   const [first] = lines
-  const hasArea = kind === 'count' && first?.look === 0 && lines.every((line) => line.samples === first.samples)
+  const hasArea = kind === 'count' && first?.styleIndex === 0 && lines.every((line) => line.samples === first.samples)
   const summary = lines.map((line) => `${line.name} ${valueText(line)}`).join(', ')
   const peak = Math.max(...valuesOf(samples, fields), 0)
   const grid = gridValues(frame)

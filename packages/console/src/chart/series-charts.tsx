@@ -75,7 +75,7 @@ const SUBJECTS: readonly Subject[] = [
 export interface MemberSamples {
   readonly name: string
   /** The index of the member's colour. It does not change when another member is absent. */
-  readonly look: number
+  readonly styleIndex: number
   readonly samples: readonly Sample[]
 }
 
@@ -95,7 +95,7 @@ export function SeriesCharts({ members }: { readonly members: readonly MemberSam
           lines={
             only === undefined
               ? members.map((member) => memberLine(subject, member))
-              : subject.lines.map((line, look) => ({ ...line, look, samples: only.samples }))
+              : subject.lines.map((line, styleIndex) => ({ ...line, styleIndex, samples: only.samples }))
           }
           fromMs={fromMs}
           toMs={toMs}

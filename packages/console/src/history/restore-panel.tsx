@@ -29,7 +29,7 @@ export function RestorePanel({ version: { path, zxid, part }, onRestored, onClos
       onRestored()
     })
   }
-  const lookAgain = (): void => {
+  const refreshPreview = (): void => {
     forget()
     refresh()
   }
@@ -53,7 +53,7 @@ export function RestorePanel({ version: { path, zxid, part }, onRestored, onClos
       {problem !== null && (
         <p class="problem-box" role="alert">
           {problem}{' '}
-          <button type="button" onClick={lookAgain}>
+          <button type="button" onClick={refreshPreview}>
             Reload
           </button>
         </p>

@@ -24,7 +24,7 @@ export function OverviewPage({ live, editing }: OverviewPageProps): JSX.Element 
   const { server, members } = overview
   const charted = chosen.map(({ server: id, reply: gathered }) => ({
     name: `server ${id}`,
-    look: servers.indexOf(id),
+    styleIndex: servers.indexOf(id),
     // This server's samples come from the live stream, without waiting for the other members.
     samples: id === server.id ? samples : gathered,
   }))

@@ -341,7 +341,8 @@ export class FastLeaderElection {
       else if (this.isReplacing(from, notification)) this.effects.leaderReplaced(from)
       return
     }
-    if (notification.state === PeerState.looking && this.passedOver.voterLooks(from, nowMs)) this.withdrawFromPassedOver(nowMs)
+    if (notification.state === PeerState.looking && this.passedOver.voterIsLooking(from, nowMs))
+      this.withdrawFromPassedOver(nowMs)
     if (notification.state === PeerState.looking && this.isBehind(notification)) this.replyLate(from)
     this.peers.absent.delete(from)
     const { leader, zxid, electionEpoch: round, peerEpoch, version, state } = notification

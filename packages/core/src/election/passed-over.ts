@@ -72,7 +72,7 @@ export class PassedOver {
    * Records that a voter has begun a search. If that voter had reported a passed-over leader, its exclusion period starts now.
    * This server then restarts its own period and returns true. Both periods must end together, or the two votes would stay split.
    */
-  voterLooks(from: number, nowMs: number): boolean {
+  voterIsLooking(from: number, nowMs: number): boolean {
     const leader = this.missedBy.get(from)
     this.missedBy.delete(from)
     if (leader === undefined || !this.ids.has(leader)) return false

@@ -66,7 +66,7 @@ export interface MemberEffects {
   /** WAITS for `look`: open the ports. */
   listen(): void
   /** WAITS for `look`. Replaces an earlier timer. */
-  lookAfter(delayMs: number): void
+  scheduleElection(delayMs: number): void
   /** WAITS for `epochStored`: lower the current epoch durably. */
   storeCurrentEpoch(epoch: number): void
   /** WAITS for `reloaded`: load the tree from the disk. */

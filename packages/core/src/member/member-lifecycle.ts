@@ -142,7 +142,7 @@ export class MemberLifecycle {
 
   // --- looking ---------------------------------------------------------------------------------
 
-  look(): void {
+  startElection(): void {
     if (this.reloadsToVote(undefined)) return
     // An observer without a log loses what it has observed when it restarts or reloads. It may become a voter in this election, and
     // must not outvote a complete disk with the epoch of the lost data.
@@ -159,15 +159,15 @@ export class MemberLifecycle {
     this.effects.looking(mayServeReadOnly(disk))
   }
 
-  private lookAfter(delayMs: number, isDiskBackoff = false): void {
+  private scheduleElection(delayMs: number, isDiskBackoff = false): void {
     this.enter({ name: 'pausing', isDiskBackoff })
-    this.effects.lookAfter(delayMs)
+    this.effects.scheduleElection(delayMs)
   }
 
   /** A new disk may need this voter's answer (`disk-fence.ts`), so it ends the backoff. Two new disks would wake each other forever. */
-  voterLooks(serverId: number): void {
+  voterIsLooking(serverId: number): void {
     if (this.state.name !== 'pausing' || this.state.isDiskBackoff !== true || this.vote.currentEpoch <= 0) return
-    if (this.info.election.machine.likelyNewDiskIds.includes(serverId)) this.lookAfter(NEW_DISK_DELAY_MS)
+    if (this.info.election.machine.likelyNewDiskIds.includes(serverId)) this.scheduleElection(NEW_DISK_DELAY_MS)
   }
 
   /** This server has become able to lead. */
@@ -210,12 +210,12 @@ export class MemberLifecycle {
   epochStored(): void {
     if (this.state.name !== 'storing') return
     const { cause, term } = this.state
-    if (cause === 'unlogged vote') return this.look()
+    if (cause === 'unlogged vote') return this.startElection()
     if (cause === 'reload') return this.resumeLogging(term)
     this.effects.acceptLoss()
     // Their clients may rely on ephemeral nodes that were lost.
     this.duty = 'end sessions'
-    if (cause === 'loss') return this.lookAfter(0)
+    if (cause === 'loss') return this.scheduleElection(0)
     this.enter({ name: 'starting' })
     this.effects.listen()
   }
@@ -269,7 +269,7 @@ export class MemberLifecycle {
   private refuseRole(invariant: string): void {
     this.effects.violated(invariant)
     this.info.election.machine.assume(PeerState.looking)
-    this.lookAfter(this.options.config.tickTimeMs)
+    this.scheduleElection(this.options.config.tickTimeMs)
   }
 
   /** This server's data conflicts with the ensemble's. The role ends next. */
@@ -335,7 +335,7 @@ export class MemberLifecycle {
 
   /** Starts the next election, or the role that is already assigned. */
   private continueAfter(term: Term | undefined): void {
-    if (term === undefined) return this.look()
+    if (term === undefined) return this.startElection()
     if (this.reloadsToVote(term) || !this.enter({ name: 'pausing' })) return
     this.restartElection()
     const { leaderId, info, pause } = this
@@ -351,8 +351,8 @@ export class MemberLifecycle {
       machine.passOver(leaderId)
     }
     const delayMs = Math.max(pause.after(wasObserving), info.pauseMs, this.votesLate(term) ? SLOW_VOTE_DELAY_MS : 0)
-    if (delayMs <= 0) this.look()
-    else this.lookAfter(delayMs, !wasObserving && info.pauseMs > NEW_DISK_DELAY_MS)
+    if (delayMs <= 0) this.startElection()
+    else this.scheduleElection(delayMs, !wasObserving && info.pauseMs > NEW_DISK_DELAY_MS)
   }
 
   /** A follower with a slow disk gives the other followers time to elect one of themselves, if they are a quorum. */
@@ -370,7 +370,7 @@ export class MemberLifecycle {
   configurationAdopted(): void {
     this.info.election.restart(this.info.configuration)
     // Every other phase leads to an election by itself, and two elections would start two roles on the same data.
-    if (this.state.name === 'looking') this.lookAfter(0)
+    if (this.state.name === 'looking') this.scheduleElection(0)
   }
 
   configurationChanged({ vote, skipsElection, restartsElection }: ReconfigOutcome): void {

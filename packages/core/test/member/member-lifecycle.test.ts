@@ -34,7 +34,7 @@ function makeMember(verdict: DiskVerdict = { kind: 'whole' }, observers = new Se
 
 test('a loss is accepted only after the lower epoch is stored, and no election runs meanwhile', () => {
   const { member, info, take } = makeMember(INCOMPLETE)
-  member.look()
+  member.startElection()
   expect([member.takeApproval(), take()]).toEqual([false, ['lookForLeader -2 0', 'looking false']])
 
   info.isApproved = true
@@ -43,7 +43,7 @@ test('a loss is accepted only after the lower epoch is stored, and no election r
   member.configurationAdopted()
   expect(take()).toEqual(['restart', 'storeCurrentEpoch 1', 'restart'])
   member.epochStored()
-  expect(take()).toEqual(['acceptLoss', 'lookAfter 0'])
+  expect(take()).toEqual(['acceptLoss', 'scheduleElection 0'])
 })
 
 test('an observer without a log that became a voter reloads and lowers its epoch before it votes', () => {
@@ -74,7 +74,7 @@ test('a member quarantines a diverged log after its role, and then knows that it
 test('an incomplete disk does not lead, even if it is elected', () => {
   const { member, take } = makeMember(INCOMPLETE)
   member.begin(PeerState.leading, 1)
-  expect(take()).toEqual(['violated no incomplete disk leads', 'lookAfter 2000'])
+  expect(take()).toEqual(['violated no incomplete disk leads', 'scheduleElection 2000'])
 })
 
 test('after a stop, no late event has an effect', () => {
@@ -83,7 +83,7 @@ test('after a stop, no late event has an effect', () => {
   member.start()
   expect([take(), member.isStarting]).toEqual([['storeCurrentEpoch 1'], true])
   member.stop()
-  for (const event of ['epochStored', 'reloaded', 'look', 'roleEnded', 'takeApproval'] as const) member[event]()
+  for (const event of ['epochStored', 'reloaded', 'startElection', 'roleEnded', 'takeApproval'] as const) member[event]()
   member.begin(PeerState.following, 2)
   expect([take(), member.phase]).toEqual([[], 'stopping'])
 })

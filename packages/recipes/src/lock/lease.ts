@@ -84,7 +84,7 @@ export function forThisBlock(lease: Lease, signal: AbortSignal): AsyncDisposable
 export class NodeLease implements Lease {
   readonly #contender: ContenderNode
   readonly #fencingToken: bigint
-  readonly #loss = new LossSignal(() => this.#session?.look())
+  readonly #loss = new LossSignal(() => this.#session?.check())
   #session: SessionWatch | null = null
   #released: Promise<void> | null = null
   #exchanging: Promise<unknown> | null = null

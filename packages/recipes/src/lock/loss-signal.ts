@@ -1,15 +1,15 @@
 import { isZooKeeperError, whenAborted, ZooKeeperError } from '@tskeeper/client'
 import { checks } from '../arguments.ts'
 
-const LOOK = Symbol('look')
+const CHECK_LOSS = Symbol('look')
 
-type LookingSignal = AbortSignal & { [LOOK](): void }
+type LookingSignal = AbortSignal & { [CHECK_LOSS](): void }
 
 function looking(name: 'aborted' | 'reason'): PropertyDescriptor {
   return {
     configurable: true,
     get(this: LookingSignal): unknown {
-      this[LOOK]()
+      this[CHECK_LOSS]()
       return Reflect.get(AbortSignal.prototype, name, this)
     },
   }
@@ -38,14 +38,14 @@ const LOOKING: PropertyDescriptorMap = {
  * `AbortSignal.any`, are otherwise notified when the timers run.
  */
 export class LossSignal {
-  readonly #look: () => void
+  readonly #checkLoss: () => void
   /** Created when the signal is first read. A signal and its reason cost more than a request, and many holders read neither. */
   #controller: AbortController | null = null
   #makeReason: (() => unknown) | null = null
 
-  /** `look` checks for a loss and calls `abort` if it finds one. */
-  constructor(look: () => void) {
-    this.#look = look
+  /** `checkLoss` checks for a loss and calls `abort` if it finds one. */
+  constructor(checkLoss: () => void) {
+    this.#checkLoss = checkLoss
   }
 
   get signal(): AbortSignal {
@@ -55,7 +55,7 @@ export class LossSignal {
 
   /** The same as `signal.aborted`. */
   get isAborted(): boolean {
-    this.#lookUnlessAborted()
+    this.#checkUnlessAborted()
     return this.#makeReason !== null
   }
 
@@ -79,12 +79,15 @@ export class LossSignal {
     const controller = new AbortController()
     if (this.#makeReason !== null) controller.abort(this.#makeReason())
     else
-      Object.defineProperties(Object.defineProperty(controller.signal, LOOK, { value: () => this.#lookUnlessAborted() }), LOOKING)
+      Object.defineProperties(
+        Object.defineProperty(controller.signal, CHECK_LOSS, { value: () => this.#checkUnlessAborted() }),
+        LOOKING,
+      )
     return controller
   }
 
-  #lookUnlessAborted(): void {
-    if (this.#makeReason === null) this.#look()
+  #checkUnlessAborted(): void {
+    if (this.#makeReason === null) this.#checkLoss()
   }
 }
 
@@ -93,13 +96,13 @@ export class LossSignal {
  */
 export function eitherSignal(one: AbortSignal, other: AbortSignal): Disposable & { readonly signal: AbortSignal } {
   const both = [one, other]
-  const look = (): void => {
+  const checkLoss = (): void => {
     const aborted = both.find((signal) => signal.aborted)
     if (aborted !== undefined) loss.abort(aborted.reason)
   }
-  const loss = new LossSignal(look)
-  const stops = both.map((signal) => whenAborted(signal, look))
-  look()
+  const loss = new LossSignal(checkLoss)
+  const stops = both.map((signal) => whenAborted(signal, checkLoss))
+  checkLoss()
   return {
     signal: loss.signal,
     [Symbol.dispose]: () => {

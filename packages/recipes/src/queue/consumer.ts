@@ -77,7 +77,7 @@ interface Source<T> extends QueueSettings {
 }
 
 /** How often a consumer that isolation keeps waiting looks at the queue. */
-const LOOK_AGAIN_MS = 500
+const RECHECK_MS = 500
 /** Handlers that keep the event loop busy for longer than this start one by one, so that pings and acknowledgements get out. */
 const BLOCKING_MS = 100
 
@@ -180,7 +180,7 @@ export class Consumer<T> implements Slots {
     try {
       const entries = await this.#source.take(this, signal)
       if (entries.length > 0) await this.#start(entries, signal)
-      else await settlesWithin(this.#zk, LOOK_AGAIN_MS, [this.#untilJobEnds()], signal)
+      else await settlesWithin(this.#zk, RECHECK_MS, [this.#untilJobEnds()], signal)
     } finally {
       this.isolation?.withdraw()
     }

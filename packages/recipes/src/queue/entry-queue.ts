@@ -22,14 +22,14 @@ import { Claimer } from './claimer.ts'
 import { Consumer, type JobHandler, type ProcessOptions, type Slots } from './consumer.ts'
 import { type EntryName, entryKind, keyMark } from './entry-name.ts'
 import { EntryWriter } from './entry-writer.ts'
-import { type Choice, type Look, Picker } from './picker.ts'
+import { type Choice, Picker, type QueueListing } from './picker.ts'
 import { keepView, readBacklog, watchBacklog } from './queue-view.ts'
 import { claimsSharingQuota, isNearlyFull } from './quota-reserve.ts'
 import type { TakenEntry } from './taken-entry.ts'
 import { settlesWithin, type Waiter, WaitingLine } from './waiting-line.ts'
 
 /** The longest sleep while waiting for a delayed entry. The wall clock may be adjusted, so it is read again after this time. */
-const LOOK_AGAIN_MS = 60_000
+const RECHECK_MS = 60_000
 /** How often `take` finds neither room nor other claims before it rejects. */
 const STANDSTILLS_MAX = 3
 /** The most entries that a consumer claims in one round trip. */
@@ -87,7 +87,7 @@ export class EntryQueue<T = never> {
   /** How many entries the next batch may have. It is small while claims fail, because of other consumers or a quota. */
   #batchMax = BATCH_MAX
   /** Picks an entry for each of the calls of `take` and `poll` that begin together. They would otherwise all race for the first. */
-  readonly #chooseTogether = coalesce(async (signal, count) => this.#choose(await this.look(signal), count, null, signal))
+  readonly #chooseTogether = coalesce(async (signal, count) => this.#choose(await this.readListing(signal), count, null, signal))
 
   /** With `isRankTime`, the rank of an entry is the time from which it may be taken. */
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
@@ -169,7 +169,7 @@ export class EntryQueue<T = never> {
     return withServerDeadline(this.zk, what, options, async (signal) => (await readBacklog(this.zk, this.#entries, signal)).size)
   }
 
-  async look(signal: AbortSignal): Promise<Look> {
+  async readListing(signal: AbortSignal): Promise<QueueListing> {
     // Await both together. If both failed and were awaited in sequence, the second would be an unhandled rejection.
     const [claims, backlog] = await Promise.all([
       persevereAcrossSessions(this.zk, signal, () => this.zk.children(this.#claims)).catch((error: unknown) =>
@@ -234,9 +234,9 @@ export class EntryQueue<T = never> {
   async #tryNow(slots: Slots, signal: AbortSignal): Promise<Outcome> {
     await untilConnected(this.zk, signal)
     if (slots.untilFree !== undefined) {
-      const look = await this.look(signal)
+      const listing = await this.readListing(signal)
       await slots.untilFree(signal)
-      return await this.#claimDue(look, slots, null, signal).catch(unlessSessionOver)
+      return await this.#claimDue(listing, slots, null, signal).catch(unlessSessionOver)
     }
     const [{ names, nextMs }, position] = await this.#chooseTogether(signal)
     if (names.length === 0) return nextMs
@@ -252,7 +252,7 @@ export class EntryQueue<T = never> {
     for (let turn = await waiter.next(signal); turn !== 'gone'; turn = await waiter.next(signal)) {
       const outcome = await (turn === 'first'
         ? this.#claimOrWatch(slots, waiter, signal)
-        : this.#claimDue(await this.look(signal), slots, waiter, signal))
+        : this.#claimDue(await this.readListing(signal), slots, waiter, signal))
       if (typeof outcome !== 'number') return outcome
       this.#line.isCrowded = false
     }
@@ -278,7 +278,7 @@ export class EntryQueue<T = never> {
       const unclaimedCount = entries.numChildren - taken.numChildren
       const balances = `${unclaimedCount} ${entries.cversion - taken.cversion}`
       if (this.zk.runtime.clock.nowMs() < dueMs && balances === knownBalances) return false
-      const [backlog, claims] = await this.look(signal)
+      const [backlog, claims] = await this.readListing(signal)
       const { names, nextMs } = this.#picker.pick([backlog, claims], 1, null)
       knownBalances = balances
       // The balances may be from before a claim.
@@ -303,22 +303,27 @@ export class EntryQueue<T = never> {
     const outcome = await this.#claimDue([entries.value, claims.value], slots, waiter, signal)
     if (typeof outcome !== 'number') return outcome
     const waitMs = Math.min(outcome - this.zk.runtime.clock.nowMs(), entries.mayMissChanges ? recheckMs(this.zk) : outcome)
-    const delayMs = Number.isFinite(waitMs) ? Math.min(LOOK_AGAIN_MS, Math.max(1, waitMs)) : waitMs
+    const delayMs = Number.isFinite(waitMs) ? Math.min(RECHECK_MS, Math.max(1, waitMs)) : waitMs
     await settlesWithin(this.zk, delayMs, [claims.changed, entries.changed], signal)
     return outcome
   }
 
   /** Tries once to claim the first entries that are due. */
-  async #claimDue(look: Look, { free, isolation }: Slots, waiter: Waiter | null, signal: AbortSignal): Promise<Outcome> {
-    const { names, nextMs, hasDeferred } = await this.#choose(look, Math.min(free, this.#batchMax), isolation, signal)
+  async #claimDue(
+    listing: QueueListing,
+    { free, isolation }: Slots,
+    waiter: Waiter | null,
+    signal: AbortSignal,
+  ): Promise<Outcome> {
+    const { names, nextMs, hasDeferred } = await this.#choose(listing, Math.min(free, this.#batchMax), isolation, signal)
     if (names.length === 0) return hasDeferred ? [] : nextMs
     return await this.#claim(names, isolation, waiter, signal)
   }
 
-  async #choose(look: Look, count: number, isolation: Slots['isolation'], signal: AbortSignal): Promise<Choice> {
-    const choice = this.#picker.pick(look, count, isolation)
+  async #choose(listing: QueueListing, count: number, isolation: Slots['isolation'], signal: AbortSignal): Promise<Choice> {
+    const choice = this.#picker.pick(listing, count, isolation)
     // This saves each entry of the batch a failed transaction. The claim deals with a refusal.
-    if (choice.names.length > 0 && look[1] === null)
+    if (choice.names.length > 0 && listing[1] === null)
       await this.#makeDirectory(this.#claims, signal).catch(() => signal.throwIfAborted())
     return choice
   }

@@ -52,7 +52,7 @@ const PAGE = 32
 export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): Promise<JobCounts> {
   const { zk, path } = queue
   const [[backlog, claims], failed] = await Promise.all([
-    queue.look(signal),
+    queue.readListing(signal),
     readBacklog(zk, `${path}/${layouts.FAILED}/${layouts.ENTRIES}`, signal),
   ])
   const [claimed, nowMs] = [new Set(claims), zk.runtime.clock.nowMs()]

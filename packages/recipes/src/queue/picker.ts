@@ -13,7 +13,7 @@ import type { Isolation } from './isolation.ts'
 const TURNS_MAX = 1_000
 
 /** The entries of a queue, and the names of the claimed ones. Those are null if their directory is missing. */
-export type Look = readonly [backlog: Backlog, claims: readonly string[] | null]
+export type QueueListing = readonly [backlog: Backlog, claims: readonly string[] | null]
 
 export interface Choice {
   readonly names: readonly EntryName[]
@@ -44,7 +44,7 @@ export class Picker {
   }
 
   /** Up to `count` entries that are due and unclaimed. */
-  pick([backlog, claims]: Look, count: number, isolation: Isolation | null): Choice {
+  pick([backlog, claims]: QueueListing, count: number, isolation: Isolation | null): Choice {
     const [nowMs, claimed] = [this.#zk.runtime.clock.nowMs(), new Set(claims)]
     let nextMs = Number.POSITIVE_INFINITY
     let hasDeferred = false

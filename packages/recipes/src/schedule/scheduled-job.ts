@@ -58,7 +58,7 @@ interface PeriodRecord {
 type Recorder = (timeMs: number, nextMs?: number | null) => Promise<void>
 
 /** The longest sleep. The wall clock may be adjusted, and timers cannot wait longer than 24 days. */
-const LOOK_AGAIN_MS = 60_000
+const RECHECK_MS = 60_000
 /** How late a period may start with `'skip'`, in addition to the session timeout that a takeover needs. */
 const LATE_MS = 60_000
 /** After a long stop, a short interval has millions of missed periods. One more line stands for those beyond this number. */
@@ -243,7 +243,7 @@ export class ScheduledJob {
       const last = await this.#adopt(stored, readMs, record)
       const dueMs = last.nextMs
       if (dueMs === null) return null
-      while (clock.nowMs() < dueMs) await pause(this.#zk, Math.min(LOOK_AGAIN_MS, Math.ceil(dueMs - clock.nowMs())), signal)
+      while (clock.nowMs() < dueMs) await pause(this.#zk, Math.min(RECHECK_MS, Math.ceil(dueMs - clock.nowMs())), signal)
       if (this.#makesUp) return dueMs
       const nowMs = clock.nowMs()
       const missedMs = Math.floor(nowMs - LATE_MS - this.#zk.negotiatedTimeoutMs)

@@ -36,7 +36,7 @@ export function logEnd(zk: ZooKeeper, what: string, error: unknown): void {
 /** Unlike `pause`, never rejects, and also ends with the client's last session, so that no long timer outlives the client. */
 export function idle(zk: ZooKeeper, delayMs: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
-    const look = (): void => {
+    const check = (): void => {
       if (signal.aborted || isFinal(zk)) finish()
     }
     const finish = (): void => {
@@ -45,8 +45,8 @@ export function idle(zk: ZooKeeper, delayMs: number, signal: AbortSignal): Promi
       resolve()
     }
     const timer = zk.runtime.timers.after(delayMs, finish)
-    const stops = [whenAborted(signal, finish), zk.on('state', look)]
-    look()
+    const stops = [whenAborted(signal, finish), zk.on('state', check)]
+    check()
   })
 }
 

@@ -14,7 +14,7 @@ export interface SessionListener {
 /** An observer of a session. */
 export interface SessionWatch {
   /** Checks the session now, without waiting for a timer or event, and calls the listener if it may have expired or has ended. */
-  look(): void
+  check(): void
   readonly stop: () => void
 }
 
@@ -26,7 +26,7 @@ export function watchSession(zk: ZooKeeper, sessionId: bigint, listener: Session
     isStopped = true
     for (const end of stops.splice(0)) end()
   }
-  const look = (): void => {
+  const check = (): void => {
     if (isStopped) return
     if (isFinal(zk) || zk.sessionId !== sessionId) {
       stop()
@@ -37,9 +37,9 @@ export function watchSession(zk: ZooKeeper, sessionId: bigint, listener: Session
       )
     }
   }
-  stops.push(zk.on('state', look), zk.on('suspect', look))
-  look()
-  return { look, stop }
+  stops.push(zk.on('state', check), zk.on('suspect', check))
+  check()
+  return { check, stop }
 }
 
 /**

@@ -335,14 +335,14 @@ export class DiskKeeper implements LogWatcher {
   private tickLater(onTick: () => void): void {
     this.timer = this.deps.runtime.timers.after(TICK_MS, () => {
       this.tickLater(onTick)
-      if (!this.isLooking) this.look(onTick)
+      if (!this.isLooking) this.poll(onTick)
       for (const usage of new Set(Object.values(this.usage))) usage.tick()
       this.record.tick()
     })
   }
 
   /** The checks that block, and the steps of a repair, run only when there is a reason, and the disk has just answered. */
-  private look(onTick: () => void): void {
+  private poll(onTick: () => void): void {
     this.isLooking = true
     const done = (_error: Error | null, seemsChanged?: boolean): void => {
       this.isLooking = false

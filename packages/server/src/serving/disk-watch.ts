@@ -28,7 +28,7 @@ export class DiskWatch {
     if (disk.pending === undefined) return
     this.timer = timers.after(INTERVAL_MS, () => {
       this.start()
-      this.look([...(disk.pending ?? [])])
+      this.poll([...(disk.pending ?? [])])
     })
   }
 
@@ -36,7 +36,7 @@ export class DiskWatch {
     this.timer?.cancel()
   }
 
-  private look(pending: readonly PendingOperation[]): void {
+  private poll(pending: readonly PendingOperation[]): void {
     for (const [path, { operation }] of this.reported) {
       if (pending.includes(operation)) continue
       this.reported.delete(path)

@@ -356,7 +356,7 @@ export class LiveView implements ServerView, MetricReadings {
     await this.within(HUNG_MS, new Promise((resolve) => this.deps.replica.log.whenSynced(resolve)))
   }
 
-  async lookAtFiles<T>(job: DiskJob<T>): Promise<T | null> {
+  async inspectFiles<T>(job: DiskJob<T>): Promise<T | null> {
     const { replica } = this.deps
     replica.history.read()
     await this.within(HISTORY_WAIT_MS, replica.history.searched)

@@ -81,7 +81,7 @@ export interface ServerView {
   dataDirectorySizeBytes(): number
   logDirectorySizeBytes(): number
   /** Brings the readings of the history up to date, and runs the job. Null if the disk is too slow. */
-  lookAtFiles<T>(job: DiskJob<T>): Promise<T | null>
+  inspectFiles<T>(job: DiskJob<T>): Promise<T | null>
   /** Resolves when the logs have all transactions so far, or their disk counts as hung. */
   awaitLogs(): Promise<void>
   /** The newest snapshot on disk. */

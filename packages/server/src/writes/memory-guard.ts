@@ -23,7 +23,7 @@ const CREDIT_MAX = 4 * MIB
 /** The bytes that a full server still gives to empty ephemeral nodes and containers. Freed nodes are reused without counting. */
 const ALLOWANCE_BYTES = MIB / 4
 /** The interval between measurements while new data is being refused. */
-const LOOK_AGAIN_MS = 100
+const POLL_INTERVAL_MS = 100
 /** The time until the memory of a closed connection is free, including its memory in an I/O thread. */
 const FREED_AFTER_MS = 250
 /** Requests may always use this many bytes, so that even a full server can read and delete nodes, and restore a small backup. */
@@ -74,7 +74,7 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
   /** Null until the first ACL. */
   private aclBytesMax: number | null = null
   private isAclHeapFull = false
-  private lookedMs = 0
+  private checkedMs = 0
   /** The monotonic time at which a connection was last closed to free memory. */
   private closedMs = Number.NEGATIVE_INFINITY
   /**
@@ -98,7 +98,7 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
 
   take(bytes: number): boolean {
     this.dataCredit -= bytes
-    return this.dataCredit >= 0 || this.lookForData()
+    return this.dataCredit >= 0 || this.checkDataCapacity()
   }
 
   takeAllowance(bytes: number): boolean {
@@ -125,10 +125,10 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
     return false
   }
 
-  private lookForData(): boolean {
+  private checkDataCapacity(): boolean {
     const nowMs = this.deps.clock.monotonicMs()
-    if (!this.isFull || nowMs - this.lookedMs >= LOOK_AGAIN_MS) {
-      this.lookedMs = nowMs
+    if (!this.isFull || nowMs - this.checkedMs >= POLL_INTERVAL_MS) {
+      this.checkedMs = nowMs
       const available = this.measure(({ freeBytes }) => freeBytes, 1)
       this.dataCredit = Math.min(CREDIT_MAX, available.bytes)
       this.become(available.bytes <= 0, available.level)

@@ -77,7 +77,7 @@ export class FakeServerView implements ServerView {
 
   async awaitLogs(): Promise<void> {}
 
-  lookAtFiles<T>(job: DiskJob<T>): Promise<T | null> {
+  inspectFiles<T>(job: DiskJob<T>): Promise<T | null> {
     return Promise.resolve(runNow(job))
   }
 

@@ -159,7 +159,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     for (const wire of this.wires) wire.close(this.host.shared.random.isLikely(0.5))
   }
 
-  voterLooks(id: number): void {
+  voterIsLooking(id: number): void {
     const { leader, host } = this
     const { committed } = host.membership
     if (leader.phase === 'leading' || this.listener === null) return
@@ -171,7 +171,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   }
 
   leaderMissed(id: number): void {
-    if (this.leader.awaitsVoter(id)) this.voterLooks(id)
+    if (this.leader.awaitsVoter(id)) this.voterIsLooking(id)
     else if (this.leader.needsAbsentVoter) this.host.lifecycle.announceWin()
   }
 

@@ -187,7 +187,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
         this.beginSoon(state, vote.leader)
         this.recordEvent(state === PeerState.leading ? 'wins' : 'follows')
       },
-      voterLooking: (id) => (this.leading ?? this.lifecycle).voterLooks(id),
+      voterLooking: (id) => (this.leading ?? this.lifecycle).voterIsLooking(id),
       leaderReplaced: (id) => this.end(`server ${id} leads in a later epoch`),
       adoptConfiguration: (membership) => this.adoptConfiguration(membership),
       leaderMissed: (id, epoch) => this.role?.leaderMissed(id, epoch),
@@ -241,12 +241,12 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
   }
 
   listen(): void {
-    this.lookAfter(0)
+    this.scheduleElection(0)
   }
 
-  lookAfter(delayMs: number): void {
+  scheduleElection(delayMs: number): void {
     this.pause?.cancel()
-    this.pause = this.runtime.timers.after(delayMs, () => this.lifecycle.look())
+    this.pause = this.runtime.timers.after(delayMs, () => this.lifecycle.startElection())
   }
 
   looking(): void {

@@ -23,12 +23,12 @@ export function limitMemory(network: VirtualNetwork, nodes: readonly ServerNode[
     const { name } = node.machine
     const limitBytes = limits[index] ?? 0
     node.runtimeExtras = { memory: { read: () => ({ usedBytes: windowBytesOf(name), limitBytes, limitedBy: 'memoryLimit' }) } }
-    const look = (): void => {
+    const poll = (): void => {
       // While a member serves, the limits for requests bound its uncommitted proposals.
       check(`the window of ${name}`, windowBytesOf(name, node.server?.mode === null), limitBytes * WINDOW_SHARE_MAX)
-      world.after(1, look)
+      world.after(1, poll)
     }
-    world.after(1, look)
+    world.after(1, poll)
   }
   network.tap = (server, ...ports) =>
     tap(server, ...ports) ?? {

@@ -15,7 +15,7 @@ export class EpochPromises {
 
   /** The server is about to promise that it follows no leader of an epoch before `epoch`. */
   promised(server: string, disk: MemoryDisk, epoch: number): void {
-    this.look(server, disk)
+    this.poll(server, disk)
     this.lastPromises.set(server, epoch)
     const accepted = this.accepted.get(server) ?? 0
     if (accepted !== epoch) {
@@ -28,7 +28,7 @@ export class EpochPromises {
 
   /** The server is about to acknowledge that it has the history of the leader of `epoch`. */
   adopted(server: string, disk: MemoryDisk, epoch: number): void {
-    this.look(server, disk)
+    this.poll(server, disk)
     const current = this.current.get(server) ?? 0
     if (current !== epoch) {
       throw new Violation(
@@ -51,7 +51,7 @@ export class EpochPromises {
   }
 
   /** Checks both files: neither epoch decreases, and a server has accepted every epoch that it enters. */
-  look(server: string, disk: MemoryDisk): void {
+  poll(server: string, disk: MemoryDisk): void {
     const accepted = this.read(server, disk, 'acceptedEpoch', this.accepted)
     const current = this.read(server, disk, 'currentEpoch', this.current)
     if (current > accepted) {

@@ -172,7 +172,7 @@ export class Invariants implements Probe {
           `${server} leads epoch ${epoch} with the data of another installation`,
         )
       }
-      if (!this.damage.hasDamagedMarker(server)) this.epochs.look(server, this.deps.diskOf(server))
+      if (!this.damage.hasDamagedMarker(server)) this.epochs.poll(server, this.deps.diskOf(server))
       this.history.established(server, epoch, lastZxid)
       this.retention.reasons.serving(server, epoch)
       this.replays.checkServer(server)

@@ -12,7 +12,7 @@ import { Violation } from './violation.ts'
 
 const SERVICE_LIMIT_MS = 5000
 const RESOLVED_MS = 300
-const LOOK_INTERVAL_MS = 100
+const CHECK_INTERVAL_MS = 100
 
 /**
  * The faults for which the state of the machines and the network shows which servers are affected. Any other fault suspends the
@@ -115,7 +115,7 @@ export class ServiceWatch {
     }
     this.longestOutageMs = Math.max(this.longestOutageMs, world.nowMs - this.sinceMs)
     for (const node of this.voters) this.checkResignation(node)
-    world.after(LOOK_INTERVAL_MS, () => this.look())
+    world.after(CHECK_INTERVAL_MS, () => this.look())
   }
 
   private checkResignation(leader: ServerNode): void {

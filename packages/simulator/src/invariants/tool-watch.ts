@@ -7,7 +7,7 @@ import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
 import { Violation } from './violation.ts'
 
-const LOOK_INTERVAL_MS = 25
+const CHECK_INTERVAL_MS = 25
 /** A leader notices silence within one tick. The rest allows for the speed of its clock. */
 const NOTICE_TICKS = 1.5
 
@@ -22,7 +22,7 @@ export class ToolWatch {
   private readonly nodes: readonly ServerNode[]
   private readonly history: ReplicatedHistory
   private readonly tickMs: number
-  private nextLookMs = 0
+  private nextCheckMs = 0
   /** Since when each learner has been unable to reach its running leader or observer master. */
   private readonly cuts = new Map<ServerNode, { readonly leader: ServerNode; readonly sinceMs: number }>()
 
@@ -37,8 +37,8 @@ export class ToolWatch {
     const { world } = this.network
     world.afterEvent = () => {
       this.forgetHealedCuts()
-      if (world.nowMs < this.nextLookMs) return
-      this.nextLookMs = world.nowMs + LOOK_INTERVAL_MS
+      if (world.nowMs < this.nextCheckMs) return
+      this.nextCheckMs = world.nowMs + CHECK_INTERVAL_MS
       const answers = this.nodes.flatMap(answerOf)
       const untruth = this.untruthOfSync(answers) ?? untruthOfDigests(answers)
       if (untruth !== null) world.fail(new Violation('tools tell the truth', untruth))

@@ -22,7 +22,7 @@ export const AVAILABILITY: readonly Mutant[] = [
     'backoff-ignores-new-disk',
     'a full follower keeps a new disk waiting for its answer',
     MemberLifecycle,
-    'voterLooks',
+    'voterIsLooking',
     nothing,
   ),
   mutant(

@@ -52,7 +52,7 @@ export const ELECTIONS: readonly Mutant[] = [
     'an election winner and the other voters keep waiting for dead servers that voted for the winner',
     [
       [FastLeaderElection, 'lateSupporters'],
-      [LeaderRole, 'voterLooks'],
+      [LeaderRole, 'voterIsLooking'],
     ],
     null,
   ),

@@ -9,7 +9,7 @@ import type { World } from '../world/world.ts'
 const CHANCE = 0.02
 /** Long enough for some transactions. */
 const DURATION_MAX_MS = 25
-const NODE_LOOKS = ['hasPath', 'getInt', 'writeData', 'writeStat', 'writeName']
+const NODE_ACCESSORS = ['hasPath', 'getInt', 'writeData', 'writeStat', 'writeName']
 
 export class Interruptions {
   /** The number of reads that I/O threads have answered. */
@@ -26,8 +26,8 @@ export class Interruptions {
     this.random = world.forkRandom()
     const nodeTable = new TreeReader(0).nodes.constructor
     this.removals = [
-      ...NODE_LOOKS.map((name) => around(nodeTable, name, (look) => this.look(look))),
-      ...['current', 'isStill'].map((name) => around(TreeVersionReader, name, (look) => this.look(look))),
+      ...NODE_ACCESSORS.map((name) => around(nodeTable, name, (access) => this.access(access))),
+      ...['current', 'isStill'].map((name) => around(TreeVersionReader, name, (access) => this.access(access))),
       around(SharedReads, 'answer', (answer) => this.read(answer)),
       ...['onData', 'onDrain', 'onEnd', 'onClose', 'onTurn', 'continueInput'].map((name) =>
         around(IoConnection, name, (event) => this.inTurn(event)),
@@ -47,10 +47,10 @@ export class Interruptions {
     return isAnswered
   }
 
-  private look(look: () => unknown): unknown {
+  private access(access: () => unknown): unknown {
     const { world, random } = this
     if (this.isReading && !world.isInterrupted && random.next() < CHANCE) world.interrupt(random.next() * DURATION_MAX_MS)
-    return look()
+    return access()
   }
 
   private inTurn(event: () => unknown): void {

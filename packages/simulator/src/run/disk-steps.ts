@@ -20,7 +20,7 @@ export type DiskFault =
   | Damage
   | Extract<Fault, { readonly kind: 'empty-disk' | 'older-disk' | 'strayed-disk' | 'foreign-disk' | 'copied-disk' }>
 
-const LOOK_INTERVAL_MS = 200
+const CHECK_INTERVAL_MS = 200
 /** A separate random stream decides which unsynced data survive. */
 const COPY_STREAM = 0xc0b1ed00
 
@@ -116,7 +116,7 @@ export class DiskSteps {
       disks.healed(name, damage.heldBy(name))
       recordEvent(name, 'has healed')
     }
-    world.after(LOOK_INTERVAL_MS, () => this.watch())
+    world.after(CHECK_INTERVAL_MS, () => this.watch())
   }
 
   /** Empties a disk whose damage is beyond the guarantees, because the server might vote as if it were whole. */

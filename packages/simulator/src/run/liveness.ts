@@ -11,7 +11,7 @@ import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { Faults } from './faults.ts'
 import type { Transcript } from './transcript.ts'
 
-const LOOK_INTERVAL_MS = 100
+const CHECK_INTERVAL_MS = 100
 const CLIENT_TIMEOUT_MS = 4000
 
 export interface LivenessDeps {
@@ -35,7 +35,7 @@ export async function proveLiveness(deps: LivenessDeps, limitMs: number): Promis
   while (!writer.isServed && service.mustServe(quorum)) {
     if (world.nowMs >= untilMs) throw new Violation('a healthy quorum serves', `${names} have taken no write in ${limitMs} ms`)
     faults.heal(quorum)
-    await world.runUntil(world.nowMs + LOOK_INTERVAL_MS)
+    await world.runUntil(world.nowMs + CHECK_INTERVAL_MS)
   }
   transcript.recordEvent(world.nowMs, 'quorum', writer.isServed ? 'has served' : 'may wait')
   writer.stop()
@@ -67,7 +67,7 @@ class Writer {
     const write = (): void => {
       zk.create('/alive-', '', { mode: 'persistent-sequential' }).then(
         () => (this.isServed = true),
-        () => machine.after(LOOK_INTERVAL_MS, write),
+        () => machine.after(CHECK_INTERVAL_MS, write),
       )
     }
     zk.connect().catch(() => {})

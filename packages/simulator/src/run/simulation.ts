@@ -48,7 +48,7 @@ import { comparePastTrees, compareTrees } from './tree-checks.ts'
 /** The ensemble must recover within this time after all faults, in virtual milliseconds. */
 export const RECOVERY_LIMIT_MS = 60_000
 /** The interval at which recovery is checked. */
-const LOOK_INTERVAL_MS = 100
+const CHECK_INTERVAL_MS = 100
 /** The time between the starts of servers in an ensemble that grows from one server. */
 const START_INTERVAL_MS = 20
 /** How long a foreign disk may keep its server out of the ensemble before the operator wipes it. */
@@ -456,7 +456,7 @@ class Simulation {
 
   /** Acts as an operator: restarts servers that exited after a disk error, and removes data of another installation. */
   private watchOver(): void {
-    this.world.after(LOOK_INTERVAL_MS, () => {
+    this.world.after(CHECK_INTERVAL_MS, () => {
       for (const node of this.ensemble.nodes) this.lookAfter(node)
       this.watchOver()
     })
@@ -516,7 +516,7 @@ class Simulation {
       while (damage.wasDamaged(name) && !(damage.isWhole(name) && damage.isRecorded(name))) {
         if (world.nowMs >= untilMs)
           throw new Violation('all disks heal', `the disk of ${name} has not become whole within ${limitMs} ms`)
-        await world.runUntil(world.nowMs + LOOK_INTERVAL_MS)
+        await world.runUntil(world.nowMs + CHECK_INTERVAL_MS)
       }
     }
   }
@@ -535,7 +535,7 @@ class Simulation {
       client.proveService().then(
         (isServed) => {
           if (isServed) unproven--
-          else world.after(LOOK_INTERVAL_MS, () => prove(client))
+          else world.after(CHECK_INTERVAL_MS, () => prove(client))
         },
         (error: unknown) => world.fail(error),
       )

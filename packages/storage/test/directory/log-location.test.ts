@@ -2,8 +2,8 @@ import type { Random } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { openDirectories, prepareDirectories } from '../../src/directory/data-directories.ts'
-import { lookForDataElsewhere } from '../../src/directory/data-elsewhere.ts'
 import { checkLogLocation } from '../../src/directory/log-location.ts'
+import { checkForMisplacedData } from '../../src/directory/misplaced-data.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { StartupError } from '../../src/disk/startup-error.ts'
 import { sampleLogFile } from '../log/sample-log.ts'
@@ -23,7 +23,7 @@ function start(disk: MemoryDisk, { dataDir, dataLogDir = dataDir, isDistributed 
   const options = { disk, dataDir, dataLogDir, isAutocreateAllowed: true, logger }
   const directories = prepareDirectories(options)
   const location = checkLogLocation({ disk, random, logger, directories, isDistributed })
-  lookForDataElsewhere({ disk, directories, logger })
+  checkForMisplacedData({ disk, directories, logger })
   openDirectories(options)
   if (location.doubt !== null) return location.doubt
   location.confirm()

@@ -32,7 +32,7 @@ export async function pageOfChildren(
 ): Promise<ChildPage | null> {
   const path = tree.path(parent)
   const pass = new Pass(tree, parent, request)
-  const walk = new FrozenWalk(tree, nodesBelow(tree, parent, false), (child) => pass.look(child))
+  const walk = new FrozenWalk(tree, nodesBelow(tree, parent, false), (child) => pass.consider(child))
   try {
     for (let count = 1; walk.advance(); count++) {
       if (count % SLICE_CHILDREN !== 0) continue
@@ -64,7 +64,7 @@ class Pass {
     this.limit = limit
   }
 
-  look(child: number): void {
+  consider(child: number): void {
     const { out } = this
     out.position = 0
     this.tree.nodes.writeName(child, this.prefixLength, out)

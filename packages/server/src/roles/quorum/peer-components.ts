@@ -323,7 +323,7 @@ export class PeerComponents implements MemberShellInfo {
       {
         // The next three callbacks are deferred, because a role may end at once and re-enter the election.
         decided: (state, vote) => runtime.timers.soon(() => this.member.begin(state, vote.leader)),
-        voterLooking: (serverId) => runtime.timers.soon(() => (host.role?.leadership ?? this.member).voterLooks(serverId)),
+        voterLooking: (serverId) => runtime.timers.soon(() => (host.role?.leadership ?? this.member).voterIsLooking(serverId)),
         leaderReplaced: (serverId) => {
           runtime.timers.soon(() => host.role?.end(`server ${serverId} leads in a later epoch`))
         },

@@ -141,7 +141,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.options.logger.info(
       `Server ${serverId} of ${membership.committed.membership.members.size}, clients on port ${this.clientPort}, last zxid 0x${this.replica.database.lastZxid.toString(16)}`,
     )
-    this.member.look()
+    this.member.startElection()
   }
 
   listen(): void {
@@ -190,9 +190,9 @@ class QuorumPeer implements RunningServer, PeerHost {
 
   // --- looking ---------------------------------------------------------------------------------
 
-  lookAfter(delayMs: number): void {
+  scheduleElection(delayMs: number): void {
     this.pause?.cancel()
-    this.pause = this.options.runtime.timers.after(delayMs, () => this.member.look())
+    this.pause = this.options.runtime.timers.after(delayMs, () => this.member.startElection())
   }
 
   looking(hasData: boolean): void {

@@ -58,7 +58,7 @@ export interface Leadership {
   /** Metrics; null unless the leader serves. */
   readonly leaderReadings: LeaderReadings | null
   /** Tells a leader that another voter is looking for a leader. */
-  voterLooks(serverId: number): void
+  voterIsLooking(serverId: number): void
   /** See `RunningServer.expireSession`. */
   expireSession(sessionId: bigint, done: () => void): boolean
   /** See `WriteQueue.hold`. */

@@ -33,7 +33,7 @@ test('an unreadable directory reports no free bytes and does not affect the othe
 
 test('a server whose reads take too long reports the last known free space', async () => {
   const admin = new FakeAdmin('dataLogDir=/logs\n')
-  admin.view.lookAtFiles = async () => null
+  admin.view.inspectFiles = async () => null
   admin.view.readings.freeDisks = Object.entries({ data: 5, log: 7 })
   const { disks, is_set_aside_read: isRead } = JSON.parse((await admin.ask('/commands/diagnosis')).body)
   expect(disks).toMatchObject([{ free_bytes: 5 }, { free_bytes: 7 }])

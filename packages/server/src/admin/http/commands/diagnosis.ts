@@ -126,7 +126,7 @@ async function filesOf({ config, runtime: { disk }, view }: CommandContext): Pro
     const { operation, path, durationMs } = oldest
     return { ...files, hung_disk: { operation, path, duration: Math.floor(durationMs) }, disks: [] }
   }
-  await view.lookAtFiles(readFiles(config, disk, view, files))
+  await view.inspectFiles(readFiles(config, disk, view, files))
   return files
 }
 

@@ -12,7 +12,7 @@ import type { Timers } from '../../../runtime/runtime.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 
 /** The polling interval for a new log file, which becomes visible only when its first sync renames it. */
-const LOOK_AGAIN_MS = 20
+const POLL_INTERVAL_MS = 20
 /** A learner gains on a busy leader only if it gets more in one turn than the leader commits. */
 const CHUNKS_PER_TURN = 32
 /** The bytes of the log in one piece, rounded up to a whole entry. */
@@ -95,7 +95,7 @@ export class FollowUp {
     this.tail ??= new LogTail(log, sync.lastQueued)
     runLater(this.tail.load(), (error, entry) => {
       if (error !== null) timers.soon(() => this.fail(error))
-      else if (entry === null) timers.after(LOOK_AGAIN_MS, () => this.proceed())
+      else if (entry === null) timers.after(POLL_INTERVAL_MS, () => this.proceed())
       else this.proceed()
     })
   }

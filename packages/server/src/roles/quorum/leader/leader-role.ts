@@ -195,7 +195,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     this.leader.start()
   }
 
-  voterLooks(serverId: number): void {
+  voterIsLooking(serverId: number): void {
     if (this.phase.name !== 'gathering') return
     const { committed } = this.deps.membership
     // Do not give up while a quorum is being synchronised, which can take long.
@@ -209,7 +209,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   leaderMissed(serverId: number): void {
     // Deferred, because the election is the caller, and ending the role would re-enter it.
-    if (this.leader.awaitsVoter(serverId)) this.deps.runtime.timers.soon(() => this.voterLooks(serverId))
+    if (this.leader.awaitsVoter(serverId)) this.deps.runtime.timers.soon(() => this.voterIsLooking(serverId))
     else if (this.leader.needsAbsentVoter) this.deps.member.announceWin()
   }
 

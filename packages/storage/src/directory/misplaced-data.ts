@@ -9,14 +9,14 @@ import { type DataDirectories, EXIT_DATA_DIRECTORY, locateDirectories } from './
 /** The values of `dataDir` in sample configurations and distribution packages. */
 const DEFAULT_LOCATIONS = ['/var/lib/zookeeper', '/tmp/zookeeper']
 
-export interface DataElsewhereOptions {
+export interface MisplacedDataOptions {
   readonly disk: Disk
   readonly directories: DataDirectories
   readonly logger: Logger
 }
 
 /** Throws a `StartupError` if `dataDir` is itself a `version-2` directory with data. Warns about data in a default location. */
-export function lookForDataElsewhere({ disk, directories, logger }: DataElsewhereOptions): void {
+export function checkForMisplacedData({ disk, directories, logger }: MisplacedDataOptions): void {
   const { dataDir, snapshotDirectory, logDirectory } = directories
   if (holdsData(disk, snapshotDirectory) || holdsData(disk, logDirectory)) return
   if (/[\\/]version-2$/.test(dataDir) && holdsData(disk, dataDir)) {
