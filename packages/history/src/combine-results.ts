@@ -6,7 +6,7 @@ import type { ChangePage } from './change-page.ts'
 import { commonGaps, type Gap, gapsWithin } from './gaps.ts'
 import type { HistoryPoint } from './moment.ts'
 import type { NodeStory } from './node-story.ts'
-import type { AnswerItem, Question } from './question.ts'
+import type { AnswerItem, Question } from './query.ts'
 
 export type Answer = readonly AnswerItem[]
 
@@ -16,30 +16,28 @@ type Item<Name extends AnswerItem['item']> = Extract<AnswerItem, { readonly item
 const Rank = { whole: 0, partial: 1, unexplained: 2, unreached: 3, denied: 4, outdated: 5, failed: 6 } as const
 
 /** Whether the answer is complete, so that no other member needs to be asked. */
-export function isWhole(question: Question, answer: Answer): boolean {
-  return rankOf(question, answer) === Rank.whole
+export function isWhole(query: Question, answer: Answer): boolean {
+  return rankOf(query, answer) === Rank.whole
 }
 
 /** `answers` must not be empty. If ranks are equal, the earlier answer wins. */
-export function combineAnswers(question: Question, answers: readonly Answer[]): Answer {
-  const ranked = answers.toSorted(
-    (left, right) => rankOf(question, left) - rankOf(question, right) || hiddenIn(left) - hiddenIn(right),
-  )
+export function combineAnswers(query: Question, answers: readonly Answer[]): Answer {
+  const ranked = answers.toSorted((left, right) => rankOf(query, left) - rankOf(query, right) || hiddenIn(left) - hiddenIn(right))
   const [best = []] = ranked
   // A member whose logs have a gap at the requested moment may still fill an earlier gap in the best answer.
-  const end = rankOf(question, best) === Rank.partial ? itemsOf(best, 'moment').find(({ name }) => name !== 'since') : undefined
+  const end = rankOf(query, best) === Rank.partial ? itemsOf(best, 'moment').find(({ name }) => name !== 'since') : undefined
   const fillsGaps = (answer: Answer): boolean =>
-    end !== undefined && rankOf(question, answer) === Rank.unreached && hasGapAt(answer, end.moment.zxid)
-  const current = ranked.filter((answer) => rankOf(question, answer) < Rank.unreached || fillsGaps(answer))
-  if (current.length < 2 || isWhole(question, best)) return best
+    end !== undefined && rankOf(query, answer) === Rank.unreached && hasGapAt(answer, end.moment.zxid)
+  const current = ranked.filter((answer) => rankOf(query, answer) < Rank.unreached || fillsGaps(answer))
+  if (current.length < 2 || isWhole(query, best)) return best
   const resolved = itemsOf(current.flat(), 'moment').filter(({ moment }) => moment.missing === null)
   const moments = itemsOf(best, 'moment').map((own) => resolved.find(({ name }) => name === own.name) ?? own)
   const stories = itemsOf(current.flat(), 'story').map(({ story }) => story)
   const pages = itemsOf(current.flat(), 'page').map(({ page }) => page)
   if (stories.length > 0) return [...moments, { item: 'story', story: stories.reduce(combineStories) }]
   if (pages.length > 0) return [...moments, { item: 'page', page: pages.reduce(combinePages) }]
-  if (question.ask !== 'changes') return best
-  const { since, countMax } = question
+  if (query.ask !== 'changes') return best
+  const { since, countMax } = query
   const afterZxid =
     since !== null && 'zxid' in since ? since.zxid - 1 : (resolved.find(({ name }) => name === 'since')?.moment.zxid ?? -1)
   return current.reduce((left, right) => [...moments, ...combineChanges(countMax, afterZxid, left, right)])
@@ -63,21 +61,21 @@ function itemsOf<Name extends AnswerItem['item']>(answer: Answer, name: Name): I
   return answer.filter((each): each is Item<Name> => each.item === name)
 }
 
-function rankOf(question: Question, answer: Answer): number {
+function rankOf(query: Question, answer: Answer): number {
   if (answer.length === 0 || answer.at(-1)?.item === 'failure') return Rank.failed
   const missing = itemsOf(answer, 'moment').filter(({ moment }) => moment.missing !== null)
   if (missing.some(({ moment }) => moment.missing === 'end')) return Rank.outdated
-  if (itemsOf(answer, 'denied').some(({ path }) => 'path' in question && path === question.path)) return Rank.denied
+  if (itemsOf(answer, 'denied').some(({ path }) => 'path' in query && path === query.path)) return Rank.denied
   if (missing.length > 0) return missing.every(({ name }) => name === 'since') ? Rank.partial : Rank.unreached
   for (const each of answer) {
     if (each.item === 'story') return rankOfStory(each.story)
     if (each.item === 'version' && each.version === null) return Rank.unreached
-    if (each.item === 'version' && question.ask === 'version' && question.needsShape && !each.version?.shape) return Rank.partial
+    if (each.item === 'version' && query.ask === 'version' && query.needsShape && !each.version?.shape) return Rank.partial
     if (each.item === 'version' && each.version?.shape?.lastAcl === null) return Rank.partial
     if (each.item === 'gap' || each.item === 'unknown-acls' || (each.item === 'tree' && !each.isExact)) return Rank.partial
     if (each.item === 'page') return rankOfPage(each.page)
-    if (each.item === 'reach' && question.ask === 'changes') {
-      const { since, countMax } = question
+    if (each.item === 'reach' && query.ask === 'changes') {
+      const { since, countMax } = query
       const reachesSince = since !== null && ('timeMs' in since || zxidOf(each.reach) <= since.zxid)
       const isLimited = reachesSince || itemsOf(answer, 'change').length === countMax
       if (!isLimited && !isFirst(each.reach)) return Rank.partial

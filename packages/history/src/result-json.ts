@@ -1,6 +1,6 @@
 // Encodes answers as JSON lines for the network. JSON has no bigints or bytes, so these become objects with a single key.
 
-import type { AnswerItem } from './question.ts'
+import type { AnswerItem } from './query.ts'
 
 const LONG = '$long'
 const BYTES = '$bytes'

@@ -16,30 +16,26 @@ import { findOrigin } from './node-origin.ts'
 import { tellStory } from './node-story.ts'
 import { findVersion } from './node-version.ts'
 import { type PastNode, PastTree, settleTreeMoment } from './past-tree.ts'
-import { type AnswerItem, MOMENT_NAMES, type Question } from './question.ts'
+import { type AnswerItem, MOMENT_NAMES, type Question } from './query.ts'
 import { ReadableChanges, type Reader, unknownAclsUpTo } from './readable-changes.ts'
 import { lastReplaced } from './replaced-history.ts'
 import { clientsOf } from './session-clients.ts'
 import { compareMoments } from './tree-difference.ts'
 
 /** A null `reader` is unrestricted. Throws `HistoryError`, `CorruptLogError` or `CorruptSnapshotError`. */
-export async function* answer(
-  source: HistorySource,
-  question: Question,
-  reader: Reader | null = null,
-): AsyncGenerator<AnswerItem> {
-  const path = question.ask === 'journal' || question.ask === 'ensemble' ? null : question.path
+export async function* answer(source: HistorySource, query: Question, reader: Reader | null = null): AsyncGenerator<AnswerItem> {
+  const path = query.ask === 'journal' || query.ask === 'ensemble' ? null : query.path
   // This check uses only the current tree, so a denial does not reveal whether the node ever existed.
   if (reader !== null && path !== null && !(await reader.present(path, path)).isVisible) yield { item: 'denied', path }
-  else yield* queryItems(source, yield* withZxids(source, question), reader)
+  else yield* queryItems(source, yield* withZxids(source, query), reader)
 }
 
 /** Resolves the times in a question to zxids. Yields each resolved moment, and returns the rewritten question. */
-async function* withZxids(source: HistorySource, question: Question): AsyncGenerator<AnswerItem, Question> {
-  const settle = question.ask === 'tree' || question.ask === 'difference' ? settleTreeMoment : settleMoment
-  const pinned = { ...question }
+async function* withZxids(source: HistorySource, query: Question): AsyncGenerator<AnswerItem, Question> {
+  const settle = query.ask === 'tree' || query.ask === 'difference' ? settleTreeMoment : settleMoment
+  const pinned = { ...query }
   for (const name of MOMENT_NAMES) {
-    const given = Reflect.get(question, name) as Moment | null | undefined
+    const given = Reflect.get(query, name) as Moment | null | undefined
     const isTime = given !== undefined && given !== null && !('zxid' in given)
     // `since` and `start` are inclusive bounds, so a zxid there need not match a transaction.
     if (given === undefined || (!isTime && (name === 'since' || name === 'start'))) continue
@@ -53,24 +49,24 @@ async function* withZxids(source: HistorySource, question: Question): AsyncGener
   return pinned
 }
 
-function queryItems(source: HistorySource, question: Question, reader: Reader | null): AsyncGenerator<AnswerItem> {
-  switch (question.ask) {
+function queryItems(source: HistorySource, query: Question, reader: Reader | null): AsyncGenerator<AnswerItem> {
+  switch (query.ask) {
     case 'changes':
-      return queryChanges(source, question, reader)
+      return queryChanges(source, query, reader)
     case 'story':
-      return answerStory(source, question, reader)
+      return answerStory(source, query, reader)
     case 'page':
-      return queryOnce(async () => ({ item: 'page', page: await readChangePage(source, question, reader) }))
+      return queryOnce(async () => ({ item: 'page', page: await readChangePage(source, query, reader) }))
     case 'version':
-      return queryOnce(async () => ({ item: 'version', version: await findVersion(source, question, reader) }))
+      return queryOnce(async () => ({ item: 'version', version: await findVersion(source, query, reader) }))
     case 'ensemble':
-      return queryOnce(async () => ({ item: 'ensemble', past: readEnsemblePast(source, question.sinceMs) }))
+      return queryOnce(async () => ({ item: 'ensemble', past: readEnsemblePast(source, query.sinceMs) }))
     case 'tree':
-      return queryTree(source, question, reader)
+      return queryTree(source, query, reader)
     case 'journal':
-      return queryJournal(source, question, reader)
+      return queryJournal(source, query, reader)
     case 'difference':
-      return queryDifference(source, question, reader)
+      return queryDifference(source, query, reader)
   }
 }
 
@@ -82,11 +78,11 @@ async function* queryOnce(find: () => Promise<AnswerItem>): AsyncGenerator<Answe
 
 async function* queryChanges(
   source: HistorySource,
-  question: QueryOf<'changes'>,
+  query: QueryOf<'changes'>,
   reader: Reader | null,
 ): AsyncGenerator<AnswerItem> {
-  const { path, isRecursive, since, until } = question
-  const wantedCount = question.countMax ?? Number.POSITIVE_INFINITY
+  const { path, isRecursive, since, until } = query
+  const wantedCount = query.countMax ?? Number.POSITIVE_INFINITY
   // Hidden changes must not count towards the limit, so the loop below enforces it for restricted readers.
   const countMax = reader === null ? wantedCount : Number.POSITIVE_INFINITY
   const history = new NodeHistory({ source, path, isRecursive, since, until, countMax })
@@ -103,7 +99,7 @@ async function* queryChanges(
       visibleIds.add(change.sessionId)
       oldest = change
     }
-    const isLimited = since !== null || until !== null || question.countMax !== null
+    const isLimited = since !== null || until !== null || query.countMax !== null
     if (!isRecursive && !isLimited && oldest?.deed.type !== 'created') {
       const origin = await readable.visibleOrigin(await findOrigin(source, path, history.reach?.zxid ?? Number.POSITIVE_INFINITY))
       if (origin !== null) yield { item: 'origin', origin }

@@ -21,13 +21,13 @@ test('a change that another member shows no longer counts as hidden', () => {
     { changes: [], hiddenCount: 2, gaps: [gap(10, 20)] },
     { changes: [change(15), change(5)], hiddenCount: 1, gaps: [gap(30, 40)] },
   ].map((page) => answerOf({ item: 'page', page: { ...page, next: null, reach } }))
-  const question = { ask: 'page', path: '/a', isRecursive: false, start: { zxid: 50 }, countMax: 9, dataBytesMax: 9 } as const
-  expect(combineAnswers(question, answers)).toMatchObject([{ page: { changes: { length: 2 }, hiddenCount: 1, gaps: [] } }])
+  const query = { ask: 'page', path: '/a', isRecursive: false, start: { zxid: 50 }, countMax: 9, dataBytesMax: 9 } as const
+  expect(combineAnswers(query, answers)).toMatchObject([{ page: { changes: { length: 2 }, hiddenCount: 1, gaps: [] } }])
 })
 
 test('another member supplies the ACL of a version that the first no longer knows', () => {
   const shape = { kind: 'persistent', acl: [] }
   const answers = [null, shape].map((each) => answerOf({ item: 'version', version: { data: null, shape: each } }))
-  const question = { ask: 'version', path: '/a', zxid: 5, part: 0, needsShape: true } as const
-  expect(combineAnswers(question, answers)).toMatchObject([{ version: { shape } }])
+  const query = { ask: 'version', path: '/a', zxid: 5, part: 0, needsShape: true } as const
+  expect(combineAnswers(query, answers)).toMatchObject([{ version: { shape } }])
 })

@@ -4,7 +4,7 @@ import { type Acl, Op, type TxnBody } from '@tskeeper/protocol/server'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type ChangePage, type ChangePlace, readChangePage } from '../src/change-page.ts'
-import type { Question } from '../src/question.ts'
+import type { Question } from '../src/query.ts'
 import type { ListInForce, Reader } from '../src/readable-changes.ts'
 import { formatResultLine } from '../src/result-json.ts'
 import { answer } from '../src/run-query.ts'
@@ -31,26 +31,23 @@ const set = (path: string, text: string) => ({ type: Op.setData, txn: { path, da
 const setAcl = (path: string, acl: readonly Acl[]): TxnBody => ({ type: Op.setACL, txn: { path, acl, version: 1 } })
 const remove = (path: string) => ({ type: Op.delete, txn: { path } }) as const
 
-const QUESTIONS: readonly Question[] = [
+const QUERIES: readonly Question[] = [
   { ask: 'changes', path: '/a', isRecursive: false, since: null, until: null, countMax: null },
   { ask: 'story', path: '/a', until: null },
   { ask: 'page', path: '/a', isRecursive: false, start: { zxid: 9 }, countMax: 9, dataBytesMax: 99 },
 ]
 
-test.each(QUESTIONS)(
-  '$ask reveals no password hash, and nothing from the time when the node was unreadable',
-  async (question) => {
-    const { source } = directoryWith([
-      transaction(1, 4242n, create('/a', 'secret', LOCKED)),
-      transaction(2, 1n, set('/a', 'public')),
-      transaction(3, 1n, setAcl('/a', OPEN)),
-    ])
-    let text = ''
-    for await (const item of answer(source, question, readerWith())) text += formatResultLine(item)
-    expect(text).toContain('ops:x')
-    for (const hidden of ['HASH', btoa('secret'), '4242']) expect(text).not.toContain(hidden)
-  },
-)
+test.each(QUERIES)('$ask reveals no password hash, and nothing from the time when the node was unreadable', async (query) => {
+  const { source } = directoryWith([
+    transaction(1, 4242n, create('/a', 'secret', LOCKED)),
+    transaction(2, 1n, set('/a', 'public')),
+    transaction(3, 1n, setAcl('/a', OPEN)),
+  ])
+  let text = ''
+  for await (const item of answer(source, query, readerWith())) text += formatResultLine(item)
+  expect(text).toContain('ops:x')
+  for (const hidden of ['HASH', btoa('secret'), '4242']) expect(text).not.toContain(hidden)
+})
 
 test('access is denied if the ACL may have changed in a gap of the logs', async () => {
   const { source } = directoryWith(

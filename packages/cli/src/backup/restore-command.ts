@@ -13,8 +13,8 @@ import {
   UnusableSnapshotError,
 } from '@tskeeper/server/internal/backup'
 import { CommandError } from '../command/command-error.ts'
+import { askConfirmation } from '../command/confirmation.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
-import { isAgreedTo } from '../command/question.ts'
 import { missingText, pointText } from '../history/past-doubt.ts'
 import { checkDefaultServer } from '../survey/find-ensemble.ts'
 import { queryEnsemble } from '../survey/query-ensemble.ts'
@@ -106,7 +106,7 @@ async function restore(
   for (const warning of checkSpaceForRestore(members, backup.plainBytes ?? backup.sizeBytes, backup.sizeBytes))
     environment.error(warning)
   if (backup.isRootOpen && forecast.is_root_open === false) environment.error(OPENS_ROOT)
-  if (!isAgreed && !(await isAgreedTo(QUESTION, environment))) {
+  if (!isAgreed && !(await askConfirmation(QUESTION, environment))) {
     environment.out('Nothing was changed.\n')
     return 'declined'
   }

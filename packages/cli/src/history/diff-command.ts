@@ -38,10 +38,10 @@ export async function runDiff(args: readonly string[], environment: Environment)
   const toMoment = to === undefined ? null : parseMoment('--to', to, nowMs, (line) => environment.error(line))
   const fromMoment = parseMoment('--from', from, nowMs, (line) => environment.error(line))
   const { place: location, path } = await locateHistory(given.values, typed, environment)
-  const question = { ask: 'difference', path, from: fromMoment, to: toMoment } as const
+  const query = { ask: 'difference', path, from: fromMoment, to: toMoment } as const
   const output = new LineOutput(environment)
   let count = 0
-  for await (const item of queryHistory(location, question, environment)) {
+  for await (const item of queryHistory(location, query, environment)) {
     if (item.item === 'tree' && !item.isExact) environment.error(DOUBT)
     if (item.item === 'denied') environment.error(`skipped ${shownText(item.path)}: Insufficient permission\n`)
     if (item.item !== 'difference') continue

@@ -57,12 +57,12 @@ async function print(
   const until = values.until === undefined ? null : parseMoment('--until', values.until, nowMs)
   const countMax = countOf(values.count)
   const { place: location, path } = await locateHistory(values, typed, environment)
-  const question = { ask: 'changes', path, isRecursive, since, until, countMax } as const
+  const query = { ask: 'changes', path, isRecursive, since, until, countMax } as const
   let changeCount = 0
   let sessionCount = 0
   let isIncomplete = false
   let mayHide = false
-  for await (const item of queryHistory(location, question, environment)) {
+  for await (const item of queryHistory(location, query, environment)) {
     if (environment.isOutClosed?.()) return 0
     if (item.item === 'denied') throw new CommandError(`You may not read ${path}`)
     isIncomplete ||= touchesGap(item)

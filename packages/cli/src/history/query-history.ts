@@ -4,7 +4,7 @@ import type { Answer } from '@tskeeper/history/combine-results'
 import type { Moment, ResolvedMoment } from '@tskeeper/history/moment'
 import { isIncomplete } from '@tskeeper/history/node-story'
 import { type PastNode, PastTree } from '@tskeeper/history/past-tree'
-import type { AnswerItem, Question } from '@tskeeper/history/question'
+import type { AnswerItem, Question } from '@tskeeper/history/query'
 import { answer } from '@tskeeper/history/run-query'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
@@ -20,20 +20,20 @@ const UNKNOWN_ACLS =
 /** Yields the items of the answer. Throws a `CommandError` if the query fails. */
 export async function* queryHistory(
   location: HistoryLocation,
-  question: Question,
+  query: Question,
   environment: Environment,
 ): AsyncGenerator<AnswerItem> {
   let isEndReported = false
   environment.progress?.(READING)
   try {
-    for await (const item of await itemsOf(location, question, environment)) {
+    for await (const item of await itemsOf(location, query, environment)) {
       if (item.item === 'failure') throw new CommandError(item.begin === null ? item.message : outOfReachText(item.begin))
       if (item.item === 'moment' && !isEndReported) {
         reportResolvedMoment(item.name, item.moment, environment)
         isEndReported = item.moment.missing === 'end'
       }
       // The `history` command prints its own notice for this item.
-      if (item.item === 'unknown-acls' && question.ask !== 'changes') environment.error(UNKNOWN_ACLS)
+      if (item.item === 'unknown-acls' && query.ask !== 'changes') environment.error(UNKNOWN_ACLS)
       yield item
     }
   } catch (error) {
@@ -43,19 +43,19 @@ export async function* queryHistory(
 
 async function itemsOf(
   location: HistoryLocation,
-  question: Question,
+  query: Question,
   environment: Environment,
 ): Promise<AsyncIterable<AnswerItem> | Answer> {
   const admins = [...new Set(location.admin?.split(',').map((each) => each.trim()))]
   const [admin] = admins
-  if (admin === undefined) return answer(openHistoryLocation(location, environment), question)
+  if (admin === undefined) return answer(openHistoryLocation(location, environment), query)
   // Imported on demand, because loading the HTTP modules would slow down queries against a directory.
   const { queryServerHistory } = await import('./query-server.ts')
   const connector = await connectorOf(location, environment)
   const queryOne: QueryServerFn = (server, sentQuery) => queryServerHistory(server, sentQuery, connector)
   return admins.length === 1
-    ? queryOne(admin, question)
-    : queryMembers(admins, question, queryOne, (text) => environment.error(`${text}\n`))
+    ? queryOne(admin, query)
+    : queryMembers(admins, query, queryOne, (text) => environment.error(`${text}\n`))
 }
 
 /** Whether this item shows that transactions relevant to the query are missing from the logs. */

@@ -5,7 +5,7 @@ import { type Answer, combineAnswers, isWhole } from '@tskeeper/history/combine-
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
 import { withJournal } from '@tskeeper/history/node-story'
 import type { PastNode } from '@tskeeper/history/past-tree'
-import type { AnswerItem, Question } from '@tskeeper/history/question'
+import type { AnswerItem, Question } from '@tskeeper/history/query'
 import { clientsOf } from '@tskeeper/history/session-clients'
 import { differingFields } from '@tskeeper/history/tree-difference'
 import { parentPath } from '@tskeeper/protocol'
@@ -17,7 +17,7 @@ export type QueryServerFn = (admin: string, question: Question) => AsyncIterable
 /** Calls `warn` for each server that fails. Throws a `CommandError` if all fail. */
 export async function queryMembers(
   admins: readonly string[],
-  question: Question,
+  query: Question,
   queryServer: QueryServerFn,
   warn: (message: string) => void,
 ): Promise<Answer> {
@@ -47,14 +47,14 @@ export async function queryMembers(
     if (responses.length === 0) throw new CommandError([...absent.values()].map(({ message }) => message).join('\n'))
     return combineAnswers(sentQuery, responses)
   }
-  let response = await queryInTurn(question)
-  if (question.ask === 'difference' && !hasMoments(response)) response = (await compareTrees(question, queryInTurn)) ?? response
+  let response = await queryInTurn(query)
+  if (query.ask === 'difference' && !hasMoments(response)) response = (await compareTrees(query, queryInTurn)) ?? response
   const entries: ServerEntry[] = []
   const sessions = response.flatMap(
     (each) => (each.item === 'story' ? each.story.session : each.item === 'session' && each.session) || [],
   )
   if (sessions.length > 0 || response.some(({ item }) => item === 'story')) {
-    const path = ('path' in question && question.path) || '/'
+    const path = ('path' in query && query.path) || '/'
     const journal = { ask: 'journal', sessions: sessions.map(({ id }) => hexText(id)), path } as const
     const replies = await Promise.all(admins.filter((admin) => !absent.has(admin)).map((admin) => queryOne(admin, journal)))
     for (const reply of replies.flat()) if (reply?.item === 'journal') for (const entry of reply.entries) entries.push(entry)
@@ -80,7 +80,7 @@ function hasMoments(response: Answer): boolean {
  */
 async function compareTrees(
   { path: top, from, to }: Extract<Question, { ask: 'difference' }>,
-  queryInTurn: (question: Question) => Promise<Answer>,
+  queryInTurn: (query: Question) => Promise<Answer>,
 ): Promise<Answer | null> {
   const items: AnswerItem[] = []
   const trees: Extract<AnswerItem, { item: 'tree' }>[] = []

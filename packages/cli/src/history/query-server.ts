@@ -1,7 +1,7 @@
 // Sends a history query to the admin port of a running server.
 
 import type { ClientRequest, IncomingMessage } from 'node:http'
-import type { AnswerItem, Question } from '@tskeeper/history/question'
+import type { AnswerItem, Question } from '@tskeeper/history/query'
 import { parseAnswerLine } from '@tskeeper/history/result-json'
 import { textLines } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
@@ -16,10 +16,10 @@ const TICK_MS = 1000
 /** Each complete answer has a refusal, this item, or else the item that is named like its question. */
 const REQUIRED_ITEMS: Partial<Record<Question['ask'], AnswerItem['item']>> = { changes: 'reach', difference: 'tree' }
 
-export async function* queryServerHistory(admin: string, question: Question, caller: Caller): AsyncGenerator<AnswerItem> {
+export async function* queryServerHistory(admin: string, query: Question, caller: Caller): AsyncGenerator<AnswerItem> {
   const url = adminAddress(admin, '--admin')
   url.pathname = PREFIX
-  url.search = new URLSearchParams({ question: JSON.stringify(question) }).toString()
+  url.search = new URLSearchParams({ question: JSON.stringify(query) }).toString()
   const request = (await openRequest(url, caller)).end()
   let silence: CommandError | null = null
   const stopWatching = watchSilence(
@@ -41,7 +41,7 @@ export async function* queryServerHistory(admin: string, question: Question, cal
       const guess = `status ${status}. Is it the admin port of a tskeeper server that supports history queries?`
       throw new CommandError(`${url.host} does not answer: ${typeof fields['error'] === 'string' ? fields['error'] : guess}`)
     }
-    const required = [REQUIRED_ITEMS[question.ask] ?? question.ask, 'denied', 'failure']
+    const required = [REQUIRED_ITEMS[query.ask] ?? query.ask, 'denied', 'failure']
     let isComplete = false
     for await (const { line } of textLines(response, url.host)) {
       const item = parseAnswerLine(line)

@@ -7,8 +7,8 @@ import { jobIdOf, RecipeReader } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue, type FailedJob } from '@tskeeper/recipes'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine, type Values } from '../command/command-line.ts'
+import { askConfirmation } from '../command/confirmation.ts'
 import type { Environment } from '../command/environment.ts'
-import { isAgreedTo } from '../command/question.ts'
 import { SESSION_OPTIONS } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
@@ -131,7 +131,7 @@ async function mend(
   const queue = new DelayQueue(client, path)
   if (isAll && action === 'discard' && !values.yes) {
     const question = `Delete all ${await queue.failed.size()} failed jobs of ${shownText(path)}?`
-    if (values.json || !(await isAgreedTo(question, environment)))
+    if (values.json || !(await askConfirmation(question, environment)))
       throw new CommandError('No job was discarded. Confirm with --yes')
   }
   const [done, busy, batch] = [[] as string[], [] as string[], [] as FailedJob[]]

@@ -5,9 +5,9 @@ import { parentPath, ReservedPath } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine, type Values } from '../command/command-line.ts'
+import { askConfirmation } from '../command/confirmation.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { LineOutput } from '../command/line-output.ts'
-import { isAgreedTo } from '../command/question.ts'
 import { ShellError } from '../command/shell-error.ts'
 import { DEFAULT_CLIENT_ADDRESS, withoutChroot } from '../connect/options.ts'
 import { connectTo, settleTls } from '../connect/session.ts'
@@ -143,7 +143,7 @@ async function revert(request: RevertRequest, source: RevertSource, counters: Co
   environment.out(`Reverting ${shownText(path)} to what it was after ${source.momentText}:\n`)
   show(plan, raises, environment)
   if (!isAgreed) {
-    if (!(await isAgreedTo('Go on?', environment))) {
+    if (!(await askConfirmation('Go on?', environment))) {
       environment.out('Nothing was changed.\n')
       return { ...undone, exitCode: 1 }
     }

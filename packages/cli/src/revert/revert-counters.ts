@@ -130,8 +130,8 @@ async function readLaterLives(
   const { path, environment } = request
   let isComplete = !isBehind
   if (lives.size === 0) return isComplete
-  const question = { ask: 'changes', path, isRecursive: true, since: { zxid }, until: null, countMax: null } as const
-  for await (const item of queryHistory(location, question, withoutWarnings(environment))) {
+  const query = { ask: 'changes', path, isRecursive: true, since: { zxid }, until: null, countMax: null } as const
+  for await (const item of queryHistory(location, query, withoutWarnings(environment))) {
     if (item.item === 'gap' && item.gap.beforeZxid > zxid) isComplete = false
     if (item.item !== 'change' || item.change.zxid <= zxid) continue
     const { change } = item
@@ -163,8 +163,8 @@ async function readLivesAfterRestore(
   { path, environment }: RevertRequest,
 ): Promise<boolean> {
   let isComplete = true
-  const question = { ask: 'changes', path, isRecursive: true, since: null, until: null, countMax: null } as const
-  for await (const item of queryHistory(location, question, withoutWarnings(environment))) {
+  const query = { ask: 'changes', path, isRecursive: true, since: null, until: null, countMax: null } as const
+  for await (const item of queryHistory(location, query, withoutWarnings(environment))) {
     if (item.item === 'gap') isComplete = false
     if (item.item !== 'change' || item.change.deed.type !== 'created') continue
     const parent = lives.get(parentPath(item.change.path))

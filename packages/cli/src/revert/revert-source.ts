@@ -119,10 +119,10 @@ async function readParentCounter(
   { path, moment, environment }: RevertRequest,
 ): Promise<number | null> {
   if (counterAfter(baseName(path), SEQUENCE_MAX) === 0) return null
-  const question = { path: parentPath(path), isDeep: false, at: moment }
+  const query = { path: parentPath(path), isDeep: false, at: moment }
   // The tree from a server contains only the subtree, so query the parent separately.
-  const above = location.admin === undefined ? tree : await openTree(location, question, withoutWarnings(environment))
-  const parent = above.node(question.path)
+  const above = location.admin === undefined ? tree : await openTree(location, query, withoutWarnings(environment))
+  const parent = above.node(query.path)
   return parent === null || parent === 'denied' ? null : counterOf(parent.stat)
 }
 

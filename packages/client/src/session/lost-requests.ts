@@ -44,7 +44,7 @@ export class LostRequests {
   /** Whether calls must wait for the answer to a question. */
   #isQuerying = false
   /** Whether a question must precede the next call on the current connection. */
-  #isQuestionDue = true
+  #isQueryDue = true
   /** Whether the server of the current connection has answered with a body. */
   #canFenceCurrent = false
   /** The same for the connection of the writes in doubt. If false, they may still be applied after a fence. */
@@ -77,11 +77,11 @@ export class LostRequests {
    * server that requires authentication would close it before the program has called `addAuth`.
    */
   admit(connection: Connection, request: AnyRequest): boolean {
-    if (this.#isQuestionDue && !this.#isQuerying && request.isRepeatable) this.#probe(connection, request)
+    if (this.#isQueryDue && !this.#isQuerying && request.isRepeatable) this.#probe(connection, request)
     if (this.#isQuerying) return false
     // A request that was lost repeatedly goes first, and the others wait for a question behind it. Otherwise an unreliable link
     // could break under a long pipeline each time before the first reply arrives.
-    if (request === this.#oldest && this.#oldestLossCount > 1) this.#isQuestionDue = true
+    if (request === this.#oldest && this.#oldestLossCount > 1) this.#isQueryDue = true
     return true
   }
 
@@ -104,7 +104,7 @@ export class LostRequests {
   /** Begins the steps on a new connection. If it closes, too, the next one begins them again. */
   recover(connection: Connection): void {
     this.#isQuerying = false
-    this.#isQuestionDue = true
+    this.#isQueryDue = true
     this.#canFenceCurrent = false
     if (this.#doubts.size > 0)
       this.#send(connection, fenceWrite, undefined, () => this.#queryOutcomes(connection, this.#sinceZxid, false))
@@ -120,7 +120,7 @@ export class LostRequests {
 
   /** Asks the question, and ignores the outcomes in the answer. `first` is the call that waits for the answer. */
   #probe(connection: Connection, first: AnyRequest | null): void {
-    this.#isQuestionDue = false
+    this.#isQueryDue = false
     const onReply = (outcomes: WriteOutcomesReply | null): void => {
       this.#canFenceCurrent = outcomes !== null
       this.#finish(true)
@@ -131,7 +131,7 @@ export class LostRequests {
   /** `hadGap` says that the server lacks records from after the last write that had an outcome. */
   #queryOutcomes(connection: Connection, since: bigint, hadGap: boolean): void {
     this.#send(connection, queryWriteOutcomes, since, (outcomes) => {
-      this.#isQuestionDue = false
+      this.#isQueryDue = false
       this.#canFenceCurrent = outcomes !== null
       if (outcomes === null) return this.#finish(false)
       if (this.#isFirstDoubtInGap(outcomes) && this.#shouldLeave(connection.server))

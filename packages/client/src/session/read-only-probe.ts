@@ -7,7 +7,7 @@ const INTERVAL_MS_MIN = 100
 const INTERVAL_MS_MAX = 60_000
 const REPLY_TIMEOUT_MS = 1_000
 
-const QUESTION = encode('isro')
+const ISRO_REQUEST = encode('isro')
 
 /**
  * Looks for a writable server while the client is connected to a read-only one. Sends `isro` to the other servers in turn, with
@@ -54,7 +54,7 @@ export class ReadOnlyProbe {
       let reply = ''
       const limit = this.#runtime.timers.after(REPLY_TIMEOUT_MS, () => connection.destroy())
       const connection = this.#runtime.transport.connect(target, {
-        onOpen: () => connection.write(QUESTION, QUESTION.length),
+        onOpen: () => connection.write(ISRO_REQUEST, ISRO_REQUEST.length),
         onData: (bytes, _view, length) => {
           for (let i = 0; i < length && reply.length < 8; i++) reply += String.fromCharCode(bytes[i] ?? 0)
           if (reply.startsWith('rw')) connection.destroy()

@@ -216,10 +216,10 @@ export class ServerSearch {
     this.#wasLookup = service !== null && (!isListKnown || (this.#hosts.isRoundOver && !this.#wasLookup))
     if (service === null || !this.#wasLookup) return this.#dial(attemptAt(this.#hosts.next()))
     // A connection that is never opened represents the lookup, so that the lookup times out and fails like any other attempt.
-    const question = this.#begin(attemptAt(isListKnown ? placeholderOf(service.name) : this.#hosts.next()))
+    const lookupAttempt = this.#begin(attemptAt(isListKnown ? placeholderOf(service.name) : this.#hosts.next()))
     this.#runLookup(service.race, (error, servers) => {
-      if (error !== null) return question.close(error)
-      if (!question.isOpen) {
+      if (error !== null) return lookupAttempt.close(error)
+      if (!lookupAttempt.isOpen) {
         if (!this.#usesLateResults || this.#service !== service || this.#hosts.holds(servers)) return
         this.#wasLookup = true
         return this.#replaceServers(servers)

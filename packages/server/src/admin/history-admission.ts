@@ -2,7 +2,7 @@
 // may need as much memory as the live tree, so only one runs at a time.
 
 import { type Database, NodeField } from '@tskeeper/core'
-import type { Question } from '@tskeeper/history/question'
+import type { Question } from '@tskeeper/history/query'
 import type { ListInForce } from '@tskeeper/history/readable-changes'
 import { Perm, parentPath } from '@tskeeper/protocol/server'
 import type { Access } from '../security/auth/access.ts'
@@ -45,7 +45,7 @@ export class HistoryAdmission {
   }
 
   /** Returns the answer in batches of lines, or a refusal. */
-  submit(question: Question, requester: HistoryCaller): AsyncIterable<string> | HistoryRefusal {
+  submit(historyQuery: Question, requester: HistoryCaller): AsyncIterable<string> | HistoryRefusal {
     const { config, runtime, view, accessControl } = this.context
     const { access, ended } = requester
     const { threads } = runtime
@@ -53,7 +53,8 @@ export class HistoryAdmission {
     if (threads === undefined) return { status: 503, error: 'this server cannot start a thread for history queries' }
     if (this.queue.count >= WAITING_MAX) return { status: 429, error: BUSY }
     // A restricted caller sees only the journal entries of sessions whose changes it may read, and that check may need a tree.
-    const mayNeedTree = question.ask === 'journal' ? !requester.isVisitor && !access.isUnrestricted : question.ask !== 'ensemble'
+    const mayNeedTree =
+      historyQuery.ask === 'journal' ? !requester.isVisitor && !access.isUnrestricted : historyQuery.ask !== 'ensemble'
     if (mayNeedTree && !hasMemory(this.context)) return { status: 503, error: NO_MEMORY }
     if (mayNeedTree && view.servingState === 'not serving' && !access.isUnrestricted && !accessControl.isTreeOpen())
       return { status: 503, error: NO_LEADER }
@@ -62,12 +63,12 @@ export class HistoryAdmission {
       await view.awaitLogs()
       const { askInThread } = await import('./history-thread.ts')
       const order = {
-        question,
+        question: historyQuery,
         dataDir: config.dataDir,
         dataLogDir: config.dataLogDir,
         rights: rightsOf(requester, this.context),
       }
-      return askInThread(threads, order, liveReader(question, access, accessControl.database), stopped)
+      return askInThread(threads, order, liveReader(historyQuery, access, accessControl.database), stopped)
     }
     return this.queue.take(answer, ended, mayNeedTree)
   }
@@ -78,8 +79,8 @@ function rightsOf({ access, isVisitor }: HistoryCaller, { accessControl }: Admin
   return { journal: isVisitor ? 'all' : accessControl.isTreeOpen() ? 'servers' : 'changes', readsAll: access.mayReadAll() }
 }
 
-function liveReader(question: Question, access: Access, database: () => Database): LiveReader {
-  const requested = ('path' in question ? question.path : null) ?? '/'
+function liveReader(historyQuery: Question, access: Access, database: () => Database): LiveReader {
+  const requested = ('path' in historyQuery ? historyQuery.path : null) ?? '/'
   return {
     mayRead: (acl) => access.isGranted(acl, Perm.read),
     present: (path, top) => ({
@@ -88,7 +89,7 @@ function liveReader(question: Question, access: Access, database: () => Database
       firstList: firstList(database(), path),
     }),
     mayStillSee: (paths) =>
-      !('path' in question && access.isUndecidable) && paths.every((path) => access.maySee(path, requested)),
+      !('path' in historyQuery && access.isUndecidable) && paths.every((path) => access.maySee(path, requested)),
   }
 }
 

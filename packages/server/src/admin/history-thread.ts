@@ -5,7 +5,7 @@
 
 import { HistoryError, openHistory } from '@tskeeper/history/history-source'
 import { OutOfReachError } from '@tskeeper/history/out-of-reach-error'
-import type { AnswerItem, Question } from '@tskeeper/history/question'
+import type { AnswerItem, Question } from '@tskeeper/history/query'
 import type { Present, Reader } from '@tskeeper/history/readable-changes'
 import { formatResultLine } from '@tskeeper/history/result-json'
 import { answer } from '@tskeeper/history/run-query'

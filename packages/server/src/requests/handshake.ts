@@ -27,7 +27,7 @@ import type { SessionAuthority, SessionService, SessionServiceDeps } from './ses
 type OlderRequests = Pick<WritePath, 'inProcess' | 'whenApplied'>
 
 /** A connection that waits for the leader's answer about its session. */
-interface Question {
+interface PendingRevalidation {
   readonly connection: ClientConnection
   /** See `SessionWaits.addStandIn`. Its lease holds only if the leader finds the session valid. */
   readonly standIn: Session<ClientConnection>
@@ -65,7 +65,7 @@ export class Handshake {
   private readonly sessions: SessionService
   private readonly ids: SessionIdSource
   /** The connections that wait for the leader's answer, by session and in the order of their questions. */
-  private readonly questions = new Map<bigint, Question[]>()
+  private readonly pendingRevalidations = new Map<bigint, PendingRevalidation[]>()
   /** The connections whose clients have seen writes that a restore has lost. Their sessions end when they are resumed. */
   private readonly outdated = new WeakSet<ClientConnection>()
   /** A monotonic time. */
@@ -225,28 +225,28 @@ export class Handshake {
     standIn.attachment = connection
     standIn.confirmedMs = this.deps.clock.monotonicMs()
     this.sessions.waits.addStandIn(standIn)
-    const question: Question = { connection, standIn, olderRequests: this.deps.writes }
-    const pendingForSession = this.questions.get(sessionId)
-    if (pendingForSession === undefined) this.questions.set(sessionId, [question])
-    else pendingForSession.push(question)
+    const pendingRevalidation: PendingRevalidation = { connection, standIn, olderRequests: this.deps.writes }
+    const pendingForSession = this.pendingRevalidations.get(sessionId)
+    if (pendingForSession === undefined) this.pendingRevalidations.set(sessionId, [pendingRevalidation])
+    else pendingForSession.push(pendingRevalidation)
     authority.revalidate(sessionId, timeoutMs)
     // Later requests belong to other sessions, unless the connection of an earlier question opens. On a busy server, waiting for them
     // would take a second commit.
-    if (pendingForSession === undefined) question.olderRequests = requestsSoFar(this.deps.writes)
+    if (pendingForSession === undefined) pendingRevalidation.olderRequests = requestsSoFar(this.deps.writes)
     // An earlier connection must not open before this answer closes it: its writes would follow the record of this resumption.
     else for (const earlier of pendingForSession) earlier.olderRequests = this.deps.writes
   }
 
   /** The leader's answer about a session. */
   revalidated(sessionId: bigint, { isValid, resumptionZxid }: Revalidation): void {
-    const pendingForSession = this.questions.get(sessionId)
-    const question = pendingForSession?.shift()
+    const pendingForSession = this.pendingRevalidations.get(sessionId)
+    const pendingRevalidation = pendingForSession?.shift()
     if (pendingForSession?.length === 0) {
-      this.questions.delete(sessionId)
+      this.pendingRevalidations.delete(sessionId)
       this.sessions.waits.dropStandIn(sessionId)
     }
-    if (question === undefined) return
-    const { connection, standIn, olderRequests } = question
+    if (pendingRevalidation === undefined) return
+    const { connection, standIn, olderRequests } = pendingRevalidation
     const { timeoutMs, confirmedMs } = standIn
     if (!isValid || !connection.isOpen) this.detachIfUnused(sessionId)
     if (!connection.isOpen) return
@@ -387,7 +387,7 @@ export class Handshake {
    */
   resumptionApplied(sessionId: bigint, zxid: number): ClientConnection | null {
     this.deps.silent?.forget(sessionId)
-    for (const { connection } of this.questions.get(sessionId) ?? []) connection.lastResumptionZxid = zxid
+    for (const { connection } of this.pendingRevalidations.get(sessionId) ?? []) connection.lastResumptionZxid = zxid
     const connection = this.deps.tracker.get(sessionId)?.attachment ?? null
     if (connection === null) return null
     connection.lastResumptionZxid = zxid
@@ -405,9 +405,9 @@ export class Handshake {
   }
 
   /** Call when the member has lost its leader, whose answers will never come. */
-  dropQuestions(): void {
-    for (const sessionId of this.questions.keys()) this.sessions.waits.dropStandIn(sessionId)
-    this.questions.clear()
+  dropRevalidations(): void {
+    for (const sessionId of this.pendingRevalidations.keys()) this.sessions.waits.dropStandIn(sessionId)
+    this.pendingRevalidations.clear()
   }
 }
 

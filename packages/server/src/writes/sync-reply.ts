@@ -1,6 +1,6 @@
 import { type ByteReader, ByteWriter, CONFIRMED_SYNC_PATH, LINEARIZABLE_SYNC_PATH } from '@tskeeper/protocol/server'
 
-const QUESTION = recordOf(LINEARIZABLE_SYNC_PATH)
+const PROBE_RECORD = recordOf(LINEARIZABLE_SYNC_PATH)
 const CONFIRMATION = recordOf(CONFIRMED_SYNC_PATH)
 
 /**
@@ -12,7 +12,7 @@ export function syncReplyOf(
   isLinearizable: boolean,
 ): Uint8Array {
   const isAsked =
-    isLinearizable && end - position === QUESTION.length && QUESTION.every((byte, i) => byte === bytes[position + i])
+    isLinearizable && end - position === PROBE_RECORD.length && PROBE_RECORD.every((byte, i) => byte === bytes[position + i])
   return isAsked ? CONFIRMATION : Uint8Array.prototype.slice.call(bytes, position, end)
 }
 

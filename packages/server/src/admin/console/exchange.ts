@@ -17,11 +17,11 @@ export interface ExchangeLimits {
 /** The exchange timed out. */
 export class NoAnswerError extends Error {}
 
-/** Sends `question` and reads until the peer closes the connection. Rejects on a timeout or if the answer is too long. */
+/** Sends `request` and reads until the peer closes the connection. Rejects on a timeout or if the answer is too long. */
 export function exchange(
   { network, timers }: Pick<Runtime, 'network' | 'timers'>,
   { host, port }: PortAddress,
-  question: string,
+  request: string,
   { timeoutMs, replyBytesMax, ended }: ExchangeLimits,
 ): Promise<string> {
   return new Promise((resolve, reject) => {
@@ -59,7 +59,7 @@ export function exchange(
           return
         }
         connection = opened
-        const bytes = utf8Bytes(question)
+        const bytes = utf8Bytes(request)
         opened.write(bytes, bytes.length)
       },
     )

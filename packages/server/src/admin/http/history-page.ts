@@ -2,7 +2,7 @@
 // `readable-changes.ts` in the history package allows.
 
 import type { Moment } from '@tskeeper/history/moment'
-import type { Question } from '@tskeeper/history/question'
+import type { Question } from '@tskeeper/history/query'
 import { validatePath } from '@tskeeper/protocol/server'
 import type { HttpResponse } from '../../runtime/http.ts'
 import type { HistoryAdmission } from '../history-admission.ts'
@@ -13,10 +13,10 @@ const NAME = 'history'
 
 export function historyHandler(admission: HistoryAdmission): RouteHandler {
   return (request, access): HttpResponse => {
-    const question = parseQuestion(request.query.get('question') ?? '')
-    if (question === null)
+    const historyQuery = parseQuestion(request.query.get('question') ?? '')
+    if (historyQuery === null)
       return commandFailure(NAME, 'question must be a valid history query in JSON, as tskeeper history sends it', 400)
-    const body = admission.submit(question, { access, isVisitor: false, ended: request.ended })
+    const body = admission.submit(historyQuery, { access, isVisitor: false, ended: request.ended })
     if ('error' in body) return commandFailure(NAME, body.error, body.status)
     // JSON may begin with spaces.
     return { status: 200, headers: { 'Content-Type': 'application/x-ndjson' }, body, filler: ' ' }

@@ -20,15 +20,15 @@ export class IoListeners {
   /** By listener id. The value is null while the listener waits for TLS to be set up. */
   private readonly listeners: Map<number, Listener | null> = new Map()
   private secure: Promise<SecureNetwork | null> = Promise.resolve(null)
-  private readonly questions: Map<number, (isAllowed: boolean) => void> = new Map()
-  private lastQuestion = 0
+  private readonly pendingQueries: Map<number, (isAllowed: boolean) => void> = new Map()
+  private lastQueryId = 0
   /** The handshake limits apply to the whole server, so the main thread decides. */
   private readonly gate: HandshakeGate = {
     begin: (address) =>
       new Promise((resolve) => {
-        this.lastQuestion = (this.lastQuestion + 1) | 0
-        this.questions.set(this.lastQuestion, resolve)
-        this.deps.notifyMain(this.lastQuestion, ToMain.REQUEST_HANDSHAKE, handshakeBytes(address, null))
+        this.lastQueryId = (this.lastQueryId + 1) | 0
+        this.pendingQueries.set(this.lastQueryId, resolve)
+        this.deps.notifyMain(this.lastQueryId, ToMain.REQUEST_HANDSHAKE, handshakeBytes(address, null))
       }),
     end: (address, error) => this.deps.notifyMain(0, ToMain.HANDSHAKE, handshakeBytes(address, error)),
   }
@@ -46,9 +46,9 @@ export class IoListeners {
     })
   }
 
-  handshakeDecided(question: number, isAllowed: boolean): void {
-    this.questions.get(question)?.(isAllowed)
-    this.questions.delete(question)
+  handshakeDecided(queryId: number, isAllowed: boolean): void {
+    this.pendingQueries.get(queryId)?.(isAllowed)
+    this.pendingQueries.delete(queryId)
   }
 
   listen(order: ListenOrder): void {

@@ -248,9 +248,9 @@ export class IoThreads implements Network {
     if (node !== 0) connection?.grant(tree.nodes.getInt(node, NodeField.ACL_ID))
   }
 
-  private async decideHandshake(from: ThreadState, question: number, address: string): Promise<void> {
+  private async decideHandshake(from: ThreadState, queryId: number, address: string): Promise<void> {
     const isAllowed = await this.gate?.begin(address)
-    from.records.add(question, isAllowed === true ? ToThread.ALLOW_HANDSHAKE : ToThread.REFUSE_HANDSHAKE)
+    from.records.add(queryId, isAllowed === true ? ToThread.ALLOW_HANDSHAKE : ToThread.REFUSE_HANDSHAKE)
     this.postSoon(from)
   }
 

@@ -171,7 +171,7 @@ export class ClientSide {
         connection.isOpen && (isConnecting || connection.session !== null) ? reasonOf(connection, isConnecting) : null
       if (reason !== null) this.close(connection, reason)
     }
-    this.current?.handshake.dropQuestions()
+    this.current?.handshake.dropRevalidations()
     this.current?.sessions.detach()
   }
 

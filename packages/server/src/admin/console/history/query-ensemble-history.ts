@@ -1,5 +1,5 @@
 import { combineAnswers, isWhole } from '@tskeeper/history/combine-results'
-import type { Question } from '@tskeeper/history/question'
+import type { Question } from '@tskeeper/history/query'
 import { parseAnswerLine } from '@tskeeper/history/result-json'
 import { type Call, type ConsoleDeps, inquiryOf } from '../call.ts'
 import type { Members } from '../members/members.ts'
@@ -13,17 +13,17 @@ import { type Item, itemOf, queryLocalHistoryOrFailure } from './query-local-his
 export async function queryEnsembleHistory<Kind extends 'page' | 'version' | 'story'>(
   deps: ConsoleDeps,
   members: Members,
-  question: Question & { readonly ask: Kind },
+  historyQuery: Question & { readonly ask: Kind },
   call: Call,
 ): Promise<Item<Kind> & { readonly isUnreached: boolean }> {
-  let result = await queryLocalHistoryOrFailure(deps, question, inquiryOf(call))
-  if (!isWhole(question, result) && deps.view.ensemble !== null) {
-    const query = new URLSearchParams({ question: JSON.stringify(question) })
+  let result = await queryLocalHistoryOrFailure(deps, historyQuery, inquiryOf(call))
+  if (!isWhole(historyQuery, result) && deps.view.ensemble !== null) {
+    const query = new URLSearchParams({ question: JSON.stringify(historyQuery) })
     const { answers } = await members.gather('past', { ...call, query }, { skipsSelf: true })
-    result = combineAnswers(question, [result, ...answers.map(({ reply }) => reply.map(parseAnswerLine))])
+    result = combineAnswers(historyQuery, [result, ...answers.map(({ reply }) => reply.map(parseAnswerLine))])
   }
   const isUnreached = result.some(
     (each) => each.item === 'moment' && (each.moment.missing === 'gap' || each.moment.missing === 'end'),
   )
-  return { ...itemOf(question.ask, result), isUnreached }
+  return { ...itemOf(historyQuery.ask, result), isUnreached }
 }

@@ -1,6 +1,6 @@
 import { maskAcl } from '@tskeeper/core'
 import type { Answer } from '@tskeeper/history/combine-results'
-import type { AnswerItem, Question } from '@tskeeper/history/question'
+import type { AnswerItem, Question } from '@tskeeper/history/query'
 import { formatResultLine, parseAnswerLine } from '@tskeeper/history/result-json'
 import type { ConsoleDeps, Inquiry } from '../call.ts'
 import { Refused } from '../refused.ts'
@@ -18,21 +18,21 @@ export type Item<Kind extends SingleItemQueryKind> = Extract<AnswerItem, { reado
 /** Queries this server's history with the operator's permissions. Throws `Refused`. */
 export async function queryLocalHistory<Kind extends SingleItemQueryKind>(
   deps: ConsoleDeps,
-  question: Question & { readonly ask: Kind },
+  historyQuery: Question & { readonly ask: Kind },
   inquiry: Inquiry,
 ): Promise<Item<Kind>> {
-  return itemOf(question.ask, await queryLocalHistoryOrFailure(deps, question, inquiry))
+  return itemOf(historyQuery.ask, await queryLocalHistoryOrFailure(deps, historyQuery, inquiry))
 }
 
 /** Answers a history query from another member, as lines. */
 export async function handleMemberHistoryQuery(deps: ConsoleDeps, inquiry: Inquiry): Promise<string[]> {
-  const question = JSON.parse(inquiry.query.get('question') ?? '') as Question
-  if (question.ask !== 'page' && question.ask !== 'version' && question.ask !== 'story')
+  const historyQuery = JSON.parse(inquiry.query.get('question') ?? '') as Question
+  if (historyQuery.ask !== 'page' && historyQuery.ask !== 'version' && historyQuery.ask !== 'story')
     throw new Refused('bad request', 'A member may only ask for a page, a version or a story.')
-  checkedPath(question.path)
-  if (question.ask === 'page' && !(question.countMax <= PAGE_CHANGES && question.dataBytesMax <= NODE_DATA_BYTES))
+  checkedPath(historyQuery.path)
+  if (historyQuery.ask === 'page' && !(historyQuery.countMax <= PAGE_CHANGES && historyQuery.dataBytesMax <= NODE_DATA_BYTES))
     throw new Refused('bad request', `A page has at most ${PAGE_CHANGES} changes, with ${NODE_DATA_BYTES} bytes of data each.`)
-  return (await queryLocalHistoryOrFailure(deps, question, inquiry)).map((each) => formatResultLine(withoutHashes(each)))
+  return (await queryLocalHistoryOrFailure(deps, historyQuery, inquiry)).map((each) => formatResultLine(withoutHashes(each)))
 }
 
 /** Removes an ACL that contains password hashes. Knowing the console's password must not be enough to read them. */
@@ -46,12 +46,12 @@ function withoutHashes(item: AnswerItem): AnswerItem {
 /** Queries this server. If it cannot answer now, the result is a failure item, so that the caller can try other members. */
 export async function queryLocalHistoryOrFailure(
   { historyAdmission, accessControl }: ConsoleDeps,
-  question: Question,
+  historyQuery: Question,
   { identities, remoteAddress, ended }: Inquiry,
 ): Promise<Answer> {
   const access = accessControl.of(identities, remoteAddress)
-  if (question.ask !== 'journal' && question.ask !== 'ensemble') requireLogin(access)
-  const lines = historyAdmission.submit(question, { access, isVisitor: true, ended })
+  if (historyQuery.ask !== 'journal' && historyQuery.ask !== 'ensemble') requireLogin(access)
+  const lines = historyAdmission.submit(historyQuery, { access, isVisitor: true, ended })
   if ('error' in lines) {
     const message = `The history is not available: ${lines.error}.`
     if (lines.status === 429) throw new Refused('busy', message)

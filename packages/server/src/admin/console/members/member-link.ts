@@ -20,7 +20,7 @@ import { textResponse } from '../responses.ts'
 import type { TokenSigner } from '../token-signer.ts'
 import { LOCAL_QUERY_HANDLERS, type Replies } from './local-query-handlers.ts'
 
-export interface MemberQuestion<Name extends keyof Replies> {
+export interface MemberQuery<Name extends keyof Replies> {
   readonly name: Name
   readonly query: string
   readonly credentials: readonly string[]
@@ -28,14 +28,14 @@ export interface MemberQuestion<Name extends keyof Replies> {
   readonly visitorAddress?: string
 }
 
-interface Envelope extends MemberQuestion<keyof Replies> {
+interface Envelope extends MemberQuery<keyof Replies> {
   readonly nonce: string
   readonly sentMs: number
 }
 
 type Outcome<Reply> = { readonly reply: Reply } | { readonly refusal: string }
 
-const QUESTION_BYTES_MAX = 64 * 1024
+const QUERY_BYTES_MAX = 64 * 1024
 const REPLY_BYTES_MAX = 8 << 20
 const TIMEOUT_MS = 3000
 /** History queries read from disk and may wait behind other history queries. `top` measures for two seconds. */
@@ -61,16 +61,16 @@ export class MemberLink {
   async sendQuery<Name extends keyof Replies>(
     id: number,
     address: PortAddress,
-    question: MemberQuestion<Name>,
+    memberQuery: MemberQuery<Name>,
     ended: AbortSignal,
   ): Promise<Replies[Name]> {
     const { random, clock, timers } = this.deps.runtime
-    const envelope: Envelope = { ...question, nonce: makeSecret(random), sentMs: clock.nowMs() }
+    const envelope: Envelope = { ...memberQuery, nonce: makeSecret(random), sentMs: clock.nowMs() }
     const body = JSON.stringify({ sealed: await this.signer.seal(`question to ${id}`, JSON.stringify(envelope), random) })
     // With HTTP/1.0 the response is not chunked, and ends when the connection closes.
     const head = `POST /console/api/member HTTP/1.0\r\nHost: ${addressText(address)}\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`
     const limits = {
-      timeoutMs: ['journal', 'past', 'top'].includes(question.name) ? SLOW_TIMEOUT_MS : TIMEOUT_MS,
+      timeoutMs: ['journal', 'past', 'top'].includes(memberQuery.name) ? SLOW_TIMEOUT_MS : TIMEOUT_MS,
       replyBytesMax: REPLY_BYTES_MAX,
       ended,
     }
@@ -85,7 +85,7 @@ export class MemberLink {
 
   async answer(request: HttpRequest): Promise<HttpResponse> {
     const { view, runtime } = this.deps
-    const sealed = textOf(await readBody(request, QUESTION_BYTES_MAX), 'sealed')
+    const sealed = textOf(await readBody(request, QUERY_BYTES_MAX), 'sealed')
     const opened = view.ensemble === null ? null : await this.signer.unseal(`question to ${view.ensemble.serverId}`, sealed)
     const wait = this.wrongPasswords.refusalOf(request.remoteAddress)
     if (wait !== null) throw new Refused('too many attempts', wait)

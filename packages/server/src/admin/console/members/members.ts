@@ -93,8 +93,8 @@ export class Members {
       return absent('closed', 'its admin port cannot be derived from admin.serverPort and the client ports in the server.N lines')
     try {
       const credentials = PERSONAL.has(name) ? call.consoleSession.credentials : []
-      const question = { name, query: call.query.toString(), credentials, visitorAddress: call.remoteAddress }
-      return { server: member.id, reply: await this.link.sendQuery(member.id, address, question, call.ended) }
+      const memberQuery = { name, query: call.query.toString(), credentials, visitorAddress: call.remoteAddress }
+      return { server: member.id, reply: await this.link.sendQuery(member.id, address, memberQuery, call.ended) }
     } catch (error) {
       if (!(error instanceof Error)) throw error
       if (error instanceof Refused) return absent('refusing', error.message)

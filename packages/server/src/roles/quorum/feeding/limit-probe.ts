@@ -15,8 +15,8 @@ import type { QuorumLink } from '../link/quorum-link.ts'
 
 /** No transaction and no confirmation round has this number. */
 const PROBE_ZXID = -2
-/** The size of a REVALIDATE's data. Zero-filled data is a valid request, for the session id `LEASE_QUESTION`. */
-const QUESTION_BYTES = 12
+/** The size of a REVALIDATE's data. Zero-filled data is a valid request, for the session id `LEASE_PROBE_SESSION_ID`. */
+const PROBE_BYTES = 12
 
 type ProbeType = typeof QuorumPacketType.ping | typeof QuorumPacketType.revalidate
 
@@ -40,7 +40,7 @@ export class LimitProbe {
   /** Sends the first packet. The link must be past UPTODATE. */
   constructor(deps: PacketLimitProbeDeps) {
     this.deps = deps
-    this.send(QUESTION_BYTES)
+    this.send(PROBE_BYTES)
   }
 
   /** True if the packet is an answer to the probe. */

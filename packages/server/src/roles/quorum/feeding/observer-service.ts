@@ -22,7 +22,7 @@ import {
   txnType,
 } from '@tskeeper/protocol/server'
 import type { Listener, NetworkConnection } from '../../../runtime/network.ts'
-import { isWaitingReport, LEASE_QUESTION } from '../link/learner-packets.ts'
+import { isWaitingReport, LEASE_PROBE_SESSION_ID } from '../link/learner-packets.ts'
 import { LinkTraffic } from '../link/link-metrics.ts'
 import {
   NOT_VALID,
@@ -227,7 +227,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
 
   /** Handles an observer's revalidation of a session. Returns true if the follower must forward it. */
   private awaitReply(link: QuorumLink, sessionId: bigint, zxid: number): boolean {
-    if (sessionId === LEASE_QUESTION) {
+    if (sessionId === LEASE_PROBE_SESSION_ID) {
       this.upstream.requestLeases(() => sendRevalidationReply(link, zxid, sessionId, NOT_VALID))
       return false
     }

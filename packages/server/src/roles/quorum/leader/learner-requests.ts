@@ -16,7 +16,7 @@ import { makesEphemeral } from '../../../requests/ephemeral-requests.ts'
 import type { Clock } from '../../../runtime/runtime.ts'
 import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import type { ProposingPipeline } from '../../../writes/proposing-pipeline.ts'
-import { isWaitingReport, LEASE_QUESTION } from '../link/learner-packets.ts'
+import { isWaitingReport, LEASE_PROBE_SESSION_ID } from '../link/learner-packets.ts'
 import { NOT_VALID, sendRevalidationReply } from '../link/master-packets.ts'
 import { QuorumLink } from '../link/quorum-link.ts'
 
@@ -154,7 +154,7 @@ export class LearnerRequests {
     const sessionId = this.reader.readLong()
     const timeoutMs = this.reader.readInt()
     const reply = (revalidation: Revalidation): void => sendRevalidationReply(link, zxid, sessionId, revalidation)
-    if (sessionId === LEASE_QUESTION) {
+    if (sessionId === LEASE_PROBE_SESSION_ID) {
       if (this.reader.remaining() > 0) this.carried(link)
       this.deps.confirm(link, (isValid) => reply({ isValid, resumptionZxid: 0, waitingIds: this.takeWaits(link) }))
       return

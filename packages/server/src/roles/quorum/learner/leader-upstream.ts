@@ -13,7 +13,7 @@ import type { LimitProbe } from '../feeding/limit-probe.ts'
 import type { ObserverService, ObserverUpstream } from '../feeding/observer-service.ts'
 import { sendMove } from '../link/handover-packets.ts'
 import {
-  LEASE_QUESTION,
+  LEASE_PROBE_SESSION_ID,
   TouchedSessions,
   WAITING_REPORT,
   writeIntRequest,
@@ -59,7 +59,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
    * For each session, the callbacks of its unanswered revalidations, oldest first. An entry is null if the client is connected to
    * this server rather than to an observer.
    */
-  private readonly questions = new Map<bigint, (((revalidation: Revalidation) => void) | null)[]>()
+  private readonly pendingRevalidations = new Map<bigint, (((revalidation: Revalidation) => void) | null)[]>()
 
   constructor(deps: LearnerMasterConnectorDeps, learner: UpstreamLearner) {
     this.deps = deps
@@ -172,9 +172,9 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
 
   /** Handles the leader's answer to the oldest revalidation of this session. */
   revalidated(sessionId: bigint, revalidation: Revalidation): void {
-    const pendingForSession = this.questions.get(sessionId)
+    const pendingForSession = this.pendingRevalidations.get(sessionId)
     const answered = pendingForSession?.shift() ?? null
-    if (pendingForSession?.length === 0) this.questions.delete(sessionId)
+    if (pendingForSession?.length === 0) this.pendingRevalidations.delete(sessionId)
     if (answered !== null) {
       answered(revalidation)
       return
@@ -186,8 +186,8 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   }
 
   private expectReply(sessionId: bigint, answered: ((revalidation: Revalidation) => void) | null): void {
-    const pendingForSession = this.questions.get(sessionId)
-    if (pendingForSession === undefined) this.questions.set(sessionId, [answered])
+    const pendingForSession = this.pendingRevalidations.get(sessionId)
+    if (pendingForSession === undefined) this.pendingRevalidations.set(sessionId, [answered])
     else pendingForSession.push(answered)
   }
 
@@ -227,12 +227,12 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     const link = this.openLink()
     if (link === null || this.learner.serving === null) return
     this.reportSessions()
-    this.expectReply(LEASE_QUESTION, ({ isValid, waitingIds = [] }) => {
+    this.expectReply(LEASE_PROBE_SESSION_ID, ({ isValid, waitingIds = [] }) => {
       const nowMs = this.deps.runtime.clock.monotonicMs()
       for (const id of waitingIds) this.learner.serving?.stack.silent.heard(id, nowMs)
       confirmed(isValid)
     })
-    writeRevalidation(link.out, LEASE_QUESTION, 0, silences)
+    writeRevalidation(link.out, LEASE_PROBE_SESSION_ID, 0, silences)
     link.flushLater()
   }
 

@@ -8,7 +8,7 @@ import type { ForwardedRequests } from '../../../writes/forwarded-requests.ts'
 import { LearnerPipeline, type PacketFlow } from '../../../writes/learner-pipeline.ts'
 import { LearnerTimes } from '../../../writes/learner-times.ts'
 import type { ObserverService } from '../feeding/observer-service.ts'
-import { LEASE_QUESTION, TouchedSessions } from '../link/learner-packets.ts'
+import { LEASE_PROBE_SESSION_ID, TouchedSessions } from '../link/learner-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 import type { LearnerMasterConnectorDeps } from './master-search.ts'
 
@@ -78,7 +78,7 @@ export class LearnerServing {
  */
 function isLeaseTraffic({ type, dataStart, dataLength }: QuorumPacketSpan, view: DataView): boolean {
   if (type === QuorumPacketType.ping) return true
-  return type === QuorumPacketType.revalidate && dataLength >= 8 && view.getBigInt64(dataStart) === LEASE_QUESTION
+  return type === QuorumPacketType.revalidate && dataLength >= 8 && view.getBigInt64(dataStart) === LEASE_PROBE_SESSION_ID
 }
 
 /** Pauses the delivery of the leader's packets while a learner serves its clients or applies a long transaction. */

@@ -103,7 +103,7 @@ export function writeSyncRequest(out: ByteWriter, sessionId: bigint): void {
  * leader and observer master answers; a leader with leases answers only after a quorum has confirmed its leadership. The
  * answer is "valid" if the leader vouches for all members (see `SilentSessions`). Only such a leader gets a question with silences.
  */
-export const LEASE_QUESTION = 0n
+export const LEASE_PROBE_SESSION_ID = 0n
 
 /** Asks whether the session of a newly connected client still exists. */
 export function writeRevalidation(

@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline/promises'
 import type { Environment } from './environment.ts'
 
 /** Asks the user for confirmation. Any answer but yes, and the end of the input, count as no. */
-export async function isAgreedTo(question: string, environment: Environment): Promise<boolean> {
+export async function askConfirmation(question: string, environment: Environment): Promise<boolean> {
   environment.out(`${question} [y/N] `)
   const lines = createInterface({ input: process.stdin })
   try {
