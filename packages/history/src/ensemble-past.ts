@@ -57,7 +57,7 @@ function* logsSince(source: HistorySource, sinceMs: number): Generator<LogFileFi
     for (const { logs, lastZxid } of historyParts(source).reverse()) {
       for (const { path } of logs.toReversed()) {
         const findings = searchLogFile(source.disk, path, null, buffer, -1, lastZxid)
-        if (findings.damage !== null) throw findings.damage
+        if (findings.corruption !== null) throw findings.corruption
         yield findings
         if (findings.firstZxid >= 0 && findings.firstMs < sinceMs) return
       }

@@ -45,7 +45,7 @@ interface Findings {
 /** The result of searching one log file. */
 export interface LogFileFindings extends Readonly<Findings> {
   /** The error that stopped the search; null if the file is intact. */
-  readonly damage: CorruptLogError | null
+  readonly corruption: CorruptLogError | null
 }
 
 /**
@@ -70,11 +70,11 @@ export function searchLogFile(
     end: LOG_HEADER_SIZE,
   }
   // A crash can leave an empty file.
-  if (disk.size(path) === 0) return { ...found, damage: null }
+  if (disk.size(path) === 0) return { ...found, corruption: null }
   // Skipping must not pass `zxidMax`.
   const maySkip = !Number.isFinite(zxidMax) || (nextZxid >= 0 && nextZxid <= zxidMax)
   const ending = maySkip ? (wanted?.ending ?? NO_PATH_SUFFIX) : null
-  const damage = readLogNow({ disk, path, buffer }, (cursor) => {
+  const corruption = readLogNow({ disk, path, buffer }, (cursor) => {
     if (cursor.next() && cursor.zxid <= zxidMax) {
       Object.assign(found, { firstZxid: cursor.zxid, firstMs: cursor.timeMs, lastZxid: cursor.zxid - 1 })
       collect(cursor, wanted, ending, zxidMax, found)
@@ -82,7 +82,7 @@ export function searchLogFile(
     if (found.lastZxid + 1 !== nextZxid) cursor.judge()
     return null
   })
-  return { ...found, damage }
+  return { ...found, corruption }
 }
 
 /** Adds the current entry and all later ones to `found`. */

@@ -100,7 +100,7 @@ export function resolveMoment(source: HistorySource, moment: Moment | null): Res
   const nowMs = source.clock?.nowMs() ?? Number.POSITIVE_INFINITY
   const search = new MomentSearch(moment ?? { zxid: ZXID_MAX }, nowMs + SKEW_MAX_MS)
   search.run(source.disk, parts)
-  const { before, after, damage } = search
+  const { before, after, corruption } = search
   if (moment !== null && !('zxid' in moment)) refuseAmbiguous(moment.timeMs, search)
   const found = { zxid: before?.zxid ?? 0, timeMs: before?.timeMs ?? null }
   // A leader makes no proposal until all transactions from earlier epochs are committed.
@@ -109,7 +109,7 @@ export function resolveMoment(source: HistorySource, moment: Moment | null): Res
   const unconfirmed = { ...found, missing: 'end', committedZxid } as const
   const reached = found.zxid > committedZxid ? unconfirmed : { ...found, missing: null }
   if (moment !== null && 'zxid' in moment && moment.zxid === found.zxid) return reached
-  if (damage !== null && after?.zxid !== found.zxid + 1) throw damage
+  if (corruption !== null && after?.zxid !== found.zxid + 1) throw corruption
   if (moment === null) {
     const isCut = (heartbeat?.committedZxid ?? 0) > Math.max(found.zxid, parts.at(-1)?.snapshots.at(-1)?.zxid ?? 0)
     return { ...reached, missing: isOutdated || isCut ? 'end' : null }
@@ -135,7 +135,7 @@ class MomentSearch {
   before: HistoryPoint | null = null
   after: HistoryPoint | null = null
   /** Log damage between `before` and `after`. */
-  damage: CorruptLogError | null = null
+  corruption: CorruptLogError | null = null
   /**
    * The transactions with the latest time up to `before`, and with the earliest time from `after` on. Times in the future are
    * ignored.
@@ -185,7 +185,7 @@ class MomentSearch {
       }
       // A crash can leave an empty file.
       if (disk.size(path) === 0) continue
-      const damage = readLogNow({ disk, path, buffer }, (cursor) => {
+      const corruption = readLogNow({ disk, path, buffer }, (cursor) => {
         while ((isTime || this.after === null) && cursor.next() && cursor.zxid <= lastZxid) {
           this.take({ zxid: cursor.zxid, timeMs: cursor.timeMs })
           cursor.skipInOrder(Math.min(lastZxid, zxidMax), cursor.timeMs <= timeMs ? timeMs : this.futureMs)
@@ -193,7 +193,7 @@ class MomentSearch {
         if (this.after === null && cursor.zxid + 1 !== next?.zxid) cursor.judge()
         return null
       })
-      if (this.after === null) this.damage ??= damage
+      if (this.after === null) this.corruption ??= corruption
     }
   }
 
@@ -205,7 +205,7 @@ class MomentSearch {
     if (!isAfter(point, this.moment)) {
       if (point.timeMs >= (this.peak?.timeMs ?? point.timeMs)) this.peak = point
       this.before = point
-      this.after = this.trough = this.undated = this.damage = null
+      this.after = this.trough = this.undated = this.corruption = null
       return
     }
     this.after ??= point

@@ -90,8 +90,8 @@ export class NodeHistory {
         if (isEnough && !this.lives.isIncomplete) return
         const nextZxid = this.reach?.zxid ?? resumedZxid + 1
         const findings = searchLogFile(source.disk, path, isEnough ? null : this.wanted, this.buffer, nextZxid, zxidMax)
-        const { firstZxid, lastZxid, end, jumps, damage } = findings
-        if (damage !== null && !isEnough && this.mayWantAfter(lastZxid, nextZxid)) throw damage
+        const { firstZxid, lastZxid, end, jumps, corruption } = findings
+        if (corruption !== null && !isEnough && this.mayWantAfter(lastZxid, nextZxid)) throw corruption
         if (firstZxid < 0) continue
         // A log may end anywhere after a crash, so also check for a gap between this log and the next.
         const ends = Number.isFinite(nextZxid) ? [[lastZxid, nextZxid, end] as const] : []

@@ -27,9 +27,9 @@ test('a payload with any one bit flipped is rejected', () => {
   const maker = new PayloadMaker(200, 1)
   const bytes = maker.make({ key: 7, writer: 3, sequence: 99 })
   for (let bit = 0; bit < bytes.length * 8; bit++) {
-    const damaged = Buffer.from(bytes)
-    damaged.writeUInt8(damaged.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3)
-    expect(check(maker, damaged, 7)).toBeNull()
+    const corrupted = Buffer.from(bytes)
+    corrupted.writeUInt8(corrupted.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3)
+    expect(check(maker, corrupted, 7)).toBeNull()
   }
 })
 

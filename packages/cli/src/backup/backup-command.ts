@@ -66,9 +66,9 @@ export async function runBackup(args: readonly string[], environment: Environmen
   const standing = await measure(await findEnsemble(connector), connector)
   const { backup, source, kept } = await takeBackup(standing, path, connector, environment)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
-  const mayBeDamaged = standing.dataWarnings.length > 0 && (standing.difference?.minority.length ?? 0) === 0
-  if (keep !== undefined && mayBeDamaged) environment.error('The older backups stay, because this one may hold damaged data.\n')
-  const removed = keep === undefined || mayBeDamaged ? [] : rotate(path, Number(keep))
+  const mayBeCorrupt = standing.dataWarnings.length > 0 && (standing.difference?.minority.length ?? 0) === 0
+  if (keep !== undefined && mayBeCorrupt) environment.error('The older backups stay, because this one may hold damaged data.\n')
+  const removed = keep === undefined || mayBeCorrupt ? [] : rotate(path, Number(keep))
   const { nodeCount, sizeBytes } = backup
   const zxid = hexText(backup.zxid)
   if (isPiped) await writeToStdout(path)

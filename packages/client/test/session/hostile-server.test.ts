@@ -126,7 +126,7 @@ async function drain(values: AsyncIterable<unknown>): Promise<void> {
 }
 
 /** The ways to corrupt a valid reply. */
-type Damage =
+type Corruption =
   | { readonly kind: 'none' }
   /** The body is truncated, and the length prefix matches. */
   | { readonly kind: 'shorten'; readonly share: number }
@@ -143,7 +143,7 @@ type Act =
       readonly which: number
       readonly xidShift: number
       readonly err: number
-      readonly damage: Damage
+      readonly corruption: Corruption
       readonly chunk: number
     }
   | { readonly type: 'special'; readonly xid: number; readonly err: number }
@@ -157,8 +157,8 @@ type Act =
 const share = fc.double({ min: 0, max: 1, noNaN: true })
 const ODD_NUMBERS = [-1, -2, 0, 1, 0x7fffffff, -0x80000000, 0x01000000, 14] as const
 
-const damage: fc.Arbitrary<Damage> = fc.oneof(
-  { weight: 3, arbitrary: fc.constant<Damage>({ kind: 'none' }) },
+const corruption: fc.Arbitrary<Corruption> = fc.oneof(
+  { weight: 3, arbitrary: fc.constant<Corruption>({ kind: 'none' }) },
   fc.record({ kind: fc.constant('shorten' as const), share }),
   fc.record({ kind: fc.constant('cut' as const), share }),
   fc.record({ kind: fc.constant('overwrite' as const), share, value: fc.constantFrom(...ODD_NUMBERS) }),
@@ -174,7 +174,7 @@ const act: fc.Arbitrary<Act> = fc.oneof(
       which: fc.oneof({ weight: 4, arbitrary: fc.constant(0) }, fc.nat(5)),
       xidShift: fc.oneof({ weight: 8, arbitrary: fc.constant(0) }, fc.constantFrom(1, -1, 100, -100_000)),
       err: fc.oneof({ weight: 5, arbitrary: fc.constant(0) }, fc.constantFrom(-101, -112, -115, -124, -127, -4, -6, 3, -9_999)),
-      damage,
+      corruption,
       chunk: fc.constantFrom(1_000_000, 1, 3, 40),
     }),
   },
@@ -288,14 +288,14 @@ class HostileStage {
         const request = open[step.which % Math.max(1, open.length)]
         if (request === undefined) return
         this.#answered.add(request)
-        const bytes = damaged(replyTo(request, request.xid + step.xidShift, step.err), step.damage)
+        const bytes = corrupted(replyTo(request, request.xid + step.xidShift, step.err), step.corruption)
         for (let at = 0; at < bytes.length; at += step.chunk) connection.sendBytes(bytes.slice(at, at + step.chunk))
       }
     }
   }
 }
 
-function damaged(reply: Uint8Array, how: Damage): Uint8Array {
+function corrupted(reply: Uint8Array, how: Corruption): Uint8Array {
   switch (how.kind) {
     case 'none':
       return reply

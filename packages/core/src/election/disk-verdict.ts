@@ -141,7 +141,7 @@ export interface DiskFindings {
   /** The highest zxid in the name of a file. */
   readonly namedZxid: number
   /** Why the loading ended before the files did, or null. */
-  readonly damage: string | null
+  readonly corruption: string | null
   /** The logs were replayed onto an empty tree, although the first snapshot may have had ACLs or nodes. */
   readonly lacksFirstSnapshot?: boolean
   /** A sign that the logs are not those of the last run, or null. */
@@ -193,12 +193,12 @@ export function judgeDisk(record: DiskRecord | null, findings: DiskFindings, isS
 }
 
 function causeOfLoss(floor: number, isExact: boolean, findings: DiskFindings): string | null {
-  const { lastZxid, damage, doubt, currentEpoch, lacksFirstSnapshot } = findings
+  const { lastZxid, corruption, doubt, currentEpoch, lacksFirstSnapshot } = findings
   // A member has a snapshot before it adopts an epoch.
-  if (lastZxid === null) return damage ?? (floor > 0 || currentEpoch > 0 ? 'no snapshot and no log is left' : null)
+  if (lastZxid === null) return corruption ?? (floor > 0 || currentEpoch > 0 ? 'no snapshot and no log is left' : null)
   // Rule floor-is-required.
-  if (lastZxid < floor) return damage ?? doubt ?? 'a log was deleted, or has lost its end'
-  return isExact && lacksFirstSnapshot !== true ? null : (damage ?? doubt)
+  if (lastZxid < floor) return corruption ?? doubt ?? 'a log was deleted, or has lost its end'
+  return isExact && lacksFirstSnapshot !== true ? null : (corruption ?? doubt)
 }
 
 /** Whether a history has all that the claim names. As in votes, a later epoch includes all that was committed in earlier ones. */

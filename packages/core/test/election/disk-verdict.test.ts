@@ -15,7 +15,7 @@ const SETTLED = { ...RECORD, isSettled: true }
 const FOUND: DiskFindings = {
   lastZxid: EPOCH + 9,
   namedZxid: EPOCH + 1,
-  damage: null,
+  corruption: null,
   doubt: null,
   unloggedCommit: 0,
   acceptedEpoch: 2,
@@ -27,10 +27,10 @@ test.each<[string, DiskRecord | null, Partial<DiskFindings>, string]>([
   ['files that reach the floor', RECORD, {}, 'whole'],
   ['files that go beyond the floor', SETTLED, { lastZxid: EPOCH + 20 }, 'whole'],
   ['files that end before the floor', RECORD, { lastZxid: EPOCH + 8 }, 'incomplete'],
-  ['damage after all that was logged', SETTLED, { damage: 'a bit' }, 'whole'],
-  ['damage where more may have been logged', RECORD, { damage: 'a bit' }, 'incomplete'],
-  ['damage in a log that the record does not know', SETTLED, { damage: 'a bit', namedZxid: EPOCH + 10 }, 'incomplete'],
-  ['damage without a record', null, { damage: 'a bit' }, 'incomplete'],
+  ['damage after all that was logged', SETTLED, { corruption: 'a bit' }, 'whole'],
+  ['damage where more may have been logged', RECORD, { corruption: 'a bit' }, 'incomplete'],
+  ['damage in a log that the record does not know', SETTLED, { corruption: 'a bit', namedZxid: EPOCH + 10 }, 'incomplete'],
+  ['damage without a record', null, { corruption: 'a bit' }, 'incomplete'],
   ['another log volume without a record', null, { doubt: 'swapped' }, 'incomplete'],
   ['a heartbeat after the last snapshot, without a record', null, { unloggedCommit: EPOCH + 10 }, 'incomplete'],
   ['a heartbeat that is ahead of the record', RECORD, { unloggedCommit: EPOCH + 10 }, 'whole'],
@@ -53,7 +53,7 @@ test('only a disk that has kept its own promises makes a claim', () => {
   expect(judgeDisk(SETTLED, short)).toMatchObject({ claim: { epoch: 2, zxid: EPOCH + 9, isExact: true } })
   expect(judgeDisk(RECORD, short)).toMatchObject({ claim: { isExact: false } })
   expect(judgeDisk(SETTLED, { ...short, use: 'foreign' as const })).toMatchObject({ claim: null })
-  expect(judgeDisk(null, { ...short, damage: 'a bit', acceptedEpoch: 0 })).toMatchObject({ claim: null })
+  expect(judgeDisk(null, { ...short, corruption: 'a bit', acceptedEpoch: 0 })).toMatchObject({ claim: null })
 })
 
 test('a later promise, or a later log in the place of recorded transactions, voids a record', () => {

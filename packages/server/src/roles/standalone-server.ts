@@ -278,7 +278,7 @@ class StandaloneServer implements RunningServer {
     const { replica } = this
     const { logger, runtime } = this.options
     replica.disk.checkFiles()
-    const reason = replica.disk.swap ?? replica.disk.damage
+    const reason = replica.disk.swap ?? replica.disk.corruption
     if (reason === null || !replica.isTreeOfDisk) return this.settleClosed(error)
     // If one directory is still the server's own, its record keeps a start from serving less than the saved tree in silence.
     replica.disk.record.close()

@@ -110,8 +110,8 @@ export class DiskKeeper implements LogWatcher {
     const log = this.logQueue === this.snapshotQueue ? data : new DiskUsage(disk, directories.logDirectory, this.logQueue)
     this.usage = { data, log }
     this.record = new RecordKeeper({ runtime, directories, logger, sideJobs: metrics.sideJobs, queueOf }, record)
-    const onDamage = (path: string, problem: string): void => this.damaged(path, problem)
-    this.check = new FileCheck({ runtime, ownFiles, queueOf, writtenZxid: () => this.writtenZxid, onDamage })
+    const onCorruption = (path: string, problem: string): void => this.markCorrupt(path, problem)
+    this.check = new FileCheck({ runtime, ownFiles, queueOf, writtenZxid: () => this.writtenZxid, onCorruption })
     ownFiles.onForeign = () => this.keepOwnHistory()
     ownFiles.onAdopted = () => this.record.rewriteSoon()
   }
@@ -121,7 +121,7 @@ export class DiskKeeper implements LogWatcher {
   }
 
   /** Why the files are damaged although the tree is complete, or null. */
-  get damage(): string | null {
+  get corruption(): string | null {
     return this.repair?.problem ?? null
   }
 
@@ -145,7 +145,7 @@ export class DiskKeeper implements LogWatcher {
     if (swap !== null) throw swapError(swap)
     this.forgetFiles()
     const recovery = await recoverDatabase(this.deps, directories, window, this.record.current)
-    const { database, damage, snapshotZxid } = recovery
+    const { database, corruption, snapshotZxid } = recovery
     const isStarting = this.replica === null
     if (member !== null && isStarting) this.repairIdentity(recovery.lastZxid)
     const wasIncomplete = this.loss !== null
@@ -160,7 +160,7 @@ export class DiskKeeper implements LogWatcher {
       if (member !== null && !wasIncomplete) this.report(`The data of this server are incomplete: ${lossText(loss)}`, loss.cause)
       return { ...recovery, lastZxid: loss.lastZxid, isSnapshotNeeded: false }
     }
-    if (member !== null && damage === null && snapshotZxid >= 0 && recovery.replayedCount === 0) {
+    if (member !== null && corruption === null && snapshotZxid >= 0 && recovery.replayedCount === 0) {
       const entryLengthMax = config.juteMaxBuffer + config.juteMaxBufferExtraSize
       joinOlderLogs({ ...this.store, entryLengthMax }, database, snapshotZxid)
     }
@@ -170,9 +170,9 @@ export class DiskKeeper implements LogWatcher {
       // A log without entries has nothing to lose, and the next one takes its name.
       else if (lastZxid >= 0 && disk.exists(path)) this.check.addLog(path, lastZxid)
     }
-    if (damage !== null) {
-      this.report('A file is damaged, but no transaction is lost', damage.message)
-      this.repair = { zxid: 0, paths: [], problem: damage.message, isStored: false }
+    if (corruption !== null) {
+      this.report('A file is damaged, but no transaction is lost', corruption.message)
+      this.repair = { zxid: 0, paths: [], problem: corruption.message, isStored: false }
     }
     return recovery
   }
@@ -414,7 +414,7 @@ export class DiskKeeper implements LogWatcher {
     })
   }
 
-  private damaged(path: string, problem: string): void {
+  private markCorrupt(path: string, problem: string): void {
     const { replica, repair } = this
     if (replica === null) return
     this.report('A file that the next start needs is lost. The server writes its data again from memory', problem)

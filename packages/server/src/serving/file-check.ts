@@ -39,7 +39,7 @@ export interface FileScrubberDeps {
   /** The last transaction that the logs certainly hold. */
   readonly writtenZxid: () => number
   /** Called once for each lost file. A damaged one stays in `ownFiles`. */
-  readonly onDamage: (path: string, problem: string) => void
+  readonly onCorruption: (path: string, problem: string) => void
 }
 
 export class FileCheck {
@@ -157,7 +157,7 @@ export class FileCheck {
   private report(file: NeededFile, problem: string): void {
     if (this.snapshot === file) this.snapshot = null
     this.logs = this.logs.filter((log) => log !== file)
-    this.deps.onDamage(file.path, problem)
+    this.deps.onCorruption(file.path, problem)
   }
 
   start(): void {

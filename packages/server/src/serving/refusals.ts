@@ -31,7 +31,7 @@ export function incompleteDataError(
     recovery.lacksFirstSnapshot && firstSnapshotWarning(recovery.database),
   ]
   return new StartupError(sentences.filter(Boolean).join('. '), isMisplaced ? EXIT_DATA_DIRECTORY : 1, {
-    cause: recovery.damage ?? undefined,
+    cause: recovery.corruption ?? undefined,
   })
 }
 

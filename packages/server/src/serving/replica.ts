@@ -133,7 +133,7 @@ export class Replica {
       isReplacing: () => !this.isTreeOfDisk,
       makeWayFor: (path) => disk.makeWayFor(path),
       onStored: (path, zxid) => disk.snapshotStored(path, zxid),
-      mayPurge: () => disk.loss === null && disk.damage === null,
+      mayPurge: () => disk.loss === null && disk.corruption === null,
       memory: this.memory,
       logger,
       metrics,
@@ -145,14 +145,14 @@ export class Replica {
 
   /** Prepares the repair of the damage that the loading has found. */
   private loaded(): void {
-    const { loss, damage } = this.disk
+    const { loss, corruption } = this.disk
     this.replaced = loss && {
       reason: { word: DAMAGED, text: loss.cause },
       lastZxid: loss.missingZxid,
       continuation: null,
       isOfTree: true,
     }
-    if (damage !== null) this.rewriteDamaged(damage)
+    if (corruption !== null) this.rewriteCorruptFiles(corruption)
   }
 
   /** False while the tree is loaded, or the files are yet to be replaced. */
@@ -161,7 +161,7 @@ export class Replica {
   }
 
   /** Replaces all files with the data in memory, blocking. */
-  private rewriteDamaged(problem: string): void {
+  private rewriteCorruptFiles(problem: string): void {
     const { unapplied, lastZxid } = this
     const continuation = { lastZxid: this.database.lastTransactionZxid, historyId: 0 }
     this.replaced = { reason: { word: DAMAGED, text: problem }, lastZxid, continuation, isSameHistory: true }
@@ -174,7 +174,7 @@ export class Replica {
     this.log.rollNow()
     this.writeReplacement()
     this.disk.endRepair(this.unapplied.count > 0 ? this.database.lastZxid : undefined)
-    if (this.disk.damage === null) this.logAgain(this.unapplied)
+    if (this.disk.corruption === null) this.logAgain(this.unapplied)
   }
 
   private logAgain(unapplied: ReceivedBatch): void {
@@ -469,7 +469,7 @@ export class Replica {
    */
   async truncate(zxid: number): Promise<boolean> {
     this.disk.checkFiles()
-    if (this.disk.damage !== null || this.disk.loss !== null || this.disk.swap !== null) return false
+    if (this.disk.corruption !== null || this.disk.loss !== null || this.disk.swap !== null) return false
     this.snapshots.abandon()
     this.closeQuietLog()
     const appliedZxid = this.database.lastTransactionZxid
@@ -551,7 +551,7 @@ export class Replica {
     try {
       this.disk.checkFiles()
       const isHealthy = this.log.failure === null && !this.log.isSyncing
-      if (this.disk.damage !== null && isHealthy && this.isTreeOfDisk && this.disk.swap === null) this.repairNow()
+      if (this.disk.corruption !== null && isHealthy && this.isTreeOfDisk && this.disk.swap === null) this.repairNow()
       this.log.close()
       if (isHealthy) this.disk.close()
       return null

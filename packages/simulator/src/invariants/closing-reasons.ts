@@ -59,7 +59,7 @@ class MemberFacts {
 
 export class ClosingReasons {
   /** A member cannot truncate damaged files, and takes a snapshot instead. */
-  wasDamaged: (server: string) => boolean = () => false
+  wasCorrupted: (server: string) => boolean = () => false
   private readonly world: World
   private readonly scenario: Scenario
   private readonly history: ReplicatedHistory
@@ -212,7 +212,7 @@ export class ClosingReasons {
   /** Unless a snapshot is forced or files are damaged, some member must have loaded a tree that is at least as new as this member's. */
   private mayNeedSnapshot(name: string): boolean {
     const zxid = this.member(name).database?.lastTransactionZxid ?? 0
-    if (this.scenario.isSnapshotForced || this.wasDamaged(name)) return true
+    if (this.scenario.isSnapshotForced || this.wasCorrupted(name)) return true
     if ([...this.history.transactions.values()].some((one) => one.restored !== null && one.zxid > zxid)) return true
     return [...this.members].some(
       ([server, other]) => other.database === null || other.database !== databaseOf(server) || other.loadedZxid >= zxid,

@@ -12,7 +12,7 @@ const RECORD_BYTES = 512
 /** The sealed sections after a snapshot's tree: the last zxid, and the digest before it. Older formats lack them. */
 const OPTIONAL_END_BYTES = [21, 21 + 33]
 
-interface DamagedFile {
+interface CorruptFile {
   readonly before: Uint8Array
   /** Null for a deleted file. */
   readonly after: Uint8Array | null
@@ -28,7 +28,7 @@ export class DamageWatch {
   private readonly history: ReplicatedHistory
   private readonly diskOf: (server: string) => MemoryDisk
   /** The files that were ever damaged on each server's present disk, by path. */
-  private readonly damaged = new Map<string, Map<string, DamagedFile>>()
+  private readonly corrupted = new Map<string, Map<string, CorruptFile>>()
   /** The last transaction that each server has synced, and so may have acknowledged. */
   private readonly held = new Map<string, number>()
 
@@ -38,8 +38,8 @@ export class DamageWatch {
   }
 
   /** Old files stay damaged after a server has healed. */
-  wasDamaged(server: string): boolean {
-    return this.damaged.has(server)
+  wasCorrupted(server: string): boolean {
+    return this.corrupted.has(server)
   }
 
   heldBy(server: string): number {
@@ -51,18 +51,18 @@ export class DamageWatch {
   }
 
   harmed(server: string, path: string, before: Uint8Array, earlier: MemoryDisk): void {
-    const files = this.damaged.get(server) ?? new Map<string, DamagedFile>()
-    const original = this.damageOf(server, path, earlier)?.before ?? before
-    this.damaged.set(server, files.set(path, { before: original, after: contentOf(this.diskOf(server), path) }))
+    const files = this.corrupted.get(server) ?? new Map<string, CorruptFile>()
+    const original = this.corruptionOf(server, path, earlier)?.before ?? before
+    this.corrupted.set(server, files.set(path, { before: original, after: contentOf(this.diskOf(server), path) }))
   }
 
   diskReplaced(server: string): void {
-    this.damaged.delete(server)
+    this.corrupted.delete(server)
     this.held.delete(server)
   }
 
   alarmed(server: string, alarm: string): void {
-    if (!this.wasDamaged(server)) throw new Violation('no false alarm', `${server} has an undamaged disk, but ${alarm}`)
+    if (!this.wasCorrupted(server)) throw new Violation('no false alarm', `${server} has an undamaged disk, but ${alarm}`)
   }
 
   /** A power failure at this instant must not leave a running server's record ahead of its files. */
@@ -78,7 +78,7 @@ export class DamageWatch {
     let needed = this.heldBy(server)
     // A leader may have truncated the others.
     while (!history.isCommitted(needed)) needed = history.transactions.get(needed)?.previous ?? 0
-    if (this.wasDamaged(server) && Math.min(lastZxid, this.reachOf(server)) < needed)
+    if (this.wasCorrupted(server) && Math.min(lastZxid, this.reachOf(server)) < needed)
       throw new Violation('whole disks lack nothing', `${server} takes its disk for whole, but has lost ${hexText(needed)}`)
     this.holds(server, Math.max(lastZxid, 0))
   }
@@ -94,20 +94,20 @@ export class DamageWatch {
   }
 
   /** Whether the server has not written this damaged file again. */
-  isDamaged(server: string, path: string): boolean {
-    return this.damageOf(server, path) !== null
+  isCorrupt(server: string, path: string): boolean {
+    return this.corruptionOf(server, path) !== null
   }
 
-  hasDamagedMarker(server: string): boolean {
-    return ['acceptedEpoch', 'currentEpoch', 'historyId'].some((name) => this.isDamaged(server, markerPath(name)))
+  hasCorruptMarker(server: string): boolean {
+    return ['acceptedEpoch', 'currentEpoch', 'historyId'].some((name) => this.isCorrupt(server, markerPath(name)))
   }
 
   /** Whether the last log is damaged or deleted. The server may yet sync, and acknowledge, entries that it has written there. */
-  hasDamagedLastLog(server: string): boolean {
-    const damaged = [...(this.damaged.get(server)?.keys() ?? [])].flatMap((path) => historyFileAt(path) ?? [])
-    const logs = [...filesOn(this.diskOf(server)), ...damaged].filter(({ isLog }) => isLog)
+  hasCorruptLastLog(server: string): boolean {
+    const corrupted = [...(this.corrupted.get(server)?.keys() ?? [])].flatMap((path) => historyFileAt(path) ?? [])
+    const logs = [...filesOn(this.diskOf(server)), ...corrupted].filter(({ isLog }) => isLog)
     const lastZxid = Math.max(...logs.map(({ zxid }) => zxid))
-    return logs.some(({ path, zxid }) => zxid === lastZxid && this.isDamaged(server, path))
+    return logs.some(({ path, zxid }) => zxid === lastZxid && this.isCorrupt(server, path))
   }
 
   /** The documented limit that keeps a start from noticing what the stopped server has lost, or null. */
@@ -115,13 +115,13 @@ export class DamageWatch {
     const held = this.heldBy(server)
     const reach = this.reachOf(server)
     const [accepted, current] = [this.epochOf(server, 'acceptedEpoch'), this.epochOf(server, 'currentEpoch')]
-    if (reach >= held && !this.hasDamagedMarker(server)) return null
+    if (reach >= held && !this.hasCorruptMarker(server)) return null
     const records = this.recordsOf(server)
     const highest = (field: 'floor' | EpochFile): number => Math.max(...records.map((record) => record[field]))
     if (records.length === 0) return 'the record was lost together with other data'
     if (highest('acceptedEpoch') < accepted.written) return 'the record had missed the last promise'
     if (accepted.found > accepted.written) return 'a changed digit looks like a later promise'
-    if (this.isDamaged(server, markerPath('historyId')) && records.some(({ hasId }) => !hasId))
+    if (this.isCorrupt(server, markerPath('historyId')) && records.some(({ hasId }) => !hasId))
       return 'the record had missed the id'
     if (current.found !== current.written) {
       if (highest('currentEpoch') < current.written) return 'the record had missed the last adoption'
@@ -132,8 +132,8 @@ export class DamageWatch {
     return reach < held && floor < held && isUnnoticed ? 'the damage is above the floor' : null
   }
 
-  private damageOf(server: string, path: string, disk: MemoryDisk = this.diskOf(server)): DamagedFile | null {
-    const file = this.damaged.get(server)?.get(path)
+  private corruptionOf(server: string, path: string, disk: MemoryDisk = this.diskOf(server)): CorruptFile | null {
+    const file = this.corrupted.get(server)?.get(path)
     if (file === undefined) return null
     const content = contentOf(disk, path)
     const isSame = content === null || file.after === null ? content === file.after : Buffer.compare(content, file.after) === 0
@@ -144,16 +144,16 @@ export class DamageWatch {
   private epochOf(server: string, name: EpochFile): { readonly written: number; readonly found: number } {
     const content = contentOf(this.diskOf(server), markerPath(name))
     const found = Number(text(content))
-    const damage = this.damageOf(server, markerPath(name))
-    if (damage === null) return { written: found, found }
-    return { written: Number(text(damage.before)), found: /^\d+$/.test(text(content)) ? found : Number.NaN }
+    const corruption = this.corruptionOf(server, markerPath(name))
+    if (corruption === null) return { written: found, found }
+    return { written: Number(text(corruption.before)), found: /^\d+$/.test(text(content)) ? found : Number.NaN }
   }
 
   private recordsOf(server: string): StoredRecord[] {
     return DIRECTORIES.flatMap((directory) => {
       const path = `${directory}/diskRecord`
       const bytes = contentOf(this.diskOf(server), path)
-      if (bytes?.length !== RECORD_BYTES || bytes.every((byte) => byte === 0) || this.isDamaged(server, path)) return []
+      if (bytes?.length !== RECORD_BYTES || bytes.every((byte) => byte === 0) || this.isCorrupt(server, path)) return []
       const view = new DataView(bytes.buffer, bytes.byteOffset)
       const at = (offset: number): number => Number(view.getBigInt64(offset))
       return {
@@ -167,9 +167,9 @@ export class DamageWatch {
   }
 
   private isIntactSnapshot(server: string, path: string): boolean {
-    const damage = this.damageOf(server, path)
-    if (damage === null) return true
-    const { before, after } = damage
+    const corruption = this.corruptionOf(server, path)
+    if (corruption === null) return true
+    const { before, after } = corruption
     if (after === null || !text(after).endsWith('/')) return false
     return OPTIONAL_END_BYTES.some((count) => Buffer.compare(after, before.subarray(0, -count)) === 0)
   }

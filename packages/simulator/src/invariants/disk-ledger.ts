@@ -67,13 +67,13 @@ export class DiskLedger {
   }
 
   /** Whether the server's files were damaged, and have not healed yet. */
-  isDamaged(server: string): boolean {
+  isCorrupt(server: string): boolean {
     return this.originOf(server) === 'damaged'
   }
 
   /** The server has received a leader's history. A difference does not repair damage that the server has not noticed. */
   adopted(server: string): void {
-    if (!this.isDamaged(server)) this.newcomers.delete(server)
+    if (!this.isCorrupt(server)) this.newcomers.delete(server)
   }
 
   /** The damaged server serves, and has all transactions up to `heldUpTo` again. */
@@ -103,10 +103,10 @@ export class DiskLedger {
     const { voters, diskOf, history } = this.deps
     const after = new Map(changes.map((change) => [change.server, change]))
     // Even all voters together cannot elect a leader that lacks what a damaged one has lost. So the others must have served.
-    const hasDamage = voters.some((server) => (after.get(server)?.origin ?? this.originOf(server)) === 'damaged')
+    const hasCorruption = voters.some((server) => (after.get(server)?.origin ?? this.originOf(server)) === 'damaged')
     const isNew = (server: string): boolean => {
       const change = after.get(server)
-      if (hasDamage && (change !== undefined || this.unproven.has(server))) return true
+      if (hasCorruption && (change !== undefined || this.unproven.has(server))) return true
       return change === undefined ? this.isNew(server) : change.origin !== 'own' || hasNeverJoined(change.disk)
     }
     const newcomers = idsOf(voters, isNew)

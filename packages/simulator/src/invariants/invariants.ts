@@ -55,7 +55,7 @@ export class Invariants implements Probe {
   readonly replays: ReplayWatch = new ReplayWatch(this.history, this.nodes.model)
   readonly connections: ClientConnections
   readonly disks: DiskLedger
-  readonly damage: DamageWatch
+  readonly corruption: DamageWatch
   /** Called for the events at which faults aim. */
   onEvent: (event: ServerEvent, server: string) => void = () => {}
   /** Whether the server is an observer with `syncEnabled=false`. */
@@ -78,8 +78,8 @@ export class Invariants implements Probe {
     this.retention.onResuming = (server) => this.onEvent('resumption', server)
     this.readable = new ReadableProposals(deps.requestBytesMax)
     this.disks = new DiskLedger({ ...deps, history: this.history })
-    this.damage = new DamageWatch(this.history, deps.diskOf)
-    this.retention.reasons.wasDamaged = (server) => this.damage.wasDamaged(server)
+    this.corruption = new DamageWatch(this.history, deps.diskOf)
+    this.retention.reasons.wasCorrupted = (server) => this.corruption.wasCorrupted(server)
     this.history.onCommitted = (transaction) => {
       this.keeper.committing(transaction)
       this.nodes.committed(transaction)
@@ -105,15 +105,15 @@ export class Invariants implements Probe {
     const { server } = change
     this.epochs.forget(server)
     if (change.origin === 'foreign') this.votes.strangers.add(server)
-    this.disks.replaced(change, Math.max(lastDurable(this.deps.diskOf(server)), this.damage.heldBy(server)))
-    if (change.origin !== 'damaged') this.damage.diskReplaced(server)
+    this.disks.replaced(change, Math.max(lastDurable(this.deps.diskOf(server)), this.corruption.heldBy(server)))
+    if (change.origin !== 'damaged') this.corruption.diskReplaced(server)
   }
 
   /** Fails if a server deletes a file with transactions while its disk is not full, unless purging may. */
   removing(server: string, path: string): void {
     const disk = this.deps.diskOf(server)
     const isFull = disk.capacityBytes !== Number.POSITIVE_INFINITY
-    if (isFull || this.damage.isDamaged(server, path) || !holdsTransactions(disk, path)) return
+    if (isFull || this.corruption.isCorrupt(server, path) || !holdsTransactions(disk, path)) return
     if (this.deps.scenario.settings?.isPurged === true && isSurplus(disk, path)) return
     this.fail(new Violation('histories are kept', `${server} removes ${path}, which holds transactions`))
   }
@@ -124,20 +124,20 @@ export class Invariants implements Probe {
 
   judged(server: string, lastZxid: number, loss: string | null): void {
     this.check(() => {
-      if (loss === null) return this.damage.judgedWhole(server, lastZxid)
+      if (loss === null) return this.corruption.judgedWhole(server, lastZxid)
       this.deps.recordEvent(server, 'finds its disk incomplete')
-      this.damage.alarmed(server, `finds it incomplete: ${loss}`)
+      this.corruption.alarmed(server, `finds it incomplete: ${loss}`)
       // A start may need an old file, whose damage has not mattered so far.
       this.diskReplaced({ server, origin: 'damaged', disk: this.deps.diskOf(server) })
     })
   }
 
   repairing(server: string, problem: string): void {
-    this.check(() => this.damage.alarmed(server, `reports: ${problem}`))
+    this.check(() => this.corruption.alarmed(server, `reports: ${problem}`))
   }
 
   synced(server: string, zxid: number): void {
-    this.damage.holds(server, zxid)
+    this.corruption.holds(server, zxid)
   }
 
   /** A server writes to an election link. */
@@ -146,7 +146,7 @@ export class Invariants implements Probe {
     if (vote === null) return
     this.onEvent('vote', server)
     if (this.isUnlogged(server)) this.epochs.mayFallBack(server)
-    this.check(() => this.votes.voted(server, vote, this.disks.isDamaged(server) ? null : this.deps.diskOf(server)))
+    this.check(() => this.votes.voted(server, vote, this.disks.isCorrupt(server) ? null : this.deps.diskOf(server)))
   }
 
   audited(server: string, line: AuditLine): void {
@@ -172,7 +172,7 @@ export class Invariants implements Probe {
           `${server} leads epoch ${epoch} with the data of another installation`,
         )
       }
-      if (!this.damage.hasDamagedMarker(server)) this.epochs.poll(server, this.deps.diskOf(server))
+      if (!this.corruption.hasCorruptMarker(server)) this.epochs.poll(server, this.deps.diskOf(server))
       this.history.established(server, epoch, lastZxid)
       this.retention.reasons.serving(server, epoch)
       this.replays.checkServer(server)
@@ -201,7 +201,7 @@ export class Invariants implements Probe {
     this.deps.recordEvent(server, `commits ${hexText(zxid)}`)
     this.check(() => {
       this.history.leaderCommits(server, zxid)
-      if (this.history.leaderOf(this.history.lastEpoch) === server && !this.damage.hasDamagedMarker(server))
+      if (this.history.leaderOf(this.history.lastEpoch) === server && !this.corruption.hasCorruptMarker(server))
         this.votes.committing(server, this.deps.voters, this.deps.diskOf)
       if (this.isDiskChecked()) this.checkQuorum(server, zxid)
     })
@@ -234,8 +234,8 @@ export class Invariants implements Probe {
 
   promised(server: string, leaderEpoch: number): void {
     this.onEvent('promise', server)
-    if (this.disks.isDamaged(server)) this.epochs.mayFallBack(server)
-    if (this.damage.hasDamagedMarker(server)) return
+    if (this.disks.isCorrupt(server)) this.epochs.mayFallBack(server)
+    if (this.corruption.hasCorruptMarker(server)) return
     this.check(() => this.epochs.promised(server, this.deps.diskOf(server), leaderEpoch))
   }
 
@@ -248,8 +248,8 @@ export class Invariants implements Probe {
   historyAcknowledged(server: string, leaderEpoch: number, lastZxid: number): void {
     this.onEvent('newleader', server)
     this.check(() => {
-      this.damage.holds(server, this.mustStore(server, leaderEpoch, lastZxid) ? lastZxid : 0)
-      if (!this.damage.hasDamagedMarker(server)) this.epochs.adopted(server, this.deps.diskOf(server), leaderEpoch)
+      this.corruption.holds(server, this.mustStore(server, leaderEpoch, lastZxid) ? lastZxid : 0)
+      if (!this.corruption.hasCorruptMarker(server)) this.epochs.adopted(server, this.deps.diskOf(server), leaderEpoch)
       this.checkHistory(server, leaderEpoch, lastZxid)
       if (this.isUnlogged(server)) this.epochs.mayFallBack(server)
     })
@@ -265,7 +265,7 @@ export class Invariants implements Probe {
 
   /** A server may not have noticed yet that its files are damaged. */
   private hasStored(server: string, zxid: number): boolean {
-    return isDurable(this.deps.diskOf(server), zxid) || (this.disks.isDamaged(server) && zxid <= this.damage.heldBy(server))
+    return isDurable(this.deps.diskOf(server), zxid) || (this.disks.isCorrupt(server) && zxid <= this.corruption.heldBy(server))
   }
 
   private checkHistory(server: string, leaderEpoch: number, lastZxid: number): void {

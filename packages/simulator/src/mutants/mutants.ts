@@ -5,7 +5,7 @@ import { AVAILABILITY } from './availability.ts'
 import { BROADCAST } from './broadcast.ts'
 import { CLIENTS } from './clients.ts'
 import { CONFIG_FILES } from './config-files.ts'
-import { DAMAGE } from './damage.ts'
+import { CORRUPTION_MUTANTS } from './corruption.ts'
 import { DELIVERY } from './delivery.ts'
 import { DISASTERS } from './disasters.ts'
 import { DISCOVERY } from './discovery.ts'
@@ -41,7 +41,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...UNUSUAL,
   ...THREADS,
   ...OPERATORS,
-  ...DAMAGE,
+  ...CORRUPTION_MUTANTS,
   ...DISASTERS,
   ...RECIPES,
   ...WATCHES,

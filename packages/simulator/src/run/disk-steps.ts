@@ -11,13 +11,13 @@ import { LOG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { World } from '../world/world.ts'
 import type { PlanConditions } from './conditions.ts'
-import { type Damage, harmsOf, inflict } from './damage.ts'
 import type { Ensemble } from './ensemble.ts'
+import { type CorruptionFault, corruptFiles, corruptionsOf } from './file-corruption.ts'
 import type { ForeignDisks } from './foreign-disks.ts'
 import { StrayServer } from './stray-server.ts'
 
 export type DiskFault =
-  | Damage
+  | CorruptionFault
   | Extract<Fault, { readonly kind: 'empty-disk' | 'older-disk' | 'strayed-disk' | 'foreign-disk' | 'copied-disk' }>
 
 const CHECK_INTERVAL_MS = 200
@@ -62,7 +62,7 @@ export class DiskSteps {
     }
     // The invariants would not know the damage on a copy.
     const sources = fault.kind === 'copied-disk' ? [node, this.deps.ensemble.node(fault.source)] : [node]
-    if (fault.kind !== 'empty-disk' && sources.some((source) => this.wasDamaged(source))) return () => {}
+    if (fault.kind !== 'empty-disk' && sources.some((source) => this.wasCorrupted(source))) return () => {}
     if (fault.kind === 'older-disk') {
       const copy = this.copyOf(node)
       return () => {
@@ -79,27 +79,27 @@ export class DiskSteps {
     }
   }
 
-  wasDamaged(node: ServerNode): boolean {
-    return this.deps.invariants.damage.wasDamaged(node.machine.name)
+  wasCorrupted(node: ServerNode): boolean {
+    return this.deps.invariants.corruption.wasCorrupted(node.machine.name)
   }
 
   /** The member counts as one with a new disk until it has healed, so only a minority is damaged at a time. */
-  private damage(node: ServerNode, fault: Damage): void {
+  private damage(node: ServerNode, fault: CorruptionFault): void {
     const { invariants, recordEvent } = this.deps
     const server = node.machine.name
     const { disk } = node.disk
     const change = { server, origin: 'damaged', disk } as const
-    const wasWhole = !invariants.disks.isDamaged(server)
+    const wasWhole = !invariants.disks.isCorrupt(server)
     const isNew = wasWhole && (invariants.disks.isNew(server) || invariants.disks.unproven.has(server))
     if (isNew || node.logDirectory === null || !this.mayReplace([change]))
       return recordEvent(server, 'keeps its files: it is new, or may have the only copy of some data')
     invariants.diskReplaced(change)
     this.deps.conditions.diskChanged(node, 'damaged')
-    for (const harm of harmsOf(fault)) {
+    for (const corruption of corruptionsOf(fault)) {
       const earlier = disk.clone()
-      inflict(disk, harm, (path, before) => {
-        invariants.damage.harmed(server, path, before, earlier)
-        recordEvent(server, `has a damaged file: ${path} is ${harm.way}`)
+      corruptFiles(disk, corruption, (path, before) => {
+        invariants.corruption.harmed(server, path, before, earlier)
+        recordEvent(server, `has a damaged file: ${path} is ${corruption.way}`)
       })
     }
   }
@@ -107,13 +107,13 @@ export class DiskSteps {
   /** From now on, checks the records, and notices when a damaged member has healed. */
   watch(): void {
     const { world, ensemble, invariants, recordEvent } = this.deps
-    const { damage, disks } = invariants
+    const { corruption, disks } = invariants
     for (const { machine, server } of ensemble.nodes) {
       const { name } = machine
-      if (server !== null) damage.checkFloor(name)
-      if (!disks.isDamaged(name) || !/leader|follower|observer/.test(server?.mode ?? '')) continue
-      if (damage.hasDamagedMarker(name) || damage.hasDamagedLastLog(name) || !damage.isWhole(name)) continue
-      disks.healed(name, damage.heldBy(name))
+      if (server !== null) corruption.checkFloor(name)
+      if (!disks.isCorrupt(name) || !/leader|follower|observer/.test(server?.mode ?? '')) continue
+      if (corruption.hasCorruptMarker(name) || corruption.hasCorruptLastLog(name) || !corruption.isWhole(name)) continue
+      disks.healed(name, corruption.heldBy(name))
       recordEvent(name, 'has healed')
     }
     world.after(CHECK_INTERVAL_MS, () => this.watch())
@@ -122,7 +122,7 @@ export class DiskSteps {
   /** Empties a disk whose damage is beyond the guarantees, because the server might vote as if it were whole. */
   beforeStart(node: ServerNode): void {
     const { invariants, recordEvent } = this.deps
-    const limit = this.wasDamaged(node) ? invariants.damage.limitOf(node.machine.name) : null
+    const limit = this.wasCorrupted(node) ? invariants.corruption.limitOf(node.machine.name) : null
     if (limit === null) return
     recordEvent(node.machine.name, `cannot notice its loss: ${limit}`)
     this.empty(node)

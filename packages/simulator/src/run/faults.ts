@@ -279,13 +279,13 @@ export class Faults {
         return () => restore(ensemble.node(fault.to))
       }
       case 'forgotten-logs':
-        if (this.deps.disks.wasDamaged(ensemble.node(fault.server))) return null
+        if (this.deps.disks.wasCorrupted(ensemble.node(fault.server))) return null
         return forgetLogs(ensemble.node(fault.server), (node) => this.restart(node))
       case 'outdated-logs':
         return outdateLogs(
           ensemble.node(fault.server),
           (node) => this.restart(node),
-          (node) => this.deps.disks.wasDamaged(node),
+          (node) => this.deps.disks.wasCorrupted(node),
         )
       case 'congestion':
         return this.congest(ensemble.node(fault.server), fault.growth, fault.durationMs)

@@ -231,7 +231,7 @@ class Simulation {
     this.files = new FilesOracle({
       scenario,
       nodes: ensemble.nodes,
-      isTampered: (server) => invariants.damage.wasDamaged(server) || invariants.disks.isForeign(server),
+      isTampered: (server) => invariants.corruption.wasCorrupted(server) || invariants.disks.isForeign(server),
       writes: () => promises.lastingAfter(history.lastProposedRestore),
     })
     const availability = new Availability({ network, ensemble, scenario, promises, recordEvent })
@@ -508,12 +508,12 @@ class Simulation {
   /** A server finds some damage only when it reads its files in the background. */
   private async awaitWholeDisks(): Promise<void> {
     const { world, ensemble, invariants } = this
-    const { damage } = invariants
+    const { corruption } = invariants
     // A repair waits for a running snapshot, and writes another. Slow ones pause after each node.
     const limitMs = RECOVERY_LIMIT_MS + 1000 * (this.scenario.settings?.snapshotPauseMs ?? 0)
     const untilMs = world.nowMs + limitMs
     for (const { name } of ensemble.nodes.map(({ machine }) => machine)) {
-      while (damage.wasDamaged(name) && !(damage.isWhole(name) && damage.isRecorded(name))) {
+      while (corruption.wasCorrupted(name) && !(corruption.isWhole(name) && corruption.isRecorded(name))) {
         if (world.nowMs >= untilMs)
           throw new Violation('all disks heal', `the disk of ${name} has not become whole within ${limitMs} ms`)
         await world.runUntil(world.nowMs + CHECK_INTERVAL_MS)

@@ -27,14 +27,18 @@ export function forgetLogs(node: ServerNode, restart: Restart): (() => void) | n
 }
 
 /** Copies the log directory. If the server logs more until the end, it must refuse to start with the copy. */
-export function outdateLogs(node: ServerNode, restart: Restart, wasDamaged: (node: ServerNode) => boolean): (() => void) | null {
+export function outdateLogs(
+  node: ServerNode,
+  restart: Restart,
+  wasCorrupted: (node: ServerNode) => boolean,
+): (() => void) | null {
   const { disk } = node.disk
   const { world, name: server } = node.machine
   if (!disk.exists(LOGS)) return null
   const files = disk.list(LOGS).map((name) => ({ name, bytes: disk.readFile(`${LOGS}/${name}`).slice() }))
   const copiedZxid = lastLogged(disk, LOGS)
   return () => {
-    if (node.disk.disk !== disk || wasDamaged(node) || lastLogged(disk.lookAfterCrash(), LOGS) <= copiedZxid) return
+    if (node.disk.disk !== disk || wasCorrupted(node) || lastLogged(disk.lookAfterCrash(), LOGS) <= copiedZxid) return
     node.killProcess()
     // The operator's writes do not meet the faults of the server's disk.
     const copy = disk.clone()

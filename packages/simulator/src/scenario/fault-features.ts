@@ -2,7 +2,7 @@
 
 import type { PortBlock } from '../world/virtual-network.ts'
 import type { Draft, Feature, Features, When } from './draft.ts'
-import { type Fault, HARM_WAYS, type Harm } from './scenario.ts'
+import { CORRUPTION_KINDS, type Fault, type FileCorruption } from './scenario.ts'
 import { slowSnapshots } from './setting-features.ts'
 import { TICK_MS } from './traits.ts'
 
@@ -150,7 +150,7 @@ export const DISK_CHANGES: Features = {
     durationMs: Math.min(1200, where.durationMs),
   })),
   'lost-logs': diskChange(0.02, (d, where) => withLogsApart(d, { ...where, kind: 'lost-logs' })),
-  damage: [0.16, damages],
+  damage: [0.16, addCorruptions],
   'late-repair': [0.015, lateRepair],
 }
 
@@ -273,19 +273,19 @@ function diskChange(rate: number, make: (draft: Draft, where: Where) => Fault): 
   return [rate, (d) => d.some(1, 2, () => add(d))]
 }
 
-function harm(d: Draft): Harm {
+function corruption(d: Draft): FileCorruption {
   const files = d.pick(['logs', 'logs', 'logs', 'logs', 'snapshots', 'snapshots', 'records', 'epochs', 'markers'])
-  return { files, areAll: d.chance(0.3), way: d.pick(HARM_WAYS), choice: d.below(2 ** 30) }
+  return { files, areAll: d.chance(0.3), way: d.pick(CORRUPTION_KINDS), choice: d.below(2 ** 30) }
 }
 
-function damages(d: Draft): void {
-  if (d.chance(0.25)) return damagedPast(d)
+function addCorruptions(d: Draft): void {
+  if (d.chance(0.25)) return corruptPast(d)
   const [, add] = diskChange(0, (_, where) => {
     const state = d.pick(['running', 'running', 'stop', 'kill', 'crash'])
     // The server may go down before it has noticed the damage, or during the repair.
     const atMs = where.atMs + where.durationMs + d.below(d.pick([100, 2500]))
     if (state === 'running' && d.chance(0.6)) d.add({ ...where, atMs, kind: d.pick(['stop', 'kill', 'crash']) })
-    return { ...where, kind: 'damage', state, harms: d.some(1, d.pick([1, 3]), () => harm(d)) }
+    return { ...where, kind: 'damage', state, harms: d.some(1, d.pick([1, 3]), () => corruption(d)) }
   })
   add(d)
 }
@@ -293,13 +293,13 @@ function damages(d: Draft): void {
 /** A running server notices damage within a second, but often cannot begin its repair yet. */
 function lateRepair(d: Draft): void {
   const where = { atMs: d.moment() + 500, server: d.server() }
-  const harms: Harm[] = [{ ...harm(d), files: 'logs', way: d.pick(['deleted', d.pick(HARM_WAYS)]) }]
+  const harms: FileCorruption[] = [{ ...corruption(d), files: 'logs', way: d.pick(['deleted', d.pick(CORRUPTION_KINDS)]) }]
   d.add({ ...where, kind: 'damage', durationMs: 0, state: 'running', harms })
   d.add({ ...where, kind: 'unwritable', durationMs: 500 + d.below(2000) })
 }
 
 /** A member misses the end of an epoch. Just before it returns, the leader's logs of that time are damaged. */
-function damagedPast(d: Draft): void {
+function corruptPast(d: Draft): void {
   const [atMs, durationMs] = [d.firstMs + d.below(d.spanMs / 4), d.spanMs + 500]
   const away = d.server()
   d.settings.windowLength ??= 1
@@ -307,7 +307,9 @@ function damagedPast(d: Draft): void {
   // A restart begins a new log.
   for (const server of d.servers)
     d.add({ kind: 'kill', server, ...(server === away ? { atMs, durationMs } : { atMs: atMs + d.spanMs / 2, durationMs: 20 }) })
-  const harms: Harm[] = [{ ...harm(d), files: 'logs', areAll: false, way: d.pick(['cut', ...HARM_WAYS, 'cut']) }]
+  const harms: FileCorruption[] = [
+    { ...corruption(d), files: 'logs', areAll: false, way: d.pick(['cut', ...CORRUPTION_KINDS, 'cut']) },
+  ]
   d.add({ kind: 'damage', atMs: atMs + durationMs - 20, durationMs: 0, server: 1, target: 'leader', state: 'running', harms })
 }
 

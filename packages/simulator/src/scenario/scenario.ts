@@ -53,7 +53,7 @@ export function endOf({ atMs, durationMs, aim }: Fault): number {
   return atMs + durationMs + (aim === undefined ? 0 : aim.withinMs + aim.delayMs)
 }
 
-export const HARM_WAYS = ['deleted', 'emptied', 'cut', 'flipped', 'zeroed'] as const
+export const CORRUPTION_KINDS = ['deleted', 'emptied', 'cut', 'flipped', 'zeroed'] as const
 
 /** The steps in which a server replaces or removes a file, each with the operation of the disk that can fail in it. */
 export const CONFIG_STEPS = {
@@ -66,10 +66,10 @@ export const CONFIG_STEPS = {
 } as const
 
 /** Damage to one file of a kind, or to all. `choice` is the seed for the file and the place. */
-export interface Harm {
+export interface FileCorruption {
   readonly files: 'logs' | 'snapshots' | 'records' | 'epochs' | 'markers' | 'log-volume'
   readonly areAll: boolean
-  readonly way: (typeof HARM_WAYS)[number]
+  readonly way: (typeof CORRUPTION_KINDS)[number]
   readonly choice: number
 }
 
@@ -194,7 +194,7 @@ export type Fault = Timing &
         readonly kind: 'damage'
         readonly server: number
         readonly state: 'running' | 'stop' | 'kill' | 'crash'
-        readonly harms: readonly Harm[]
+        readonly harms: readonly FileCorruption[]
       }
     /** In saved scenarios: the damage of deleting all logs, and perhaps all snapshots. */
     | { readonly kind: 'deleted-files'; readonly server: number; readonly areSnapshotsKept: boolean }

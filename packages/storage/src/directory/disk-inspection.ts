@@ -57,7 +57,8 @@ export function findingsOf(inspected: InspectedDisk, recovery: Recovery<unknown>
   return {
     lastZxid: recovery.snapshotZxid >= 0 || recovery.replayedCount > 0 ? recovery.lastZxid : null,
     namedZxid: Math.max(logs.at(-1)?.zxid ?? 0, snapshots.findLast(({ zxid }) => !isEpochStart(zxid))?.zxid ?? 0),
-    damage: recovery.damage instanceof CorruptLogError ? recovery.damage.problem : (recovery.damage?.message ?? null),
+    corruption:
+      recovery.corruption instanceof CorruptLogError ? recovery.corruption.problem : (recovery.corruption?.message ?? null),
     lacksFirstSnapshot: recovery.lacksFirstSnapshot && !recovery.isSnapshotNeeded,
     doubt,
     unloggedCommit: isEpochStart(commit) ? 0 : commit,

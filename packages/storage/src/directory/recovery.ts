@@ -70,7 +70,7 @@ export interface Recovery<T> {
   /** True if no snapshot could be loaded, and the logs were replayed from the first transaction onto an empty database. */
   readonly lacksFirstSnapshot: boolean
   /** Why the database may lack transactions that the files once had, or null. */
-  readonly damage: Error | null
+  readonly corruption: Error | null
   /** The snapshot and the logs that were read, with the last zxid of each. */
   readonly files: readonly { readonly path: string; readonly lastZxid: number }[]
   /** The last zxids of the replayed logs whose successors begin in a later epoch, ascending. */
@@ -80,7 +80,7 @@ export interface Recovery<T> {
 /** Like `salvage`, but throws `CorruptLogError` or another error if data are missing or damaged. */
 export async function recover<T>(options: RecoveryOptions<T>): Promise<Recovery<T>> {
   const recovery = await salvage(options)
-  if (recovery.damage !== null) throw recovery.damage
+  if (recovery.corruption !== null) throw recovery.corruption
   return recovery
 }
 
@@ -154,7 +154,7 @@ function continueSnapshot<T>(
     snapshotLoadMs,
     isSnapshotNeeded: false,
     lacksFirstSnapshot: false,
-    damage: replayed.damage ?? (isShort ? new StartupError(shortage, 1) : null),
+    corruption: replayed.corruption ?? (isShort ? new StartupError(shortage, 1) : null),
     files: [{ path: file.path, lastZxid: file.zxid }, ...replayed.files],
   }
 }
@@ -177,10 +177,10 @@ function recoverWithoutSnapshot<T>(options: RecoveryOptions<T>, failures: readon
     epochEnds: [],
   }
   const lost = (problem: string): Recovery<T> => {
-    const damage = new StartupError(problem, 1, { cause: failures[0]?.error })
+    const corruption = new StartupError(problem, 1, { cause: failures[0]?.error })
     // An operator who accepts the loss keeps what the logs have.
-    const replayed = lacksFirstSnapshot ? replayLogs(options, database, 0, false) : { lastZxid: 0, damage }
-    return { ...empty, ...replayed, isSnapshotNeeded: false, damage: replayed.damage ?? damage }
+    const replayed = lacksFirstSnapshot ? replayLogs(options, database, 0, false) : { lastZxid: 0, corruption }
+    return { ...empty, ...replayed, isSnapshotNeeded: false, corruption: replayed.corruption ?? corruption }
   }
   if (failures[0] !== undefined)
     return lost(
@@ -209,7 +209,7 @@ function recoverWithoutSnapshot<T>(options: RecoveryOptions<T>, failures: readon
       `the snapshot ${torn.path} is incomplete, and there is no other snapshot and no log: the transactions up to ${hexText(torn.zxid)} are missing`,
     )
   const isAllowed = isEmptyStartAllowed(options)
-  return { ...empty, lastZxid: isAllowed ? 0 : -1, isSnapshotNeeded: isAllowed, damage: null }
+  return { ...empty, lastZxid: isAllowed ? 0 : -1, isSnapshotNeeded: isAllowed, corruption: null }
 }
 
 function isEmptyStartAllowed({ disk, directories, logger, isAutocreateAllowed }: RecoveryOptions<unknown>): boolean {
@@ -229,7 +229,7 @@ function replayLogs<T>(
   database: T,
   afterZxid: number,
   isStartTrusted: boolean,
-): Pick<Recovery<T>, 'lastZxid' | 'replayedCount' | 'replayMs' | 'damage' | 'files' | 'epochEnds'> {
+): Pick<Recovery<T>, 'lastZxid' | 'replayedCount' | 'replayMs' | 'corruption' | 'files' | 'epochEnds'> {
   const { disk, directories, entryLengthMax, clock, logger, target, record } = options
   const beganMs = clock.monotonicMs()
   const floor = record?.floor ?? 0
@@ -237,7 +237,7 @@ function replayLogs<T>(
   const epochEnds: number[] = []
   let lastZxid = afterZxid
   let replayedCount = 0
-  let damage: Error | null = null
+  let corruption: Error | null = null
   try {
     readTxnLogs(
       {
@@ -261,12 +261,12 @@ function replayLogs<T>(
     )
   } catch (error) {
     if (!isDamage(error)) throw error
-    damage = error
+    corruption = error
   }
   // A failed sync says nothing about the content of the files, so it ends the start.
-  if (damage === null) syncLogs(disk, directories, afterZxid)
+  if (corruption === null) syncLogs(disk, directories, afterZxid)
   logger.info(`Replayed ${replayedCount} transactions, the last is ${hexText(lastZxid)}`)
-  return { lastZxid, replayedCount, replayMs: clock.monotonicMs() - beganMs, damage, files, epochEnds }
+  return { lastZxid, replayedCount, replayMs: clock.monotonicMs() - beganMs, corruption, files, epochEnds }
 }
 
 /**

@@ -33,4 +33,4 @@ export class LogGapError extends CorruptLogError {
 }
 
 /** The advice for a damaged file. A server gives its own, which depends on its role. */
-export const REMEDY_FOR_DAMAGE = 'Restore an intact copy of this file, or use the files of another member'
+export const CORRUPTION_REMEDY = 'Restore an intact copy of this file, or use the files of another member'

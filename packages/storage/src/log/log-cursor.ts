@@ -17,7 +17,7 @@ import {
 } from '@tskeeper/protocol/server'
 import type { Disk, DiskFile } from '../disk/disk.ts'
 import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
-import { CorruptLogError, REMEDY_FOR_DAMAGE } from './corrupt-log-error.ts'
+import { CORRUPTION_REMEDY, CorruptLogError } from './corrupt-log-error.ts'
 import { inspectTail, type LogEnding, SECTOR_SIZE } from './torn-tail.ts'
 import { beginsWithPath } from './transaction-fields.ts'
 import { ENTRY_OVERHEAD, ENTRY_PREFIX_SIZE } from './txn-log-entry.ts'
@@ -191,14 +191,14 @@ export class LogCursor {
    */
   judge(ending: LogEnding | null = this.ending, lastZxid: number = this.zxid): number {
     if (ending === null) return 0
-    const { droppedBytes, damage } = inspectTail(this.file, ending, lastZxid, this.entryLengthMax)
-    if (damage === null) return droppedBytes
+    const { droppedBytes, corruption } = inspectTail(this.file, ending, lastZxid, this.entryLengthMax)
+    if (corruption === null) return droppedBytes
     // A running server may have appended entries since the end was seen.
     const again = new LogCursor(this.disk, this.path, this.entryLengthMax)
     try {
       again.seek(ending.offset)
       if (again.next()) return 0
-      throw again.corrupt(damage)
+      throw again.corrupt(corruption)
     } finally {
       again.close()
     }
@@ -323,16 +323,16 @@ export class LogCursor {
 
   /** The error for damage at the current entry. */
   corrupt(what: string, options?: ErrorOptions): CorruptLogError {
-    return new CorruptLogError(this.path, this.offset, what, REMEDY_FOR_DAMAGE, options)
+    return new CorruptLogError(this.path, this.offset, what, CORRUPTION_REMEDY, options)
   }
 
   private *checkHeader(): DiskJob {
     if (!(yield* this.fill(LOG_HEADER_SIZE))) {
-      throw new CorruptLogError(this.path, 0, `the file has ${this.fileSize} bytes, less than its header`, REMEDY_FOR_DAMAGE)
+      throw new CorruptLogError(this.path, 0, `the file has ${this.fileSize} bytes, less than its header`, CORRUPTION_REMEDY)
     }
     const magic = this.buffer.view.getInt32(0)
     if (magic !== LOG_MAGIC) {
-      throw new CorruptLogError(this.path, 0, 'the file does not begin with "ZKLG"', REMEDY_FOR_DAMAGE)
+      throw new CorruptLogError(this.path, 0, 'the file does not begin with "ZKLG"', CORRUPTION_REMEDY)
     }
     this.at = LOG_HEADER_SIZE
   }

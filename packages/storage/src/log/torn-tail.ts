@@ -38,19 +38,19 @@ export interface Tail {
   /** The distance from the end of the entries to the last nonzero byte; 0 if only zeros follow. */
   readonly droppedBytes: number
   /** Null if a crash explains the bytes; otherwise why the log must be damaged. */
-  readonly damage: string | null
+  readonly corruption: string | null
 }
 
 /** Inspects the bytes from `ending.offset` on. `lastZxid` is the zxid of the last complete entry. */
 export function inspectTail(file: DiskFile, ending: LogEnding, lastZxid: number, entryLengthMax: number): Tail {
   const dataEnd = findDataEnd(file, ending.offset)
-  if (dataEnd <= ending.offset) return { droppedBytes: 0, damage: null }
+  if (dataEnd <= ending.offset) return { droppedBytes: 0, corruption: null }
   const bytes = new Uint8Array(dataEnd - ending.offset)
   readFully(file, bytes, ending.offset)
-  return { droppedBytes: bytes.length, damage: findDamage(bytes, ending, lastZxid, entryLengthMax) }
+  return { droppedBytes: bytes.length, corruption: findCorruption(bytes, ending, lastZxid, entryLengthMax) }
 }
 
-function findDamage(bytes: Uint8Array, ending: LogEnding, lastZxid: number, entryLengthMax: number): string | null {
+function findCorruption(bytes: Uint8Array, ending: LogEnding, lastZxid: number, entryLengthMax: number): string | null {
   const view = new DataView(bytes.buffer)
   const trueLength = findTrueLength(bytes, view, ending.statedLength, entryLengthMax)
   if (trueLength > 0) return `the checksum of the entry fits a length of ${trueLength}, but it states ${ending.statedLength}`

@@ -7,7 +7,7 @@ import { DecodeError } from '@tskeeper/protocol/server'
 import { type Disk, errorCodeOf } from '../disk/disk.ts'
 import { runNow } from '../disk/disk-job.ts'
 import { LOG_PREFIX, listStoredFiles, type StoredFile } from '../disk/file-names.ts'
-import { CorruptLogError, LogGapError, REMEDY_FOR_DAMAGE } from './corrupt-log-error.ts'
+import { CORRUPTION_REMEDY, CorruptLogError, LogGapError } from './corrupt-log-error.ts'
 import type { EpochGaps } from './epoch-gaps.ts'
 import { LOG_HEADER_SIZE, LogBuffer, LogCursor } from './log-cursor.ts'
 import { orThrow, readLogNow } from './read-log.ts'
@@ -192,7 +192,7 @@ export class LogReading {
     const tear = this.ends.find((end) => end.ending.kind === 'torn')
     if (tear !== undefined) {
       const what = `${tear.ending.reason}, and the log goes on in ${reader.path} with 0x${next}: ${missing}`
-      return new CorruptLogError(tear.path, tear.ending.offset, what, REMEDY_FOR_DAMAGE)
+      return new CorruptLogError(tear.path, tear.ending.offset, what, CORRUPTION_REMEDY)
     }
     const before = this.entryCount === 0 ? 'the snapshot' : 'the log'
     const what = `${before} ends at ${hexText(this.lastZxid)}, but this entry is 0x${next}: ${missing}`
@@ -217,7 +217,7 @@ export class LogReading {
       if (droppedBytes === 0 && end.ending.kind === 'clean') return
       if (this.lastZxid < floor) {
         const what = `${end.ending.reason}, although later transactions had been synced`
-        throw new CorruptLogError(end.path, offset, what, REMEDY_FOR_DAMAGE)
+        throw new CorruptLogError(end.path, offset, what, CORRUPTION_REMEDY)
       }
       logger.warn(
         `Cut the torn end of the transaction log ${end.path} at byte ${offset}: ${end.ending.reason}; ` +

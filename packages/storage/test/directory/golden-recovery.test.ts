@@ -72,9 +72,9 @@ test('recovery falls back to the older snapshot without loss, wherever the newes
   const bytes = files.readFile(`${GOLDEN}/s1/version-2/${name}`)
   for (let i = 16; i < bytes.length - 5; i += 11) {
     const disk = directoryOf('s1')
-    const damaged = Uint8Array.from(bytes)
-    flipBit(damaged, i, i % 8)
-    putFile(disk, `${DIRECTORY}/${name}`, damaged)
+    const corrupted = Uint8Array.from(bytes)
+    flipBit(corrupted, i, i % 8)
+    putFile(disk, `${DIRECTORY}/${name}`, corrupted)
     const recovery = await load(disk)
     expect(recovery.snapshotZxid).toBe(0)
     expect(recovery.lastZxid).toBe(whole.lastZxid)

@@ -245,9 +245,9 @@ test('a snapshot is given up only if the older files have all its transactions; 
     const base = random.pick([0, random.pick(all)])
     putSnapshot(disk, base)
     putSnapshot(disk, next, last)
-    const damaged = random.isLikely(0.7) ? random.pick(logs) : null
+    const corrupted = random.isLikely(0.7) ? random.pick(logs) : null
     for (const log of random.isLikely(0.5) ? logs : [...logs, [next + 1]]) {
-      const kept = log === damaged ? log.slice(0, random.below(log.length)) : log
+      const kept = log === corrupted ? log.slice(0, random.below(log.length)) : log
       if (kept.length > 0 || random.isLikely(0.5)) putFile(disk, `${DIRECTORY}/log.${log[0]?.toString(16)}`, sampleLogFile(kept))
     }
     const isRecorded = random.isLikely(0.5)
@@ -256,6 +256,6 @@ test('a snapshot is given up only if the older files have all its transactions; 
     const isCut = truncateLogs(options, random.pick([last, epochStart(epochCount + 1)]))
 
     if (isCut) expect(readAll(disk, { afterZxid: base }).zxids, `seed ${seed}`).toEqual(all.filter((zxid) => zxid > base))
-    else expect(damaged !== null || !isRecorded, `seed ${seed}`).toBe(true)
+    else expect(corrupted !== null || !isRecorded, `seed ${seed}`).toBe(true)
   }
 })

@@ -31,7 +31,7 @@ function read(
 }
 
 /** Copies a damaged directory into memory, because reading may remove an empty file. */
-function damaged(name: string): Disk {
+function corrupted(name: string): Disk {
   const memory = emptyDisk()
   for (const file of disk.list(`${GOLDEN}/damaged/${name}`))
     putFile(memory, `${DIRECTORY}/${file}`, disk.readFile(`${GOLDEN}/damaged/${name}/${file}`))
@@ -71,13 +71,13 @@ test.each([
   ['hdr_only', 0],
   ['empty_last', 0x17],
 ] as const)('a log that ends as after a crash is read up to there: %s', (name, last) => {
-  expect(read(damaged(name), DIRECTORY, EPOCH).zxids).toEqual(range(1, 1, last))
+  expect(read(corrupted(name), DIRECTORY, EPOCH).zxids).toEqual(range(1, 1, last))
 })
 
 test.each(['midcrc', 'midlen', 'midbody', 'notrailer_eof', 'notrailer_zero', 'partial_zero'])(
   'a torn end is reported with file and offset: %s',
   (name) => {
-    expect(read(damaged(name), DIRECTORY, EPOCH).warnings).toMatch(
+    expect(read(corrupted(name), DIRECTORY, EPOCH).warnings).toMatch(
       /Cut the torn end of the transaction log \/data\/version-2\/log\.100000001 at byte 1942: .*; \d+ bytes/,
     )
   },
@@ -91,14 +91,14 @@ test.each([
   ['neglen', /log\.100000001 at byte 1942: an entry states a length of -5/],
   ['shorthdr_last', /log\.1000000ff at byte 0: the file has 7 bytes, less than its header/],
 ] as const)('damage that no crash explains stops the start with file, offset and remedy: %s', (name, message) => {
-  const attempt = (): unknown => read(damaged(name), DIRECTORY, EPOCH)
+  const attempt = (): unknown => read(corrupted(name), DIRECTORY, EPOCH)
   expect(attempt).toThrow(CorruptLogError)
   expect(attempt).toThrow(message)
   expect(attempt).toThrow(/Restore an intact copy/)
 })
 
 test('an empty last file is removed', () => {
-  const memory = damaged('empty_last')
+  const memory = corrupted('empty_last')
   read(memory, DIRECTORY, EPOCH)
   expect(memory.list(DIRECTORY)).toEqual(['log.100000001'])
 })

@@ -57,12 +57,12 @@ test('no single damaged byte hides a change from a search that skips entries', (
     const wanted = logBytes(all.slice(0, 4)).length
     const search = () =>
       searchLogFile(disk, LOG, new PathBytes('/app/leader', false), Object.assign(new LogBuffer(), { verifiedCount: 1e6 }))
-    expect(search()).toMatchObject({ offsets: [wanted], lastZxid: 7, damage: null })
+    expect(search()).toMatchObject({ offsets: [wanted], lastZxid: 7, corruption: null })
     for (let at = 16; at < sound.length; at++) {
       for (const bits of [0x01, 0x0b, 0x80]) {
         putLog(disk, 1, sound.with(at, (sound[at] ?? 0) ^ bits))
-        const { offsets, jumps, damage } = search()
-        if (damage === null) expect({ at, offsets, jumps }).toEqual({ at, offsets: [wanted], jumps: [] })
+        const { offsets, jumps, corruption } = search()
+        if (corruption === null) expect({ at, offsets, jumps }).toEqual({ at, offsets: [wanted], jumps: [] })
       }
     }
   }

@@ -3,11 +3,11 @@
 import { SeededRandom } from '@tskeeper/core'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { DIRECTORIES } from '../invariants/durable-log.ts'
-import type { Fault, Harm } from '../scenario/scenario.ts'
+import type { Fault, FileCorruption } from '../scenario/scenario.ts'
 
 const BLOCK_BYTES = 512
 
-const FILES: Readonly<Record<Harm['files'], RegExp>> = {
+const FILES: Readonly<Record<FileCorruption['files'], RegExp>> = {
   logs: /\/log\.[0-9a-f]+$/,
   snapshots: /\/snapshot\.[0-9a-f]+$/,
   records: /\/diskRecord$/,
@@ -16,35 +16,39 @@ const FILES: Readonly<Record<Harm['files'], RegExp>> = {
   'log-volume': /^\/logs\//,
 }
 
-export type Damage = Extract<Fault, { readonly kind: 'damage' | 'lost-logs' | 'deleted-files' }>
+export type CorruptionFault = Extract<Fault, { readonly kind: 'damage' | 'lost-logs' | 'deleted-files' }>
 
-export function harmsOf(fault: Damage): readonly Harm[] {
+export function corruptionsOf(fault: CorruptionFault): readonly FileCorruption[] {
   if (fault.kind === 'damage') return fault.harms
-  const deleted = (files: Harm['files']): Harm => ({ files, way: 'deleted', areAll: true, choice: 0 })
+  const deleted = (files: FileCorruption['files']): FileCorruption => ({ files, way: 'deleted', areAll: true, choice: 0 })
   if (fault.kind === 'lost-logs') return [deleted('log-volume')]
   return fault.areSnapshotsKept ? [deleted('logs')] : [deleted('logs'), deleted('snapshots')]
 }
 
-/** Calls `onHarmed` with each changed file and its former content. */
-export function inflict(disk: MemoryDisk, harm: Harm, onHarmed: (path: string, before: Uint8Array) => void): void {
-  const random = new SeededRandom(harm.choice)
+/** Calls `onCorrupted` with each changed file and its former content. */
+export function corruptFiles(
+  disk: MemoryDisk,
+  corruption: FileCorruption,
+  onCorrupted: (path: string, before: Uint8Array) => void,
+): void {
+  const random = new SeededRandom(corruption.choice)
   const view = disk.clone()
   const paths = DIRECTORIES.filter((directory) => view.exists(directory))
     .flatMap((directory) => view.list(directory).map((name) => `${directory}/${name}`))
-    .filter((path) => FILES[harm.files].test(path))
+    .filter((path) => FILES[corruption.files].test(path))
     .sort()
   if (paths.length === 0) return
   // The newest file matters most.
-  for (const path of harm.areAll ? paths : [random.pick(random.isLikely(0.3) ? paths.slice(-1) : paths)]) {
+  for (const path of corruption.areAll ? paths : [random.pick(random.isLikely(0.3) ? paths.slice(-1) : paths)]) {
     const before = view.readFile(path)
-    const after = harmed(before, harm.way, random)
+    const after = corrupted(before, corruption.way, random)
     if (after !== null && Buffer.compare(before, after) === 0) continue
     disk.damage(path, after)
-    onHarmed(path, before)
+    onCorrupted(path, before)
   }
 }
 
-function harmed(before: Uint8Array, way: Harm['way'], random: SeededRandom): Uint8Array | null {
+function corrupted(before: Uint8Array, way: FileCorruption['way'], random: SeededRandom): Uint8Array | null {
   // Most of a log is preallocated zeros.
   const at = random.below(before.findLastIndex((byte) => byte !== 0) + 1 || 1)
   const block = at - (at % BLOCK_BYTES)

@@ -3,7 +3,7 @@
 import { DiskKeeper, LearnerRole, LogReading, RecordKeeper, SyncSender } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
-export const DAMAGE: readonly Mutant[] = [
+export const CORRUPTION_MUTANTS: readonly Mutant[] = [
   mutant(
     'floor-is-ignored',
     'a start does not compare the files with the floor of the record',
