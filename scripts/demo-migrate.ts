@@ -2,7 +2,7 @@
 //
 // Needs Apache's server (Debian package zookeeper) and Java. Exit code 0 only if nothing was lost and all trees are equal.
 
-import { numberOption, readCommandLine, wholeFrom } from '../packages/bench/src/command-line.ts'
+import { integerAtLeast, numberOption, readCommandLine } from '../packages/bench/src/command-line.ts'
 import { judgeHistory } from '../tests/support/ensemble-history.ts'
 import { EnsembleLoad, LOAD_ROOT } from '../tests/support/ensemble-load.ts'
 import { ProcessEnsemble } from '../tests/support/process-ensemble.ts'
@@ -23,7 +23,7 @@ Moves a running ensemble from Apache's servers to ours and back, one after the o
 
 const options = { writers: { type: 'string' }, 'forth-only': { type: 'boolean' } } as const
 const { writers, ways } = readCommandLine(USAGE, { options }, ({ values }) => ({
-  writers: numberOption(values, 'writers', 4, wholeFrom(1)),
+  writers: numberOption(values, 'writers', 4, integerAtLeast(1)),
   ways: (values['forth-only'] === true ? ['ours'] : ['ours', 'apache']) satisfies ServerTarget[],
 }))
 

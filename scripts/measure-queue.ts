@@ -7,7 +7,7 @@ import { loadavg } from 'node:os'
 import { join, resolve } from 'node:path'
 import { connect } from '@tskeeper/client'
 import { FifoQueue } from '@tskeeper/recipes'
-import { numberOption, readCommandLine, UsageError, wholeFrom } from '../packages/bench/src/command-line.ts'
+import { integerAtLeast, numberOption, readCommandLine, UsageError } from '../packages/bench/src/command-line.ts'
 import { spreadOf } from '../packages/bench/src/compare/statistics.ts'
 import { createServerDirectory, freePort, removeServerDirectory, startServer } from '../tests/support/server-process.ts'
 import { printLockRates } from './measure-locks.ts'
@@ -197,8 +197,8 @@ const options = { backlogs: text, repeat: text, bullmq: text, redis: text, only:
 const { backlogs, repeats, bullmq, folder, only } = readCommandLine(USAGE, { options }, ({ values }) => ({
   backlogs: (values.backlogs ?? '2000,100000')
     .split(',')
-    .map((backlogs) => numberOption({ backlogs }, 'backlogs', 0, wholeFrom(1_000))),
-  repeats: numberOption(values, 'repeat', 5, wholeFrom(1)),
+    .map((backlogs) => numberOption({ backlogs }, 'backlogs', 0, integerAtLeast(1_000))),
+  repeats: numberOption(values, 'repeat', 5, integerAtLeast(1)),
   bullmq: values.bullmq,
   folder: values.redis,
   only: partOf(values.only),

@@ -7,11 +7,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import {
   choiceOption,
+  integerAtLeast,
   numberOption,
   readCommandLine,
   textOption,
   UsageError,
-  wholeFrom,
 } from '../../packages/bench/src/command-line.ts'
 import type { ServerTarget } from '../support/server-process.ts'
 import { APACHE_LINES, fetchApacheRelease } from './apache-release.ts'
@@ -116,8 +116,8 @@ const { chosen, casePattern, targets, apacheLine, seed, steps, isListing, isVerb
       casePattern: patternOption(textOption(values, 'case', '')),
       targets: target === 'both' ? BOTH : [target],
       apacheLine: choiceOption(values, 'apache', null, APACHE_LINES),
-      seed: numberOption(values, 'seed', null, wholeFrom(0)),
-      steps: numberOption(values, 'steps', null, wholeFrom(1)),
+      seed: numberOption(values, 'seed', null, integerAtLeast(0)),
+      steps: numberOption(values, 'steps', null, integerAtLeast(1)),
       isListing: values.list === true,
       isVerbose: values.verbose === true,
     }

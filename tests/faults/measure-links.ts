@@ -6,11 +6,11 @@ import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import {
   choiceOption,
+  integerAtLeast,
   numberOption,
   parsePattern,
   readCommandLine,
   UsageError,
-  wholeFrom,
 } from '../../packages/bench/src/command-line.ts'
 import { machineText, readMachineInfo } from '../../packages/bench/src/compare/machine-info.ts'
 import { fetchApacheRelease } from '../compat/apache-release.ts'
@@ -103,8 +103,8 @@ const options = readCommandLine(
       checkout,
       servers: server === null ? SERVERS : [server],
       logs: values.logs,
-      syncMs: numberOption(values, 'sync-ms', FAST.syncMs, wholeFrom(0)),
-      repeats: numberOption(values, 'repeat', 1, wholeFrom(1)),
+      syncMs: numberOption(values, 'sync-ms', FAST.syncMs, integerAtLeast(0)),
+      repeats: numberOption(values, 'repeat', 1, integerAtLeast(1)),
     }
   },
 )

@@ -3,12 +3,12 @@
 import { SeededRandom } from '@tskeeper/protocol/basics'
 import {
   choiceOption,
+  integerAtLeast,
   numberOption,
   type OptionValues,
   readCommandLine,
   textOption,
   UsageError,
-  wholeFrom,
 } from '../../packages/bench/src/command-line.ts'
 import { ServerStartError, type ServerTarget } from '../support/server-process.ts'
 import { ensembleSuite } from './ensemble.ts'
@@ -95,8 +95,8 @@ function readSelection(): Selection {
       target,
       size: values.quick === true ? 'quick' : choiceOption(values, 'size', 'full', ['quick', 'full']),
       selected: selectCases(values, target),
-      rounds: numberOption(values, 'rounds', null, wholeFrom(1)),
-      seed: numberOption(values, 'seed', Date.now() % 1_000_000, wholeFrom(0)),
+      rounds: numberOption(values, 'rounds', null, integerAtLeast(1)),
+      seed: numberOption(values, 'seed', Date.now() % 1_000_000, integerAtLeast(0)),
       isListing: values.list === true,
     }
   })

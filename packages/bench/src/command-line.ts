@@ -67,12 +67,12 @@ export async function runProgram(usage: string, main: () => Promise<void>): Prom
 }
 
 /** A whole number of at least `min`. */
-export function wholeFrom(min: number): NumberRange {
+export function integerAtLeast(min: number): NumberRange {
   return { min, max: Number.MAX_SAFE_INTEGER, isInteger: true }
 }
 
 /** Any number of at least `min`. */
-export function realFrom(min: number): NumberRange {
+export function numberAtLeast(min: number): NumberRange {
   return { min, max: Number.MAX_VALUE, isInteger: false }
 }
 

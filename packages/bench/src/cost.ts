@@ -1,7 +1,7 @@
 /** `npm run bench:cost`: compares the processor time that two builds or configurations take for an operation. See docs/internals/benchmarks.md. */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import { numberOption, parsePattern, readCommandLine, realFrom, UsageError, wholeFrom } from './command-line.ts'
+import { integerAtLeast, numberAtLeast, numberOption, parsePattern, readCommandLine, UsageError } from './command-line.ts'
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
 import { measureLoad } from './compare/measured-load.ts'
 import { type ExtraConfig, MeasuredServer } from './compare/measured-server.ts'
@@ -66,11 +66,11 @@ const settings = readCommandLine(
   },
   ({ values }) => ({
     sides: [sideOf(values.a, values['a-set']), sideOf(values.b, values['b-set'])],
-    ensembleSize: numberOption(values, 'ensemble', 0, wholeFrom(2)),
+    ensembleSize: numberOption(values, 'ensemble', 0, integerAtLeast(2)),
     rows: rowsOf(values.ensemble !== undefined, values.only),
-    repeats: numberOption(values, 'repeat', 5, wholeFrom(1)),
-    durationS: numberOption(values, 'duration', 5, realFrom(1)),
-    warmupS: numberOption(values, 'warmup', 10, realFrom(0)),
+    repeats: numberOption(values, 'repeat', 5, integerAtLeast(1)),
+    durationS: numberOption(values, 'duration', 5, numberAtLeast(1)),
+    warmupS: numberOption(values, 'warmup', 10, numberAtLeast(0)),
   }),
 )
 

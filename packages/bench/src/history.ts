@@ -4,7 +4,7 @@ import { existsSync, linkSync, mkdirSync, mkdtempSync, readdirSync, readFileSync
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { numberOption, readCommandLine, wholeFrom } from './command-line.ts'
+import { integerAtLeast, numberOption, readCommandLine } from './command-line.ts'
 import { inTurn } from './compare/in-turn.ts'
 import { MeasuredServer } from './compare/measured-server.ts'
 import { ratioOf, spreadOf, spreadText } from './compare/statistics.ts'
@@ -71,9 +71,9 @@ const settings = readCommandLine(
     },
   },
   ({ values }) => ({
-    transactions: numberOption(values, 'transactions', 10_000_000, wholeFrom(10_000)),
-    nodes: numberOption(values, 'nodes', 1_000_000, wholeFrom(100)),
-    repeats: numberOption(values, 'repeat', 5, wholeFrom(1)),
+    transactions: numberOption(values, 'transactions', 10_000_000, integerAtLeast(10_000)),
+    nodes: numberOption(values, 'nodes', 1_000_000, integerAtLeast(100)),
+    repeats: numberOption(values, 'repeat', 5, integerAtLeast(1)),
     directory: values.dir ?? null,
   }),
 )

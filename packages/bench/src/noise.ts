@@ -1,7 +1,15 @@
 /** `npm run bench:noise`: the latency of a quiet client beside a noisy program, for two servers in one run. */
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
-import { numberOption, parsePattern, readCommandLine, realFrom, textOption, UsageError, wholeFrom } from './command-line.ts'
+import {
+  integerAtLeast,
+  numberAtLeast,
+  numberOption,
+  parsePattern,
+  readCommandLine,
+  textOption,
+  UsageError,
+} from './command-line.ts'
 import { table } from './compare/comparison-report.ts'
 import { inTurn } from './compare/in-turn.ts'
 import { runLoadProcess } from './compare/load-process.ts'
@@ -46,8 +54,8 @@ const options = { a: text, b: text, only: text, repeat: text, duration: text, wa
 const plan = readCommandLine(USAGE, { options }, ({ values }) => {
   const targets = [parseTarget(textOption(values, 'a', 'apache')), parseTarget(textOption(values, 'b', 'ours'))] as const
   for (const target of targets) checkTarget(target)
-  const durationS = numberOption(values, 'duration', 5, realFrom(0.1))
-  const interval = `--duration ${durationS} --warmup ${numberOption(values, 'warmup', 2, realFrom(0))}`
+  const durationS = numberOption(values, 'duration', 5, numberAtLeast(0.1))
+  const interval = `--duration ${durationS} --warmup ${numberOption(values, 'warmup', 2, numberAtLeast(0))}`
   const noises = Object.entries({
     '1x5000': `set --window 5000 --payload 100 ${interval}`,
     '20x300': `set --connections 20 --window 300 --payload 100 ${interval}`,
@@ -63,8 +71,8 @@ const plan = readCommandLine(USAGE, { options }, ({ values }) => {
       .filter(({ name }) => only.test(name)),
   )
   if (alone.length + ensemble.length === 0) throw new UsageError(`--only ${only.source}: no row matches`)
-  const repeats = numberOption(values, 'repeat', 3, wholeFrom(1))
-  return { targets, alone, ensemble, durationS, repeats, primeS: numberOption(values, 'prime', 30, realFrom(0.1)) }
+  const repeats = numberOption(values, 'repeat', 3, integerAtLeast(1))
+  return { targets, alone, ensemble, durationS, repeats, primeS: numberOption(values, 'prime', 30, numberAtLeast(0.1)) }
 })
 const directory = scratchDirectory('bench-noise')
 

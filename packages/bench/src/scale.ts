@@ -1,5 +1,5 @@
 /** `npm run bench:scale`: measures how many more reads an ensemble serves with more servers. See docs/internals/benchmarks.md. */
-import { numberOption, parseCommandLine, realFrom, runProgram, wholeFrom } from './command-line.ts'
+import { integerAtLeast, numberAtLeast, numberOption, parseCommandLine, runProgram } from './command-line.ts'
 import { scratchDirectory } from './compare/scratch-directory.ts'
 import { checkTarget, parseTarget } from './compare/target.ts'
 import { measureScale, type ScaleRow } from './scale/measure-scale.ts'
@@ -36,9 +36,9 @@ async function main(): Promise<void> {
   checkTarget(target)
   const rows = await measureScale({
     target,
-    sizes: (values.servers ?? '1,3,5').split(',').map((servers) => numberOption({ servers }, 'servers', 1, wholeFrom(1))),
+    sizes: (values.servers ?? '1,3,5').split(',').map((servers) => numberOption({ servers }, 'servers', 1, integerAtLeast(1))),
     cores: numberOption(values, 'cores', 0.1, { min: 0.02, max: 1, isInteger: false }),
-    durationS: numberOption(values, 'duration', 5, realFrom(0.5)),
+    durationS: numberOption(values, 'duration', 5, numberAtLeast(0.5)),
     directory: scratchDirectory('bench-scale'),
   })
   console.log(values.json === true ? JSON.stringify(rows) : table(rows))

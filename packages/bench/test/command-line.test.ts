@@ -1,15 +1,25 @@
 import { expect, test } from 'vitest'
-import { choiceOption, numberOption, parseCommandLine, realFrom, shellWords, UsageError, wholeFrom } from '../src/command-line.ts'
+import {
+  choiceOption,
+  integerAtLeast,
+  numberAtLeast,
+  numberOption,
+  parseCommandLine,
+  shellWords,
+  UsageError,
+} from '../src/command-line.ts'
 
 test('a valid number in range is accepted', () => {
-  expect(numberOption({ n: '12' }, 'n', 5, wholeFrom(1))).toBe(12)
-  expect(numberOption({ n: '0.5' }, 'n', 5, realFrom(0.1))).toBe(0.5)
-  expect(numberOption({}, 'n', 5, wholeFrom(1))).toBe(5)
-  expect(numberOption({}, 'n', null, wholeFrom(1))).toBeNull()
+  expect(numberOption({ n: '12' }, 'n', 5, integerAtLeast(1))).toBe(12)
+  expect(numberOption({ n: '0.5' }, 'n', 5, numberAtLeast(0.1))).toBe(0.5)
+  expect(numberOption({}, 'n', 5, integerAtLeast(1))).toBe(5)
+  expect(numberOption({}, 'n', null, integerAtLeast(1))).toBeNull()
 })
 
 test.each(['', ' ', 'x', '1x', 'Infinity', 'NaN', '-1', '1.5'])('"%s" is not a whole number from 0', (text) => {
-  expect(() => numberOption({ n: text }, 'n', 5, wholeFrom(0))).toThrow(`--n ${text}: a whole number of at least 0 is expected`)
+  expect(() => numberOption({ n: text }, 'n', 5, integerAtLeast(0))).toThrow(
+    `--n ${text}: a whole number of at least 0 is expected`,
+  )
 })
 
 test('a listed choice is accepted', () => {

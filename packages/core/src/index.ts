@@ -78,7 +78,7 @@ export { finishSteps, OTHERS_FIRST, type Steps } from './lib/steps.ts'
 export { EpochSkip } from './member/epoch-skip.ts'
 export type { Duty, ForeignData, MemberEffects, MemberShellInfo } from './member/member-effects.ts'
 export { MemberLifecycle } from './member/member-lifecycle.ts'
-export { ConfigError, INTEGER_MAX, INTEGER_MIN, parseWholeNumber } from './membership/config-error.ts'
+export { ConfigError, INTEGER_MAX, INTEGER_MIN, parseBoundedInteger } from './membership/config-error.ts'
 export { bracketedHost, expandIpv6, isAnyAddress, isIpv4, remoteAddressText } from './membership/ip-literal.ts'
 export {
   formatMembership,

@@ -82,11 +82,11 @@ test('transactions before the damage can still be queried', () => {
 
 test('entries appended after a reader saw the end are not reported as damage', () => {
   const all = [1, 2, 3].map((zxid) => transaction(zxid, 1n, set('/a')))
-  const whole = logBytes(all)
+  const intact = logBytes(all)
   const { disk } = directoryWith(all)
-  putLog(disk, 1, whole.slice().fill(0, logBytes(all.slice(0, 1)).length))
+  putLog(disk, 1, intact.slice().fill(0, logBytes(all.slice(0, 1)).length))
   const cursor = new LogCursor(disk, LOG, ANY_ENTRY_LENGTH)
   expect([cursor.next(), cursor.next()]).toEqual([true, false])
-  disk.open(LOG, 'update').write(whole, 0, whole.length, 0)
+  disk.open(LOG, 'update').write(intact, 0, intact.length, 0)
   expect(cursor.judge()).toBe(0)
 })

@@ -150,13 +150,13 @@ test('limits on time, zxid or count drop changes but keep the details of their s
 
 test('a log that is being written is read up to its last complete entry', () => {
   const first = transaction(1, 1n, create('/a'))
-  const whole = logBytes([first, transaction(2, 1n, set('/a', 1))])
+  const intact = logBytes([first, transaction(2, 1n, set('/a', 1))])
   const { disk, source } = directoryWith([first])
   const lengthOfFirst = logBytes([first]).length
-  for (const length of [lengthOfFirst, lengthOfFirst + 5, lengthOfFirst + 30, whole.length - 1]) {
+  for (const length of [lengthOfFirst, lengthOfFirst + 5, lengthOfFirst + 30, intact.length - 1]) {
     for (const zeros of [0, 600]) {
       const file = new Uint8Array(length + zeros)
-      file.set(whole.subarray(0, length))
+      file.set(intact.subarray(0, length))
       putLog(disk, 1, file)
       expect([...historyOf({ source, path: '/a' }).changes()].map(words)).toEqual(['0x1 created'])
     }

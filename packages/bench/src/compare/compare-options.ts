@@ -1,13 +1,13 @@
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import {
+  integerAtLeast,
+  numberAtLeast,
   numberOption,
   type OptionValues,
   parseCommandLine,
   parsePattern,
-  realFrom,
   textOption,
-  wholeFrom,
 } from '../command-line.ts'
 
 /** The targets and the extent of the comparison. */
@@ -96,20 +96,20 @@ export function parseCompareOptions(argv: readonly string[]): CompareOptions {
   const defaults = isQuick ? QUICK : FULL
   const only = textOption(values, 'only', null)
   const ensembleSize = numberOption(values, 'ensemble', null, { min: 3, max: 9, isInteger: true })
-  const repeats = numberOption(values, 'repeat', defaults.repeats, wholeFrom(1))
+  const repeats = numberOption(values, 'repeat', defaults.repeats, integerAtLeast(1))
   return {
     a: textOption(values, 'a', 'apache'),
     b: textOption(values, 'b', 'ours'),
-    apacheHeapMb: numberOption(values, 'apache-heap', null, wholeFrom(16)),
+    apacheHeapMb: numberOption(values, 'apache-heap', null, integerAtLeast(16)),
     only: only === null ? null : parsePattern('--only', only),
     repeats,
-    starts: numberOption(values, 'starts', 1, wholeFrom(1)),
+    starts: numberOption(values, 'starts', 1, integerAtLeast(1)),
     maxLossPercent: numberOption(values, 'max-loss', null, { min: 0, max: 99, isInteger: false }),
     lifeRepeats: Math.min(repeats, defaults.lifeRepeats),
-    durationS: numberOption(values, 'duration', defaults.durationS, realFrom(0.1)),
-    warmupS: numberOption(values, 'warmup', defaults.warmupS, realFrom(0)),
+    durationS: numberOption(values, 'duration', defaults.durationS, numberAtLeast(0.1)),
+    warmupS: numberOption(values, 'warmup', defaults.warmupS, numberAtLeast(0)),
     primeS: defaults.primeS,
-    nodes: numberOption(values, 'nodes', ensembleSize === null ? defaults.nodes : ENSEMBLE_NODES, wholeFrom(1000)),
+    nodes: numberOption(values, 'nodes', ensembleSize === null ? defaults.nodes : ENSEMBLE_NODES, integerAtLeast(1000)),
     ensembleSize,
     idleKills: defaults.idleKills,
     loadedKills: defaults.loadedKills,

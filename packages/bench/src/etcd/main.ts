@@ -1,5 +1,5 @@
 /** `npm run bench:etcd`: linearizable reads from three members of tskeeper and of etcd. See packages/bench/README.md. */
-import { numberOption, parseCommandLine, realFrom, runProgram, UsageError, wholeFrom } from '../command-line.ts'
+import { integerAtLeast, numberAtLeast, numberOption, parseCommandLine, runProgram, UsageError } from '../command-line.ts'
 import { table } from '../compare/comparison-report.ts'
 import { machineText, readMachineInfo } from '../compare/machine-info.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
@@ -38,8 +38,8 @@ async function main(): Promise<void> {
     console.log(USAGE)
     return
   }
-  const repeats = numberOption(values, 'repeat', 5, wholeFrom(1))
-  const durationS = numberOption(values, 'duration', 5, realFrom(0.1))
+  const repeats = numberOption(values, 'repeat', 5, integerAtLeast(1))
+  const durationS = numberOption(values, 'duration', 5, numberAtLeast(0.1))
   const program = values.etcd ?? 'etcd'
   const version = etcdVersion(program)
   if (version === null) throw new UsageError(`--etcd ${program}: the name or path of etcd's server is expected`)

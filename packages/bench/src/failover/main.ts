@@ -1,7 +1,7 @@
 /** `npm run bench:failover`: what clients notice of a change of leader. docs/internals/benchmarks.md describes the method. */
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
-import { numberOption, readCommandLine, realFrom, textOption, UsageError, wholeFrom } from '../command-line.ts'
+import { integerAtLeast, numberAtLeast, numberOption, readCommandLine, textOption, UsageError } from '../command-line.ts'
 import { table } from '../compare/comparison-report.ts'
 import { machineText, readMachineInfo } from '../compare/machine-info.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
@@ -32,13 +32,13 @@ type MakeCluster = (directory: string) => Promise<Cluster>
 const text = { type: 'string' } as const
 const options = { systems: text, events: text, count: text, 'etcd-deadline': text }
 const { systems, events, count } = readCommandLine(USAGE, { options }, ({ values }) => {
-  const deadlineMs = numberOption(values, 'etcd-deadline', 3, realFrom(0.1)) * 1000
+  const deadlineMs = numberOption(values, 'etcd-deadline', 3, numberAtLeast(0.1)) * 1000
   return {
     systems: textOption(values, 'systems', 'ours,apache,etcd')
       .split(',')
       .map((name) => parseSystem(name, deadlineMs)),
     events: textOption(values, 'events', EVENTS.join()).split(',').map(parseEvent),
-    count: numberOption(values, 'count', 10, wholeFrom(1)),
+    count: numberOption(values, 'count', 10, integerAtLeast(1)),
   }
 })
 

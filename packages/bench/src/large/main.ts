@@ -1,6 +1,6 @@
 /** `npm run bench:large`: what operators feel on a large ensemble. packages/bench/README.md describes the method. */
 import { join } from 'node:path'
-import { numberOption, readCommandLine, textOption, UsageError, wholeFrom } from '../command-line.ts'
+import { integerAtLeast, numberOption, readCommandLine, textOption, UsageError } from '../command-line.ts'
 import { table } from '../compare/comparison-report.ts'
 import { machineText, readMachineInfo } from '../compare/machine-info.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
@@ -51,11 +51,11 @@ const options = {
 const plan = readCommandLine(USAGE, { options }, ({ values }) => ({
   targets: parseSystems(textOption(values, 'systems', 'ours,apache')),
   parts: textOption(values, 'parts', PARTS.join()).split(',').map(parsePart),
-  repeats: numberOption(values, 'repeat', 3, wholeFrom(1)),
-  nodes: numberOption(values, 'nodes', 1_000_000, wholeFrom(1000)),
-  clients: numberOption(values, 'clients', 30_000, wholeFrom(MEMBERS)),
-  durationS: numberOption(values, 'duration', 60, wholeFrom(1)),
-  snapCount: numberOption(values, 'snap-count', 15_000, wholeFrom(100)),
+  repeats: numberOption(values, 'repeat', 3, integerAtLeast(1)),
+  nodes: numberOption(values, 'nodes', 1_000_000, integerAtLeast(1000)),
+  clients: numberOption(values, 'clients', 30_000, integerAtLeast(MEMBERS)),
+  durationS: numberOption(values, 'duration', 60, integerAtLeast(1)),
+  snapCount: numberOption(values, 'snap-count', 15_000, integerAtLeast(100)),
   seeds: textOption(values, 'seeds', null),
 }))
 const directory = scratchDirectory('bench-large')

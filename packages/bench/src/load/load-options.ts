@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util'
 import { messageOf } from '@tskeeper/protocol/basics'
-import { numberOption, realFrom, textOption, UsageError, wholeFrom } from '../command-line.ts'
+import { integerAtLeast, numberAtLeast, numberOption, textOption, UsageError } from '../command-line.ts'
 import type { LoopPlan } from './load-loop.ts'
 import type { ServerAddress } from './socket-transport.ts'
 
@@ -84,13 +84,13 @@ export function parseLoadOptions(argv: readonly string[]): LoadOptions {
   const workload = workloadNamed(textOption(values, 'workload', null))
   const isRaw = values['raw'] === true
   if (isRaw && !RAW_WORKLOADS.includes(workload)) throw new UsageError(`--raw works with ${RAW_WORKLOADS.join(', ')} only`)
-  const payloadBytes = numberOption(values, 'payload', 1024, wholeFrom(0))
+  const payloadBytes = numberOption(values, 'payload', 1024, integerAtLeast(0))
   if (payloadBytes > 0 && payloadBytes < 16) {
     throw new UsageError(`--payload ${payloadBytes}: 0, or at least 16 bytes, so that they can be checked`)
   }
-  const operations = numberOption(values, 'operations', workload === 'watch' ? DEFAULT_ROUNDS : null, wholeFrom(1))
+  const operations = numberOption(values, 'operations', workload === 'watch' ? DEFAULT_ROUNDS : null, integerAtLeast(1))
   if (workload === 'load' && operations === null) throw new UsageError('--workload load needs --operations')
-  const ratePerS = numberOption(values, 'rate', null, realFrom(0.001))
+  const ratePerS = numberOption(values, 'rate', null, numberAtLeast(0.001))
   if (ratePerS !== null && (workload === 'watch' || workload === 'connect')) {
     throw new UsageError(`--rate does not apply to --workload ${workload}`)
   }
@@ -100,11 +100,11 @@ export function parseLoadOptions(argv: readonly string[]): LoadOptions {
   return {
     servers: textOption(values, 'server', '127.0.0.1:2181').split(',').map(parseAddress),
     workload,
-    connections: numberOption(values, 'connections', 1, wholeFrom(1)),
-    window: numberOption(values, 'window', 1, wholeFrom(1)),
+    connections: numberOption(values, 'connections', 1, integerAtLeast(1)),
+    window: numberOption(values, 'window', 1, integerAtLeast(1)),
     payloadBytes,
-    durationMs: numberOption(values, 'duration', 5, realFrom(0.01)) * 1000,
-    warmupMs: operations === null ? numberOption(values, 'warmup', 2, realFrom(0)) * 1000 : 0,
+    durationMs: numberOption(values, 'duration', 5, numberAtLeast(0.01)) * 1000,
+    warmupMs: operations === null ? numberOption(values, 'warmup', 2, numberAtLeast(0)) * 1000 : 0,
     operations,
     ratePerS,
     readShare: numberOption(values, 'read-share', 0.9, { min: 0, max: 1, isInteger: false }),
@@ -115,8 +115,8 @@ export function parseLoadOptions(argv: readonly string[]): LoadOptions {
     root,
     keepsNodes: values['keep'] === true,
     isRaw,
-    stallMs: numberOption(values, 'stall', 30, realFrom(0.01)) * 1000,
-    sessionTimeoutMs: numberOption(values, 'session-timeout', 30, realFrom(1)) * 1000,
+    stallMs: numberOption(values, 'stall', 30, numberAtLeast(0.01)) * 1000,
+    sessionTimeoutMs: numberOption(values, 'session-timeout', 30, numberAtLeast(1)) * 1000,
     isQuiet: values['quiet'] === true,
   }
 }

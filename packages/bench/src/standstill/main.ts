@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { choiceOption, numberOption, readCommandLine, wholeFrom } from '../command-line.ts'
+import { choiceOption, integerAtLeast, numberOption, readCommandLine } from '../command-line.ts'
 import { fourLetterReply, HOST, sleep } from '../compare/loopback.ts'
 import { MeasuredServer } from '../compare/measured-server.ts'
 import { scratchDirectory } from '../compare/scratch-directory.ts'
@@ -59,11 +59,11 @@ const settings = readCommandLine(
   },
   ({ values }) => ({
     at: choiceOption(values, 'at', 'standalone', ['standalone', 'leader', 'follower']),
-    ephemerals: numberOption(values, 'ephemerals', 500_000, wholeFrom(1)),
-    watches: numberOption(values, 'watches', 1_000_000, wholeFrom(1)),
-    parents: numberOption(values, 'parents', 1000, wholeFrom(1)),
-    sessions: numberOption(values, 'sessions', Math.min(20_000, sessionsMax), { ...wholeFrom(1), max: sessionsMax }),
-    threads: numberOption(values, 'threads', 0, wholeFrom(0)),
+    ephemerals: numberOption(values, 'ephemerals', 500_000, integerAtLeast(1)),
+    watches: numberOption(values, 'watches', 1_000_000, integerAtLeast(1)),
+    parents: numberOption(values, 'parents', 1000, integerAtLeast(1)),
+    sessions: numberOption(values, 'sessions', Math.min(20_000, sessionsMax), { ...integerAtLeast(1), max: sessionsMax }),
+    threads: numberOption(values, 'threads', 0, integerAtLeast(0)),
     isAudited: values.audit === true,
     target: parseTarget(values.target ?? 'ours'),
   }),

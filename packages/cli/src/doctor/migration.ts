@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { messageOf } from '@tskeeper/protocol/basics'
 import {
-  decodeWholeNumber,
+  decodeJavaInteger,
   entryOfFileKey,
   entryOfProperty,
   mergeSettings,
@@ -122,7 +122,7 @@ function normalValue(key: string, settings: Settings, directory: string): string
   const text = (settings.get(key) ?? defaultText ?? '').trim()
   if (type === 'boolean' || text === '') return text.toLowerCase()
   if (type === 'path') return resolve(directory, text.replace(/^=?(file:)?/, ''))
-  if (['integer', 'long', 'port'].includes(type)) return `${isField ? Number(text) : (decodeWholeNumber(text) ?? text)}`
+  if (['integer', 'long', 'port'].includes(type)) return `${isField ? Number(text) : (decodeJavaInteger(text) ?? text)}`
   if (type === 'ratio') return `${Number.parseFloat(text)}`
   return LIST.test(key)
     ? text

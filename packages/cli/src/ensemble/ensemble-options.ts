@@ -38,14 +38,14 @@ export function readEnsembleArguments(args: readonly string[], environment: Envi
   const values = readCommandLine(SYNTAX, args, environment)?.values
   if (values === undefined) return null
   return {
-    servers: wholeNumber('--servers', values.servers, DEFAULT_SERVERS),
-    observers: wholeNumber('--observers', values.observers, 0),
+    servers: integerOption('--servers', values.servers, DEFAULT_SERVERS),
+    observers: integerOption('--observers', values.observers, 0),
     directory: values.dir === undefined ? null : resolve(environment.workingDirectory, values.dir),
-    basePort: wholeNumber('--base-port', values['base-port'], DEFAULT_BASE_PORT),
+    basePort: integerOption('--base-port', values['base-port'], DEFAULT_BASE_PORT),
   }
 }
 
-function wholeNumber(name: string, text: string | undefined, otherwise: number): number {
+function integerOption(name: string, text: string | undefined, otherwise: number): number {
   if (text === undefined) return otherwise
   if (!/^\d{1,6}$/.test(text)) throw new CommandError(`${name} must be a whole number, not ${text}`)
   return Number(text)

@@ -46,7 +46,7 @@ export function writeFirstMembers(pod: PodSettings, { lines, hasData }: FirstMem
     beginAwaitingLeader(disk, directories)
   }
   const path = `${configPath(pod)}.dynamic.0`
-  writeWhole(path, `${lines.join('\n')}\n`)
+  writeAtomically(path, `${lines.join('\n')}\n`)
   return path
 }
 
@@ -62,8 +62,8 @@ export function writeConfiguration(pod: PodSettings, membersFile: string, passwo
     `DigestAuthenticationProvider.superDigest=${generateDigest(`super:${password}`)}`,
     `dynamicConfigFile=${membersFile}`,
   ]
-  writeWhole(configPath(pod), `${lines.join('\n')}\n`)
-  writeWhole(`${pod.dataDir}/myid`, `${pod.id}\n`)
+  writeAtomically(configPath(pod), `${lines.join('\n')}\n`)
+  writeAtomically(`${pod.dataDir}/myid`, `${pod.id}\n`)
 }
 
 /** Returns the Secret's password. If it is missing, as with `helm template`, or empty, the pod generates and stores its own. */
@@ -71,12 +71,12 @@ export function readPassword({ passwordPath, dataDir }: PodSettings): string {
   const shared = existsSync(passwordPath) ? readText(readFileSync(passwordPath), passwordPath).trim() : ''
   if (shared !== '') return shared
   const ownPath = `${dataDir}/conf/password`
-  if (!existsSync(ownPath)) writeWhole(ownPath, randomBytes(24).toString('base64url'))
+  if (!existsSync(ownPath)) writeAtomically(ownPath, randomBytes(24).toString('base64url'))
   return readFileSync(ownPath, 'utf8')
 }
 
 /** Writes atomically, because a pod can be killed at any time. Only the owner may read the file, which can hold secrets. */
-function writeWhole(path: string, text: string): void {
+function writeAtomically(path: string, text: string): void {
   const disk = new NodeDisk()
   disk.makeDirectory(path.slice(0, path.lastIndexOf('/')))
   writeFileAtomically(disk, path, Buffer.from(text), { isSecret: true })

@@ -130,15 +130,15 @@ async function revert(request: RevertRequest, source: RevertSource, counters: Co
   const freesQuota = plan.steps.some(({ type }) => type === 'delete')
   const raises = await planRaises({ client, operation: {}, counters, warn, freesQuota }, wanted, firstNew, '--counters')
   const skipped = [...plan.blocked, ...plan.locked]
-  const isWhole = skipped.length === 0
+  const isComplete = skipped.length === 0
   const undone = { steps: plan.steps.map(({ type, path: each }) => ({ type, path: each })), doneCount: 0, skipped }
   if (plan.steps.length === 0 && raises.size === 0) {
     show(plan, raises, environment)
     const state = now.size === 0 && source.nodes.size === 0 ? 'does not exist now, and did not exist' : 'is what it was'
     environment.out(
-      isWhole ? `${shownText(path)} ${state} after ${source.momentText}. Nothing to do.\n` : 'Nothing was changed.\n',
+      isComplete ? `${shownText(path)} ${state} after ${source.momentText}. Nothing to do.\n` : 'Nothing was changed.\n',
     )
-    return { ...undone, exitCode: isWhole ? 0 : 1 }
+    return { ...undone, exitCode: isComplete ? 0 : 1 }
   }
   environment.out(`Reverting ${shownText(path)} to what it was after ${source.momentText}:\n`)
   show(plan, raises, environment)
@@ -152,7 +152,7 @@ async function revert(request: RevertRequest, source: RevertSource, counters: Co
   environment.progress?.(`Reverting ${plan.steps.length} nodes`)
   const outcome = await interruptible({ operation: {}, environment, warn }, (context) => carryOut(client, plan, context, raises))
   environment.out(outcomeText(outcome))
-  const exitCode = isWhole && outcome.changed.length === 0 && outcome.overwritten.length === 0 ? 0 : 1
+  const exitCode = isComplete && outcome.changed.length === 0 && outcome.overwritten.length === 0 ? 0 : 1
   return { ...undone, exitCode, doneCount: outcome.doneCount, skipped: [...skipped, ...outcome.changed] }
 }
 

@@ -17,7 +17,7 @@ export function Comparison({ from, to }: { readonly from: Version; readonly to: 
     const leaving = new AbortController()
     const { signal } = leaving
     setOutcome(null)
-    Promise.all([isOne ? null : wholeData(from, signal), wholeData(to, signal)]).then(
+    Promise.all([isOne ? null : completeData(from, signal), completeData(to, signal)]).then(
       ([before, after]) => signal.aborted || setOutcome(isOne ? diffData(before, after) : diffVersions(before, after)),
       (error: unknown) => signal.aborted || setOutcome(error instanceof RequestError ? error : null),
     )
@@ -52,7 +52,7 @@ function diffVersions(before: string | null, after: string | null): DiffLine[] {
   ]
 }
 
-async function wholeData({ path, zxid, part, deed }: Version, signal: AbortSignal): Promise<string | null> {
+async function completeData({ path, zxid, part, deed }: Version, signal: AbortSignal): Promise<string | null> {
   if (bytesOfBase64(deed.data ?? '').length === deed.dataLength) return deed.data
   return (await read<VersionReply>('version', { path, zxid, part }, signal)).data
 }

@@ -10,9 +10,9 @@ export function base64OfText(text: string): string {
 }
 
 /** Decodes UTF-8, or returns null for binary data. If the data is truncated, an incomplete last character is dropped. */
-export function textOfBytes(bytes: Uint8Array, isWhole: boolean): string | null {
+export function textOfBytes(bytes: Uint8Array, isComplete: boolean): string | null {
   try {
-    const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes, { stream: !isWhole })
+    const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes, { stream: !isComplete })
     return /[\u0000-\u0008\u000e-\u001f]/.test(text) ? null : text
   } catch {
     return null

@@ -33,18 +33,18 @@ export function DataView({ path, data, length, version, czxid, editing, onWantAl
   const [chosen, setChosen] = useState<Form | null>(null)
   const [isEditing, setEditing] = useState(false)
   const bytes = useMemo(() => bytesOfBase64(data ?? ''), [data])
-  const isWhole = bytes.length === length
-  const text = useMemo(() => textOfBytes(bytes, isWhole), [bytes, isWhole])
-  const json = useMemo(() => (text === null || !isWhole ? null : layOutJson(text)), [text, isWhole])
+  const isComplete = bytes.length === length
+  const text = useMemo(() => textOfBytes(bytes, isComplete), [bytes, isComplete])
+  const json = useMemo(() => (text === null || !isComplete ? null : layOutJson(text)), [text, isComplete])
   const forms: Form[] = [...(json === null ? [] : ['json' as const]), ...(text === null ? [] : ['text' as const]), 'hex']
   const form = chosen !== null && forms.includes(chosen) ? chosen : (forms[0] ?? 'hex')
-  const obstacle = whyNotEditable(editing, isWhole, text !== null)
+  const obstacle = whyNotEditable(editing, isComplete, text !== null)
   return (
     <section class="data" aria-label="Data">
       <header>
         <h2>Data</h2>
         <span>{bytesText(length)}</span>
-        {isWhole && length > 0 && (
+        {isComplete && length > 0 && (
           <>
             {text !== null && <CopyButton label="Copy" text={text} />}
             <button type="button" onClick={() => saveFile(path.slice(path.lastIndexOf('/') + 1) || 'root', bytes)}>
@@ -61,8 +61,8 @@ export function DataView({ path, data, length, version, czxid, editing, onWantAl
           <Choice label="Format" options={forms.map((each) => [each, FORM_NAMES[each]])} value={form} onChoose={setChosen} />
         )}
       </header>
-      {isWhole && length > 0 && !isEditing && <MeaningPanel path={path} bytes={bytes} text={text} />}
-      {isEditing && text !== null && isWhole ? (
+      {isComplete && length > 0 && !isEditing && <MeaningPanel path={path} bytes={bytes} text={text} />}
+      {isEditing && text !== null && isComplete ? (
         <DataEditor path={path} text={text} version={version} czxid={czxid} onSaved={onChanged} onClose={() => setEditing(false)} />
       ) : length === 0 ? (
         <p class="data-empty">{data === null ? 'The data is null.' : 'The data is empty.'}</p>
@@ -78,7 +78,7 @@ export function DataView({ path, data, length, version, czxid, editing, onWantAl
           )}
         </pre>
       )}
-      {!isWhole && (
+      {!isComplete && (
         <p>
           The first {bytesText(bytes.length)} are shown.{' '}
           <button type="button" onClick={onWantAll}>
@@ -92,12 +92,12 @@ export function DataView({ path, data, length, version, czxid, editing, onWantAl
 }
 
 /** Why there is no Edit button; null if there is one. */
-function whyNotEditable(editing: VisitReply['editing'], isWhole: boolean, isText: boolean): string | null {
+function whyNotEditable(editing: VisitReply['editing'], isComplete: boolean, isText: boolean): string | null {
   if (editing === 'off') return 'Editing is turned off: console.edit.enabled is false on this server.'
   if (editing === 'unknown')
     return 'To edit, add the super user or a user that an ACL names under “Reading as”, with the right password. The console’s password alone changes nothing.'
   if (!isText) return 'Only UTF-8 text can be edited here, and this data is binary.'
-  return isWhole ? null : 'To edit the data, show all of it first.'
+  return isComplete ? null : 'To edit the data, show all of it first.'
 }
 
 function Json({ tokens }: { readonly tokens: readonly JsonToken[] }): JSX.Element {

@@ -18,7 +18,7 @@ export const INTEGER_MAX: number = 2 ** 31 - 1
 /**
  * Parses a decimal integer with an optional sign, within the limits. Otherwise throws a `ConfigError` that ends with `remedy`.
  */
-export function parseWholeNumber(text: string, minimum: number, maximum: number, remedy: string): number {
+export function parseBoundedInteger(text: string, minimum: number, maximum: number, remedy: string): number {
   const value = DECIMAL.test(text) ? Number(text) : Number.NaN
   if (!(value >= minimum && value <= maximum)) throw new ConfigError(notANumber(text), remedy)
   return value

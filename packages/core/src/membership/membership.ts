@@ -1,7 +1,7 @@
 // The membership of an ensemble: the `server.N`, `group.N` and `weight.N` lines of a configuration, and its version.
 // `/zookeeper/config` holds its canonical text.
 
-import { ConfigError, notANumber, parseWholeNumber } from './config-error.ts'
+import { ConfigError, notANumber, parseBoundedInteger } from './config-error.ts'
 import { formatServerLine, type Member, parseServerLine } from './server-line.ts'
 
 /** The members of an ensemble and how their votes count. */
@@ -43,7 +43,7 @@ export function parseMembership(
     } else if (key.startsWith('group')) {
       groups.set(parseId(key), parseGroup(key, value))
     } else if (key.startsWith('weight')) {
-      weights.set(parseId(key), wholeNumber(value, `a weight must be a whole number, as in ${key}=1`))
+      weights.set(parseId(key), integer(value, `a weight must be a whole number, as in ${key}=1`))
     }
   }
   const sortedMembers = ascending(members)
@@ -132,16 +132,16 @@ function makeHierarchy(
 }
 
 function parseGroup(key: string, text: string): number[] {
-  return text.split(':').map((id) => wholeNumber(id, `a group is a colon-separated list of server ids, as in ${key}=1:2:3`))
+  return text.split(':').map((id) => integer(id, `a group is a colon-separated list of server ids, as in ${key}=1:2:3`))
 }
 
 /** The number after the first dot of the key. */
 function parseId(key: string): number {
-  return wholeNumber(key.slice(key.indexOf('.') + 1), `the part of ${key} after the dot must be a whole number, as in server.1`)
+  return integer(key.slice(key.indexOf('.') + 1), `the part of ${key} after the dot must be a whole number, as in server.1`)
 }
 
-function wholeNumber(text: string, remedy: string): number {
-  return parseWholeNumber(text, 0, Number.MAX_SAFE_INTEGER, remedy)
+function integer(text: string, remedy: string): number {
+  return parseBoundedInteger(text, 0, Number.MAX_SAFE_INTEGER, remedy)
 }
 
 function ascending<Value>(map: ReadonlyMap<number, Value>): Map<number, Value> {

@@ -3,7 +3,7 @@
 
 import { epochOf } from '@tskeeper/protocol/basics'
 import { ErrorCode, type ReconfigRequest } from '@tskeeper/protocol/server'
-import { ConfigError, parseWholeNumber } from './config-error.ts'
+import { ConfigError, parseBoundedInteger } from './config-error.ts'
 import { bracketedHost, expandIpv6, isAnyAddress, isIpv4 } from './ip-literal.ts'
 import { formatMembership, type Membership, parseMembershipText } from './membership.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from './quorum-verifier.ts'
@@ -180,7 +180,7 @@ function parseJoiner(text: string, isMultiAddressEnabled: boolean): Member {
 }
 
 function parseId(text: string): number {
-  return parseWholeNumber(text, 0, Number.MAX_SAFE_INTEGER, 'a server id must be a whole number')
+  return parseBoundedInteger(text, 0, Number.MAX_SAFE_INTEGER, 'a server id must be a whole number')
 }
 
 /** Whether the member needs this address for other members. An observer never opens its quorum port. */

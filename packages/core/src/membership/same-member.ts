@@ -25,7 +25,7 @@ export function hasSameQuorumAddresses(one: Member, other: Member): boolean {
 }
 
 function hasSameAddresses(one: Member, other: Member): boolean {
-  return isSameSet(one.addresses.map(wholeAddress), other.addresses.map(wholeAddress))
+  return isSameSet(one.addresses.map(fullAddress), other.addresses.map(fullAddress))
 }
 
 function hasSameClients(one: Member, other: Member): boolean {
@@ -68,7 +68,7 @@ function quorumAddress(address: MemberAddress): string {
   return `${hostKey(address.host)}:${address.quorumPort}`
 }
 
-function wholeAddress(address: MemberAddress): string {
+function fullAddress(address: MemberAddress): string {
   return `${quorumAddress(address)}:${address.electionPort}`
 }
 

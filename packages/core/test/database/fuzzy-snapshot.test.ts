@@ -10,7 +10,7 @@ import { beginSnapshot } from '../../src/database/database-snapshot.ts'
 import { SeededRandom } from '../../src/index.ts'
 import { ACL_ID, CZXID } from '../../src/nodes/node-fields.ts'
 import { nextInPreorder } from '../../src/nodes/node-links.ts'
-import { aclIdsIn, pathsIn, restore, SnapshotInProgress, type WholeSnapshot } from '../tree/snapshot-bytes.ts'
+import { aclIdsIn, pathsIn, restore, type SnapshotContents, SnapshotInProgress } from '../tree/snapshot-bytes.ts'
 import { describeDatabase, expectSound } from '../tree/tree-description.ts'
 import { arbitraryStep, arbitrarySteps, type Step } from '../txn/arbitrary-writes.ts'
 import { applyEntry, openAcl, type Prepared, Workbench } from '../txn/workbench.ts'
@@ -53,7 +53,7 @@ class Recorded {
   }
 }
 
-function replayed(snapshot: WholeSnapshot, log: readonly Prepared[], hasDigest = true): Database {
+function replayed(snapshot: SnapshotContents, log: readonly Prepared[], hasDigest = true): Database {
   const database = restore(snapshot, {}, hasDigest)
   for (const { entry, header } of log) if (header.zxid > snapshot.source.zxid) applyEntry(database, entry)
   return database
@@ -67,7 +67,7 @@ function pathsInOrder({ tree }: Database): string[] {
 }
 
 /** Checks that the snapshot plus the log equals the live database in every field. */
-function expectSame(snapshot: WholeSnapshot, recorded: Recorded): void {
+function expectSame(snapshot: SnapshotContents, recorded: Recorded): void {
   // Apache's server fails on a node whose ACL id is not in the table.
   expect([OPEN_ACL_ID, ...snapshot.source.aclLists.map(({ id }) => id)]).toEqual(expect.arrayContaining(aclIdsIn(snapshot.nodes)))
   const database = replayed(snapshot, recorded.log)
@@ -255,7 +255,7 @@ function writtenUpTo(recorded: Recorded, path: string): SnapshotInProgress {
   throw new Error(`there is no ${path}`)
 }
 
-const below = (snapshot: WholeSnapshot): string[] =>
+const below = (snapshot: SnapshotContents): string[] =>
   pathsIn(snapshot.nodes).filter((path) => path !== '' && !path.startsWith('/zookeeper'))
 
 test('without concurrent changes, a snapshot has every node once, parents first', () => {

@@ -2,7 +2,7 @@ import { ByteReader } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import type { Database } from '../../src/database/database.ts'
 import { nextInPreorder } from '../../src/nodes/node-links.ts'
-import { restore, SnapshotInProgress, type WholeSnapshot } from '../tree/snapshot-bytes.ts'
+import { restore, type SnapshotContents, SnapshotInProgress } from '../tree/snapshot-bytes.ts'
 import { Workbench } from '../txn/workbench.ts'
 
 /** The size of the fixed fields that follow the path and data of a node. */
@@ -15,7 +15,7 @@ function pathsInOrder({ tree }: Database): string[] {
 }
 
 /** The same snapshot with its nodes in another order, parents still before their children. */
-function reordered(snapshot: WholeSnapshot, compare: (left: string, right: string) => number): WholeSnapshot {
+function reordered(snapshot: SnapshotContents, compare: (left: string, right: string) => number): SnapshotContents {
   const input = new ByteReader(snapshot.nodes)
   const nodes: { path: string; bytes: Uint8Array }[] = []
   while (input.remaining() > 0) {

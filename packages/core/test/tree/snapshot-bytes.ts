@@ -7,7 +7,7 @@ import type { SnapshotDigest, SnapshotSource } from '../../src/database/snapshot
 import { databaseOptions } from '../txn/workbench.ts'
 
 /** Everything that a snapshot's file holds. */
-export interface WholeSnapshot {
+export interface SnapshotContents {
   readonly source: SnapshotSource
   readonly nodes: Uint8Array
   readonly digest: SnapshotDigest
@@ -17,7 +17,7 @@ export interface WholeSnapshot {
 export class SnapshotInProgress {
   private readonly source: SnapshotSource
   private readonly out = new ByteWriter()
-  private whole: WholeSnapshot | null = null
+  private whole: SnapshotContents | null = null
 
   constructor(database: Database, source: SnapshotSource = beginSnapshot(database)) {
     this.source = source
@@ -31,7 +31,7 @@ export class SnapshotInProgress {
   }
 
   /** Writes what is left. */
-  finish(): WholeSnapshot {
+  finish(): SnapshotContents {
     for (;;) {
       if (this.whole !== null) return this.whole
       this.writeSlice(1000)
@@ -61,7 +61,7 @@ function entriesIn(nodes: Uint8Array): { readonly path: string; readonly aclId: 
 }
 
 /** A new database with what the snapshot holds. */
-export function restore(snapshot: WholeSnapshot, options: Partial<DatabaseOptions> = {}, hasDigest = true): Database {
+export function restore(snapshot: SnapshotContents, options: Partial<DatabaseOptions> = {}, hasDigest = true): Database {
   const database = new Database(databaseOptions({ hashSeed: 99, ...options }))
   const restorer = new DatabaseRestorer(database)
   for (const session of snapshot.source.sessions) restorer.restoreSession(session)

@@ -13,10 +13,10 @@ import {
 import type { AccessOptions } from '../line/access.ts'
 import { type CleanupOptions, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { AtomicValue } from './atomic-value.ts'
-import { integerCodec, whole, wholeOrDigits } from './codec.ts'
+import { integerCodec, integerOrDigitsRule, integerRule } from './codec.ts'
 
 const OPTIONS = rules.options(
-  { initial: rules.byDefault(0n, wholeOrDigits), ...ACCESS_TABLE },
+  { initial: rules.byDefault(0n, integerOrDigitsRule), ...ACCESS_TABLE },
   { instead: { initialValue: 'initial', default: 'initial', start: 'initial' } },
 )
 /** To ignore another step would lose counts. */
@@ -54,10 +54,10 @@ export class AtomicCounter implements AsyncDisposable {
       'AtomicCounter.',
       {
         get: SERVER_CALL_SIGNATURE,
-        add: { rejects: { difference: whole, options: WAIT } },
+        add: { rejects: { difference: integerRule, options: WAIT } },
         increment: { rejects: { options: BY_ONE } },
         decrement: { rejects: { options: BY_ONE } },
-        compareAndSet: { rejects: { expected: whole, value: wholeOrDigits, options: WAIT } },
+        compareAndSet: { rejects: { expected: integerRule, value: integerOrDigitsRule, options: WAIT } },
         close: CLOSES,
       },
       (self) => self.#zk,

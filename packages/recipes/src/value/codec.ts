@@ -9,7 +9,7 @@ export interface Codec<T> {
 }
 
 /** Accepts a bigint or a safe integer, and converts it to a bigint. Larger numbers may have lost digits. */
-export const whole: Rule = {
+export const integerRule: Rule = {
   check(value) {
     if (typeof value === 'bigint') return value
     if (typeof value === 'number' && Number.isSafeInteger(value)) return BigInt(value)
@@ -21,8 +21,9 @@ export const whole: Rule = {
  * Also accepts a string of digits, as earlier releases did. Use this only for values that are stored, not for operands of an
  * addition.
  */
-export const wholeOrDigits: Rule = {
-  check: (value, warn) => whole.check(typeof value === 'string' && /^\s*[-+]?\d+\s*$/.test(value) ? BigInt(value) : value, warn),
+export const integerOrDigitsRule: Rule = {
+  check: (value, warn) =>
+    integerRule.check(typeof value === 'string' && /^\s*[-+]?\d+\s*$/.test(value) ? BigInt(value) : value, warn),
 }
 
 /** Text as UTF-8. */
@@ -40,7 +41,7 @@ export const integerCodec: Codec<bigint> = {
 
 // Validate values before encoding, because undecodable data would break all other clients of the node.
 checks.checkMethods(textCodec, 'textCodec.', { encode: { throws: { value: printable } }, decode: null })
-checks.checkMethods(integerCodec, 'integerCodec.', { encode: { throws: { value: wholeOrDigits } }, decode: null })
+checks.checkMethods(integerCodec, 'integerCodec.', { encode: { throws: { value: integerOrDigitsRule } }, decode: null })
 
 /** The codecs of `jsonCodec`, which encode values that they cannot decode. */
 const lenientCodecs = new WeakSet<object>()

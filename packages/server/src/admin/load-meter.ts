@@ -44,7 +44,7 @@ export class LoadMeter {
   private readonly deps: LoadMeterDeps
   private readonly scheduler: Scheduler
   private running: Promise<TopReport | null> | null = null
-  private sizes: { readonly list: readonly SubtreeFigures[]; readonly dueMs: number; readonly whole: number } | null = null
+  private sizes: { readonly list: readonly SubtreeFigures[]; readonly dueMs: number; readonly total: number } | null = null
   private endedMs = 0
   private callerCount = 0
   private isWalking = false
@@ -206,15 +206,15 @@ export class LoadMeter {
   private async refreshSizes(tree: DataTree): Promise<void> {
     const { clock } = this.deps.runtime
     const overdueMs = clock.monotonicMs() - (this.sizes?.dueMs ?? Number.NEGATIVE_INFINITY)
-    const whole = bySize(tree.nodeCount, tree.dataBytes)
+    const total = bySize(tree.nodeCount, tree.dataBytes)
     const isNewCaller = clock.monotonicMs() - this.endedMs > NEW_CALLER.pauseMs
-    const hasChanged = Math.abs(whole - (this.sizes?.whole ?? 0)) > NEW_CALLER.changeShare * whole
+    const hasChanged = Math.abs(total - (this.sizes?.total ?? 0)) > NEW_CALLER.changeShare * total
     if (this.isWalking || (overdueMs < 0 && !(isNewCaller && hasChanged))) return
     if (overdueMs > OVERDUE_MS_MAX) this.sizes = null
     this.isWalking = true
     let workMs = 0
     const steps = countSizes(tree, (list) => {
-      this.sizes = { list, whole, dueMs: clock.monotonicMs() + REST_FACTOR * workMs }
+      this.sizes = { list, total, dueMs: clock.monotonicMs() + REST_FACTOR * workMs }
     })
     for (let isDone = false; !isDone; ) {
       await this.scheduler.pause()

@@ -1,4 +1,4 @@
-import { INTEGER_MAX, INTEGER_MIN, parseWholeNumber } from '@tskeeper/core'
+import { INTEGER_MAX, INTEGER_MIN, parseBoundedInteger } from '@tskeeper/core'
 import { readDuration } from './duration.ts'
 
 const HOUR_MS = 3_600_000
@@ -15,5 +15,5 @@ export function hoursOf(text: string, origin: string, warn?: (warning: string) =
     warn?.(`${origin} counts as minutes, not months: write ${text.toLowerCase()} for minutes, or days, as in 30d`)
   if (hours <= 24 * INTEGER_MAX) return text.startsWith('-') ? -hours : hours
   const remedy = `${origin} must be a number of hours, or one with a unit (ms, s, m, h, d, w), as in 30m`
-  return parseWholeNumber(text, INTEGER_MIN, INTEGER_MAX, remedy)
+  return parseBoundedInteger(text, INTEGER_MIN, INTEGER_MAX, remedy)
 }

@@ -8,5 +8,5 @@ export { type ConfigSources, directoryNames, loadConfig } from './load-config.ts
 export { findLogFormat, type LauncherLog, launcherLogIn } from './log-format.ts'
 export { formatProperty, parseProperties } from './properties-file.ts'
 export type { ServerConfig, SnapshotCompression } from './server-config.ts'
-export { decodeWholeNumber, fileKeys, mergeSettings } from './settings.ts'
+export { decodeJavaInteger, fileKeys, mergeSettings } from './settings.ts'
 export { type LaunchArguments, parseLaunchArguments } from './system-properties.ts'

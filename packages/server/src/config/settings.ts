@@ -1,7 +1,7 @@
 // Merges the configuration file and the system properties according to the settings table. The file overrides a property, as in
 // Apache's server.
 
-import { ConfigError, INTEGER_MAX, INTEGER_MIN, isMembershipKey, parseWholeNumber } from '@tskeeper/core'
+import { ConfigError, INTEGER_MAX, INTEGER_MIN, isMembershipKey, parseBoundedInteger } from '@tskeeper/core'
 import { type Logger, nearestName, silentLogger } from '@tskeeper/protocol/basics'
 import { type ConfigEntry, PROPERTY_PREFIX } from './config-entry.ts'
 import {
@@ -104,7 +104,7 @@ export class Settings {
 
   /** A 32-bit integer; null if the setting is not set and has no default. */
   optionalInteger(key: string): number | null {
-    return this.wholeNumber(key, INTEGER_MIN, INTEGER_MAX)
+    return this.integerValue(key, INTEGER_MIN, INTEGER_MAX)
   }
 
   /** A 32-bit integer, or the default. */
@@ -114,7 +114,7 @@ export class Settings {
 
   /** An integer up to 2^53, or the default. */
   long(key: string): number {
-    return defined(key, this.wholeNumber(key, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER))
+    return defined(key, this.integerValue(key, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER))
   }
 
   /** A decimal fraction, or the default. */
@@ -244,18 +244,18 @@ export class Settings {
 
   private check({ type, key }: ConfigEntry): void {
     if (type === 'integer') this.optionalInteger(key)
-    else if (type === 'long') this.wholeNumber(key, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
+    else if (type === 'long') this.integerValue(key, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
     else if (type === 'ratio') this.ratioOrNull(key)
     else if (type === 'yes-no') this.yesNo(key)
     else if (type === 'port' || type === 'boolean' || type === 'hours' || type === 'text') this[type](key)
   }
 
-  private wholeNumber(key: string, lowest: number, highest: number): number | null {
+  private integerValue(key: string, lowest: number, highest: number): number | null {
     const { entry, text } = this.read(key)
     if (text === null) return null
-    const remedy = `${this.originOf(key)} must be ${wholeNumberWords(entry)}`
-    if (entry.isField) return this.inRange(entry, parseWholeNumber(text, lowest, highest, remedy), remedy)
-    const value = decodeWholeNumber(text)
+    const remedy = `${this.originOf(key)} must be ${integerWords(entry)}`
+    if (entry.isField) return this.inRange(entry, parseBoundedInteger(text, lowest, highest, remedy), remedy)
+    const value = decodeJavaInteger(text)
     if (value !== null && value >= lowest && value <= highest) return this.inRange(entry, value, remedy)
     return this.warnAndUseDefault(entry, remedy)
   }
@@ -348,7 +348,7 @@ export function fileKeys(): string[] {
   return configEntries.filter((entry) => entry.type !== 'pattern').flatMap(fileNames)
 }
 
-function wholeNumberWords(entry: ConfigEntry): string {
+function integerWords(entry: ConfigEntry): string {
   const unit = entry.unit === null ? '' : ` (${entry.unit})`
   const lowest = entry.minimum === null ? '' : ` of at least ${entry.minimum}`
   const example = entry.defaultText === null ? '' : `, for example ${entry.key}=${entry.defaultText}`
@@ -363,7 +363,7 @@ function defined<Value>(key: string, value: Value | null): Value {
 const DIGITS = { 8: /^[0-7]+$/, 10: /^(0|[1-9]\d*)$/, 16: /^[0-9a-fA-F]+$/ } as const
 
 /** Parses an integer like a Java system property: decimal, hexadecimal (`0x`, `#`) or octal (`0`). Null if invalid. */
-export function decodeWholeNumber(text: string): number | null {
+export function decodeJavaInteger(text: string): number | null {
   const [, sign = '', prefix = '', digits = ''] = /^([+-]?)(0[xX]|#|0(?=[0-7]))?([0-9a-fA-F]+)$/.exec(text) ?? []
   const base = prefix === '' ? 10 : prefix === '0' ? 8 : 16
   if (digits === '' || !DIGITS[base].test(digits)) return null

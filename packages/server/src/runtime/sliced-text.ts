@@ -10,7 +10,7 @@ const LENGTH_MIN = 32 * 1024
 export class SlicedText {
   isDone = false
   private readonly chunks: Iterator<string>
-  /** The first slice, if `whole` has computed it and `next` has not returned it yet. */
+  /** The first slice, if `textIfShort` has computed it and `next` has not returned it yet. */
   private first = ''
 
   constructor(chunks: Iterable<string>) {
@@ -18,7 +18,7 @@ export class SlicedText {
   }
 
   /** Returns the whole text if it fits into one slice. Otherwise returns null, and `next` starts from the beginning. */
-  whole(): string | null {
+  textIfShort(): string | null {
     const text = this.next()
     if (this.isDone) return text
     this.first = text

@@ -164,7 +164,7 @@ export class DiskKeeper implements LogWatcher {
       const entryLengthMax = config.juteMaxBuffer + config.juteMaxBufferExtraSize
       joinOlderLogs({ ...this.store, entryLengthMax }, database, snapshotZxid)
     }
-    this.becomeWhole(Math.min(Math.max(recovery.lastZxid, 0), database.lastTransactionZxid), recovery.epochEnds)
+    this.markIntact(Math.min(Math.max(recovery.lastZxid, 0), database.lastTransactionZxid), recovery.epochEnds)
     for (const [index, { path, lastZxid }] of recovery.files.entries()) {
       if (index === 0 && snapshotZxid >= 0) this.check.snapshotStored(path, lastZxid)
       // A log without entries has nothing to lose, and the next one takes its name.
@@ -194,7 +194,7 @@ export class DiskKeeper implements LogWatcher {
   }
 
   /** `epochEnds` may be older than the record, as after an upgrade. */
-  private becomeWhole(zxid: number, epochEnds: readonly number[] = []): void {
+  private markIntact(zxid: number, epochEnds: readonly number[] = []): void {
     const { disk, directories, member } = this.inspected
     const { snapshotDirectory } = directories
     const known = this.record.current
@@ -214,7 +214,7 @@ export class DiskKeeper implements LogWatcher {
   private recordChanged(change: RecordChange): void {
     this.record.changed(change)
     this.forgetFiles()
-    if (change.kind !== 'cut') return this.becomeWhole(change.floor)
+    if (change.kind !== 'cut') return this.markIntact(change.floor)
     const { snapshots, logs } = storedLineage(this.store)
     const newest = snapshots.at(-1)
     if (newest !== undefined) this.check.snapshotStored(newest.path, newest.zxid)

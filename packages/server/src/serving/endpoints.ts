@@ -370,7 +370,7 @@ export class Endpoints implements WordService {
       const said = executeFourLetterWord(word, this.view, rest, this.accessControl.ofClient(connection.identities))
       if (typeof said === 'string') return said
       const text = new SlicedText(said)
-      return text.whole() ?? text
+      return text.textIfShort() ?? text
     } catch (error) {
       // Some words read directories or the system's files. Any other error is a bug.
       if (!(error instanceof DiskError || (error instanceof Error && 'syscall' in error))) throw error

@@ -185,7 +185,7 @@ export function fakeConnection(session: Partial<ConnectionSessionView> = {}): Co
 }
 
 /** The whole reply to a word as one string. */
-export function wholeText(said: string | Iterable<string>): string {
+export function fullReplyText(said: string | Iterable<string>): string {
   return typeof said === 'string' ? said : Array.from(said).join('')
 }
 

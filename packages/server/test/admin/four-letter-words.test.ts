@@ -6,7 +6,7 @@ import type { Word } from '../../src/admin/word.ts'
 import { SERVER_VERSION, VERSION_TEXT } from '../../src/config/version.ts'
 import { Whitelist } from '../../src/config/whitelist.ts'
 import { recordTraffic } from '../telemetry/metrics/record-traffic.ts'
-import { FakeServerView, fakeConnection, fakeEnsemble, requestingConnection, wholeText } from './fake-server-view.ts'
+import { FakeServerView, fakeConnection, fakeEnsemble, fullReplyText, requestingConnection } from './fake-server-view.ts'
 
 beforeEach(() => vi.stubEnv('TZ', 'UTC'))
 afterEach(() => vi.unstubAllEnvs())
@@ -488,7 +488,7 @@ function busyView(): FakeServerView {
 }
 
 function ask(view: FakeServerView, name: string, extra: Uint8Array = NOTHING): string {
-  return wholeText(executeFourLetterWord(found(codeOf(name)), view, extra, EVERY_PATH))
+  return fullReplyText(executeFourLetterWord(found(codeOf(name)), view, extra, EVERY_PATH))
 }
 
 function found(code: number): Word {

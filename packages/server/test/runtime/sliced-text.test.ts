@@ -27,13 +27,13 @@ class Pieces implements Iterable<string> {
 
 test('a short text is returned in one piece', () => {
   const text = new SlicedText(['a', '', 'b'])
-  expect([text.whole(), text.isDone]).toEqual(['ab', true])
+  expect([text.textIfShort(), text.isDone]).toEqual(['ab', true])
 })
 
 test('a long text is produced in short slices that add up to the whole text', () => {
   const chunks = new Pieces('0123456789', 10_000)
   const text = new SlicedText(chunks)
-  expect(text.whole()).toBeNull()
+  expect(text.textIfShort()).toBeNull()
   const slices: string[] = []
   while (!text.isDone) slices.push(text.next())
   expect(slices.join('')).toBe('0123456789'.repeat(10_000))

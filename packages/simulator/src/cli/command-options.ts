@@ -27,10 +27,7 @@ export function checkNumbers(
   }
 }
 
-export function checkWholeNumbers(
-  values: Readonly<Record<string, string | boolean | undefined>>,
-  names: readonly string[],
-): void {
+export function checkIntegers(values: Readonly<Record<string, string | boolean | undefined>>, names: readonly string[]): void {
   for (const name of names)
     if (!Number.isSafeInteger(Number(values[name] ?? 0))) refuse(`--${name} ${values[name]}: a whole number is expected`)
 }

@@ -2,7 +2,7 @@
 
 import { PLANTED_BUGS } from '../consensus/planted-bugs.ts'
 import { describeSchedule, runSchedule } from '../consensus/schedule.ts'
-import { checkNumbers, checkWholeNumbers, parseOptions, refuse } from './command-options.ts'
+import { checkIntegers, checkNumbers, parseOptions, refuse } from './command-options.ts'
 
 const USAGE = `usage: sim:consensus [options]
 
@@ -20,7 +20,7 @@ const options = parseOptions({
   options: { seed: text, seeds: text, minutes: text, from: text, voters: text, plant: text, mutants: flag, help: flag },
 })
 checkNumbers(options, { seed: 0, seeds: 1, minutes: 0, from: 0, voters: 1 })
-checkWholeNumbers(options, ['seed', 'seeds', 'from', 'voters'])
+checkIntegers(options, ['seed', 'seeds', 'from', 'voters'])
 const voterCount = options.voters === undefined ? undefined : Number(options.voters)
 
 if (options.help === true) console.log(USAGE)

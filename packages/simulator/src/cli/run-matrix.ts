@@ -8,7 +8,7 @@ import { CELLS, cellsOfPass } from '../matrix/cells.ts'
 import { ACCEPTED, FORMER_FAILURES } from '../matrix/known-failures.ts'
 import { describeResult, judgeResult, summarise } from '../matrix/report.ts'
 import { type CellResult, type CellRun, runCell } from '../matrix/run-cell.ts'
-import { checkNumbers, checkWholeNumbers, parseOptions, refuse } from './command-options.ts'
+import { checkIntegers, checkNumbers, parseOptions, refuse } from './command-options.ts'
 import { serveTasks, withWorkers } from './workers.ts'
 
 const USAGE = `usage: sim:matrix [options]
@@ -40,7 +40,7 @@ const options = parseOptions({
   },
 })
 checkNumbers(options, { seed: 0, pairs: 0, jobs: 1 })
-checkWholeNumbers(options, ['seed', 'pairs', 'jobs'])
+checkIntegers(options, ['seed', 'pairs', 'jobs'])
 const seed = Number(options.seed ?? 1)
 // Clients of a dead member create thousands of errors, and a pass prints no stack.
 if (options.cell === undefined) Error.stackTraceLimit = 0

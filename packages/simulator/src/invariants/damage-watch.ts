@@ -73,7 +73,7 @@ export class DamageWatch {
         this.alarmed(server, `its record names the unsynced ${hexText(floor)}`)
   }
 
-  judgedWhole(server: string, lastZxid: number): void {
+  judgedIntact(server: string, lastZxid: number): void {
     const { history } = this
     let needed = this.heldBy(server)
     // A leader may have truncated the others.

@@ -124,7 +124,7 @@ export class Invariants implements Probe {
 
   judged(server: string, lastZxid: number, loss: string | null): void {
     this.check(() => {
-      if (loss === null) return this.corruption.judgedWhole(server, lastZxid)
+      if (loss === null) return this.corruption.judgedIntact(server, lastZxid)
       this.deps.recordEvent(server, 'finds its disk incomplete')
       this.corruption.alarmed(server, `finds it incomplete: ${loss}`)
       // A start may need an old file, whose damage has not mattered so far.

@@ -89,8 +89,8 @@ export class DiskSteps {
     const server = node.machine.name
     const { disk } = node.disk
     const change = { server, origin: 'damaged', disk } as const
-    const wasWhole = !invariants.disks.isCorrupt(server)
-    const isNew = wasWhole && (invariants.disks.isNew(server) || invariants.disks.unproven.has(server))
+    const wasIntact = !invariants.disks.isCorrupt(server)
+    const isNew = wasIntact && (invariants.disks.isNew(server) || invariants.disks.unproven.has(server))
     if (isNew || node.logDirectory === null || !this.mayReplace([change]))
       return recordEvent(server, 'keeps its files: it is new, or may have the only copy of some data')
     invariants.diskReplaced(change)

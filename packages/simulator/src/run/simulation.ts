@@ -491,7 +491,7 @@ class Simulation {
     await this.reap(untilMs)
     await this.settle(untilMs)
     this.checkNothingLost()
-    await this.awaitWholeDisks()
+    await this.awaitIntactDisks()
     await this.awaitConfigFiles()
   }
 
@@ -506,7 +506,7 @@ class Simulation {
   }
 
   /** A server finds some damage only when it reads its files in the background. */
-  private async awaitWholeDisks(): Promise<void> {
+  private async awaitIntactDisks(): Promise<void> {
     const { world, ensemble, invariants } = this
     const { corruption } = invariants
     // A repair waits for a running snapshot, and writes another. Slow ones pause after each node.

@@ -49,7 +49,7 @@ export function formatReadme({ change, atMs, snapshots, logs }: QuarantineReadme
   if (isApart) lines.push(`The snapshots are in ${snapshots}, the logs in ${logs}.`)
   if (change.reason.word !== SAVED)
     lines.push('', 'To see the transactions of a log:', '', `  bin/zkTxnLogToolkit.sh ${logs}/version-2/log.<zxid>`)
-  if (isWhole(change)) lines.push('', ...howToSeeTheTree(snapshots, logs), '', ...howToTakeItBack(snapshots, logs))
+  if (isComplete(change)) lines.push('', ...howToSeeTheTree(snapshots, logs), '', ...howToTakeItBack(snapshots, logs))
   else if (change.reason.word !== DAMAGED && change.reason.word !== SWAPPED) lines.push('', ...HOW_TO_REPEAT)
   lines.push('', 'Remove the whole folder when nobody needs it any more.', '')
   return lines.join('\n')
@@ -61,7 +61,7 @@ export function warningOf(
   { snapshots, logs }: { readonly snapshots: string; readonly logs: string },
 ): string {
   const where = snapshots === logs ? snapshots : `${snapshots} and ${logs}`
-  const how = isWhole(change)
+  const how = isComplete(change)
     ? `To look at it, start a standalone server on a copy, as README.txt there says. To restore it, run "${restoreCommand(snapshots, logs)}", which replaces the data of all members after a confirmation`
     : 'To look at it, run bin/zkTxnLogToolkit.sh on the logs there. To restore it, write the changes again with a client'
   const what = `Set aside ${contentOf(change)}, because ${change.reason.text}. It is in ${where}`
@@ -80,7 +80,7 @@ function countOf(count: number, what: string): string {
 }
 
 /** Whether a server can start from the set-aside files alone. The truncated end of a log is not enough. */
-function isWhole({ snapshots, cut, reason }: SetAsideFiles): boolean {
+function isComplete({ snapshots, cut, reason }: SetAsideFiles): boolean {
   return cut === undefined && snapshots.length > 0 && reason.word !== DAMAGED
 }
 

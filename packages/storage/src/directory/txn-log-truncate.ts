@@ -49,7 +49,7 @@ export function truncateLogs(options: TruncateOptions, zxid: number): boolean {
   const { retainedZxid, end } = log === undefined ? { retainedZxid: 0, end: null } : splitLog(options, log, last)
   const baseZxid = older.findLast((file) => !overrunning.includes(file))?.zxid ?? 0
   const givenUp = laterSnapshots.at(-1)
-  if (givenUp !== undefined && !areLogsWhole(options, logs, baseZxid, zxid, givenUp)) return false
+  if (givenUp !== undefined && !areLogsIntact(options, logs, baseZxid, zxid, givenUp)) return false
   if (laterSnapshots.length > 0 || laterLogs.length > 0 || end !== null) {
     const change: LineageChange = {
       reason: {
@@ -100,7 +100,7 @@ function overrunningSnapshots(
  * Whether the logs certainly have all transactions from `baseZxid` to `zxid`. A server checks only the logs after its newest
  * snapshot, so older ones may have lost what only the snapshot `givenUp` still has.
  */
-function areLogsWhole(
+function areLogsIntact(
   { disk, directories, entryLengthMax, logEnds }: TruncateOptions,
   logs: readonly StoredFile[],
   baseZxid: number,

@@ -56,18 +56,18 @@ test.each(['s1', 's3', 's4'])('the tree of %s matches the logged digest after ev
 test.each(['s1', 's3', 's4'])(
   'the newest snapshot of %s and the rest of its log give the same tree as its whole log',
   async (server) => {
-    const whole = await load(directoryOf(server, (name) => !name.startsWith('snapshot.') || name === 'snapshot.0'))
+    const intact = await load(directoryOf(server, (name) => !name.startsWith('snapshot.') || name === 'snapshot.0'))
     const recovery = await load(directoryOf(server))
-    expect(recovery.lastZxid).toBe(whole.lastZxid)
+    expect(recovery.lastZxid).toBe(intact.lastZxid)
     expect(recovery.database.digestMismatchCount).toBe(0)
-    expect(recovery.database.tree.digest.toBigInt()).toBe(whole.database.tree.digest.toBigInt())
-    expect(recovery.database.tree.nodeCount).toBe(whole.database.tree.nodeCount)
-    expect([...recovery.database.sessions]).toEqual([...whole.database.sessions])
+    expect(recovery.database.tree.digest.toBigInt()).toBe(intact.database.tree.digest.toBigInt())
+    expect(recovery.database.tree.nodeCount).toBe(intact.database.tree.nodeCount)
+    expect([...recovery.database.sessions]).toEqual([...intact.database.sessions])
   },
 )
 
 test('recovery falls back to the older snapshot without loss, wherever the newest one is damaged', async () => {
-  const whole = await load(directoryOf('s1'))
+  const intact = await load(directoryOf('s1'))
   const name = 'snapshot.200000003'
   const bytes = files.readFile(`${GOLDEN}/s1/version-2/${name}`)
   for (let i = 16; i < bytes.length - 5; i += 11) {
@@ -77,8 +77,8 @@ test('recovery falls back to the older snapshot without loss, wherever the newes
     putFile(disk, `${DIRECTORY}/${name}`, corrupted)
     const recovery = await load(disk)
     expect(recovery.snapshotZxid).toBe(0)
-    expect(recovery.lastZxid).toBe(whole.lastZxid)
-    expect(recovery.database.tree.digest.toBigInt()).toBe(whole.database.tree.digest.toBigInt())
+    expect(recovery.lastZxid).toBe(intact.lastZxid)
+    expect(recovery.database.tree.digest.toBigInt()).toBe(intact.database.tree.digest.toBigInt())
     expect(recovery.database.digestMismatchCount).toBe(0)
   }
 })

@@ -122,16 +122,16 @@ test('a duplicate entry is skipped and counted', () => {
 })
 
 test('a log truncated at any byte yields its complete entries and reports the dropped bytes', () => {
-  const whole = sampleLogFile(upTo(5))
+  const intact = sampleLogFile(upTo(5))
   const size = ENTRY_BASE_SIZE + 20
-  for (let length = 16; length <= whole.length; length++) {
+  for (let length = 16; length <= intact.length; length++) {
     for (const padding of [0, 700]) {
       const logger = new RecordingLogger()
-      const disk = diskWith({ 'log.1': padded(whole.subarray(0, length), padding) })
+      const disk = diskWith({ 'log.1': padded(intact.subarray(0, length), padding) })
       const count = Math.floor((length - 16) / size)
       expect(readAll(disk, { logger }).zxids).toEqual(upTo(count))
       // Trailing zeros look like padding, and the checksum of an entry begins with four zeros.
-      const rest = whole.subarray(16 + count * size, length)
+      const rest = intact.subarray(16 + count * size, length)
       const dropped = padding === 0 ? rest.length > 0 : rest.some((byte) => byte !== 0)
       expect(logger.text('warn')).toMatch(
         dropped ? new RegExp(`log\\.1 at byte ${16 + count * size}: .*[0-9]+ bytes of writes`) : /^$/,
@@ -141,11 +141,11 @@ test('a log truncated at any byte yields its complete entries and reports the dr
 })
 
 test('a file truncated inside its header is refused, unless it is empty and the last one', () => {
-  const whole = sampleLogFile([1])
+  const intact = sampleLogFile([1])
   for (let length = 1; length < 16; length++) {
-    expect(errorOf(() => readAll(diskWith({ 'log.1': whole.subarray(0, length) }))).message).toContain('less than its header')
+    expect(errorOf(() => readAll(diskWith({ 'log.1': intact.subarray(0, length) }))).message).toContain('less than its header')
   }
-  const disk = diskWith({ 'log.1': whole, 'log.2': new Uint8Array(0) })
+  const disk = diskWith({ 'log.1': intact, 'log.2': new Uint8Array(0) })
   expect(readAll(disk).zxids).toEqual([1])
   expect(disk.list(DIRECTORY)).toEqual(['log.1'])
   const inFront = diskWith({ 'log.1': new Uint8Array(0), 'log.2': sampleLogFile([2]) })
@@ -155,11 +155,11 @@ test('a file truncated inside its header is refused, unless it is empty and the 
 test('one flipped bit anywhere in the last, the first or a middle entry stops the reading', () => {
   const size = ENTRY_BASE_SIZE + 20
   for (const padding of [0, 5000]) {
-    const whole = padded(sampleLogFile(upTo(5)), padding)
+    const intact = padded(sampleLogFile(upTo(5)), padding)
     for (const entry of [0, 2, 4]) {
       for (let i = 16 + entry * size; i < 16 + (entry + 1) * size; i++) {
         for (let bit = 0; bit < 8; bit++) {
-          const bytes = whole.slice()
+          const bytes = intact.slice()
           flipBit(bytes, i, bit)
           const error = errorOf(() => readAll(diskWith({ 'log.1': bytes })))
           expect(error.offset).toBe(16 + entry * size)
@@ -173,9 +173,9 @@ test('one flipped bit anywhere in the last, the first or a middle entry stops th
 })
 
 test('one flipped bit in the header of a file is refused when it changes the magic', () => {
-  const whole = sampleLogFile([1])
+  const intact = sampleLogFile([1])
   for (let i = 0; i < 32; i++) {
-    const bytes = whole.slice()
+    const bytes = intact.slice()
     flipBit(bytes, i >> 3, i & 7)
     expect(errorOf(() => readAll(diskWith({ 'log.1': bytes }))).message).toContain('"ZKLG"')
   }
@@ -193,30 +193,30 @@ test('a torn end is harmless if the next file continues the zxids, and corruptio
 })
 
 test('a torn end followed only by files without entries is checked like the end of the last file', () => {
-  const whole = sampleLogFile([1, 2, 3])
+  const intact = sampleLogFile([1, 2, 3])
   const logger = new RecordingLogger()
-  expect(readAll(diskWith({ 'log.1': whole.subarray(0, -10), 'log.3': sampleLogFile([]) }), { logger }).zxids).toEqual([1, 2])
+  expect(readAll(diskWith({ 'log.1': intact.subarray(0, -10), 'log.3': sampleLogFile([]) }), { logger }).zxids).toEqual([1, 2])
   expect(logger.text('warn')).toContain('log.1')
-  const flipped = whole.slice()
+  const flipped = intact.slice()
   const lengthAt = 16 + (ENTRY_BASE_SIZE + 20) + 11
   flipBit(flipped, lengthAt, 0)
   expect(() => readAll(diskWith({ 'log.1': flipped, 'log.3': sampleLogFile([]) }))).toThrow(CorruptLogError)
 })
 
 test('the end of the previous file is checked when a new epoch begins', () => {
-  const whole = sampleLogFile([1, 2, 3])
-  const torn = whole.subarray(0, -10)
+  const intact = sampleLogFile([1, 2, 3])
+  const torn = intact.subarray(0, -10)
   expect(readAll(diskWith({ 'log.1': torn, 'log.100000001': sampleLogFile([EPOCH + 1]) })).zxids).toEqual([1, 2, EPOCH + 1])
-  const flipped = whole.slice()
+  const flipped = intact.slice()
   const lengthAt = 16 + (ENTRY_BASE_SIZE + 20) + 11
   flipBit(flipped, lengthAt, 0)
   expect(() => readAll(diskWith({ 'log.1': flipped, 'log.100000001': sampleLogFile([EPOCH + 1]) }))).toThrow(CorruptLogError)
 })
 
 test('a sector of zeros followed by complete entries counts as a lost write and is dropped with a warning', () => {
-  const whole = padded(sampleLogFile(upTo(40)), 600)
+  const intact = padded(sampleLogFile(upTo(40)), 600)
   const size = ENTRY_BASE_SIZE + 20
-  const bytes = whole.slice()
+  const bytes = intact.slice()
   // The disk wrote the third sector before the second, and then the power failed.
   bytes.fill(0, 512, 1024)
   const logger = new RecordingLogger()
@@ -263,9 +263,9 @@ test.each([1, 2, 3, 4])('a flipped bit is corruption in an entry that begins %i 
 })
 
 test('less than a sector of zeros followed by complete entries is corruption', () => {
-  const whole = padded(sampleLogFile(upTo(40)), 600)
+  const intact = padded(sampleLogFile(upTo(40)), 600)
   const size = ENTRY_BASE_SIZE + 20
-  const bytes = whole.slice()
+  const bytes = intact.slice()
   const start = 16 + 3 * size
   bytes.fill(0, start, start + size)
   const error = errorOf(() => readAll(diskWith({ 'log.1': bytes })))
@@ -273,10 +273,10 @@ test('less than a sector of zeros followed by complete entries is corruption', (
 })
 
 test('a lost length field before a gap is reported as the cause of the gap', () => {
-  const whole = sampleLogFile([1, 2, 3])
+  const intact = sampleLogFile([1, 2, 3])
   const start = 16 + ENTRY_BASE_SIZE + 20
-  whole.fill(0, start + 8, start + 12)
-  const error = errorOf(() => readAll(diskWith({ 'log.1': whole, 'log.4': sampleLogFile([4]) })))
+  intact.fill(0, start + 8, start + 12)
+  const error = errorOf(() => readAll(diskWith({ 'log.1': intact, 'log.4': sampleLogFile([4]) })))
   expect([error.file, error.offset]).toEqual([`${DIRECTORY}/log.1`, start])
   expect(error.message).toContain('an entry has a checksum and no length, and the log goes on in')
 })

@@ -267,20 +267,20 @@ test('damage is reported as corruption even if it makes the target throw first',
 
 test('isPlausibleSnapshot accepts only files with the right ending or magic bytes', () => {
   const disk = emptyDisk()
-  const whole = plainSnapshot(emptyTree)
+  const intact = plainSnapshot(emptyTree)
   const put = (name: string, bytes: Uint8Array): boolean => {
     putFile(disk, `${DIRECTORY}/${name}`, bytes)
     return isPlausibleSnapshot(disk, storedSnapshot(name, 1))
   }
-  expect(put('snapshot.1', whole)).toBe(true)
-  expect(put('snapshot.2', whole.subarray(0, -1))).toBe(false)
+  expect(put('snapshot.1', intact)).toBe(true)
+  expect(put('snapshot.2', intact.subarray(0, -1))).toBe(false)
   expect(put('snapshot.3', new Uint8Array(0))).toBe(false)
   expect(put('snapshot.4', new Uint8Array([0, 0, 0, 1, 0x2f]))).toBe(false)
   expect(put('snapshot.5.gz', new Uint8Array([0x1f, 0x8b]))).toBe(true)
   expect(put('snapshot.6.gz', new Uint8Array([0x1f]))).toBe(false)
-  expect(put('snapshot.7.gz', whole)).toBe(false)
+  expect(put('snapshot.7.gz', intact)).toBe(false)
   expect(put('snapshot.8.snappy', new Uint8Array([0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0]))).toBe(true)
-  expect(put('snapshot.9.snappy', whole)).toBe(false)
+  expect(put('snapshot.9.snappy', intact)).toBe(false)
   expect(listPlausibleSnapshots(disk, DIRECTORY, 2).map((file) => file.name)).toEqual(['snapshot.8.snappy', 'snapshot.5.gz'])
 })
 

@@ -98,11 +98,11 @@ type Change = Pick<ReconfigOptions, 'joining' | 'leaving' | 'members'> & Reconfi
 
 function readChange(call: CommandCall, context: CommandContext): Change {
   const [file, members, add, remove] = ['file', 'members', 'add', 'remove'].map((name) => call.value(name))
-  const isWhole = file !== null || members !== null
+  const isComplete = file !== null || members !== null
   const isIncremental = add !== null || remove !== null
-  if (!isWhole && !isIncremental) throw call.usage()
+  if (!isComplete && !isIncremental) throw call.usage()
   configVersion(call)
-  if (isWhole && isIncremental) {
+  if (isComplete && isIncremental) {
     throw new ShellError(
       "Can't use -file or -members together with -add or -remove " +
         '(mixing incremental and non-incremental modes is not allowed)',

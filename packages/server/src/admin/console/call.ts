@@ -59,6 +59,6 @@ export function neededNumber(query: URLSearchParams, name: string): number {
   throw new Refused('bad request', `${name} must be a whole number from 0 to ${Number.MAX_SAFE_INTEGER}, not "${text}".`)
 }
 
-export function wholeNumber(text: string | null, otherwise: number): number {
+export function integerOrDefault(text: string | null, otherwise: number): number {
   return text !== null && /^\d{1,9}$/.test(text) ? Number(text) : otherwise
 }

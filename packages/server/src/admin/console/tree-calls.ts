@@ -2,7 +2,7 @@
 
 import type { HttpResponse } from '../../runtime/http.ts'
 import type { ChildrenReply, NodeReply, RecipeReply, SearchReply } from './api.ts'
-import { type Call, type Calls, type ConsoleDeps, inquiryOf, json, pathOf, wholeNumber } from './call.ts'
+import { type Call, type Calls, type ConsoleDeps, inquiryOf, integerOrDefault, json, pathOf } from './call.ts'
 import { describeRecipe } from './recipe-view.ts'
 import { Refused } from './refused.ts'
 import { feedResponse, response } from './responses.ts'
@@ -35,7 +35,7 @@ async function readChildren(deps: ConsoleDeps, call: Call): Promise<ChildrenRepl
   const tree = treeOf(deps, inquiryOf(call))
   const path = pathOf(query)
   const node = findReadable(tree, path)
-  const limit = Math.min(wholeNumber(query.get('limit'), CHILDREN_MAX), CHILDREN_MAX)
+  const limit = Math.min(integerOrDefault(query.get('limit'), CHILDREN_MAX), CHILDREN_MAX)
   const request = { after: query.get('after') ?? '', filter: query.get('filter') ?? '', limit }
   const page = await tree.children(node, request, () => deps.scheduler.pause())
   if (page === null) throw noSuchNode(path)
@@ -56,7 +56,7 @@ function readNode(deps: ConsoleDeps, call: Call): NodeReply {
   const { query } = call
   const tree = treeOf(deps, inquiryOf(call))
   const path = pathOf(query)
-  return tree.node(path, findReadable(tree, path), wholeNumber(query.get('bytes'), DISPLAYED_DATA_BYTES))
+  return tree.node(path, findReadable(tree, path), integerOrDefault(query.get('bytes'), DISPLAYED_DATA_BYTES))
 }
 
 function readRecipe(deps: ConsoleDeps, call: Call): Promise<RecipeReply> {

@@ -87,7 +87,7 @@ const JSON_HEADERS: Readonly<Record<string, string>> = { 'Content-Type': 'applic
 /** Returns a short text as one string, so that its length is known, and a long text as a stream of slices. */
 function slicedBody(chunks: Iterable<string>, scheduler: Scheduler): string | AsyncIterable<string> {
   const text = new SlicedText(chunks)
-  return text.whole() ?? slicesOf(text, scheduler)
+  return text.textIfShort() ?? slicesOf(text, scheduler)
 }
 
 async function* slicesOf(text: SlicedText, scheduler: Scheduler): AsyncGenerator<string> {

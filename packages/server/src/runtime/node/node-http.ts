@@ -250,22 +250,22 @@ class Exchange implements HttpRequest, RunningRequest, MemoryHolder {
   async send(response: HttpResponse): Promise<void> {
     const { reply, message } = this
     const { status, headers, body = '', isEndless = false, filler } = response
-    const whole = typeof body === 'string' ? Buffer.from(body) : body
-    if (whole instanceof Uint8Array) this.hold(whole.length)
+    const bodyBytes = typeof body === 'string' ? Buffer.from(body) : body
+    if (bodyBytes instanceof Uint8Array) this.hold(bodyBytes.length)
     reply.statusCode = status
     for (const [name, value] of Object.entries(headers ?? {})) reply.setHeader(name, value)
     if ('encrypted' in message.socket) reply.setHeader('Strict-Transport-Security', STRICT_TRANSPORT)
     // The client never got `100 Continue`, so its next bytes could be the body or a new request. Close the connection to avoid
     // guessing.
     if (this.expectsContinue) reply.setHeader('Connection', 'close')
-    if (whole instanceof Uint8Array) {
+    if (bodyBytes instanceof Uint8Array) {
       this.setTurn(true)
-      reply.setHeader('Content-Length', whole.length)
-      reply.end(whole)
+      reply.setHeader('Content-Length', bodyBytes.length)
+      reply.end(bodyBytes)
     } else {
       if (isEndless) this.endAtHalfClose()
       else if (filler !== undefined) this.atHalfClose(() => this.sendFiller(filler, 1))
-      await this.stream(whole)
+      await this.stream(bodyBytes)
     }
     // Drains the rest of the body: a client may read the response only after it has sent its whole request.
     if (!message.complete) message.resume()

@@ -50,12 +50,12 @@ function ruleOf([, count, format = '', filter, from, to = '', repeat = '']: RegE
   if (count === undefined) return ([realm, name = '']) => (realm === defaultRealm ? name : null)
   for (const [reference, index] of format.matchAll(/\$(\d*)/g))
     if (index === '' || Number(index) > Number(count)) throw new Error(`the format has ${reference}, and may use $0 to $${count}`)
-  const whole = filter === undefined ? null : new RegExp(`^(?:${javaPattern(filter, '').source})$`)
+  const anchored = filter === undefined ? null : new RegExp(`^(?:${javaPattern(filter, '').source})$`)
   const substitute = from === undefined ? null : substitutionOf(javaPattern(from, repeat), to)
   return (parts) => {
     if (parts.length - 1 !== Number(count)) return null
     const text = format.replace(/\$(\d+)/g, (_, index: string) => parts[Number(index)] ?? '')
-    if (whole !== null && !whole.test(text)) return null
+    if (anchored !== null && !anchored.test(text)) return null
     return substitute === null ? text : substitute(text)
   }
 }

@@ -2,12 +2,12 @@
 const DECIMALS_SCALE = 10_000
 
 /** Larger doubles have no fraction. They are printed as bigints to avoid exponent notation. */
-const WHOLE_FROM = 2 ** 53
+const NO_FRACTION_MIN = 2 ** 53
 
 /** A whole number in plain decimal; fractions are rounded. */
 export function integerText(value: number): string {
   const rounded = Math.round(value)
-  return Math.abs(rounded) >= WHOLE_FROM ? BigInt(rounded).toString() : String(rounded)
+  return Math.abs(rounded) >= NO_FRACTION_MIN ? BigInt(rounded).toString() : String(rounded)
 }
 
 /**
@@ -15,8 +15,8 @@ export function integerText(value: number): string {
  * an exponent: `0.0`, `8.25`, `1.2317`.
  */
 export function doubleText(value: number): string {
-  if (Math.abs(value) >= WHOLE_FROM) return `${BigInt(value)}.0`
+  if (Math.abs(value) >= NO_FRACTION_MIN) return `${BigInt(value)}.0`
   const scaled = Math.floor(value * DECIMALS_SCALE + 0.5)
-  const rounded = Math.abs(scaled) < WHOLE_FROM ? scaled / DECIMALS_SCALE : value
+  const rounded = Math.abs(scaled) < NO_FRACTION_MIN ? scaled / DECIMALS_SCALE : value
   return Number.isInteger(rounded) ? `${rounded}.0` : String(rounded)
 }

@@ -126,15 +126,15 @@ export function outstandingSubtrees(figures: readonly SubtreeFigures[], weigh: W
       const child = end < 0 ? entry[0] : entry[0].slice(0, end)
       if (children.get(child)?.push(entry) === undefined) children.set(child, [entry])
     }
-    const wholeGain = gainOf(entries)
-    let restGain = wholeGain
+    const totalGain = gainOf(entries)
+    let restGain = totalGain
     const ranked = Array.from(children, ([child, below]) => ({ child, below, gain: gainOf(below) }))
       .filter(({ child }) => child !== path)
       .sort((left, right) => right.gain - left.gain)
     const lastLeader = ranked
       .slice(0, LEADERS.countMax)
       .findLastIndex(
-        ({ gain }, rank) => gain >= Math.max(LEADERS.share * wholeGain, LEADERS.lead * (ranked[rank + 1]?.gain ?? 0)),
+        ({ gain }, rank) => gain >= Math.max(LEADERS.share * totalGain, LEADERS.lead * (ranked[rank + 1]?.gain ?? 0)),
       )
     for (const [rank, { child, below, gain }] of ranked.entries()) {
       // The root explains nothing, so its children need not stand out.
@@ -144,7 +144,7 @@ export function outstandingSubtrees(figures: readonly SubtreeFigures[], weigh: W
       children.delete(child)
       restGain -= gain
     }
-    list(path, [...children.values()].flat(), restGain < wholeGain ? REST_SHARE * wholeGain : 0)
+    list(path, [...children.values()].flat(), restGain < totalGain ? REST_SHARE * totalGain : 0)
   }
 
   const hidden = figures.filter(([path]) => path === null)

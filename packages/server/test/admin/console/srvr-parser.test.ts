@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { parseSrvrAnswer, softwareName } from '../../../src/admin/console/srvr-parser.ts'
 import { executeFourLetterWord, lookupWord } from '../../../src/admin/four-letter-words.ts'
 import { VERSION_TEXT } from '../../../src/config/version.ts'
-import { FakeServerView, wholeText } from '../fake-server-view.ts'
+import { FakeServerView, fullReplyText } from '../fake-server-view.ts'
 
 test('the srvr reply of our own server is parsed', () => {
   const view = new FakeServerView()
@@ -11,7 +11,7 @@ test('the srvr reply of our own server is parsed', () => {
   view.metrics.requests.latency.record(4)
   const srvr = lookupWord(0x73727672)
   if (srvr === null) throw new Error('srvr is a word')
-  expect(parseSrvrAnswer(wholeText(executeFourLetterWord(srvr, view, new Uint8Array(0), { mayKnow: () => true })))).toEqual({
+  expect(parseSrvrAnswer(fullReplyText(executeFourLetterWord(srvr, view, new Uint8Array(0), { mayKnow: () => true })))).toEqual({
     kind: 'report',
     report: {
       software: softwareName(VERSION_TEXT),
