@@ -42,8 +42,8 @@ export function changesOf({ header, body }: Transaction, wanted: PathBytes): Cha
     for (const path of body.txn?.paths ?? []) add(path, { type: 'deleted', by: 'session' })
   } else if (body.type === Op.multi) {
     // A multi with a failed operation changes nothing.
-    if (!body.parts.some((part) => part.type === Op.error)) for (const part of body.parts) add(pathOf(part), deedOf(part))
-  } else add(pathOf(body), deedOf(body))
+    if (!body.parts.some((part) => part.type === Op.error)) for (const part of body.parts) add(pathOf(part), mutationOf(part))
+  } else add(pathOf(body), mutationOf(body))
   return changes
 }
 
@@ -51,7 +51,7 @@ function pathOf(body: TxnBody): string | null {
   return 'txn' in body && body.txn !== null && 'path' in body.txn ? body.txn.path : null
 }
 
-function deedOf(body: TxnBody): Deed | null {
+function mutationOf(body: TxnBody): Deed | null {
   switch (body.type) {
     case Op.create:
     case Op.create2:

@@ -49,7 +49,7 @@ function markedText(story: NodeStory): string {
         `${before.deed.data === null ? 'It had no data' : `Its data were ${shownData(before.deed.data)}`}, ${before === set ? 'set' : 'created'} at ${timeText(before.timeMs)}.`,
       )
   } else {
-    sentences.push(`${name} exists: ${lastDeed(last)} at ${timeText(last.timeMs)} ${by(story, last)}.`)
+    sentences.push(`${name} exists: ${lastMutation(last)} at ${timeText(last.timeMs)} ${by(story, last)}.`)
     if (created !== null && created.deed.type === 'created' && created.deed.kind === 'ephemeral')
       sentences.push(`It will be deleted when its session ${hexText(created.sessionId)} ends.`)
   }
@@ -130,7 +130,7 @@ function whyServers({ created, set }: NodeStory): string {
   return `it had ${durationText(created.deed.ttlMs ?? 0)} to live after its last change, which was at ${timeText(changed.timeMs)}`
 }
 
-function lastDeed({ deed }: Change): string {
+function lastMutation({ deed }: Change): string {
   if (deed.type === 'set') return `its data were set to ${shownData(deed.data)}`
   return deed.type === 'created' ? `it was created with the data ${shownData(deed.data)}` : 'its ACL was set'
 }

@@ -77,13 +77,13 @@ export function writeSampleHistory(options: SampleOptions): void {
   if (file >= 0) closeFile(file, out)
 }
 
-interface SampleDeed {
+interface SampleMutation {
   readonly sessionId: bigint
   readonly body: TxnBody
 }
 
 /** The folders and nodes are created first; then their data change, and sessions come and go. */
-function* bodiesOf({ nodes }: SampleOptions): Generator<SampleDeed, never, undefined> {
+function* bodiesOf({ nodes }: SampleOptions): Generator<SampleMutation, never, undefined> {
   const random = new SeededRandom(1)
   const versions = new Int32Array(nodes)
   const data = new Uint8Array(DATA_BYTES).fill(0x61)

@@ -19,21 +19,27 @@ export function storyJson({ path, last, session, clients }: NodeStory, text: str
   return line({ path, text, change: last && changeFields(last), session: session && sessionFields(session, clients) })
 }
 
-function changeFields({ timeMs, zxid, sessionId, path, deed }: Change): JsonValue {
-  return { timeMs, zxid: hexText(zxid), path, session: sessionId === 0n ? null : hexText(sessionId), ...deedJson(deed) }
+function changeFields({ timeMs, zxid, sessionId, path, deed: mutation }: Change): JsonValue {
+  return { timeMs, zxid: hexText(zxid), path, session: sessionId === 0n ? null : hexText(sessionId), ...mutationJson(mutation) }
 }
 
-function deedJson(deed: Deed): { readonly [key: string]: JsonValue } {
-  const { type } = deed
+function mutationJson(mutation: Deed): { readonly [key: string]: JsonValue } {
+  const { type } = mutation
   switch (type) {
     case 'created':
-      return { type, kind: deed.kind, version: 0, ...valueJson(deed.data), ...(deed.ttlMs === null ? {} : { ttlMs: deed.ttlMs }) }
+      return {
+        type,
+        kind: mutation.kind,
+        version: 0,
+        ...valueJson(mutation.data),
+        ...(mutation.ttlMs === null ? {} : { ttlMs: mutation.ttlMs }),
+      }
     case 'set':
-      return { type, version: deed.version, ...valueJson(deed.data) }
+      return { type, version: mutation.version, ...valueJson(mutation.data) }
     case 'acl-set':
-      return { type, aclVersion: deed.version, acl: aclJson(deed.acl) }
+      return { type, aclVersion: mutation.version, acl: aclJson(mutation.acl) }
     case 'deleted':
-      return { type, by: deed.by }
+      return { type, by: mutation.by }
   }
 }
 

@@ -24,24 +24,24 @@ const DISPLAYED_CLIENTS_MAX = 5
  * precedes the last column.
  */
 export function changeText(change: Change, hasPath: boolean): string {
-  const { timeMs, zxid, sessionId, path, deed } = change
+  const { timeMs, zxid, sessionId, path, deed: mutation } = change
   const session = sessionId === 0n ? 'the servers' : hexText(sessionId)
   const where = hasPath ? `${shownText(path)}  ` : ''
-  return `${timeText(timeMs)}  ${hexText(zxid).padEnd(ZXID_WIDTH)}  ${session.padEnd(SESSION_WIDTH)}  ${where}${deedText(deed)}\n`
+  return `${timeText(timeMs)}  ${hexText(zxid).padEnd(ZXID_WIDTH)}  ${session.padEnd(SESSION_WIDTH)}  ${where}${mutationText(mutation)}\n`
 }
 
-function deedText(deed: Deed): string {
-  switch (deed.type) {
+function mutationText(mutation: Deed): string {
+  switch (mutation.type) {
     case 'created': {
-      const kind = deed.kind === 'ttl' ? `with ${durationText(deed.ttlMs ?? 0)} to live` : deed.kind
-      return `created${deed.kind === 'persistent' ? '' : `, ${kind}`}: ${shownData(deed.data)}`
+      const kind = mutation.kind === 'ttl' ? `with ${durationText(mutation.ttlMs ?? 0)} to live` : mutation.kind
+      return `created${mutation.kind === 'persistent' ? '' : `, ${kind}`}: ${shownData(mutation.data)}`
     }
     case 'set':
-      return `set to version ${deed.version}: ${shownData(deed.data)}`
+      return `set to version ${mutation.version}: ${shownData(mutation.data)}`
     case 'acl-set':
-      return `access list set to version ${deed.version}: ${shownText(deed.acl.map(formatAcl).join(', '))}`
+      return `access list set to version ${mutation.version}: ${shownText(mutation.acl.map(formatAcl).join(', '))}`
     case 'deleted':
-      return deletionText[deed.by]
+      return deletionText[mutation.by]
   }
 }
 

@@ -21,12 +21,12 @@ interface ChangeItemProps {
 
 /** Shows one change with its time and author. */
 export function ChangeItem({ change, hasPath = false, children }: ChangeItemProps): JSX.Element {
-  const { path, timeMs, zxid, deed, author } = change
+  const { path, timeMs, zxid, deed: mutation, author } = change
   return (
-    <li class={TONES[deed.type]}>
+    <li class={TONES[mutation.type]}>
       <div>
         <p class="event-head">
-          <b>{deedText(deed)}</b>
+          <b>{mutationText(mutation)}</b>
           {hasPath && (
             <a href={routeHash({ page: 'history', path })}>
               <code>
@@ -38,7 +38,7 @@ export function ChangeItem({ change, hasPath = false, children }: ChangeItemProp
             <time>{exactTimeText(timeMs)}</time> · <code>{zxidText(zxid)}</code>
           </small>
         </p>
-        <Content deed={deed} />
+        <Content deed={mutation} />
         <small>
           {typeof author === 'string' ? (
             AUTHORS[author]
@@ -55,31 +55,31 @@ export function ChangeItem({ change, hasPath = false, children }: ChangeItemProp
   )
 }
 
-function deedText(deed: PastDeed): string {
-  switch (deed.type) {
+function mutationText(mutation: PastDeed): string {
+  switch (mutation.type) {
     case 'created':
-      return deed.kind === 'persistent' ? 'Created' : `Created, ${deed.kind}`
+      return mutation.kind === 'persistent' ? 'Created' : `Created, ${mutation.kind}`
     case 'set':
-      return `Version ${deed.version}`
+      return `Version ${mutation.version}`
     case 'acl-set':
       return 'Access changed'
     case 'deleted':
-      return DELETIONS[deed.by]
+      return DELETIONS[mutation.by]
   }
 }
 
-function Content({ deed }: { readonly deed: PastDeed }): JSX.Element | null {
-  if (deed.type === 'acl-set') {
+function Content({ deed: mutation }: { readonly deed: PastDeed }): JSX.Element | null {
+  if (mutation.type === 'acl-set') {
     return (
       <p>
-        <Honest text={aclText(deed.acl)} />
+        <Honest text={aclText(mutation.acl)} />
       </p>
     )
   }
-  if (deed.type === 'deleted' || deed.dataLength === 0) return null
-  const bytes = bytesOfBase64(deed.data ?? '')
-  const text = textOfBytes(bytes, bytes.length === deed.dataLength)
-  if (text === null) return <p class="faint">{bytesText(deed.dataLength)} of binary data</p>
+  if (mutation.type === 'deleted' || mutation.dataLength === 0) return null
+  const bytes = bytesOfBase64(mutation.data ?? '')
+  const text = textOfBytes(bytes, bytes.length === mutation.dataLength)
+  if (text === null) return <p class="faint">{bytesText(mutation.dataLength)} of binary data</p>
   return (
     <code class="preview">
       <Honest text={Array.from(text).slice(0, PREVIEW_LENGTH).join('')} hasLines />

@@ -336,7 +336,7 @@ export class Inquiry {
           : model.ephemerals(sessionId, zxid - 1).filter((path) => sessionId !== 0n && model.at(path, zxid) === null)
       return [...changes, ...ended.map((path) => ({ kind: 'delete' as const, path, data: '' }))]
         .filter(({ path }) => isIn(root, path))
-        .map(({ kind, path, data }) => ({ zxid, timeMs, sessionId, path, text: changeText(zxid, path, DEEDS[kind], data) }))
+        .map(({ kind, path, data }) => ({ zxid, timeMs, sessionId, path, text: changeText(zxid, path, MUTATIONS[kind], data) }))
     })
   }
 
@@ -352,7 +352,7 @@ export class Inquiry {
   }
 }
 
-const DEEDS = { create: 'created', set: 'set', acl: 'acl-set', delete: 'deleted' }
+const MUTATIONS = { create: 'created', set: 'set', acl: 'acl-set', delete: 'deleted' }
 
 function changeText(zxid: number, path: string, deed: string, data: string): string {
   return `${zxid} (0x${zxid.toString(16)}) ${path} ${deed} ${data}`

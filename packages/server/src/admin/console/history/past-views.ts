@@ -10,7 +10,7 @@ import { aclView } from '../tree-reader.ts'
 /** `journalBySession` has the journals' entries by session. */
 export function changeView(change: PagedChange, journalBySession: ReadonlyMap<string, readonly ServerEntry[]>): PastChange {
   const { zxid, part, path, timeMs, sessionId, ending, isBeforeLogs } = change
-  const view = { zxid, part, path, timeMs, deed: deedView(change) }
+  const view = { zxid, part, path, timeMs, deed: mutationView(change) }
   if (sessionId === 0n) return { ...view, author: isBeforeLogs ? 'unknown' : 'servers' }
   const session = hexText(sessionId)
   const clients = clientsOf(session, journalBySession.get(session) ?? [])
@@ -32,7 +32,7 @@ export function base64Of(data: Uint8Array | null): string | null {
   return data === null ? null : Buffer.from(data).toString('base64')
 }
 
-function deedView({ deed, dataLength }: PagedChange): PastDeed {
+function mutationView({ deed, dataLength }: PagedChange): PastDeed {
   switch (deed.type) {
     case 'created':
       return { type: 'created', kind: deed.kind, data: base64Of(deed.data), dataLength }
