@@ -5,7 +5,7 @@ import type { Change } from './change.ts'
 import type { ChangePage } from './change-page.ts'
 import { commonGaps, type Gap, gapsWithin } from './gaps.ts'
 import type { HistoryPoint } from './moment.ts'
-import type { NodeStory } from './node-story.ts'
+import type { NodeStory } from './node-explanation.ts'
 import type { AnswerItem, Question } from './query.ts'
 
 export type Answer = readonly AnswerItem[]
@@ -32,9 +32,9 @@ export function combineAnswers(query: Question, answers: readonly Answer[]): Ans
   if (current.length < 2 || isWhole(query, best)) return best
   const resolved = itemsOf(current.flat(), 'moment').filter(({ moment }) => moment.missing === null)
   const moments = itemsOf(best, 'moment').map((own) => resolved.find(({ name }) => name === own.name) ?? own)
-  const stories = itemsOf(current.flat(), 'story').map(({ story }) => story)
+  const explanations = itemsOf(current.flat(), 'story').map(({ story }) => story)
   const pages = itemsOf(current.flat(), 'page').map(({ page }) => page)
-  if (stories.length > 0) return [...moments, { item: 'story', story: stories.reduce(combineStories) }]
+  if (explanations.length > 0) return [...moments, { item: 'story', story: explanations.reduce(combineExplanations) }]
   if (pages.length > 0) return [...moments, { item: 'page', page: pages.reduce(combinePages) }]
   if (query.ask !== 'changes') return best
   const { since, countMax } = query
@@ -68,7 +68,7 @@ function rankOf(query: Question, answer: Answer): number {
   if (itemsOf(answer, 'denied').some(({ path }) => 'path' in query && path === query.path)) return Rank.denied
   if (missing.length > 0) return missing.every(({ name }) => name === 'since') ? Rank.partial : Rank.unreached
   for (const each of answer) {
-    if (each.item === 'story') return rankOfStory(each.story)
+    if (each.item === 'story') return rankOfExplanation(each.story)
     if (each.item === 'version' && each.version === null) return Rank.unreached
     if (each.item === 'version' && query.ask === 'version' && query.needsShape && !each.version?.shape) return Rank.partial
     if (each.item === 'version' && each.version?.shape?.lastAcl === null) return Rank.partial
@@ -89,7 +89,7 @@ function rankOfPage({ gaps, hiddenCount, next, reach }: ChangePage): number {
   return gaps.length > 0 || hiddenCount > 0 || (next === null && !isFirst(reach)) ? Rank.partial : Rank.whole
 }
 
-function rankOfStory({ last, created, reach, isContradicted, areAclsUnknown, gaps = [] }: NodeStory): number {
+function rankOfExplanation({ last, created, reach, isContradicted, areAclsUnknown, gaps = [] }: NodeStory): number {
   if (areAclsUnknown === true) return Rank.unreached
   if (isContradicted === true) return Rank.unexplained
   if (last === null) return isFirst(reach) && gaps.length === 0 ? Rank.whole : Rank.unexplained
@@ -110,7 +110,7 @@ function before(beforeZxid: number): Gap {
 }
 
 /** `left` has the better rank. */
-function combineStories(left: NodeStory, right: NodeStory): NodeStory {
+function combineExplanations(left: NodeStory, right: NodeStory): NodeStory {
   if (right.isContradicted === true) return left.last === null && left.isContradicted !== true ? right : left
   if (left.isContradicted === true) return left
   const [leftZxid = -1, rightZxid = -1] = [left.last?.zxid, right.last?.zxid]

@@ -11,9 +11,9 @@ import type { HistorySource } from './history-source.ts'
 import { newestEntries, readableEntries, readJournals } from './journal-reader.ts'
 import { settleMoment } from './log-times.ts'
 import type { Moment } from './moment.ts'
+import { explainNode } from './node-explanation.ts'
 import { NodeHistory } from './node-history.ts'
 import { findOrigin } from './node-origin.ts'
-import { tellStory } from './node-story.ts'
 import { findVersion } from './node-version.ts'
 import { type PastNode, PastTree, settleTreeMoment } from './past-tree.ts'
 import { type AnswerItem, MOMENT_NAMES, type Question } from './query.ts'
@@ -54,7 +54,7 @@ function queryItems(source: HistorySource, query: Question, reader: Reader | nul
     case 'changes':
       return queryChanges(source, query, reader)
     case 'story':
-      return answerStory(source, query, reader)
+      return queryExplanation(source, query, reader)
     case 'page':
       return queryOnce(async () => ({ item: 'page', page: await readChangePage(source, query, reader) }))
     case 'version':
@@ -158,12 +158,12 @@ async function authorsAmong(
   return found
 }
 
-async function* answerStory(
+async function* queryExplanation(
   source: HistorySource,
   { path, until }: QueryOf<'story'>,
   reader: Reader | null,
 ): AsyncGenerator<AnswerItem> {
-  const story = await tellStory(source, path, until, reader)
+  const story = await explainNode(source, path, until, reader)
   const readable = new ReadableChanges(source, path, false, reader)
   try {
     const last = story.last && (await readable.visible(story.last))

@@ -8,12 +8,12 @@ import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../protocol/test/basics/manual-runtime.ts'
 import { readChangePage } from '../src/change-page.ts'
+import { storyPieces } from '../src/explanation-text.ts'
 import type { HistorySource } from '../src/history-source.ts'
+import { explainNode } from '../src/node-explanation.ts'
 import { findOrigin } from '../src/node-origin.ts'
-import { tellStory } from '../src/node-story.ts'
 import { findVersion } from '../src/node-version.ts'
 import { PastTree } from '../src/past-tree.ts'
-import { storyPieces } from '../src/story-text.ts'
 import { directoryWith, logBytes, putLog, timeOf, transaction } from './sample-directory.ts'
 
 const OPEN = [{ perms: 31, scheme: 'world', id: 'anyone' }]
@@ -162,7 +162,7 @@ test('a node is unreadable if the oldest snapshot lacks its ACL', async () => {
 test('the story of the root does not date it to 1970', async () => {
   const { disk, source } = directoryWith(LOG)
   putSnapshot(disk, 0, 0, true)
-  expect(storyPieces(await tellStory(source, '/', null))[0]).toContain('/ exists: it is a built-in node.')
+  expect(storyPieces(await explainNode(source, '/', null))[0]).toContain('/ exists: it is a built-in node.')
 })
 
 test('the digests of the next epoch reveal that the last log of an epoch is truncated', async () => {

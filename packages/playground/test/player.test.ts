@@ -21,7 +21,7 @@ test('commands reach the ensemble, and watches fire', async () => {
     ...['created /a', '[]', 'created /a/n0000000000', '"one two"', 'version 1'],
     ...['NOT_EMPTY', 'NO_NODE', 'this client holds no lock'],
   ])
-  const events = run.story(99).filter(({ who, text }) => who === 'client B' && text.startsWith('gets a watch event'))
+  const events = run.recentEvents(99).filter(({ who, text }) => who === 'client B' && text.startsWith('gets a watch event'))
   expect(events.map(({ text }) => text.split(': ')[1])).toEqual(['/a has other children', '/a changed'])
   expect(run.member(6).role).toBe('observer')
   expect(run.member(6).tree(9)).toEqual([

@@ -217,11 +217,11 @@ test('the lag of an archive whose disk is slow grows, and writes do not wait', a
 })
 
 // The new ensemble is behind the archive or ahead of it; in the same epoch or a later one; empty, or after a restore of the same data.
-const STORIES = [0, 1].flatMap((elections) =>
+const SCENARIOS = [0, 1].flatMap((elections) =>
   [0, 20].flatMap((writes) => [false, true].map((isRestored) => ({ elections, writes, isRestored }))),
 )
 
-test.each(STORIES.map((story, index) => ({ ...story, isRunning: index % 3 > 0 })))(
+test.each(SCENARIOS.map((story, index) => ({ ...story, isRunning: index % 3 > 0 })))(
   'an archive keeps its data when all voters get new disks: %j',
   async ({ elections, writes, isRestored, isRunning }) => {
     const site = await Site.start({ reconfigEnabled: 'true' })

@@ -47,7 +47,7 @@ test.each([
   expect(lifeMs).toBeLessThan(TIMEOUT_MS + TICK_MS + 50)
 })
 
-interface Story {
+interface Scenario {
   /** The client's server. Server 4 is an observer, and 5 is one that only its own configuration lists. */
   readonly id: number
   readonly creatorId?: number
@@ -66,7 +66,7 @@ function startUnlisted({ world, network }: Trio) {
 }
 
 /** Returns how long the session outlives a read that its server answers late in its lease, and never reports. */
-async function lifeAfterAnswer({ id, creatorId = id, settings, before, after }: Story) {
+async function lifeAfterAnswer({ id, creatorId = id, settings, before, after }: Scenario) {
   const ensemble = await Trio.start({ ...SETTINGS, ...settings }, id === 4 ? 1 : 0)
   const { world } = ensemble
   if (id === 5) startUnlisted(ensemble)
@@ -83,7 +83,7 @@ async function lifeAfterAnswer({ id, creatorId = id, settings, before, after }: 
   return (await expiryMs(ensemble, sessionId)) - askedMs
 }
 
-const missing = (id: number, restarted: readonly number[]): Story => ({
+const missing = (id: number, restarted: readonly number[]): Scenario => ({
   id,
   before: (ensemble) => {
     cutOff(ensemble, id)
@@ -91,7 +91,7 @@ const missing = (id: number, restarted: readonly number[]): Story => ({
   },
 })
 
-const returning = (id: number, restarted: readonly number[]): Story => ({
+const returning = (id: number, restarted: readonly number[]): Scenario => ({
   ...missing(id, restarted),
   after: (ensemble) => {
     ensemble.node(id).crash()
@@ -111,7 +111,7 @@ type Bug = (joinMs: number) => number
 const forgetsAnswers: Bug = (joinMs) => (Number.isFinite(joinMs) ? 0 : joinMs)
 const ignoresMissing: Bug = (joinMs) => (Number.isFinite(joinMs) ? joinMs : 0)
 
-test.each<[string, string, Story, Bug]>([
+test.each<[string, string, Scenario, Bug]>([
   ['timeout-after-join', 'a voter that joins the next leader', returning(1, [2, 3]), forgetsAnswers],
   ['timeout-after-join', 'a voter that rejoins its leader', returning(1, []), forgetsAnswers],
   ['timeout-after-join', 'an observer that joins the next leader', returning(4, VOTERS), forgetsAnswers],
@@ -119,26 +119,29 @@ test.each<[string, string, Story, Bug]>([
   ['await-observers', 'an observer', missing(4, VOTERS), ignoresMissing],
   ['await-observers', 'one behind a master', { ...missing(4, VOTERS), settings: { observerMasterPort: '2191' } }, ignoresMissing],
   ['await-observers', 'an unlisted one that has created it', missing(5, VOTERS), ignoresMissing],
-])('%s: a session outlasts the answer of %s by its timeout, but not with a planted bug', async (_rule, _server, story, bug) => {
-  expect(await lifeAfterAnswer(story)).toBeGreaterThan(TIMEOUT_MS)
-  onTestFinished(
-    insteadOf(
-      JoinedServers,
-      'joinMs',
-      (original) =>
-        function (this: object, id: number) {
-          return bug(original.call(this, id) as number)
-        },
-    ),
-  )
-  expect(await lifeAfterAnswer(story)).toBeLessThan(TIMEOUT_MS)
-})
+])(
+  '%s: a session outlasts the answer of %s by its timeout, but not with a planted bug',
+  async (_rule, _server, scenario, bug) => {
+    expect(await lifeAfterAnswer(scenario)).toBeGreaterThan(TIMEOUT_MS)
+    onTestFinished(
+      insteadOf(
+        JoinedServers,
+        'joinMs',
+        (original) =>
+          function (this: object, id: number) {
+            return bug(original.call(this, id) as number)
+          },
+      ),
+    )
+    expect(await lifeAfterAnswer(scenario)).toBeLessThan(TIMEOUT_MS)
+  },
+)
 
 test('third-in-log: a session that has moved to an unlisted server outlasts its answer, but not with a planted bug', async () => {
-  const story = { ...missing(5, VOTERS), creatorId: 1 }
-  expect(await lifeAfterAnswer(story)).toBeGreaterThan(TIMEOUT_MS)
+  const scenario = { ...missing(5, VOTERS), creatorId: 1 }
+  expect(await lifeAfterAnswer(scenario)).toBeGreaterThan(TIMEOUT_MS)
   onTestFinished(insteadOf(JoinedServers, 'timeoutToLog', () => (_id: number, timeoutMs: number) => timeoutMs))
-  expect(await lifeAfterAnswer(story)).toBeLessThan(TIMEOUT_MS)
+  expect(await lifeAfterAnswer(scenario)).toBeLessThan(TIMEOUT_MS)
 })
 
 test('await-observers: a leader awaits an unlisted server that it knows only from an election', async () => {

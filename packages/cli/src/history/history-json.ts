@@ -2,9 +2,9 @@
 
 import type { Change, Deed } from '@tskeeper/history/change'
 import type { HistoryPoint } from '@tskeeper/history/moment'
+import type { NodeStory } from '@tskeeper/history/node-explanation'
 import type { LogGap } from '@tskeeper/history/node-history'
 import type { NodeOrigin } from '@tskeeper/history/node-origin'
-import type { NodeStory } from '@tskeeper/history/node-story'
 import type { AnswerItem } from '@tskeeper/history/query'
 import type { SessionClient } from '@tskeeper/history/session-clients'
 import type { SessionLife } from '@tskeeper/history/session-life'
@@ -15,7 +15,7 @@ export function changeJson(change: Change): string {
   return line({ change: changeFields(change) })
 }
 
-export function storyJson({ path, last, session, clients }: NodeStory, text: string): string {
+export function explanationJson({ path, last, session, clients }: NodeStory, text: string): string {
   return line({ path, text, change: last && changeFields(last), session: session && sessionFields(session, clients) })
 }
 

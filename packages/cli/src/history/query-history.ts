@@ -2,7 +2,7 @@
 
 import type { Answer } from '@tskeeper/history/combine-results'
 import type { Moment, ResolvedMoment } from '@tskeeper/history/moment'
-import { isIncomplete } from '@tskeeper/history/node-story'
+import { isIncomplete } from '@tskeeper/history/node-explanation'
 import { type PastNode, PastTree } from '@tskeeper/history/past-tree'
 import type { AnswerItem, Question } from '@tskeeper/history/query'
 import { answer } from '@tskeeper/history/run-query'

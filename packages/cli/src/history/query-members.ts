@@ -3,7 +3,7 @@
 
 import { type Answer, combineAnswers, isWhole } from '@tskeeper/history/combine-results'
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
-import { withJournal } from '@tskeeper/history/node-story'
+import { withJournal } from '@tskeeper/history/node-explanation'
 import type { PastNode } from '@tskeeper/history/past-tree'
 import type { AnswerItem, Question } from '@tskeeper/history/query'
 import { clientsOf } from '@tskeeper/history/session-clients'

@@ -1,12 +1,12 @@
 // `tskeeper why`: explains who last changed a node, or why it was deleted.
 
-import type { NodeStory } from '@tskeeper/history/node-story'
-import { type StoryPiece, storyPieces } from '@tskeeper/history/story-text'
+import { type StoryPiece, storyPieces } from '@tskeeper/history/explanation-text'
+import type { NodeStory } from '@tskeeper/history/node-explanation'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { durationText, MOMENT_HELP, parseMoment, timeText } from '../text/moment-text.ts'
-import { storyJson } from './history-json.ts'
+import { explanationJson } from './history-json.ts'
 import { HISTORY_LOCATION_OPTIONS, locateHistory, onlyPath } from './history-location.ts'
 import { queryHistory, touchesGap } from './query-history.ts'
 
@@ -38,15 +38,15 @@ export async function runWhy(args: readonly string[], environment: Environment):
   for await (const item of queryHistory(location, { ask: 'story', path, until }, environment)) {
     if (item.item === 'denied') throw new CommandError(`You may not read ${path}`)
     if (item.item === 'story')
-      environment.out(given.values.json ? storyJson(item.story, whyText(item.story)) : whyText(item.story))
+      environment.out(given.values.json ? explanationJson(item.story, explanationText(item.story)) : explanationText(item.story))
     if (touchesGap(item)) exitCode = EXIT_INCOMPLETE
   }
   return exitCode
 }
 
 /** Formats the explanation for a node, with times in the local time zone. */
-export function whyText(story: NodeStory): string {
-  return storyPieces(story).map(pieceText).join('')
+export function explanationText(explanation: NodeStory): string {
+  return storyPieces(explanation).map(pieceText).join('')
 }
 
 function pieceText(piece: StoryPiece): string {

@@ -1,12 +1,12 @@
 // Each test scripts an outage, and checks that `why` names its cause.
 
 import type { JournalEntry, JournalEvent } from '@tskeeper/history/journal-event'
-import { tellStory } from '@tskeeper/history/node-story'
+import { explainNode } from '@tskeeper/history/node-explanation'
 import { hexText } from '@tskeeper/protocol/basics'
 import { Op, type Transaction, type TxnBody } from '@tskeeper/protocol/server'
 import { beforeEach, expect, test, vi } from 'vitest'
 import { directoryWith, timeOf, transaction } from '../../../history/test/sample-directory.ts'
-import { whyText } from '../../src/history/why-command.ts'
+import { explanationText } from '../../src/history/why-command.ts'
 
 /** The session that owns the node under test. It is connected to server 2. */
 const SESSION = 0x200000000000007n
@@ -31,7 +31,7 @@ async function why(transactions: readonly Transaction[], journal: readonly Journ
   const lines = [noted(0, { event: 'server', server: 2 }), ...journal].map((entry) => `${JSON.stringify(entry)}\n`)
   disk.writeFile('/data/version-2/journal.1', Buffer.from(lines.join('')))
   // Remove the date and hour, which are the same in all expectations.
-  return whyText(await tellStory(source, path, null)).replaceAll('2023-11-14 22:', '')
+  return explanationText(await explainNode(source, path, null)).replaceAll('2023-11-14 22:', '')
 }
 
 const connected = noted(1, {

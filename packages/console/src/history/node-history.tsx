@@ -57,7 +57,7 @@ export function NodeHistory({ path, editing, onRestored }: NodeHistoryProps): JS
   const from = picked.from ?? versions[versions.findIndex((each) => to !== undefined && keyOf(each) === keyOf(to)) + 1] ?? to
   return (
     <>
-      {history.reply !== null && <Story key={changes[0]?.zxid} query={queryOf(path, until)} />}
+      {history.reply !== null && <Explanation key={changes[0]?.zxid} query={queryOf(path, until)} />}
       <section class="panel versions">
         <header class="panel-head">
           <h2>{history.reply === null ? 'Changes' : `${countOf(changes.length, 'change')}${history.reply.next === null ? '' : ', and older ones'}`}</h2>
@@ -145,7 +145,7 @@ function VersionActions({ version, compared, onPick, onRestored }: VersionAction
 }
 
 /** Shows the output of `tskeeper why`, in the browser's time zone. */
-function Story({ query }: { readonly query: Readonly<Record<string, string | number>> }): JSX.Element {
+function Explanation({ query }: { readonly query: Readonly<Record<string, string | number>> }): JSX.Element {
   const { reply, error } = useReply<StoryReply>('story', query, null)
   const sentences = reply?.pieces.map(pieceText).join('').trimEnd().split('\n') ?? []
   return (

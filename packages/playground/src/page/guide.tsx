@@ -29,7 +29,7 @@ function LessonGuide({ player, lesson, run }: Props & { readonly lesson: Lesson;
   const next = LESSONS[LESSONS.indexOf(lesson) + 1]
   // The button "Start again" vanishes, so the main button takes over the keyboard's focus.
   const again = (): void => void restart(player, {}).then(() => document.getElementById('next')?.focus())
-  const latest = run.isInStep ? run.story(4).filter(({ atMs }) => atMs > 0 && atMs >= Number(run.progress.at(-1)?.beganMs)) : []
+  const latest = run.isInStep ? run.recentEvents(4).filter(({ atMs }) => atMs > 0 && atMs >= Number(run.progress.at(-1)?.beganMs)) : []
   const begin = (): void => {
     // On a phone, the picture is below the lesson.
     if (matchMedia('(max-width: 860px)').matches) document.getElementById('guide')?.scrollIntoView()

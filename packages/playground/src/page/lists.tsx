@@ -23,14 +23,14 @@ function Record({ title, hint, lines }: { readonly title: string; readonly hint:
 }
 
 export function Records({ run, onSelect }: { readonly run: Run; readonly onSelect: (id: number) => void }): JSX.Element {
-  const story = run.story(LINES_SHOWN).map(({ atMs, who, text }, at): Line => [at, atMs, <p><b>{who}</b> <Honest text={text} /></p>])
+  const recentEvents = run.recentEvents(LINES_SHOWN).map(({ atMs, who, text }, at): Line => [at, atMs, <p><b>{who}</b> <Honest text={text} /></p>])
   const messages = run.traffic.history.slice(-LINES_SHOWN).map(({ id, sentMs, family, label, from, to, isLost }): Line => {
     const button = <Button class={`envelope ${family}`} run={() => onSelect(id)}><Honest text={label} /></Button>
     return [id, sentMs, <p>{button} {from.name} → {to.name}{isLost && ', lost'}</p>]
   })
   return (
     <>
-      <Record title="What happened" hint="newest first" lines={story} />
+      <Record title="What happened" hint="newest first" lines={recentEvents} />
       <Record title="Messages" hint="click one to see its fields" lines={messages} />
     </>
   )

@@ -39,7 +39,7 @@ export abstract class Run {
   abstract advance(untilMs: number, isDone?: () => boolean): Promise<void>
 
   /** The latest happenings, oldest first. */
-  story(count: number): { readonly atMs: number; readonly who: string; readonly text: string }[] {
+  recentEvents(count: number): { readonly atMs: number; readonly who: string; readonly text: string }[] {
     return (this.transcript.lines ?? []).slice(-count).map((line) => {
       const [, time = '0', who = '', text = line] = /^ *([\d.]+) ((?:server|client) \S+|\S+) +(.*)$/s.exec(line) ?? []
       return { atMs: Number(time), who, text }

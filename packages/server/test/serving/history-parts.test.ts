@@ -1,15 +1,15 @@
 // The history that a member keeps when a snapshot replaces its tree, and how queries handle the resulting gap.
 
+import { storyPieces } from '@tskeeper/history/explanation-text'
 import { historyParts } from '@tskeeper/history/history-parts'
 import { openHistory } from '@tskeeper/history/history-source'
-import { isIncomplete, tellStory } from '@tskeeper/history/node-story'
+import { explainNode, isIncomplete } from '@tskeeper/history/node-explanation'
 import { type PastNode, PastTree } from '@tskeeper/history/past-tree'
 import type { AnswerItem } from '@tskeeper/history/query'
 import type { Reader } from '@tskeeper/history/readable-changes'
 import { RestorableSearch } from '@tskeeper/history/restorable'
 import { earlierPartHours } from '@tskeeper/history/retention'
 import { answer } from '@tskeeper/history/run-query'
-import { storyPieces } from '@tskeeper/history/story-text'
 import { compareMoments } from '@tskeeper/history/tree-difference'
 import { ByteWriter, Op, type Transaction, type TxnBody, writeTransaction } from '@tskeeper/protocol/server'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
@@ -90,7 +90,7 @@ const endsOf = (disk: MemoryDisk): number[] =>
     .map(({ lastZxid }) => lastZxid)
 
 async function why(disk: MemoryDisk, path: string, reader: Reader | null = null): Promise<[isIncomplete: boolean, text: string]> {
-  const story = await tellStory(sourceOf(disk), path, null, reader)
+  const story = await explainNode(sourceOf(disk), path, null, reader)
   return [
     isIncomplete(story),
     storyPieces(story)
@@ -213,7 +213,7 @@ test('the notice about unknown ACLs does not reveal whether an unreadable node e
 
 test('a node is not reported as never having existed when the log with its creation is gone', async () => {
   const disk = memberWith([set(EPOCH + 5, '/a')])
-  const gaps = async () => (await tellStory(sourceOf(disk), '/b', null)).gaps
+  const gaps = async () => (await explainNode(sourceOf(disk), '/b', null)).gaps
   expect(await gaps()).toEqual([{ afterZxid: 0, beforeZxid: EPOCH + 5 }])
   disk.remove(`${DIRECTORY}/snapshot.0`)
   expect(await gaps()).toEqual([{ afterZxid: 0, beforeZxid: EPOCH + 5 }])

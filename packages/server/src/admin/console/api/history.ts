@@ -1,9 +1,9 @@
 // The history of nodes and of the ensemble.
 
 import type { ChangePlace } from '@tskeeper/history/change-page'
+import type { StoryPiece } from '@tskeeper/history/explanation-text'
 import type { ServerTrouble } from '@tskeeper/history/server-trouble'
 import type { SessionEndReason } from '@tskeeper/history/session-life'
-import type { StoryPiece } from '@tskeeper/history/story-text'
 import type { AbsentMember } from './members.ts'
 import type { AclEntryView, NodeKind } from './tree.ts'
 

@@ -2,10 +2,10 @@
 // all members show which client did it, and why sessions ended.
 
 import type { ChangePageRequest } from '@tskeeper/history/change-page'
+import { storyPieces } from '@tskeeper/history/explanation-text'
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
-import { withJournal } from '@tskeeper/history/node-story'
+import { withJournal } from '@tskeeper/history/node-explanation'
 import { entriesBySession } from '@tskeeper/history/session-clients'
-import { storyPieces } from '@tskeeper/history/story-text'
 import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import type { AbsentMember, HistoryReply, StoryReply, TimelineReply } from '../api.ts'
 import { type Call, type Calls, type ConsoleDeps, inquiryOf, json, neededNumber, pathOf } from '../call.ts'
@@ -21,7 +21,7 @@ const SUBTREE_DATA_BYTES = 256
 export function historyCalls(deps: ConsoleDeps, members: Members): Calls {
   return {
     'GET history': json((call) => readHistory(deps, members, call)),
-    'GET story': json((call) => readStory(deps, members, call)),
+    'GET story': json((call) => readExplanation(deps, members, call)),
     'GET timeline': json((call) => readTimeline(deps, members, call)),
   }
 }
@@ -54,7 +54,7 @@ function startOf({ view, runtime }: ConsoleDeps, query: URLSearchParams): Change
   return { zxid: view.lastZxid }
 }
 
-async function readStory(deps: ConsoleDeps, members: Members, call: Call): Promise<StoryReply> {
+async function readExplanation(deps: ConsoleDeps, members: Members, call: Call): Promise<StoryReply> {
   const { query } = call
   const start = startOf(deps, query)
   // The first zxid of an epoch belongs to no transaction, so a query up to it would report a gap in the logs. Query without an

@@ -73,7 +73,7 @@ export interface NodeStory {
 }
 
 /** The story up to `until`, or up to now for null. The caller removes the changes that the reader may not see. */
-export async function tellStory(
+export async function explainNode(
   source: HistorySource,
   path: string,
   until: Moment | null,
@@ -129,7 +129,7 @@ export async function tellStory(
   const session = last === null || isContradicted ? null : (history.sessions.get(last.sessionId) ?? null)
   const id = session === null ? '' : hexText(session.id)
   const entries = readableEntries(readJournals(source.disk, source.journalDirectories, new Set([id])), reader, path)
-  const story = {
+  const explanation = {
     ...changes,
     ...(isContradicted ? { created: null, set: null, hasEarlierGap: false } : {}),
     ...{ path, origin, session, gaps, isContradicted, ...NOTHING_RECORDED },
@@ -137,7 +137,7 @@ export async function tellStory(
     areTroublesHidden: reader?.journal === 'changes',
     reach,
   }
-  return withJournal(story, entries)
+  return withJournal(explanation, entries)
 }
 
 /** Finds the last change, and the setData and creation before it unless a gap lies in between. */
@@ -183,11 +183,11 @@ export function isIncomplete({ isContradicted = false, gaps = [] }: NodeStory): 
 }
 
 /** Adds journal entries to the story. Call it again to add the journals of further servers. */
-export function withJournal(story: NodeStory, entries: readonly ServerEntry[]): NodeStory {
-  const { path, session } = story
-  const last = story.lastLogged ?? story.last
+export function withJournal(explanation: NodeStory, entries: readonly ServerEntry[]): NodeStory {
+  const { path, session } = explanation
+  const last = explanation.lastLogged ?? explanation.last
   const id = session === null ? '' : hexText(session.id)
-  const clients = [...story.clients, ...clientsOf(id, entries)].sort((left, right) => left.sinceMs - right.sinceMs)
+  const clients = [...explanation.clients, ...clientsOf(id, entries)].sort((left, right) => left.sinceMs - right.sinceMs)
   const troubles = session === null ? [] : troublesBefore(session, clients, entries)
   const isEndedBy = (by: string): boolean =>
     entries.some((entry) => entry.event === 'expired' && entry.session === id && entry.by === by)
@@ -198,13 +198,15 @@ export function withJournal(story: NodeStory, entries: readonly ServerEntry[]): 
       new PathBytes(entry.path, true).includes(path),
   )
   return {
-    ...story,
+    ...explanation,
     clients,
-    troubles: [...story.troubles, ...troubles].sort((left, right) => left.fromMs - right.fromMs),
-    journals: [...new Set([...(story.journals ?? []), ...entries.flatMap(({ writer }) => writer ?? [])])].sort((a, b) => a - b),
-    isEndedByOperator: story.isEndedByOperator || isEndedBy('operator'),
-    isExpiryNoted: story.isExpiryNoted === true || isEndedBy('silence'),
-    overQuota: overQuota?.event === 'over-quota' ? { ms: overQuota.ms, path: overQuota.path } : story.overQuota,
+    troubles: [...explanation.troubles, ...troubles].sort((left, right) => left.fromMs - right.fromMs),
+    journals: [...new Set([...(explanation.journals ?? []), ...entries.flatMap(({ writer }) => writer ?? [])])].sort(
+      (a, b) => a - b,
+    ),
+    isEndedByOperator: explanation.isEndedByOperator || isEndedBy('operator'),
+    isExpiryNoted: explanation.isExpiryNoted === true || isEndedBy('silence'),
+    overQuota: overQuota?.event === 'over-quota' ? { ms: overQuota.ms, path: overQuota.path } : explanation.overQuota,
   }
 }
 

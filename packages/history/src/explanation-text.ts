@@ -4,8 +4,8 @@ import { hexText } from '@tskeeper/protocol/basics'
 import type { Change } from './change.ts'
 import { shownData, shownText } from './data-preview.ts'
 import type { Gap } from './gaps.ts'
+import type { NodeStory } from './node-explanation.ts'
 import type { NodeOrigin } from './node-origin.ts'
-import type { NodeStory } from './node-story.ts'
 import { isFromLeader, placeText, type ReplacedHistory } from './replaced-history.ts'
 import type { ServerTrouble } from './server-trouble.ts'
 import { formatClientAddress, type SessionClient } from './session-clients.ts'
@@ -23,8 +23,8 @@ const timeText = (timeMs: number): string => `${MARK}t${timeMs}${MARK}`
 const durationText = (durationMs: number): string => `${MARK}d${durationMs}${MARK}`
 
 /** Each sentence ends with a line break. */
-export function storyPieces(story: NodeStory): StoryPiece[] {
-  return markedText(story)
+export function storyPieces(explanation: NodeStory): StoryPiece[] {
+  return markedText(explanation)
     .split(MARK)
     .map((piece, index) => {
       if (index % 2 === 0) return piece
@@ -33,23 +33,23 @@ export function storyPieces(story: NodeStory): StoryPiece[] {
     })
 }
 
-function markedText(story: NodeStory): string {
-  const { last, path, created, set, origin, reach, isPartlyHidden = false, hasEarlierGap = false } = story
+function markedText(explanation: NodeStory): string {
+  const { last, path, created, set, origin, reach, isPartlyHidden = false, hasEarlierGap = false } = explanation
   const name = shownText(path)
-  if (story.areAclsUnknown === true)
+  if (explanation.areAclsUnknown === true)
     return `These logs cannot tell you what ${name} was then: they lack later transactions, which may have changed who may read it. Ask another member, or as the super user.\n`
   const sentences: string[] = []
-  if (story.isContradicted === true) sentences.push(...contradiction(story, name))
-  else if (last === null) sentences.push(...withoutChanges(story, name))
+  if (explanation.isContradicted === true) sentences.push(...contradiction(explanation, name))
+  else if (last === null) sentences.push(...withoutChanges(explanation, name))
   else if (last.deed.type === 'deleted') {
-    sentences.push(deletion(story, last, name))
+    sentences.push(deletion(explanation, last, name))
     const before = set ?? created
     if (before !== null && (set !== null || !isPartlyHidden) && 'data' in before.deed)
       sentences.push(
         `${before.deed.data === null ? 'It had no data' : `Its data were ${shownData(before.deed.data)}`}, ${before === set ? 'set' : 'created'} at ${timeText(before.timeMs)}.`,
       )
   } else {
-    sentences.push(`${name} exists: ${lastMutation(last)} at ${timeText(last.timeMs)} ${by(story, last)}.`)
+    sentences.push(`${name} exists: ${lastMutation(last)} at ${timeText(last.timeMs)} ${by(explanation, last)}.`)
     if (created !== null && created.deed.type === 'created' && created.deed.kind === 'ephemeral')
       sentences.push(`It will be deleted when its session ${hexText(created.sessionId)} ends.`)
   }
@@ -60,11 +60,11 @@ function markedText(story: NodeStory): string {
     created === null &&
     last.deed.type !== 'created' &&
     origin === null &&
-    !story.isContradicted &&
+    !explanation.isContradicted &&
     reach !== null
   )
     sentences.push(`It is older than the logs, which begin at ${timeText(reach.timeMs)}.`)
-  const { overQuota, gaps = [] } = story
+  const { overQuota, gaps = [] } = explanation
   if (gaps.length > 0)
     sentences.push(`This may not be all: ${gaps.map(gapText).join(' and ')} are missing here. Another member may have them.`)
   if (overQuota !== null)
@@ -101,8 +101,8 @@ function restoreText(replaced: ReplacedHistory): string {
 }
 
 /** The text for a node whose state in a snapshot disagrees with the logs. */
-function contradiction(story: NodeStory, name: string): string[] {
-  const { origin, lastLogged: last = story.last } = story
+function contradiction(explanation: NodeStory, name: string): string[] {
+  const { origin, lastLogged: last = explanation.last } = explanation
   const logged = last === null ? '' : ` Its last logged change is from ${timeText(last.timeMs)} (${hexText(last.zxid)}).`
   return [
     origin === null ? `There is no ${name}.` : existence(origin, name),
@@ -114,12 +114,12 @@ function gapText({ afterZxid, beforeZxid }: Gap): string {
   return `the transactions between ${hexText(afterZxid)} and ${hexText(beforeZxid)}`
 }
 
-function deletion(story: NodeStory, { timeMs, deed }: Change, name: string): string {
+function deletion(explanation: NodeStory, { timeMs, deed }: Change, name: string): string {
   const at = `${name} was deleted at ${timeText(timeMs)}`
   if (deed.type !== 'deleted') return at
-  if (deed.by === 'servers') return `${at} by the servers: ${whyServers(story)}.`
-  if (deed.by === 'request') return `${at} ${by(story, story.last)}.`
-  return `${at} with ${sessionOf(story)}, which ${endReasonOf(story)}`
+  if (deed.by === 'servers') return `${at} by the servers: ${whyServers(explanation)}.`
+  if (deed.by === 'request') return `${at} ${by(explanation, explanation.last)}.`
+  return `${at} with ${sessionOf(explanation)}, which ${endReasonOf(explanation)}`
 }
 
 function whyServers({ created, set }: NodeStory): string {
@@ -136,9 +136,9 @@ function lastMutation({ deed }: Change): string {
 }
 
 /** `by 10.0.0.7:41680 (digest:app), with session 0x1000a4f7b1c0000` */
-function by(story: NodeStory, change: Change | null): string {
+function by(explanation: NodeStory, change: Change | null): string {
   if (change === null || change.sessionId === 0n) return 'by the servers'
-  const { clients } = story
+  const { clients } = explanation
   const client = clients.findLast(({ sinceMs }) => sinceMs <= change.timeMs) ?? clients[0]
   const session = `session ${hexText(change.sessionId)}`
   if (client === undefined) return `by ${session}${unknownClient(change.sessionId)}`
@@ -166,26 +166,28 @@ function unknownClient(sessionId: bigint): string {
 }
 
 /** Completes the sentence "... the session, which ", and adds the likely causes of an expiry. */
-function endReasonOf(story: NodeStory): string {
-  const { session, isEndedByOperator, troubles } = story
+function endReasonOf(explanation: NodeStory): string {
+  const { session, isEndedByOperator, troubles } = explanation
   if (isEndedByOperator) return 'an operator ended.'
   if (session?.ending !== 'expired') return 'its client closed.'
   const timeout = session.timeoutMs === null ? '' : ` after a time-out of ${durationText(session.timeoutMs)}`
   const hidden =
-    story.areTroublesHidden === true ? ['A server may have been the cause: only the super user and the console see that.'] : []
+    explanation.areTroublesHidden === true
+      ? ['A server may have been the cause: only the super user and the console see that.']
+      : []
   // An expiry and an end by an operator look the same in the logs. Only the leader's journal tells them apart.
   const operator =
-    story.isExpiryNoted === true
+    explanation.isExpiryNoted === true
       ? []
       : [
           'An operator may have ended it instead: none of the journals that were read records an expiry, as the journal of the leader would.',
         ]
-  return [`expired${timeout}${silence(story)}`, ...troubles.map(troubleText), ...hidden, ...operator].join('\n')
+  return [`expired${timeout}${silence(explanation)}`, ...troubles.map(troubleText), ...hidden, ...operator].join('\n')
 }
 
 /** Describes the client's last contact, according to the journal of its server. */
-function silence(story: NodeStory): string {
-  const { clients, session, troubles } = story
+function silence(explanation: NodeStory): string {
+  const { clients, session, troubles } = explanation
   const client = clients.at(-1)
   if (client === undefined) return '.'
   const { server, heardMs, endedMs, endedBy } = client
@@ -200,15 +202,15 @@ function silence(story: NodeStory): string {
       : `.\nThe journal of ${serverName(server)} has no end of its connection, so it does not tell why. Perhaps ${serverName(server)} was killed, or it stopped writing its journal.`
   }
   const heard = `: the last that ${serverName(server)} heard of it was at ${timeText(heardMs)}.`
-  if (endedBy === 'client') return `${heard}\nThen its connection ended${afterwards(story, server)}`
+  if (endedBy === 'client') return `${heard}\nThen its connection ended${afterwards(explanation, server)}`
   // The server closes the connection when the session ends, so only an earlier close can be a cause.
   const isCut = endedMs !== null && session !== null && session.endedMs !== null && endedMs < session.endedMs - CLOCKS_DIFFER_MS
   if (isCut)
-    return `${heard}\nThen ${serverName(server)} ended its connection, at ${timeText(endedMs)}${afterwards(story, server)}`
+    return `${heard}\nThen ${serverName(server)} ended its connection, at ${timeText(endedMs)}${afterwards(explanation, server)}`
   const silentMs = (session?.endedMs ?? heardMs) - heardMs
   if (silentMs < (session?.timeoutMs ?? 0) - CLOCKS_DIFFER_MS)
     return `${heard}\nSo the client was not silent for its whole time-out.`
-  if (isServerDown || story.areTroublesHidden === true) return heard
+  if (isServerDown || explanation.areTroublesHidden === true) return heard
   return `${heard}\nNo more data arrived on its connection: the client hung or was paused, or the network lost what it sent.`
 }
 
