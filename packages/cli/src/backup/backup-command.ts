@@ -19,8 +19,8 @@ import { Connector } from '../connect/connector.ts'
 import { RIGHTS_ADVICE, SERVER_OPTIONS, targetOf } from '../connect/options.ts'
 import { differenceText } from '../survey/digests.ts'
 import { capital, whyNot } from '../survey/ensemble-info.ts'
+import { type EnsembleMemberStatus, type EnsembleStatus, isReliable, measureEnsembleStatus } from '../survey/ensemble-status.ts'
 import { findEnsemble, whyNoAdmin } from '../survey/find-ensemble.ts'
-import { isReliable, type MemberStanding, measure, type Standing } from '../survey/standing.ts'
 import { backupPath, backupsBefore, LocalDiskError, PartialBackup, removeAbandoned, rotate } from './backup-files.ts'
 import { counted } from './restore-text.ts'
 import { makeWorkDirectory } from './work-directory.ts'
@@ -63,10 +63,10 @@ export async function runBackup(args: readonly string[], environment: Environmen
   if (keep !== undefined) removeAbandoned(dirname(path))
   environment.progress?.('Asking the members')
   const connector = await Connector.open(targetOf(given.values, addresses), environment)
-  const standing = await measure(await findEnsemble(connector), connector)
-  const { backup, source, kept } = await takeBackup(standing, path, connector, environment)
+  const ensembleStatus = await measureEnsembleStatus(await findEnsemble(connector), connector)
+  const { backup, source, kept } = await takeBackup(ensembleStatus, path, connector, environment)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
-  const mayBeCorrupt = standing.dataWarnings.length > 0 && (standing.difference?.minority.length ?? 0) === 0
+  const mayBeCorrupt = ensembleStatus.dataWarnings.length > 0 && (ensembleStatus.difference?.minority.length ?? 0) === 0
   if (keep !== undefined && mayBeCorrupt) environment.error('The older backups stay, because this one may hold damaged data.\n')
   const removed = keep === undefined || mayBeCorrupt ? [] : rotate(path, Number(keep))
   const { nodeCount, sizeBytes } = backup
@@ -93,12 +93,12 @@ async function writeToStdout(path: string): Promise<void> {
 
 /** Tries one member after the other, because each allows only one backup in five minutes by default. */
 async function takeBackup(
-  standing: Standing,
+  ensembleStatus: EnsembleStatus,
   path: string,
   connector: Connector,
   environment: Environment,
-): Promise<{ backup: Backup; source: MemberStanding; kept: string | undefined }> {
-  const { members, leader, difference } = standing
+): Promise<{ backup: Backup; source: EnsembleMemberStatus; kept: string | undefined }> {
+  const { members, leader, difference } = ensembleStatus
   const failures: string[] = []
   for (const source of members.filter(({ isMember }) => isMember).toSorted((one, other) => rankOf(one) - rankOf(other))) {
     const { info, isUp } = source
@@ -117,9 +117,9 @@ async function takeBackup(
         refuseIfBehind(source, backup.zxid, leader?.zxid ?? null, admin)
         const kept = await keepIfReplaced(backup, path, file, environment)
         file.publish()
-        const doubt = doubtOf(standing, source, backup.zxid)
+        const doubt = doubtOf(ensembleStatus, source, backup.zxid)
         if (doubt !== null) environment.error(`${doubt}, so it is unknown whether ${info.name} was up to date.\n`)
-        for (const warning of standing.dataWarnings) environment.error(`${warning}\n`)
+        for (const warning of ensembleStatus.dataWarnings) environment.error(`${warning}\n`)
         return { backup, source, kept }
       } catch (error) {
         if (!(error instanceof CommandError) || error instanceof LocalDiskError) throw error
@@ -161,7 +161,7 @@ function whyNoContinuation({ zxid, origin }: Backup, last: Backup): string | nul
 }
 
 /** The backup must hold all that the leader had committed when the command began. */
-function refuseIfBehind(source: MemberStanding, zxid: number, leaderZxid: number | null, { host }: URL): void {
+function refuseIfBehind(source: EnsembleMemberStatus, zxid: number, leaderZxid: number | null, { host }: URL): void {
   if (leaderZxid === null || source.isCompleteAt(zxid)) return
   const lag = Math.min(leaderZxid - zxid, counterOf(leaderZxid))
   if (lag > 0) throw new CommandError(`The backup from ${host} is ${counted(lag, 'transaction')} behind the leader`)
@@ -170,7 +170,7 @@ function refuseIfBehind(source: MemberStanding, zxid: number, leaderZxid: number
 }
 
 /** Why the backup is not proven to hold all that was committed when the command began. */
-function doubtOf({ leader, hasQuorum }: Standing, source: MemberStanding, zxid: number): string | null {
+function doubtOf({ leader, hasQuorum }: EnsembleStatus, source: EnsembleMemberStatus, zxid: number): string | null {
   if (source.role === 'standalone') return null
   if (leader === null) return 'No leader was reachable'
   if (!hasQuorum || leader.whyDetached !== null) return 'No leader with a quorum was reachable'
@@ -178,7 +178,7 @@ function doubtOf({ leader, hasQuorum }: Standing, source: MemberStanding, zxid: 
 }
 
 /** Members that are proven to be level with the leader come first, to spare the leader. */
-function rankOf(member: MemberStanding): number {
+function rankOf(member: EnsembleMemberStatus): number {
   if (!isReliable(member)) return 3
   return member.role === 'leader' ? 1 : member.isCompleteAt(member.zxid ?? 0) ? 0 : 2
 }

@@ -12,9 +12,9 @@ import { readServerSettings } from '../init/server-settings.ts'
 import { reachText } from '../survey/archives.ts'
 import { withDigests } from '../survey/digests.ts'
 import { diagnosed, type EnsembleInfo } from '../survey/ensemble-info.ts'
+import { ensembleStatusOf, followerCountOf } from '../survey/ensemble-status.ts'
 import { defaultStart, knownFrom, localSeeds, namedStart, withMembershipReader } from '../survey/find-ensemble.ts'
 import { queryEnsemble } from '../survey/query-ensemble.ts'
-import { followerCountOf, standingOf } from '../survey/standing.ts'
 import { withArchives } from './checks/archives.ts'
 import { openNodeChecks } from './checks/inherited-acls.ts'
 import { securityChecks } from './checks/security.ts'
@@ -198,7 +198,7 @@ function report(
   const passed = clean.filter(({ unseen }) => unseen.length === 0).map(({ name }) => name)
   const unchecked = clean.flatMap(({ name, unseen }) => (unseen.length === 0 ? [] : { check: name, members: unseen }))
   const members = info.members.map(({ id, address, diagnosis }) => ({ id, address, isExamined: diagnosis !== null }))
-  const { archives } = standingOf(info)
+  const { archives } = ensembleStatusOf(info)
   environment.out(
     isJson
       ? `${JSON.stringify({ members, ...(archives.length > 0 && { archives }), leaderId: leaderOf(info)?.id ?? null, findings, passed, unchecked }, null, 2)}\n`
@@ -219,7 +219,7 @@ const MARGIN = 9
 function reportText(info: EnsembleInfo, findings: readonly Finding[], passed: readonly string[]): string {
   const fine = passed.length === 0 ? [] : [`${'ok'.padEnd(MARGIN)}${passed.join(', ')}`, '']
   const leader = leaderOf(info)
-  const reaches = standingOf(info).archives.map(
+  const reaches = ensembleStatusOf(info).archives.map(
     (each) => `Archive ${each.id}: ${reachText(each) ?? 'Its oldest restorable moment is unknown.'}`,
   )
   return [

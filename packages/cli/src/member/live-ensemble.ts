@@ -9,10 +9,10 @@ import type { Connector } from '../connect/connector.ts'
 import { type Endpoint, guessMemberEndpoint, type HostPort } from '../connect/member-endpoints.ts'
 import { connectFailure, connectTo } from '../connect/session.ts'
 import { capital, isServing, type MemberInfo, whyNot } from '../survey/ensemble-info.ts'
+import { type EnsembleMemberStatus, type EnsembleStatus, ensembleStatusOf, isReliable } from '../survey/ensemble-status.ts'
 import { readMembership, whyNoAdmin } from '../survey/find-ensemble.ts'
 import { queryEnsemble, type Start } from '../survey/query-ensemble.ts'
 import { queryMember } from '../survey/query-member.ts'
-import { isReliable, type MemberStanding, type Standing, standingOf } from '../survey/standing.ts'
 import { lineOf, type Newcomer } from './new-member.ts'
 
 export const REQUEST_MS = 30_000
@@ -36,20 +36,20 @@ const REMEDIES: Readonly<Record<string, string>> = {
 export interface View {
   readonly members: readonly MemberInfo[]
   readonly membership: Membership
-  readonly standing: Standing
+  readonly status: EnsembleStatus
 }
 
 /** `known` is the list from the last look, because the named member may be the one that leaves. */
 export async function pollEnsemble(start: Start, known: Membership | null, connector: Connector): Promise<View> {
   const ensemble = await queryEnsemble({ ...start, membership: known ?? start.membership }, connector)
   const { members } = ensemble
-  const standing = standingOf(ensemble)
+  const status = ensembleStatusOf(ensemble)
   // A removed member, or one that is down, may have an old list.
-  const lists = [standing.leader?.info, ...members].flatMap((info) => listOf(info) ?? [])
-  const list = lists[0] !== undefined && standing.leader?.info.diagnosis != null ? lists[0] : ensemble.membership
+  const lists = [status.leader?.info, ...members].flatMap((info) => listOf(info) ?? [])
+  const list = lists[0] !== undefined && status.leader?.info.diagnosis != null ? lists[0] : ensemble.membership
   if (list === null) {
     throw new CommandError(
-      standing.hasQuorum
+      status.hasQuorum
         ? 'The server is standalone, or does not list its members. See "Convert a standalone server to an ensemble" in docs/operating/ensemble.md'
         : members.map((info) => `${capital(info.name)}: ${whyNot(info)}`).join('\n'),
     )
@@ -59,7 +59,7 @@ export async function pollEnsemble(start: Start, known: Membership | null, conne
   const lines = [...list.members].map(
     ([id, member]) => [id, [member, ...lists.map((each) => each.members.get(id))].find(isReachable) ?? member] as const,
   )
-  return { members, membership: { ...list, members: new Map(lines) }, standing }
+  return { members, membership: { ...list, members: new Map(lines) }, status }
 }
 
 /** A member's own list; null if it cannot be read. Apache's servers tell it only in a session. */
@@ -78,7 +78,7 @@ export async function pollNewMember(
   { id, member, listening = member, next, adminPort }: Newcomer,
   view: View,
   connector: Connector,
-): Promise<MemberStanding | undefined> {
+): Promise<EnsembleMemberStatus | undefined> {
   const endpoint = guessMemberEndpoint(listening, [], false)
   const known = view.members.find(({ diagnosis }) => diagnosis !== null)?.endpoint.admin ?? null
   const admin =
@@ -91,12 +91,12 @@ export async function pollNewMember(
     throw new CommandError(`The server at the address of server ${id} has another id. Check the address and its myid`)
   const info = { ...reply, name: `server ${id}`, id, address: '', isNamed: false, closedPorts: [] }
   const members = [...view.members.filter((each) => each.id !== id), info]
-  return standingOf({ members, membership: next }).members.at(-1)
+  return ensembleStatusOf({ members, membership: next }).members.at(-1)
 }
 
 /** The members that the leader can count on. */
-export function reliableIds({ standing }: View): number[] {
-  return standing.members.filter(isReliable).flatMap(({ info }) => info.id ?? [])
+export function reliableIds({ status }: View): number[] {
+  return status.members.filter(isReliable).flatMap(({ info }) => info.id ?? [])
 }
 
 export type Change = { readonly joining: Member } | { readonly leaving: number }
@@ -107,9 +107,9 @@ function joiningOf(member: Member, { members }: Membership): { joining: string[]
 }
 
 /** Opens a session with the operator's login, if possible on another member than `id`. */
-export async function openAtMember(id: number, { standing }: View, connector: Connector): Promise<ZooKeeper> {
+export async function openAtMember(id: number, { status }: View, connector: Connector): Promise<ZooKeeper> {
   // A member that is removed may drop its clients before it answers. The answer awaits the member's disk, and a slow one rarely leads.
-  const endpoints = standing.members
+  const endpoints = status.members
     .filter(({ isUp, info }) => isUp && (info.isNamed || info.isAdminVerified))
     .toSorted((one, other) => Number(other.role === 'leader') - Number(one.role === 'leader'))
     .toSorted((one, other) => Number(one.info.id === id) - Number(other.info.id === id))
@@ -117,7 +117,7 @@ export async function openAtMember(id: number, { standing }: View, connector: Co
   // The other members are found at their plain ports, so the session must not go there if the user has named a TLS port.
   const tlsPorts = ({ client, secure }: Endpoint): HostPort[] =>
     [client ?? [], secure ?? []].flat().filter((each) => connector.speaksTls(addressText(each)))
-  const isTlsNamed = standing.members.some(({ info }) => tlsPorts(info.endpoint).length > 0)
+  const isTlsNamed = status.members.some(({ info }) => tlsPorts(info.endpoint).length > 0)
   const settings = await connector.session(isTlsNamed || connector.asksForTls)
   const { options } = settings
   const secure = [...endpoints.flatMap(tlsPorts), ...endpoints.map((endpoint) => endpoint.secure)]
@@ -128,7 +128,7 @@ export async function openAtMember(id: number, { standing }: View, connector: Co
     throw new CommandError(
       [
         'No client port has proved to belong to a member. Name a running member with --server.',
-        ...standing.members.flatMap(({ info }) => (info.isAdminVerified ? [] : whyNoAdmin(info))),
+        ...status.members.flatMap(({ info }) => (info.isAdminVerified ? [] : whyNoAdmin(info))),
       ].join('\n'),
     )
   const isHttpsNamed = listItems(connector.target.admin ?? []).some((text) => /^https:/i.test(text))

@@ -24,9 +24,9 @@ import { checkDataDir, startSteps } from '../init/member-folder.ts'
 import { accessDifferences, currentSettings, filesToCopy, queryRunningSettings, readSettings } from '../init/settings.ts'
 import { isArchiveInSync } from '../survey/archives.ts'
 import { whyNot } from '../survey/ensemble-info.ts'
+import { isReliable } from '../survey/ensemble-status.ts'
 import { startOf } from '../survey/find-ensemble.ts'
 import type { Start } from '../survey/query-ensemble.ts'
-import { isReliable } from '../survey/standing.ts'
 import { timeoutSeconds } from '../text/moment-text.ts'
 import {
   type Change,
@@ -140,10 +140,10 @@ class Job {
     const { id } = this
     this.requireLeader()
     for (;;) {
-      const { membership, standing } = this.view
+      const { membership, status } = this.view
       const next = { ...membership, members: new Map([...membership.members].filter(([each]) => each !== id)) }
       const pending = this.isManual ? await this.membersWhere((list) => list.members.has(id)) : []
-      if (!standing.hasQuorum) await this.pause('a leader')
+      if (!status.hasQuorum) await this.pause('a leader')
       else if (!membership.members.has(id) && pending.length === 0) {
         if (!(await this.confirm())) continue
         return this.report(
@@ -184,7 +184,7 @@ class Job {
     const observer: Member = { ...member, role: 'observer' }
     let isExplained = false
     for (;;) {
-      const { membership, standing } = this.view
+      const { membership, status } = this.view
       const listed = membership.members.get(id)
       const isListed = listed !== undefined && lineOf(listed) === line
       const isOutdated = (list: Membership): boolean => lineOf(list.members.get(id) ?? { ...member, addresses: [] }) !== line
@@ -206,10 +206,10 @@ class Job {
       const loopback = own?.info.diagnosis?.loopback_only
       if (loopback != null) throw new CommandError(`${loopback} ${LOOPBACK_REMEDY}\nRun the same command again to continue.`)
       const isInSync =
-        standing.hasQuorum &&
+        status.hasQuorum &&
         (isArchive(member)
           ? isArchiveInSync(
-              standing.archives.find((each) => each.id === id),
+              status.archives.find((each) => each.id === id),
               own?.info.diagnosis?.phase,
             )
           : own !== undefined && isReliable(own) && own.lag === 0 && own.role !== 'standalone')
@@ -364,7 +364,7 @@ class Job {
   }
 
   private requireLeader(): void {
-    if (!this.view.standing.hasQuorum)
+    if (!this.view.status.hasQuorum)
       throw new CommandError(
         'No quorum serves, so the members cannot be changed. Run tskeeper doctor, and see docs/operating/recovery.md',
       )
@@ -403,7 +403,7 @@ class Job {
   }
 
   private manualSteps(edit: string, pending: readonly number[]): string {
-    const leader = this.view.standing.leader?.info.id
+    const leader = this.view.status.leader?.info.id
     const order = pending.toSorted((one, other) => Number(one === leader) - Number(other === leader))
     return `The members lack reconfigEnabled=true, so their list was not changed.
 ${edit} the list of each other member: the file that dynamicConfigFile in its zoo.cfg names, or else zoo.cfg itself.

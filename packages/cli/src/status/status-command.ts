@@ -7,12 +7,18 @@ import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { Connector } from '../connect/connector.ts'
 import { SERVER_OPTIONS, targetOf } from '../connect/options.ts'
-import { type ArchiveStanding, lossTexts, reachText } from '../survey/archives.ts'
+import { type ArchiveStatus, lossTexts, reachText } from '../survey/archives.ts'
 import { DIFFERENCE_ADVICE } from '../survey/digests.ts'
 import { capital, isUnlocated, STRANGER_ADVICE, softwareOf, whyNot } from '../survey/ensemble-info.ts'
+import {
+  type EnsembleMemberStatus,
+  type EnsembleStatus,
+  isReliable,
+  measureEnsembleStatus,
+  separateServersText,
+} from '../survey/ensemble-status.ts'
 import { startOf } from '../survey/find-ensemble.ts'
 import { queryEnsemble, type Start } from '../survey/query-ensemble.ts'
-import { isReliable, type MemberStanding, measure, type Standing, separateServersText } from '../survey/standing.ts'
 import { timeoutSeconds } from '../text/moment-text.ts'
 
 const TIMEOUT_SECONDS = 300
@@ -48,12 +54,12 @@ export async function runStatus(args: readonly string[], environment: Environmen
   const connector = await Connector.open(targetOf(given.values, given.positionals), environment)
   const start = await startOf(connector)
   environment.progress?.('Asking the members')
-  const { standing, problem } = isWaiting
+  const { status, problem } = isWaiting
     ? await untilInSync(start, seconds, connector)
-    : { standing: await measure(await queryEnsemble(start, connector), connector), problem: null }
-  environment.out(isJson ? `${JSON.stringify(statusJson(standing), null, 2)}\n` : statusText(standing))
+    : { status: await measureEnsembleStatus(await queryEnsemble(start, connector), connector), problem: null }
+  environment.out(isJson ? `${JSON.stringify(statusJson(status), null, 2)}\n` : statusText(status))
   if (problem !== null) environment.error(`${problem}\n`)
-  return standing.hasQuorum && problem === null ? 0 : 1
+  return status.hasQuorum && problem === null ? 0 : 1
 }
 
 /**
@@ -64,7 +70,7 @@ async function untilInSync(
   start: Start,
   seconds: number,
   connector: Connector,
-): Promise<{ standing: Standing; problem: string | null }> {
+): Promise<{ status: EnsembleStatus; problem: string | null }> {
   const { environment } = connector
   const endMs = performance.now() + seconds * 1000
   let { membership } = start
@@ -74,36 +80,40 @@ async function untilInSync(
     // The named member may be the one that restarts, so the membership is kept.
     const ensemble = await queryEnsemble({ ...start, membership }, connector)
     membership = ensemble.membership
-    const standing = await measure(ensemble, connector)
-    const { members, hasQuorum, leader } = standing
+    const status = await measureEnsembleStatus(ensemble, connector)
+    const { members, hasQuorum, leader } = status
     const unknown = members.filter(({ info }) => isUnlocated(info))
     unknownPolls = unknown.length === 0 ? 0 : unknownPolls + 1
     const mayStart = unknownPolls < STARTING_POLLS && unknown.every(({ info }) => info.endpoint.secure !== undefined)
-    if (hasQuorum && (areOthersUnknown(standing) || !mayStart))
-      return { standing, problem: 'Cannot wait for members that are unknown.' }
-    if (standing.difference !== null) return { standing, problem: "Not in sync: the members' data differ." }
+    if (hasQuorum && (areOthersUnknown(status) || !mayStart))
+      return { status, problem: 'Cannot wait for members that are unknown.' }
+    if (status.difference !== null) return { status, problem: "Not in sync: the members' data differ." }
     const behind = members.filter(
       (member) => member.isMember && !(isReliable(member) && hasCaughtUp(member, leader, earlierZxid)),
     )
-    if (hasQuorum && behind.length === 0) return { standing, problem: null }
+    if (hasQuorum && behind.length === 0) return { status, problem: null }
     const awaited = behind.map(({ info }) => info.name).join(', ') || 'a leader'
-    if (performance.now() >= endMs) return { standing, problem: `Not in sync after ${seconds} s: still waiting for ${awaited}.` }
+    if (performance.now() >= endMs) return { status, problem: `Not in sync after ${seconds} s: still waiting for ${awaited}.` }
     earlierZxid = leader?.zxid ?? null
     environment.progress?.(`Waiting for ${awaited}`)
     await environment.sleep(POLL_MS)
   }
 }
 
-function hasCaughtUp({ lag, zxid }: MemberStanding, leader: MemberStanding | null, earlierZxid: number | null): boolean {
+function hasCaughtUp(
+  { lag, zxid }: EnsembleMemberStatus,
+  leader: EnsembleMemberStatus | null,
+  earlierZxid: number | null,
+): boolean {
   if (lag === null || lag === 0 || zxid === null) return true
   return earlierZxid !== null && zxid >= earlierZxid && epochOf(earlierZxid) === epochOf(leader?.zxid ?? 0)
 }
 
-function areOthersUnknown({ voters, members }: Standing): boolean {
+function areOthersUnknown({ voters, members }: EnsembleStatus): boolean {
   return voters === null && members.some(({ isUp, role }) => isUp && role !== 'standalone')
 }
 
-function statusJson({ members, archives, leader, hasQuorum, voters, difference }: Standing): object {
+function statusJson({ members, archives, leader, hasQuorum, voters, difference }: EnsembleStatus): object {
   return {
     hasQuorum,
     awaitsRestore: members.some(awaitsRestore),
@@ -132,11 +142,11 @@ function statusJson({ members, archives, leader, hasQuorum, voters, difference }
   }
 }
 
-function awaitsRestore({ info }: MemberStanding): boolean {
+function awaitsRestore({ info }: EnsembleMemberStatus): boolean {
   return info.diagnosis?.awaits_restore === true
 }
 
-function problemOf({ info, isUp, isMember, whyDetached }: MemberStanding): string | null {
+function problemOf({ info, isUp, isMember, whyDetached }: EnsembleMemberStatus): string | null {
   if (!isMember) return STRANGER_ADVICE
   const hung = info.diagnosis?.hung_disk
   if (hung != null) return `Its disk has not finished an operation on ${hung.path} for ${Math.round(hung.duration / 1000)} s.`
@@ -144,8 +154,8 @@ function problemOf({ info, isUp, isMember, whyDetached }: MemberStanding): strin
   return info.diagnosis?.serving_state === 'serving' ? 'It is electing a leader, and keeps its clients meanwhile.' : whyNot(info)
 }
 
-function statusText(standing: Standing): string {
-  const { members, archives, dataWarnings } = standing
+function statusText(status: EnsembleStatus): string {
+  const { members, archives, dataWarnings } = status
   const head = ['ID', 'ADDRESS', 'ROLE', 'RELEASE', 'LAG', 'CONNECTIONS', 'LATENCY AVG/MAX']
   const rows = [head, ...members.map(rowOf), ...archives.map(archiveRowOf)]
   const widths = head.map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)))
@@ -166,12 +176,12 @@ function statusText(standing: Standing): string {
   if (members.length > 1 && unseen.length > 0)
     problems.push(`The data of ${unseen.map(({ info }) => info.name).join(', ')} was not compared: no usable admin port.`)
   for (const warning of dataWarnings) problems.push(`${warning} ${DIFFERENCE_ADVICE}`)
-  return [...table, '', ...problems, verdictOf(standing), ...(members.some(awaitsRestore) ? [AWAITS_RESTORE_TEXT] : []), ''].join(
+  return [...table, '', ...problems, verdictOf(status), ...(members.some(awaitsRestore) ? [AWAITS_RESTORE_TEXT] : []), ''].join(
     '\n',
   )
 }
 
-function rowOf({ info, isUp, isMember, role, lag, connections, latencyMs }: MemberStanding): string[] {
+function rowOf({ info, isUp, isMember, role, lag, connections, latencyMs }: EnsembleMemberStatus): string[] {
   const { id, address, diagnosis, client } = info
   const isRunning = diagnosis !== null || client.kind === 'not serving' || client.kind === 'report'
   const state = isUp ? 'serving' : isRunning ? 'not serving' : isUnlocated(info) ? 'unknown' : 'unreachable'
@@ -181,20 +191,20 @@ function rowOf({ info, isUp, isMember, role, lag, connections, latencyMs }: Memb
   )
 }
 
-function archiveRowOf({ id, host, isUp, release, lag }: ArchiveStanding): string[] {
+function archiveRowOf({ id, host, isUp, release, lag }: ArchiveStatus): string[] {
   return [id, host, isUp === false ? 'archive, absent' : 'archive', release, lag, null, null].map((cell) =>
     shownText(String(cell ?? '-')),
   )
 }
 
-function verdictOf(standing: Standing): string {
-  const { hasQuorum, voters } = standing
+function verdictOf(status: EnsembleStatus): string {
+  const { hasQuorum, voters } = status
   if (voters === null) {
     if (!hasQuorum)
       return 'None of the named servers serves. Their addresses must be client ports, as in tskeeper status zk1:2181.'
-    return areOthersUnknown(standing)
+    return areOthersUnknown(status)
       ? 'A quorum serves. The other members are unknown, because /zookeeper/config could not be read: set TSKEEPER_AUTH.'
-      : (separateServersText(standing.members.map(({ info }) => info)) ?? 'A standalone server has no other voter to take over.')
+      : (separateServersText(status.members.map(({ info }) => info)) ?? 'A standalone server has no other voter to take over.')
   }
   const { count, upCount, unknownCount, spareCount } = voters
   if (!hasQuorum)

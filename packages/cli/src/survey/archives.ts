@@ -9,7 +9,7 @@ import type { Ensemble } from './query-ensemble.ts'
 /** An archive reports twice a tick, so a healthy one is far below this. */
 const LAG_MS_MAX = 10_000
 
-export interface ArchiveStanding {
+export interface ArchiveStatus {
   readonly id: number
   readonly host: string
   /** Null unless the archive itself was asked, and has answered. */
@@ -32,7 +32,7 @@ export interface ArchiveStanding {
   }[]
 }
 
-export function archivesOf({ membership, archives = [] }: Ensemble, leader: MemberInfo | undefined): ArchiveStanding[] {
+export function archivesOf({ membership, archives = [] }: Ensemble, leader: MemberInfo | undefined): ArchiveStatus[] {
   // The list of a new ensemble lacks the archive of the old one.
   const hosts = new Map(archives.map(({ id, address }) => [id ?? 0, address]))
   for (const member of membership?.members.values() ?? [])
@@ -65,7 +65,7 @@ export function archivesOf({ membership, archives = [] }: Ensemble, leader: Memb
 }
 
 /** An archive that has just joined may still be behind. Only its own `phase` is known if the leader measures no lag. */
-export function isArchiveInSync(archive: ArchiveStanding | undefined, phase: Diagnosis['phase'] | undefined): boolean {
+export function isArchiveInSync(archive: ArchiveStatus | undefined, phase: Diagnosis['phase'] | undefined): boolean {
   const hasJoined = (archive?.isUp === true && archive.lag !== null) || phase === 'broadcast'
   return hasJoined && (archive?.lagMs ?? 0) <= LAG_MS_MAX
 }
@@ -82,13 +82,13 @@ function problemOf(isUp: boolean | null, report: ArchiveReport | undefined, self
 }
 
 /** Null if the oldest restorable moment is unknown. */
-export function reachText({ oldestRestorableMs: oldestMs }: ArchiveStanding): string | null {
+export function reachText({ oldestRestorableMs: oldestMs }: ArchiveStatus): string | null {
   if (oldestMs === undefined) return null
   return oldestMs === null ? 'It can restore only its latest state.' : `Its oldest restorable moment is ${timeText(oldestMs)}.`
 }
 
 /** One sentence for each period within its retention that the archive cannot restore. */
-export function lossTexts({ lostFromMs, gaps }: ArchiveStanding): string[] {
+export function lossTexts({ lostFromMs, gaps }: ArchiveStatus): string[] {
   const texts = gaps.map(({ afterZxid, lastZxid, fromMs, untilMs }) => {
     const period = `${fromMs === null ? '' : ` after ${timeText(fromMs)}`}${untilMs === null ? '' : ` until ${timeText(untilMs)}`}`
     return `Its logs have a gap: they lack the transactions after ${afterZxid}, up to ${lastZxid}, or the snapshot before them.${period && ` It cannot restore the moments${period}.`}`

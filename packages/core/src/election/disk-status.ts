@@ -12,11 +12,11 @@ import type { DiskVerdict } from './disk-verdict.ts'
  * - `untrusted`: it was outvoted, or has no data and may create none. Its votes do not count;
  * - `awaiting`: it is both.
  */
-export type DiskStanding = 'trusted' | 'emptied' | 'untrusted' | 'awaiting'
+export type DiskTrust = 'trusted' | 'emptied' | 'untrusted' | 'awaiting'
 
-export type DiskStatus = DiskVerdict & { readonly standing: DiskStanding }
+export type DiskStatus = DiskVerdict & { readonly trust: DiskTrust }
 
-export const INTACT_DISK: DiskStatus = { kind: 'whole', standing: 'trusted' }
+export const INTACT_DISK: DiskStatus = { kind: 'whole', trust: 'trusted' }
 
 /** Stand-ins for the last zxid in a vote. */
 export const VotedZxid = {
@@ -36,18 +36,18 @@ export const PromisedZxid = {
   wantsReplacement: -3,
 } as const
 
-export function standingOf(isCounted: boolean, hasLostData: boolean): DiskStanding {
+export function diskTrustOf(isCounted: boolean, hasLostData: boolean): DiskTrust {
   if (isCounted) return hasLostData ? 'emptied' : 'trusted'
   return hasLostData ? 'awaiting' : 'untrusted'
 }
 
 /** The standing after an operator's approval, or after being outvoted. */
-export function withTrust(standing: DiskStanding, isCounted: boolean): DiskStanding {
-  return standingOf(isCounted, standing === 'emptied' || standing === 'awaiting')
+export function withTrust(trust: DiskTrust, isCounted: boolean): DiskTrust {
+  return diskTrustOf(isCounted, trust === 'emptied' || trust === 'awaiting')
 }
 
-export function mayVote({ standing }: DiskStatus): boolean {
-  return standing === 'trusted' || standing === 'emptied'
+export function mayVote({ trust }: DiskStatus): boolean {
+  return trust === 'trusted' || trust === 'emptied'
 }
 
 export function mayLead({ kind }: DiskStatus): boolean {
@@ -55,12 +55,12 @@ export function mayLead({ kind }: DiskStatus): boolean {
 }
 
 export function mayServeReadOnly(disk: DiskStatus): boolean {
-  return disk.standing === 'trusted' && mayLead(disk)
+  return disk.trust === 'trusted' && mayLead(disk)
 }
 
 /** Such a member must not help to start an empty history. */
 export function knowsOfLostData(disk: DiskStatus): boolean {
-  return withTrust(disk.standing, true) === 'emptied' || disk.kind === 'incomplete'
+  return withTrust(disk.trust, true) === 'emptied' || disk.kind === 'incomplete'
 }
 
 /** Whether the disk cannot tell what its member has accepted and acknowledged, although it has data. */

@@ -10,13 +10,13 @@ import { assert } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
 import {
   type DiskPosition,
-  type DiskStanding,
   type DiskStatus,
+  type DiskTrust,
+  diskTrustOf,
   mayLead,
   mayServeReadOnly,
   mayVote,
   remainingEpoch,
-  standingOf,
   voteOf,
   withTrust,
 } from '../election/disk-status.ts'
@@ -75,7 +75,7 @@ export class MemberLifecycle {
   private readonly info: MemberShellInfo
   private effects: MemberEffects
   private state: Phase = { name: 'starting' }
-  private standing: DiskStanding
+  private trust: DiskTrust
   private duty: Duty
   /** This server has observed without a log, so its tree may have transactions that its disk lacks. */
   private isAheadOfDisk = false
@@ -93,7 +93,7 @@ export class MemberLifecycle {
     this.effects = effects
     this.skip = new EpochSkip(info)
     this.pause = new SearchPause(config, random)
-    this.standing = standingOf(found.hasDatabase || (found.awaitsLeader && config.dbAutocreate), found.awaitsLeader)
+    this.trust = diskTrustOf(found.hasDatabase || (found.awaitsLeader && config.dbAutocreate), found.awaitsLeader)
     this.duty = found.hasReplayed ? 'snapshot' : null
   }
 
@@ -107,7 +107,7 @@ export class MemberLifecycle {
   }
 
   get disk(): DiskStatus {
-    return { ...this.info.verdict, standing: this.standing }
+    return { ...this.info.verdict, trust: this.trust }
   }
 
   get vote(): DiskPosition {
@@ -187,7 +187,7 @@ export class MemberLifecycle {
       this.forgetEpoch('loss')
     } else if (mayVote(disk)) election.approveNewDisk()
     else {
-      this.standing = withTrust(this.standing, true)
+      this.trust = withTrust(this.trust, true)
       this.standForElection()
     }
     return true
@@ -236,7 +236,7 @@ export class MemberLifecycle {
     if (this.state.name !== 'reloading') return
     const { term, observedZxid } = this.state
     if (observedZxid === null) {
-      this.standing = standingOf(this.options.config.dbAutocreate, true)
+      this.trust = diskTrustOf(this.options.config.dbAutocreate, true)
       this.continueAfter(term)
     } else if (this.info.replica.lastZxid < observedZxid) this.forgetEpoch('reload', term)
     else this.resumeLogging(term)
@@ -275,7 +275,7 @@ export class MemberLifecycle {
   /** This server's data conflicts with the ensemble's. The role ends next. */
   foreignData(data: ForeignData): void {
     if (data.kind === 'outside') this.pause.excluded(data.leaderEpoch)
-    if (data.kind === 'outvoted') this.standing = withTrust(this.standing, false)
+    if (data.kind === 'outvoted') this.trust = withTrust(this.trust, false)
     if (data.kind === 'replaced' && this.state.name === 'role') this.state.term.conflict = data.reason
     if (data.kind !== 'contradicted' || this.pause.contradicted()) this.effects.reportConflict(data)
   }
@@ -313,7 +313,7 @@ export class MemberLifecycle {
   synchronised(epoch: number, hasSnapshot: boolean): void {
     const { formerLeaderIds, duty } = this
     const isLeading = this.state.term?.state === PeerState.leading
-    this.standing = 'trusted'
+    this.trust = 'trusted'
     this.servedEpoch = epoch
     this.duty = null
     this.pause.served()

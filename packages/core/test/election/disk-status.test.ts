@@ -3,12 +3,12 @@
 import { expect, test } from 'vitest'
 import {
   type DiskStatus,
+  diskTrustOf,
   isBorrowed,
   knowsOfLostData,
   mayLead,
   mayServeReadOnly,
   promiseOf,
-  standingOf,
   voteOf,
   withTrust,
 } from '../../src/election/disk-status.ts'
@@ -26,9 +26,9 @@ const LOSS = { kind: 'incomplete', lastZxid: 7, missingZxid: 9, isExact: true, c
 const DISKS = combinations('isTrusted', 'isEmptied', 'hasLoss', 'isForeign', 'hasServedAlone')
   .filter(({ isForeign, hasServedAlone }) => isForeign || !hasServedAlone)
   .map((flags) => {
-    const standing = standingOf(flags.isTrusted, flags.isEmptied)
+    const trust = diskTrustOf(flags.isTrusted, flags.isEmptied)
     const kind = flags.hasServedAlone ? 'standalone' : flags.isForeign ? 'foreign' : 'whole'
-    const disk: DiskStatus = flags.hasLoss ? { ...LOSS, standing, claim: flags.isForeign ? null : CLAIM } : { kind, standing }
+    const disk: DiskStatus = flags.hasLoss ? { ...LOSS, trust, claim: flags.isForeign ? null : CLAIM } : { kind, trust }
     return { ...flags, disk }
   })
 
@@ -43,7 +43,7 @@ test.each(DISKS)(
     expect(mayServeReadOnly(disk)).toBe(isTrusted && !isEmptied && !hasLoss)
     expect(knowsOfLostData(disk)).toBe(isEmptied || hasLoss)
     expect(isBorrowed(disk)).toBe(isForeign)
-    expect(withTrust(disk.standing, !isTrusted)).toBe(standingOf(!isTrusted, isEmptied))
+    expect(withTrust(disk.trust, !isTrusted)).toBe(diskTrustOf(!isTrusted, isEmptied))
   },
 )
 

@@ -901,7 +901,7 @@ test('a later epoch is not treated as foreign if the leader may already have los
 
 test('a vote-only server supports the best other candidate, and is never elected itself', () => {
   const { election, effects } = makeElection(3, majorityOf(3))
-  election.lookForLeader(9, 4, 0, { isElectorOnly: true, isApproved: false, disk: { kind: 'whole', standing: 'trusted' } })
+  election.lookForLeader(9, 4, 0, { isElectorOnly: true, isApproved: false, disk: { kind: 'whole', trust: 'trusted' } })
   expect(effects.take()).toEqual([1, 2].map((id) => `to ${id}: LOOKING 3 zxid -1 epoch -1 round 1`))
   election.notification(1, notify(1, { zxid: 4, peerEpoch: 1 }), 10)
   expect(effects.take()).toEqual([1, 2].map((id) => `to ${id}: LOOKING 1 zxid 4 epoch 1 round 1`))
@@ -911,7 +911,7 @@ test('a vote-only server supports the best other candidate, and is never elected
 
 test('a vote-only server that can lead again becomes a candidate in a new round', () => {
   const { election, effects } = makeElection(3, majorityOf(3))
-  election.lookForLeader(9, 4, 0, { isElectorOnly: true, isApproved: false, disk: { kind: 'whole', standing: 'trusted' } })
+  election.lookForLeader(9, 4, 0, { isElectorOnly: true, isApproved: false, disk: { kind: 'whole', trust: 'trusted' } })
   effects.take()
   election.standForElection(9, 4, 1000)
   expect(effects.take()).toEqual([1, 2].map((id) => `to ${id}: LOOKING 3 zxid 9 epoch 4 round 2`))
@@ -919,7 +919,7 @@ test('a vote-only server that can lead again becomes a candidate in a new round'
 
 test('a server that has lost its history starts no new ensemble, and joins once all voters are present', () => {
   const { election, effects } = makeElection(2, majorityOf(2))
-  election.lookForLeader(0, 0, 0, { isElectorOnly: false, isApproved: false, disk: { kind: 'whole', standing: 'emptied' } })
+  election.lookForLeader(0, 0, 0, { isElectorOnly: false, isApproved: false, disk: { kind: 'whole', trust: 'emptied' } })
   effects.take()
   election.notification(1, notify(1), 10)
   election.timer(effects.dueMs, true)

@@ -17,7 +17,7 @@ function policyOf(claim: DiskClaim, hasOracle = false) {
   const own = { leader: 1, zxid: -2, peerEpoch: 0 }
   const disk = {
     kind: 'incomplete',
-    standing: 'trusted',
+    trust: 'trusted',
     lastZxid: 0,
     missingZxid: FLOOR,
     isExact: claim.isExact,

@@ -72,7 +72,7 @@ test('a server whose data were set aside leads alone only if an operator allows 
   subject.election.lookForLeader(0, 0, 0, {
     isElectorOnly: false,
     isApproved: false,
-    disk: { kind: 'whole', standing: 'emptied' },
+    disk: { kind: 'whole', trust: 'emptied' },
   })
   consult(subject, true, 500, 5000)
   expect(subject.election.state).toBe(PeerState.looking)

@@ -68,7 +68,7 @@ test('a member quarantines a diverged log after its role, and then knows that it
   member.roleEnded()
   expect(take().at(-1)).toBe('quarantine diverged')
   member.reloaded()
-  expect([member.phase, member.disk.standing]).toEqual(['looking', 'emptied'])
+  expect([member.phase, member.disk.trust]).toEqual(['looking', 'emptied'])
 })
 
 test('an incomplete disk does not lead, even if it is elected', () => {

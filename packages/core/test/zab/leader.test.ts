@@ -38,7 +38,7 @@ class Bench {
         currentEpoch: 1,
         lastZxid: zxidOf(1, 5),
         hasTransactions: start.hasTransactions ?? true,
-        disk: { kind: start.use ?? 'whole', standing: 'trusted' },
+        disk: { kind: start.use ?? 'whole', trust: 'trusted' },
         committed,
         lastSeen: start.lastSeen ?? committed,
         isReconfigEnabled: start.isReconfigEnabled ?? false,

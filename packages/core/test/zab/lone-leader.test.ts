@@ -23,7 +23,7 @@ class Bench {
         currentEpoch: 1,
         lastZxid: zxidOf(1, 5),
         hasTransactions: true,
-        disk: { kind: 'whole', standing: 'trusted' },
+        disk: { kind: 'whole', trust: 'trusted' },
         committed,
         lastSeen: committed,
         isReconfigEnabled: false,

@@ -1,12 +1,12 @@
 import { isArchive } from '@tskeeper/server/internal/tools'
 import { archivesOf, lossTexts } from '../../survey/archives.ts'
 import type { EnsembleInfo, MemberInfo } from '../../survey/ensemble-info.ts'
-import { standingOf } from '../../survey/standing.ts'
+import { ensembleStatusOf } from '../../survey/ensemble-status.ts'
 import type { Check, Finding } from '../finding.ts'
 
 /** Reports archives that are behind, or have lost moments within their retention. */
 export function checkArchives(info: EnsembleInfo): readonly Finding[] {
-  return archivesOf(info, standingOf(info).leader?.info).flatMap((archive): Finding[] => [
+  return archivesOf(info, ensembleStatusOf(info).leader?.info).flatMap((archive): Finding[] => [
     ...[archive.problem ?? []].flat().map(
       (text): Finding => ({
         severity: 'warning',

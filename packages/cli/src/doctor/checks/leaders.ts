@@ -1,6 +1,6 @@
 import { serverNames } from '@tskeeper/server/internal/tools'
 import { diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
-import { separateServersText } from '../../survey/standing.ts'
+import { separateServersText } from '../../survey/ensemble-status.ts'
 import type { Finding } from '../finding.ts'
 
 const SEPARATE = {

@@ -1,11 +1,11 @@
 import { DIFFERENCE_ADVICE, differenceOf, differenceText, suspicionsOf } from '../../survey/digests.ts'
 import { capital, type EnsembleInfo } from '../../survey/ensemble-info.ts'
-import { standingOf } from '../../survey/standing.ts'
+import { ensembleStatusOf } from '../../survey/ensemble-status.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports members that serve although the present leader is not in contact with them. */
 export function checkContact(info: EnsembleInfo): readonly Finding[] {
-  return standingOf(info, info.followerCount)
+  return ensembleStatusOf(info, info.followerCount)
     .members.filter(({ whyDetached }) => whyDetached !== null)
     .map(({ info: { name }, whyDetached }) => ({
       severity: 'warning',
@@ -17,7 +17,7 @@ export function checkContact(info: EnsembleInfo): readonly Finding[] {
 
 /** Whether a leader has named or counted its followers. */
 export function isContactKnown(info: EnsembleInfo): boolean {
-  return info.followerCount != null || standingOf(info).leader?.info.diagnosis?.learner_ids != null
+  return info.followerCount != null || ensembleStatusOf(info).leader?.info.diagnosis?.learner_ids != null
 }
 
 /** Reports members whose trees differ. */

@@ -1,10 +1,10 @@
 import { parseMembershipText, parseSrvrAnswer } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
 import { checkContact, checkData, isContactKnown } from '../../src/doctor/checks/sync.ts'
-import { type ArchiveStanding, isArchiveInSync } from '../../src/survey/archives.ts'
+import { type ArchiveStatus, isArchiveInSync } from '../../src/survey/archives.ts'
 import { areComparable } from '../../src/survey/digests.ts'
 import type { Diagnosis } from '../../src/survey/ensemble-info.ts'
-import { isReliable, standingOf } from '../../src/survey/standing.ts'
+import { ensembleStatusOf, isReliable } from '../../src/survey/ensemble-status.ts'
 import { exampleEnsembleInfo, exampleMember } from '../doctor/example-info.ts'
 
 const OLD = 0x100000005
@@ -22,12 +22,12 @@ function apache(...zxids: number[]) {
   return exampleEnsembleInfo(answers.map((client, index) => exampleMember(index + 1, { diagnosis: null, client })))
 }
 
-const lags = (...given: Parameters<typeof standingOf>) => standingOf(...given).members.map(({ lag }) => lag)
+const lags = (...given: Parameters<typeof ensembleStatusOf>) => ensembleStatusOf(...given).members.map(({ lag }) => lag)
 const digests = (...values: number[]) => ({ digests: values.map((digest, index) => ({ zxid: index + 1, digest })) })
 
 test('an idle ensemble is in sync before the first write of its epoch', () => {
   expect(lags(idle())).toEqual([0, 0, 0])
-  expect(standingOf(idle()).members[2]?.isCompleteAt(OLD)).toBe(true)
+  expect(ensembleStatusOf(idle()).members[2]?.isCompleteAt(OLD)).toBe(true)
   expect(lags(apache(START, OLD, START), 2)).toEqual([0, 0, 0])
   expect(lags(apache(START, OLD, OLD))).toEqual([0, 0, 0])
 })
@@ -35,20 +35,20 @@ test('an idle ensemble is in sync before the first write of its epoch', () => {
 test('a follower of an older epoch is not in sync, and its backup is not complete', () => {
   const info = idle({}, {}, { epoch: 1 })
   expect(lags(info)).toEqual([0, 0, null])
-  expect(standingOf(info).members[2]?.isCompleteAt(OLD)).toBe(false)
+  expect(ensembleStatusOf(info).members[2]?.isCompleteAt(OLD)).toBe(false)
   expect(checkContact(info)).toMatchObject([
     { problem: 'Server 3 is not in sync. It is still in epoch 1, but epoch 2 has begun.' },
   ])
 })
 
 test('a leader is not in sync once a member follows a later epoch', () => {
-  expect(standingOf(idle({}, { epoch: 3 })).leader?.whyDetached).toContain('epoch 3 has begun')
+  expect(ensembleStatusOf(idle({}, { epoch: 3 })).leader?.whyDetached).toContain('epoch 3 has begun')
 })
 
 test('a follower that is unheard or whose disk hangs is no spare voter', () => {
   const hung = { hung_disk: { operation: 'sync', path: '/data', duration: 6000 } }
   for (const info of [idle({ learner_ids: [2] }), idle({}, {}, hung)]) {
-    const { members, hasQuorum, voters } = standingOf(info)
+    const { members, hasQuorum, voters } = ensembleStatusOf(info)
     expect([members.map(isReliable), hasQuorum, voters?.spareCount]).toEqual([[true, true, false], true, 0])
   }
 })
@@ -87,13 +87,15 @@ test("a member's own mismatch is a warning unless all members agree", () => {
 })
 
 test("status and backup learn of a member's own mismatch", () => {
-  expect(standingOf(idle({}, { digest_differs: true })).dataWarnings).toEqual([expect.stringContaining('of server 2 differs')])
+  expect(ensembleStatusOf(idle({}, { digest_differs: true })).dataWarnings).toEqual([
+    expect.stringContaining('of server 2 differs'),
+  ])
 })
 
 test('observers that have copied a damaged leader make no majority', () => {
   const members = [9, 1, 1, 9, 9].map((digest, index) => exampleMember(index + 1, {}, digests(digest)))
   const lines = [1, 2, 3, 4, 5].map((id) => `server.${id}=zk${id}:2888:3888:${id > 3 ? 'observer' : 'participant'}`)
-  const { difference } = standingOf({ members, membership: parseMembershipText(lines.join('\n'), true) })
+  const { difference } = ensembleStatusOf({ members, membership: parseMembershipText(lines.join('\n'), true) })
   expect(difference?.minority.map(({ id }) => id)).toEqual([1, 4, 5])
 })
 
@@ -115,5 +117,5 @@ test.each([
   [{ lag: null, lagMs: 1000 }, undefined, false],
   [{ lag: null, lagMs: null }, 'broadcast', true],
 ] as const)('an archive with the report %o in the phase %s is in sync: %s', (report, phase, isInSync) => {
-  expect(isArchiveInSync({ isUp: true, ...report } as ArchiveStanding, phase)).toBe(isInSync)
+  expect(isArchiveInSync({ isUp: true, ...report } as ArchiveStatus, phase)).toBe(isInSync)
 })

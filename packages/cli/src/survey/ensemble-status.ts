@@ -2,13 +2,13 @@
 
 import { makeQuorumVerifier, quorumStatus, SyncJudge, type SyncReport } from '@tskeeper/server/internal/tools'
 import type { Connector } from '../connect/connector.ts'
-import { type ArchiveStanding, archivesOf } from './archives.ts'
+import { type ArchiveStatus, archivesOf } from './archives.ts'
 import { type Difference, differenceOf, differenceText, suspicionsOf, withDigests } from './digests.ts'
 import { isServing, isStranger, isUnlocated, type MemberInfo } from './ensemble-info.ts'
 import type { Ensemble } from './query-ensemble.ts'
 import { queryClientPort, queryDiagnosis, queryFollowerCount } from './query-member.ts'
 
-export interface MemberStanding {
+export interface EnsembleMemberStatus {
   readonly info: MemberInfo
   /** It follows a leader, leads, or serves alone. */
   readonly isUp: boolean
@@ -28,10 +28,10 @@ export interface MemberStanding {
   readonly latencyMs: { readonly average: number; readonly max: number } | null
 }
 
-export interface Standing {
-  readonly members: readonly MemberStanding[]
-  readonly archives: readonly ArchiveStanding[]
-  readonly leader: MemberStanding | null
+export interface EnsembleStatus {
+  readonly members: readonly EnsembleMemberStatus[]
+  readonly archives: readonly ArchiveStatus[]
+  readonly leader: EnsembleMemberStatus | null
   readonly hasQuorum: boolean
   readonly difference: Difference | null
   /** Sentences about data that differ, or may differ. */
@@ -45,15 +45,15 @@ export interface Standing {
   } | null
 }
 
-type Reading = Omit<MemberStanding, 'lag' | 'isMember' | 'whyDetached' | 'isCompleteAt'>
+type Reading = Omit<EnsembleMemberStatus, 'lag' | 'isMember' | 'whyDetached' | 'isCompleteAt'>
 
-export async function measure(ensemble: Ensemble, connector: Connector): Promise<Standing> {
+export async function measureEnsembleStatus(ensemble: Ensemble, connector: Connector): Promise<EnsembleStatus> {
   // The leader is read before the others. Otherwise the writes between two answers would count as lag.
   const first = ensemble.members.map(readingOf)
   const leaders = await Promise.all(first.map(async (each) => (each.role === 'leader' ? readAgain(each, connector) : each)))
   const readings = await Promise.all(leaders.map(async (each) => (each.role === 'leader' ? each : readAgain(each, connector))))
   const replies = await Promise.all(readings.map(({ info }) => withDigests(info, connector)))
-  return standingOf({ ...ensemble, members: replies }, await followerCountOf(replies, connector))
+  return ensembleStatusOf({ ...ensemble, members: replies }, await followerCountOf(replies, connector))
 }
 
 /** Asks the newest leader for its number of followers. Null if it names them instead, or does not tell. */
@@ -66,7 +66,7 @@ export async function followerCountOf(members: readonly MemberInfo[], connector:
 }
 
 /** `followerCount` comes from a leader that does not name its followers. */
-export function standingOf(ensemble: Ensemble, followerCount: number | null = null): Standing {
+export function ensembleStatusOf(ensemble: Ensemble, followerCount: number | null = null): EnsembleStatus {
   const { members, membership } = ensemble
   const readings = members.map(readingOf).map((each) => {
     const isMember = !isStranger(each.info, membership)
@@ -107,7 +107,7 @@ export function separateServersText(members: readonly MemberInfo[]): string | nu
 }
 
 /** Whether the leader can count on the member's acknowledgements. */
-export function isReliable({ isUp, whyDetached, info }: MemberStanding): boolean {
+export function isReliable({ isUp, whyDetached, info }: EnsembleMemberStatus): boolean {
   return isUp && whyDetached === null && info.diagnosis?.hung_disk == null
 }
 
