@@ -7,7 +7,7 @@ import type { Gap } from './gaps.ts'
 import type { NodeStory } from './node-explanation.ts'
 import type { NodeOrigin } from './node-origin.ts'
 import { isFromLeader, placeText, type ReplacedHistory } from './replaced-history.ts'
-import type { ServerTrouble } from './server-trouble.ts'
+import type { ServerTrouble } from './server-incidents.ts'
 import { formatClientAddress, type SessionClient } from './session-clients.ts'
 
 /** The top byte of a session id is the id of the server that created the session. */
@@ -182,7 +182,7 @@ function endReasonOf(explanation: NodeStory): string {
       : [
           'An operator may have ended it instead: none of the journals that were read records an expiry, as the journal of the leader would.',
         ]
-  return [`expired${timeout}${silence(explanation)}`, ...troubles.map(troubleText), ...hidden, ...operator].join('\n')
+  return [`expired${timeout}${silence(explanation)}`, ...troubles.map(incidentText), ...hidden, ...operator].join('\n')
 }
 
 /** Describes the client's last contact, according to the journal of its server. */
@@ -195,7 +195,7 @@ function silence(explanation: NodeStory): string {
   const isLeftBehind = ({ isTakenOver, fromMs, server: own }: ServerTrouble): boolean =>
     isTakenOver === true && own === server && fromMs >= client.sinceMs
   if (endedBy !== 'client' && troubles.some(isLeftBehind)) return '.'
-  const isServerDown = troubles.some((trouble) => trouble.server === server && DOWN.has(trouble.type))
+  const isServerDown = troubles.some((incident) => incident.server === server && DOWN.has(incident.type))
   if (heardMs === null) {
     return isServerDown
       ? '.'
@@ -233,7 +233,7 @@ function serverName(server: number | null): string {
   return server === null || server === 0 ? 'the server' : `server ${server}`
 }
 
-function troubleText({ type, server, fromMs, toMs, why, isTakenOver }: ServerTrouble): string {
+function incidentText({ type, server, fromMs, toMs, why, isTakenOver }: ServerTrouble): string {
   if (isTakenOver === true) {
     const span = toMs === null ? `After ${timeText(fromMs)}` : `Between ${timeText(fromMs)} and ${timeText(toMs)}`
     return `${span} a server without a journal, such as Apache's, ran in place of ${server === 0 ? 'this one' : serverName(server)}. What happened to its clients is not recorded.`

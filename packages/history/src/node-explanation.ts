@@ -13,7 +13,7 @@ import { endedSnapshots, findOrigin, type NodeOrigin, readStoredNode, type Store
 import { PathBytes } from './path-bytes.ts'
 import { ReadableChanges, type Reader } from './readable-changes.ts'
 import { findReplaced, type ReplacedHistory } from './replaced-history.ts'
-import { isTakenOver, type ServerTrouble, troublesOf } from './server-trouble.ts'
+import { incidentsOf, isTakenOver, type ServerTrouble } from './server-incidents.ts'
 import { clientsOf, type SessionClient } from './session-clients.ts'
 import type { SessionLife } from './session-life.ts'
 
@@ -188,7 +188,7 @@ export function withJournal(explanation: NodeStory, entries: readonly ServerEntr
   const last = explanation.lastLogged ?? explanation.last
   const id = session === null ? '' : hexText(session.id)
   const clients = [...explanation.clients, ...clientsOf(id, entries)].sort((left, right) => left.sinceMs - right.sinceMs)
-  const troubles = session === null ? [] : troublesBefore(session, clients, entries)
+  const troubles = session === null ? [] : incidentsBefore(session, clients, entries)
   const isEndedBy = (by: string): boolean =>
     entries.some((entry) => entry.event === 'expired' && entry.session === id && entry.by === by)
   const overQuota = entries.findLast(
@@ -210,7 +210,7 @@ export function withJournal(explanation: NodeStory, entries: readonly ServerEntr
   }
 }
 
-function troublesBefore(
+function incidentsBefore(
   session: SessionLife,
   clients: readonly SessionClient[],
   entries: readonly ServerEntry[],
@@ -220,7 +220,7 @@ function troublesBefore(
   const heardMs = clients.at(-1)?.heardMs ?? endedMs - (timeoutMs ?? 0)
   const id = hexText(session.id)
   const isRecorded = entries.some((entry) => entry.event === 'expired' && entry.session === id)
-  return troublesOf(entries)
+  return incidentsOf(entries)
     .filter(({ fromMs, toMs }) => fromMs <= endedMs + MARGIN_MS && (toMs === null || toMs >= heardMs - MARGIN_MS))
-    .map((trouble) => (isTakenOver(trouble, isRecorded ? null : endedMs) ? { ...trouble, isTakenOver: true } : trouble))
+    .map((incident) => (isTakenOver(incident, isRecorded ? null : endedMs) ? { ...incident, isTakenOver: true } : incident))
 }

@@ -23,7 +23,7 @@ import {
 import { SERVER_VERSION, VERSION_TEXT } from './config/version.ts'
 import { ConsoleLogger, type LogFormat, type LogLevel } from './runtime/node/console-logger.ts'
 import { hasSharedPorts, permissionObstacle, tuneEngine, usualThreadCount } from './runtime/node/engine.ts'
-import { explainListening } from './runtime/node/listen-trouble.ts'
+import { explainListenError } from './runtime/node/listen-errors.ts'
 import { countProcessors } from './runtime/node/machine.ts'
 import { nodeRuntime } from './runtime/node/node-runtime.ts'
 import { nodeClock } from './runtime/node/node-timers.ts'
@@ -125,7 +125,7 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
     return await serve(server, signals, logger, config)
   } catch (error) {
     const exitCode = explainFailure(error, logger, config)
-    if (isQuickstart && explainListening(error, []) !== null)
+    if (isQuickstart && explainListenError(error, []) !== null)
       print(STDOUT, 'For another port add --port N, for example npm start -- --port 2182')
     return exitCode
   } finally {
@@ -273,11 +273,12 @@ async function serve(server: RunningServer, signals: StopSignals, logger: Consol
 function explainFailure(error: unknown, logger: ConsoleLogger, config: ServerConfig | null): number {
   const exitCode = error instanceof StartupError ? error.exitCode : EXIT_UNEXPECTED
   const shortLine = SHORT_LINES[exitCode]
-  const trouble = explainListening(error, config === null ? [] : listeningPorts(config))
-  if (trouble !== null) logger.error(trouble)
+  const explanation = explainListenError(error, config === null ? [] : listeningPorts(config))
+  if (explanation !== null) logger.error(explanation)
   // A `StartupError` is logged in addition to the explanation, because its message names the port.
-  const headline = error instanceof StartupError && trouble === null ? 'Cannot continue' : 'Unexpected exception'
-  if (trouble === null || error instanceof StartupError) logger.error(shortLine ?? `${headline}, exiting abnormally`, { error })
+  const headline = error instanceof StartupError && explanation === null ? 'Cannot continue' : 'Unexpected exception'
+  if (explanation === null || error instanceof StartupError)
+    logger.error(shortLine ?? `${headline}, exiting abnormally`, { error })
   if (shortLine !== undefined) print(STDERR, shortLine)
   return exitCode
 }

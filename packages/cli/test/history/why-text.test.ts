@@ -157,8 +157,8 @@ test.each([
     noted(45, { event: 'start', server: 2, version: '1' }),
     'After 13:40.000Z server 2 was killed, its machine failed, or its journal was interrupted: no stop was recorded. It started again at 14:05.000Z.',
   ],
-])('explains an expiry caused by the server event %j', async (trouble, sentence) => {
-  expect(await why(untilEnd(0), [connected, gone(20, 20, 'client'), trouble])).toContain(`\n${sentence}`)
+])('explains an expiry caused by the server event %j', async (incident, sentence) => {
+  expect(await why(untilEnd(0), [connected, gone(20, 20, 'client'), incident])).toContain(`\n${sentence}`)
 })
 
 test('no cause is claimed if the journal lacks the end of the connection', async () => {

@@ -1,5 +1,5 @@
 import { isAnyAddress } from '@tskeeper/core'
-import type { ConfiguredPort } from '../runtime/node/listen-trouble.ts'
+import type { ConfiguredPort } from '../runtime/node/listen-errors.ts'
 import type { ServerConfig } from './server-config.ts'
 
 /** All fixed ports of this configuration with their setting names. An empty host means all addresses. */

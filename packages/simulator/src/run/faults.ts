@@ -131,7 +131,7 @@ export class Faults {
     }
   }
 
-  get isTroubleLeft(): boolean {
+  get hasActiveFaults(): boolean {
     return this.lasting.size > 0
   }
 
@@ -315,7 +315,7 @@ export class Faults {
       case 'lag':
         return this.lag(ensemble.node(fault.server), fault.extraMs)
       default:
-        return this.machineTrouble(fault, ensemble.node(fault.server))
+        return this.machineFault(fault, ensemble.node(fault.server))
     }
   }
 
@@ -353,7 +353,7 @@ export class Faults {
     }
   }
 
-  private machineTrouble(fault: Fault, node: ServerNode): (() => void) | null {
+  private machineFault(fault: Fault, node: ServerNode): (() => void) | null {
     const { disk, pace } = node.disk
     switch (fault.kind) {
       case 'throttle':

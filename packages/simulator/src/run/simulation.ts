@@ -423,7 +423,7 @@ class Simulation {
     await this.availability.run()
     this.files.copyDisks('before the repair')
     const { network, service, transcript } = this
-    if (faults.isTroubleLeft) await proveLiveness({ network, service, faults, transcript }, RECOVERY_LIMIT_MS)
+    if (faults.hasActiveFaults) await proveLiveness({ network, service, faults, transcript }, RECOVERY_LIMIT_MS)
     transcript.recordEvent(world.nowMs, 'faults', 'are over')
     faults.calm()
     this.calmSinceMs = world.nowMs

@@ -4,30 +4,30 @@ import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
 import { isZooKeeperError } from '@tskeeper/client'
 import { type Role, type RunningRecipe, TOP, until } from '../../../recipes/test/table/roles.ts'
+import type { RecipeFault } from './faults.ts'
 import { Lab, type Program, SESSION_MS } from './lab.ts'
-import type { Trouble } from './troubles.ts'
 
 /** Writers keep these nodes for their next call. The cycles check that they do not pile up. */
 const BOOKKEEPING = /\/(_u_|receipts\/)/
 
 /** Lets the trouble strike at the first request, then at the second, until a trial ends before it. Returns the number of strikes. */
-export async function atEachRequest(role: Role, trouble: Trouble, seed = 1): Promise<number> {
+export async function atEachRequest(role: Role, fault: RecipeFault, seed = 1): Promise<number> {
   const lab = new Lab(seed)
-  for (let request = 1; ; request++) if ((await play(lab, role, trouble, request)) < request) return request - 1
+  for (let request = 1; ; request++) if ((await play(lab, role, fault, request)) < request) return request - 1
 }
 
 /** Lets the trouble strike once: at `request`, or earlier if the role makes fewer requests. Returns where it struck. */
-export async function atOneRequest(role: Role, trouble: Trouble, request: number, lab = new Lab()): Promise<number> {
-  const count = await play(lab, role, trouble, request)
+export async function atOneRequest(role: Role, fault: RecipeFault, request: number, lab = new Lab()): Promise<number> {
+  const count = await play(lab, role, fault, request)
   assert(count > 0, 'the role makes no request')
-  return count >= request ? request : atOneRequest(role, trouble, 1 + (request % count), lab)
+  return count >= request ? request : atOneRequest(role, fault, 1 + (request % count), lab)
 }
 
 /** Returns the number of requests that the role has made. */
-async function play(lab: Lab, role: Role, trouble: Trouble, request: number): Promise<number> {
+async function play(lab: Lab, role: Role, fault: RecipeFault, request: number): Promise<number> {
   const requests: number[] = []
   try {
-    await lab.run(async () => new Trial(lab, role, trouble, await lab.start(trouble.settings)).play(request, requests))
+    await lab.run(async () => new Trial(lab, role, fault, await lab.start(fault.settings)).play(request, requests))
     return requests.length
   } catch (cause) {
     const place = `seed ${lab.world.seed}, request ${request}, opcodes ${requests.slice(0, request).join(' ')}`
@@ -47,25 +47,25 @@ class Trial {
   private successor: { readonly program: Program; readonly part: RunningRecipe; readonly nodes: Promise<string[]> } | null = null
   private readonly lab: Lab
   private readonly role: Role
-  private readonly trouble: Trouble
+  private readonly fault: RecipeFault
   private readonly program: Program
 
-  constructor(lab: Lab, role: Role, trouble: Trouble, program: Program) {
+  constructor(lab: Lab, role: Role, fault: RecipeFault, program: Program) {
     this.lab = lab
     this.role = role
-    this.trouble = trouble
+    this.fault = fault
     this.program = program
   }
 
   async play(strikeAt: number, requests: number[]): Promise<void> {
-    const { lab, role, trouble, program } = this
+    const { lab, role, fault, program } = this
     await role.prepare?.(lab.operator)
     const idle = program.held
     program.link.onRequest = (opcode) => {
-      if (requests.push(opcode) === strikeAt) this.striking = trouble.strike(lab, program)
+      if (requests.push(opcode) === strikeAt) this.striking = fault.strike(lab, program)
     }
     const part = await this.call('open', role.open(program.stage))
-    const succeeding = part !== null && trouble.hasSuccessor && role.isExclusive ? this.succeed(part) : null
+    const succeeding = part !== null && fault.hasSuccessor && role.isExclusive ? this.succeed(part) : null
     succeeding?.catch((error: unknown) => lab.world.fail(error))
     if (part !== null) await this.use(part)
     program.link.onRequest = () => {}
@@ -91,7 +91,7 @@ class Trial {
       await (mayFail ? this.call('work', part.work?.(2)) : part.work?.(2))
       await this.judge(part)
     }
-    const mustClose = this.trouble.refuses === 'growth' && part.hasEnded?.() !== true
+    const mustClose = this.fault.refuses === 'growth' && part.hasEnded?.() !== true
     await (mustClose ? part.close() : this.call('close', part.close()))
   }
 
@@ -100,7 +100,7 @@ class Trial {
     try {
       return (await call) ?? null
     } catch (error) {
-      const codes = [...(this.trouble.codes ?? []), ...(this.trouble.codes && this.role.hasPartner ? ['TIMEOUT'] : [])]
+      const codes = [...(this.fault.codes ?? []), ...(this.fault.codes && this.role.hasPartner ? ['TIMEOUT'] : [])]
       const isExplained = this.striking !== null && hasCode(error, codes)
       if (!isExplained) throw new Error(`${name} fails without a reason: ${inspect(error)}`, { cause: error })
       return null
@@ -120,7 +120,7 @@ class Trial {
   }
 
   private async judge(part: RunningRecipe): Promise<void> {
-    const { role, trouble, program, striking } = this
+    const { role, fault, program, striking } = this
     await this.recover()
     const hasEnded = (): boolean => part.hasEnded?.() === true
     await this.eventually(
@@ -128,9 +128,9 @@ class Trial {
       () => hasEnded() || this.successor !== null || part.isRight(),
     )
     if (this.striking !== striking) return this.judge(part)
-    if (trouble.codes === undefined) assert(!hasEnded() && this.successor === null, 'the recipe has lost its place')
+    if (fault.codes === undefined) assert(!hasEnded() && this.successor === null, 'the recipe has lost its place')
     if (!hasEnded()) return
-    const mayEnd = !role.isLasting || program.zk.state === 'expired' || (trouble.refuses !== undefined && !role.onlyReads)
+    const mayEnd = !role.isLasting || program.zk.state === 'expired' || (fault.refuses !== undefined && !role.onlyReads)
     assert(mayEnd, 'the recipe has ended although it could go on')
     if (role.isBackground) assert(this.isLogged(), 'the log does not report the end of the recipe')
   }
@@ -144,7 +144,7 @@ class Trial {
     const program = await this.lab.start()
     const part = await this.role.open({ ...program.stage, wait: { ...program.stage.wait, deadlineMs: 60 * SESSION_MS } })
     this.successor = { program, part, nodes: this.versionsOf(program) }
-    if (!this.trouble.evicts) assert(first.lease?.()?.signal.aborted !== false, 'two programs hold the lease')
+    if (!this.fault.evicts) assert(first.lease?.()?.signal.aborted !== false, 'two programs hold the lease')
     if (token !== undefined) assert((part.lease?.()?.fencingToken ?? 0n) > token, 'the fencing token goes back')
   }
 

@@ -7,7 +7,7 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import type { HttpTlsSettings } from '../../config/tls-settings.ts'
 import { CountedWarnings } from '../../runtime/counted-warnings.ts'
 import type { HttpListener, HttpTls } from '../../runtime/http.ts'
-import { explainListening } from '../../runtime/node/listen-trouble.ts'
+import { explainListenError } from '../../runtime/node/listen-errors.ts'
 import type { HttpUse } from '../../security/tls/http-tls.ts'
 import type { AdminContext } from './admin-context.ts'
 import { Router, type RouteTable } from './router.ts'
@@ -73,7 +73,7 @@ export class AdminPorts {
       return listener
     } catch (cause) {
       if (isNeeded) throw new StartupError(`Problem starting ${addressText}`, EXIT_ADMIN_SERVER, { cause })
-      const reason = explainListening(cause, listeningPorts(config))
+      const reason = explainListenError(cause, listeningPorts(config))
       if (reason === null) logger.warn(`Problem starting ${addressText}: the server goes on without it`, { error: cause })
       else logger.warn(`Problem starting ${addressText}: the server goes on without it. ${reason}`)
       return null

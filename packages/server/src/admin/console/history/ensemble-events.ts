@@ -2,7 +2,7 @@
 
 import type { EnsemblePast } from '@tskeeper/history/ensemble-past'
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
-import { type ServerTrouble, troublesOf } from '@tskeeper/history/server-trouble'
+import { incidentsOf, type ServerTrouble } from '@tskeeper/history/server-incidents'
 import { clientsOf, entriesBySession } from '@tskeeper/history/session-clients'
 import type { EndedSession, EventKind, TimelineReply } from '../api.ts'
 import { causeOf } from './expiry-cause.ts'
@@ -30,12 +30,12 @@ const TOGETHER_MS = 2000
 
 export function ensembleEvents(sources: EventSources): Omit<TimelineReply, 'absent'> {
   const { past, entries, sinceMs } = sources
-  const troubles = troubleDrafts(entries)
+  const incidents = incidentDrafts(entries)
   const drafts = [
-    ...new Set(troubles.values()),
+    ...new Set(incidents.values()),
     ...roleDrafts(entries),
     ...past.memberships.map(({ timeMs, text }) => draft({ type: 'members', text }, timeMs, null)),
-    ...attachExpiredSessions(sources, troubles),
+    ...attachExpiredSessions(sources, incidents),
   ].filter(({ kind, timeMs, sessions }) => sessions.length > 0 || ('toMs' in kind ? (kind.toMs ?? sinceMs) : timeMs) >= sinceMs)
   const counts = new Map<string, number>()
   const events = drafts
@@ -61,29 +61,29 @@ function belongsTo(event: Draft, server: number, timeMs: number): boolean {
 }
 
 /** Maps each problem to its event. Servers that lose and regain a leader at the same time share one event. */
-function troubleDrafts(entries: readonly ServerEntry[]): Map<ServerTrouble, Draft> {
+function incidentDrafts(entries: readonly ServerEntry[]): Map<ServerTrouble, Draft> {
   const drafts = new Map<ServerTrouble, Draft>()
   let leaderless: { readonly event: Draft; readonly toMs: number | null } | null = null
-  for (const trouble of withoutShutdowns(troublesOf(entries))) {
-    const { server, ...kind } = trouble
+  for (const incident of withoutShutdowns(incidentsOf(entries))) {
+    const { server, ...kind } = incident
     const { type, fromMs, toMs } = kind
     const endsAlike = Math.abs((toMs ?? 0) - (leaderless?.toMs ?? 0)) < TOGETHER_MS
     if (type === 'no leader' && leaderless !== null && endsAlike && belongsTo(leaderless.event, server ?? 0, fromMs)) {
       leaderless.event.servers.push(server ?? 0)
-      drafts.set(trouble, leaderless.event)
+      drafts.set(incident, leaderless.event)
       continue
     }
     const event = draft(kind, type === 'killed' ? (toMs ?? fromMs) : fromMs, server ?? 0)
     if (type === 'no leader') leaderless = { event, toMs }
-    drafts.set(trouble, event)
+    drafts.set(incident, event)
   }
   return drafts
 }
 
 /** Drops the brief "no leader" period of a server that is shutting down, which is not a separate outage. */
-function withoutShutdowns(troubles: readonly ServerTrouble[]): ServerTrouble[] {
-  const stops = new Set(troubles.filter(({ type }) => type === 'stopped').map(({ server, fromMs }) => `${server} ${fromMs}`))
-  return troubles.filter(
+function withoutShutdowns(incidents: readonly ServerTrouble[]): ServerTrouble[] {
+  const stops = new Set(incidents.filter(({ type }) => type === 'stopped').map(({ server, fromMs }) => `${server} ${fromMs}`))
+  return incidents.filter(
     ({ type, server, fromMs, toMs }) =>
       type !== 'no leader' || !stops.has(`${server} ${toMs}`) || (toMs ?? 0) - fromMs > TOGETHER_MS,
   )
@@ -111,11 +111,15 @@ function roleDrafts(entries: readonly ServerEntry[]): Draft[] {
 /** Attaches each expired session to the event that caused it. Returns new events for the sessions without a known cause. */
 function attachExpiredSessions(
   { past, entries, tickTimeMs }: EventSources,
-  troubles: ReadonlyMap<ServerTrouble, Draft>,
+  incidents: ReadonlyMap<ServerTrouble, Draft>,
 ): Draft[] {
   const drafts: Draft[] = []
   const journalBySession = entriesBySession(entries)
-  const surroundings = { troubles: [...troubles.keys()], joins: entries.filter((entry) => entry.event === 'joined'), tickTimeMs }
+  const surroundings = {
+    incidents: [...incidents.keys()],
+    joins: entries.filter((entry) => entry.event === 'joined'),
+    tickTimeMs,
+  }
   for (const expiry of past.expiries) {
     const { session, timeMs } = expiry
     const sessionEntries = journalBySession.get(session) ?? []
@@ -128,7 +132,7 @@ function attachExpiredSessions(
     const last = drafts.at(-1)
     const isWithLast = last?.kind.type === type && last.timeMs - timeMs < TOGETHER_MS
     if (cause === null && !isWithLast) drafts.push(draft({ type }, timeMs, null))
-    const event = cause === null ? drafts.at(-1) : troubles.get(cause)
+    const event = cause === null ? drafts.at(-1) : incidents.get(cause)
     event?.sessions.push({ ...clientView(session, client), timeMs })
   }
   return drafts

@@ -2,12 +2,12 @@
 // client fell silent.
 
 import type { Expiry } from '@tskeeper/history/ensemble-past'
-import { isTakenOver, type ServerTrouble } from '@tskeeper/history/server-trouble'
+import { isTakenOver, type ServerTrouble } from '@tskeeper/history/server-incidents'
 import type { SessionClient } from '@tskeeper/history/session-clients'
 
 export interface Surroundings {
   /** Sorted by start time. */
-  readonly troubles: readonly ServerTrouble[]
+  readonly incidents: readonly ServerTrouble[]
   /** The times at which members joined a leader, in order. */
   readonly joins: readonly { readonly ms: number; readonly leader: number }[]
   readonly tickTimeMs: number
@@ -22,7 +22,7 @@ const STALL_SHARE_MIN = 1 / 3
 export function causeOf(
   expiry: Expiry,
   client: SessionClient | undefined,
-  { troubles, joins, tickTimeMs }: Surroundings,
+  { incidents, joins, tickTimeMs }: Surroundings,
 ): ServerTrouble | null {
   const timeoutMs = expiry.timeoutMs ?? 0
   // Allow one extra tick, because a session expires only at the first tick after its timeout.
@@ -41,7 +41,7 @@ export function causeOf(
     return server === client.server && client.sinceMs <= fromMs && (type !== 'killed' || client.endedMs === null)
   }
   // The client may have continued with a server that ran in place of ours.
-  const fitting = troubles.filter((trouble) => fits(trouble) && !isTakenOver(trouble, expiry.timeMs))
+  const fitting = incidents.filter((incident) => fits(incident) && !isTakenOver(incident, expiry.timeMs))
   // A server that stops or stalls also loses its leader. Prefer the root cause.
   return fitting.find(({ type }) => type !== 'no leader') ?? fitting[0] ?? null
 }

@@ -98,7 +98,7 @@ export class ElectionListener {
           `Cannot listen for votes on ${where} yet: ${error.message}. This server waits until that name resolves to an address of this machine; check its line "server.<id>=<host>:<port>:<port>"`,
         )
     } else if (++this.attempts === this.attemptsMax) {
-      // `explainListening` has already logged the cause.
+      // `explainListenError` has already logged the cause.
       const remedy =
         'to use another address, change the host or the last port in the line "server.<id>=<host>:<port>:<port>" of this server, on all members'
       this.failed(

@@ -1,6 +1,6 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { expect, test } from 'vitest'
-import { explainListening } from '../../../src/runtime/node/listen-trouble.ts'
+import { explainListenError } from '../../../src/runtime/node/listen-errors.ts'
 
 const HOST = '127.0.0.1'
 
@@ -22,7 +22,7 @@ test('the message explains a port on which another process listens', async () =>
   const { port } = other.address() as AddressInfo
   const error = await listen(createServer(), port)
   const wrapped = new Error('the start failed', { cause: error })
-  expect(explainListening(wrapped, [])).toBe(
+  expect(explainListenError(wrapped, [])).toBe(
     `Address already in use: ${HOST}:${port}. Another process listens there; ss -ltnp shows which one`,
   )
   other.close()
@@ -37,7 +37,7 @@ test.runIf(process.platform === 'linux')('the message explains a port that an ou
   await new Promise((resolve) => socket.once('connect', resolve))
   const port = socket.localPort ?? 0
   const reason = /The port has no listener, but a connection from this machine .* net\.ipv4\.ip_local_reserved_ports/s
-  expect(explainListening(await listen(createServer(), port), [])).toMatch(reason)
+  expect(explainListenError(await listen(createServer(), port), [])).toMatch(reason)
   socket.destroy()
   for (const each of accepted) each.destroy()
   other.close()
@@ -49,16 +49,16 @@ test('the message explains a port that two settings use', () => {
     { setting: 'secureClientPort', port: 2281 },
     { setting: 'admin.serverPort', port: 2181 },
   ]
-  expect(explainListening(failure('EADDRINUSE', '::', 2181), configured)).toBe(
+  expect(explainListenError(failure('EADDRINUSE', '::', 2181), configured)).toBe(
     'Address already in use: [::]:2181. The configuration gives port 2181 to clientPort and admin.serverPort: each needs a port of its own',
   )
 })
 
 test('the message explains a non-local address and a privileged port, and other errors get none', () => {
-  expect(explainListening(failure('EADDRNOTAVAIL', '192.0.2.7', 2181), [])).toMatch(
+  expect(explainListenError(failure('EADDRNOTAVAIL', '192.0.2.7', 2181), [])).toMatch(
     /^Cannot listen on 192\.0\.2\.7:2181: this machine has no address 192\.0\.2\.7\. It has .*127\.0\.0\.1/,
   )
-  expect(explainListening(failure('EACCES', '0.0.0.0', 81), [])).toContain('ports below 1024')
-  expect(explainListening(failure('EMFILE', '0.0.0.0', 81), [])).toBeNull()
-  expect(explainListening(new Error('something else'), [])).toBeNull()
+  expect(explainListenError(failure('EACCES', '0.0.0.0', 81), [])).toContain('ports below 1024')
+  expect(explainListenError(failure('EMFILE', '0.0.0.0', 81), [])).toBeNull()
+  expect(explainListenError(new Error('something else'), [])).toBeNull()
 })

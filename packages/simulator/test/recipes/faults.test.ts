@@ -5,9 +5,9 @@ import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { RECIPE_TABLE } from '../../../recipes/test/table/recipe-table.ts'
 import { RECIPE_PROMISES } from '../../src/mutants/recipe-promises.ts'
 import { growthOf } from './cycles.ts'
+import { RECIPE_FAULTS, type RecipeFault } from './faults.ts'
 import { acceptedValues, fillAndDrain, LIMITS } from './limits.ts'
 import { atEachRequest, atOneRequest } from './trial.ts'
-import { TROUBLES, type Trouble } from './troubles.ts'
 
 /** With this variable, every trouble strikes at every request, with so many seeds. */
 const SEEDS = process.env['TSKEEPER_RECIPE_SEEDS']
@@ -24,13 +24,13 @@ describe.each(Object.entries(RECIPE_TABLE))('%s', (name, { roles, queue, store }
   test('has a role', () => expect(roles).not.toEqual({}))
 
   describe.each(Object.entries(roles))('as %s', (_, role) => {
-    test.each(Object.entries<Trouble>(TROUBLES))('keeps its promises after %s', async (title, trouble) => {
+    test.each(Object.entries<RecipeFault>(RECIPE_FAULTS))('keeps its promises after %s', async (title, fault) => {
       // The other two queues differ from `FifoQueue` only in the order of their entries.
       const isThorough = SEEDS !== undefined || (title === 'a lost reply' && (queue === undefined || name === 'FifoQueue'))
       // Recipes that share code are struck at different requests.
       const request = 1 + ((5 * name.length + title.length) % 16)
       for (let seed = 1; seed <= Number(SEEDS ?? 1); seed++) {
-        expect(await (isThorough ? atEachRequest(role, trouble, seed) : atOneRequest(role, trouble, request))).toBeGreaterThan(0)
+        expect(await (isThorough ? atEachRequest(role, fault, seed) : atOneRequest(role, fault, request))).toBeGreaterThan(0)
       }
     })
 
@@ -53,8 +53,8 @@ describe.each(Object.entries(RECIPE_TABLE))('%s', (name, { roles, queue, store }
 
 describe('planted bugs', () => {
   const roleOf = (recipe: string, role: string) => RECIPE_TABLE[recipe]?.roles[role] ?? assert.fail('no such role')
-  const strike = (recipe: string, role: string, trouble: keyof typeof TROUBLES) => () =>
-    atEachRequest(roleOf(recipe, role), TROUBLES[trouble])
+  const strike = (recipe: string, role: string, fault: keyof typeof RECIPE_FAULTS) => () =>
+    atEachRequest(roleOf(recipe, role), RECIPE_FAULTS[fault])
   const repeat = (recipe: string, role: string) => () => growthOf(roleOf(recipe, role), 2)
   const finders: readonly (readonly [bug: string, finding: string, check: () => Promise<unknown>])[] = [
     ['delete-hits-successor', "successor's node", strike('FifoQueue', 'taker', 'a lost reply')],

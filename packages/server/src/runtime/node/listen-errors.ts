@@ -18,7 +18,7 @@ interface ListenError extends Error {
 }
 
 /** Returns a message with the address, the reason and the remedy; null if the error is not a known listen error. */
-export function explainListening(error: unknown, configured: readonly ConfiguredPort[]): string | null {
+export function explainListenError(error: unknown, configured: readonly ConfiguredPort[]): string | null {
   const found = findListenError(error)
   if (found === null) return null
   const { code, address, port } = found

@@ -2,7 +2,7 @@
 
 import { type Lab, type Program, SESSION_MS, type Settings } from './lab.ts'
 
-export interface Trouble {
+export interface RecipeFault {
   readonly settings: Settings
   /** Starts just before the request leaves, and resolves when the trouble is over. */
   strike(lab: Lab, program: Program): Promise<void>
@@ -18,7 +18,7 @@ export interface Trouble {
 
 const LOSS = ['SESSION_EXPIRED', 'CONNECTION_LOSS']
 
-function lostReply(retryWrites: boolean, evicts = false): Trouble {
+function lostReply(retryWrites: boolean, evicts = false): RecipeFault {
   return {
     settings: { retryWrites },
     hasSuccessor: true,
@@ -39,7 +39,7 @@ async function cutOff(lab: Lab, { link }: Program): Promise<void> {
   link.mend()
 }
 
-function expiry(settings: Settings): Trouble {
+function expiry(settings: Settings): RecipeFault {
   return {
     settings,
     codes: LOSS,
@@ -52,7 +52,7 @@ function expiry(settings: Settings): Trouble {
   }
 }
 
-function refusal(durationMs: number, settings: Settings = {}): Trouble {
+function refusal(durationMs: number, settings: Settings = {}): RecipeFault {
   return {
     settings,
     codes: ['NO_AUTH'],
@@ -65,7 +65,7 @@ function refusal(durationMs: number, settings: Settings = {}): Trouble {
   }
 }
 
-function hardQuota(evicts: boolean): Trouble {
+function hardQuota(evicts: boolean): RecipeFault {
   return {
     settings: {},
     codes: ['QUOTA_EXCEEDED', ...(evicts ? ['NO_NODE'] : [])],
@@ -82,7 +82,7 @@ function hardQuota(evicts: boolean): Trouble {
   }
 }
 
-export const TROUBLES = {
+export const RECIPE_FAULTS = {
   'a lost reply': lostReply(false),
   'a lost reply with retryWrites': lostReply(true),
   'a lost reply and a takeover': lostReply(false, true),
@@ -109,4 +109,4 @@ export const TROUBLES = {
   'read-only rights': refusal(2 * SESSION_MS),
   'a hard quota': hardQuota(false),
   'a hard quota and deleted nodes': hardQuota(true),
-} satisfies Record<string, Trouble>
+} satisfies Record<string, RecipeFault>

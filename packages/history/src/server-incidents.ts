@@ -22,20 +22,20 @@ export interface ServerTrouble {
 }
 
 /** Returns all problems, sorted by start time. `entries` must be sorted by time. */
-export function troublesOf(entries: readonly ServerEntry[]): ServerTrouble[] {
-  const troubles: ServerTrouble[] = []
+export function incidentsOf(entries: readonly ServerEntry[]): ServerTrouble[] {
+  const incidents: ServerTrouble[] = []
   const open = new Map<string, ServerTrouble>()
-  const begin = (trouble: ServerTrouble): void => {
-    const key = `${trouble.type} ${trouble.server}`
+  const begin = (incident: ServerTrouble): void => {
+    const key = `${incident.type} ${incident.server}`
     // A server may try several leaders before it joins one.
     if (open.has(key)) return
-    open.set(key, trouble)
-    troubles.push(trouble)
+    open.set(key, incident)
+    incidents.push(incident)
   }
   const end = (type: ServerTrouble['type'], server: number | null, ms: number): boolean => {
     const key = `${type} ${server}`
-    const trouble = open.get(key)
-    if (trouble !== undefined) trouble.toMs = ms
+    const incident = open.get(key)
+    if (incident !== undefined) incident.toMs = ms
     return open.delete(key)
   }
   for (const entry of entries) {
@@ -61,18 +61,18 @@ export function troublesOf(entries: readonly ServerEntry[]): ServerTrouble[] {
       case 'start':
         end('no leader', server, ms)
         if (!end('stopped', server, ms) && entry.lastSignMs !== undefined)
-          troubles.push({ type: 'killed', server, fromMs: entry.lastSignMs, toMs: ms, why: null })
+          incidents.push({ type: 'killed', server, fromMs: entry.lastSignMs, toMs: ms, why: null })
         break
       case 'paused':
-        troubles.push({ type: 'paused', server, fromMs: ms - entry.durationMs, toMs: ms, why: null })
+        incidents.push({ type: 'paused', server, fromMs: ms - entry.durationMs, toMs: ms, why: null })
         break
       case 'slow-disk':
-        troubles.push({ type: 'slow disk', server, fromMs: ms - entry.durationMs, toMs: ms, why: null })
+        incidents.push({ type: 'slow disk', server, fromMs: ms - entry.durationMs, toMs: ms, why: null })
         break
       default:
     }
   }
-  return troubles.sort((left, right) => left.fromMs - right.fromMs)
+  return incidents.sort((left, right) => left.fromMs - right.fromMs)
 }
 
 /** Allows for transactions that are dated shortly after the journal's last entry. */
@@ -82,9 +82,9 @@ const MARGIN_MS = 1000
  * Whether another server ran during the trouble, given a transaction at `loggedMs` that no journal accounts for. A standalone
  * server logs nothing while it is down. A member's logs prove nothing, because it catches up later.
  */
-export function isTakenOver(trouble: ServerTrouble, loggedMs: number | null): boolean {
-  const { type, server, fromMs, toMs } = trouble
-  if (trouble.isTakenOver === true) return true
+export function isTakenOver(incident: ServerTrouble, loggedMs: number | null): boolean {
+  const { type, server, fromMs, toMs } = incident
+  if (incident.isTakenOver === true) return true
   if (server !== 0 || loggedMs === null || (type !== 'stopped' && type !== 'killed')) return false
   return loggedMs > fromMs + MARGIN_MS && (toMs === null || loggedMs < toMs)
 }
