@@ -1,7 +1,7 @@
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process'
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { eventually } from '../../packages/testing/src/waiting.ts'
+import { eventually } from '../../packages/testing/src/eventually.ts'
 import { createServerDirectory, removeServerDirectory } from '../support/server-process.ts'
 
 const PATIENCE_MS = 180_000

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { nodeRuntime, type Runtime } from '@tskeeper/server'
 import type { Properties } from '@tskeeper/testing'
 import type { RecordingLogger } from '../../packages/protocol/test/basics/recording-logger.ts'
-import { eventually, PATIENCE_MS } from '../../packages/testing/src/waiting.ts'
+import { DEFAULT_WAIT_TIMEOUT_MS, eventually } from '../../packages/testing/src/eventually.ts'
 import type { RawClient, RawClientOptions } from '../support/raw-client.ts'
 import { fourLetterWord, freePort, freePortPair } from '../support/server-process.ts'
 import { type DumpedNode, dumpTree } from '../support/tree.ts'
@@ -172,7 +172,7 @@ export class EnsembleFixture implements AsyncDisposable {
   eventually<T>(what: string, ask: () => Promise<T | null>): Promise<T> {
     const logs = (): string[] => this.ids.flatMap((id) => [`--- server ${id}`, ...this.logger(id).lines.slice(-SHOWN_LINES)])
     const describe = (): string => [`timed out waiting until ${what}`, ...logs(), '--- gave up'].join('\n')
-    return eventually(ask, describe, PATIENCE_MS, POLL_MS)
+    return eventually(ask, describe, DEFAULT_WAIT_TIMEOUT_MS, POLL_MS)
   }
 
   connect(id: number, options: RawClientOptions = {}): Promise<RawClient> {

@@ -1,7 +1,7 @@
 // Tests the figures of `mntr` and `cons` after requests with known numbers and sizes.
 
 import { expect, test } from 'vitest'
-import { PATIENCE_MS } from '../../packages/testing/src/waiting.ts'
+import { DEFAULT_WAIT_TIMEOUT_MS } from '../../packages/testing/src/eventually.ts'
 import { connectRequest, type RawClient, requestPayload } from '../support/raw-client.ts'
 import { RawConnection } from '../support/raw-connection.ts'
 import { RawOp } from '../support/raw-records.ts'
@@ -30,7 +30,7 @@ async function sessionFields(server: ServerFixture): Promise<Record<string, stri
 
 /** Waits until the session has these fields, because I/O threads report their reads with a delay. */
 function expectSession(server: ServerFixture, fields: Record<string, string>): Promise<void> {
-  return expect.poll(() => sessionFields(server), { timeout: PATIENCE_MS }).toMatchObject(fields)
+  return expect.poll(() => sessionFields(server), { timeout: DEFAULT_WAIT_TIMEOUT_MS }).toMatchObject(fields)
 }
 
 /**
@@ -181,7 +181,7 @@ test('the smallest and the largest read of a namespace are exact, also from an I
   const pathAndStat = 6 + 68
   const keys = ['cnt', 'sum', 'min', 'max'].map((name) => `${name}_app_read_per_namespace`)
   await expect
-    .poll(async () => Object.values(numbers(await monitor(server), keys)), { timeout: PATIENCE_MS })
+    .poll(async () => Object.values(numbers(await monitor(server), keys)), { timeout: DEFAULT_WAIT_TIMEOUT_MS })
     .toEqual([4, 180 + 4 * pathAndStat, 10 + pathAndStat, 100 + pathAndStat])
 })
 
@@ -315,7 +315,7 @@ test('sessions that expire are counted', async () => {
   // An I/O thread closes the socket before it tells the main thread.
   const keys = ['stale_sessions_expired', 'global_sessions', 'connection_drop_count']
   await expect
-    .poll(async () => numbers(await monitor(server), keys), { timeout: PATIENCE_MS })
+    .poll(async () => numbers(await monitor(server), keys), { timeout: DEFAULT_WAIT_TIMEOUT_MS })
     .toEqual({ stale_sessions_expired: 1, global_sessions: 0, connection_drop_count: 1 })
 })
 

@@ -33,7 +33,7 @@ export class ShellStage implements AsyncDisposable {
     this.session = new ShellSession({
       servers,
       client: { sessionTimeoutMs: patienceMs },
-      patienceMs,
+      connectionWaitMs: patienceMs,
       onEvent: (event) => this.shell.showEvent(event),
       onChange: () => undefined,
     })

@@ -9,7 +9,7 @@ import { request } from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { promisify } from 'node:util'
-import { eventually } from '../../packages/testing/src/waiting.ts'
+import { eventually } from '../../packages/testing/src/eventually.ts'
 
 /** Where pods reach the API server. Everything else uses loopback. */
 export const API_ADDRESS = '10.0.0.253'

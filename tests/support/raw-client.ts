@@ -6,7 +6,7 @@
 
 import { ByteReader, ByteWriter } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
-import { PATIENCE_MS } from '../../packages/testing/src/waiting.ts'
+import { DEFAULT_WAIT_TIMEOUT_MS } from '../../packages/testing/src/eventually.ts'
 import { ConnectionClosedError, frame, RawConnection, withTimeout } from './raw-connection.ts'
 import {
   openAcl,
@@ -395,7 +395,7 @@ export class RawClient {
   }
 
   /** Returns the oldest event that no call has returned yet; waits up to `timeoutMs` for it. */
-  async nextEvent(timeoutMs: number = PATIENCE_MS): Promise<RawEvent> {
+  async nextEvent(timeoutMs: number = DEFAULT_WAIT_TIMEOUT_MS): Promise<RawEvent> {
     await this.waitForEvents(this.#eventsTaken + 1, timeoutMs)
     const event = this.events[this.#eventsTaken]
     if (event === undefined) throw new Error('an event was announced and is not there')
@@ -404,7 +404,7 @@ export class RawClient {
   }
 
   /** Waits until `count` events have arrived since the start of the connection. */
-  async waitForEvents(count: number, timeoutMs: number = PATIENCE_MS): Promise<void> {
+  async waitForEvents(count: number, timeoutMs: number = DEFAULT_WAIT_TIMEOUT_MS): Promise<void> {
     if (this.events.length >= count) return
     let wake: (() => void) | null = null
     const arrived = new Promise<void>((resolve, reject) => {

@@ -20,7 +20,7 @@ import {
   tskeeperCommand,
   writeServerConfig,
 } from '../../packages/bench/src/harness/server-setup.ts'
-import { PATIENCE_MS } from '../../packages/testing/src/waiting.ts'
+import { DEFAULT_WAIT_TIMEOUT_MS } from '../../packages/testing/src/eventually.ts'
 import { assertThreadsStarted, TEST_THREADS } from './io-threads.ts'
 
 export { type ExitStatus, freePort, freePortPair, isFree, returnPort, type ServerConfig }
@@ -218,7 +218,7 @@ export function removeServerDirectory(directory: string): void {
 }
 
 /** Sends a four-letter word and returns the whole answer. */
-export function fourLetterWord(port: number, word: string, timeoutMs: number = PATIENCE_MS): Promise<string> {
+export function fourLetterWord(port: number, word: string, timeoutMs: number = DEFAULT_WAIT_TIMEOUT_MS): Promise<string> {
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = []
     const socket = connectSocket({ port, host: '127.0.0.1' }, () => socket.write(word))

@@ -1,4 +1,4 @@
-import { eventually, PATIENCE_MS } from '../../packages/testing/src/waiting.ts'
+import { DEFAULT_WAIT_TIMEOUT_MS, eventually } from '../../packages/testing/src/eventually.ts'
 import { fourLetterWord } from './server-process.ts'
 
 const POLL_MS = 5
@@ -7,7 +7,7 @@ const POLL_MS = 5
 export async function until(
   isTrue: () => boolean | Promise<boolean>,
   what: string | (() => string) = String(isTrue),
-  timeoutMs: number = PATIENCE_MS,
+  timeoutMs: number = DEFAULT_WAIT_TIMEOUT_MS,
 ): Promise<void> {
   const ask = async (): Promise<true | null> => ((await isTrue()) ? true : null)
   await eventually(ask, () => `${typeof what === 'string' ? what : what()}: gave up waiting`, timeoutMs, POLL_MS)

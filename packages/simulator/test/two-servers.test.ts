@@ -12,7 +12,7 @@ import { createVirtualServers } from './virtual-servers.ts'
 
 const ORACLE_PATH = '/data/oracle'
 const SERVER_IDS = [1, 2]
-const PATIENCE_MS = 20_000
+const WAIT_TIMEOUT_MS = 20_000
 /** After this time a server without permission to continue alone has stopped. */
 const GIVING_UP_MS = 2000
 
@@ -106,7 +106,7 @@ class Pair {
 
   /** Writes until the server acknowledges a write. */
   async writeAtLast(id: number): Promise<void> {
-    const endMs = this.world.nowMs + PATIENCE_MS
+    const endMs = this.world.nowMs + WAIT_TIMEOUT_MS
     while (!(await this.write(id))) {
       if (this.world.nowMs > endMs) throw new Error(`server ${id} does not serve`)
       await this.pass(50)

@@ -1,9 +1,9 @@
 import { rules } from '@tskeeper/server/internal/config/index'
+import { eventually } from './eventually.ts'
 import type { MemberNetwork } from './member-network.ts'
 import { checkArguments, isNumber, REPORTER, sessionId, without } from './signatures.ts'
 import type { Storage } from './storage.ts'
 import type { TestServer } from './test-server.ts'
-import { eventually } from './waiting.ts'
 
 const { implementing, list, numeric, optional } = rules
 

@@ -9,10 +9,10 @@ import {
 } from '@tskeeper/server'
 import { rules } from '@tskeeper/server/internal/config/index'
 import { HOST } from './client-port.ts'
+import { eventually } from './eventually.ts'
 import { ServerLife } from './server-life.ts'
 import type { ServerWorld } from './server-world.ts'
 import { isNumber, properties, REPORTER, sessionId, without } from './signatures.ts'
-import { eventually } from './waiting.ts'
 
 /** Keys and values of zoo.cfg. */
 export type Properties = Readonly<Record<string, string | number | boolean>>

@@ -164,8 +164,8 @@ async function settledMb(server: MeasuredServer): Promise<number> {
  * measurement is repeated with a longer run.
  */
 async function snapshotGapMs(server: MeasuredServer, plan: LifePlan): Promise<number | null> {
-  for (const patience of [1, 3]) {
-    const { gapMs, snapshots } = await measureUnderLoad(server, plan, SNAP_COUNT, patience)
+  for (const durationFactor of [1, 3]) {
+    const { gapMs, snapshots } = await measureUnderLoad(server, plan, SNAP_COUNT, durationFactor)
     if (snapshots > 0) return gapMs
   }
   return null
@@ -175,11 +175,11 @@ async function measureUnderLoad(
   server: MeasuredServer,
   plan: LifePlan,
   snapCount: number,
-  patience: number,
+  durationFactor: number,
 ): Promise<{ gapMs: number; snapshots: number; perS: number; rssMb: number }> {
   const config: ExtraConfig = { snapCount }
   const argv = ['--workload', 'mix', '--read-share', '0.5', '--connections', '16', '--window', '4', '--payload', `${NODE_BYTES}`]
-  const durationS = plan.snapshotLoadS * patience
+  const durationS = plan.snapshotLoadS * durationFactor
   await server.start(config, LOADED_NODE)
   // A server may write a snapshot right after loading its data. Wait for it, so that it is not measured.
   await sleep(SETTLE_MS)

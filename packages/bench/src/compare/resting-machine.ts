@@ -6,14 +6,14 @@ import { machineCpuS } from './process-sampler.ts'
 const RESTING_CORES_MAX = 0.1
 const INTERVAL_MS = 500
 /** After this long the measurement starts even if the machine is busy. The column `foreign cores` then shows the disturbance. */
-const PATIENCE_MS = 15_000
+const TIMEOUT_MS = 15_000
 
 /**
  * Waits until the machine is idle. A server stays busy for seconds after a load, for example because Java compiles. That must not
  * disturb the measurement of the other server.
  */
-export async function untilMachineRests(patienceMs: number = PATIENCE_MS): Promise<void> {
-  for (let waitedMs = 0; waitedMs < patienceMs; waitedMs += INTERVAL_MS) {
+export async function untilMachineRests(timeoutMs: number = TIMEOUT_MS): Promise<void> {
+  for (let waitedMs = 0; waitedMs < timeoutMs; waitedMs += INTERVAL_MS) {
     const before = machineCpuS()
     await sleep(INTERVAL_MS)
     if ((machineCpuS() - before) * 1000 < RESTING_CORES_MAX * INTERVAL_MS) return

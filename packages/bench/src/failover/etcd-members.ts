@@ -4,7 +4,7 @@ import { GrpcConnection } from '../etcd/grpc-connection.ts'
 import type { ProcessGroup } from '../harness/logged-process.ts'
 import { type Cluster, MEMBERS, PAYLOAD_BYTES, type WriteClient } from './cluster.ts'
 
-const PATIENCE_MS = 60000
+const TIMEOUT_MS = 60000
 const POLL_INTERVAL_MS = 20
 
 export interface EtcdOptions {
@@ -52,7 +52,7 @@ export class EtcdMembers implements Cluster {
 
   async revive(member: number): Promise<void> {
     this.cluster.launch(member)
-    const deadlineMs = performance.now() + PATIENCE_MS
+    const deadlineMs = performance.now() + TIMEOUT_MS
     // A linearizable read succeeds when the member has caught up.
     while ((await this.post(member, 'kv/range', { key: btoa('/k0') }).catch(() => null)) === null) {
       if (performance.now() > deadlineMs)
@@ -93,7 +93,7 @@ export class EtcdMembers implements Cluster {
 
   private async post(member: number, path: string, body: object): Promise<string> {
     const url = `http://${HOST}:${this.cluster.ports[member]}/v3/${path}`
-    const response = await fetch(url, { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(PATIENCE_MS) })
+    const response = await fetch(url, { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(TIMEOUT_MS) })
     const text = await response.text()
     if (!response.ok) throw new Error(`etcd's ${path} failed: ${text}`)
     return text

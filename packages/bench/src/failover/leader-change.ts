@@ -19,7 +19,7 @@ const LEAD_IN_MS = 400
 const LEAD_OUT_MS = 200
 /** Real clients wait longer. Without a wait, the attempts would take the processors from the election. */
 const RETRY_MS = 20
-const PATIENCE_MS = 60000
+const TIMEOUT_MS = 60000
 
 /** Causes one event under load, and then restores the cluster. With a null event, it only warms the servers up. */
 export async function measureChange(
@@ -39,7 +39,7 @@ export async function measureChange(
       isLast = stage === 'ending'
       const beganMs = performance.now()
       for (let isWritten = false; !isWritten; ) {
-        if (performance.now() - beganMs > PATIENCE_MS) throw new Error(`${cluster.name} accepts no write after ${event}`)
+        if (performance.now() - beganMs > TIMEOUT_MS) throw new Error(`${cluster.name} accepts no write after ${event}`)
         if (!client.isConnected) {
           member = (member + 1) % MEMBERS
           await client.connect(member)
@@ -73,7 +73,7 @@ export async function measureChange(
 
 /** The member may still be joining after the previous event. */
 async function connectTo(client: WriteClient, member: number): Promise<void> {
-  const deadlineMs = performance.now() + PATIENCE_MS
+  const deadlineMs = performance.now() + TIMEOUT_MS
   for (await client.connect(member); !client.isConnected; await client.connect(member)) {
     if (performance.now() > deadlineMs) throw new Error(`member ${member + 1} accepts no client`)
     await sleep(RETRY_MS)

@@ -14,7 +14,7 @@ export type Figures = Record<string, number>
 /** 5,000 reads and 500 writes a second. The window is so large that no request is diverted from a member that stalls. */
 const STEADY = 'mix --read-share 0.909 --rate 5500 --connections 500 --window 128'
 const CATCH_UP_S = 15
-const SNAPSHOT_PATIENCE_MS = 120_000
+const SNAPSHOT_TIMEOUT_MS = 120_000
 const WARMUP_S = 4
 
 /** Measures the latencies under the steady load, and again while an empty member catches up. */
@@ -87,6 +87,6 @@ export async function followerOf(ensemble: MeasuredEnsemble): Promise<MeasuredSe
 
 /** Waits for the snapshots that members write after they have started. */
 async function settle(): Promise<void> {
-  await untilMachineRests(SNAPSHOT_PATIENCE_MS)
+  await untilMachineRests(SNAPSHOT_TIMEOUT_MS)
   await writeCachesBack()
 }

@@ -7,7 +7,7 @@ import { stop } from './stop.ts'
 
 const PAUSE_MS = 3000
 /** The longest wait for the old process, which holds its port until it has synced its files and exited. */
-const PATIENCE_MS = 30_000
+const EXIT_TIMEOUT_MS = 30_000
 const STEP_MS = 100
 
 /** Stops the server, waits, and starts it. */
@@ -16,7 +16,7 @@ export async function restart(settings: LaunchSettings, environment: Environment
   const pid = pidFile === null ? null : readServerPid(pidFile, settings, environment)
   await stop(settings, environment)
   await environment.sleep(PAUSE_MS)
-  for (let waitedMs = PAUSE_MS; pid !== null && isAlive(pid) && waitedMs < PATIENCE_MS; waitedMs += STEP_MS)
+  for (let waitedMs = PAUSE_MS; pid !== null && isAlive(pid) && waitedMs < EXIT_TIMEOUT_MS; waitedMs += STEP_MS)
     await environment.sleep(STEP_MS)
   return start(settings, environment)
 }

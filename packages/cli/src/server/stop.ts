@@ -7,7 +7,7 @@ import { locatePidFile, readPid, readServerPid } from './pid-file.ts'
 /** The shortest delay between sending SIGTERM and printing STOPPED. */
 const PAUSE_MS = 1000
 /** The longest delay. A member may need over 2 s to hand over, and a `start` right after `stop` needs its ports and its files. */
-const PATIENCE_MS = 3000
+const EXIT_TIMEOUT_MS = 3000
 const STEP_MS = 100
 
 /** Sends SIGTERM to the server, and waits a short time for it to exit. */
@@ -35,7 +35,7 @@ export async function stop(settings: LaunchSettings, environment: Environment): 
   }
   rmSync(pidFile, { force: true })
   await environment.sleep(PAUSE_MS)
-  for (let waitedMs = PAUSE_MS; isAlive(pid) && waitedMs < PATIENCE_MS; waitedMs += STEP_MS) await environment.sleep(STEP_MS)
+  for (let waitedMs = PAUSE_MS; isAlive(pid) && waitedMs < EXIT_TIMEOUT_MS; waitedMs += STEP_MS) await environment.sleep(STEP_MS)
   environment.out('STOPPED\n')
   return 0
 }

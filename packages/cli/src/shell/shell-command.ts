@@ -95,7 +95,7 @@ class ShellRun {
     const isInteractive = isPersonHere && environment.variables['TERM'] !== 'dumb'
     this.session = new ShellSession({
       ...connection,
-      patienceMs: parsed.sessionTimeoutMs,
+      connectionWaitMs: parsed.sessionTimeoutMs,
       onEvent: (event) => this.shell.showEvent(event),
       onChange: () => this.terminal.refreshPrompt(),
     })

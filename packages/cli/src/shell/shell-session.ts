@@ -34,7 +34,7 @@ export interface ShellSessionOptions {
   /** Decides on TLS anew for each connect string. */
   readonly settle?: (target: SessionTarget) => Promise<SessionTarget>
   /** How long a command waits for a connection. */
-  readonly patienceMs: number
+  readonly connectionWaitMs: number
   readonly onEvent: (event: DisplayedEvent) => void
   /** Called when the state or the servers change, so that the prompt can be redrawn. */
   readonly onChange: () => void
@@ -155,19 +155,19 @@ export class ShellSession {
   /** Ends the session, if there is one. */
   async close(): Promise<void> {
     if (this.openClient === null || !this.isAlive) return
-    await this.openClient.close({ deadlineMs: Math.min(CLOSE_TIMEOUT_MS, this.options.patienceMs) })
+    await this.openClient.close({ deadlineMs: Math.min(CLOSE_TIMEOUT_MS, this.options.connectionWaitMs) })
     // Let the Closed event, which is delivered asynchronously, be printed first.
     await Promise.resolve()
   }
 
-  /** Waits for a connection. Fails when every server has refused one, or after `patienceMs`. */
+  /** Waits for a connection. Fails when every server has refused one, or after `connectionWaitMs`. */
   async ready(path: string | null, signal: AbortSignal): Promise<void> {
     this.failedAttempts = 0
     const servers = serverCount(this.connectString)
     await this.waitUntilConnected(path, signal, () => this.failedAttempts >= servers)
   }
 
-  /** Waits up to `patienceMs` for a connection, however often the servers refuse. */
+  /** Waits up to `connectionWaitMs` for a connection, however often the servers refuse. */
   async waitForConnection(signal: AbortSignal): Promise<void> {
     await this.waitUntilConnected(null, signal, () => false)
   }
@@ -184,7 +184,10 @@ export class ShellSession {
     })
     const client = await this.make(servers, logger, this.added)
     try {
-      return await client.connect({ signal: AbortSignal.any([signal, refused.signal]), deadlineMs: this.options.patienceMs })
+      return await client.connect({
+        signal: AbortSignal.any([signal, refused.signal]),
+        deadlineMs: this.options.connectionWaitMs,
+      })
     } catch (error) {
       await client.close()
       if (isZooKeeperError(error, 'AUTH_FAILED')) reason = this.kerberosFailure(error.message) ?? 'it refuses the login'
@@ -236,7 +239,7 @@ export class ShellSession {
         else if (!this.isAlive || shouldGiveUp()) settle(lost())
         else if (signal.aborted) settle(new ShellError('cancelled', { code: 'ABORTED', path }))
       }
-      const timer = setTimeout(() => settle(lost()), this.options.patienceMs)
+      const timer = setTimeout(() => settle(lost()), this.options.connectionWaitMs)
       signal.addEventListener('abort', check)
       this.waiters.add(check)
     }).catch(async (error: ShellError) => {

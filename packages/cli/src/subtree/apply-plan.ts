@@ -69,8 +69,8 @@ class Application {
   private readonly plan: ChangePlan
   private readonly context: ChangeContext
   /** Aborts requests only some time after an interruption, because their replies tell what was changed. */
-  private readonly patience = new AbortController()
-  private readonly operation: OperationOptions = { signal: this.patience.signal }
+  private readonly timeoutController = new AbortController()
+  private readonly operation: OperationOptions = { signal: this.timeoutController.signal }
   private readonly access: TemporaryAccess
   private readonly openNodes: OpenNodes
   /** The changed nodes, each with a zxid that is not before its change, and before any later one of another client. */
@@ -102,7 +102,7 @@ class Application {
 
   async run(): Promise<Outcome> {
     const { operation, environment } = this.context
-    const giveUp = (): void => void setTimeout(() => this.patience.abort(), GIVING_BACK_MS).unref()
+    const giveUp = (): void => void setTimeout(() => this.timeoutController.abort(), GIVING_BACK_MS).unref()
     operation.signal?.addEventListener('abort', giveUp)
     try {
       const closed = await this.apply()

@@ -423,11 +423,11 @@ export class FastLeaderElection {
 
   /**
    * Passes in the oracle's answer, which the environment must do every half tick during a search for a leader. This server elects
-   * itself once the oracle has allowed that for `patienceMs`, if the other voter was silent throughout.
+   * itself once the oracle has allowed that for `timeoutMs`, if the other voter was silent throughout.
    */
-  consultOracle(isAllowed: boolean, patienceMs: number, nowMs: number): void {
+  consultOracle(isAllowed: boolean, timeoutMs: number, nowMs: number): void {
     const hasSay = this.phase !== 'idle' && this.initialVote.zxid !== VotedZxid.abstains && this.partner() !== null
-    if (!this.partnerAbsence.consult(isAllowed && hasSay && this.maySupport(this.initialVote), patienceMs, nowMs)) return
+    if (!this.partnerAbsence.consult(isAllowed && hasSay && this.maySupport(this.initialVote), timeoutMs, nowMs)) return
     this.decide({ ...this.initialVote, round: this.roundNumber }, new Set([this.serverId]))
   }
 
@@ -774,11 +774,11 @@ class PartnerAbsence {
     this.sinceMs = Number.POSITIVE_INFINITY
   }
 
-  /** `isAllowed` is the oracle's present answer. Returns true when the oracle has allowed it for `patienceMs`. */
-  consult(isAllowed: boolean, patienceMs: number, nowMs: number): boolean {
-    assert(patienceMs > 0, 'the time to wait for the other voter must be positive')
+  /** `isAllowed` is the oracle's present answer. Returns true when the oracle has allowed it for `timeoutMs`. */
+  consult(isAllowed: boolean, timeoutMs: number, nowMs: number): boolean {
+    assert(timeoutMs > 0, 'the time to wait for the other voter must be positive')
     if (!isAllowed) this.reset()
     else this.sinceMs = Math.min(this.sinceMs, nowMs)
-    return nowMs - this.sinceMs >= patienceMs
+    return nowMs - this.sinceMs >= timeoutMs
   }
 }

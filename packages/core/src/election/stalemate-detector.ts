@@ -6,7 +6,7 @@ import type { CastVote } from './vote.ts'
  * The number of minimum notification intervals without a changed vote after which the server resends its vote. If the same time
  * passes again, the server abandons the round.
  */
-const PATIENCE_INTERVALS = 5
+const TIMEOUT_INTERVALS = 5
 
 /** What to do about a round: nothing, resend this server's vote, or begin another round. */
 export type StalemateVerdict = 'wait' | 'ask' | 'giveUp'
@@ -21,8 +21,8 @@ export type StalemateVerdict = 'wait' | 'ask' | 'giveUp'
  * forever.
  */
 export class StalemateDetector {
-  private readonly patienceMinMs: number
-  private patienceMs: number
+  private readonly timeoutMinMs: number
+  private timeoutMs: number
   /** The last votes of all voters, including votes that do not count. */
   private readonly votes = new BallotBox()
   /** The newest round of any voter. */
@@ -32,8 +32,8 @@ export class StalemateDetector {
   private isAsked = false
 
   constructor(minIntervalMs: number) {
-    this.patienceMinMs = minIntervalMs * PATIENCE_INTERVALS
-    this.patienceMs = this.patienceMinMs
+    this.timeoutMinMs = minIntervalMs * TIMEOUT_INTERVALS
+    this.timeoutMs = this.timeoutMinMs
   }
 
   get newestRound(): number {
@@ -42,7 +42,7 @@ export class StalemateDetector {
 
   /** A new search for a leader begins. Failed rounds of earlier searches do not count. */
   reset(): void {
-    this.patienceMs = this.patienceMinMs
+    this.timeoutMs = this.timeoutMinMs
   }
 
   roundBegun(round: number, nowMs: number): void {
@@ -59,9 +59,9 @@ export class StalemateDetector {
 
   /** To be called while the server gathers votes. The caller must carry out the verdict. */
   verdict(verifier: QuorumVerifier, nowMs: number): StalemateVerdict {
-    if (nowMs - this.movedAtMs < this.patienceMs || !this.votes.hasQuorum(verifier)) return 'wait'
+    if (nowMs - this.movedAtMs < this.timeoutMs || !this.votes.hasQuorum(verifier)) return 'wait'
     if (this.isAsked) {
-      this.patienceMs *= 2
+      this.timeoutMs *= 2
       return 'giveUp'
     }
     this.isAsked = true

@@ -34,7 +34,7 @@ const NO_COMMIT_MS = 1500
  * A winner that stores its epoch sends signs for this long after each answer of its disk. Its followers then wait for their own limit,
  * so a sync may take 3.3 s by default, and a hung winner is still replaced within 5 s.
  */
-const DISK_PATIENCE_MS = 1500
+const DISK_TIMEOUT_MS = 1500
 
 export interface LifeSignSettings {
   readonly serverId: number
@@ -92,7 +92,7 @@ export class LifeSigns<Link extends object> {
   diskWorks(): void {
     if (this.stage !== 'listening' || this.settings.leaderSilenceLimitMs === 0) return
     if (this.diskIntervalsLeft === 0) this.effects.startTimer(LIFE_SIGN_INTERVAL_MS)
-    this.diskIntervalsLeft = DISK_PATIENCE_MS / LIFE_SIGN_INTERVAL_MS
+    this.diskIntervalsLeft = DISK_TIMEOUT_MS / LIFE_SIGN_INTERVAL_MS
   }
 
   /** Only releases with leases take a sign before their synchronisation. Apache's followers would exit. */

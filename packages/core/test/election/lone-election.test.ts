@@ -4,7 +4,7 @@ import { PeerState } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { majorityOf, makeElection, notify, type Subject } from './recording-effects.ts'
 
-const PATIENCE_MS = 2000
+const WAIT_TIMEOUT_MS = 2000
 
 function lookingServer(voterCount = 2, lastZxid = 7): Subject {
   const subject = makeElection(1, majorityOf(voterCount), { hasOracle: true })
@@ -15,7 +15,7 @@ function lookingServer(voterCount = 2, lastZxid = 7): Subject {
 
 /** Consults the oracle repeatedly between two times, inclusive. */
 function consult({ election }: Subject, isAllowed: boolean, fromMs: number, toMs: number): void {
-  for (let nowMs = fromMs; nowMs <= toMs; nowMs += 500) election.consultOracle(isAllowed, PATIENCE_MS, nowMs)
+  for (let nowMs = fromMs; nowMs <= toMs; nowMs += 500) election.consultOracle(isAllowed, WAIT_TIMEOUT_MS, nowMs)
 }
 
 test('a server elects itself once the oracle has allowed it for long enough', () => {

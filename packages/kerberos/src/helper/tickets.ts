@@ -11,7 +11,7 @@ const MARGIN_MS = 1000
 /** The shortest time between two replacements of a rejected ticket. It protects the KDC from a peer that rejects every login. */
 const REPLACEMENT_INTERVAL_MS = 2000
 /** Newer libraries wait without limit for a KDC that has accepted the connection. After this time, another request may start. */
-const REQUEST_PATIENCE_MS = 60_000
+const REQUEST_TIMEOUT_MS = 60_000
 /** Fewer than the threads of the pool, so that logins with a kept ticket always find a thread. */
 const KDC_REQUESTS_MAX = 24
 /** The remaining threads of the pool. koffi fails a call if too many are pending, so further logins wait here. */
@@ -127,7 +127,7 @@ export class Tickets {
 
   /** Concurrent callers share one request. */
   private renew(slot: Slot, credentials: Credentials, service: string): Promise<Ticket> {
-    if (slot.request !== null && this.now() - slot.request.startedAt < REQUEST_PATIENCE_MS) return slot.request.result
+    if (slot.request !== null && this.now() - slot.request.startedAt < REQUEST_TIMEOUT_MS) return slot.request.result
     const result = this.obtain(slot, credentials, service).finally(() => {
       if (slot.request?.result === result) slot.request = null
     })

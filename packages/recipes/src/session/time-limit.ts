@@ -37,7 +37,7 @@ export async function runLimited(
   }
   // Only a signal that exists can tell which of two reasons came first.
   if (limit !== null) signalOf()
-  using patience = limit && patienceAfter(zk, limit.signal)
+  using patience = limit && gracePeriodAfter(zk, limit.signal)
   try {
     await unlessAborted(patience?.signal ?? null, Promise.resolve(handler(signalOf)))
   } catch (error) {
@@ -51,7 +51,7 @@ export async function runLimited(
 }
 
 /** Counts `GRACE_MS` from the abort of `limit`. Two deadlines from the start could pass in any order after a blocked event loop. */
-function patienceAfter(zk: ZooKeeper, limit: AbortSignal): Disposable & { readonly signal: AbortSignal } {
+function gracePeriodAfter(zk: ZooKeeper, limit: AbortSignal): Disposable & { readonly signal: AbortSignal } {
   const controller = new AbortController()
   const abandon = (): void =>
     controller.abort(new ZooKeeperError('TIMEOUT', 'the job, which ignored its signal, was cancelled: its deadline has passed'))

@@ -205,11 +205,11 @@ export class SnapshotService {
   }
 
   /** Waits for the tree to reach the end of the previous log, so that the newest snapshot and the newest log suffice. */
-  private writeAfter(zxid: number, patienceMs: number): void {
+  private writeAfter(zxid: number, timeoutMs: number): void {
     this.applyTimer?.cancel()
     this.applyTimer = null
-    if (this.writer === null && this.deps.database().lastZxid < zxid && patienceMs > 0) {
-      this.applyTimer = this.deps.runtime.timers.after(APPLY_WAIT_MS, () => this.writeAfter(zxid, patienceMs - APPLY_WAIT_MS))
+    if (this.writer === null && this.deps.database().lastZxid < zxid && timeoutMs > 0) {
+      this.applyTimer = this.deps.runtime.timers.after(APPLY_WAIT_MS, () => this.writeAfter(zxid, timeoutMs - APPLY_WAIT_MS))
       return
     }
     this.isWanted = true

@@ -171,7 +171,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
 
   private makeElection(): ElectionService {
     const { tickTimeMs } = this.config
-    const oracle = { isAllowed: () => this.isFavouredByOracle, intervalMs: tickTimeMs / 2, patienceMs: () => 2 * tickTimeMs }
+    const oracle = { isAllowed: () => this.isFavouredByOracle, intervalMs: tickTimeMs / 2, timeoutMs: () => 2 * tickTimeMs }
     const settings = {
       ...electionSettingsOf(this.config),
       bindAttemptsMax: 0,

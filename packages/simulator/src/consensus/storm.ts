@@ -86,7 +86,7 @@ export class Storm {
       this.provoke(event)
       this.strikeAt(event)
     } else if (aim === 'commit') {
-      ensemble.run(this.patienceMs(), () => ensemble.leader !== null)
+      ensemble.run(this.timeoutMs(), () => ensemble.leader !== null)
       ensemble.burst()
       this.strikeAt('commits', 300)
     } else {
@@ -104,7 +104,7 @@ export class Storm {
     else leader.act((member) => member.end('the schedule needs an election'))
   }
 
-  private strikeAt(event: EventName, limitMs: number = this.patienceMs()): void {
+  private strikeAt(event: EventName, limitMs: number = this.timeoutMs()): void {
     const { random, servers } = this.ensemble
     // The faults so far may leave no quorum.
     if (!this.at(event, limitMs, (subject) => this.strike(subject))) this.heal([random.pick(servers)])
@@ -163,8 +163,8 @@ export class Storm {
     const freeze = (subject: Server | null): void => {
       first = takeOut(subject)
     }
-    if (!this.at(event, this.patienceMs(), freeze)) return
-    this.at(random.pick(['serves', 'serves', random.pick(JOIN_EVENTS)]), this.patienceMs(), () => ensemble.burst())
+    if (!this.at(event, this.timeoutMs(), freeze)) return
+    this.at(random.pick(['serves', 'serves', random.pick(JOIN_EVENTS)]), this.timeoutMs(), () => ensemble.burst())
     ensemble.run(this.momentMs())
     const second = takeOut(null)
     const ofDisks = DISK_FAULTS.filter((name) => settings.features.has(name))
@@ -172,7 +172,7 @@ export class Storm {
     for (const fault of first) this.endAfter(this.momentMs(), fault)
     this.at('commits', random.pick([800, 1600]), () => {})
     for (const fault of second) this.end(fault)
-    ensemble.run(this.patienceMs(), () => ensemble.ledger.doubtful.size === 0)
+    ensemble.run(this.timeoutMs(), () => ensemble.ledger.doubtful.size === 0)
   }
 
   private inflict(name: FaultName, server: Server, span: Span = this.ensemble.random.pick(SPANS)): Lasting | null {
@@ -215,7 +215,7 @@ export class Storm {
   }
 
   /** Enough for an election, or also to notice a silent leader. */
-  private patienceMs(): number {
+  private timeoutMs(): number {
     const { tickTimeMs, syncLimit, quorum } = this.ensemble.settings.config
     return 800 + this.ensemble.random.pick([0, 2 * quorum.leaderSilenceLimitMs || syncLimit * tickTimeMs])
   }

@@ -18,7 +18,7 @@ import { VirtualNetwork } from '../world/virtual-network.ts'
 import { World } from '../world/world.ts'
 import { Program, SESSION_TIMEOUT_MS } from './program.ts'
 
-const PATIENCE_MS = 60_000
+const WAIT_TIMEOUT_MS = 60_000
 const PROGRAM_COUNT = 4
 /** No run has this many leaders, so only a restore leads to such an epoch. */
 const SKIPPED_EPOCH_MIN = 500
@@ -263,8 +263,8 @@ class Disaster {
   }
 
   private async until(problem: string, isDone: () => boolean): Promise<void> {
-    if (!(await this.world.runUntil(this.world.nowMs + PATIENCE_MS, isDone)))
-      throw new Violation('recovery', `${problem} after ${PATIENCE_MS} ms`)
+    if (!(await this.world.runUntil(this.world.nowMs + WAIT_TIMEOUT_MS, isDone)))
+      throw new Violation('recovery', `${problem} after ${WAIT_TIMEOUT_MS} ms`)
   }
 }
 

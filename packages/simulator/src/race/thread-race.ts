@@ -28,7 +28,7 @@ const DURATION_MS = 2000
 const SLICE_INTERVAL_MS = 0.5
 /** The delay between two slices of a child list. It is long enough for a write to happen in between. */
 const REPLY_INTERVAL_MS = 4
-const PATIENCE_MS = 20_000
+const WAIT_TIMEOUT_MS = 20_000
 const SESSION_TIMEOUT_MS = 40_000
 /**
  * The parent of the watched nodes. Its path is long, so that events quickly fill the buffers, and so that the freed records of
@@ -146,7 +146,7 @@ class Race {
   }
 
   private async until(what: string, isDone: () => boolean): Promise<void> {
-    if (!(await this.world.runUntil(this.world.nowMs + PATIENCE_MS, isDone)))
+    if (!(await this.world.runUntil(this.world.nowMs + WAIT_TIMEOUT_MS, isDone)))
       throw new Violation('recovery', `timed out waiting until ${what}`)
   }
 

@@ -16,7 +16,7 @@ import { Ensemble } from './ensemble.ts'
 const CLIENT_COUNT = 200
 const LOAD_MAX = 16
 const TIMEOUT_MS = 8000
-const PATIENCE_MS = 1000
+const WAIT_TIMEOUT_MS = 1000
 /** A write may wait for a window of connect requests and one of expiries, and each commit for a sync that has already begun. */
 const SYNCS_PER_WRITE_MAX = 6
 
@@ -56,7 +56,7 @@ async function run(world: World): Promise<void> {
       client.session = session
     }
     const onLost = () =>
-      machine.after(random.below(PATIENCE_MS), () => {
+      machine.after(random.below(WAIT_TIMEOUT_MS), () => {
         const { address } = random.pick(known).machine
         const connection = new RawConnection(deps, {
           address,
@@ -67,7 +67,7 @@ async function run(world: World): Promise<void> {
           onLost,
         })
         client.connection = connection
-        machine.after(PATIENCE_MS, () => connection.isOpen || connection.lose())
+        machine.after(WAIT_TIMEOUT_MS, () => connection.isOpen || connection.lose())
       })
     onLost()
     return client
@@ -95,7 +95,7 @@ async function run(world: World): Promise<void> {
     if (!(await world.runUntil(world.nowMs + SYNCS_PER_WRITE_MAX * slowMs, () => isWritten)))
       fail('writes go on', `a write fails, or takes more than ${SYNCS_PER_WRITE_MAX} syncs of ${slowMs} ms`)
   }
-  if (slowMs * 4 < PATIENCE_MS && clients.filter(({ connection }) => connection?.isOpen).length < TIMEOUT_MS / slowMs)
+  if (slowMs * 4 < WAIT_TIMEOUT_MS && clients.filter(({ connection }) => connection?.isOpen).length < TIMEOUT_MS / slowMs)
     fail('clients return', 'fewer clients are back than one for every second sync')
   if (!dead.some((id) => expired.has(id))) fail('expiries go on', 'no abandoned session has expired')
 

@@ -52,7 +52,7 @@ const CHECK_INTERVAL_MS = 100
 /** The time between the starts of servers in an ensemble that grows from one server. */
 const START_INTERVAL_MS = 20
 /** How long a foreign disk may keep its server out of the ensemble before the operator wipes it. */
-const FOREIGN_PATIENCE_MS = 3000
+const FOREIGN_TIMEOUT_MS = 3000
 /** A member tries every 10 s to write its configuration. */
 const REWRITE_LIMIT_MS = 11_000
 
@@ -464,7 +464,7 @@ class Simulation {
 
   private lookAfter(node: ServerNode): void {
     const isForeign = this.invariants.disks.isForeign(node.machine.name)
-    if (isForeign && this.world.nowMs >= this.calmSinceMs + FOREIGN_PATIENCE_MS) this.disks.empty(node)
+    if (isForeign && this.world.nowMs >= this.calmSinceMs + FOREIGN_TIMEOUT_MS) this.disks.empty(node)
     if (node.machine.isUp) return
     if (node.exitError !== null && !node.isOutsider && !isForeign) this.refuseEnding(node.exitError)
     // Restart the server in a separate event, because only one process may act in an event.

@@ -28,7 +28,7 @@ export const QUEUES = ['/app/queue', '/kafka/app/queue']
 /** `/app` exists outside of the chroot `/kafka` and inside of it. */
 const PATHS = ['/app', '/app/a', '/app/a/x', '/app/b', '/kafka/app', '/kafka/app/a', '/kafka/app/b', ...QUEUES]
 const ACLS = [OPEN_ACL, [...OPEN_ACL, { scheme: 'ip', id: '10.0.1.1', perms: Perm.read }]]
-const PATIENCE_MS = 60_000
+const WAIT_TIMEOUT_MS = 60_000
 const SIGN_AGE_MS = 1500
 const HOUR_MS = 3_600_000
 
@@ -366,7 +366,7 @@ export class Incidents {
   }
 
   private async until(isDone: () => boolean): Promise<void> {
-    if (!(await this.world.runUntil(this.world.nowMs + PATIENCE_MS, isDone))) throw new Error(`never true: ${String(isDone)}`)
+    if (!(await this.world.runUntil(this.world.nowMs + WAIT_TIMEOUT_MS, isDone))) throw new Error(`never true: ${String(isDone)}`)
   }
 }
 

@@ -27,7 +27,7 @@ import { Link } from './link.ts'
 export const SESSION_MS = 1_000
 const ADDRESS = `${serverAddress(1)}:${CLIENT_PORT}`
 const QUOTA = `/zookeeper/quota${TOP}`
-const PATIENCE_MS = 120_000
+const WAIT_TIMEOUT_MS = 120_000
 
 export interface Settings extends Pick<ClientOptions, 'renewSession' | 'retryWrites' | 'sessionTimeoutMs'> {
   /** The logger and the listeners always throw, and handlers do so at every other call. */
@@ -82,7 +82,7 @@ export class Lab {
 
   /** Gives a long run more time. */
   recordPassedStep(): void {
-    this.deadlineMs = this.world.nowMs + PATIENCE_MS
+    this.deadlineMs = this.world.nowMs + WAIT_TIMEOUT_MS
   }
 
   private async clear(): Promise<void> {

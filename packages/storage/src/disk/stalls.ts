@@ -19,7 +19,7 @@ const READ_TIMEOUT_MS = 500
 const HUNG_READS_MAX = 2
 const WATCHDOG_START_MS = 2000
 /** If an operation has been pending this long, `process.exit` would probably hang. */
-const EXIT_PATIENCE_MS = 1000
+const EXIT_TIMEOUT_MS = 1000
 /** By default a thread reserves 512 MB for code, which counts towards `ulimit -d` and `ulimit -v`. */
 const WATCHDOG_LIMITS = { codeRangeSizeMb: 8, maxYoungGenerationSizeMb: 1, stackSizeMb: 1 }
 const PATH_BYTES_MAX = 1024
@@ -227,7 +227,7 @@ export class Stalls {
 
   /** Ends the process without another turn of the event loop. */
   exit(code: number): never {
-    if ((this.pending[0]?.durationMs ?? 0) >= EXIT_PATIENCE_MS) kill()
+    if ((this.pending[0]?.durationMs ?? 0) >= EXIT_TIMEOUT_MS) kill()
     process.exit(code)
   }
 }

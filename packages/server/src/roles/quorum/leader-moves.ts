@@ -5,7 +5,7 @@ import type { Timers } from '../../runtime/runtime.ts'
 import type { Role } from './role.ts'
 
 /** The time within which the member must serve under the next leader. */
-const PATIENCE_MS = 15_000
+const TIMEOUT_MS = 15_000
 
 export interface MovingMember {
   /** The current role if it serves clients, or else null. */
@@ -39,14 +39,14 @@ export class LeaderMoves {
       const settle = (outcome: number | LeaderMoveError): void => {
         if (this.settle !== settle) return
         this.settle = null
-        patience.cancel()
+        timeoutTimer.cancel()
         if (typeof outcome !== 'number') reject(outcome)
         else if (outcome === (targetId ?? outcome) && outcome !== previousLeaderId)
           resolve({ previousLeaderId, leaderId: outcome })
         else reject(new LeaderMoveError(503, `the handover was interrupted, and server ${outcome} leads now`))
       }
-      const patience = this.timers.after(PATIENCE_MS, () =>
-        settle(new LeaderMoveError(503, `this server has no new leader after ${PATIENCE_MS / 1000} s: see its log`)),
+      const timeoutTimer = this.timers.after(TIMEOUT_MS, () =>
+        settle(new LeaderMoveError(503, `this server has no new leader after ${TIMEOUT_MS / 1000} s: see its log`)),
       )
       this.settle = settle
       servingRole.moveLeader(targetId, (reason) => settle(new LeaderMoveError(409, reason)))

@@ -48,7 +48,7 @@ import type { Role, RoleDeps } from './role.ts'
  * The oracle's permission must last this many ticks before a server leads alone. Right after startup the wait is `initLimit`
  * ticks instead, because the other server may be starting too.
  */
-const LONE_PATIENCE_TICKS = 2
+const LONE_TIMEOUT_TICKS = 2
 
 /** The state of a member when its process starts. */
 export interface PeerStart {
@@ -341,7 +341,7 @@ export class PeerComponents implements MemberShellInfo {
     return {
       isAllowed: () => oracle.isAllowed(),
       intervalMs: tickTimeMs / 2,
-      patienceMs: () => tickTimeMs * (member.servedEpoch > 0 ? LONE_PATIENCE_TICKS : Math.max(initLimit, LONE_PATIENCE_TICKS)),
+      timeoutMs: () => tickTimeMs * (member.servedEpoch > 0 ? LONE_TIMEOUT_TICKS : Math.max(initLimit, LONE_TIMEOUT_TICKS)),
     }
   }
 }

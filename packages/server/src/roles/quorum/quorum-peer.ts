@@ -32,7 +32,7 @@ import { orFail, type Role, reportViolation, SERVER_STOPS, store } from './role.
 /** The delay before a server without a leader enters read-only mode, if that is enabled. It is at least one tick. */
 const READ_ONLY_DELAY_MS = 2000
 /** The longest time for which a stopping server waits for other members, to answer its clients and to hand over. */
-const STOP_PATIENCE_MS = 2000
+const STOP_TIMEOUT_MS = 2000
 
 export async function startQuorumPeer(config: ServerConfig, options: ServerDeps): Promise<RunningServer> {
   const metrics = new ServerMetrics(options.slowRequests, options.runtime)
@@ -365,12 +365,12 @@ class QuorumPeer implements RunningServer, PeerHost {
     const { role } = this
     const { clients, election } = this.components
     if (role !== null) {
-      const patience = this.options.runtime.timers.after(STOP_PATIENCE_MS, () => role.end(SERVER_STOPS))
+      const timeoutTimer = this.options.runtime.timers.after(STOP_TIMEOUT_MS, () => role.end(SERVER_STOPS))
       await new Promise<void>((resolve) => {
         this.settleStopped = resolve
         role.finish()
       })
-      patience.cancel()
+      timeoutTimer.cancel()
     }
     // The other members do not wait for the vote of a server whose port is closed.
     election.stop()

@@ -70,7 +70,7 @@ export interface ElectionOracle {
   readonly isAllowed: () => boolean
   readonly intervalMs: number
   /** How long the oracle's permission must last without interruption before this server leads alone. */
-  readonly patienceMs: () => number
+  readonly timeoutMs: () => number
 }
 
 /** The events of an election. */
@@ -175,7 +175,7 @@ export class ElectionService {
   private consult(oracle: ElectionOracle): void {
     this.oracleTimer?.cancel()
     if (this.machine.state !== PeerState.looking) return
-    this.machine.consultOracle(oracle.isAllowed(), oracle.patienceMs(), this.nowMs())
+    this.machine.consultOracle(oracle.isAllowed(), oracle.timeoutMs(), this.nowMs())
     this.oracleTimer = this.runtime.timers.after(oracle.intervalMs, () => this.consult(oracle))
   }
 

@@ -20,7 +20,7 @@ import type {
 import type { Runtime } from '../../../runtime/runtime.ts'
 
 /** After this time, the last good answer is used instead of waiting for the lookup. */
-const LOOKUP_PATIENCE_MS = 200
+const LOOKUP_TIMEOUT_MS = 200
 const RETRY_MS = 1000
 /** The most names to cache. Servers outside the configuration can announce arbitrary names. */
 const NAMES_MAX = 1024
@@ -132,12 +132,12 @@ export class MemberAddresses implements Network {
 
   private startLookup(lookUp: LookUp, host: string, name: Name): void {
     name.lookup = 'pending'
-    const patience = this.runtime.timers.after(LOOKUP_PATIENCE_MS, () => {
+    const timeoutTimer = this.runtime.timers.after(LOOKUP_TIMEOUT_MS, () => {
       name.lookup = 'overdue'
-      if (name.addresses.length > 0) this.fallBack(host, name, new Error(`no answer within ${LOOKUP_PATIENCE_MS} ms`))
+      if (name.addresses.length > 0) this.fallBack(host, name, new Error(`no answer within ${LOOKUP_TIMEOUT_MS} ms`))
     })
     lookUp(host, (error, addresses) => {
-      patience.cancel()
+      timeoutTimer.cancel()
       name.lookup = 'none'
       if (error === null) {
         name.addresses = addresses

@@ -43,8 +43,8 @@ const REPLY_TIMEOUT_MS = 20
 /** The interval at which it checks whether the writes before the held ones are applied. */
 const HOLD_WAIT_MS = 5
 /** A restore times out if the ensemble has no leader after this many times its `initLimit`. */
-const PATIENCE_LIMITS = 3
-const PATIENCE_MS_MIN = 30_000
+const TIMEOUT_INIT_LIMITS = 3
+const TIMEOUT_MS_MIN = 30_000
 
 /**
  * A safety factor for the measured time to write the snapshot. Every other member must write the same snapshot within the
@@ -290,18 +290,18 @@ export class DataReplacement implements RestoreTarget {
         epoch,
         settle: (error) => {
           if (!this.expectations.delete(expectation)) return
-          patience.cancel()
+          timeoutTimer.cancel()
           if (error === null) resolve()
           else reject(error)
         },
       }
-      const patienceMs = Math.max(PATIENCE_LIMITS * initLimitMs, PATIENCE_MS_MIN)
+      const timeoutMs = Math.max(TIMEOUT_INIT_LIMITS * initLimitMs, TIMEOUT_MS_MIN)
       const lose = (): void => {
         // Keep waiting during a synchronisation, which takes long for large data.
-        if (this.member.isSynchronising()) patience = runtime.timers.after(patienceMs, lose)
-        else expectation.settle(undecided(zxid, patienceMs))
+        if (this.member.isSynchronising()) timeoutTimer = runtime.timers.after(timeoutMs, lose)
+        else expectation.settle(undecided(zxid, timeoutMs))
       }
-      let patience = runtime.timers.after(patienceMs, lose)
+      let timeoutTimer = runtime.timers.after(timeoutMs, lose)
       this.expectations.add(expectation)
       if (this.isStopped) expectation.settle(notServing())
       else if (replica.database.restoredAt === zxid && this.member.servingRole() !== null) this.settle(expectation)
@@ -325,9 +325,9 @@ function notServing(): RestoreRefusedError {
   return new RestoreRefusedError(503, 'this server is not serving clients at the moment: no leader has a majority of the members')
 }
 
-function undecided(zxid: number, patienceMs: number): RestoreRefusedError {
+function undecided(zxid: number, timeoutMs: number): RestoreRefusedError {
   return new RestoreRefusedError(
     503,
-    `no leader has been found for ${Math.round(patienceMs / 1000)} s. The backup is on the former leader's disk as ${hexText(zxid)}. When a majority is connected again, either all members get the backup or all keep the previous data`,
+    `no leader has been found for ${Math.round(timeoutMs / 1000)} s. The backup is on the former leader's disk as ${hexText(zxid)}. When a majority is connected again, either all members get the backup or all keep the previous data`,
   )
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { eventually } from '../src/waiting.ts'
+import { eventually } from '../src/eventually.ts'
 
 test('eventually polls until it gets a non-null value', async () => {
   let questions = 0
