@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import { useChange } from '../api/use-change.ts'
 import { UserForm } from '../layout/user-form.tsx'
 import { PERMISSIONS, personText } from '../text/acl-words.ts'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 
 interface AclFormProps {
   readonly path: string
@@ -39,7 +39,7 @@ export function AclForm({ path, acl, version, czxid, onSaved, onClose }: AclForm
         {entries.map((entry, index) => (
           <fieldset key={index} class="acl-entry">
             <legend>
-              <Honest text={`${personText(entry)} may`} />
+              <EscapedText text={`${personText(entry)} may`} />
             </legend>
             {PERMISSIONS.map(([letter, words]) => (
               <label key={letter} class="beside">

@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { useChange } from '../api/use-change.ts'
 import { Difference } from '../text/difference.tsx'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { diffLines } from '../text/line-diff.ts'
 import { base64OfText } from '../text/node-data.ts'
 import { brokenJson, draftOf, textOfDraft } from './draft.ts'
@@ -52,7 +52,7 @@ export function DataEditor({ path, text, version, czxid, onSaved, onClose }: Dat
       )}
       {jsonProblem !== null && (
         <p class="problem-box" role="alert">
-          The current data is valid JSON, but your text is not: <Honest text={jsonProblem} />
+          The current data is valid JSON, but your text is not: <EscapedText text={jsonProblem} />
         </p>
       )}
       {hasChangedMeanwhile && (

@@ -2,7 +2,7 @@ import type { StatView, VisitReply } from '@tskeeper/server/internal/admin/conso
 import type { JSX } from 'preact'
 import { CopyButton } from '../layout/copy-button.tsx'
 import { DialogButton } from '../layout/dialog-button.tsx'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { CreateForm } from './create-form.tsx'
 import { DeletePanel } from './delete-panel.tsx'
 
@@ -19,7 +19,7 @@ interface NodeActionsProps {
 export function NodeActions({ path, stat, isEphemeral, editing, isWatched, onWatch }: NodeActionsProps): JSX.Element {
   const name = (
     <code>
-      <Honest text={path} />
+      <EscapedText text={path} />
     </code>
   )
   return (

@@ -4,7 +4,7 @@ import { useEffect, useState } from 'preact/hooks'
 import { RequestError, read } from '../api/request.ts'
 import { Problem } from '../layout/problem.tsx'
 import { routeHash } from '../route.ts'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { countOf, countText } from '../text/quantities.ts'
 
 /** Searches the whole tree for a text. Leaving the page cancels the search on the server. */
@@ -21,7 +21,7 @@ export function SearchResults({ text }: { readonly text: string }): JSX.Element 
   return (
     <section class="search-results" aria-live="polite">
       <h1>
-        Nodes with “<Honest text={text} />”
+        Nodes with “<EscapedText text={text} />”
       </h1>
       {error !== null && <Problem error={error} />}
       {error === null && (reply === null ? <p class="waiting">Searching…</p> : <Found reply={reply} />)}
@@ -56,12 +56,12 @@ function FoundRow({ node: { path, excerpt } }: { readonly node: FoundNode }): JS
     <li>
       <a href={routeHash({ page: 'tree', path })}>
         <code>
-          <Honest text={path} />
+          <EscapedText text={path} />
         </code>
       </a>
       {excerpt !== null && (
         <code class="excerpt">
-          <Honest text={excerpt.replace(/\s+/g, ' ')} />
+          <EscapedText text={excerpt.replace(/\s+/g, ' ')} />
         </code>
       )}
     </li>

@@ -2,7 +2,7 @@ import type { PastChange, PastDeed } from '@tskeeper/server/internal/admin/conso
 import type { ComponentChildren, JSX } from 'preact'
 import { routeHash } from '../route.ts'
 import { aclText } from '../text/acl-words.ts'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { bytesOfBase64, textOfBytes } from '../text/node-data.ts'
 import { bytesText, exactTimeText, zxidText } from '../text/quantities.ts'
 import { ClientName } from './client-name.tsx'
@@ -30,7 +30,7 @@ export function ChangeItem({ change, hasPath = false, children }: ChangeItemProp
           {hasPath && (
             <a href={routeHash({ page: 'history', path })}>
               <code>
-                <Honest text={path} />
+                <EscapedText text={path} />
               </code>
             </a>
           )}
@@ -72,7 +72,7 @@ function Content({ deed: mutation }: { readonly deed: PastDeed }): JSX.Element |
   if (mutation.type === 'acl-set') {
     return (
       <p>
-        <Honest text={aclText(mutation.acl)} />
+        <EscapedText text={aclText(mutation.acl)} />
       </p>
     )
   }
@@ -82,7 +82,7 @@ function Content({ deed: mutation }: { readonly deed: PastDeed }): JSX.Element |
   if (text === null) return <p class="faint">{bytesText(mutation.dataLength)} of binary data</p>
   return (
     <code class="preview">
-      <Honest text={Array.from(text).slice(0, PREVIEW_LENGTH).join('')} hasLines />
+      <EscapedText text={Array.from(text).slice(0, PREVIEW_LENGTH).join('')} hasLines />
     </code>
   )
 }

@@ -1,7 +1,7 @@
 import type { ClientView } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { routeHash } from '../route.ts'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 
 /** Shows the users and address of a session. The id of a live session is a link. */
 export function ClientName({ client, isAlive }: { readonly client: ClientView; readonly isAlive: boolean }): JSX.Element {
@@ -11,7 +11,7 @@ export function ClientName({ client, isAlive }: { readonly client: ClientView; r
     <>
       {users.length > 0 && (
         <b>
-          <Honest text={users.join(', ')} />{' '}
+          <EscapedText text={users.join(', ')} />{' '}
         </b>
       )}
       {address !== null && `${address}${server === null ? '' : ` on server ${server}`} · `}

@@ -6,7 +6,7 @@ import { useReply } from '../api/use-reply.ts'
 import { Problem } from '../layout/problem.tsx'
 import { aclText } from '../text/acl-words.ts'
 import { Difference } from '../text/difference.tsx'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { diffData, type Version } from './versions.ts'
 
 interface RestorePanelProps {
@@ -40,7 +40,7 @@ export function RestorePanel({ version: { path, zxid, part }, onRestored, onClos
       {reply !== null && error === null && (
         <>
           <p>
-            <Honest text={isSame ? 'The node already has this data.' : consequenceText(reply)} />
+            <EscapedText text={isSame ? 'The node already has this data.' : consequenceText(reply)} />
           </p>
           {hasNewReaders && (
             <p class="problem-box" role="alert">

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import { Problem } from '../layout/problem.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useMembers } from '../members/use-members.tsx'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { timeText } from '../text/quantities.ts'
 
 const REFRESH_MS = 3000
@@ -48,7 +48,7 @@ export function LogPage(): JSX.Element {
                 <time>{timeText(timeMs)}</time> {server !== null && <b class="tag">server {server}</b>}
               </div>
               <span>
-                {level !== 'info' && <b class={level}>{LEVELS[level]}</b>} <Honest text={text} hasLines />
+                {level !== 'info' && <b class={level}>{LEVELS[level]}</b>} <EscapedText text={text} hasLines />
               </span>
             </li>
           ))}

@@ -1,6 +1,6 @@
 import type { AbsentMember } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { serverName } from './server-names.ts'
 
 const STATES: Readonly<Record<AbsentMember['state'], readonly [words: string, dot: string]>> = {
@@ -28,7 +28,7 @@ export function AbsentMembers({ absent, missing }: AbsentMembersProps): JSX.Elem
           <p>
             <b>{`${serverName(server)} ${STATES[state][0]}`}</b>, so its {missing} are missing.{' '}
             <small>
-              <Honest text={problem.charAt(0).toUpperCase() + problem.slice(1)} />
+              <EscapedText text={problem.charAt(0).toUpperCase() + problem.slice(1)} />
             </small>
           </p>
         </li>

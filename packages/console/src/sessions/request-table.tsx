@@ -1,7 +1,7 @@
 import type { RequestView } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { routeHash } from '../route.ts'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { countOf, durationText } from '../text/quantities.ts'
 import { operationText } from './operation-text.ts'
 
@@ -41,7 +41,7 @@ export function RequestTable({ requests, count }: RequestTableProps): JSX.Elemen
                 <td data-label="Path">
                   {path !== null && (
                     <code>
-                      <Honest text={path} />
+                      <EscapedText text={path} />
                     </code>
                   )}
                 </td>

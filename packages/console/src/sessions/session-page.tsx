@@ -4,7 +4,7 @@ import { Problem } from '../layout/problem.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useMembers } from '../members/use-members.tsx'
 import { routeHash } from '../route.ts'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { agoText, countOf, countText, durationText, latencyText, timeText } from '../text/quantities.ts'
 import { connectedMs } from './merged-sessions.ts'
 import { operationText } from './operation-text.ts'
@@ -90,7 +90,7 @@ function Paths({ title, paths, nothing }: { readonly title: string; readonly pat
           <li key={path}>
             <a href={routeHash({ page: 'tree', path })}>
               <code>
-                <Honest text={path} />
+                <EscapedText text={path} />
               </code>
             </a>
           </li>

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact'
-import { Honest } from './honest.tsx'
+import { EscapedText } from './escaped-text.tsx'
 import type { DiffLine } from './line-diff.ts'
 import { countOf } from './quantities.ts'
 
@@ -15,7 +15,7 @@ export function Difference({ lines }: { readonly lines: readonly DiffLine[] }): 
     <pre class="difference" tabIndex={0} aria-label="Difference">
       {lines.slice(0, LINES_MAX).map(({ kind, text }, index) => (
         <span key={index} class={kind}>
-          {SIGNS[kind]} <Honest text={text} hasLines={kind === 'same' || !text.includes('\r')} />
+          {SIGNS[kind]} <EscapedText text={text} hasLines={kind === 'same' || !text.includes('\r')} />
           {'\n'}
         </span>
       ))}

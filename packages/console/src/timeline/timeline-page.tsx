@@ -7,7 +7,7 @@ import { ClientName } from '../history/client-name.tsx'
 import { Choice } from '../layout/choice.tsx'
 import { Problem } from '../layout/problem.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { clockText, countOf, timeText } from '../text/quantities.ts'
 import { eventWords } from './event-words.ts'
 
@@ -72,7 +72,7 @@ function EventItem({ event }: { readonly event: EnsembleEvent }): JSX.Element {
         <b>{headline}</b>
         {detail !== null && (
           <p class="detail">
-            <Honest text={detail} hasLines />
+            <EscapedText text={detail} hasLines />
           </p>
         )}
         {sessions.length > 0 && (

@@ -5,7 +5,7 @@ import { useReply } from '../api/use-reply.ts'
 import { Problem } from '../layout/problem.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { routeHash } from '../route.ts'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { bytesText, countText, durationText, shortText } from '../text/quantities.ts'
 
 /** The members answer after measuring for two seconds. A pause after that would miss changes. */
@@ -63,7 +63,7 @@ function clientRow(client: ClientLoad): Cell[] {
   const { address, user, requests, busiest_session: session } = client
   return [
     <>
-      <code>{address}</code> {user === null ? hidden('user') : <Honest text={user} />}
+      <code>{address}</code> {user === null ? hidden('user') : <EscapedText text={user} />}
     </>,
     shortText(requests),
     ...[client.bytes_in, client.bytes_out].map(signedBytesText),
@@ -95,7 +95,7 @@ function pathCell(path: string | null): Cell {
   return (
     <a href={routeHash({ page: 'tree', path })}>
       <code>
-        <Honest text={path} />
+        <EscapedText text={path} />
       </code>
     </a>
   )

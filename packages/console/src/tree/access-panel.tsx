@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { AclForm } from '../edit/acl-form.tsx'
 import { DialogButton } from '../layout/dialog-button.tsx'
 import { permissionText, personText } from '../text/acl-words.ts'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 
 interface AccessPanelProps {
   readonly path: string
@@ -29,9 +29,9 @@ export function AccessPanel({ path, acl, version, czxid, canEdit, onChanged }: A
       <ul class="plain">
         {acl.map((entry) => (
           <li key={`${entry.scheme}:${entry.id}`}>
-            <Honest text={sentence(entry)} />
+            <EscapedText text={sentence(entry)} />
             <code class="faint">
-              <Honest text={`${entry.scheme}:${entry.id}:${entry.permissions}`} />
+              <EscapedText text={`${entry.scheme}:${entry.id}:${entry.permissions}`} />
             </code>
           </li>
         ))}

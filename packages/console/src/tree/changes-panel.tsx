@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { useSubtreeFeed } from '../api/use-subtree-feed.ts'
 import { routeHash } from '../route.ts'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { clockText, countText } from '../text/quantities.ts'
 
 /** Older changes are dropped from the list. */
@@ -35,7 +35,7 @@ export function ChangesPanel({ path }: { readonly path: string }): JSX.Element {
             <b>{DONE[kind]}</b>
             <a href={routeHash({ page: 'tree', path: changed })}>
               <code>
-                <Honest text={changed} />
+                <EscapedText text={changed} />
               </code>
             </a>
           </li>

@@ -4,7 +4,7 @@ import { useMemo, useState } from 'preact/hooks'
 import { DataEditor } from '../edit/data-editor.tsx'
 import { Choice } from '../layout/choice.tsx'
 import { CopyButton } from '../layout/copy-button.tsx'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { type JsonToken, layOutJson } from '../text/json-layout.ts'
 import { bytesOfBase64, hexDump, textOfBytes } from '../text/node-data.ts'
 import { bytesText } from '../text/quantities.ts'
@@ -72,7 +72,7 @@ export function DataView({ path, data, length, version, czxid, editing, onWantAl
           {form === 'json' && json !== null ? (
             <Json tokens={json} />
           ) : form === 'text' && text !== null ? (
-            <Honest text={text} hasLines />
+            <EscapedText text={text} hasLines />
           ) : (
             hexDump(bytes)
           )}
@@ -101,7 +101,7 @@ function whyNotEditable(editing: VisitReply['editing'], isComplete: boolean, isT
 }
 
 function Json({ tokens }: { readonly tokens: readonly JsonToken[] }): JSX.Element {
-  if (tokens.length > COLOURED_TOKENS_MAX) return <Honest text={tokens.map(({ text }) => text).join('')} hasLines />
+  if (tokens.length > COLOURED_TOKENS_MAX) return <EscapedText text={tokens.map(({ text }) => text).join('')} hasLines />
   return (
     <>
       {tokens.map(({ kind, text }, index) =>
@@ -109,7 +109,7 @@ function Json({ tokens }: { readonly tokens: readonly JsonToken[] }): JSX.Elemen
           text
         ) : (
           <span key={index} class={`json-${kind}`}>
-            <Honest text={text} hasLines />
+            <EscapedText text={text} hasLines />
           </span>
         ),
       )}
@@ -140,16 +140,16 @@ function MeaningPanel({ path, bytes, text }: MeaningPanelProps): JSX.Element | n
   return (
     <div class="data-meaning">
       <h3>
-        <Honest text={meaning.what} />
+        <EscapedText text={meaning.what} />
       </h3>
       <dl class="facts">
         {meaning.details.map(([name, value]) => (
           <div key={name}>
             <dt>
-              <Honest text={name} />
+              <EscapedText text={name} />
             </dt>
             <dd>
-              <Honest text={value} />
+              <EscapedText text={value} />
             </dd>
           </div>
         ))}

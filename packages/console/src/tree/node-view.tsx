@@ -5,7 +5,7 @@ import { useReply } from '../api/use-reply.ts'
 import { NodeActions } from '../edit/node-actions.tsx'
 import { Problem } from '../layout/problem.tsx'
 import { routeHash } from '../route.ts'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { bytesText, countText, durationText } from '../text/quantities.ts'
 import { AccessPanel } from './access-panel.tsx'
 import { ChangesPanel } from './changes-panel.tsx'
@@ -82,7 +82,7 @@ function QuotaPanel({ quota }: { readonly quota: QuotaView }): JSX.Element {
   return (
     <section class="panel">
       <h2>
-        Quota of <code><Honest text={quota.path} /></code>
+        Quota of <code><EscapedText text={quota.path} /></code>
       </h2>
       <QuotaMeter limit={quota.count} format={countText} unit=" nodes" />
       <QuotaMeter limit={quota.bytes} format={bytesText} unit="" />
@@ -131,7 +131,7 @@ function WatchesPanel({ path }: { readonly path: string }): JSX.Element {
             {watch.server !== null && <b class="tag">server {watch.server}</b>}
             <span>
               {watch.kinds.join(', ')}
-              {watch.path !== path && <Honest text={`, from ${watch.path}`} />}
+              {watch.path !== path && <EscapedText text={`, from ${watch.path}`} />}
             </span>
           </li>
         ))}

@@ -8,7 +8,7 @@ import { CopyButton } from '../layout/copy-button.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useMembers } from '../members/use-members.tsx'
 import { routeHash } from '../route.ts'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { agoText, countOf, countText, durationText, timeText } from '../text/quantities.ts'
 
 const REFRESH_MS = 2000
@@ -153,13 +153,13 @@ function Jobs({ queue, nowMs }: { readonly queue: QueueState; readonly nowMs: nu
         columns={['Failed job', 'Reason', 'Failed']}
         count={failed}
         jobs={failures}
-        cellsOf={({ reason, failedAtMs }) => [failedAtMs === null ? HIDDEN : reason === null ? <i>unknown</i> : <Honest text={reason} hasLines />, ago(failedAtMs, nowMs)]}
+        cellsOf={({ reason, failedAtMs }) => [failedAtMs === null ? HIDDEN : reason === null ? <i>unknown</i> : <EscapedText text={reason} hasLines />, ago(failedAtMs, nowMs)]}
       />
       {(failed ?? 0) > 0 && (
         <p class="recipe-parts nothing">
           To retry the failed jobs:
           <code>
-            <Honest text={command} />
+            <EscapedText text={command} />
           </code>
           <CopyButton label="Copy command" text={command} />
         </p>
@@ -233,7 +233,7 @@ function useAddresses(contenders: readonly Pick<Contender, 'session'>[]): Gather
 
 function Name({ contender }: { readonly contender: Contender }): JSX.Element {
   if (!contender.isReadable) return HIDDEN
-  return contender.name === '' ? <>–</> : <Honest text={contender.name} />
+  return contender.name === '' ? <>–</> : <EscapedText text={contender.name} />
 }
 
 function Session({ contender, addresses }: { readonly contender: Pick<Contender, 'session' | 'isReadable'>; readonly addresses: Gathered<SessionAddresses> | null }): JSX.Element {
@@ -257,7 +257,7 @@ function Session({ contender, addresses }: { readonly contender: Pick<Contender,
 function NodeLink({ path, text }: { readonly path: string; readonly text: string }): JSX.Element {
   return (
     <a href={routeHash({ page: 'tree', path })}>
-      <Honest text={text} />
+      <EscapedText text={text} />
     </a>
   )
 }

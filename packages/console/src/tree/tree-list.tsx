@@ -1,7 +1,7 @@
 import type { JSX, TargetedKeyboardEvent } from 'preact'
 import { useRef } from 'preact/hooks'
 import { routeHash } from '../route.ts'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { countText } from '../text/quantities.ts'
 import { parentPath, rowsOf, stepsOf, type TreeRow } from './branches.ts'
 import { KIND_MEANINGS, NodeIcon } from './node-icon.tsx'
@@ -91,7 +91,7 @@ function NodeRow({ row, tree, isSelected, onKey }: NodeRowProps): JSX.Element {
       />
       <NodeIcon kind={kind} />
       <span class="tree-name">
-        <Honest text={name} />
+        <EscapedText text={name} />
       </span>
       {childCount > 0 && <small title="children">{countText(childCount)}</small>}
     </a>

@@ -5,7 +5,7 @@ import { SearchResults } from '../find/search-results.tsx'
 import { NodeHistory } from '../history/node-history.tsx'
 import { SubtreeChanges } from '../history/subtree-changes.tsx'
 import { type NodePage, type Route, routeHash } from '../route.ts'
-import { Honest } from '../text/honest.tsx'
+import { EscapedText } from '../text/escaped-text.tsx'
 import { pathsTo, parentPath } from './branches.ts'
 import { NodeView } from './node-view.tsx'
 import { TreeList } from './tree-list.tsx'
@@ -70,11 +70,11 @@ function Crumbs({ page, path }: { readonly page: NodePage; readonly path: string
           <span key={each}>
             {isLast ? (
               <span aria-current="page">
-                <Honest text={name} />
+                <EscapedText text={name} />
               </span>
             ) : (
               <a href={routeHash({ page, path: each })}>
-                <Honest text={name} />
+                <EscapedText text={name} />
               </a>
             )}
             {index > 0 && !isLast && <i>/</i>}

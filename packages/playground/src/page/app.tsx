@@ -6,7 +6,7 @@ import { Guide } from './guide.tsx'
 import { MessageDetails, Records } from './lists.tsx'
 import { Picture, TimeBar } from './picture.tsx'
 import type { Player } from './player.ts'
-import { Honest } from './controls.tsx'
+import { EscapedText } from './controls.tsx'
 
 const INTRODUCTION = 'How do servers keep the same data while some fail? Real ZooKeeper-compatible servers run in this tab, on a simulated network.'
 /** Only the page in the manual's site has one. */
@@ -37,7 +37,7 @@ export function App({ player }: { readonly player: Player }): JSX.Element {
         </nav>
       </header>
       <main aria-busy={player.pendingCount > 0}>
-        {player.problem !== '' && <p class="problem-box wide" role="alert"><Honest text={player.problem} /></p>}
+        {player.problem !== '' && <p class="problem-box wide" role="alert"><EscapedText text={player.problem} /></p>}
         {run === null ? (
           <p class="waiting wide">Starting the servers…</p>
         ) : (

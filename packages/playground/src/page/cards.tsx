@@ -11,7 +11,7 @@ import type { Action, Sandbox } from '../run/sandbox.ts'
 import { shortPath, zxidText } from '../run/words.ts'
 import { stateOf } from './picture.tsx'
 import type { Player } from './player.ts'
-import { Button, Honest, Prose, Select } from './controls.tsx'
+import { Button, EscapedText, Prose, Select } from './controls.tsx'
 
 const ENTRIES_SHOWN = 4
 const NODES_SHOWN = 40
@@ -36,7 +36,7 @@ export function Server({ player, run, member }: Props & { readonly member: Membe
         {log.map(({ zxid, text }) => (
           <li key={zxid} class={zxid <= member.committedZxid ? '' : 'open'}>
             <code>{zxidText(zxid)}</code>
-            <Honest text={shortPath(text)} />
+            <EscapedText text={shortPath(text)} />
             <small>{zxid <= member.committedZxid ? 'committed' : 'uncommitted'}</small>
           </li>
         ))}
@@ -46,8 +46,8 @@ export function Server({ player, run, member }: Props & { readonly member: Membe
         {!tree?.length && <li class="nothing">{tree === null ? 'not in memory' : 'empty'}</li>}
         {tree?.map(({ path, data, isEphemeral }) => (
           <li key={path}>
-            <code><Honest text={shortPath(path)} /></code>
-            {data !== '' && <Honest text={`"${data}"`} />}
+            <code><EscapedText text={shortPath(path)} /></code>
+            {data !== '' && <EscapedText text={`"${data}"`} />}
             {isEphemeral && <small>ephemeral</small>}
           </li>
         ))}
@@ -107,10 +107,10 @@ export function Clients({ player, run }: Props<Sandbox>): JSX.Element {
         <input name="line" aria-label={`Command for client ${letter}`} placeholder="create /a hello" {...PLAIN_TEXT} />
         <button type="submit">Send</button>
       </form>
-      {problem !== '' && <p class="problem-box" role="alert"><Honest text={problem} /></p>}
+      {problem !== '' && <p class="problem-box" role="alert"><EscapedText text={problem} /></p>}
       <ul class="calls" aria-live="polite">
         {client.calls.slice(-ENTRIES_SHOWN).map(({ line, result, error }, index) => (
-          <li key={index}><Honest text={`${line} → ${result ?? (error === null ? 'waiting…' : `fails: ${error}`)}`} /></li>
+          <li key={index}><EscapedText text={`${line} → ${result ?? (error === null ? 'waiting…' : `fails: ${error}`)}`} /></li>
         ))}
       </ul>
       <div class="hint"><Prose text="`create /a text`, `create -e /a` (ephemeral), `create -s /a` (numbered), `get /a`, `get -w /a` (watches), `ls /`, `set /a text`, `delete /a`, `sync`, `lock /a`, `unlock`" /></div>

@@ -1,6 +1,6 @@
 import type { ComponentChildren, JSX } from 'preact'
 
-export { Honest } from '../../../console/src/text/honest.tsx'
+export { EscapedText } from '../../../console/src/text/escaped-text.tsx'
 
 interface SelectProps {
   readonly label: string

@@ -7,7 +7,7 @@ import type { Sandbox } from '../run/sandbox.ts'
 import { SimulatorRun } from '../run/simulator-run.ts'
 import { secondsText } from '../run/words.ts'
 import type { Player } from './player.ts'
-import { Button, Honest, Prose, Select } from './controls.tsx'
+import { Button, EscapedText, Prose, Select } from './controls.tsx'
 
 type Props = { readonly player: Player }
 
@@ -56,7 +56,7 @@ function LessonGuide({ player, lesson, run }: Props & { readonly lesson: Lesson;
         <Button id="next" class={run.isInStep && player.isPlaying ? '' : 'main'} run={onClick}>{label}</Button>
         {run.progress.length > 0 && !hasFailed && <Button class="quiet" run={again}>Start again</Button>}
       </div>
-      <ul class="latest">{latest.map(({ who, text }, index) => <li key={index}><b>{who}</b> <Honest text={text} /></li>)}</ul>
+      <ul class="latest">{latest.map(({ who, text }, index) => <li key={index}><b>{who}</b> <EscapedText text={text} /></li>)}</ul>
     </>
   )
 }
@@ -102,7 +102,7 @@ function SimulatorGuide({ player, run }: Props & { readonly run: SimulatorRun })
   const open = (files: FileList | null): void => void (files?.[0] && player.openFile(files[0]))
   return (
     <>
-      <h2 id="guide">Simulator: <Honest text={player.file?.name ?? `seed ${player.link.seed}`} /></h2>
+      <h2 id="guide">Simulator: <EscapedText text={player.file?.name ?? `seed ${player.link.seed}`} /></h2>
       <Prose text="This is a run of `npm run sim`, with its faults, clients and checks. It stops at the first broken guarantee, and you can step back from there." />
       <SeedForm player={player} />
       <label class="file">Or a scenario's file: <input type="file" onChange={({ currentTarget }) => open(currentTarget.files)} /></label>
@@ -111,7 +111,7 @@ function SimulatorGuide({ player, run }: Props & { readonly run: SimulatorRun })
         {outcome && (
           <p class={outcome.failure ? 'problem-box' : 'finding'}>
             {outcome.failure ? 'Failed' : 'Passed'} at {secondsText(outcome.virtualMs)}.{' '}
-            <Honest text={outcome.failure?.message ?? `${outcome.committedCount} transactions were committed.`} />
+            <EscapedText text={outcome.failure?.message ?? `${outcome.committedCount} transactions were committed.`} />
           </p>
         )}
       </div>

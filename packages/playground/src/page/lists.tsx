@@ -5,7 +5,7 @@ import { useEffect, useRef } from 'preact/hooks'
 import type { Run } from '../run/run.ts'
 import type { Message } from '../run/traffic.ts'
 import { durationText, secondsText } from '../run/words.ts'
-import { Button, Honest } from './controls.tsx'
+import { Button, EscapedText } from './controls.tsx'
 
 const LINES_SHOWN = 60
 
@@ -23,9 +23,9 @@ function Record({ title, hint, lines }: { readonly title: string; readonly hint:
 }
 
 export function Records({ run, onSelect }: { readonly run: Run; readonly onSelect: (id: number) => void }): JSX.Element {
-  const recentEvents = run.recentEvents(LINES_SHOWN).map(({ atMs, who, text }, at): Line => [at, atMs, <p><b>{who}</b> <Honest text={text} /></p>])
+  const recentEvents = run.recentEvents(LINES_SHOWN).map(({ atMs, who, text }, at): Line => [at, atMs, <p><b>{who}</b> <EscapedText text={text} /></p>])
   const messages = run.traffic.history.slice(-LINES_SHOWN).map(({ id, sentMs, family, label, from, to, isLost }): Line => {
-    const button = <Button class={`envelope ${family}`} run={() => onSelect(id)}><Honest text={label} /></Button>
+    const button = <Button class={`envelope ${family}`} run={() => onSelect(id)}><EscapedText text={label} /></Button>
     return [id, sentMs, <p>{button} {from.name} → {to.name}{isLost && ', lost'}</p>]
   })
   return (
@@ -48,13 +48,13 @@ export function MessageDetails({ message, onClose }: { readonly message: Message
   return (
     <div class="details" role="dialog" aria-labelledby="details" onKeyDown={({ key }) => key === 'Escape' && onClose()}>
       <div class="row">
-        <h2 id="details"><Honest text={label} /></h2>
+        <h2 id="details"><EscapedText text={label} /></h2>
         <button type="button" ref={button} onClick={onClose}>Close</button>
       </div>
       <small>{from.name} → {to.name}, {fate}</small>
       <p>{meaning}</p>
       <dl>
-        {Object.entries(fields).map(([name, value]) => <div key={name}><dt>{name}</dt><dd><Honest text={String(value)} /></dd></div>)}
+        {Object.entries(fields).map(([name, value]) => <div key={name}><dt>{name}</dt><dd><EscapedText text={String(value)} /></dd></div>)}
       </dl>
     </div>
   )

@@ -9,7 +9,7 @@ import { Sandbox } from '../run/sandbox.ts'
 import type { Message } from '../run/traffic.ts'
 import { secondsText } from '../run/words.ts'
 import type { Player } from './player.ts'
-import { Button, Honest, Select } from './controls.tsx'
+import { Button, EscapedText, Select } from './controls.tsx'
 
 /** More messages on one link would hide each other. The list has them all. */
 const LINK_MESSAGES_MAX = 2
@@ -142,7 +142,7 @@ export function Picture({ run, hasHeartbeats, selectedId, onSelect }: PicturePro
     // A moving message would be gone before the click ends.
     return (
       <Button key={id} class={`envelope ${family}`} style={at(place)} {...names} onPointerDown={() => onSelect(id)} run={() => onSelect(id)}>
-        <Honest text={label} /> <i style={{ rotate: `${Math.atan2(dy, dx)}rad` }}>→</i>
+        <EscapedText text={label} /> <i style={{ rotate: `${Math.atan2(dy, dx)}rad` }}>→</i>
       </Button>
     )
   }

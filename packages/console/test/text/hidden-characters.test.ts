@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { honestPieces } from '../../src/text/honest-text.ts'
+import { splitAtHiddenCharacters } from '../../src/text/hidden-characters.ts'
 
 /** Returns the displayed text, with code points in brackets. */
 function shown(text: string, hasLines = false): string {
-  return honestPieces(text, hasLines)
+  return splitAtHiddenCharacters(text, hasLines)
     .map((piece) => (piece.isNumber ? `[${piece.text}]` : piece.text))
     .join('')
 }

@@ -12,7 +12,7 @@ const HIDDEN = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]|(?! )\p{Zs}/gu
 const HIDDEN_IN_LINES = /(?![\t\n\r])[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]|(?! )\p{Zs}/gu
 
 /** Splits a text at hidden characters. With `hasLines`, tabs and line breaks are left as they are. */
-export function honestPieces(text: string, hasLines = false): TextSpan[] {
+export function splitAtHiddenCharacters(text: string, hasLines = false): TextSpan[] {
   const textSpans: TextSpan[] = []
   let end = 0
   const keep = (until: number): void => {

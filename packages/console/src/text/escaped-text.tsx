@@ -1,16 +1,16 @@
 import type { JSX } from 'preact'
 import { useMemo } from 'preact/hooks'
-import { honestPieces } from './honest-text.ts'
+import { splitAtHiddenCharacters } from './hidden-characters.ts'
 
-interface HonestProps {
+interface EscapedTextProps {
   readonly text: string
   /** True to leave tabs and line breaks as they are. */
   readonly hasLines?: boolean
 }
 
 /** Renders untrusted text. Hidden characters appear as code points, and the text's direction does not affect its surroundings. */
-export function Honest({ text, hasLines = false }: HonestProps): JSX.Element {
-  const textSpans = useMemo(() => honestPieces(text, hasLines), [text, hasLines])
+export function EscapedText({ text, hasLines = false }: EscapedTextProps): JSX.Element {
+  const textSpans = useMemo(() => splitAtHiddenCharacters(text, hasLines), [text, hasLines])
   return (
     <bdi>
       {textSpans.map((textSpan, index) =>
