@@ -6,7 +6,7 @@ import { createPersistent, isBlank } from '../line/persistent.ts'
 import { writeToCurrent } from '../line/same-node.ts'
 import { Cancellation, unlessAborted, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
-import { isSessionOver, persevereAcrossSessions, untilConnected } from '../session/persevere.ts'
+import { isSessionOver, retryAcrossSessions, untilConnected } from '../session/retry.ts'
 import { watchNode } from '../session/shared-watch.ts'
 
 /**
@@ -65,7 +65,7 @@ export class Barrier {
     const zk = this.#zk
     while (!(await createPersistent(zk, { path: this.path, data, acl: this.#acl, changes }, signal))) {
       try {
-        const stat = await persevereAcrossSessions(zk, signal, () => zk.exists(this.path))
+        const stat = await retryAcrossSessions(zk, signal, () => zk.exists(this.path))
         if (stat === null) continue
         if (!((await isContainer(zk, this.path, signal)) ?? (isBlank(stat) && stat.cversion !== 0))) return
         return await unlessAborted(signal, changes.track(pin(zk, this.path, this.#acl)))

@@ -15,7 +15,13 @@ import { checkDirectory, childPath, listDirectory, rootOf } from '../line/direct
 import { createEphemeral } from '../line/ephemeral.ts'
 import { deleteSurely, deleteWithSession } from '../line/protected-create.ts'
 import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
-import { isQuotaOrMemoryError, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
+import {
+  backOffUntilConnected,
+  isQuotaOrMemoryError,
+  isTransient,
+  retryAcrossSessions,
+  untilConnected,
+} from '../session/retry.ts'
 import { watchExistence, watchNode } from '../session/shared-watch.ts'
 import { isContenderLost, PlaceLostError } from '../wait-queue/contender-node.ts'
 
@@ -161,7 +167,7 @@ export class DoubleBarrier {
       await unlessAborted(signal, this.#zk.create(this.#readyPath, '', { acl: this.#acl, retry: retries.none }))
     } catch (error) {
       // The caller counts the members again, because a blind retry could begin a later round too early.
-      if (isTransient(error)) await recover(this.#zk, signal, 1)
+      if (isTransient(error)) await backOffUntilConnected(this.#zk, signal, 1)
       else if (!isZooKeeperError(error, 'NODE_EXISTS')) throw error
     }
   }
@@ -207,7 +213,7 @@ export class DoubleBarrier {
     }
     if (lowest !== me.name && left.includes(me.name)) return deleteSurely(this.#zk, me.path, signal)
     const awaited = lowest === me.name ? highest : lowest
-    await persevereAcrossSessions(this.#zk, signal, async () => {
+    await retryAcrossSessions(this.#zk, signal, async () => {
       const watched = await watchNode(this.#zk, childPath(this.path, awaited), signal)
       if (watched !== null) await unlessAborted(signal, watched.changed)
     })
@@ -236,7 +242,7 @@ export class DoubleBarrier {
         await unlessAborted(signal, deletion.commit())
       } catch (error) {
         if (isZooKeeperError(error, 'NO_NODE')) return
-        if (isTransient(error)) await recover(this.#zk, signal, failures)
+        if (isTransient(error)) await backOffUntilConnected(this.#zk, signal, failures)
         else if (!isZooKeeperError(error, 'BAD_VERSION')) throw error
       }
     }
@@ -251,7 +257,7 @@ export class DoubleBarrier {
   async #membersOfRound(roundZxid: bigint, names: readonly string[], signal: AbortSignal): Promise<string[]> {
     const found = await Promise.all(
       names.map(async (name) => {
-        const stat = await persevereAcrossSessions(this.#zk, signal, () => this.#zk.exists(childPath(this.path, name)))
+        const stat = await retryAcrossSessions(this.#zk, signal, () => this.#zk.exists(childPath(this.path, name)))
         return stat !== null && stat.czxid < roundZxid ? name : null
       }),
     )

@@ -5,7 +5,7 @@ import { childrenOrNone } from '../line/protected-create.ts'
 import { eitherSignal } from '../lock/loss-signal.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
 import { logEnd, untilRecheck } from '../session/keep-running.ts'
-import { persevereAcrossSessions } from '../session/persevere.ts'
+import { retryAcrossSessions } from '../session/retry.ts'
 import { Latest } from '../state/latest.ts'
 import type { Source } from './sources.ts'
 
@@ -188,7 +188,7 @@ export class Follower<O extends { readonly gap: boolean }, T extends { readonly 
 
   /** Whether a child that the view lacks is readable now. */
   async #canReadOtherChild(known: ReadonlySet<string>, signal: AbortSignal): Promise<boolean> {
-    for (const name of await persevereAcrossSessions(this.zk, signal, () => childrenOrNone(this.zk, this.#path))) {
+    for (const name of await retryAcrossSessions(this.zk, signal, () => childrenOrNone(this.zk, this.#path))) {
       const path = childPath(this.#path, name)
       try {
         if (!known.has(path) && (await readNode(this.zk, path, signal)) !== null) return true
@@ -200,6 +200,6 @@ export class Follower<O extends { readonly gap: boolean }, T extends { readonly 
   }
 
   #stat(signal: AbortSignal): Promise<Stat | null> {
-    return persevereAcrossSessions(this.zk, signal, () => this.zk.exists(this.#path))
+    return retryAcrossSessions(this.zk, signal, () => this.zk.exists(this.#path))
   }
 }

@@ -40,7 +40,7 @@ import {
   withServerDeadline,
 } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
-import { persevereAcrossSessions } from '../session/persevere.ts'
+import { retryAcrossSessions } from '../session/retry.ts'
 import { type Versioned, versioned } from '../value/atomic-value.ts'
 import { type Codec, encodeFor } from '../value/codec.ts'
 
@@ -240,11 +240,11 @@ export class Configuration<T> {
     const overwrite = (): Promise<Stat | null> => this.#unlessOvertaken(call, signal, () => write({ retry: retries.none }))
     // Versions restart with each node, so a repeated write could match a successor by chance.
     const writing =
-      version === -1 ? persevereAcrossSessions(zk, signal, overwrite) : writeToCurrent(zk, this.path, signal, write, czxid)
+      version === -1 ? retryAcrossSessions(zk, signal, overwrite) : writeToCurrent(zk, this.path, signal, write, czxid)
     const pinning = Promise.allSettled([writing]).then(async () => {
       const before = await reading
       if (changes.count === 0) return
-      const after = await writing.catch(() => persevereAcrossSessions(zk, null, () => zk.exists(this.path)))
+      const after = await writing.catch(() => retryAcrossSessions(zk, null, () => zk.exists(this.path)))
       if (after === null) return
       // A different czxid means that the node was replaced, so its type must be checked again. The first write has no czxid to
       // compare, so it checks again, too.

@@ -7,7 +7,7 @@ import type { Lease } from '../lock/lease.ts'
 import { acquireInLine } from '../lock/line-lease.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, untilAborted, type WaitOptions } from '../session/cancellation.ts'
 import { logEnd } from '../session/keep-running.ts'
-import { recover } from '../session/persevere.ts'
+import { backOffUntilConnected } from '../session/retry.ts'
 import { Latest } from '../state/latest.ts'
 import { blockedByPredecessor, dataOrName, type LineOptions } from '../wait-queue/contender-node.ts'
 import { CANDIDATE_OPTIONS } from './leadership.ts'
@@ -141,7 +141,7 @@ export class LeaderLatch implements AsyncDisposable {
     this.#state.set(WAITING)
     await leadership.release()
     signal.throwIfAborted()
-    await recover(this.#zk, signal, 1)
+    await backOffUntilConnected(this.#zk, signal, 1)
   }
 }
 

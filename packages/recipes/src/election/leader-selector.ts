@@ -8,7 +8,7 @@ import { acquireInLine } from '../lock/line-lease.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { Cancellation, untilAborted } from '../session/cancellation.ts'
 import { logEnd } from '../session/keep-running.ts'
-import { recover } from '../session/persevere.ts'
+import { backOffUntilConnected } from '../session/retry.ts'
 import { blockedByPredecessor, dataOrName, type LineOptions } from '../wait-queue/contender-node.ts'
 import { CANDIDATE_OPTIONS } from './leadership.ts'
 
@@ -141,7 +141,7 @@ export class LeaderSelector {
       if (!term.signal.aborted) throw error
       if (!isConsequence(error, term.signal))
         loggerOf(this.#zk).error(`leading ${this.path} failed after the term was lost`, { error })
-      await recover(this.#zk, signal, 1)
+      await backOffUntilConnected(this.#zk, signal, 1)
     }
   }
 }

@@ -16,7 +16,7 @@ import { SameNode } from '../line/same-node.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { asUncertain } from '../session/changes.ts'
 import { idle, logEnd } from '../session/keep-running.ts'
-import { doubledMs, isSessionOver, persevere, untilConnected } from '../session/persevere.ts'
+import { exponentialDelayMs, isSessionOver, retryInSession, untilConnected } from '../session/retry.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { Latest } from '../state/latest.ts'
@@ -253,7 +253,7 @@ export class MaintainedNode implements AsyncDisposable {
 
   #backOff(): Promise<void> {
     this.#waking = new AbortController()
-    return idle(this.#zk, doubledMs(RETRY_MS, RETRY_MS_MAX, ++this.#failures), this.#waking.signal)
+    return idle(this.#zk, exponentialDelayMs(RETRY_MS, RETRY_MS_MAX, ++this.#failures), this.#waking.signal)
   }
 
   /** Creates the node and keeps its data up to date. Returns when the node is gone. */
@@ -301,7 +301,7 @@ export class MaintainedNode implements AsyncDisposable {
     const node = new SameNode(this.#zk, { path: this.path, sessionId, czxid })
     const attempt = (): Promise<boolean> => node.attempt((once) => this.#zk.set(this.path, content.data, once))
     try {
-      if (await persevere(this.#zk, signal, attempt)) this.#accept(content)
+      if (await retryInSession(this.#zk, signal, attempt)) this.#accept(content)
     } catch (error) {
       this.#fallBack(content, error)
     }
@@ -332,7 +332,7 @@ export class MaintainedNode implements AsyncDisposable {
     if (predecessor !== null) await predecessor.#untilDeleted()
     const { sessionId } = this.#zk
     const isAdopted = (): boolean => (nodesOf(this.#zk).get(this.#serverPath) ?? this) !== this
-    if (await persevere(this.#zk, null, () => this.#belongsTo(sessionId)))
+    if (await retryInSession(this.#zk, null, () => this.#belongsTo(sessionId)))
       await deleteWithSession(this.#zk, this.path, sessionId, undefined, isAdopted)
   }
 

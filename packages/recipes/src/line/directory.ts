@@ -1,6 +1,6 @@
 import { type Acl, isZooKeeperError, type NodeValue, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { loggerOf } from '../arguments.ts'
-import { persevereAcrossSessions } from '../session/persevere.ts'
+import { retryAcrossSessions } from '../session/retry.ts'
 
 /**
  * The name of the pin: a persistent child that keeps servers from deleting a container that holds a value. The client leaves it
@@ -46,9 +46,7 @@ export async function ensureDirectory(
   signal: AbortSignal | null,
 ): Promise<void> {
   if (path === '') return ensureRoot(zk, acl, signal)
-  await inDirectory(zk, parentOf(path), acl, signal, () =>
-    persevereAcrossSessions(zk, signal, () => createDirectory(zk, path, acl)),
-  )
+  await inDirectory(zk, parentOf(path), acl, signal, () => retryAcrossSessions(zk, signal, () => createDirectory(zk, path, acl)))
 }
 
 /** Runs `create`, which creates a child of the directory. If that rejects with `NO_NODE`, creates the directory and runs it again. */
@@ -132,7 +130,7 @@ async function guessDirectory(zk: ZooKeeper, path: string, acl: readonly Acl[]):
 /** Whether a node is a container; null if the server cannot tell, or the client may not ask. Rejects with `NO_NODE`. */
 export async function isContainer(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<boolean | null> {
   try {
-    return await persevereAcrossSessions(zk, signal, () => zk.isContainer(path))
+    return await retryAcrossSessions(zk, signal, () => zk.isContainer(path))
   } catch (error) {
     if (isZooKeeperError(error, 'NO_AUTH')) return null
     throw error
@@ -145,7 +143,7 @@ export async function isContainer(zk: ZooKeeper, path: string, signal: AbortSign
  */
 async function pinIfWritten(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
   try {
-    const stat = await persevereAcrossSessions(zk, null, () => zk.exists(path))
+    const stat = await retryAcrossSessions(zk, null, () => zk.exists(path))
     if (stat !== null && stat.version !== 0 && (await isContainer(zk, path, null)) !== false) await pin(zk, path, acl)
   } catch (error) {
     loggerOf(zk).debug('could not check whether a new directory holds a value', { path, error })
@@ -158,7 +156,7 @@ async function pinIfWritten(zk: ZooKeeper, path: string, acl: readonly Acl[]): P
  */
 export async function pin(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
   try {
-    await persevereAcrossSessions(zk, null, () => createPersistentDirectory(zk, childPath(path, PIN), acl))
+    await retryAcrossSessions(zk, null, () => createPersistentDirectory(zk, childPath(path, PIN), acl))
   } catch (error) {
     if (!isZooKeeperError(error, 'NO_AUTH')) throw error
     // Only warn. A recipe's containers allow creating children, so a node that forbids it is probably not a container.
@@ -171,7 +169,7 @@ export async function pin(zk: ZooKeeper, path: string, acl: readonly Acl[]): Pro
  * be a typo.
  */
 async function ensureRoot(zk: ZooKeeper, acl: readonly Acl[], signal: AbortSignal | null): Promise<void> {
-  if ((await persevereAcrossSessions(zk, signal, () => zk.exists('/'))) !== null) return
+  if ((await retryAcrossSessions(zk, signal, () => zk.exists('/'))) !== null) return
   const { parent } = zk
   if (parent === null) {
     const advice = "correct the connect string, or create the node with zk.create('/', '', { withParents: true })"
@@ -180,7 +178,7 @@ async function ensureRoot(zk: ZooKeeper, acl: readonly Acl[], signal: AbortSigna
   const path = zk.chroot.slice(parent.chroot.length)
   if (path === '') return ensureRoot(parent, acl, signal)
   await inDirectory(parent, parentOf(path), acl, signal, () =>
-    persevereAcrossSessions(zk, signal, () => createPersistentDirectory(parent, path, acl)),
+    retryAcrossSessions(zk, signal, () => createPersistentDirectory(parent, path, acl)),
   )
 }
 
@@ -213,7 +211,7 @@ async function createPersistentDirectory(zk: ZooKeeper, path: string, acl: reado
 /** The children of a directory; none if it does not exist. */
 export async function listDirectory(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<string[]> {
   try {
-    return await persevereAcrossSessions(zk, signal, () => zk.children(path))
+    return await retryAcrossSessions(zk, signal, () => zk.children(path))
   } catch (error) {
     if (isZooKeeperError(error, 'NO_NODE')) return []
     throw error
@@ -223,7 +221,7 @@ export async function listDirectory(zk: ZooKeeper, path: string, signal: AbortSi
 /** A node's value; null if it does not exist. */
 export async function readNode(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<NodeValue | null> {
   try {
-    return await persevereAcrossSessions(zk, signal, () => zk.get(path))
+    return await retryAcrossSessions(zk, signal, () => zk.get(path))
   } catch (error) {
     if (isZooKeeperError(error, 'NO_NODE')) return null
     throw error

@@ -1,5 +1,5 @@
 import { type Acl, type DataInput, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
-import { persevere } from '../session/persevere.ts'
+import { retryInSession } from '../session/retry.ts'
 import { inDirectory, parentOf } from './directory.ts'
 
 /** An ephemeral node with a given name. */
@@ -20,12 +20,12 @@ export async function createEphemeral(zk: ZooKeeper, create: EphemeralCreate, si
   for (;;) {
     try {
       const created = await inDirectory(zk, parentOf(path), acl, signal, () =>
-        persevere(zk, signal, () => zk.createWithStat(path, data, options)),
+        retryInSession(zk, signal, () => zk.createWithStat(path, data, options)),
       )
       return created.stat
     } catch (error) {
       if (!isZooKeeperError(error, 'NODE_EXISTS')) throw error
-      const stat = await persevere(zk, signal, () => zk.exists(path))
+      const stat = await retryInSession(zk, signal, () => zk.exists(path))
       if (stat !== null) return stat.ephemeralOwner === zk.sessionId ? stat : null
     }
   }

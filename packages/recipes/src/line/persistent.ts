@@ -7,7 +7,7 @@
 import { type Acl, type DataInput, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { unlessAborted } from '../session/cancellation.ts'
 import type { Changes } from '../session/changes.ts'
-import { persevereAcrossSessions } from '../session/persevere.ts'
+import { retryAcrossSessions } from '../session/retry.ts'
 import { inDirectory, isContainer, parentOf, pin } from './directory.ts'
 
 /** A persistent node to create. */
@@ -31,7 +31,7 @@ export async function createPersistent(zk: ZooKeeper, create: PersistentCreate, 
     return changes?.track(creating) ?? creating
   }
   try {
-    await inDirectory(zk, parentOf(path), acl, signal, () => persevereAcrossSessions(zk, signal, attempt))
+    await inDirectory(zk, parentOf(path), acl, signal, () => retryAcrossSessions(zk, signal, attempt))
     return true
   } catch (error) {
     if (isZooKeeperError(error, 'NODE_EXISTS')) return false

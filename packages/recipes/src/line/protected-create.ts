@@ -10,14 +10,14 @@ import { loggerOf } from '../arguments.ts'
 import { pause } from '../session/cancellation.ts'
 import type { Changes } from '../session/changes.ts'
 import {
-  doubledMs,
+  backOffUntilConnected,
+  exponentialDelayMs,
   isSessionOver,
   isTransient,
-  persevere,
-  persevereAcrossSessions,
-  recover,
+  retryAcrossSessions,
+  retryInSession,
   untilConnected,
-} from '../session/persevere.ts'
+} from '../session/retry.ts'
 import { watchSession, withinSession } from '../session/session-watch.ts'
 import { childPath, inDirectory, inLineDirectory } from './directory.ts'
 import { SameNode } from './same-node.ts'
@@ -66,7 +66,7 @@ export async function createProtected(zk: ZooKeeper, create: ProtectedCreate): P
         : inLineDirectory(zk, directory, acl, attempt))
     } catch (error) {
       if (isSessionOver(error)) await untilConnected(zk, null)
-      else if (isTransient(error)) await recover(zk, null, failures)
+      else if (isTransient(error)) await backOffUntilConnected(zk, null, failures)
       else throw error
     }
   }
@@ -84,7 +84,7 @@ export async function childrenOrNone(zk: ZooKeeper, directory: string): Promise<
 
 /** Deletes a node whose path is never reused, if it exists. Retries after lost connections and in the next session. */
 export async function deleteSurely(zk: ZooKeeper, path: string, signal: AbortSignal | null = null): Promise<void> {
-  await persevereAcrossSessions(zk, signal, () => zk.delete(path, { missingOk: true }))
+  await retryAcrossSessions(zk, signal, () => zk.delete(path, { missingOk: true }))
 }
 
 /**
@@ -108,7 +108,7 @@ export async function deleteWithSession(
 ): Promise<void> {
   const node = new SameNode(zk, { path, sessionId, czxid })
   const remove = (): Promise<boolean> =>
-    persevere(zk, null, () => node.attempt((once) => zk.delete(path, { missingOk: true, ...once })))
+    retryInSession(zk, null, () => node.attempt((once) => zk.delete(path, { missingOk: true, ...once })))
   try {
     await remove()
   } catch (error) {
@@ -125,7 +125,7 @@ async function repeatInSession(zk: ZooKeeper, sessionId: bigint, attempt: () => 
   const end = new AbortController()
   const session = watchSession(zk, sessionId, { onDoubt: () => undefined, onEnd: () => end.abort() })
   for (let failures = 1; !end.signal.aborted; failures += 1) {
-    const delayMs = doubledMs(REFUSED_MS, REFUSED_MS_MAX, failures)
+    const delayMs = exponentialDelayMs(REFUSED_MS, REFUSED_MS_MAX, failures)
     const [{ status }] = await Promise.allSettled([pause(zk, delayMs, end.signal).then(attempt)])
     if (status === 'fulfilled') break
   }

@@ -3,7 +3,7 @@
 
 import { type OperationOptions, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks } from '../arguments.ts'
-import { persevereAcrossSessions } from '../session/persevere.ts'
+import { retryAcrossSessions } from '../session/retry.ts'
 
 /** Must pass the options to its request, because they carry the guard. */
 type Write<T> = (options: OperationOptions) => Promise<T>
@@ -77,7 +77,7 @@ export function writeToCurrent<T>(
     return null
   }
   let isTrusted = knownCzxid !== undefined
-  return persevereAcrossSessions(zk, signal, () => {
+  return retryAcrossSessions(zk, signal, () => {
     const options = guarded(zk, { path, isTrusted, refusal })
     isTrusted = false
     // The signal withdraws a write that still waits for its check.

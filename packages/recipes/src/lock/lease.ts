@@ -4,7 +4,7 @@ import { isZooKeeperError, type NodeValue, retries, ZooKeeperError } from '@tske
 import { checks, LEASE_METHODS } from '../arguments.ts'
 import { childPath } from '../line/directory.ts'
 import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
-import { persevere } from '../session/persevere.ts'
+import { retryInSession } from '../session/retry.ts'
 import { type SessionWatch, watchSession, withinSession } from '../session/session-watch.ts'
 import { type ContenderNode, deleteContender, forgetContender, isContenderLost } from '../wait-queue/contender-node.ts'
 import { LossSignal } from './loss-signal.ts'
@@ -194,7 +194,7 @@ export class NodeLease implements Lease {
     const { zk, options, sessionId } = this.#contender
     const path = childPath(options.directory, name)
     this.signal.throwIfAborted()
-    const exchanging = persevere(zk, null, async () => {
+    const exchanging = retryInSession(zk, null, async () => {
       try {
         const { data, acl } = options
         await zk.transaction().delete(this.path).create(path, data, { mode: 'ephemeral', acl }).commit({ retry: retries.none })
@@ -225,7 +225,7 @@ export class NodeLease implements Lease {
       // The event of the holder's own deletion precedes its reply. A read would wait for that reply, too.
       if (this.#deleting !== null && (await this.#deleting)) return
       const fired = new Promise<void>((resolve) => (wake = resolve))
-      const node = await persevere(zk, null, read)
+      const node = await retryInSession(zk, null, read)
       if (node?.stat.czxid === czxid) await fired
       else {
         // The read has set a watch on a successor.

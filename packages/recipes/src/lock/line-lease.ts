@@ -1,6 +1,6 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import { cancellationOf, unlessAborted, type WaitOptions, withDefaultDeadline } from '../session/cancellation.ts'
-import { isSessionOver, untilConnected } from '../session/persevere.ts'
+import { isSessionOver, untilConnected } from '../session/retry.ts'
 import {
   type Blocker,
   deleteContender,

@@ -23,7 +23,7 @@ import {
   type WaitOptions,
   withServerDeadline,
 } from '../session/cancellation.ts'
-import { untilConnected } from '../session/persevere.ts'
+import { untilConnected } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import {
   type ContenderNode,

@@ -12,7 +12,7 @@ import {
   withServerDeadline,
 } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
-import { persevereAcrossSessions } from '../session/persevere.ts'
+import { retryAcrossSessions } from '../session/retry.ts'
 
 /** A child that exists only within one transaction. */
 const SCRATCH = '_tskeeper_number'
@@ -74,7 +74,7 @@ export class UniqueIds {
     const { signal } = cancellation
     for (;;) {
       try {
-        return await persevereAcrossSessions(this.#zk, signal, () => this.#write(signal))
+        return await retryAcrossSessions(this.#zk, signal, () => this.#write(signal))
       } catch (error) {
         if (!isZooKeeperError(error, 'NO_NODE')) throw error
         await createPersistent(this.#zk, { path: this.path, data: '', acl: this.#acl }, signal)
@@ -154,7 +154,7 @@ export class UniqueIds {
   async #keepDirectory(): Promise<void> {
     const zk = this.#zk
     try {
-      const stat = await persevereAcrossSessions(zk, null, () => zk.exists(this.path))
+      const stat = await retryAcrossSessions(zk, null, () => zk.exists(this.path))
       if (stat === null && (await createPersistent(zk, { path: this.path, data: '', acl: this.#acl }, null))) return
       const reply = await isContainer(zk, this.path, null)
       if (reply ?? (await listDirectory(zk, this.path, null)).some((name) => !name.startsWith('_c_')))

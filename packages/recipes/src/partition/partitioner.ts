@@ -9,7 +9,7 @@ import { Lock } from '../lock/lock.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
 import { backoffMs, idle, logEnd } from '../session/keep-running.ts'
-import { isFinal } from '../session/persevere.ts'
+import { isClientTerminated } from '../session/retry.ts'
 import { formatList, parseLists, shareByLists, shareOf } from './shares.ts'
 
 /** Options of a member. */
@@ -243,7 +243,7 @@ export class Partitioner {
     const settled = new AbortController()
     const warnLater = async (): Promise<void> => {
       await idle(this.#zk, HANDOVER_MS, settled.signal)
-      if (settled.signal.aborted || isFinal(this.#zk)) return
+      if (settled.signal.aborted || isClientTerminated(this.#zk)) return
       checks.warn(
         `the work on the shard ${shard} of ${this.path} still runs ${HANDOVER_MS / 1000} s after its signal was aborted; the shard may have no owner until it settles`,
         this.#zk,

@@ -9,7 +9,7 @@
 
 import { isZooKeeperError, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { rootOf } from '../line/directory.ts'
-import { persevere } from '../session/persevere.ts'
+import { retryInSession } from '../session/retry.ts'
 
 /** The name of the temporary child that counts a claim. */
 export const ATTEMPT = '_tskeeper_attempt'
@@ -50,7 +50,7 @@ export function countAttempt(zk: ZooKeeper, path: string, stat: Stat, isCounted:
 
 async function rewriteAcl(zk: ZooKeeper, path: string, version: number): Promise<void> {
   try {
-    await persevere(zk, null, async () => zk.setAcl(path, (await zk.getAcl(path)).acl, { version }))
+    await retryInSession(zk, null, async () => zk.setAcl(path, (await zk.getAcl(path)).acl, { version }))
   } catch (error) {
     // BAD_VERSION means that an earlier attempt succeeded and its reply was lost.
     if (!isZooKeeperError(error, 'BAD_VERSION')) throw error

@@ -6,7 +6,7 @@ import { layouts } from '../arguments.ts'
 import { ensureDirectory, nameOf, parentOf } from '../line/directory.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
-import { persevereAcrossSessions } from '../session/persevere.ts'
+import { retryAcrossSessions } from '../session/retry.ts'
 import { type Backlog } from './backlog.ts'
 import { keyMark, parseEntryName } from './entry-name.ts'
 import { EntryWriter } from './entry-writer.ts'
@@ -32,7 +32,7 @@ export async function cancelJobs(queue: Queue, jobs: JobSelector, signal: AbortS
     throw new ZooKeeperError('BAD_ARGUMENTS', `cancel needs ${forms}, and got ${JSON.stringify(jobs)}`)
   }
   const read = async (): Promise<Backlog> => {
-    await persevereAcrossSessions(zk, signal, () => zk.sync(entries))
+    await retryAcrossSessions(zk, signal, () => zk.sync(entries))
     return await readBacklog(zk, entries, signal)
   }
   const key = typeof jobs === 'string' ? '' : keyMark(jobs.deduplicationKey)
@@ -68,7 +68,7 @@ async function remove(
   }
   for (;;) {
     try {
-      await persevereAcrossSessions(zk, signal, commit)
+      await retryAcrossSessions(zk, signal, commit)
       return 'deleted'
     } catch (error) {
       if (isZooKeeperError(error, 'NODE_EXISTS')) return 'claimed'

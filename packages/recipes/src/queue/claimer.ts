@@ -6,7 +6,7 @@ import { childPath, ensureDirectory, nameOf, readNode, rootOf } from '../line/di
 import { NodeLease, untilGivenBack } from '../lock/lease.ts'
 import { Cancellation, unlessAborted } from '../session/cancellation.ts'
 import { backoffMs } from '../session/keep-running.ts'
-import { isQuotaOrMemoryError, isSessionOver, isTransient, persevereAcrossSessions, recover } from '../session/persevere.ts'
+import { backOffUntilConnected, isQuotaOrMemoryError, isSessionOver, isTransient, retryAcrossSessions } from '../session/retry.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { ATTEMPT, claimsOf, countAttempt } from './attempts.ts'
@@ -92,7 +92,7 @@ export class Claimer {
   async interruptionsOf({ name }: EntryName, signal: AbortSignal): Promise<number> {
     // A claim reports a missing permission.
     const statOf = (directory: string) =>
-      persevereAcrossSessions(this.#zk, signal, () => this.#zk.exists(childPath(directory, name))).catch((error: unknown) =>
+      retryAcrossSessions(this.#zk, signal, () => this.#zk.exists(childPath(directory, name))).catch((error: unknown) =>
         isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
       )
     const stat = await statOf(this.#entries)
@@ -194,7 +194,7 @@ export class Claimer {
       } catch (error) {
         if (!isTransient(error)) throw error
         isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
-        await recover(this.#zk, null, failures)
+        await backOffUntilConnected(this.#zk, null, failures)
       }
     }
   }

@@ -8,13 +8,13 @@ import { unlessAborted, type WaitOptions, within, withServerDeadline } from '../
 import { coalesce } from '../session/coalesce.ts'
 import { recheckMs } from '../session/keep-running.ts'
 import {
+  backOffUntilConnected,
   isQuotaOrMemoryError,
   isSessionOver,
-  persevere,
-  persevereAcrossSessions,
-  recover,
+  retryAcrossSessions,
+  retryInSession,
   untilConnected,
-} from '../session/persevere.ts'
+} from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import { type Codec, encodeFor } from '../value/codec.ts'
 import { cancelJobs, type JobSelector } from './cancel.ts'
@@ -172,7 +172,7 @@ export class EntryQueue<T = never> {
   async readListing(signal: AbortSignal): Promise<QueueListing> {
     // Await both together. If both failed and were awaited in sequence, the second would be an unhandled rejection.
     const [claims, backlog] = await Promise.all([
-      persevereAcrossSessions(this.zk, signal, () => this.zk.children(this.#claims)).catch((error: unknown) =>
+      retryAcrossSessions(this.zk, signal, () => this.zk.children(this.#claims)).catch((error: unknown) =>
         isZooKeeperError(error, 'NO_NODE') ? null : Promise.reject(error),
       ),
       readBacklog(this.zk, this.#entries, signal),
@@ -216,7 +216,7 @@ export class EntryQueue<T = never> {
         }
       }
       this.#line.isCrowded = false
-      await recover(this.zk, signal, Math.min(++refusals, REFUSALS_COUNTED_MAX))
+      await backOffUntilConnected(this.zk, signal, Math.min(++refusals, REFUSALS_COUNTED_MAX))
     }
   }
 
@@ -265,7 +265,7 @@ export class EntryQueue<T = never> {
    */
   #workProbe(signal: AbortSignal): () => Promise<boolean> {
     const statOf = async (path: string) =>
-      (await persevere(this.zk, signal, () => this.zk.exists(path))) ?? { numChildren: 0, cversion: 0 }
+      (await retryInSession(this.zk, signal, () => this.zk.exists(path))) ?? { numChildren: 0, cversion: 0 }
     let [knownBalances, dueMs] = ['', 0]
     const probe = async (): Promise<boolean> => {
       const entries = await statOf(this.#entries)

@@ -27,7 +27,7 @@ import { createEphemeral } from '../line/ephemeral.ts'
 import { childrenOrNone, deleteInSession } from '../line/protected-create.ts'
 import { pause, unlessAborted } from '../session/cancellation.ts'
 import { asUncertain } from '../session/changes.ts'
-import { isSessionOver, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
+import { backOffUntilConnected, isSessionOver, isTransient, retryAcrossSessions, untilConnected } from '../session/retry.ts'
 import { readBacklog, warnIfTooLong } from './queue-view.ts'
 import { quotaErrorForPut, remainingNodeQuota, spareNodes } from './quota-reserve.ts'
 import { type Waiter, WaitingLine } from './waiting-line.ts'
@@ -277,7 +277,7 @@ export class EntryWriter {
   async #makeReceipt([first]: readonly PendingEntry[]): Promise<Receipt> {
     for (;;) {
       const create = { path: childPath(this.#receipts, makeUuid(this.#zk.runtime.random)), data: '', acl: first?.acl ?? [] }
-      const stat = await persevereAcrossSessions(this.#zk, null, () => createEphemeral(this.#zk, create, null))
+      const stat = await retryAcrossSessions(this.#zk, null, () => createEphemeral(this.#zk, create, null))
       if (stat === null) continue
       this.#receipt = { path: create.path, sessionId: stat.ephemeralOwner, version: stat.version }
       return this.#receipt
@@ -288,7 +288,7 @@ export class EntryWriter {
   async #plan(batch: readonly PendingEntry[]): Promise<Plan> {
     if (batch.every(({ key }) => key === null)) return { added: batch, present: new Map(), keysVersion: null }
     // Without `sync`, a server that lags could still list a finished entry, and the new job would be lost.
-    const [, stat] = await persevereAcrossSessions(this.#zk, null, () =>
+    const [, stat] = await retryAcrossSessions(this.#zk, null, () =>
       Promise.all([this.#zk.sync(this.#receipts), this.#zk.exists(this.#receipts)]),
     )
     const backlog = await readBacklog(this.#zk, this.#entries, null)
@@ -319,7 +319,7 @@ export class EntryWriter {
     const isAdded = refusal.code === 'BAD_VERSION'
     if (isAdded) receipt.version = (receipt.version + 1) | 0
     else this.#receipt = null
-    const names = await persevereAcrossSessions(this.#zk, null, async () => {
+    const names = await retryAcrossSessions(this.#zk, null, async () => {
       await this.#zk.sync(this.#entries)
       return childrenOrNone(this.#zk, this.#entries)
     })
@@ -333,7 +333,7 @@ export class EntryWriter {
     const isDirectoryMissing = error instanceof TransactionError && error.code === 'NO_NODE' && error.failedIndex > 0
     if (isDirectoryMissing) await ensureDirectory(this.#zk, this.#entries, batch[0]?.acl ?? [], null)
     else if (isOvertaken(error)) this.#line.isCrowded = true
-    else if (isTransient(error)) await recover(this.#zk, null, failures)
+    else if (isTransient(error)) await backOffUntilConnected(this.#zk, null, failures)
     else if (isSessionOver(error)) await untilConnected(this.#zk, null)
     else throw error
   }

@@ -5,7 +5,7 @@ import { layouts } from '../arguments.ts'
 import { childPath, readNode } from '../line/directory.ts'
 import { forThisBlock } from '../lock/lease.ts'
 import { unlessAborted, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
-import { persevereAcrossSessions } from '../session/persevere.ts'
+import { retryAcrossSessions } from '../session/retry.ts'
 import { compareEntries, type EntryName, isDelayed } from './entry-name.ts'
 import { EntryQueue, type Job } from './entry-queue.ts'
 import { type Failure, readFailure, reasonPathOf, sweepReasons } from './failures.ts'
@@ -61,7 +61,7 @@ export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): P
   const counts = { waiting: waiting.length, running: backlog.size - open.length, delayed: open.length - waiting.length }
   const ageOf = async (entry: EntryName | undefined): Promise<number[]> => {
     if (entry === undefined) return []
-    const stat = await persevereAcrossSessions(zk, signal, () =>
+    const stat = await retryAcrossSessions(zk, signal, () =>
       zk.exists(childPath(`${path}/${layouts.ENTRIES}`, entry.name)),
     ).catch((error: unknown) => (isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error)))
     // A consumer may have finished the job meanwhile.

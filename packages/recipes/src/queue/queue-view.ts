@@ -13,7 +13,7 @@ import { checks } from '../arguments.ts'
 import { listDirectory, nameOf, parentOf, rootOf } from '../line/directory.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { idle } from '../session/keep-running.ts'
-import { isSessionOver, isTransient, persevereAcrossSessions } from '../session/persevere.ts'
+import { isSessionOver, isTransient, retryAcrossSessions } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import { Backlog } from './backlog.ts'
 
@@ -150,7 +150,7 @@ class QueueView {
     this.isUsed = true
     this.#next ??= this.#updating.then(async () => {
       this.#next = null
-      await persevereAcrossSessions(this.#zk, null, () => this.#update())
+      await retryAcrossSessions(this.#zk, null, () => this.#update())
       warnIfTooLong(this.#zk, this.#directory, this.#backlog.size, this.#backlog.nameLength)
       if (this.#backlog.size === 0) this.#end.abort()
       return this.#backlog

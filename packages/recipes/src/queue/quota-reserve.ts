@@ -10,7 +10,7 @@ import { type Acl, isZooKeeperError, makeUuid, Perm, retries, type ZooKeeper, Zo
 import { checks, layouts } from '../arguments.ts'
 import { childPath, inDirectory, isContainer, listDirectory, parentOf, rootOf } from '../line/directory.ts'
 import { deleteSurely } from '../line/protected-create.ts'
-import { isQuotaOrMemoryError, persevereAcrossSessions } from '../session/persevere.ts'
+import { isQuotaOrMemoryError, retryAcrossSessions } from '../session/retry.ts'
 
 /** The nodes that producers leave free: for the directory of the claims, a claim, and the copy that moves an entry. */
 const RESERVE = 3
@@ -116,7 +116,7 @@ export async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<
   const names = Number.isFinite(await remainingNodeQuota(zk, parent)) ? await zk.children(parent).catch(() => []) : []
   const queues = [...family, ...names.slice(0, SIBLINGS_MAX).map((name) => childPath(parent, name))]
   const stats = await Promise.all(
-    queues.map((path) => persevereAcrossSessions(zk, null, () => zk.exists(`${path}/${layouts.CLAIMS}`)).catch(() => null)),
+    queues.map((path) => retryAcrossSessions(zk, null, () => zk.exists(`${path}/${layouts.CLAIMS}`)).catch(() => null)),
   )
   const used = stats.filter((stat) => stat !== null).filter(({ cversion }) => cversion !== 0)
   return { exist: used.some(({ numChildren }) => numChildren > 0), zxids: used.map(({ pzxid }) => pzxid).join() }

@@ -5,7 +5,7 @@ import { SameNode } from '../line/same-node.ts'
 import { leaseAsJson, type NodeLease } from '../lock/lease.ts'
 import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { asUncertain, Changes } from '../session/changes.ts'
-import { isSessionOver, isTransient, persevere, recover } from '../session/persevere.ts'
+import { backOffUntilConnected, isSessionOver, isTransient, retryInSession } from '../session/retry.ts'
 import { withinSession } from '../session/session-watch.ts'
 import type { Attempt } from './attempts.ts'
 import { type EntryName, entryKind, isRepeater, nameBeforeFailure, RANK_MAX, retryName } from './entry-name.ts'
@@ -281,7 +281,7 @@ export class TakenEntry implements AsyncDisposable {
         if (homeless !== undefined) continue
         if (isAmbiguous && isMissing && (await this.#isEntryGone())) break
         isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
-        if (isTransient(error)) await recover(this.#zk, null, failures)
+        if (isTransient(error)) await backOffUntilConnected(this.#zk, null, failures)
         else if (!hasFreed && !(hasReasons && successor?.reason) && (await this.#reclaimQuota(error))) hasFreed = true
         // An ACL, a quota or the size limit may refuse only the operations on reasons, so try without them.
         else if (hasReasons && !(isMissing && error.path === this.#claim.path)) hasReasons = false
@@ -381,7 +381,7 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   async #isEntryGone(): Promise<boolean> {
-    const stat = await persevere(this.#zk, null, () => this.#zk.exists(this.path))
+    const stat = await retryInSession(this.#zk, null, () => this.#zk.exists(this.path))
     // A node that is younger than the claim is the same job after a `requeue`.
     return stat === null || stat.czxid > this.fencingToken
   }

@@ -7,7 +7,7 @@ import { Lock } from '../lock/lock.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { Cancellation, pause, unlessAborted } from '../session/cancellation.ts'
 import { backoffMs, keepRunning, logEnd } from '../session/keep-running.ts'
-import { persevere } from '../session/persevere.ts'
+import { retryInSession } from '../session/retry.ts'
 import { runLimited, TIME_LIMIT } from '../session/time-limit.ts'
 
 /** Options of a scheduled job. */
@@ -387,7 +387,7 @@ export class ScheduledJob {
   async #write(timeMs: number, lease: Lease, shutdown: AbortSignal, nextMs = this.#peek(timeMs)): Promise<void> {
     const data = encodeJson({ timeMs, nextMs } satisfies PeriodRecord)
     const fenced = () => this.#zk.transaction().check(lease.path, -1)
-    const writing = persevere(this.#zk, null, async () => {
+    const writing = retryInSession(this.#zk, null, async () => {
       try {
         await fenced().set(this.#recordPath, data).commit()
       } catch (error) {

@@ -2,7 +2,7 @@
 
 import { isZooKeeperError, whenAborted, type ZooKeeper } from '@tskeeper/client'
 import { loggerOf } from '../arguments.ts'
-import { doubledMs, isFinal, isSessionOver, isTransient, recover } from './persevere.ts'
+import { backOffUntilConnected, exponentialDelayMs, isClientTerminated, isSessionOver, isTransient } from './retry.ts'
 
 const BACKOFF_MS = 1_000
 const BACKOFF_MS_MAX = 60_000
@@ -20,7 +20,7 @@ export async function keepRunning(zk: ZooKeeper, signal: AbortSignal, step: () =
         failures = 0
       } catch (error) {
         if (signal.aborted || !(isTransient(error) || isSessionOver(error))) throw error
-        await recover(zk, signal, ++failures)
+        await backOffUntilConnected(zk, signal, ++failures)
       }
     }
   } catch (error) {
@@ -37,7 +37,7 @@ export function logEnd(zk: ZooKeeper, what: string, error: unknown): void {
 export function idle(zk: ZooKeeper, delayMs: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const check = (): void => {
-      if (signal.aborted || isFinal(zk)) finish()
+      if (signal.aborted || isClientTerminated(zk)) finish()
     }
     const finish = (): void => {
       timer.cancel()
@@ -65,5 +65,5 @@ export function recheckMs(zk: ZooKeeper): number {
 
 /** The default delay after a handler has failed. Jitter shortens it by up to half, which spreads jobs that failed together. */
 export function backoffMs(zk: ZooKeeper, attempt: number): number {
-  return doubledMs(BACKOFF_MS, BACKOFF_MS_MAX, attempt) * (1 - zk.runtime.random.next() / 2)
+  return exponentialDelayMs(BACKOFF_MS, BACKOFF_MS_MAX, attempt) * (1 - zk.runtime.random.next() / 2)
 }

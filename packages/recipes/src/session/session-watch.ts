@@ -1,7 +1,7 @@
 // Notifies recipes when a session, and with it its ephemeral nodes, may have expired or has ended.
 
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { endOf, isFinal } from './persevere.ts'
+import { isClientTerminated, sessionEndError } from './retry.ts'
 
 /** The events of a session. */
 export interface SessionListener {
@@ -28,9 +28,11 @@ export function watchSession(zk: ZooKeeper, sessionId: bigint, listener: Session
   }
   const check = (): void => {
     if (isStopped) return
-    if (isFinal(zk) || zk.sessionId !== sessionId) {
+    if (isClientTerminated(zk) || zk.sessionId !== sessionId) {
       stop()
-      listener.onEnd(isFinal(zk) ? endOf(zk) : new ZooKeeperError('SESSION_EXPIRED', 'the session has expired'))
+      listener.onEnd(
+        isClientTerminated(zk) ? sessionEndError(zk) : new ZooKeeperError('SESSION_EXPIRED', 'the session has expired'),
+      )
     } else if (zk.isSuspect) {
       listener.onDoubt(
         new ZooKeeperError('CONNECTION_LOSS', 'the session may have expired: no server has answered for a whole session timeout'),

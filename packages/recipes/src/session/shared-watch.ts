@@ -5,7 +5,7 @@
 import { isZooKeeperError, type NodeValue, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { checks } from '../arguments.ts'
 import { waiterCount } from './cancellation.ts'
-import { persevere } from './persevere.ts'
+import { retryInSession } from './retry.ts'
 
 interface SharedWatch {
   readonly path: string
@@ -76,7 +76,7 @@ async function readShared<T>(
       throw error
     }
   }
-  return await persevere(zk, signal, attempt)
+  return await retryInSession(zk, signal, attempt)
 }
 
 function sharedWatch(zk: ZooKeeper, key: string, path: string): SharedWatch {

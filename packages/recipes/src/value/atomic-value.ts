@@ -35,7 +35,7 @@ import {
   withServerDeadline,
 } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
-import { isSessionOver, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
+import { backOffUntilConnected, isSessionOver, isTransient, retryAcrossSessions, untilConnected } from '../session/retry.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { type Codec, encodeFor, textCodec } from './codec.ts'
 
@@ -221,7 +221,7 @@ export class AtomicValue<T> implements AsyncDisposable {
         const data = encodeFor(this.#zk, this.path, this.#codec, changed)
         const written = await this.#write(version, changed, data, signal, changes)
         if (written !== null) return written
-        await recover(this.#zk, signal, Math.min(failures, 3))
+        await backOffUntilConnected(this.#zk, signal, Math.min(failures, 3))
       }
     })
   }
@@ -319,7 +319,7 @@ export class AtomicValue<T> implements AsyncDisposable {
       if (error.failedIndex === 0) await this.#createNode(signal)
       else this.#markerSession = null
     } else if (isTransient(error)) {
-      await recover(this.#zk, signal, failures)
+      await backOffUntilConnected(this.#zk, signal, failures)
     } else if (isSessionOver(error)) {
       await untilConnected(this.#zk, signal)
     } else {
@@ -337,7 +337,7 @@ export class AtomicValue<T> implements AsyncDisposable {
   /** The node's Stat, after creating the node if it is missing. */
   async #stat(signal: AbortSignal): Promise<Stat> {
     for (;;) {
-      const stat = await persevereAcrossSessions(this.#zk, signal, () => this.#zk.exists(this.path))
+      const stat = await retryAcrossSessions(this.#zk, signal, () => this.#zk.exists(this.path))
       if (stat !== null) return stat
       await this.#createNode(signal)
     }
@@ -351,7 +351,7 @@ export class AtomicValue<T> implements AsyncDisposable {
     try {
       const reply = await isContainer(this.#zk, this.path, signal)
       if (reply !== null) return reply
-      const { children, stat } = await persevereAcrossSessions(this.#zk, signal, () =>
+      const { children, stat } = await retryAcrossSessions(this.#zk, signal, () =>
         this.#zk.childrenWithStat(this.path, { withPin: true }),
       )
       return stat.cversion !== stat.numChildren || children.some((name) => !name.startsWith(MARKER_PREFIX))

@@ -10,7 +10,7 @@ import { LINE_KINDS } from '../line/layout.ts'
 import { childrenOrNone, createProtected, deleteInSession } from '../line/protected-create.ts'
 import { compareSequence, parseSequentialName, type SequentialName } from '../line/sequence.ts'
 import { firstOf, type LineSighting, unlessAborted } from '../session/cancellation.ts'
-import { isSessionOver, persevere } from '../session/persevere.ts'
+import { isSessionOver, retryInSession } from '../session/retry.ts'
 import { watchNode } from '../session/shared-watch.ts'
 
 const { DIGIT_COUNT, SEQUENCE_MAX } = layouts
@@ -146,7 +146,8 @@ export async function findObstacle(
   contender.listing = null
   // A list with the new node has all nodes ahead of it. One without it proves nothing: the create may have been sent again.
   const early = listing ? surveyLine(contender, blocker, await unlessAborted(signal, listing)) : null
-  const survey = early ?? surveyLine(contender, blocker, await persevere(zk, signal, () => childrenOrNone(zk, options.directory)))
+  const survey =
+    early ?? surveyLine(contender, blocker, await retryInSession(zk, signal, () => childrenOrNone(zk, options.directory)))
   if (survey === null) throw new PlaceLostError(`${contender.path} was deleted`)
   const { names, nearest, isDecided, strangers } = survey
   contender.onListed?.(names)
@@ -272,7 +273,7 @@ export function sortLine(
   signal: AbortSignal | null,
 ): Promise<SequentialName[]> {
   return layouts.breakTies(layouts.parseLine(names, options.kinds), async (name) => {
-    const stat = await persevere(zk, signal, () => zk.exists(childPath(options.directory, name)))
+    const stat = await retryInSession(zk, signal, () => zk.exists(childPath(options.directory, name)))
     return stat?.czxid ?? null
   })
 }

@@ -28,14 +28,14 @@ export function isSessionOver(error: unknown): boolean {
  * Retries `attempt` after transient errors. Rejects with any other error, or with the signal's reason. An attempt in flight when
  * the signal is aborted may still take effect.
  */
-export async function persevere<T>(zk: ZooKeeper, signal: AbortSignal | null, attempt: () => Promise<T>): Promise<T> {
+export async function retryInSession<T>(zk: ZooKeeper, signal: AbortSignal | null, attempt: () => Promise<T>): Promise<T> {
   for (let failures = 1; ; failures += 1) {
     signal?.throwIfAborted()
     try {
       return await (signal === null ? attempt() : attemptUnlessAborted(zk, signal, attempt))
     } catch (error) {
       if (!isTransient(error)) throw error
-      await recover(zk, signal, failures)
+      await backOffUntilConnected(zk, signal, failures)
     }
   }
 }
@@ -55,15 +55,11 @@ function attemptUnlessAborted<T>(zk: ZooKeeper, signal: AbortSignal, attempt: ()
   return unlessAborted(signal, result).finally(withdraw)
 }
 
-/** Like `persevere`, but also continues in the client's next session. For operations that do not depend on the session. */
-export async function persevereAcrossSessions<T>(
-  zk: ZooKeeper,
-  signal: AbortSignal | null,
-  attempt: () => Promise<T>,
-): Promise<T> {
+/** Like `retryInSession`, but also continues in the client's next session. For operations that do not depend on the session. */
+export async function retryAcrossSessions<T>(zk: ZooKeeper, signal: AbortSignal | null, attempt: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
-      return await persevere(zk, signal, attempt)
+      return await retryInSession(zk, signal, attempt)
     } catch (error) {
       if (!isSessionOver(error)) throw error
       await untilConnected(zk, signal)
@@ -72,13 +68,13 @@ export async function persevereAcrossSessions<T>(
 }
 
 /** A delay that is `firstMs` after the first failure, and doubles with each further one. */
-export function doubledMs(firstMs: number, maxMs: number, failures: number): number {
+export function exponentialDelayMs(firstMs: number, maxMs: number, failures: number): number {
   return Math.min(maxMs, firstMs * 2 ** (failures - 1))
 }
 
 /** Backs off exponentially, and then waits for a connection. Rejects if the client will never have one. */
-export async function recover(zk: ZooKeeper, signal: AbortSignal | null, failures: number): Promise<void> {
-  const full = doubledMs(PAUSE_MS, PAUSE_MS_MAX, failures)
+export async function backOffUntilConnected(zk: ZooKeeper, signal: AbortSignal | null, failures: number): Promise<void> {
+  const full = exponentialDelayMs(PAUSE_MS, PAUSE_MS_MAX, failures)
   await pause(zk, full / 2 + (zk.runtime.random.next() * full) / 2, signal)
   await untilConnected(zk, signal)
 }
@@ -90,12 +86,12 @@ export async function untilConnected(zk: ZooKeeper, signal: AbortSignal | null):
 }
 
 /** Whether the session is over, and no other has begun. */
-export function isFinal(zk: ZooKeeper): boolean {
+export function isClientTerminated(zk: ZooKeeper): boolean {
   return zk.state === 'expired' || zk.state === 'closed' || zk.state === 'auth-failed'
 }
 
 /** The error that says how the client's session ended. */
-export function endOf(zk: ZooKeeper): ZooKeeperError {
+export function sessionEndError(zk: ZooKeeper): ZooKeeperError {
   switch (zk.state) {
     case 'closed':
       return new ZooKeeperError('CLOSED', 'the client has been closed')
