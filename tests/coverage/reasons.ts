@@ -123,8 +123,8 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     'older-logs': [PEERS],
     purge: [IO, SETTINGS],
     recovery: [PEERS, IO, SETTINGS],
-    'set-aside-folder': [IO, DAMAGE],
-    'set-aside-removal': [IO, 'set-aside data on a full disk'],
+    'quarantine-folder': [IO, DAMAGE],
+    'quarantine-removal': [IO, 'set-aside data on a full disk'],
     'txn-log-truncate': [IO, PEERS, safety('snapshots that end after the cut')],
   },
 }

@@ -2,7 +2,7 @@
 
 import { type DataDirectories, locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { readEarlierParts } from '@tskeeper/storage/directory/earlier-lineage'
-import { listSetAsideJob } from '@tskeeper/storage/directory/set-aside-folder'
+import { listSetAsideJob } from '@tskeeper/storage/directory/quarantine-folder'
 import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf, LOG_PREFIX, SNAPSHOT_PREFIX, type StoredFile, storedFiles } from '@tskeeper/storage/disk/file-names'
 import type { HistorySource } from './history-source.ts'

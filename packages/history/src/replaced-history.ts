@@ -2,7 +2,7 @@
 
 import { nearestExistingPath } from '@tskeeper/core'
 import { parentPath } from '@tskeeper/protocol/server'
-import { listSetAside } from '@tskeeper/storage/directory/set-aside-folder'
+import { listQuarantineFolders } from '@tskeeper/storage/directory/quarantine-folder'
 import { directoriesOf } from './history-parts.ts'
 import { type HistorySource, openHistory } from './history-source.ts'
 import { PastTree } from './past-tree.ts'
@@ -23,7 +23,7 @@ export interface ReplacedHistory extends ReplacedFolder {
 
 /** The folder with the data that the last restore replaced; null if there is none. */
 export function lastReplaced(source: HistorySource): ReplacedFolder | null {
-  const folder = listSetAside(source.disk, directoriesOf(source)).findLast(({ name }) => /-restore(-\d+)?$/.test(name))
+  const folder = listQuarantineFolders(source.disk, directoriesOf(source)).findLast(({ name }) => /-restore(-\d+)?$/.test(name))
   const [path, logPath = null] = folder?.paths ?? []
   return folder === undefined || path === undefined ? null : { path, logPath, replacedMs: folder.createdMs }
 }

@@ -71,13 +71,13 @@ test('set-aside data are not deleted for a snapshot that would not fit anyway', 
   trio.connect(trio.leaderId, 0n, create(1, `/${'n'.repeat(50_000)}`))
   await trio.pass(500)
   const node = trio.node(trio.followerIds[0])
-  const setAside = (): string[] => [...node.disk.disk.list('/data/set-aside')]
-  const before = setAside()
+  const quarantineData = (): string[] => [...node.disk.disk.list('/data/set-aside')]
+  const before = quarantineData()
   expect(before).toHaveLength(1)
   leaveSpace(trio, [node.id], 10_000)
   expect(await restore(trio)).toBe('restored')
   await trio.pass(3000)
-  expect([node.server?.mode, setAside()]).toEqual([null, before])
+  expect([node.server?.mode, quarantineData()]).toEqual([null, before])
 })
 
 test('followers that cannot store a restored backup continue with their own data', async () => {

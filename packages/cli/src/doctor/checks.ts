@@ -14,10 +14,10 @@ import { checkLongLists } from './checks/long-lists.ts'
 import { checkListedPorts, checkMembership } from './checks/membership.ts'
 import { checkPorts } from './checks/ports.ts'
 import { checkPurging } from './checks/purging.ts'
+import { checkQuarantine, checkRepairs } from './checks/quarantine.ts'
 import { checkQuorum } from './checks/quorum.ts'
 import { checkConnections, checkContainers, checkResources, isBacklogKnown } from './checks/resources.ts'
 import { checkSequences } from './checks/sequences.ts'
-import { checkRepairs, checkSetAside } from './checks/set-aside.ts'
 import { checkSideJobs } from './checks/side-jobs.ts'
 import { checkContact, checkData, isContactKnown } from './checks/sync.ts'
 import { checkVersions } from './checks/versions.ts'
@@ -70,7 +70,7 @@ export const CHECKS: readonly Check[] = [
   },
   { name: 'damaged files', needsDiagnosis: true, covers: reports('disk_repairs'), run: withArchives(checkRepairs) },
   // An archive restores from such folders, so nobody should be told to remove them.
-  { name: 'history set aside', needsDiagnosis: true, covers: isSetAsideRead, run: checkSetAside },
+  { name: 'history set aside', needsDiagnosis: true, covers: isQuarantineRead, run: checkQuarantine },
   { name: 'admin ports', needsDiagnosis: false, covers: reports('version'), run: withArchives(checkAdminPorts) },
 ]
 
@@ -85,7 +85,7 @@ function reports(field: keyof Diagnosis): (member: MemberInfo) => boolean {
   return ({ diagnosis }) => diagnosis?.[field] !== undefined
 }
 
-function isSetAsideRead({ diagnosis }: MemberInfo): boolean {
+function isQuarantineRead({ diagnosis }: MemberInfo): boolean {
   return diagnosis?.is_set_aside_read ?? diagnosis?.security !== undefined
 }
 

@@ -12,10 +12,10 @@ import { checkLimits } from '../../src/doctor/checks/limits.ts'
 import { checkLongLists } from '../../src/doctor/checks/long-lists.ts'
 import { checkListedPorts, checkMembership } from '../../src/doctor/checks/membership.ts'
 import { checkPorts } from '../../src/doctor/checks/ports.ts'
+import { checkQuarantine, checkRepairs } from '../../src/doctor/checks/quarantine.ts'
 import { checkQuorum } from '../../src/doctor/checks/quorum.ts'
 import { checkResources } from '../../src/doctor/checks/resources.ts'
 import { checkSequences } from '../../src/doctor/checks/sequences.ts'
-import { checkRepairs, checkSetAside } from '../../src/doctor/checks/set-aside.ts'
 import { checkSideJobs } from '../../src/doctor/checks/side-jobs.ts'
 import { checkVersions } from '../../src/doctor/checks/versions.ts'
 import { checkVoters } from '../../src/doctor/checks/voters.ts'
@@ -155,7 +155,7 @@ test('each repair of a disk is a warning', () => {
 
 test('set-aside data is reported as a note that lists its folders', () => {
   const set_aside = ['/data/set-aside/20261222-122501-refused']
-  expect(told(checkSetAside(exampleEnsembleInfo([exampleMember(2, {}, { set_aside })])))).toEqual([
+  expect(told(checkQuarantine(exampleEnsembleInfo([exampleMember(2, {}, { set_aside })])))).toEqual([
     'note: Server 2 has set history aside:\n/data/set-aside/20261222-122501-refused',
   ])
 })

@@ -170,7 +170,7 @@ export class TakenEntry implements AsyncDisposable {
     const retryAtMs = options.delayMs > 0 ? clock.nowMs() + options.delayMs : 0
     if (isRepeater({ attempts: this.attempt, retryAtMs }))
       this.#queue.picker.recordRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
-    await this.#end('retrying', options, isLast ? this.#putAside(options.reason) : this.#putBack(this.attempt, retryAtMs))
+    await this.#end('retrying', options, isLast ? this.#deadLetter(options.reason) : this.#putBack(this.attempt, retryAtMs))
   }
 
   /**
@@ -178,7 +178,7 @@ export class TakenEntry implements AsyncDisposable {
    * text. Rejects as `acknowledge` does.
    */
   fail(options?: WaitOptions & { readonly reason?: unknown }): Promise<void> {
-    return this.#end('failing', options, this.#putAside(options?.reason))
+    return this.#end('failing', options, this.#deadLetter(options?.reason))
   }
 
   /**
@@ -362,7 +362,7 @@ export class TakenEntry implements AsyncDisposable {
     return { path: childPath(parentOf(this.path), name), mode: 'persistent' }
   }
 
-  #putAside(reason: unknown): Successor {
+  #deadLetter(reason: unknown): Successor {
     const failed = `${this.#queue.path}/${layouts.FAILED}`
     const { firstName } = this.#name
     return {

@@ -18,14 +18,14 @@ import type { DataDirectories } from '@tskeeper/storage/directory/data-directori
 import { findingsOf, type InspectedDisk, loadRecord, lossText, newestLogOf } from '@tskeeper/storage/directory/disk-inspection'
 import { claimDisk, disownDisk, recordOwner, useOf } from '@tskeeper/storage/directory/disk-owner'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile, repairEpochs } from '@tskeeper/storage/directory/epoch-files'
-import { type HistoryStore, setFilesAside, storedLineage } from '@tskeeper/storage/directory/lineage-change'
+import { type HistoryStore, quarantineFiles, storedLineage } from '@tskeeper/storage/directory/lineage-change'
 import { readLineageId, repairLineageId } from '@tskeeper/storage/directory/lineage-id'
 import type { LogLocation } from '@tskeeper/storage/directory/log-location'
 import { joinOlderLogs } from '@tskeeper/storage/directory/older-logs'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
+import { CORRUPT_FOLDER_SUFFIX, SWAPPED_FOLDER_SUFFIX } from '@tskeeper/storage/directory/quarantine-text'
 import { type Recovery, syncLogs } from '@tskeeper/storage/directory/recovery'
-import { DAMAGED, SWAPPED } from '@tskeeper/storage/directory/set-aside-text'
-import { setForeignFilesAside, swapText } from '@tskeeper/storage/directory/swapped-directory'
+import { quarantineForeignFiles, swapText } from '@tskeeper/storage/directory/swapped-directory'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { asOneCall, DiskQueue } from '@tskeeper/storage/disk/disk-queue'
@@ -262,7 +262,7 @@ export class DiskKeeper implements LogWatcher {
     const { disk, directories } = this.store
     if (!disk.exists(directories.logDirectory)) this.attempt(() => this.makeDirectories())
     // A server without transactions had better end, and start again with the operator's files.
-    if (this.writtenZxid > 0) this.attempt(() => this.setAsideIfForeign(path))
+    if (this.writtenZxid > 0) this.attempt(() => this.quarantineIfForeign(path))
   }
 
   begun(firstZxid: number, timeMs: number): void {
@@ -293,17 +293,20 @@ export class DiskKeeper implements LogWatcher {
 
   /** Call before a snapshot gets this name. An operator may have put a file there since the server lost its own. */
   makeWayFor(path: string): void {
-    if (this.repair !== null) this.setAsideIfForeign(path)
+    if (this.repair !== null) this.quarantineIfForeign(path)
     this.check.expectSnapshot(path)
   }
 
-  private setAsideIfForeign(path: string): void {
+  private quarantineIfForeign(path: string): void {
     const { disk } = this.store
     if (!disk.exists(path) || this.deps.ownFiles.has(path) || this.swap !== null) return
     const { snapshots, logs } = this.storedAmong([path])
     if (snapshots.length === 0 && (logs.length === 0 || firstZxidIn(disk, path) === null)) return
-    const reason = { word: SWAPPED, text: 'the file was put there while the server was running, and the server needs its name' }
-    setFilesAside(this.store, { reason, lastZxid: (snapshots[0] ?? logs[0])?.zxid ?? 0, snapshots, logs })
+    const reason = {
+      word: SWAPPED_FOLDER_SUFFIX,
+      text: 'the file was put there while the server was running, and the server needs its name',
+    }
+    quarantineFiles(this.store, { reason, lastZxid: (snapshots[0] ?? logs[0])?.zxid ?? 0, snapshots, logs })
   }
 
   private storedAmong(paths: readonly string[]): ReturnType<typeof storedLineage> {
@@ -401,7 +404,7 @@ export class DiskKeeper implements LogWatcher {
         swapText(foreign),
       )
     ownFiles.unguarded(() => {
-      this.attempt(() => setForeignFilesAside(this.store, foreign))
+      this.attempt(() => quarantineForeignFiles(this.store, foreign))
       // Even if the files could not be moved: with this record, a start finds an older copy incomplete.
       this.attempt(() => {
         if (!this.makeDirectories() || !disk.isWritable(snapshotDirectory)) return
@@ -480,7 +483,7 @@ export class DiskKeeper implements LogWatcher {
       this.repair = null
       for (const path of paths) ownFiles.forget(path)
       if (snapshots.length + logs.length > 0)
-        setFilesAside(this.store, { reason: { word: DAMAGED, text: repair.problem }, lastZxid, snapshots, logs })
+        quarantineFiles(this.store, { reason: { word: CORRUPT_FOLDER_SUFFIX, text: repair.problem }, lastZxid, snapshots, logs })
       metrics.sideJobs.succeeded('repair', logger)
       logger.info('The disk has all data again')
     })

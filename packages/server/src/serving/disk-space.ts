@@ -3,7 +3,7 @@
 import { type HistoryStore, storedLineage } from '@tskeeper/storage/directory/lineage-change'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { purge, type SurplusFiles } from '@tskeeper/storage/directory/purge'
-import { freeSpace, removableBytes } from '@tskeeper/storage/directory/set-aside-removal'
+import { freeSpace, removableBytes } from '@tskeeper/storage/directory/quarantine-removal'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { snapshotFormatOf } from '@tskeeper/storage/snapshot/snapshot-format'
@@ -45,10 +45,12 @@ export function freeSpaceForSnapshot(
   try {
     if (lackingBytes() <= 0 || disk.totalBytes?.(directories.snapshotDirectory) === 0) return true
     while (lackingBytes() > 0 && giveUpRetained(config, store));
-    const asideBytes = removableBytes(store, directories.dataDir)
-    if (retainedZxid !== null) removeOlderSnapshots(store, retainedZxid, lackingBytes() - asideBytes)
+    const quarantinedBytes = removableBytes(store, directories.dataDir)
+    if (retainedZxid !== null) removeOlderSnapshots(store, retainedZxid, lackingBytes() - quarantinedBytes)
     // A compressed snapshot has an unknown size, so it is tried if that puts no data at risk.
-    return lackingBytes() <= asideBytes || (asideBytes === 0 && snapshotFormatOf(config.snapshotCompression) !== 'plain')
+    return (
+      lackingBytes() <= quarantinedBytes || (quarantinedBytes === 0 && snapshotFormatOf(config.snapshotCompression) !== 'plain')
+    )
   } catch (error) {
     // The attempt to write reports what is wrong with the disk.
     if (error instanceof DiskError) return true

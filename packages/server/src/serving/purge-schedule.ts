@@ -5,7 +5,7 @@ import { findPartHours, findRetained } from '@tskeeper/history/retention'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findSurplus, removeSurplus } from '@tskeeper/storage/directory/purge'
-import { removeExpired } from '@tskeeper/storage/directory/set-aside-removal'
+import { removeExpiredFolders } from '@tskeeper/storage/directory/quarantine-removal'
 import { type DiskJob, io, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import type { ServerConfig } from '../config/server-config.ts'
@@ -87,7 +87,7 @@ export class PurgeSchedule {
       const spared = config.historyRetainHours > 0 ? yield* findRetained(retention, surplus) : undefined
       const { failed } = yield* removeSurplus(store, surplus, spared)
       const historyRetainHours = yield* findPartHours(store, config.historyRetainHours)
-      yield* removeExpired({ ...store, retainDays: config.setAsideRetainDays, historyRetainHours })
+      yield* removeExpiredFolders({ ...store, retainDays: config.setAsideRetainDays, historyRetainHours })
       if (failed[0] !== undefined) throw failed[0].error
       metrics.sideJobs.succeeded('purge', logger)
     } catch (error) {

@@ -23,8 +23,8 @@ import {
   setHistoryAside,
   storedLineage,
 } from '@tskeeper/storage/directory/lineage-change'
+import { CORRUPT_FOLDER_SUFFIX, type QuarantineReason } from '@tskeeper/storage/directory/quarantine-text'
 import { isDamage, type Recovery } from '@tskeeper/storage/directory/recovery'
-import { DAMAGED, type SetAsideReason } from '@tskeeper/storage/directory/set-aside-text'
 import { saveTree } from '@tskeeper/storage/directory/swapped-directory'
 import { truncateLogs } from '@tskeeper/storage/directory/txn-log-truncate'
 import { DiskError } from '@tskeeper/storage/disk/disk'
@@ -60,7 +60,7 @@ export interface ReplicaDeps extends DiskIntegrityDeps {
 
 /** The old lineage, whose files must be set aside. */
 interface ReplacedHistory {
-  readonly reason: SetAsideReason
+  readonly reason: QuarantineReason
   readonly lastZxid: number
   readonly continuation: Continuation | null
   /** Only the files change, so the disk must still hold all that its record names. */
@@ -147,7 +147,7 @@ export class Replica {
   private loaded(): void {
     const { loss, corruption } = this.disk
     this.replaced = loss && {
-      reason: { word: DAMAGED, text: loss.cause },
+      reason: { word: CORRUPT_FOLDER_SUFFIX, text: loss.cause },
       lastZxid: loss.missingZxid,
       continuation: null,
       isOfTree: true,
@@ -164,7 +164,7 @@ export class Replica {
   private rewriteCorruptFiles(problem: string): void {
     const { unapplied, lastZxid } = this
     const continuation = { lastZxid: this.database.lastTransactionZxid, historyId: 0 }
-    this.replaced = { reason: { word: DAMAGED, text: problem }, lastZxid, continuation, isSameHistory: true }
+    this.replaced = { reason: { word: CORRUPT_FOLDER_SUFFIX, text: problem }, lastZxid, continuation, isSameHistory: true }
     this.writeReplacement()
     this.logAgain(unapplied)
   }
@@ -408,7 +408,7 @@ export class Replica {
     if (snapshot !== undefined) this.publishSnapshot(snapshot.path, snapshot.name)
   }
 
-  private replace(database: Database, reason: SetAsideReason, continuation: Continuation | null = null): void {
+  private replace(database: Database, reason: QuarantineReason, continuation: Continuation | null = null): void {
     this.onReplacing()
     this.snapshots.abandon()
     this.replaced = { reason, lastZxid: this.lastZxid, ...this.replaced, continuation, isOfTree: false }
@@ -521,7 +521,7 @@ export class Replica {
    * The file `currentEpoch` is moved too, so the current epoch becomes 0. `acceptedEpoch` stays, because the server must keep its
    * promise not to follow a leader of a lower epoch.
    */
-  async setHistoryAside(reason: string): Promise<void> {
+  async quarantineHistory(reason: string): Promise<void> {
     this.snapshots.abandon()
     this.closeQuietLog()
     const { lastZxid } = this.replaced ?? this

@@ -1,7 +1,7 @@
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { isAwaitingLeader } from '@tskeeper/storage/directory/lineage-change'
-import { listSetAside } from '@tskeeper/storage/directory/set-aside-folder'
+import { listQuarantineFolders } from '@tskeeper/storage/directory/quarantine-folder'
 import type { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { beginEntry, endEntry } from '@tskeeper/storage/log/txn-log-entry'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
@@ -118,7 +118,7 @@ async function finished(disk: MemoryDisk, timers: ManualTimers, begin: (done: ()
 
 /** Returns the logs and snapshots in the only set-aside folder, and the word that follows the time in the folder's name. */
 function setAside(disk: MemoryDisk): { readonly word: string; readonly names: string[] } {
-  const [history, ...more] = listSetAside(disk, locateDirectories('/data', '/data'))
+  const [history, ...more] = listQuarantineFolders(disk, locateDirectories('/data', '/data'))
   if (history === undefined || more.length > 0) throw new Error(`${more.length + 1} folders, or none`)
   return { word: history.name.slice(16), names: disk.list(`${history.paths[0]}/version-2`).sort() }
 }
@@ -257,7 +257,7 @@ test('a server whose data is set aside does not count in elections until a leade
   expect(isAwaitingLeader(disk, replica.directories)).toBe(false)
   const moments: MemoryDisk[] = []
   disk.onChange = () => moments.push(disk.clone())
-  await replica.setHistoryAside('it is not the history of this ensemble')
+  await replica.quarantineHistory('it is not the history of this ensemble')
   disk.onChange = () => {}
 
   expect([isAwaitingLeader(disk, replica.directories), replica.database.lastZxid, replica.hasSnapshot()]).toEqual([
@@ -294,7 +294,7 @@ test('the file initialize lets a server start empty after its data was set aside
   putSnapshot(disk, 0)
   putLog(disk, 1, 5)
   const { replica } = await open(disk, true)
-  await replica.setHistoryAside('it is not the history of this ensemble')
+  await replica.quarantineHistory('it is not the history of this ensemble')
   putFile(disk, '/data/initialize', new Uint8Array(0))
   const { replica: next, recovery } = await open(disk, true)
   expect([recovery.lastZxid, recovery.isSnapshotNeeded]).toEqual([0, true])
@@ -319,7 +319,7 @@ test('a new database has nothing to set aside', async () => {
   replica.replaceDatabase(database)
   await finished(disk, timers, (done) => replica.snapshots.writeNow(done))
   expect(files(disk)).toEqual(['snapshot.100000000'])
-  expect(listSetAside(disk, locateDirectories('/data', '/data'))).toEqual([])
+  expect(listQuarantineFolders(disk, locateDirectories('/data', '/data'))).toEqual([])
 })
 
 test('the window keeps commitLogCount transactions for learners, and at least 500', async () => {

@@ -142,7 +142,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: Strike) => Undo>> = {
   },
   'set-aside'(strike) {
     const disk = strike.server.disk.copy()
-    disk.setAside()
+    disk.quarantineData()
     return replaceDisk(strike, disk)
   },
   'foreign-disk'(strike) {

@@ -101,7 +101,7 @@ export class Disk {
   }
 
   /** The promise remains. */
-  setAside(): void {
+  quarantineData(): void {
     this.replace(EMPTY)
     this.currentEpoch = 0
     this.historyId = 0

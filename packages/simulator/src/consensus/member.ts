@@ -266,7 +266,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
   }
 
   quarantine(): void {
-    this.disk.setAside()
+    this.disk.quarantineData()
     this.reload()
   }
 

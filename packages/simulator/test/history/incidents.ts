@@ -66,7 +66,7 @@ export class Incidents {
   /** A member has logged a proposal that was never committed. */
   hasLostProposal = false
   /** The members that have purged files which were newer than some in `set-aside`. */
-  readonly purgedPastSetAside = new Set<ServerNode>()
+  readonly purgedPastQuarantine = new Set<ServerNode>()
   /** The transactions in `held` that the stopped member does not know to be committed. */
   private unconfirmed: number[] = []
   private readonly backups: Backups
@@ -286,7 +286,7 @@ export class Incidents {
     const { removed } = purge({ ...directories, disk: node.disk.disk, retainCount: 3, logger: silentLogger })
     this.recordEvent(`${node.machine.name} purges ${removed.length} files`)
     if (removed.length === 0) return
-    if (node.disk.disk.exists(SET_ASIDE)) this.purgedPastSetAside.add(node)
+    if (node.disk.disk.exists(SET_ASIDE)) this.purgedPastQuarantine.add(node)
     const snapshots = namesIn(node, FILES).filter((name) => name.startsWith('snapshot.'))
     // The oldest snapshot may contain changes up to the start of the next one.
     const [, second = 0] = snapshots.map(zxidInName).sort((left, right) => left - right)

@@ -125,7 +125,7 @@ export class Operator {
       // Skip this damage after an uncommitted proposal, because with the old files in place it would look committed.
       if (incidents.hasLostProposal) return
       // A server that keeps the old files in place purges them first, so it never has this hole.
-      if (incidents.purgedPastSetAside.has(node)) return
+      if (incidents.purgedPastQuarantine.has(node)) return
       keepOldFiles(this.directoryOf(node))
     } else if (length <= 0 || (isSpared && how !== 'flip')) return
     else if (how === 'remove') rmSync(path)

@@ -17,7 +17,7 @@ import { readLogNow } from '../log/read-log.ts'
 import type { DataDirectories } from './data-directories.ts'
 import { readHeartbeat } from './heartbeat.ts'
 import { readLineageId, readLineageIdJob } from './lineage-id.ts'
-import { listSetAsideJob } from './set-aside-folder.ts'
+import { listSetAsideJob } from './quarantine-folder.ts'
 
 const EARLIER_LINEAGE_FILE = 'earlierHistory'
 

@@ -29,15 +29,15 @@ import { isEmptyLineage } from './empty-lineage.ts'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE } from './epoch-files.ts'
 import { LINEAGE_ID_FILE } from './lineage-id.ts'
 import {
-  contentsOf,
-  listSetAside,
-  logsIn,
-  makeSetAsideFolder,
-  pathsOf,
-  type SetAsideFolder,
-  snapshotsIn,
-} from './set-aside-folder.ts'
-import { formatReadme, type SetAsideFiles, warningOf } from './set-aside-text.ts'
+  createQuarantineFolder,
+  listQuarantineFolders,
+  type QuarantineFolder,
+  quarantineContentsOf,
+  quarantineLogDirectory,
+  quarantinePathsOf,
+  quarantineSnapshotDirectory,
+} from './quarantine-folder.ts'
+import { formatQuarantineWarning, formatReadme, type QuarantinedFiles } from './quarantine-text.ts'
 
 /** The plan. It exists in the snapshot directory while a change is in progress. */
 const PLAN_FILE = 'history-change'
@@ -57,7 +57,7 @@ export interface HistoryStore {
   readonly onRecordChanged?: (change: RecordChange) => void
 }
 
-export interface LineageChange extends SetAsideFiles {
+export interface LineageChange extends QuarantinedFiles {
   /** The name of the replacement snapshot. The caller has already written it under its staged name. */
   readonly successor?: string
   /** True if there is no replacement: the server has no data until a leader sends them. */
@@ -79,7 +79,7 @@ interface FileMove {
 
 interface Plan {
   /** Null if the old files contain no data. They are then deleted. */
-  readonly folder: SetAsideFolder | null
+  readonly folder: QuarantineFolder | null
   readonly departures: readonly FileMove[]
   readonly successor: string | null
   readonly cut: { readonly name: string; readonly length: number } | null
@@ -106,7 +106,7 @@ export function changeLineage(store: HistoryStore, change: LineageChange): void 
         ...parts,
         { ...continuation, name: folder.name, resumedZxid: parseFileZxid(change.successor ?? '', SNAPSHOT_PREFIX) },
       ],
-      folders: listSetAside(disk, directories).map(({ name }) => name),
+      folders: listQuarantineFolders(disk, directories).map(({ name }) => name),
     }
   const plan: Plan = {
     folder,
@@ -121,16 +121,16 @@ export function changeLineage(store: HistoryStore, change: LineageChange): void 
   syncLive(store)
   writeFileAtomically(disk, planPath(directories), utf8Bytes(JSON.stringify(plan)))
   executePlan(store, plan)
-  if (folder !== null) logger.warn(warningOf(change, pathsOf(directories, folder)))
+  if (folder !== null) logger.warn(formatQuarantineWarning(change, quarantinePathsOf(directories, folder)))
 }
 
 /** Moves files that no start needs. Each rename stands alone, so there is no plan that a failure could leave behind. */
-export function setFilesAside(store: HistoryStore, files: SetAsideFiles): SetAsideFolder {
+export function quarantineFiles(store: HistoryStore, files: QuarantinedFiles): QuarantineFolder {
   const folder = makeFolder(store, files)
-  for (const move of movesOf(files)) moveAside(store, folder, move)
+  for (const move of movesOf(files)) moveToQuarantine(store, folder, move)
   syncFolder(store, folder)
   syncLive(store)
-  store.logger.warn(warningOf(files, pathsOf(store.directories, folder)))
+  store.logger.warn(formatQuarantineWarning(files, quarantinePathsOf(store.directories, folder)))
   return folder
 }
 
@@ -163,15 +163,15 @@ export function finishLineageChange(store: HistoryStore): void {
   const plan = runNow(readPlan(disk, planPath(directories)))
   if (plan !== null) {
     executePlan(store, plan)
-    const where = plan.folder === null ? '' : `: what it replaced is in ${pathsOf(directories, plan.folder).snapshots}`
+    const where = plan.folder === null ? '' : `: what it replaced is in ${quarantinePathsOf(directories, plan.folder).snapshots}`
     logger.warn(`Finished a change of this server's history that was cut short${where}`)
   }
   for (const directory of liveDirectories(directories)) removeStagedFiles(disk, directory)
-  removeUnusedFolders(store)
+  removeEmptyQuarantineFolders(store)
 }
 
 /** The target folder of the change in progress, or null. */
-export function* nameOfOpenFolder(disk: Disk, directories: DataDirectories): DiskJob<string | null> {
+export function* pendingQuarantineFolder(disk: Disk, directories: DataDirectories): DiskJob<string | null> {
   return (yield* readPlan(disk, planPath(directories)))?.folder?.name ?? null
 }
 
@@ -216,10 +216,10 @@ function movesOf({ snapshots, logs, cut, isEmptied }: LineageChange): FileMove[]
   return departures
 }
 
-function makeFolder(store: HistoryStore, change: LineageChange): SetAsideFolder {
+function makeFolder(store: HistoryStore, change: LineageChange): QuarantineFolder {
   const { disk, directories, clock } = store
   const atMs = clock.nowMs()
-  const folder = makeSetAsideFolder(disk, directories, atMs, change.reason.word, (paths) =>
+  const folder = createQuarantineFolder(disk, directories, atMs, change.reason.word, (paths) =>
     formatReadme({ change, atMs, ...paths }),
   )
   copyIdentity(store, folder)
@@ -227,8 +227,8 @@ function makeFolder(store: HistoryStore, change: LineageChange): SetAsideFolder 
 }
 
 /** Copies the epoch files and the lineage id, which a member needs to start from the folder. */
-function copyIdentity({ disk, directories }: HistoryStore, folder: SetAsideFolder): void {
-  const target = snapshotsIn(directories, folder)
+function copyIdentity({ disk, directories }: HistoryStore, folder: QuarantineFolder): void {
+  const target = quarantineSnapshotDirectory(directories, folder)
   for (const name of [ACCEPTED_EPOCH_FILE, ...IDENTITY_FILES]) {
     const path = `${directories.snapshotDirectory}/${name}`
     if (disk.exists(path)) writeFileAtomically(disk, `${target}/${name}`, disk.readFile(path), { like: path })
@@ -242,8 +242,8 @@ function executePlan(store: HistoryStore, plan: Plan): void {
   const hasSuccessorName = ({ side, name }: FileMove): boolean => side === 'snapshots' && name === successor
   if (successor !== null) {
     if (folder !== null) {
-      for (const move of plan.departures) if (hasSuccessorName(move)) moveAside(store, folder, move)
-      disk.syncDirectory(snapshotsIn(directories, folder))
+      for (const move of plan.departures) if (hasSuccessorName(move)) moveToQuarantine(store, folder, move)
+      disk.syncDirectory(quarantineSnapshotDirectory(directories, folder))
     }
     const staged = `${snapshotDirectory}/${stagedName(successor)}`
     const path = `${snapshotDirectory}/${successor}`
@@ -252,7 +252,7 @@ function executePlan(store: HistoryStore, plan: Plan): void {
     disk.syncDirectory(snapshotDirectory)
   }
   if (plan.isEmptied) beginAwaitingLeader(disk, directories)
-  for (const move of plan.departures) if (!hasSuccessorName(move)) moveAside(store, folder, move)
+  for (const move of plan.departures) if (!hasSuccessorName(move)) moveToQuarantine(store, folder, move)
   if (plan.earlier !== undefined) writeEarlierLineage(disk, directories, plan.earlier)
   if (cut !== null) cutLog(disk, `${logDirectory}/${cut.name}`, cut.length)
   if (folder !== null) syncFolder(store, folder)
@@ -269,14 +269,18 @@ function executePlan(store: HistoryStore, plan: Plan): void {
  * Moves one file into the folder. If the folder already has the file, it was moved before a crash, and a live file of the same
  * name is its replacement and must stay.
  */
-function moveAside({ disk, directories }: HistoryStore, folder: SetAsideFolder | null, { side, name, as }: FileMove): void {
+function moveToQuarantine(
+  { disk, directories }: HistoryStore,
+  folder: QuarantineFolder | null,
+  { side, name, as }: FileMove,
+): void {
   const path = `${side === 'logs' ? directories.logDirectory : directories.snapshotDirectory}/${name}`
   if (!disk.exists(path)) return
   if (folder === null) {
     disk.remove(path)
     return
   }
-  const target = `${side === 'logs' ? logsIn(directories, folder) : snapshotsIn(directories, folder)}/${as}`
+  const target = `${side === 'logs' ? quarantineLogDirectory(directories, folder) : quarantineSnapshotDirectory(directories, folder)}/${as}`
   // Identity files were copied into the folder earlier, so the target always exists.
   if (IDENTITY_FILES.includes(name) || !disk.exists(target)) disk.rename(path, target)
 }
@@ -291,8 +295,9 @@ function cutLog(disk: Disk, path: string, length: number): void {
   }
 }
 
-function syncFolder({ disk, directories }: HistoryStore, folder: SetAsideFolder): void {
-  for (const path of new Set([snapshotsIn(directories, folder), logsIn(directories, folder)])) disk.syncDirectory(path)
+function syncFolder({ disk, directories }: HistoryStore, folder: QuarantineFolder): void {
+  for (const path of new Set([quarantineSnapshotDirectory(directories, folder), quarantineLogDirectory(directories, folder)]))
+    disk.syncDirectory(path)
 }
 
 function syncLive({ disk, directories }: HistoryStore): void {
@@ -315,10 +320,10 @@ function* readPlan(disk: Disk, path: string): DiskJob<Plan | null> {
 }
 
 /** Removes folders without data. A crash before the plan was written leaves such a folder. */
-export function removeUnusedFolders({ disk, directories }: HistoryStore): void {
-  for (const history of listSetAside(disk, directories)) {
+export function removeEmptyQuarantineFolders({ disk, directories }: HistoryStore): void {
+  for (const history of listQuarantineFolders(disk, directories)) {
     if (history.hasData) continue
-    const { files, directories: emptied } = runNow(contentsOf(disk, history))
+    const { files, directories: emptied } = runNow(quarantineContentsOf(disk, history))
     for (const path of [...files, ...emptied]) disk.remove(path)
   }
 }

@@ -9,10 +9,17 @@ import { directoryOf, filesIn, LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, typ
 import { ANY_ENTRY_LENGTH } from '../log/log-cursor.ts'
 import { formatSpaceShortage, noSpaceError } from '../snapshot/snapshot-space.ts'
 import { VERSION_DIRECTORY } from './data-directories.ts'
-import { type HistoryStore, removeUnusedFolders, setFilesAside } from './lineage-change.ts'
+import { type HistoryStore, quarantineFiles, removeEmptyQuarantineFolders } from './lineage-change.ts'
+import {
+  listQuarantineFolders,
+  newQuarantineFolderName,
+  quarantineLogDirectory,
+  quarantineSnapshotDirectory,
+  README_FILE,
+  SET_ASIDE,
+} from './quarantine-folder.ts'
+import { formatReadme, SAVED_FOLDER_SUFFIX, SWAPPED_FOLDER_SUFFIX } from './quarantine-text.ts'
 import { isDamage } from './recovery.ts'
-import { listSetAside, logsIn, newFolderName, README_FILE, SET_ASIDE, snapshotsIn } from './set-aside-folder.ts'
-import { formatReadme, SAVED, SWAPPED } from './set-aside-text.ts'
 import { lastLoggedZxid } from './txn-log-truncate.ts'
 
 export function swapText(foreign: readonly string[]): string {
@@ -20,28 +27,31 @@ export function swapText(foreign: readonly string[]): string {
 }
 
 /** Moves all files out of the foreign directories. Their epochs and record must go too, because they are as old as their data. */
-export function setForeignFilesAside(store: HistoryStore, all: readonly string[]): void {
+export function quarantineForeignFiles(store: HistoryStore, all: readonly string[]): void {
   const { disk, directories, clock, logger } = store
   const foreign = all.filter((directory) => disk.isWritable(directory))
   // A copy that root has made can still be renamed.
   for (const directory of all.filter((each) => !foreign.includes(each))) {
-    const path = `${directory}.${SWAPPED}`
+    const path = `${directory}.${SWAPPED_FOLDER_SUFFIX}`
     const free = disk.exists(path) ? `${path}-${clock.nowMs()}` : path
     disk.rename(directory, free)
     logger.warn(`Renamed ${directory} to ${free}, because it is not writable. To restore it, run "bin/tskeeper restore ${free}"`)
   }
   if (foreign.length === 0) return
   // An earlier attempt may have run out of room.
-  removeUnusedFolders(store)
+  removeEmptyQuarantineFolders(store)
   const filesOf = (directory: string, prefix: string): StoredFile[] =>
     foreign.includes(directory) ? listStoredFiles(disk, directory, prefix) : []
   const snapshots = filesOf(directories.snapshotDirectory, SNAPSHOT_PREFIX)
   const logs = filesOf(directories.logDirectory, LOG_PREFIX)
   const lastZxid = Math.max(snapshots.at(-1)?.zxid ?? 0, logs.length === 0 ? 0 : endOfLogs(store))
   const text = `${swapText(foreign)}, and a member must not vote with an operator's copy. The files are unchanged`
-  const folder = setFilesAside(store, { reason: { word: SWAPPED, text }, lastZxid, snapshots, logs })
+  const folder = quarantineFiles(store, { reason: { word: SWAPPED_FOLDER_SUFFIX, text }, lastZxid, snapshots, logs })
   for (const directory of foreign) {
-    const target = (directory === directories.snapshotDirectory ? snapshotsIn : logsIn)(directories, folder)
+    const target = (directory === directories.snapshotDirectory ? quarantineSnapshotDirectory : quarantineLogDirectory)(
+      directories,
+      folder,
+    )
     for (const name of filesIn(disk, directory)) if (name !== SET_ASIDE) disk.rename(`${directory}/${name}`, `${target}/${name}`)
     for (const path of [target, directory]) disk.syncDirectory(path)
   }
@@ -87,7 +97,7 @@ function saveTreeIn({ disk, directories, clock }: HistoryStore, base: string, tr
   if (freeBytes < tree.bytesMin && disk.totalBytes?.(base) !== 0)
     throw noSpaceError(base, formatSpaceShortage(tree.bytesMin, freeBytes))
   const atMs = clock.nowMs()
-  const folder = `${base}/${SET_ASIDE}/${newFolderName(disk, directories, atMs, SAVED)}`
+  const folder = `${base}/${SET_ASIDE}/${newQuarantineFolderName(disk, directories, atMs, SAVED_FOLDER_SUFFIX)}`
   const version = `${folder}/${VERSION_DIRECTORY}`
   const like = `${base}/${VERSION_DIRECTORY}`
   try {
@@ -101,7 +111,7 @@ function saveTreeIn({ disk, directories, clock }: HistoryStore, base: string, tr
     throw error
   }
   const snapshots = listStoredFiles(disk, version, SNAPSHOT_PREFIX)
-  const change = { reason: { word: SAVED, text: tree.reason }, lastZxid: tree.zxid, snapshots, logs: [] }
+  const change = { reason: { word: SAVED_FOLDER_SUFFIX, text: tree.reason }, lastZxid: tree.zxid, snapshots, logs: [] }
   try {
     writeFileAtomically(
       disk,
@@ -117,8 +127,8 @@ function saveTreeIn({ disk, directories, clock }: HistoryStore, base: string, tr
 
 /** The path of a snapshot that `saveTree` has written at this zxid, or null. */
 export function savedSnapshotAt({ disk, directories }: HistoryStore, zxid: number): string | null {
-  const snapshots = listSetAside(disk, directories)
-    .filter(({ name }) => name.includes(`-${SAVED}`))
+  const snapshots = listQuarantineFolders(disk, directories)
+    .filter(({ name }) => name.includes(`-${SAVED_FOLDER_SUFFIX}`))
     .flatMap(({ paths }) => paths.map((path) => `${path}/${VERSION_DIRECTORY}`))
     .flatMap((version) => (disk.exists(version) ? listStoredFiles(disk, version, SNAPSHOT_PREFIX) : []))
   return snapshots.findLast((file) => file.zxid === zxid)?.path ?? null

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
 import { finishLineageChange, type HistoryStore } from '../../src/directory/lineage-change.ts'
-import { listSetAside } from '../../src/directory/set-aside-folder.ts'
+import { listQuarantineFolders } from '../../src/directory/quarantine-folder.ts'
 import { lastLoggedZxid, truncateLogs } from '../../src/directory/txn-log-truncate.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { type SnapshotWriterOptions, writeSnapshotNow } from '../../src/snapshot/snapshot-writer.ts'
@@ -36,8 +36,8 @@ function store(disk: MemoryDisk): HistoryStore {
 }
 
 /** The only set-aside folder, and the names of its logs and snapshots. */
-function setAside(disk: MemoryDisk): { readonly directory: string; readonly names: string[] } {
-  const [history, ...more] = listSetAside(disk, directories)
+function quarantineData(disk: MemoryDisk): { readonly directory: string; readonly names: string[] } {
+  const [history, ...more] = listQuarantineFolders(disk, directories)
   if (history === undefined || more.length > 0) throw new Error(`${more.length + 1} folders, or none`)
   const directory = `${history.paths[0]}/version-2`
   return { directory, names: disk.list(directory).sort() }
@@ -61,7 +61,7 @@ test('the removed entries are set aside as a valid log, together with later logs
   const disk = diskWith(0, 8)
   truncate(disk, 6)
   disk.crash()
-  const { directory, names } = setAside(disk)
+  const { directory, names } = quarantineData(disk)
   expect(names).toEqual(['log.7', 'log.9', 'snapshot.8'])
   expect(readAll(disk, { directory, afterZxid: 6 }).zxids).toEqual([7, 8, 9, 10])
   expect(disk.readFile(`${directory}/log.7`)).toEqual(sampleLogFile([7, 8]))
@@ -70,7 +70,7 @@ test('the removed entries are set aside as a valid log, together with later logs
 test('nothing is set aside if no transaction follows the zxid', () => {
   const disk = diskWith(0)
   expect(truncate(disk, 10)).toBe(true)
-  expect(listSetAside(disk, directories)).toEqual([])
+  expect(listQuarantineFolders(disk, directories)).toEqual([])
 })
 
 test('truncation works at every zxid, at file boundaries and beyond the end', () => {
@@ -137,7 +137,7 @@ test.each([
     putSnapshot(disk, 0, 0, sections)
     putSnapshot(disk, 4, endZxid, sections)
     expect(truncate(disk, 6)).toBe(true)
-    expect(setAside(disk).names).toEqual(endZxid > 6 ? ['log.7', 'log.9', 'snapshot.4'] : ['log.7', 'log.9'])
+    expect(quarantineData(disk).names).toEqual(endZxid > 6 ? ['log.7', 'log.9', 'snapshot.4'] : ['log.7', 'log.9'])
   }
 })
 
@@ -208,8 +208,8 @@ test('a power failure at any step leaves either the full or the truncated log', 
           .sort(),
       ).toEqual(isWhole ? ['snapshot.0', 'snapshot.8'] : ['snapshot.0'])
       // A change without a plan leaves no trace, and a change with a plan is completed.
-      if (isWhole) expect(listSetAside(crashed, directories)).toEqual([])
-      else expect(setAside(crashed).names).toEqual(['log.4', 'log.5', 'log.9', 'snapshot.8'])
+      if (isWhole) expect(listQuarantineFolders(crashed, directories)).toEqual([])
+      else expect(quarantineData(crashed).names).toEqual(['log.4', 'log.5', 'log.9', 'snapshot.8'])
       outcomes.add(isWhole ? 'old' : 'new')
     }
   }

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WatchedFiles } from '../../../../tests/support/watched-files.ts'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
-import { makeSetAsideFolder, snapshotsIn } from '../../src/directory/set-aside-folder.ts'
+import { createQuarantineFolder, quarantineSnapshotDirectory } from '../../src/directory/quarantine-folder.ts'
 import { writeFileAtomically } from '../../src/disk/atomic-file.ts'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
 
@@ -96,7 +96,7 @@ describe.runIf(process.platform !== 'win32')('modes of files', () => {
   test('a set-aside folder has the permissions of the directory that its files come from', () => {
     const directories = locateDirectories(directory, directory)
     mkdirSync(directories.snapshotDirectory, 0o700)
-    const folder = makeSetAsideFolder(disk, directories, 0, 'restore', () => 'note')
-    expect(modeOf(snapshotsIn(directories, folder))).toBe('700')
+    const folder = createQuarantineFolder(disk, directories, 0, 'restore', () => 'note')
+    expect(modeOf(quarantineSnapshotDirectory(directories, folder))).toBe('700')
   })
 })

@@ -175,7 +175,7 @@ class QuorumPeer implements RunningServer, PeerHost {
   }
 
   quarantine(reason: string): void {
-    this.afterLoading(this.replica.setHistoryAside(reason), () => {
+    this.afterLoading(this.replica.quarantineHistory(reason), () => {
       this.components.epochs.forgetHistory()
       this.components.lineage.adoptId(0)
     })

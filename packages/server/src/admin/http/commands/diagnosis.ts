@@ -1,7 +1,7 @@
 // `GET /commands/diagnosis`: the facts that `tskeeper doctor` compares across members. It also works without a quorum.
 
 import { formatMembership } from '@tskeeper/core'
-import { listLineages } from '@tskeeper/storage/directory/set-aside-folder'
+import { listLineages } from '@tskeeper/storage/directory/quarantine-folder'
 import { type Disk, DiskError, HUNG_MS } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, orNull } from '@tskeeper/storage/disk/disk-job'
 import { asOneCall } from '@tskeeper/storage/disk/disk-queue'
@@ -145,7 +145,7 @@ function* readFiles(config: ServerConfig, disk: Disk, view: ServerView, files: R
   const disks: JsonValue[] = []
   for (const path of new Set([config.dataDir, config.dataLogDir])) disks.push(yield* freeSpaceOf(disk, path))
   files['disks'] = disks
-  const folders = yield* asOneCall(setAsideIn(config, disk))
+  const folders = yield* asOneCall(quarantinedIn(config, disk))
   files['set_aside'] = folders ?? []
   files['is_set_aside_read'] = folders !== null
 }
@@ -164,7 +164,7 @@ function* freeSpaceOf(disk: Disk, path: string): DiskJob<JsonValue> {
 }
 
 /** The folders with set-aside data. Null after a disk error. */
-function* setAsideIn({ dataDir, dataLogDir }: ServerConfig, disk: Disk): DiskJob<readonly string[] | null> {
+function* quarantinedIn({ dataDir, dataLogDir }: ServerConfig, disk: Disk): DiskJob<readonly string[] | null> {
   const directories = { dataDir, dataLogDir, snapshotDirectory: '', logDirectory: '', initializeFiles: [] }
   try {
     return (yield* listLineages(disk, directories)).flatMap(({ paths }) => paths)

@@ -3,7 +3,7 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import type { StoredFile } from '../disk/file-names.ts'
 
-export interface SetAsideReason {
+export interface QuarantineReason {
   /** The suffix of the folder's name: letters and hyphens. */
   readonly word: string
   /** The reason for operators, as a clause that follows "because". */
@@ -11,15 +11,15 @@ export interface SetAsideReason {
 }
 
 /** The word for files that no server can start from. */
-export const DAMAGED = 'damaged'
+export const CORRUPT_FOLDER_SUFFIX = 'damaged'
 /** The word for files that an operator has put in the place of the server's own. */
-export const SWAPPED = 'swapped'
+export const SWAPPED_FOLDER_SUFFIX = 'swapped'
 /** The word for a tree that only the server's memory had. */
-export const SAVED = 'saved'
+export const SAVED_FOLDER_SUFFIX = 'saved'
 
 /** What is set aside, and why. */
-export interface SetAsideFiles {
-  readonly reason: SetAsideReason
+export interface QuarantinedFiles {
+  readonly reason: QuarantineReason
   /** The last zxid in the files that are set aside. */
   readonly lastZxid: number
   /** The files to set aside. */
@@ -30,7 +30,7 @@ export interface SetAsideFiles {
 }
 
 export interface QuarantineReadmeInput {
-  readonly change: SetAsideFiles
+  readonly change: QuarantinedFiles
   readonly atMs: number
   /** The snapshot folder and the log folder. They differ only with a separate `dataLogDir`. */
   readonly snapshots: string
@@ -47,17 +47,18 @@ export function formatReadme({ change, atMs, snapshots, logs }: QuarantineReadme
     `Why:  ${change.reason.text}`,
   ]
   if (isApart) lines.push(`The snapshots are in ${snapshots}, the logs in ${logs}.`)
-  if (change.reason.word !== SAVED)
+  if (change.reason.word !== SAVED_FOLDER_SUFFIX)
     lines.push('', 'To see the transactions of a log:', '', `  bin/zkTxnLogToolkit.sh ${logs}/version-2/log.<zxid>`)
   if (isComplete(change)) lines.push('', ...howToSeeTheTree(snapshots, logs), '', ...howToTakeItBack(snapshots, logs))
-  else if (change.reason.word !== DAMAGED && change.reason.word !== SWAPPED) lines.push('', ...HOW_TO_REPEAT)
+  else if (change.reason.word !== CORRUPT_FOLDER_SUFFIX && change.reason.word !== SWAPPED_FOLDER_SUFFIX)
+    lines.push('', ...HOW_TO_REPEAT)
   lines.push('', 'Remove the whole folder when nobody needs it any more.', '')
   return lines.join('\n')
 }
 
 /** The log line: which files were set aside, why and where, and how to inspect and restore them. */
-export function warningOf(
-  change: SetAsideFiles,
+export function formatQuarantineWarning(
+  change: QuarantinedFiles,
   { snapshots, logs }: { readonly snapshots: string; readonly logs: string },
 ): string {
   const where = snapshots === logs ? snapshots : `${snapshots} and ${logs}`
@@ -65,10 +66,10 @@ export function warningOf(
     ? `To look at it, start a standalone server on a copy, as README.txt there says. To restore it, run "${restoreCommand(snapshots, logs)}", which replaces the data of all members after a confirmation`
     : 'To look at it, run bin/zkTxnLogToolkit.sh on the logs there. To restore it, write the changes again with a client'
   const what = `Set aside ${contentOf(change)}, because ${change.reason.text}. It is in ${where}`
-  return change.reason.word === DAMAGED ? what : `${what}. ${how}`
+  return change.reason.word === CORRUPT_FOLDER_SUFFIX ? what : `${what}. ${how}`
 }
 
-function contentOf({ snapshots, logs, cut, lastZxid }: SetAsideFiles): string {
+function contentOf({ snapshots, logs, cut, lastZxid }: QuarantinedFiles): string {
   const logCount = logs.length + (cut === undefined ? 0 : 1)
   const parts = [countOf(snapshots.length, 'snapshot'), countOf(logCount, 'transaction log')].filter((part) => part !== '')
   return `${parts.join(' and ')} up to zxid ${hexText(lastZxid)}`
@@ -80,8 +81,8 @@ function countOf(count: number, what: string): string {
 }
 
 /** Whether a server can start from the set-aside files alone. The truncated end of a log is not enough. */
-function isComplete({ snapshots, cut, reason }: SetAsideFiles): boolean {
-  return cut === undefined && snapshots.length > 0 && reason.word !== DAMAGED
+function isComplete({ snapshots, cut, reason }: QuarantinedFiles): boolean {
+  return cut === undefined && snapshots.length > 0 && reason.word !== CORRUPT_FOLDER_SUFFIX
 }
 
 function howToSeeTheTree(snapshots: string, logs: string): string[] {

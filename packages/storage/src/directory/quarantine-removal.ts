@@ -6,10 +6,10 @@ import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
 import { asOneCall } from '../disk/disk-queue.ts'
 import { allocatedBytesOf } from '../disk/free-bytes.ts'
 import { readEarlierParts } from './earlier-lineage.ts'
-import { type HistoryStore, nameOfOpenFolder } from './lineage-change.ts'
+import { type HistoryStore, pendingQuarantineFolder } from './lineage-change.ts'
 import type { PurgeResult } from './purge.ts'
-import { contentsOf, listLineages, type SetAsideLineage } from './set-aside-folder.ts'
-import { SAVED, SWAPPED } from './set-aside-text.ts'
+import { listLineages, type QuarantinedHistory, quarantineContentsOf } from './quarantine-folder.ts'
+import { SAVED_FOLDER_SUFFIX, SWAPPED_FOLDER_SUFFIX } from './quarantine-text.ts'
 
 /** The default retention period. */
 export const SET_ASIDE_RETAIN_DAYS = 30
@@ -27,10 +27,10 @@ export interface ExpiryOptions extends HistoryStore {
 
 /** Removes the folders that are older than `retainDays`. */
 export function removeExpiredHistory(options: ExpiryOptions): PurgeResult {
-  return runNow(removeExpired(options))
+  return runNow(removeExpiredFolders(options))
 }
 
-export function* removeExpired(options: ExpiryOptions): DiskJob<PurgeResult> {
+export function* removeExpiredFolders(options: ExpiryOptions): DiskJob<PurgeResult> {
   const { disk, directories, clock, logger, retainDays, historyRetainHours = 0, onRemove } = options
   const earlier = new Set((yield* asOneCall(readEarlierParts(disk, directories))).map(({ name }) => name))
   const removed: string[] = []
@@ -38,7 +38,7 @@ export function* removeExpired(options: ExpiryOptions): DiskJob<PurgeResult> {
   for (const history of yield* asOneCall(removable(options))) {
     const days = Math.max(retainDays, earlier.has(history.name) ? historyRetainHours / 24 : 0)
     if (clock.nowMs() - history.createdMs < days * DAY_MS) continue
-    const { files, directories: emptied } = yield* asOneCall(contentsOf(disk, history))
+    const { files, directories: emptied } = yield* asOneCall(quarantineContentsOf(disk, history))
     for (const path of [...files, ...emptied]) {
       try {
         if (files.includes(path)) onRemove?.(path)
@@ -66,7 +66,7 @@ export function* removeExpired(options: ExpiryOptions): DiskJob<PurgeResult> {
 export function freeSpace(store: HistoryStore, base: string): boolean {
   const { disk, logger } = store
   for (const history of expendable(store)) {
-    const { files, directories } = runNow(contentsOf(disk, history))
+    const { files, directories } = runNow(quarantineContentsOf(disk, history))
     const freedBytes = files.filter((path) => path.startsWith(`${base}/`)).reduce((sum, path) => sum + disk.size(path), 0)
     if (freedBytes === 0) continue
     logger.warn(
@@ -88,17 +88,19 @@ export function freeSpace(store: HistoryStore, base: string): boolean {
 export function removableBytes(store: HistoryStore, base: string): number {
   const { disk } = store
   return expendable(store)
-    .flatMap((history) => runNow(contentsOf(disk, history)).files)
+    .flatMap((history) => runNow(quarantineContentsOf(disk, history)).files)
     .filter((path) => path.startsWith(`${base}/`))
     .reduce((sum, path) => sum + allocatedBytesOf(disk, path), 0)
 }
 
-function expendable(store: HistoryStore): SetAsideLineage[] {
-  return runNow(removable(store)).filter(({ name }) => ![SAVED, SWAPPED].some((word) => name.includes(`-${word}`)))
+function expendable(store: HistoryStore): QuarantinedHistory[] {
+  return runNow(removable(store)).filter(
+    ({ name }) => ![SAVED_FOLDER_SUFFIX, SWAPPED_FOLDER_SUFFIX].some((word) => name.includes(`-${word}`)),
+  )
 }
 
 /** The folders that may be removed, oldest first. Excludes the target of a change in progress. */
-function* removable({ disk, directories }: HistoryStore): DiskJob<SetAsideLineage[]> {
-  const open = yield* nameOfOpenFolder(disk, directories)
+function* removable({ disk, directories }: HistoryStore): DiskJob<QuarantinedHistory[]> {
+  const open = yield* pendingQuarantineFolder(disk, directories)
   return (yield* listLineages(disk, directories)).filter(({ name }) => name !== open)
 }

@@ -2,7 +2,7 @@ import { capital, diagnosed, type EnsembleInfo } from '../../survey/ensemble-inf
 import type { Finding } from '../finding.ts'
 
 /** Reports set-aside data, which an operator may want to recover. */
-export function checkSetAside(info: EnsembleInfo): readonly Finding[] {
+export function checkQuarantine(info: EnsembleInfo): readonly Finding[] {
   return diagnosed(info).flatMap(({ name, diagnosis }): Finding[] =>
     diagnosis.set_aside.length === 0
       ? []

@@ -3,8 +3,8 @@ import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
 import { changeLineage, type HistoryStore } from '../../src/directory/lineage-change.ts'
-import { listSetAside } from '../../src/directory/set-aside-folder.ts'
-import { freeSpace, removeExpiredHistory } from '../../src/directory/set-aside-removal.ts'
+import { listQuarantineFolders } from '../../src/directory/quarantine-folder.ts'
+import { freeSpace, removeExpiredHistory } from '../../src/directory/quarantine-removal.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { DIRECTORY, emptyDisk, LogFixture, putFile, readAll, sampleLogFile, upTo } from '../log/sample-log.ts'
 
@@ -22,7 +22,7 @@ function makeBench(disk: MemoryDisk = emptyDisk()): Bench {
 }
 
 /** Sets aside a log with `count` transactions. */
-function setLogAside(bench: Bench, count: number): void {
+function quarantineLog(bench: Bench, count: number): void {
   const path = `${DIRECTORY}/log.1`
   putFile(bench.disk, path, sampleLogFile(upTo(count)))
   changeLineage(bench, {
@@ -34,14 +34,14 @@ function setLogAside(bench: Bench, count: number): void {
 }
 
 function names(bench: Bench): string[] {
-  return listSetAside(bench.disk, directories).map(({ name }) => name)
+  return listQuarantineFolders(bench.disk, directories).map(({ name }) => name)
 }
 
 test('a folder is removed after the retention period, and each of its files is reported', () => {
   const bench = makeBench()
-  setLogAside(bench, 3)
+  quarantineLog(bench, 3)
   bench.clock.advance(10 * DAY_MS)
-  setLogAside(bench, 4)
+  quarantineLog(bench, 4)
   bench.clock.advance(20 * DAY_MS - 60_000)
   const notifications: string[] = []
   const remove = (): string[] => {
@@ -71,9 +71,9 @@ test('other entries in the set-aside directory are kept', () => {
 test('on a full disk, set-aside folders are removed oldest first so that the log can continue', () => {
   const bench = makeBench()
   const { disk, logger } = bench
-  setLogAside(bench, 1000)
+  quarantineLog(bench, 1000)
   bench.clock.advance(1000)
-  setLogAside(bench, 900)
+  quarantineLog(bench, 900)
   const [oldest = '', newer = ''] = names(bench)
   disk.whenFull('/data', () => freeSpace(bench, '/data'))
   const fixture = new LogFixture(disk, { preallocationBytes: 0 })
@@ -109,7 +109,7 @@ test('when the log disk is full, set-aside folders whose data are on the snapsho
   const snapshot = { name: 'snapshot.5', path: '/data/version-2/snapshot.5', zxid: 5 }
   changeLineage(bench, { reason: { word: 'restore', text: 'the test says so' }, lastZxid: 5, snapshots: [snapshot], logs: [] })
   // Only the README is on the other disk.
-  for (const { paths } of listSetAside(disk, bench.directories))
+  for (const { paths } of listQuarantineFolders(disk, bench.directories))
     disk.remove(`${paths.find((path) => path.startsWith('/logs'))}/README.txt`)
   expect(freeSpace(bench, '/logs')).toBe(false)
   expect(freeSpace(bench, '/data')).toBe(true)
@@ -121,7 +121,7 @@ test('a full disk does not remove the target folder of a change in progress', ()
   bench.disk.makeDirectory(`${folder}/version-2`)
   for (const path of [`${folder}/README.txt`, `${folder}/version-2/currentEpoch`]) putFile(bench.disk, path, Uint8Array.of(50))
   expect(freeSpace(bench, '/data')).toBe(false)
-  setLogAside(bench, 3)
+  quarantineLog(bench, 3)
   expect(freeSpace(bench, '/data')).toBe(true)
   expect(names(bench)).toEqual(['20231124-221320-refused'])
 })

@@ -25,14 +25,14 @@ const UNREACHABLE = new Set(['EXDEV', 'EACCES', 'EPERM', 'EROFS'])
 type Position = 'beside' | 'inside'
 
 /** A set-aside folder. With a separate `dataLogDir` it consists of two folders of the same name. */
-export interface SetAsideFolder {
+export interface QuarantineFolder {
   readonly name: string
   readonly snapshots: Position
   readonly logs: Position
 }
 
 /** A set-aside folder found on disk. */
-export interface SetAsideLineage {
+export interface QuarantinedHistory {
   readonly name: string
   /** The creation time from the name, in milliseconds since 1970. */
   readonly createdMs: number
@@ -43,20 +43,23 @@ export interface SetAsideLineage {
 }
 
 /** The directory for the folder's snapshots. */
-export function snapshotsIn(directories: DataDirectories, folder: SetAsideFolder): string {
+export function quarantineSnapshotDirectory(directories: DataDirectories, folder: QuarantineFolder): string {
   return `${rootOf(directories.dataDir, folder.snapshots)}/${folder.name}/${VERSION_DIRECTORY}`
 }
 
-export function logsIn(directories: DataDirectories, folder: SetAsideFolder): string {
+export function quarantineLogDirectory(directories: DataDirectories, folder: QuarantineFolder): string {
   return `${rootOf(directories.dataLogDir, folder.logs)}/${folder.name}/${VERSION_DIRECTORY}`
 }
 
 /** The paths of the snapshot folder and the log folder. They differ only with a separate `dataLogDir`. */
-export function pathsOf(
+export function quarantinePathsOf(
   directories: DataDirectories,
-  folder: SetAsideFolder,
+  folder: QuarantineFolder,
 ): { readonly snapshots: string; readonly logs: string } {
-  return { snapshots: directoryOf(snapshotsIn(directories, folder)), logs: directoryOf(logsIn(directories, folder)) }
+  return {
+    snapshots: directoryOf(quarantineSnapshotDirectory(directories, folder)),
+    logs: directoryOf(quarantineLogDirectory(directories, folder)),
+  }
 }
 
 function rootOf(base: string, position: Position): string {
@@ -67,19 +70,19 @@ function rootOf(base: string, position: Position): string {
  * Durably creates a folder that contains only its README.txt. `word` is the suffix of its name; `formatReadme` returns the README's
  * text.
  */
-export function makeSetAsideFolder(
+export function createQuarantineFolder(
   disk: Disk,
   directories: DataDirectories,
   nowMs: number,
   word: string,
   formatReadme: (paths: { readonly snapshots: string; readonly logs: string }) => string,
-): SetAsideFolder {
+): QuarantineFolder {
   const { dataDir, dataLogDir } = directories
-  const name = newFolderName(disk, directories, nowMs, word)
+  const name = newQuarantineFolderName(disk, directories, nowMs, word)
   const snapshots = makePart(disk, dataDir, name)
   const logs = dataLogDir === dataDir ? snapshots : makePart(disk, dataLogDir, name)
   const folder = { name, snapshots, logs }
-  const paths = pathsOf(directories, folder)
+  const paths = quarantinePathsOf(directories, folder)
   const readme = utf8Bytes(formatReadme(paths))
   for (const path of new Set([paths.snapshots, paths.logs])) {
     const file = disk.open(`${path}/${README_FILE}`, 'create')
@@ -94,9 +97,9 @@ export function makeSetAsideFolder(
   return folder
 }
 
-export function newFolderName(disk: Disk, directories: DataDirectories, nowMs: number, word: string): string {
+export function newQuarantineFolderName(disk: Disk, directories: DataDirectories, nowMs: number, word: string): string {
   const wanted = `${stampOf(nowMs)}-${word}`
-  const taken = new Set(listSetAside(disk, directories).map(({ name }) => name))
+  const taken = new Set(listQuarantineFolders(disk, directories).map(({ name }) => name))
   let name = wanted
   for (let number = 2; taken.has(name); number++) name = `${wanted}-${number}`
   return name
@@ -135,11 +138,11 @@ function makePartAt(disk: Disk, base: string, name: string, position: Position):
 }
 
 /** Lists all set-aside folders, oldest first. */
-export function listSetAside(disk: Disk, directories: DataDirectories): SetAsideLineage[] {
+export function listQuarantineFolders(disk: Disk, directories: DataDirectories): QuarantinedHistory[] {
   return runNow(listSetAsideJob(disk, directories))
 }
 
-export function* listSetAsideJob(disk: Disk, { dataDir, dataLogDir }: DataDirectories): DiskJob<SetAsideLineage[]> {
+export function* listSetAsideJob(disk: Disk, { dataDir, dataLogDir }: DataDirectories): DiskJob<QuarantinedHistory[]> {
   const withData = new Set<string>()
   const found = new Map<string, string[]>()
   for (const base of new Set([dataDir, dataLogDir])) {
@@ -154,7 +157,7 @@ export function* listSetAsideJob(disk: Disk, { dataDir, dataLogDir }: DataDirect
       }
     }
   }
-  const histories: SetAsideLineage[] = []
+  const histories: QuarantinedHistory[] = []
   for (const [name, paths] of found) {
     const createdMs = createdOf(name)
     if (createdMs !== null) histories.push({ name, createdMs, paths, hasData: withData.has(name) })
@@ -174,15 +177,15 @@ function* fileNamesIn(disk: Disk, folder: string): DiskJob<string[] | null> {
   }
 }
 
-/** Like `listSetAside`, without the folders that hold no data. */
-export function* listLineages(disk: Disk, directories: DataDirectories): DiskJob<SetAsideLineage[]> {
+/** Like `listQuarantineFolders`, without the folders that hold no data. */
+export function* listLineages(disk: Disk, directories: DataDirectories): DiskJob<QuarantinedHistory[]> {
   return (yield* listSetAsideJob(disk, directories)).filter(({ hasData }) => hasData)
 }
 
 /** Lists the files and directories of a folder. Removing the files and then the directories, in order, deletes the folder. */
-export function* contentsOf(
+export function* quarantineContentsOf(
   disk: Disk,
-  { paths }: SetAsideLineage,
+  { paths }: QuarantinedHistory,
 ): DiskJob<{ readonly files: string[]; readonly directories: string[] }> {
   const files: string[] = []
   const directories: string[] = []

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
 import { type DataDirectories, locateDirectories } from '../../src/directory/data-directories.ts'
 import { finishLineageChange, type HistoryStore, setHistoryAside } from '../../src/directory/lineage-change.ts'
-import { listSetAside } from '../../src/directory/set-aside-folder.ts'
+import { listQuarantineFolders } from '../../src/directory/quarantine-folder.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { emptyDisk, putFile, sampleLogFile, upTo } from '../log/sample-log.ts'
 
@@ -18,7 +18,7 @@ test('with a separate dataLogDir, logs and snapshots go to two folders of the sa
   putFile(disk, '/logs/version-2/log.6', sampleLogFile([6, 7]))
   const store = storeOf(disk, locateDirectories('/data', '/logs'))
   setHistoryAside(store, 'the test says so')
-  const [history] = listSetAside(disk, store.directories)
+  const [history] = listQuarantineFolders(disk, store.directories)
   expect(history?.paths).toEqual(['/data/set-aside/20231114-221320-refused', '/logs/set-aside/20231114-221320-refused'])
   expect(disk.list(`${history?.paths[0]}/version-2`)).toEqual(['snapshot.5'])
   expect(disk.list(`${history?.paths[1]}/version-2`)).toEqual(['log.6'])
@@ -38,7 +38,7 @@ test('the folder is created inside version-2 if that is a mount point or its par
     setHistoryAside(store, 'the test says so')
     disk.crash()
     finishLineageChange(store)
-    const [history, ...more] = listSetAside(disk, store.directories)
+    const [history, ...more] = listQuarantineFolders(disk, store.directories)
     expect([history?.paths, more]).toEqual([['/data/version-2/set-aside/20231114-221320-refused'], []])
     expect(disk.list(`${history?.paths[0]}/version-2`)).toEqual(['log.1'])
     expect(disk.list('/data/version-2').sort()).toEqual(['awaiting-leader', 'set-aside'])
@@ -52,7 +52,7 @@ test('two lineages that are set aside in the same second get separate folders', 
     putFile(disk, '/data/version-2/log.1', sampleLogFile(upTo(3)))
     setHistoryAside(store, 'the test says so')
   }
-  const names = listSetAside(disk, store.directories).map(({ name }) => name)
+  const names = listQuarantineFolders(disk, store.directories).map(({ name }) => name)
   expect(names).toEqual(['20231114-221320-refused', '20231114-221320-refused-2', '20231114-221320-refused-3'])
 })
 
@@ -64,7 +64,7 @@ test('nothing changes if the folder cannot be created', () => {
   expect(() => setHistoryAside(store, 'the test says so')).toThrow(/EIO/)
   finishLineageChange(store)
   expect(disk.list('/data/version-2')).toEqual(['log.1'])
-  expect(listSetAside(disk, store.directories)).toEqual([])
+  expect(listQuarantineFolders(disk, store.directories)).toEqual([])
 })
 
 test('an archive of a folder is left alone, and does not prevent a start', () => {
@@ -73,6 +73,6 @@ test('an archive of a folder is left alone, and does not prevent a start', () =>
   disk.makeDirectory('/data/set-aside')
   putFile(disk, '/data/set-aside/20231114-221320-refused.tar.gz', new Uint8Array(20))
   finishLineageChange(store)
-  expect(listSetAside(disk, store.directories)).toEqual([])
+  expect(listQuarantineFolders(disk, store.directories)).toEqual([])
   expect(disk.list('/data/set-aside')).toEqual(['20231114-221320-refused.tar.gz'])
 })
