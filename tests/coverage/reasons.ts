@@ -35,7 +35,7 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
   },
   'core/src/zab': {
     'committed-window': [VIEWS, SIZES, TYPES],
-    handover: [PEERS, TYPES, VIEWS],
+    'leader-transfer': [PEERS, TYPES, VIEWS],
     'joined-servers': ['a resumption on a server outside the configuration'],
     'retained-connections': [SETTINGS, safety('a session that moves or expires during a change of leader')],
     leader: [PEERS, INPUT, LATE, VIEWS, 'the last epoch'],
@@ -59,7 +59,7 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     'ensemble-membership': ['a proposed configuration that an older proposal replaces'],
     'join-state': [VIEWS],
     'epoch-store': [IO, safety('data that a running member sets aside')],
-    'leader-moves': [LATE],
+    'leader-transfer-tracker': [LATE],
     'new-disk-permission': [TYPES],
     'own-lineage': [IO, SIZES],
     'peer-components': [SETTINGS, VIEWS, IO],

@@ -202,7 +202,7 @@ const EXTENSION_MARK = 0x74736b70
 const EXTENSION_PREFIX_SIZE = 8
 /** The bits of the flags. */
 const HAS_LEASES = 1
-const KNOWS_HANDOVER = 2
+const KNOWS_LEADER_TRANSFER = 2
 const HAS_CLIENTS = 4
 const HAS_KEEPER = 8
 const HAS_ADOPTED_EPOCH = 16
@@ -257,7 +257,7 @@ export function writeExtension(out: ByteWriter, extension: Extension): void {
   }
   out.writeInt(
     (hasLeases ? HAS_LEASES : 0) |
-      (knowsHandover ? KNOWS_HANDOVER : 0) |
+      (knowsHandover ? KNOWS_LEADER_TRANSFER : 0) |
       (hasClients ? HAS_CLIENTS : 0) |
       (hasKeeper ? HAS_KEEPER : 0) |
       (hasAdoptedEpoch ? HAS_ADOPTED_EPOCH : 0) |
@@ -285,7 +285,7 @@ export function readExtension(input: ByteReader): Extension | null {
     readableBytes,
     lastTransaction,
     hasLeases: (flags & HAS_LEASES) !== 0,
-    ...((flags & KNOWS_HANDOVER) !== 0 && { knowsHandover: true }),
+    ...((flags & KNOWS_LEADER_TRANSFER) !== 0 && { knowsHandover: true }),
     ...((flags & HAS_CLIENTS) !== 0 && { hasClients: true }),
     ...((flags & HAS_KEEPER) !== 0 && { hasKeeper: true }),
     ...((flags & HAS_ADOPTED_EPOCH) !== 0 && { hasAdoptedEpoch: true }),

@@ -34,7 +34,7 @@ async function ensemble(seed: number, size = 3) {
     leader,
     serving,
     pass,
-    handOverCount: () => lines.filter((line) => line.startsWith('LEADING is over: its disk')).length,
+    transferCount: () => lines.filter((line) => line.startsWith('LEADING is over: its disk')).length,
     acknowledged: () => writes.filter(({ client }) => client.replies[0]?.err === ErrorCode.OK).map(({ path }) => path),
     async write(durationMs: number) {
       for (let ms = 0; ms < durationMs; ms += 500) {
@@ -64,11 +64,11 @@ async function leaderAfterHang(seed: number, size = 3) {
   return scene
 }
 
-async function handOversWithSlowDisks(seed: number) {
+async function transfersWithSlowDisks(seed: number) {
   const scene = await ensemble(seed)
   for (const node of [scene.first, ...scene.others]) syncsTake(node, 7000, 9000)
   await scene.write(30_000)
-  return scene.handOverCount()
+  return scene.transferCount()
 }
 
 test.each([
@@ -88,7 +88,7 @@ test.each([
     await scene.pass(HANG_MS)
     expect(scene.first.server?.mode).toBe('follower')
     for (const node of [scene.first, ...scene.others]) expect(await scene.missingAt(node, scene.acknowledged())).toEqual([])
-    expect(scene.handOverCount()).toBe(1)
+    expect(scene.transferCount()).toBe(1)
   },
 )
 
@@ -96,12 +96,12 @@ test('a leader stays while its disk is slow but finishes its syncs', async () =>
   const scene = await ensemble(1)
   syncsTake(scene.first, 2000, 4500)
   await scene.write(30_000)
-  expect(scene.handOverCount()).toBe(0)
+  expect(scene.transferCount()).toBe(0)
   expect(scene.acknowledged()).toHaveLength(60)
 })
 
 test('a leader stays when all disks are equally slow', async () => {
-  expect(await handOversWithSlowDisks(1)).toBe(0)
+  expect(await transfersWithSlowDisks(1)).toBe(0)
 })
 
 test.each([1, 2])('a leader stays when the others do not form a quorum (%i voters)', async (size) => {
@@ -115,7 +115,7 @@ test('a leader keeps leading if the follower that a successor would need is down
   await scene.write(1000)
   scene.others[1]?.machine.pause()
   await scene.pass(15_000)
-  expect(scene.handOverCount()).toBe(0)
+  expect(scene.transferCount()).toBe(0)
 })
 
 test('planted bug: the test fails if a leader ignores its own hung disk', async () => {
@@ -126,5 +126,5 @@ test('planted bug: the test fails if a leader ignores its own hung disk', async 
 
 test("planted bug: the test fails if a leader ignores the state of its followers' disks", async () => {
   onTestFinished(insteadOf(LeaderDiskCheck, 'canOthersGoOn', () => () => true))
-  expect(await handOversWithSlowDisks(1)).toBeGreaterThan(0)
+  expect(await transfersWithSlowDisks(1)).toBeGreaterThan(0)
 })

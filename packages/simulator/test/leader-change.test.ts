@@ -1,6 +1,6 @@
 // Changes of leader whose exact course the test chooses. Some tests also plant a bug, to show that they would notice it.
 
-import { Handover } from '@tskeeper/core'
+import { LeaderTransfer } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { Endpoints, ForwardedRequests, Handshake, WriteBudget } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
@@ -335,7 +335,7 @@ test('a successor that is paused during the handover follows the next leader whe
   const { machine } = ensemble.node(successorId)
   const { old: client } = await ensemble.openSession(successorId, LONG_TIMEOUT_MS)
   plant(
-    Handover,
+    LeaderTransfer,
     'retire',
     (original) =>
       function (this: object, ...call: never[]): void {

@@ -20,7 +20,7 @@ import {
   voteOf,
   withTrust,
 } from '../election/disk-status.ts'
-import { SLOW_SYNC_MS } from '../zab/handover.ts'
+import { SLOW_SYNC_MS } from '../zab/leader-transfer.ts'
 import { noEffects } from '../zab/no-effects.ts'
 import type { ReconfigOutcome } from '../zab/process-reconfig.ts'
 import { EpochSkip } from './epoch-skip.ts'

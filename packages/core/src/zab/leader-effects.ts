@@ -7,7 +7,7 @@ import type { LearnerLineage, LocalHistoryView } from './lineage-marks.ts'
 
 /**
  * What a leader asks of its shell, in the order of the calls. During these calls, the shell must not call the leader, except for
- * `stop`, `epochStored`, `beginSync` and `handedOver` during `synchronise`, and `syncRequested` and `requestRound` for its own clients.
+ * `stop`, `epochStored`, `beginSync` and `syncQueued` during `synchronise`, and `syncRequested` and `requestRound` for its own clients.
  *
  * - "Durable on return" means: on disk when the call returns. So "persist, then send" is the order of two calls.
  * - Packets to one link leave in the order of the calls, and after all packets that the shell queued for that link before.
@@ -28,7 +28,7 @@ export interface LeaderEffects<Link extends object> {
   sendLeaderInfo(link: Link, zxid: number): void
   /**
    * Synchronises the learner, now or over many turns. The shell plans with `LearnerSync`, asks `leader.beginSync` for a slot, and sends the
-   * missing transactions. Then it calls `LearnerSync.handOver` and `leader.handedOver` in one turn. `learner` is the history at the time
+   * missing transactions. Then it calls `LearnerSync.startForwarding` and `leader.syncQueued` in one turn. `learner` is the history at the time
    * when the learner connected.
    */
   synchronise(link: Link, learner: LearnerLineage): void

@@ -344,8 +344,8 @@ export class Leader<Link extends object> {
    * All missing transactions are queued, including those that were committed while a snapshot was sent. NEWLEADER follows, and live packets
    * from now on.
    */
-  handedOver(link: Link): void {
-    if (!this.learners.handOver(link)) return
+  syncQueued(link: Link): void {
+    if (!this.learners.startForwarding(link)) return
     // The learner's ACK of NEWLEADER will cover all that is committed now.
     this.learners.get(link)?.acknowledged(Math.max(this.lastCommitted, epochStart(this.proposedEpoch)))
     // Before the epoch is established, NEWLEADER carries the last proposed configuration, and the quorum for NEWLEADER commits

@@ -78,7 +78,7 @@ export class LearnerLinks<Link extends object> {
   }
 
   /** All missing transactions are queued, and live packets follow. Returns false if the link is closed. */
-  handOver(link: Link): boolean {
+  startForwarding(link: Link): boolean {
     const learner = this.learners.get(link)
     if (learner === undefined) return false
     assert(learner.phase === 'syncing', 'a learner must be in the phase "syncing" to be handed over')

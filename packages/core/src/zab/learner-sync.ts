@@ -45,8 +45,8 @@ export interface SyncOptions {
  *     endOfLog         -> then everything is planned                 }
  *     offerFollowing *    while `isBehindWindow`: transactions from the log    } until `isCaughtUp`, as fast as
  *     sendChunk *         otherwise: transactions from the window              } the learner reads
- *     handOver            later committed ones      }
- *     (NEWLEADER)                                   } in one turn, with `leader.handedOver`
+ *     sendRemaining            later committed ones      }
+ *     (NEWLEADER)                                   } in one turn, with `leader.syncQueued`
  *     forwardProposed     uncommitted proposals     }
  *
  * If this server also has the learner's last transaction, the learner gets all later ones (DIFF). If the learner's last transaction is
@@ -150,7 +150,7 @@ export class LearnerSync {
     return this.queued < Math.max(this.window.lastEvicted, this.lastOffered)
   }
 
-  /** Whether the remaining committed transactions are so few that `handOver` can send them at once. */
+  /** Whether the remaining committed transactions are so few that `sendRemaining` can send them at once. */
   get isCaughtUp(): boolean {
     const { window } = this
     // Under a heavy load, a stream may never gain on the commits. So it may leave as much to the link's buffer as has been proposed
@@ -194,7 +194,7 @@ export class LearnerSync {
    * Sends the transactions that were committed after `lastQueued`. The caller must register the learner for live packets in the
    * same turn.
    */
-  handOver(): void {
+  sendRemaining(): void {
     assert(this.begun !== null, 'a synchronisation must be planned before the learner is handed over')
     this.sendCommitted(this.window.committedCount)
   }

@@ -102,8 +102,8 @@ export class ObserverMaster<Link extends object> {
   }
 
   /** All missing transactions are queued. NEWLEADER follows, and INFORM packets from now on. */
-  handedOver(link: Link): void {
-    if (!this.observers.handOver(link)) return
+  syncQueued(link: Link): void {
+    if (!this.observers.startForwarding(link)) return
     this.effects.sendNewLeader(link, epochStart(this.options.epoch), this.options.configs.lastSeen)
   }
 

@@ -82,7 +82,7 @@ class Bench {
 
   synchronise(link: NamedLink): void {
     this.leader.beginSync(link, 'diff')
-    this.leader.handedOver(link)
+    this.leader.syncQueued(link)
   }
 
   ack(link: NamedLink, epoch: number, counter: number): void {
@@ -303,7 +303,7 @@ test('a learner gets live packets from its handover on, after NEWLEADER', () => 
   bench.leader.beginSync(link, 'snap')
   expect(bench.leader.forwarding).not.toContain(link)
   expect(bench.take()).toEqual([])
-  bench.leader.handedOver(link)
+  bench.leader.syncQueued(link)
 
   expect(bench.leader.forwarding).toContain(link)
   expect(bench.take()).toEqual(['s3 newLeader 2.0 version 0.0'])
@@ -804,7 +804,7 @@ test('the number of running synchronisations of each kind is reported whenever i
   for (const link of [three, four]) bench.promise(link, 1, zxidOf(1, 1))
   bench.leader.beginSync(three, 'snap')
   bench.leader.beginSync(four, 'snap')
-  bench.leader.handedOver(three)
+  bench.leader.syncQueued(three)
   expect(syncCounts.splice(0)).toEqual(['snap 1', 'snap 2'])
   bench.ack(three, 2, 0)
   bench.leader.linkClosed(four)
@@ -823,7 +823,7 @@ test('the limit on concurrent snapshots refuses observers but not voters, and an
   expect(bench.take().at(-1)).toMatch(/^s5 closed: 1 learners are being synchronised already/)
 
   for (const link of [four, three]) {
-    bench.leader.handedOver(link)
+    bench.leader.syncQueued(link)
     bench.ack(link, 2, 0)
   }
   const six = bench.greet(6, 1, true)

@@ -28,7 +28,7 @@ interface Case extends Partial<SyncOptions> {
 /** Adds a line for NEWLEADER if packets follow it. */
 function handOver(sync: LearnerSync, sink: SyncRecorder, isObserver = false): void {
   for (let counter = 1; sync.isBehindWindow; counter++) expect(sync.offerFollowing(zxidOf(1, counter), BYTES, 0, 4)).toBe(true)
-  sync.handOver()
+  sync.sendRemaining()
   const before = sink.lines.length
   if (!isObserver) sync.forwardProposed()
   if (sink.lines.length > before) sink.lines.splice(before, 0, 'newLeader')
@@ -231,7 +231,7 @@ test('a long difference is sent in pieces, and none of it while it is planned', 
     sync.sendChunk()
     chunks.push(sink.lines.splice(0))
   }
-  sync.handOver()
+  sync.sendRemaining()
 
   expect(chunks).toEqual([['diff 1.7'], ['committed 1.2', 'committed 1.3'], ['committed 1.4', 'committed 1.5']])
   expect(sink.lines).toEqual(['committed 1.6', 'committed 1.7'])

@@ -60,7 +60,7 @@ class Bench {
     const link = this.greet()
     this.send(link, Packet.ackEpoch, zxidOf(1, 5), intBytes(1))
     this.leader.beginSync(link, 'diff')
-    this.leader.handedOver(link)
+    this.leader.syncQueued(link)
     this.send(link, Packet.ack, zxidOf(this.leader.epoch, 0))
     return link
   }
@@ -166,7 +166,7 @@ test('a returning partner is needed for commits only once it is synchronised', (
   bench.take()
   bench.write(1)
   expect(bench.take()).toEqual(['commit 2.1'])
-  bench.leader.handedOver(link)
+  bench.leader.syncQueued(link)
   bench.take()
   bench.write(2)
   expect(bench.take()).toEqual([])

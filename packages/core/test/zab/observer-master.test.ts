@@ -44,7 +44,7 @@ class Bench {
     const link = this.open(sid)
     this.send(link, Packet.ackEpoch, zxidOf(1, 5), intBytes(1))
     this.master.beginSync(link, 'diff')
-    this.master.handedOver(link)
+    this.master.syncQueued(link)
     this.send(link, Packet.ack, zxidOf(2, 0))
     return link
   }
@@ -122,7 +122,7 @@ test('observers beyond the limit of concurrent synchronisations are refused, and
   expect(links.map((link) => bench.master.beginSync(link, 'snap'))).toEqual([true, true, false])
   const [first] = links
   if (first === undefined) throw new Error('an observer is missing')
-  bench.master.handedOver(first)
+  bench.master.syncQueued(first)
   bench.send(first, Packet.ack, zxidOf(2, 0))
   const again = bench.open(6)
   bench.send(again, Packet.ackEpoch, zxidOf(1, 5), intBytes(1))

@@ -42,7 +42,7 @@ const MEANINGS: Readonly<Record<string, string>> = {
   upToDate: "A majority has the leader's history. The receiver may serve clients.",
 }
 
-const HANDOVER_PACKETS: Readonly<Record<number, string>> = { 0x6301: 'move', 0x6302: 'refused', 0x6303: 'successor' }
+const LEADER_TRANSFER_PACKETS: Readonly<Record<number, string>> = { 0x6301: 'move', 0x6302: 'refused', 0x6303: 'successor' }
 const WITH_PATH = /^(create(2|Container|TTL)?|delete|[sg]etData|exists|getChildren2?|sync)$/
 const NAMES: Record<string, string> = { create2: 'create', getData: 'get', setData: 'set', getChildren2: 'ls', getChildren: 'ls' }
 
@@ -92,7 +92,7 @@ export function quorumDecoder(): Decoder {
     }
     if (span.scan(input.view, input.position, input.bytes.length, 2 ** 30) > 0) return null
     input.position = span.end
-    const type = HANDOVER_PACKETS[span.type] ?? wire.quorumPacketName(span.type)
+    const type = LEADER_TRANSFER_PACKETS[span.type] ?? wire.quorumPacketName(span.type)
     const data = input.bytes.subarray(span.dataStart, span.authStart)
     const fields: Record<string, string | number> = { type: type.toUpperCase(), bytes: span.end - span.start }
     const name = type === 'revalidate' && new ByteReader(data).readLong() === 0n ? 'lease' : type

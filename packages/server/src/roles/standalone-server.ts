@@ -82,7 +82,7 @@ class StandaloneServer implements RunningServer {
     })
     const restoreTarget: RestoreTarget = {
       serverId: 0,
-      handOver: () => null,
+      forwardToLeader: () => null,
       replaceDatabase: (database, request, onInstalled) => this.replaceDatabase(database, request, onInstalled),
     }
     this.endpoints = new Endpoints({ config, ...options, metrics, replica, restoreTarget, moveLeader: null })

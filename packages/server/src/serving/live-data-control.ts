@@ -35,7 +35,7 @@ export interface RestoreTarget {
    * On a learner, forwards the backup to the leader and resolves when the restored data has reached this server. Returns null if
    * this server can restore it itself. Throws `RestoreRefusedError`.
    */
-  handOver(chunks: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> | null
+  forwardToLeader(chunks: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> | null
   /**
    * Replaces the server's database with this one, whose `lastZxid` is that of the backup. Calls `onInstalled` when the restore can no longer
    * be undone, and settles when the server serves the new data. Throws `RestoreRefusedError`.
@@ -108,7 +108,7 @@ export class LiveDataControl implements DataControl {
   async restore(chunks: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> {
     const { target } = this.deps
     return (
-      target.handOver(chunks, options) ??
+      target.forwardToLeader(chunks, options) ??
       (await this.restoreHere(chunks, { ...options, member: target.serverId, onInstalled: () => {} })).backupZxid
     )
   }

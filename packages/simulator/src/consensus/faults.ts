@@ -97,8 +97,8 @@ export const FAULTS: Readonly<Record<FaultName, (strike: Strike) => Undo>> = {
   handover({ ensemble: { leader, random }, other }) {
     leader?.act(({ leading }) => {
       if (!leading?.acceptsWrites) return
-      if (random.isLikely(0.3)) leading.handover.begin('the zxids are used up')
-      else leading.handover.move(random.pick([other.id, null]), null)
+      if (random.isLikely(0.3)) leading.leaderTransfer.begin('the zxids are used up')
+      else leading.leaderTransfer.move(random.pick([other.id, null]), null)
     })
     return null
   },

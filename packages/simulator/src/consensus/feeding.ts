@@ -91,8 +91,8 @@ export class Feeding implements SyncSink {
   private proceed(): void {
     const { sync, leader, wire } = this
     if (sync.isCaughtUp) {
-      sync.handOver()
-      leader.handedOver(wire)
+      sync.sendRemaining()
+      leader.syncQueued(wire)
       if (wire.greeting?.type === QuorumPacketType.followerInfo) sync.forwardProposed()
       return
     }

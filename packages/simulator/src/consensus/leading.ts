@@ -1,11 +1,11 @@
-// Carries out the effects of `Leader`, `LifeSigns` and `Handover`, as the server's `LeaderRole` does.
+// Carries out the effects of `Leader`, `LifeSigns` and `LeaderTransfer`, as the server's `LeaderRole` does.
 
 import {
   EMPTY_DISK_WAIT_MS,
   formatMembership,
-  Handover,
   Leader,
   type LeaderEffects,
+  LeaderTransfer,
   type LearnerLineage,
   LifeSigns,
   type LocalHistoryView,
@@ -28,7 +28,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   readonly isWaiting = false
   readonly lineage: LocalHistoryView
   readonly leader: Leader<Wire>
-  readonly handover: Handover<Wire, null>
+  readonly leaderTransfer: LeaderTransfer<Wire, null>
   readonly heartbeats: Heartbeats
   acceptsWrites = false
   private readonly host: RoleHost
@@ -72,7 +72,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     const { pause } = host.lifecycle
     this.disloyalVoters = new DisloyalVoters(runtime.clock, config.quorum.epochWaitMs, pause.joinLimitMs(id), pause.backoffOf(id))
     this.signs = this.makeSigns()
-    this.handover = this.makeHandover()
+    this.leaderTransfer = this.makeLeaderTransfer()
   }
 
   private timerFor(action: () => void): { startTimer(delayMs: number): void; cancelTimer(): void } {
@@ -102,9 +102,9 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     })
   }
 
-  private makeHandover(): Handover<Wire, null> {
-    return new Handover(this.host.id, this.leader, {
-      knowsHandover: () => true,
+  private makeLeaderTransfer(): LeaderTransfer<Wire, null> {
+    return new LeaderTransfer(this.host.id, this.leader, {
+      knowsLeaderTransfer: () => true,
       lastAckMs: () => 0,
       closesConnections: (wire) => wire?.greeting?.enclosure.hasClients === false,
       isOpen: (wire) => wire.isOpen,
@@ -120,7 +120,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
         this.host.lifecycle.successorNamed(successorId)
       },
       resign: (reason) => this.resign(reason),
-      ...this.timerFor(() => this.handover.timedOut()),
+      ...this.timerFor(() => this.leaderTransfer.timedOut()),
     })
   }
 
@@ -153,7 +153,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   }
 
   stop(): void {
-    for (const part of [this.leader, this.heartbeats, this.signs, this.handover]) part.stop()
+    for (const part of [this.leader, this.heartbeats, this.signs, this.leaderTransfer]) part.stop()
     this.listener?.close(() => {})
     this.listener = null
     for (const wire of this.wires) wire.close(this.host.shared.random.isLikely(0.5))
@@ -177,20 +177,20 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
 
   logged(zxid: number): void {
     this.leader.selfSynced(zxid)
-    this.handover.progressed()
+    this.leaderTransfer.progressed()
   }
 
   packet(wire: Wire, { type, zxid, bytes }: Packet): void {
     if (type === QuorumPacketType.ack && this.leader.isInBroadcast(wire)) this.signs.acknowledged(wire, zxid)
     this.leader.packet(wire, type, zxid, bytes, 0, bytes.length)
     this.signs.heard(wire)
-    this.handover.progressed()
+    this.leaderTransfer.progressed()
   }
 
   closed(wire: Wire): void {
     this.wires.delete(wire)
     this.leader.linkClosed(wire)
-    this.handover.progressed()
+    this.leaderTransfer.progressed()
   }
 
   /** Proposes a write, or a change to the members `next`. */
@@ -321,7 +321,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     for (const wire of this.leader.forwarding) wire.send(QuorumPacketType.commitAndActivate, zxid, named)
     for (const wire of this.leader.observing)
       wire.send(QuorumPacketType.informAndActivate, zxid, Uint8Array.of(...named, ...bytes))
-    if (designatedLeader !== this.host.id) this.handover.retire('the new configuration has another leader', [...this.wires])
+    if (designatedLeader !== this.host.id) this.leaderTransfer.retire('the new configuration has another leader', [...this.wires])
   }
 
   private commitNext(): Transaction {

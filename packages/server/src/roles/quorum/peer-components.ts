@@ -35,7 +35,7 @@ import { EpochStore } from './epoch-store.ts'
 import { MemberLimits } from './feeding/member-limits.ts'
 import { JoinState } from './join-state.ts'
 import { LeadingPort } from './leader/leading-port.ts'
-import { LeaderMoves, type MovingMember } from './leader-moves.ts'
+import { type LeaderTransferHost, LeaderTransferTracker } from './leader-transfer-tracker.ts'
 import { AuthenticatedNetwork } from './link/authenticated-network.ts'
 import { MemberAddresses } from './link/member-addresses.ts'
 import type { MemberDeps } from './member-deps.ts'
@@ -62,7 +62,7 @@ export interface PeerStart {
 }
 
 /** The interface through which the components call the member. */
-export interface PeerHost extends MemberEffects, MovingMember {
+export interface PeerHost extends MemberEffects, LeaderTransferHost {
   readonly role: Role | null
   /** Called when another member has sent a newer configuration. Returns true if this server adopts it. */
   adoptConfiguration(membership: Membership): boolean
@@ -77,7 +77,7 @@ export class PeerComponents implements MemberShellInfo {
   readonly serverId: number
   readonly endpoints: Endpoints
   readonly clients: ClientSide
-  readonly moves: LeaderMoves
+  readonly moves: LeaderTransferTracker
   readonly membership: EnsembleMembership
   readonly membershipStore: MembershipStore | null
   readonly epochs: EpochStore
@@ -155,7 +155,7 @@ export class PeerComponents implements MemberShellInfo {
       member: this.member,
     })
     this.replacement = this.makeReplacement()
-    this.moves = new LeaderMoves(host, runtime.timers)
+    this.moves = new LeaderTransferTracker(host, runtime.timers)
     this.endpoints = new Endpoints({
       config,
       ...options,

@@ -40,7 +40,7 @@ const LOG_SLICE_BYTES = 512 * 1024
 const UNREADABLE_LOG = 'The log cannot be read for a learner, which gets a snapshot instead'
 
 /** The state machine that synchronises a learner: that of a leader, or of a follower that feeds observers. */
-export type SyncMaster = Pick<Leader<QuorumLink>, 'beginSync' | 'handedOver' | 'close' | 'progressed' | 'sidOf'>
+export type SyncMaster = Pick<Leader<QuorumLink>, 'beginSync' | 'syncQueued' | 'close' | 'progressed' | 'sidOf'>
 
 export interface SyncSenderDeps {
   readonly leader: SyncMaster
@@ -359,8 +359,8 @@ export class SyncSender implements SyncSink {
       !this.sync.isBehindWindow,
       'the window has all that a learner lacks when it gets live packets',
     )
-    this.sync.handOver()
-    leader.handedOver(link)
+    this.sync.sendRemaining()
+    leader.syncQueued(link)
     if (this.isParticipant) this.sync.forwardProposed()
     link.flushLater()
   }

@@ -11,7 +11,7 @@ import {
   writeBackupRefused,
   writeBackupSign,
 } from '../link/backup-packets.ts'
-import { dataOf } from '../link/handover-packets.ts'
+import { dataOf } from '../link/leader-transfer-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 
 export class BackupReceiver {

@@ -22,7 +22,7 @@ export class LeaderDiskCheck {
   private readonly log: TxnLog
   private readonly timers: Timers
   private readonly resign: (reason: string) => void
-  private readonly handOver: (reason: string) => void
+  private readonly transferLeadership: (reason: string) => void
   private timer: TimerHandle | null = null
   private syncedZxid = 0
   /** The last proposal at the previous check. */
@@ -38,9 +38,9 @@ export class LeaderDiskCheck {
     log: TxnLog,
     timers: Timers,
     resign: (reason: string) => void,
-    handOver: (reason: string) => void,
+    transferLeadership: (reason: string) => void,
   ) {
-    this.handOver = handOver
+    this.transferLeadership = transferLeadership
     this.leader = leader
     this.log = log
     this.timers = timers
@@ -85,7 +85,8 @@ export class LeaderDiskCheck {
     if (lastCommitted < this.proposedZxid) this.stallScore = -HUNG_MS / INTERVAL_MS
     else if (isStalled || this.stallScore < 0) this.stallScore++
     else this.stallScore = Math.max(0, this.stallScore - 0.5)
-    if (this.stallScore >= STALLS_MAX) this.handOver("its disk cannot keep up with the writes, although a quorum's disks can")
+    if (this.stallScore >= STALLS_MAX)
+      this.transferLeadership("its disk cannot keep up with the writes, although a quorum's disks can")
   }
 
   /**

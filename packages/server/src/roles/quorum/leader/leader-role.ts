@@ -169,7 +169,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     if (this.phase.name !== 'serving') return refuse('the leader is not serving')
     // If the role ends meanwhile, the asking member reports the next leader.
     diskProbe.run(PROBE_MS, () => {
-      if (this.phase.name === 'serving') this.phase.serving.handover.move(targetId, refuse, diskProbe.problem)
+      if (this.phase.name === 'serving') this.phase.serving.leaderTransfer.move(targetId, refuse, diskProbe.problem)
     })
   }
 
@@ -177,7 +177,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     // The handover commits and answers the accepted writes of all members.
     this.deps.clients.finishRequests(() => {})
     if (this.phase.name !== 'serving') this.end(SERVER_STOPS)
-    else this.phase.serving.handover.begin(SERVER_STOPS, true)
+    else this.phase.serving.leaderTransfer.begin(SERVER_STOPS, true)
   }
 
   start(): void {
@@ -490,7 +490,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     this.serving?.broadcast.commitReconfig(zxid, designatedLeader)
     this.serving?.commit(zxid)
     if (designatedLeader !== this.deps.serverId && this.phase.name === 'serving')
-      this.serving?.handover.retire(`the new configuration makes server ${designatedLeader} the leader`, this.links.all)
+      this.serving?.leaderTransfer.retire(`the new configuration makes server ${designatedLeader} the leader`, this.links.all)
   }
 
   queryOracle(): boolean {

@@ -32,8 +32,8 @@ import { QuorumLink } from '../link/quorum-link.ts'
 import { idByteOf } from '../member-deps.ts'
 import type { RoleDeps } from '../role.ts'
 import { ArchiveWatch } from './archive-watch.ts'
-import { type LeaderHandover, makeHandover } from './handover.ts'
 import { LeaderDiskCheck } from './leader-disk-check.ts'
+import { makeLeaderTransfer, type OperatorLeaderTransfer } from './leader-transfer.ts'
 import { LearnerBroadcast } from './learner-broadcast.ts'
 import { LearnerRequests } from './learner-requests.ts'
 
@@ -49,7 +49,7 @@ export class LeaderServing {
   readonly pipeline: ProposingPipeline
   readonly broadcast: LearnerBroadcast
   readonly requests: LearnerRequests
-  readonly handover: LeaderHandover
+  readonly leaderTransfer: OperatorLeaderTransfer
   readonly archives: ArchiveWatch
   private readonly deps: RoleDeps
   private readonly authority: LeaderReconfigAuthority
@@ -84,7 +84,7 @@ export class LeaderServing {
     const preparer = replica.newPreparer(endpoints.authentication, config.reconfigEnabled ? this.authority : undefined)
     this.preparer = preparer
     this.diskCheck = new LeaderDiskCheck(leader, replica.log, runtime.timers, resign, (reason) =>
-      this.handover.begin(reason, true),
+      this.leaderTransfer.begin(reason, true),
     )
     this.diskCheck.synced(zxid)
     const { stack } = deps.clients
@@ -108,7 +108,7 @@ export class LeaderServing {
       onFailure: deps.onFailure,
     })
     this.pipeline = pipeline
-    this.handover = makeHandover(deps, leader, pipeline, resign, lastAckMs)
+    this.leaderTransfer = makeLeaderTransfer(deps, leader, pipeline, resign, lastAckMs)
     this.broadcast = new LearnerBroadcast(
       { audience: leader, window: replica.window, metrics, isProposalDue: () => pipeline.isFlushDue },
       zxid,
@@ -303,7 +303,7 @@ export class LeaderServing {
   stop(): void {
     this.isStopped = true
     this.pipeline.close()
-    this.handover.stop()
+    this.leaderTransfer.stop()
     this.reaper.stop()
     this.diskCheck.stop()
     this.stack.commits.finishSteps()
@@ -353,7 +353,7 @@ export class LeaderServing {
         const write = stack.writes.unanswered.takeOldest()
         assert(write.connection === connection && write.xid === xid, 'the pipeline must answer the oldest unanswered write')
       },
-      exhausted: () => this.handover.begin('the counter of this epoch is used up'),
+      exhausted: () => this.leaderTransfer.begin('the counter of this epoch is used up'),
       postponesReconfig: (request) => this.postponesReconfig(request),
     }
   }
@@ -395,7 +395,7 @@ export class LeaderServing {
       logger.warn(`A reconfig is refused: ${error.message}`)
       return false
     }
-    this.handover.begin('a reconfig needs an epoch after that of the list of members')
+    this.leaderTransfer.begin('a reconfig needs an epoch after that of the list of members')
     return true
   }
 

@@ -10,7 +10,7 @@ import { isIntroduction } from '../feeding/member-limits.ts'
 import type { ObserverLink } from '../feeding/observer-link.ts'
 import { ARCHIVE_REPORT } from '../link/archive-packets.ts'
 import { BackupPacketType } from '../link/backup-packets.ts'
-import { dataOf, HandoverPacketType, sendRefusal } from '../link/handover-packets.ts'
+import { dataOf, LeaderTransferPacketType, sendTransferRefusal } from '../link/leader-transfer-packets.ts'
 import { AcknowledgementProbe, LinkTraffic } from '../link/link-metrics.ts'
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
 import { learnerQueueOf, type Role, type RoleDeps } from '../role.ts'
@@ -186,9 +186,9 @@ export class LearnerConnections implements LinkHost {
       linkState.isObserver = true
       link.traffic = new LinkTraffic(this.deps.runtime.clock.nowMs())
     }
-    if (type === HandoverPacketType.move && this.leader.isInBroadcast(link)) {
+    if (type === LeaderTransferPacketType.move && this.leader.isInBroadcast(link)) {
       const data = dataOf(packet, bytes)
-      this.role.moveLeader(data.remaining() === 0 ? null : data.readNumber(), (reason) => sendRefusal(link, reason))
+      this.role.moveLeader(data.remaining() === 0 ? null : data.readNumber(), (reason) => sendTransferRefusal(link, reason))
       return
     }
     if (type === ARCHIVE_REPORT && link.learnerId !== null && this.leader.isInBroadcast(link)) {
@@ -226,7 +226,7 @@ export class LearnerConnections implements LinkHost {
     linkState.hasAsked = false
     linkState.hasAnswered = false
     this.deliverAck(link, linkState)
-    this.role.serving?.handover.progressed()
+    this.role.serving?.leaderTransfer.progressed()
   }
 
   private deliverAck(link: QuorumLink, linkState: LinkState): void {
@@ -253,6 +253,6 @@ export class LearnerConnections implements LinkHost {
     if (this.leader.isInBroadcast(link)) this.deps.replica.extendWindow()
     this.links.delete(link)
     this.leader.linkClosed(link)
-    this.role.serving?.handover.progressed()
+    this.role.serving?.leaderTransfer.progressed()
   }
 }

@@ -11,7 +11,7 @@ import type { RequestSender } from '../../../writes/forwarded-requests.ts'
 import type { NewSessionInfo } from '../../../writes/write-path.ts'
 import type { LimitProbe } from '../feeding/limit-probe.ts'
 import type { ObserverService, ObserverUpstream } from '../feeding/observer-service.ts'
-import { sendMove } from '../link/handover-packets.ts'
+import { sendTransferRequest } from '../link/leader-transfer-packets.ts'
 import {
   LEASE_PROBE_SESSION_ID,
   TouchedSessions,
@@ -104,7 +104,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     const link = this.openLink()
     this.refuseMove = refuse
     if (!this.knowsHandover) refuse('the leader does not run tskeeper 0.4.0 or later, or this server has an observer master')
-    else if (link !== null) sendMove(link, targetId)
+    else if (link !== null) sendTransferRequest(link, targetId)
   }
 
   moveRefused(reason: string): void {

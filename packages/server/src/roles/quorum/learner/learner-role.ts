@@ -13,7 +13,7 @@ import type { Contact } from '../../../telemetry/server-view.ts'
 import type { ObserverLink } from '../feeding/observer-link.ts'
 import { ObserverService } from '../feeding/observer-service.ts'
 import { Heartbeats } from '../heartbeats.ts'
-import { dataOf, HandoverPacketType } from '../link/handover-packets.ts'
+import { dataOf, LeaderTransferPacketType } from '../link/leader-transfer-packets.ts'
 import { writeSessionReport } from '../link/learner-packets.ts'
 import { LinkQueue } from '../link/link-metrics.ts'
 import { isLifeSign, isUnheard } from '../link/master-packets.ts'
@@ -247,15 +247,16 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       return
     }
     if (type === QuorumPacketType.commit && !this.hasJoined) this.liveness.heard()
-    if (type > QuorumPacketType.informAndActivate && this.hasJoined && this.handoverPacket(type, dataOf(packet, bytes))) return
+    if (type > QuorumPacketType.informAndActivate && this.hasJoined && this.leaderTransferPacket(type, dataOf(packet, bytes)))
+      return
     if (type === QuorumPacketType.leaderInfo && !this.leaderGreeted(new ByteReader(bytes.subarray(dataStart, dataEnd)))) return
     this.learner.packet(type, zxid, bytes, dataStart, dataEnd)
   }
 
   /** Returns false if the packet is of another kind. */
-  private handoverPacket(type: number, data: ByteReader): boolean {
-    if (type === HandoverPacketType.refused) this.upstream.moveRefused(data.readString() ?? '')
-    else if (type === HandoverPacketType.successor) {
+  private leaderTransferPacket(type: number, data: ByteReader): boolean {
+    if (type === LeaderTransferPacketType.refused) this.upstream.moveRefused(data.readString() ?? '')
+    else if (type === LeaderTransferPacketType.successor) {
       const successor = data.readNumber()
       this.deps.member.successorNamed(successor)
       this.leave(`the leader hands over to server ${successor}`, false, null)

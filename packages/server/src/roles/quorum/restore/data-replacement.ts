@@ -111,7 +111,7 @@ export class DataReplacement implements RestoreTarget {
 
   // --- RestoreTarget ---------------------------------------------------------------------------
 
-  handOver(chunks: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> | null {
+  forwardToLeader(chunks: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> | null {
     const role = this.member.servingRole()
     if (role !== null && role.leadership !== null) return null
     const leaderId = this.member.leaderId()

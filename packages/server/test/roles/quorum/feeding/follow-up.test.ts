@@ -55,7 +55,7 @@ class Scene {
       onCaughtUp: () => {
         this.isCaughtUp = true
         this.out = this.link.out
-        this.sync.handOver()
+        this.sync.sendRemaining()
         this.link.flushLater()
       },
       onFailed: (reason) => this.failures.push(reason),

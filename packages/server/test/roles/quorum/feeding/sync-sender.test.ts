@@ -32,7 +32,7 @@ async function syncKindOf(learnerZxid: number, lastBefore: number): Promise<Sync
           found = kind
           return false
         },
-        handedOver() {},
+        syncQueued() {},
         close() {},
         progressed() {},
         sidOf: () => 2,

@@ -34,9 +34,9 @@ const STRAGGLERS_MS = 100
 const LINGER_MS = 500
 
 /** What a handover asks of its shell. `Requester` is the shell's token for an operator's request. */
-export interface HandoverEffects<Link, Requester> {
+export interface LeaderTransferEffects<Link, Requester> {
   /** False for Apache's servers and for releases before 0.4.0. */
-  knowsHandover(link: Link): boolean
+  knowsLeaderTransfer(link: Link): boolean
   /** Whether a change of leader closes connections of this learner's clients, or with null, of this server's. */
   closesConnections(link: Link | null): boolean
   /** How long this follower took to acknowledge a recent proposal; 0 if that is unknown. */
@@ -66,17 +66,17 @@ type Stage<Link, Requester> =
   | { readonly name: 'asking' | 'insisting'; readonly reason: string; readonly checkpoint: Checkpoint }
   | { readonly name: 'lingering'; readonly reason: string; readonly links: readonly Link[] }
 
-export class Handover<Link extends object, Requester> {
+export class LeaderTransfer<Link extends object, Requester> {
   private readonly serverId: number
   private readonly leader: Leader<Link>
-  private readonly effects: HandoverEffects<Link, Requester>
+  private readonly effects: LeaderTransferEffects<Link, Requester>
   private stage: Stage<Link, Requester> = { name: 'leading' }
   /** The operator's choice of a successor. */
   private targetId: number | null = null
   /** This server will not be part of the next quorum. */
   private isStopping = false
 
-  constructor(serverId: number, leader: Leader<Link>, effects: HandoverEffects<Link, Requester>) {
+  constructor(serverId: number, leader: Leader<Link>, effects: LeaderTransferEffects<Link, Requester>) {
     this.serverId = serverId
     this.leader = leader
     this.effects = effects
@@ -145,12 +145,12 @@ export class Handover<Link extends object, Requester> {
       case 'draining':
         return effects.isDrained() || !this.mayCommit()
       case 'replying':
-        return !effects.closesConnections(null) && this.allKnowHandover(this.links)
+        return !effects.closesConnections(null) && this.allKnowLeaderTransfer(this.links)
       case 'asking':
         return this.lateAt(stage.checkpoint).length === 0
       case 'insisting': {
         const late = this.lateAt(stage.checkpoint)
-        return late.length === 0 || (this.successorAt(stage.checkpoint) !== null && this.allKnowHandover(late))
+        return late.length === 0 || (this.successorAt(stage.checkpoint) !== null && this.allKnowLeaderTransfer(late))
       }
       case 'lingering':
         return this.haveLeft(stage.links)
@@ -209,7 +209,7 @@ export class Handover<Link extends object, Requester> {
       this.retire(reason, [])
       return
     }
-    const notified = this.links.filter((link) => effects.knowsHandover(link))
+    const notified = this.links.filter((link) => effects.knowsLeaderTransfer(link))
     effects.nameSuccessor(successor, notified)
     const awaited = notified.filter((link) => leader.hasReached(link, checkpoint))
     this.retire(`${reason}, and server ${successor} takes over`, awaited)
@@ -225,8 +225,8 @@ export class Handover<Link extends object, Requester> {
     return this.links.filter((link) => !this.leader.hasReached(link, checkpoint))
   }
 
-  private allKnowHandover(links: readonly Link[]): boolean {
-    return links.every((link) => this.effects.knowsHandover(link))
+  private allKnowLeaderTransfer(links: readonly Link[]): boolean {
+    return links.every((link) => this.effects.knowsLeaderTransfer(link))
   }
 
   private haveLeft(links: readonly Link[]): boolean {
@@ -257,7 +257,7 @@ export class Handover<Link extends object, Requester> {
     const { links } = this
     if (lastSeen.version > committed.version) return 'a reconfiguration is in progress'
     // Such a voter would start an election, and the successor may need it for its quorum.
-    const others = this.votersAmong(links.filter((link) => !this.effects.knowsHandover(link)))
+    const others = this.votersAmong(links.filter((link) => !this.effects.knowsLeaderTransfer(link)))
     if (others.length > 0) return `all voters must run tskeeper 0.4.0 or later, unlike ${serverNames(others)}`
     const followers = this.votersAmong(links)
     if (targetId === null) return followers.length === 0 ? 'the leader has no follower that could take over' : null

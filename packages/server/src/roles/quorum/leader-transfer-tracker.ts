@@ -7,19 +7,19 @@ import type { Role } from './role.ts'
 /** The time within which the member must serve under the next leader. */
 const TIMEOUT_MS = 15_000
 
-export interface MovingMember {
+export interface LeaderTransferHost {
   /** The current role if it serves clients, or else null. */
   readonly servingRole: Role | null
   readonly member: { readonly leaderId: number | null }
 }
 
-export class LeaderMoves {
-  private readonly host: MovingMember
+export class LeaderTransferTracker {
+  private readonly host: LeaderTransferHost
   private readonly timers: Timers
   /** Settles the request in progress, with the next leader's id or with an error. */
   private settle: ((outcome: number | LeaderMoveError) => void) | null = null
 
-  constructor(host: MovingMember, timers: Timers) {
+  constructor(host: LeaderTransferHost, timers: Timers) {
     this.host = host
     this.timers = timers
   }

@@ -15,20 +15,20 @@ import {
 } from '@tskeeper/protocol/server'
 import type { QuorumLink } from './quorum-link.ts'
 
-export const HandoverPacketType = { move: 0x63_01, refused: 0x63_02, successor: 0x63_03 } as const
+export const LeaderTransferPacketType = { move: 0x63_01, refused: 0x63_02, successor: 0x63_03 } as const
 
-export function sendMove(link: QuorumLink, targetId: number | null): void {
-  send(link, HandoverPacketType.move, (out) => {
+export function sendTransferRequest(link: QuorumLink, targetId: number | null): void {
+  send(link, LeaderTransferPacketType.move, (out) => {
     if (targetId !== null) out.writeNumber(targetId)
   })
 }
 
-export function sendRefusal(link: QuorumLink, reason: string): void {
-  send(link, HandoverPacketType.refused, (out) => out.writeString(reason))
+export function sendTransferRefusal(link: QuorumLink, reason: string): void {
+  send(link, LeaderTransferPacketType.refused, (out) => out.writeString(reason))
 }
 
-export function sendSuccessor(link: QuorumLink, serverId: number): void {
-  send(link, HandoverPacketType.successor, (out) => out.writeNumber(serverId))
+export function sendTransferSuccessor(link: QuorumLink, serverId: number): void {
+  send(link, LeaderTransferPacketType.successor, (out) => out.writeNumber(serverId))
 }
 
 function send(link: QuorumLink, type: number, writeData: (out: ByteWriter) => void): void {

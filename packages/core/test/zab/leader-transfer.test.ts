@@ -1,8 +1,8 @@
 // Each row is a script: an input, then the effects that it causes. `wait N` is a timer that the input has started and left running.
 
 import { expect, test } from 'vitest'
-import { Handover } from '../../src/zab/handover.ts'
 import type { Leader } from '../../src/zab/leader.ts'
+import { LeaderTransfer } from '../../src/zab/leader-transfer.ts'
 import { makeConfig } from './configs.ts'
 
 /** Server 1 leads the followers 2 and 3 and the observer 4. */
@@ -38,8 +38,8 @@ function play(ensemble: Ensemble, script: readonly Step[]): Step[] {
     pingAll: () => ({ round: ++round }),
     hasReached: (link: Link, checkpoint: { round: number }) => link.round >= checkpoint.round,
   }
-  const handover = new Handover<Link, null>(1, leader as unknown as Leader<Link>, {
-    knowsHandover: ({ sid }) => sid !== ensemble.apache,
+  const leaderTransfer = new LeaderTransfer<Link, null>(1, leader as unknown as Leader<Link>, {
+    knowsLeaderTransfer: ({ sid }) => sid !== ensemble.apache,
     lastAckMs: () => 0,
     closesConnections: (link) => (link?.sid ?? 1) === ensemble.closing,
     isOpen: ({ isOpen }) => isOpen,
@@ -57,30 +57,30 @@ function play(ensemble: Ensemble, script: readonly Step[]): Step[] {
     nameSuccessor: (id, told) => {
       effects.push(`name ${id} to ${told.map(({ sid }) => sid).join()}`)
       // A link can close while the shell writes to it.
-      handover.progressed()
+      leaderTransfer.progressed()
     },
     resign: (reason) => void effects.push(`resign: ${reason}`),
   })
   const inputs: Record<string, (ids: number[]) => void> = {
-    move: ([id]) => handover.move(id ?? null, null, ensemble.diskProblem),
-    begin: () => handover.begin('why'),
-    shutdown: () => handover.begin('why', true),
-    retire: () => handover.retire('why', links),
-    stop: () => handover.stop(),
+    move: ([id]) => leaderTransfer.move(id ?? null, null, ensemble.diskProblem),
+    begin: () => leaderTransfer.begin('why'),
+    shutdown: () => leaderTransfer.begin('why', true),
+    retire: () => leaderTransfer.retire('why', links),
+    stop: () => leaderTransfer.stop(),
     timeout: () => {
-      if (timer !== null) handover.timedOut()
+      if (timer !== null) leaderTransfer.timedOut()
     },
     drained: () => {
       isDrained = true
-      handover.progressed()
+      leaderTransfer.progressed()
     },
     answer: (ids) => {
       for (const link of links) if (ids.includes(link.sid)) link.round = round
-      handover.progressed()
+      leaderTransfer.progressed()
     },
     leave: (ids) => {
       for (const link of links) if (ids.includes(link.sid)) link.isOpen = false
-      handover.progressed()
+      leaderTransfer.progressed()
     },
   }
   return script.map(([input]) => {
