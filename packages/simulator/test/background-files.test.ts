@@ -108,7 +108,7 @@ test('a member whose snapshot disk fails each close keeps serving, and reports t
         if (isFailing && this.path.startsWith(directory)) throw simulatedError('close', this.path, 'EIO')
       },
   )
-  const failures = () => [...(node.view?.metrics.sideJobs.failures.keys() ?? ['ended'])].sort()
+  const failures = () => [...(node.view?.metrics.backgroundTasks.failures.keys() ?? ['ended'])].sort()
   await write(8)
   expect(failures()).toEqual(['disk record', 'snapshot'])
   isFailing = false

@@ -2,6 +2,7 @@ import { areComparable } from '../survey/digests.ts'
 import { type Diagnosis, type EnsembleInfo, isServing, type MemberInfo, softwareOf } from '../survey/ensemble-info.ts'
 import { checkAdminPorts } from './checks/admin-ports.ts'
 import { checkArchives, hasArchive, isFollowing, withArchives } from './checks/archives.ts'
+import { checkBackgroundTasks } from './checks/background-tasks.ts'
 import { checkCertificates } from './checks/certificates.ts'
 import { checkClocks } from './checks/clocks.ts'
 import { checkDiskSpace } from './checks/disk-space.ts'
@@ -18,7 +19,6 @@ import { checkQuarantine, checkRepairs } from './checks/quarantine.ts'
 import { checkQuorum } from './checks/quorum.ts'
 import { checkConnections, checkContainers, checkResources, isBacklogKnown } from './checks/resources.ts'
 import { checkSequences } from './checks/sequences.ts'
-import { checkSideJobs } from './checks/side-jobs.ts'
 import { checkContact, checkData, isContactKnown } from './checks/sync.ts'
 import { checkVersions } from './checks/versions.ts'
 import { checkVoters } from './checks/voters.ts'
@@ -48,7 +48,7 @@ export const CHECKS: readonly Check[] = [
     covers: ({ diagnosis }) => diagnosis?.disks[0]?.inodes !== undefined,
     run: withArchives(checkDiskSpace),
   },
-  { name: 'side jobs', needsDiagnosis: true, covers: reports('failed_side_jobs'), run: withArchives(checkSideJobs) },
+  { name: 'side jobs', needsDiagnosis: true, covers: reports('failed_side_jobs'), run: withArchives(checkBackgroundTasks) },
   { name: 'archives', needsDiagnosis: false, isConclusive: hasArchive, run: checkArchives },
   { name: 'purging', needsDiagnosis: true, covers: reports('purge_interval_hours'), run: checkPurging },
   { name: 'speed of disks', needsDiagnosis: true, run: withArchives(checkDiskSpeed) },

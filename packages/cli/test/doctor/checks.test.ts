@@ -2,6 +2,7 @@ import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
 import type { ConfigFileInfo } from '../../src/connect/local-config.ts'
 import { checkAdminPorts } from '../../src/doctor/checks/admin-ports.ts'
+import { checkBackgroundTasks } from '../../src/doctor/checks/background-tasks.ts'
 import { checkCertificates } from '../../src/doctor/checks/certificates.ts'
 import { checkClocks } from '../../src/doctor/checks/clocks.ts'
 import { checkDiskSpace } from '../../src/doctor/checks/disk-space.ts'
@@ -16,7 +17,6 @@ import { checkQuarantine, checkRepairs } from '../../src/doctor/checks/quarantin
 import { checkQuorum } from '../../src/doctor/checks/quorum.ts'
 import { checkResources } from '../../src/doctor/checks/resources.ts'
 import { checkSequences } from '../../src/doctor/checks/sequences.ts'
-import { checkSideJobs } from '../../src/doctor/checks/side-jobs.ts'
 import { checkVersions } from '../../src/doctor/checks/versions.ts'
 import { checkVoters } from '../../src/doctor/checks/voters.ts'
 import { CHECKS } from '../../src/doctor/checks.ts'
@@ -141,7 +141,7 @@ test('different releases are a note', () => {
 
 test('a failed side job is a warning with its cause', () => {
   const members = [exampleMember(1), exampleMember(2, {}, { failed_side_jobs: { snapshot: 'no room' } })]
-  expect(told(checkSideJobs(exampleEnsembleInfo(members)))).toEqual([
+  expect(told(checkBackgroundTasks(exampleEnsembleInfo(members)))).toEqual([
     'warning: Server 2 has a failed side job (snapshot): no room',
   ])
 })

@@ -11,8 +11,8 @@ import { type DiskJob, io, runLater, runNow } from '@tskeeper/storage/disk/disk-
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import { TextError } from '@tskeeper/storage/disk/text-file'
 import { type TxnLog } from '@tskeeper/storage/log/txn-log'
+import type { BackgroundTaskMonitor } from '../runtime/background-task-monitor.ts'
 import type { TimerHandle, Timers } from '../runtime/runtime.ts'
-import type { SideJobs } from '../runtime/side-jobs.ts'
 import { portClashOf } from './check-ensemble.ts'
 import { DynamicConfigFiles, type DynamicConfigFilesOptions } from './dynamic-config-files.ts'
 import { isInForce, isSameList, type MembershipRecord, readRecord, recordPath, writeRecord } from './membership-record.ts'
@@ -21,7 +21,7 @@ import { readMembership } from './read-membership.ts'
 
 export interface MembershipStoreDeps extends DynamicConfigFilesOptions {
   readonly timers: Pick<Timers, 'after'>
-  readonly sideJobs: SideJobs
+  readonly backgroundTasks: BackgroundTaskMonitor
   readonly dataDir: string
   /** Null until the member has adopted its leader's epoch. */
   readonly servingLog: () => HeldLog | null
@@ -177,13 +177,13 @@ export class MembershipStore {
 
   /** Writes both lists to the configuration files, and only then removes the record. */
   private *catchUp(): DiskJob {
-    const { disk, dataDir, sideJobs, logger } = this.deps
+    const { disk, dataDir, backgroundTasks, logger } = this.deps
     yield* this.next === null ? this.files.nextDone() : this.files.proposed({ membership: this.next })
     yield* this.writeCommitted()
     if (yield* io(disk, 'exists', recordPath(dataDir))) yield* io(disk, 'remove', recordPath(dataDir))
     yield* io(disk, 'syncDirectory', dataDir)
     this.record = null
-    sideJobs.succeeded('configuration files', logger)
+    backgroundTasks.succeeded('configuration files', logger)
   }
 
   /** Writes a change that the configuration files lack, now or later. */
@@ -204,9 +204,9 @@ export class MembershipStore {
   }
 
   private failed(failure: string): void {
-    const { sideJobs, logger, configPath, dataDir } = this.deps
+    const { backgroundTasks, logger, configPath, dataDir } = this.deps
     const problem = `The members cannot be written to ${configPath} (${failure}). The server keeps them in ${recordPath(dataDir)}, and tries again`
-    sideJobs.failed('configuration files', logger, problem)
+    backgroundTasks.failed('configuration files', logger, problem)
     this.retryLater()
   }
 

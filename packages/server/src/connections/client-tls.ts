@@ -43,7 +43,7 @@ export class ClientTls {
     watch.watch(options)
     const renewal = new KeyRenewal({ settings, ...runtime, logger, network, watch })
     renewal.start()
-    metrics.sideJobs.watch('keys for clients', renewal)
+    metrics.backgroundTasks.watch('keys for clients', renewal)
     return new ClientTls(network, renewal, watch)
   }
 

@@ -32,8 +32,8 @@ const SAVE_RETRY_MS = 1000
 
 export async function startStandaloneServer(config: ServerConfig, options: ServerDeps): Promise<RunningServer> {
   const metrics = new ServerMetrics(options.slowRequests, options.runtime)
-  metrics.sideJobs.watch('audit log', options.auditLog)
-  metrics.sideJobs.watch('session journal', options.journal)
+  metrics.backgroundTasks.watch('audit log', options.auditLog)
+  metrics.backgroundTasks.watch('session journal', options.journal)
   const onFailure = (error: Error): void => server?.fail(error)
   const { replica, recovery } = await loadReplica({ config, ...options, metrics, onFailure })
   numberHistory(options.runtime, replica.directories.snapshotDirectory)
@@ -295,7 +295,7 @@ class StandaloneServer implements RunningServer {
         const problem = `The server has stopped serving, because ${reason}. It cannot save its tree in ${replica.directories.dataDir} (${failure.code})`
         if (this.isStopRequested) return this.settleClosed(new StartupError(problem, EXIT_DATA_DIRECTORY))
         const advice = 'Its memory may have the only copy, so do not stop it: give it room and a dataDir that it can write to'
-        this.metrics.sideJobs.failed('repair', logger, `${problem}. ${advice}`)
+        this.metrics.backgroundTasks.failed('repair', logger, `${problem}. ${advice}`)
       }
       await new Promise<void>((resolve) => runtime.timers.after(SAVE_RETRY_MS, resolve))
     }

@@ -109,7 +109,7 @@ export class DiskKeeper implements LogWatcher {
     const data = new DiskUsage(disk, directories.snapshotDirectory, this.snapshotQueue)
     const log = this.logQueue === this.snapshotQueue ? data : new DiskUsage(disk, directories.logDirectory, this.logQueue)
     this.usage = { data, log }
-    this.record = new RecordKeeper({ runtime, directories, logger, sideJobs: metrics.sideJobs, queueOf }, record)
+    this.record = new RecordKeeper({ runtime, directories, logger, backgroundTasks: metrics.backgroundTasks, queueOf }, record)
     const onCorruption = (path: string, problem: string): void => this.markCorrupt(path, problem)
     this.check = new FileCheck({ runtime, ownFiles, queueOf, writtenZxid: () => this.writtenZxid, onCorruption })
     ownFiles.onForeign = () => this.keepOwnHistory()
@@ -234,7 +234,7 @@ export class DiskKeeper implements LogWatcher {
 
   /** Call before all files are set aside. */
   forgetFiles(): void {
-    if (this.repair !== null) this.deps.metrics.sideJobs.succeeded('repair', this.deps.logger)
+    if (this.repair !== null) this.deps.metrics.backgroundTasks.succeeded('repair', this.deps.logger)
     this.repair = null
     this.check.clear()
   }
@@ -398,7 +398,7 @@ export class DiskKeeper implements LogWatcher {
     const record = this.record.current
     if (member === null || record === null || !this.isMemberWithHistory) return
     const foreign = ownFiles.foreignDirectories()
-    if (!metrics.sideJobs.failures.has('repair'))
+    if (!metrics.backgroundTasks.failures.has('repair'))
       this.report(
         'The server sets the files of another directory aside, and writes its data again from memory',
         swapText(foreign),
@@ -458,7 +458,7 @@ export class DiskKeeper implements LogWatcher {
     const { replica, repair } = this
     if (repair === null || replica === null || !replica.isTreeOfDisk) return
     if (repair.isStored) return this.endRepair()
-    const warn = (): void => this.deps.metrics.sideJobs.failed('repair', this.deps.logger, UNSTORED)
+    const warn = (): void => this.deps.metrics.backgroundTasks.failed('repair', this.deps.logger, UNSTORED)
     if (!this.leaveLog(replica.log, repair)) return warn()
     if (replica.database.lastZxid < repair.zxid || replica.snapshots.isPending) return
     if (repair.isTried === true) warn()
@@ -484,7 +484,7 @@ export class DiskKeeper implements LogWatcher {
       for (const path of paths) ownFiles.forget(path)
       if (snapshots.length + logs.length > 0)
         quarantineFiles(this.store, { reason: { word: CORRUPT_FOLDER_SUFFIX, text: repair.problem }, lastZxid, snapshots, logs })
-      metrics.sideJobs.succeeded('repair', logger)
+      metrics.backgroundTasks.succeeded('repair', logger)
       logger.info('The disk has all data again')
     })
   }
@@ -494,7 +494,7 @@ export class DiskKeeper implements LogWatcher {
       step()
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      this.deps.metrics.sideJobs.failed('repair', this.deps.logger, `The repair of the disk has failed: ${error.message}`)
+      this.deps.metrics.backgroundTasks.failed('repair', this.deps.logger, `The repair of the disk has failed: ${error.message}`)
     }
   }
 

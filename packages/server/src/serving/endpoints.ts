@@ -246,20 +246,20 @@ export class Endpoints implements WordService {
     const { config, logger } = this.deps
     if (config.clientPort === null && port !== 0 && port !== this.secureClientPort) {
       const problem = `The new configuration has the client address ${host}:${port}: restart this server to listen there`
-      this.deps.metrics.sideJobs.failed('client port', logger, problem)
+      this.deps.metrics.backgroundTasks.failed('client port', logger, problem)
       return
     }
     if (config.clientPort === null || (port === this.listener.port && host === config.clientPortAddress)) {
-      this.deps.metrics.sideJobs.succeeded('client port', logger)
+      this.deps.metrics.backgroundTasks.succeeded('client port', logger)
       return
     }
     this.listener.move(host === ANY_ADDRESS ? '' : host, port).then(
       () => {
         logger.info(`Clients are served on ${host}:${port} from now on`)
-        this.deps.metrics.sideJobs.succeeded('client port', logger)
+        this.deps.metrics.backgroundTasks.succeeded('client port', logger)
       },
       (error: unknown) =>
-        this.deps.metrics.sideJobs.failed(
+        this.deps.metrics.backgroundTasks.failed(
           'client port',
           logger,
           `Cannot listen for clients on ${host}:${port}: ${String(error)}`,
@@ -275,16 +275,16 @@ export class Endpoints implements WordService {
     this.secureAddress = name
     if (this.tls === null) {
       const problem = `The new configuration has the TLS client address ${name}: restart this server to listen there`
-      this.deps.metrics.sideJobs.failed('TLS client port', logger, problem)
+      this.deps.metrics.backgroundTasks.failed('TLS client port', logger, problem)
       return
     }
     this.listener.moveSecurely(isAnyAddress(host) ? '' : host, port, this.tls.network).then(
       () => {
         logger.info(`TLS clients are served on ${name} from now on`)
-        this.deps.metrics.sideJobs.succeeded('TLS client port', logger)
+        this.deps.metrics.backgroundTasks.succeeded('TLS client port', logger)
       },
       (error: unknown) =>
-        this.deps.metrics.sideJobs.failed(
+        this.deps.metrics.backgroundTasks.failed(
           'TLS client port',
           logger,
           `Cannot listen for TLS clients on ${name}: ${String(error)}`,

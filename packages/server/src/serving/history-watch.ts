@@ -99,13 +99,13 @@ export class HistoryWatch {
       }
       if (this.startText !== null && this.startText !== stored)
         yield* asOneCall(replaceFile(runtime.disk, this.startPath, utf8Bytes(this.startText)))
-      metrics.sideJobs.succeeded('history check', logger)
+      metrics.backgroundTasks.succeeded('history check', logger)
     } catch (error) {
       if (!(error instanceof DiskError || error instanceof StartupError)) throw error
       // A purge or a repair has moved a file during the search.
       const isMoved = error instanceof DiskError && error.code === 'ENOENT'
       if (!isMoved && isArchive)
-        metrics.sideJobs.failed('history check', logger, `The restorable moments could not be checked: ${error.message}`)
+        metrics.backgroundTasks.failed('history check', logger, `The restorable moments could not be checked: ${error.message}`)
     }
     const nowMs = runtime.clock.monotonicMs()
     if (rereads) this.rereadAtMs = nowMs + REST_PER_READING * (nowMs - beganMs)

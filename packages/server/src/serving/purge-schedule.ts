@@ -89,10 +89,10 @@ export class PurgeSchedule {
       const historyRetainHours = yield* findPartHours(store, config.historyRetainHours)
       yield* removeExpiredFolders({ ...store, retainDays: config.setAsideRetainDays, historyRetainHours })
       if (failed[0] !== undefined) throw failed[0].error
-      metrics.sideJobs.succeeded('purge', logger)
+      metrics.backgroundTasks.succeeded('purge', logger)
     } catch (error) {
       const problem = `The purge of old files failed; it is tried again at the next interval: ${String(error)}`
-      metrics.sideJobs.failed('purge', logger, problem)
+      metrics.backgroundTasks.failed('purge', logger, problem)
     }
     logger.info('Purge task completed.')
   }

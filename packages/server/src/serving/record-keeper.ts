@@ -9,8 +9,8 @@ import { FOREIGN_DIRECTORY } from '@tskeeper/storage/disk/directory-guards'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, orNull } from '@tskeeper/storage/disk/disk-job'
 import { asOneCall, type DiskQueue } from '@tskeeper/storage/disk/disk-queue'
+import type { BackgroundTaskMonitor } from '../runtime/background-task-monitor.ts'
 import type { Runtime } from '../runtime/runtime.ts'
-import type { SideJobs } from '../runtime/side-jobs.ts'
 
 /** On a slow disk the record is synced less often, so that it takes at most this share of the time from the log. */
 const SYNC_SHARE = 0.05
@@ -19,7 +19,7 @@ export interface DiskRecordWriterDeps {
   readonly runtime: Pick<Runtime, 'disk' | 'clock'>
   readonly directories: DataDirectories
   readonly logger: Logger
-  readonly sideJobs: SideJobs
+  readonly backgroundTasks: BackgroundTaskMonitor
   readonly queueOf: (path: string) => DiskQueue
 }
 
@@ -204,18 +204,18 @@ export class RecordKeeper {
     yield* overwriteRecord(disk, copy.path, latest, isSynced)
     if (isSynced) copy.restUntilMs = beganMs + (clock.monotonicMs() - beganMs) / SYNC_SHARE
     copy.hasFailed = false
-    if (!this.copies.some(({ hasFailed }) => hasFailed)) this.deps.sideJobs.succeeded('disk record', this.deps.logger)
+    if (!this.copies.some(({ hasFailed }) => hasFailed)) this.deps.backgroundTasks.succeeded('disk record', this.deps.logger)
   }
 
   private report(copy: Copy, failure: unknown): void {
     if (!(failure instanceof DiskError)) throw failure
-    const { sideJobs, logger } = this.deps
+    const { backgroundTasks, logger } = this.deps
     copy.isUnsynced = true
     copy.hasFailed = true
     this.securedEpoch = 0
     // That is reported with its remedy.
     if (failure.code === FOREIGN_DIRECTORY) return
-    sideJobs.failed(
+    backgroundTasks.failed(
       'disk record',
       logger,
       `The disk's record cannot be written, so a loss of recent logs may go unnoticed: ${failure.message}`,

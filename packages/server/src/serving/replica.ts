@@ -374,7 +374,7 @@ export class Replica {
     const giveUp = (reason: string): void => {
       const space = formatSpaceShortage(bytes, freeBytesOf(runtime.disk, snapshotDirectory) ?? 0)
       const problem = `This server cannot store its leader's snapshot, and tries again: ${reason}. It ${space} in ${snapshotDirectory}`
-      metrics.sideJobs.failed("leader's snapshot", logger, problem)
+      metrics.backgroundTasks.failed("leader's snapshot", logger, problem)
       failed()
     }
     if (!freeSpaceForSnapshot(config, this.disk.store, bytes, this.disk.loss && this.loadedZxid)) giveUp('no space left')

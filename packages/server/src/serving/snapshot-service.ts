@@ -118,7 +118,7 @@ export class SnapshotService {
 
   /** True from a failed periodic or start-up snapshot until one is stored. */
   get isOverdue(): boolean {
-    return this.deps.metrics.sideJobs.failures.has('snapshot')
+    return this.deps.metrics.backgroundTasks.failures.has('snapshot')
   }
 
   /** A lower bound for the size of a snapshot. Compression can shrink it to almost nothing. */
@@ -264,7 +264,7 @@ export class SnapshotService {
         const durationMs = nowMs - startedMs
         this.restUntilMs = nowMs + Math.min(REST_PER_SNAPSHOT * durationMs, REST_MS_MAX)
         metrics.snapshots.writeTimeMs.record(durationMs)
-        if (isBackup) metrics.sideJobs.succeeded('backup', logger)
+        if (isBackup) metrics.backgroundTasks.succeeded('backup', logger)
         const requests = this.takeWaiting()
         for (const [index, file] of files.entries()) requests[index]?.resolve({ zxid: options.source.zxid, file })
         // The server asked for a snapshot when this one was already being removed.
@@ -309,14 +309,14 @@ export class SnapshotService {
   private stored(): void {
     this.cancelRetry()
     this.retryMs = RETRY_MS_MIN
-    this.deps.metrics.sideJobs.succeeded('snapshot', this.deps.logger)
+    this.deps.metrics.backgroundTasks.succeeded('snapshot', this.deps.logger)
   }
 
   private failAlone(error: unknown): void {
     const { metrics, logger } = this.deps
     if (this.isWanted || !isMishap(error)) this.retryLater(error)
     if (!isMishap(error)) return
-    if (this.waiting.length > 0) metrics.sideJobs.failed('backup', logger, `A backup failed: ${error.message}`)
+    if (this.waiting.length > 0) metrics.backgroundTasks.failed('backup', logger, `A backup failed: ${error.message}`)
     for (const { reject } of this.takeWaiting()) reject(error)
   }
 
@@ -326,7 +326,7 @@ export class SnapshotService {
       return
     }
     const { runtime, metrics, logger, log } = this.deps
-    metrics.sideJobs.failed('snapshot', logger, `A snapshot failed and will be tried again: ${error.message}`)
+    metrics.backgroundTasks.failed('snapshot', logger, `A snapshot failed and will be tried again: ${error.message}`)
     this.cancelRetry()
     this.retryTimer = runtime.timers.after(this.retryMs, () => {
       this.retryTimer = null

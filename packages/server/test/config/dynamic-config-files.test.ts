@@ -8,7 +8,7 @@ import { DynamicConfigFiles } from '../../src/config/dynamic-config-files.ts'
 import { loadConfig } from '../../src/config/load-config.ts'
 import { MembershipStore } from '../../src/config/membership-store.ts'
 import type { ServerConfig } from '../../src/config/server-config.ts'
-import { SideJobs } from '../../src/runtime/side-jobs.ts'
+import { BackgroundTaskMonitor } from '../../src/runtime/background-task-monitor.ts'
 
 const PATH = '/srv/conf/zoo.cfg'
 const MAIN =
@@ -169,7 +169,7 @@ test('after a power failure at any point, the server has the old or the new memb
 })
 
 function storeOn(disk: MemoryDisk) {
-  const sideJobs = new SideJobs()
+  const backgroundTasks = new BackgroundTaskMonitor()
   let due = (): void => {}
   const after = (_ms: number, action: () => void) => {
     due = action
@@ -181,7 +181,7 @@ function storeOn(disk: MemoryDisk) {
     configPath: PATH,
     serverId: 1,
     dataDir: '/data',
-    sideJobs,
+    backgroundTasks,
     timers: { after },
     servingLog: () => null,
     onFailure: (error: Error) => expect.unreachable(error.message),
@@ -189,7 +189,7 @@ function storeOn(disk: MemoryDisk) {
   const { lastSeenMembership, dynamicConfigFile } = loadOn(disk)
   const store = new MembershipStore(deps, membersOf(disk), lastSeenMembership)
   store.start(dynamicConfigFile === null)
-  return { store, sideJobs, logger: deps.logger, retry: () => due() }
+  return { store, backgroundTasks, logger: deps.logger, retry: () => due() }
 }
 
 function unwritable(code = 'ENOSPC') {
@@ -207,7 +207,7 @@ function unwritable(code = 'ENOSPC') {
 test.each(['EROFS', 'EACCES', 'ENOSPC', 'ENOENT', 'EIO'])(
   'after %s, the data directory holds a change until the files can be written',
   (code) => {
-    const { disk, store, sideJobs, mend, retry } = unwritable(code)
+    const { disk, store, backgroundTasks, mend, retry } = unwritable(code)
     store.proposed(verifier(CHANGED))
     expect(loadOn(disk)).toMatchObject({ membership: { version: 0 }, lastSeenMembership: { version: 0x100000003 } })
     store.activated(verifier(CHANGED))
@@ -215,13 +215,13 @@ test.each(['EROFS', 'EACCES', 'ENOSPC', 'ENOENT', 'EIO'])(
     retry()
     expect(loadOn(disk)).toMatchObject({ membership: { version: 0x100000003 }, lastSeenMembership: null })
     expect(disk.list('/srv/conf')).toEqual(['zoo.cfg'])
-    expect(sideJobs.failures.get('configuration files')).toContain(code)
+    expect(backgroundTasks.failures.get('configuration files')).toContain(code)
     mend()
     retry()
     expect(disk.list('/data')).toEqual(['myid'])
     expect(membersOf(disk).version).toBe(0x100000003)
     expect(textOf(disk, `${PATH}.bak`)).toBe(`${MAIN}${MEMBERS}\n`)
-    expect(sideJobs.failures.size).toBe(0)
+    expect(backgroundTasks.failures.size).toBe(0)
   },
 )
 
@@ -246,9 +246,9 @@ test('an election does not overwrite an edit in files that have become writable'
 })
 
 test('unwritable files are no failure before the first reconfig', () => {
-  const { disk, store, sideJobs } = unwritable('EROFS')
+  const { disk, store, backgroundTasks } = unwritable('EROFS')
   store.activated(verifier(`${MEMBERS}\nversion=100000000`))
-  expect([disk.list('/data'), sideJobs.failures.size]).toEqual([['myid'], 0])
+  expect([disk.list('/data'), backgroundTasks.failures.size]).toEqual([['myid'], 0])
 })
 
 test('a change wins over an earlier edit, and over the client port of the main file', () => {

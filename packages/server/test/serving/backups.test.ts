@@ -73,9 +73,9 @@ test.each(['write', 'sync', 'rename'] as const)('a backup whose %s fails is repo
   const { replica, disk, finish, metrics } = await stage()
   disk.failNext({ operation, code: 'EIO' })
   await expect(finish(replica.snapshots.take())).rejects.toThrow('EIO')
-  expect([disk.list(DIRECTORY), [...metrics.sideJobs.failures.keys()]]).toEqual([[], ['backup']])
+  expect([disk.list(DIRECTORY), [...metrics.backgroundTasks.failures.keys()]]).toEqual([[], ['backup']])
   await finish(replica.snapshots.take())
-  expect(metrics.sideJobs.failures.size).toBe(0)
+  expect(metrics.backgroundTasks.failures.size).toBe(0)
 })
 
 test('a backup stops at the reserve of the log if the disk fills meanwhile', async () => {
@@ -98,7 +98,7 @@ test.each(['write', 'rename'] as const)(
     replica.replaceDatabase(database)
     disk.failNext({ operation, code: 'ENOSPC' })
     await finish(new Promise<void>((resolve, reject) => replica.storeLeaderSnapshot(reject, resolve)))
-    expect(metrics.sideJobs.failures.get("leader's snapshot")).toContain('It needs about 1 MiB')
+    expect(metrics.backgroundTasks.failures.get("leader's snapshot")).toContain('It needs about 1 MiB')
     await replica.reload()
     expect([replica.lastZxid, disk.list(DIRECTORY)]).toEqual([0, ['snapshot.0']])
   },

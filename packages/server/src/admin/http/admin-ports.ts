@@ -130,7 +130,7 @@ export class AdminPorts {
     watch.watch(https.options)
     const renewal = new KeyRenewal({ settings, ...runtime, logger, network, watch })
     renewal.start()
-    view.metrics.sideJobs.watch(`keys for ${use}`, renewal)
+    view.metrics.backgroundTasks.watch(`keys for ${use}`, renewal)
     this.keyWatches.push(renewal, watch, warnings)
     return network
   }

@@ -187,7 +187,7 @@ export class PeerComponents implements MemberShellInfo {
   }
 
   get pauseMs(): number {
-    const isDiskFull = this.start.metrics.sideJobs.failures.has("leader's snapshot")
+    const isDiskFull = this.start.metrics.backgroundTasks.failures.has("leader's snapshot")
     return Math.max(isDiskFull ? this.member.pause.snapshotPauseMs : 0, this.policy.pauseMs)
   }
 
@@ -357,7 +357,7 @@ function membershipStoreOf(
   const deps = {
     ...options.runtime,
     logger: options.logger,
-    sideJobs: metrics.sideJobs,
+    backgroundTasks: metrics.backgroundTasks,
     configPath,
     dataDir,
     serverId,

@@ -36,8 +36,8 @@ const STOP_TIMEOUT_MS = 2000
 
 export async function startQuorumPeer(config: ServerConfig, options: ServerDeps): Promise<RunningServer> {
   const metrics = new ServerMetrics(options.slowRequests, options.runtime)
-  metrics.sideJobs.watch('audit log', options.auditLog)
-  metrics.sideJobs.watch('session journal', options.journal)
+  metrics.backgroundTasks.watch('audit log', options.auditLog)
+  metrics.backgroundTasks.watch('session journal', options.journal)
   const onFailure = (error: Error): void => peer?.fail(error)
   // Check for the file `initialize` now, because writing the first snapshot deletes it. The permission that it grants must last
   // until this server serves clients.
@@ -314,7 +314,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     metrics.stateObserver?.assume(this.readOnly === null, 'read-only mode ends before a server serves in a quorum')
     if (duty === 'end sessions') this.endInheritedSessions()
     this.options.journal?.record({ event: 'joined', leader, epoch })
-    metrics.sideJobs.succeeded("leader's snapshot", this.options.logger)
+    metrics.backgroundTasks.succeeded("leader's snapshot", this.options.logger)
     if (duty === 'snapshot' || replica.snapshots.isOverdue) replica.snapshots.begin()
     this.components.replacement.synchronised(epoch)
     this.components.moves.synchronised(leader)

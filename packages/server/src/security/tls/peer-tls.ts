@@ -75,14 +75,14 @@ export class PeerTls {
   }
 
   /** Starts watching for certificate expiry and, if reloading is enabled, for changed files. */
-  start({ security: metrics, sideJobs }: ServerMetrics): void {
+  start({ security: metrics, backgroundTasks }: ServerMetrics): void {
     const { runtime, logger, sides } = this.deps
     for (const { use, settings, network, options } of sides) {
       const watch = new CertificateWatch({ use, settings, ...runtime, logger, metrics })
       watch.watch(options)
       const renewal = new KeyRenewal({ settings, ...runtime, logger, network, watch })
       renewal.start()
-      sideJobs.watch(`keys for ${use}`, renewal)
+      backgroundTasks.watch(`keys for ${use}`, renewal)
       this.running.push(watch, renewal)
     }
   }

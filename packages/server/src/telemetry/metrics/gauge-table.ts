@@ -132,7 +132,7 @@ export const GAUGES: readonly GaugeDefinition[] = [
     'failed_side_jobs',
     'machine',
     'background tasks, such as snapshots, whose last run failed; `tskeeper doctor` names them',
-    (m) => m.sideJobs.failures.size,
+    (m) => m.backgroundTasks.failures.size,
   ),
   gauge('outstanding_tls_handshake', 'TLS', 'TLS handshakes in progress', (m) => m.security.tlsHandshakesOutstanding),
   gauge('quorum_size', 'ensemble', 'number of voters (3 for three servers, not the majority)', (_, r) => r.quorumSize),

@@ -6,7 +6,7 @@
 // fractional, and sizes are in bytes.
 
 import { EventType } from '@tskeeper/protocol/server'
-import { SideJobs } from '../../runtime/side-jobs.ts'
+import { BackgroundTaskMonitor } from '../../runtime/background-task-monitor.ts'
 import { OversizedLists } from '../oversized-lists.ts'
 import type { ObservedRuntime, StateObserver } from '../state-observer.ts'
 import type { PathSampler } from '../top/path-sampler.ts'
@@ -251,7 +251,7 @@ export class ServerMetrics {
   readonly watches: WatchMetrics = new WatchMetrics()
   readonly failures: FailureMetrics = new FailureMetrics()
   readonly quorum: QuorumMetrics = new QuorumMetrics()
-  readonly sideJobs: SideJobs = new SideJobs()
+  readonly backgroundTasks: BackgroundTaskMonitor = new BackgroundTaskMonitor()
   /** Null unless the server traces requests. */
   readonly slowRequests: SlowRequests | null
   /** Null except in the simulator. */
@@ -263,7 +263,7 @@ export class ServerMetrics {
 
   constructor(slowRequests: SlowRequests | null = null, runtime: ObservedRuntime | null = null) {
     this.slowRequests = slowRequests
-    this.sideJobs.watch('tracing', slowRequests)
+    this.backgroundTasks.watch('tracing', slowRequests)
     this.stateObserver = runtime?.stateObserver ?? null
   }
 

@@ -65,7 +65,7 @@ function infoOf({ config, runtime, view }: CommandContext, access: Access, files
     limits: sharedLimits(config),
     acl_inherit: config.inheritingPaths.join(),
     ...files,
-    failed_side_jobs: new Map(view.metrics.sideJobs.failures),
+    failed_side_jobs: new Map(view.metrics.backgroundTasks.failures),
     disk_repairs: view.metrics.failures.diskRepairsOfDay(runtime.clock.nowMs()),
     log_sync: syncTimesOf(view.metrics),
     certificates: new Map(Array.from(view.metrics.security.certificateDaysLeft, ([use, daysLeft]) => [use, daysLeft()] as const)),

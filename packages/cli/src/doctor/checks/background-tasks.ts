@@ -2,7 +2,7 @@ import { capital, diagnosed, type EnsembleInfo } from '../../survey/ensemble-inf
 import type { Finding } from '../finding.ts'
 
 /** Reports work that has failed without ending the server, such as a snapshot. */
-export function checkSideJobs(info: EnsembleInfo): readonly Finding[] {
+export function checkBackgroundTasks(info: EnsembleInfo): readonly Finding[] {
   return diagnosed(info).flatMap(({ name, diagnosis }) =>
     Object.entries(diagnosis.failed_side_jobs ?? {}).map(
       ([job, problem]): Finding => ({

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
-import { SideJobs } from '../../src/runtime/side-jobs.ts'
+import { BackgroundTaskMonitor } from '../../src/runtime/background-task-monitor.ts'
 
 test('a job counts as failed until it succeeds, and only changes are logged', () => {
-  const jobs = new SideJobs()
+  const jobs = new BackgroundTaskMonitor()
   const logger = new RecordingLogger()
   jobs.succeeded('purge', logger)
   for (const problem of ['no room', 'no room', 'read-only']) jobs.failed('snapshot', logger, problem)
@@ -19,7 +19,7 @@ test('a job counts as failed until it succeeds, and only changes are logged', ()
 })
 
 test('a watched job counts as failed while it has a problem', () => {
-  const jobs = new SideJobs()
+  const jobs = new BackgroundTaskMonitor()
   const source: { problem: string | null } = { problem: 'no room' }
   jobs.watch('audit log', source)
   expect([...jobs.failures]).toEqual([['audit log', 'no room']])

@@ -3,7 +3,7 @@
 
 import type { Logger } from '@tskeeper/protocol/basics'
 
-export type SideJob =
+export type BackgroundTaskName =
   | 'snapshot'
   | 'backup'
   | "leader's snapshot"
@@ -20,33 +20,33 @@ export type SideJob =
   | `keys for ${string}`
 
 /** A job that logs its own failures. `problem` is null while it works. */
-interface WatchedJob {
+interface MonitoredTask {
   readonly problem: string | null
 }
 
-export class SideJobs {
-  private readonly problems = new Map<SideJob, string>()
-  private readonly watched = new Map<SideJob, WatchedJob>()
+export class BackgroundTaskMonitor {
+  private readonly problems = new Map<BackgroundTaskName, string>()
+  private readonly watched = new Map<BackgroundTaskName, MonitoredTask>()
 
   /** The problem of each job whose last run has failed. */
-  get failures(): ReadonlyMap<SideJob, string> {
+  get failures(): ReadonlyMap<BackgroundTaskName, string> {
     const failures = new Map(this.problems)
     for (const [job, { problem }] of this.watched) if (problem !== null) failures.set(job, problem)
     return failures
   }
 
   /** `source` is null for a job that is turned off. */
-  watch(job: SideJob, source: WatchedJob | null): void {
+  watch(job: BackgroundTaskName, source: MonitoredTask | null): void {
     if (source !== null) this.watched.set(job, source)
   }
 
   /** `problem` says what failed and why. The admin port shows it without a login, so it must hold no secret. */
-  failed(job: SideJob, logger: Logger, problem: string): void {
+  failed(job: BackgroundTaskName, logger: Logger, problem: string): void {
     if (this.problems.get(job) !== problem) logger.error(problem)
     this.problems.set(job, problem)
   }
 
-  succeeded(job: SideJob, logger: Logger): void {
+  succeeded(job: BackgroundTaskName, logger: Logger): void {
     if (this.problems.delete(job)) logger.info(`The side job "${job}" works again`)
   }
 }
