@@ -28,7 +28,7 @@ const HARMLESS = [
   /^([A-Z][A-Z_\d]+|\w*(Op|Mode|Type|Code|Field|Filter|State)|Perm|Xid)$/,
   // Codecs, and the parts of zxids, paths and errors.
   /^((read|write)[A-Z]\w*|Byte(Reader|Writer)|LogCursor|hexText|epochOf|counterOf|isEpochStart|parentPath|isZooKeeperError)$/,
-  // `tool-watch.ts` checks its verdicts.
+  // `tool-verdict-monitor.ts` checks its verdicts.
   /^SyncJudge$/,
 ]
 

@@ -23,7 +23,7 @@ import { readAuthOptions } from './security/auth/auth-options.ts'
 import { Authentication } from './security/auth/authentication.ts'
 import { lookUp } from './security/loopback-check.ts'
 import { saslOf, whyNoClientLogsIn } from './security/sasl/start-sasl.ts'
-import { type CertificateUse, CertificateWatch } from './security/tls/certificate-watch.ts'
+import { CertificateMonitor, type CertificateUse } from './security/tls/certificate-monitor.ts'
 import { loadTlsOptions } from './security/tls/key-material.ts'
 import { openSecureNetwork } from './security/tls/open-network.ts'
 import { SecurityMetrics } from './telemetry/metrics/server-metrics.ts'
@@ -106,7 +106,7 @@ async function checkSasl(config: ServerConfig, runtime: Runtime, logger: Logger)
 }
 
 async function checkTls(use: CertificateUse, settings: TlsSettings, runtime: Runtime, logger: Logger): Promise<void> {
-  const watch = new CertificateWatch({ use, settings, ...runtime, logger, metrics: new SecurityMetrics() })
+  const watch = new CertificateMonitor({ use, settings, ...runtime, logger, metrics: new SecurityMetrics() })
   const purpose = { name: `TLS (${use})`, need: `TLS is on (${use})`, settings: settings.keyStore.key.replace('keyStore', '*') }
   try {
     watch.watch((await openSecureNetwork(settings, purpose, runtime, { begin: () => false, end: () => {} })).options)

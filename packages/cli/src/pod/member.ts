@@ -77,7 +77,7 @@ export class Member {
   }
 
   /** Deletes the pods that block an upgrade. Never settles. */
-  async watchPods(): Promise<void> {
+  async monitorPods(): Promise<void> {
     const { pod } = this
     let isSignalChecked = false
     let stuckSince = new Map<string, number>()

@@ -29,7 +29,7 @@ async function start(pod: PodSettings, log: LauncherLog): Promise<number> {
   process.on('SIGTERM', () => member.end())
   process.on('SIGINT', () => signals.emit('SIGINT') || process.exit(0))
   const { runServer, writeToStandardError } = await import('@tskeeper/server/internal/launcher-api')
-  if (pod.claim !== null) void member.watchPods()
+  if (pod.claim !== null) void member.monitorPods()
   let membersFile = knownMembersFile(pod)
   if (membersFile === null) {
     const members = await member.firstMembers()

@@ -36,7 +36,7 @@ export class SessionLiveness {
     this.#timeoutMs = timeoutMs
     this.#isActive = true
     if (!this.isSuspect) this.#clear()
-    this.#watch()
+    this.#scheduleCheck()
   }
 
   /** Records that a server received a message from the client at this time or later. */
@@ -72,14 +72,14 @@ export class SessionLiveness {
     if (!this.#isNotified) return
     this.#isNotified = false
     this.#notify(false)
-    this.#watch()
+    this.#scheduleCheck()
   }
 
   /**
    * Sets the timer that detects a suspect session. A confirmation does not reset the timer. Instead, the timer checks the clock
    * when it fires, and is set again for the remaining time.
    */
-  #watch(): void {
+  #scheduleCheck(): void {
     if (this.#timer !== null || this.#isNotified) return
     const { timers } = this.#runtime
     // `soon` lets the client first read the answers that arrived while the program was busy.
@@ -91,7 +91,7 @@ export class SessionLiveness {
     if (this.#timer !== timer) return
     this.#timer = null
     if (this.#isNotified) return
-    if (!this.isSuspect) return this.#watch()
+    if (!this.isSuspect) return this.#scheduleCheck()
     this.#isNotified = true
     this.#notify(true)
   }

@@ -17,7 +17,7 @@ import { awaitCleanup, Cancellation, type CleanupOptions, unlessAborted, type Wa
 import { asUncertain } from '../session/changes.ts'
 import { idle, logEnd } from '../session/keep-running.ts'
 import { exponentialDelayMs, isSessionOver, retryInSession, untilConnected } from '../session/retry.ts'
-import { withinSession } from '../session/session-watch.ts'
+import { withinSession } from '../session/session-monitor.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { Latest } from '../state/latest.ts'
 

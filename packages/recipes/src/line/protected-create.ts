@@ -18,7 +18,7 @@ import {
   retryInSession,
   untilConnected,
 } from '../session/retry.ts'
-import { watchSession, withinSession } from '../session/session-watch.ts'
+import { monitorSession, withinSession } from '../session/session-monitor.ts'
 import { childPath, inDirectory, inLineDirectory } from './directory.ts'
 import { SameNode } from './same-node.ts'
 
@@ -123,7 +123,7 @@ export async function deleteWithSession(
 /** Repeats `attempt` until it succeeds or the session ends. Never rejects. */
 async function repeatInSession(zk: ZooKeeper, sessionId: bigint, attempt: () => Promise<unknown>): Promise<void> {
   const end = new AbortController()
-  const session = watchSession(zk, sessionId, { onDoubt: () => undefined, onEnd: () => end.abort() })
+  const session = monitorSession(zk, sessionId, { onDoubt: () => undefined, onEnd: () => end.abort() })
   for (let failures = 1; !end.signal.aborted; failures += 1) {
     const delayMs = exponentialDelayMs(REFUSED_MS, REFUSED_MS_MAX, failures)
     const [{ status }] = await Promise.allSettled([pause(zk, delayMs, end.signal).then(attempt)])

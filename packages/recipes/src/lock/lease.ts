@@ -5,7 +5,7 @@ import { checks, LEASE_METHODS } from '../arguments.ts'
 import { childPath } from '../line/directory.ts'
 import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { retryInSession } from '../session/retry.ts'
-import { type SessionWatch, watchSession, withinSession } from '../session/session-watch.ts'
+import { monitorSession, type SessionMonitor, withinSession } from '../session/session-monitor.ts'
 import { type ContenderNode, deleteContender, forgetContender, isContenderLost } from '../wait-queue/contender-node.ts'
 import { LossSignal } from './loss-signal.ts'
 
@@ -85,7 +85,7 @@ export class NodeLease implements Lease {
   readonly #contender: ContenderNode
   readonly #fencingToken: bigint
   readonly #loss = new LossSignal(() => this.#session?.check())
-  #session: SessionWatch | null = null
+  #session: SessionMonitor | null = null
   #released: Promise<void> | null = null
   #exchanging: Promise<unknown> | null = null
   /** Whether the holder's latest transaction that deletes the node has succeeded. */
@@ -111,7 +111,7 @@ export class NodeLease implements Lease {
    */
   static hold(contender: ContenderNode, fencingToken: bigint = contender.czxid, changed: Promise<void> | null = null): NodeLease {
     const lease = new NodeLease(contender, fencingToken)
-    lease.#session = watchSession(contender.zk, contender.sessionId, {
+    lease.#session = monitorSession(contender.zk, contender.sessionId, {
       onDoubt: (reason) => lease.#lose(reason),
       onEnd: (reason) => lease.#lose(reason),
     })

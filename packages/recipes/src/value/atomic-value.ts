@@ -36,7 +36,7 @@ import {
 } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { backOffUntilConnected, isSessionOver, isTransient, retryAcrossSessions, untilConnected } from '../session/retry.ts'
-import { withinSession } from '../session/session-watch.ts'
+import { withinSession } from '../session/session-monitor.ts'
 import { type Codec, encodeFor, textCodec } from './codec.ts'
 
 const MARKER_PREFIX = '_u_'

@@ -6,7 +6,7 @@ import type { ClientTlsSettings } from '../config/tls-settings.ts'
 import type { CountedWarnings } from '../runtime/counted-warnings.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { SecureNetwork } from '../runtime/tls.ts'
-import { CertificateWatch } from '../security/tls/certificate-watch.ts'
+import { CertificateMonitor } from '../security/tls/certificate-monitor.ts'
 import { KeyRenewal } from '../security/tls/key-renewal.ts'
 import { loadListenerKeys, openSecureNetwork, type TlsPurpose } from '../security/tls/open-network.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
@@ -27,9 +27,9 @@ export interface ClientTlsDeps {
 export class ClientTls {
   readonly network: SecureNetwork
   private readonly renewal: KeyRenewal
-  private readonly watch: CertificateWatch
+  private readonly watch: CertificateMonitor
 
-  private constructor(network: SecureNetwork, renewal: KeyRenewal, watch: CertificateWatch) {
+  private constructor(network: SecureNetwork, renewal: KeyRenewal, watch: CertificateMonitor) {
     this.network = network
     this.renewal = renewal
     this.watch = watch
@@ -39,11 +39,11 @@ export class ClientTls {
   static async open({ settings, runtime, logger, warnings, metrics, listener }: ClientTlsDeps): Promise<ClientTls> {
     const handshakes = new ClientHandshakes({ listener, warnings, metrics: metrics.security, countMax: settings.handshakesMax })
     const { network, options } = await openSecureNetwork(settings, FOR_CLIENTS, runtime, handshakes)
-    const watch = new CertificateWatch({ use: 'clients', settings, ...runtime, logger, metrics: metrics.security })
+    const watch = new CertificateMonitor({ use: 'clients', settings, ...runtime, logger, metrics: metrics.security })
     watch.watch(options)
     const renewal = new KeyRenewal({ settings, ...runtime, logger, network, watch })
     renewal.start()
-    metrics.backgroundTasks.watch('keys for clients', renewal)
+    metrics.backgroundTasks.monitor('keys for clients', renewal)
     return new ClientTls(network, renewal, watch)
   }
 

@@ -32,8 +32,8 @@ const SAVE_RETRY_MS = 1000
 
 export async function startStandaloneServer(config: ServerConfig, options: ServerDeps): Promise<RunningServer> {
   const metrics = new ServerMetrics(options.slowRequests, options.runtime)
-  metrics.backgroundTasks.watch('audit log', options.auditLog)
-  metrics.backgroundTasks.watch('session journal', options.journal)
+  metrics.backgroundTasks.monitor('audit log', options.auditLog)
+  metrics.backgroundTasks.monitor('session journal', options.journal)
   const onFailure = (error: Error): void => server?.fail(error)
   const { replica, recovery } = await loadReplica({ config, ...options, metrics, onFailure })
   numberHistory(options.runtime, replica.directories.snapshotDirectory)

@@ -36,7 +36,7 @@ export class BackgroundTaskMonitor {
   }
 
   /** `source` is null for a job that is turned off. */
-  watch(job: BackgroundTaskName, source: MonitoredTask | null): void {
+  monitor(job: BackgroundTaskName, source: MonitoredTask | null): void {
     if (source !== null) this.watched.set(job, source)
   }
 

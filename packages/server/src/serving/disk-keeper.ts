@@ -30,7 +30,7 @@ import { DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { asOneCall, DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf, type StoredFile } from '@tskeeper/storage/disk/file-names'
-import { firstZxidIn, type LogWatcher, type TxnLog } from '@tskeeper/storage/log/txn-log'
+import { firstZxidIn, type TxnLog, type TxnLogListener } from '@tskeeper/storage/log/txn-log'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { localMember } from '../config/local-member.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
@@ -70,7 +70,7 @@ interface Repair {
   isTried?: boolean
 }
 
-export class DiskKeeper implements LogWatcher {
+export class DiskKeeper implements TxnLogListener {
   verdict: DiskVerdict = { kind: 'whole' }
   readonly record: RecordKeeper
   readonly store: HistoryStore

@@ -6,7 +6,7 @@ const INTERVAL_MS = 1000
 const REMINDER_MS = 30_000
 
 /** Logs a warning while a disk operation hangs. */
-export class DiskWatch {
+export class DiskStallMonitor {
   private readonly runtime: Pick<Runtime, 'disk' | 'timers'>
   private readonly logger: Logger
   private timer: TimerHandle | null = null

@@ -34,7 +34,7 @@ import { PauseDetector } from '../telemetry/metrics/pause-detector.ts'
 import { PercentileWindow } from '../telemetry/metrics/percentile-window.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { ServingState } from '../telemetry/server-view.ts'
-import { DiskWatch } from './disk-watch.ts'
+import { DiskStallMonitor } from './disk-watch.ts'
 import { LiveDataControl, type RestoreTarget } from './live-data-control.ts'
 import { LiveView } from './live-view.ts'
 import type { Replica } from './replica.ts'
@@ -69,7 +69,7 @@ export class Endpoints implements WordService {
   readonly warnings: CountedWarnings
   private readonly percentiles: PercentileWindow
   private readonly pauses: PauseDetector | null
-  private readonly diskWatch: DiskWatch
+  private readonly diskStallMonitor: DiskStallMonitor
   readonly ports: AdminPorts
   private readonly console: ConsoleAccess | null
   /** Null without client TLS, and until the server listens. */
@@ -87,7 +87,7 @@ export class Endpoints implements WordService {
     this.authentication = new Authentication(readAuthOptions(config), logger, metrics.security, deps.sasl?.clients ?? null)
     this.percentiles = new PercentileWindow(metrics, runtime.timers)
     this.pauses = pauseDetectorOf(config, runtime, logger, metrics)
-    this.diskWatch = new DiskWatch(runtime, logger)
+    this.diskStallMonitor = new DiskStallMonitor(runtime, logger)
     this.view = new LiveView({
       config,
       runtime,
@@ -296,7 +296,7 @@ export class Endpoints implements WordService {
     this.percentiles.start()
     if (this.ports.adminPort !== null) this.console?.series.start()
     this.pauses?.start()
-    this.diskWatch.start()
+    this.diskStallMonitor.start()
   }
 
   /** Routes new connections to the stack. */
@@ -344,7 +344,7 @@ export class Endpoints implements WordService {
     this.percentiles.stop()
     this.console?.series.stop()
     this.pauses?.stop()
-    this.diskWatch.stop()
+    this.diskStallMonitor.stop()
     void this.loadMeter?.then((meter) => meter.stop())
   }
 

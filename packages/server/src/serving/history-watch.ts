@@ -33,7 +33,7 @@ interface WatchedReplica {
   readonly isTreeOfDisk: boolean
 }
 
-export class HistoryWatch {
+export class HistoryMonitor {
   /** Resolves at the end of the latest search. */
   searched: Promise<void> = Promise.resolve()
   private readonly deps: DiskIntegrityDeps

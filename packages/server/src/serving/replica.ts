@@ -43,7 +43,7 @@ import { readableBytesMax, TooLongReports, transactionBytesMaxOf } from '../writ
 import { newDatabase } from './database-loading.ts'
 import { type DiskIntegrityDeps, DiskKeeper } from './disk-keeper.ts'
 import { freeSpaceForSnapshot } from './disk-space.ts'
-import { HistoryWatch } from './history-watch.ts'
+import { HistoryMonitor } from './history-watch.ts'
 import { SnapshotService } from './snapshot-service.ts'
 
 const KIB = 1024
@@ -73,7 +73,7 @@ export class Replica {
   readonly directories: DataDirectories
   readonly snapshots: SnapshotService
   readonly disk: DiskKeeper
-  readonly history: HistoryWatch
+  readonly history: HistoryMonitor
   /** The most recent transactions, for learners that are only slightly behind. Empty in a standalone server. */
   readonly window: CommittedWindow
   /** A learner that keeps connecting to a server with a hung disk must not use up the thread pool. */
@@ -118,7 +118,7 @@ export class Replica {
     const { runtime, config, logger, metrics, onFailure } = deps
     this.tooLongReports = new TooLongReports(runtime.clock, logger)
     this.memory = memory
-    this.history = new HistoryWatch(deps, this)
+    this.history = new HistoryMonitor(deps, this)
     this.snapshots = new SnapshotService({
       runtime,
       config,

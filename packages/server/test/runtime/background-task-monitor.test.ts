@@ -21,7 +21,7 @@ test('a job counts as failed until it succeeds, and only changes are logged', ()
 test('a watched job counts as failed while it has a problem', () => {
   const jobs = new BackgroundTaskMonitor()
   const source: { problem: string | null } = { problem: 'no room' }
-  jobs.watch('audit log', source)
+  jobs.monitor('audit log', source)
   expect([...jobs.failures]).toEqual([['audit log', 'no room']])
   source.problem = null
   expect(jobs.failures.size).toBe(0)

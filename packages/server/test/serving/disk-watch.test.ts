@@ -1,7 +1,7 @@
 import { freeBytesOf } from '@tskeeper/storage/disk/free-bytes'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test } from 'vitest'
-import { DiskWatch } from '../../src/serving/disk-watch.ts'
+import { DiskStallMonitor } from '../../src/serving/disk-watch.ts'
 
 function watched() {
   const pending: { operation: string; path: string; durationMs: number }[] = []
@@ -14,7 +14,7 @@ function watched() {
     return { cancel() {} }
   }
   const logger = { trace: note, debug: note, info: note, warn: note, error: note }
-  new DiskWatch({ disk, timers: { after, soon() {} } }, logger).start()
+  new DiskStallMonitor({ disk, timers: { after, soon() {} } }, logger).start()
   const pass = (seconds: number) => {
     for (let second = 0; second < seconds; second++) {
       for (const operation of pending) operation.durationMs += 1000

@@ -250,7 +250,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
   }
 
   looking(): void {
-    this.joinState.watch()
+    this.joinState.startPolling()
     this.recordEvent('looks')
   }
 
@@ -284,7 +284,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
 
   startRole(state: PeerState, leaderId: number): void {
     this.pause?.cancel()
-    this.joinState.unwatch()
+    this.joinState.stopPolling()
     this.role = state === PeerState.leading ? new Leading(this) : new Following(this, leaderId, state === PeerState.observing)
     this.role.start()
   }

@@ -6,7 +6,7 @@ import { asError, epochOf, hexText } from '@tskeeper/protocol/basics'
 import { silentLogger } from '@tskeeper/server'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { epochIn } from '../invariants/epoch-promises.ts'
-import { LockWatch } from '../invariants/lock-watch.ts'
+import { LockMonitor } from '../invariants/lock-monitor.ts'
 import { Violation } from '../invariants/violation.ts'
 import { stopListening } from '../probe/observer.ts'
 import { type DataCommands, dataCommandsOf, inTurn } from '../run/backups.ts'
@@ -71,7 +71,7 @@ class Disaster {
     this.areProgramsKeptAway = random.next() < 0.8
     this.survivor = nodes.length > 1 && random.next() < 0.25 ? random.pick(nodes) : null
     // A session that is kept on request may block a lock for ever.
-    const locks = this.areProgramsKeptAway && this.ending !== 'none' ? new LockWatch() : null
+    const locks = this.areProgramsKeptAway && this.ending !== 'none' ? new LockMonitor() : null
     for (let index = 1; index <= PROGRAM_COUNT; index++) {
       const machine = new Machine(world, `program${index}`, `10.0.1.${index}`)
       machine.boot()

@@ -4,7 +4,7 @@
 import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import type { SeededRandom } from '@tskeeper/core'
 import { Lock } from '@tskeeper/recipes'
-import type { LockWatch } from '../invariants/lock-watch.ts'
+import type { LockMonitor } from '../invariants/lock-monitor.ts'
 import { Violation } from '../invariants/violation.ts'
 import type { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
@@ -21,7 +21,7 @@ export interface DisasterClientDeps {
   readonly random: SeededRandom
   readonly connectString: string
   /** Null if the run does not judge locks. */
-  readonly locks: LockWatch | null
+  readonly locks: LockMonitor | null
 }
 
 /** A session, and what the program believes in it. */

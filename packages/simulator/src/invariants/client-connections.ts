@@ -15,7 +15,7 @@ import {
 } from '@tskeeper/protocol/server'
 import type { ServerNode } from '../world/server-node.ts'
 import type { ConnectionTap } from '../world/virtual-network.ts'
-import type { AuditWatch } from './audit-watch.ts'
+import type { AuditMonitor } from './audit-monitor.ts'
 import type { ObservedConnection } from './closing-reasons.ts'
 import type { ConnectionRetentionChecker } from './connection-retention.ts'
 import { checkRead, READ_NAMES } from './model-comparison.ts'
@@ -43,7 +43,7 @@ interface Request {
 
 export class ClientConnections {
   /** Null if the servers keep no audit logs. */
-  audit: AuditWatch | null = null
+  audit: AuditMonitor | null = null
   private readonly history: ReplicatedHistory
   private readonly nodes: NodeHistory
   private readonly retention: ConnectionRetentionChecker
@@ -108,7 +108,7 @@ export class ClientConnections {
 class Connection {
   onResuming: (sessionId: bigint) => void = () => {}
   private readonly info: ObservedConnection
-  private readonly audit: AuditWatch | null
+  private readonly audit: AuditMonitor | null
   private readonly server: string
   private readonly history: ReplicatedHistory
   private readonly nodes: NodeHistory
@@ -134,7 +134,7 @@ class Connection {
     history: ReplicatedHistory,
     nodes: NodeHistory,
     lifetimes: SessionLifetimes,
-    audit: AuditWatch | null,
+    audit: AuditMonitor | null,
   ) {
     const server = info.node.machine.name
     this.info = info

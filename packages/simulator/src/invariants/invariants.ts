@@ -4,14 +4,14 @@ import type { SeededRandom } from '@tskeeper/core'
 import { epochOf, hexText } from '@tskeeper/protocol/basics'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import type { AuditLine, Backup, Probe, TransactionBytes } from '../probe/probe.ts'
-import { ReplayWatch } from '../run/replay-watch.ts'
+import { ReplayMonitor } from '../run/replay-monitor.ts'
 import type { Scenario, ServerEvent } from '../scenario/scenario.ts'
 import type { Hierarchy } from '../scenario/traits.ts'
 import type { World } from '../world/world.ts'
-import { AuditWatch } from './audit-watch.ts'
+import { AuditMonitor } from './audit-monitor.ts'
 import { ClientConnections } from './client-connections.ts'
 import { ConnectionRetentionChecker } from './connection-retention.ts'
-import { DamageWatch } from './damage-watch.ts'
+import { CorruptionMonitor } from './corruption-monitor.ts'
 import { type DiskChange, DiskLedger } from './disk-ledger.ts'
 import { holdsTransactions, isDurable, isSurplus, lastDurable } from './durable-log.ts'
 import { EpochPromises } from './epoch-promises.ts'
@@ -23,7 +23,7 @@ import { ReadableProposals } from './readable-proposals.ts'
 import { ReplicatedHistory } from './replicated-history.ts'
 import { SessionLifetimes } from './session-lifetimes.ts'
 import { Violation } from './violation.ts'
-import { readVote, VoteWatch } from './vote-watch.ts'
+import { readVote, VoteMonitor } from './vote-monitor.ts'
 
 /** The share of acknowledgements and commits that are checked against the disks. Checking all of them would be slow. */
 const DISK_CHECK_RATE = 0.03
@@ -52,17 +52,17 @@ export class Invariants implements Probe {
   readonly history: ReplicatedHistory = new ReplicatedHistory()
   readonly nodes: NodeHistory = new NodeHistory()
   readonly keeper: KeeperModel = new KeeperModel(this.nodes.model)
-  readonly replays: ReplayWatch = new ReplayWatch(this.history, this.nodes.model)
+  readonly replays: ReplayMonitor = new ReplayMonitor(this.history, this.nodes.model)
   readonly connections: ClientConnections
   readonly disks: DiskLedger
-  readonly corruption: DamageWatch
+  readonly corruption: CorruptionMonitor
   /** Called for the events at which faults aim. */
   onEvent: (event: ServerEvent, server: string) => void = () => {}
   /** Whether the server is an observer with `syncEnabled=false`. */
   isUnlogged: (server: string) => boolean = () => false
-  private readonly votes = new VoteWatch(this.history)
+  private readonly votes = new VoteMonitor(this.history)
   private readonly retention: ConnectionRetentionChecker
-  private readonly audit = new AuditWatch(this.history)
+  private readonly audit = new AuditMonitor(this.history)
   private readonly epochs = new EpochPromises()
   private readonly readable: ReadableProposals
   /** The time at which the last leader got its quorum. */
@@ -78,7 +78,7 @@ export class Invariants implements Probe {
     this.retention.onResuming = (server) => this.onEvent('resumption', server)
     this.readable = new ReadableProposals(deps.requestBytesMax)
     this.disks = new DiskLedger({ ...deps, history: this.history })
-    this.corruption = new DamageWatch(this.history, deps.diskOf)
+    this.corruption = new CorruptionMonitor(this.history, deps.diskOf)
     this.retention.reasons.wasCorrupted = (server) => this.corruption.wasCorrupted(server)
     this.history.onCommitted = (transaction) => {
       this.keeper.committing(transaction)

@@ -1,6 +1,6 @@
 // Starts the faults of the scenario and ends each one when its time is over.
 
-import type { ServiceWatch } from '../invariants/service-watch.ts'
+import type { LivenessMonitor } from '../invariants/liveness-monitor.ts'
 import { Violation } from '../invariants/violation.ts'
 import { CONFIG_STEPS, type Fault, type ServerEvent } from '../scenario/scenario.ts'
 import type { Administrator } from '../workload/administrator.ts'
@@ -24,7 +24,7 @@ export interface FaultInjectorDeps {
   readonly administrator: Administrator | null
   readonly disks: DiskSteps
   readonly backups: Backups
-  readonly service: ServiceWatch
+  readonly service: LivenessMonitor
   readonly availability: Availability
   readonly recordEvent: (who: string, what: string) => void
 }

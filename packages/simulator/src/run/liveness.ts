@@ -2,7 +2,7 @@
 // everything would hide a quorum that only gets on when a restart or a returning member shakes it up.
 
 import { ZooKeeper } from '@tskeeper/client'
-import type { ServiceWatch } from '../invariants/service-watch.ts'
+import type { LivenessMonitor } from '../invariants/liveness-monitor.ts'
 import { Violation } from '../invariants/violation.ts'
 import { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
@@ -16,12 +16,12 @@ const CLIENT_TIMEOUT_MS = 4000
 
 export interface LivenessDeps {
   readonly network: VirtualNetwork
-  readonly service: ServiceWatch
+  readonly service: LivenessMonitor
   readonly faults: Faults
   readonly transcript: Transcript
 }
 
-/** `ServiceWatch` limits the time for the election. `limitMs` is that for the write, which a slow leader outside the quorum can delay. */
+/** `LivenessMonitor` limits the time for the election. `limitMs` is that for the write, which a slow leader outside the quorum can delay. */
 export async function proveLiveness(deps: LivenessDeps, limitMs: number): Promise<void> {
   const { network, service, faults, transcript } = deps
   const { world } = network

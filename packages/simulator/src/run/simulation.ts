@@ -8,11 +8,11 @@ import { type CallCounts, CallLedger } from '../invariants/call-ledger.ts'
 import { limitMemory } from '../invariants/catch-up-memory.ts'
 import { ClientPromises } from '../invariants/client-promises.ts'
 import { Invariants } from '../invariants/invariants.ts'
-import { LockWatch } from '../invariants/lock-watch.ts'
+import { LivenessMonitor } from '../invariants/liveness-monitor.ts'
+import { LockMonitor } from '../invariants/lock-monitor.ts'
 import { MemberLists } from '../invariants/member-lists.ts'
-import { QueueWatch } from '../invariants/queue-watch.ts'
-import { ServiceWatch } from '../invariants/service-watch.ts'
-import { ToolWatch } from '../invariants/tool-watch.ts'
+import { QueueMonitor } from '../invariants/queue-monitor.ts'
+import { ToolVerdictMonitor } from '../invariants/tool-verdict-monitor.ts'
 import { Violation } from '../invariants/violation.ts'
 import { FilesOracle } from '../oracles/files.ts'
 import { databaseOf, listenTo, listenToAudits, listenToMembers, stopListening } from '../probe/observer.ts'
@@ -148,11 +148,11 @@ class Simulation {
   private readonly faults: Faults
   private readonly invariants: Invariants
   private readonly promises: ClientPromises
-  private readonly queue: QueueWatch
+  private readonly queue: QueueMonitor
   private readonly calls: CallLedger
   private readonly disks: DiskSteps
   private readonly network: VirtualNetwork
-  private readonly service: ServiceWatch
+  private readonly service: LivenessMonitor
   private readonly files: FilesOracle
   private readonly availability: Availability
   private readonly lists = new MemberLists()
@@ -188,8 +188,8 @@ class Simulation {
     for (const id of scenario.closedRoots ?? []) putClosedRoot(this.ensemble.node(id))
     this.observe()
     this.promises = new ClientPromises(this.invariants.nodes)
-    const locks = new LockWatch(() => this.invariants.history.restoreZxid)
-    this.queue = new QueueWatch(this.invariants.nodes)
+    const locks = new LockMonitor(() => this.invariants.history.restoreZxid)
+    this.queue = new QueueMonitor(this.invariants.nodes)
     this.calls = new CallLedger(
       this.invariants.nodes,
       scenario.faults.some(({ kind }) => kind === 'full-memory'),
@@ -241,10 +241,10 @@ class Simulation {
     this.backups = new Backups({ history, recordEvent, onError: onViolation })
     if (scenario.memoryLimits !== undefined) limitMemory(network, ensemble.nodes, scenario.memoryLimits)
     this.placeBurst(network)
-    const service = new ServiceWatch(network, ensemble.nodes, scenario, invariants)
+    const service = new LivenessMonitor(network, ensemble.nodes, scenario, invariants)
     this.service = service
     service.start()
-    new ToolWatch(network, ensemble.nodes, history, scenario.traits.tickMs).start()
+    new ToolVerdictMonitor(network, ensemble.nodes, history, scenario.traits.tickMs).start()
     this.faults = new Faults({
       world,
       network,

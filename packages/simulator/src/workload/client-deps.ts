@@ -1,8 +1,8 @@
 import type { ClientPromises } from '../invariants/client-promises.ts'
 import type { KeeperModel } from '../invariants/keeper-model.ts'
-import type { LockWatch } from '../invariants/lock-watch.ts'
+import type { LockMonitor } from '../invariants/lock-monitor.ts'
 import type { NodeHistory } from '../invariants/node-history.ts'
-import type { QueueWatch } from '../invariants/queue-watch.ts'
+import type { QueueMonitor } from '../invariants/queue-monitor.ts'
 import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
 import type { Machine } from '../world/machine.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
@@ -17,8 +17,8 @@ export interface WorkloadClientDeps extends CounterWorkloadDeps {
   readonly areWritesRetried: boolean
   readonly hasLogins: boolean
   readonly promises: ClientPromises
-  readonly locks: LockWatch
-  readonly queue: QueueWatch
+  readonly locks: LockMonitor
+  readonly queue: QueueMonitor
   readonly history: ReplicatedHistory
   readonly nodes: NodeHistory
   readonly keeper: KeeperModel

@@ -4,7 +4,7 @@
 import { type CreateOptions, isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import type { Lease } from '@tskeeper/recipes'
 import type { SessionView } from '../invariants/client-promises.ts'
-import { QUEUE_PATH } from '../invariants/queue-watch.ts'
+import { QUEUE_PATH } from '../invariants/queue-monitor.ts'
 import type { Operation } from '../scenario/scenario.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'

@@ -27,7 +27,7 @@ const SLOW_MS = 100
 const SLOW_PERIOD_MS = 60_000
 
 /** Follows what the files hold. */
-export interface LogWatcher {
+export interface TxnLogListener {
   /** The next append begins a file. `timeMs` is that of its first entry. */
   begun(firstZxid: number, timeMs: number): void
   /** A new file needs this path, which is taken, or the file could not be created. One more attempt follows. */
@@ -62,7 +62,7 @@ export interface TxnLogOptions extends SnapshotIntervalOptions {
   readonly mayBlock?: boolean
   /** See `isBacklogged`. */
   readonly backlogBytesMax?: () => number
-  readonly watcher?: LogWatcher
+  readonly watcher?: TxnLogListener
 }
 
 export class TxnLog {

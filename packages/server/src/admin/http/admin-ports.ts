@@ -117,20 +117,20 @@ export class AdminPorts {
     routes: RouteTable,
   ): Promise<HttpListener | null> {
     const { runtime, logger, view } = this.context
-    const [{ httpTls }, { CertificateWatch }, { KeyRenewal }] = await Promise.all([
+    const [{ httpTls }, { CertificateMonitor }, { KeyRenewal }] = await Promise.all([
       import('../../security/tls/http-tls.ts'),
-      import('../../security/tls/certificate-watch.ts'),
+      import('../../security/tls/certificate-monitor.ts'),
       import('../../security/tls/key-renewal.ts'),
     ])
     const warnings = new CountedWarnings(logger, runtime.timers)
     const https = httpTls(use, settings, runtime.disk, warnings)
     const network = await this.listen(address, port, https, routes)
     if (network === null) return null
-    const watch = new CertificateWatch({ use, settings, ...runtime, logger, metrics: view.metrics.security })
+    const watch = new CertificateMonitor({ use, settings, ...runtime, logger, metrics: view.metrics.security })
     watch.watch(https.options)
     const renewal = new KeyRenewal({ settings, ...runtime, logger, network, watch })
     renewal.start()
-    view.metrics.backgroundTasks.watch(`keys for ${use}`, renewal)
+    view.metrics.backgroundTasks.monitor(`keys for ${use}`, renewal)
     this.keyWatches.push(renewal, watch, warnings)
     return network
   }

@@ -58,7 +58,7 @@ export class JoinState {
   }
 
   /** Starts polling for an operator's permission, and logging what the server waits for. Call when an election begins. */
-  watch(): void {
+  startPolling(): void {
     const { member, permission } = this.deps
     // Only a search can accept a loss, and each may end before the interval with a winner that cannot lead without this disk.
     this.checkAfter(!mayLead(member.disk) && permission.isGranted() ? 0 : CHECK_INTERVAL_MS)
@@ -70,7 +70,7 @@ export class JoinState {
     this.deps.timers.after(delayMs, () => this.check())
   }
 
-  unwatch(): void {
+  stopPolling(): void {
     this.isWatching = false
   }
 

@@ -36,8 +36,8 @@ const STOP_TIMEOUT_MS = 2000
 
 export async function startQuorumPeer(config: ServerConfig, options: ServerDeps): Promise<RunningServer> {
   const metrics = new ServerMetrics(options.slowRequests, options.runtime)
-  metrics.backgroundTasks.watch('audit log', options.auditLog)
-  metrics.backgroundTasks.watch('session journal', options.journal)
+  metrics.backgroundTasks.monitor('audit log', options.auditLog)
+  metrics.backgroundTasks.monitor('session journal', options.journal)
   const onFailure = (error: Error): void => peer?.fail(error)
   // Check for the file `initialize` now, because writing the first snapshot deletes it. The permission that it grants must last
   // until this server serves clients.
@@ -200,7 +200,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.metrics.quorum.lookings++
     this.lookingSinceMs = this.options.runtime.clock.monotonicMs()
     this.endpoints.view.role = this.roleView()
-    this.components.joinState.watch()
+    this.components.joinState.startPolling()
     if (this.config.isReadOnlyModeEnabled && hasData) this.awaitReadOnly()
   }
 
@@ -260,7 +260,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     const { serverId, membership, joinState } = this.components
     const isLeading = state === PeerState.leading
     this.endReadOnly()
-    joinState.unwatch()
+    joinState.stopPolling()
     this.metrics.quorum.electionTimeMs.record(this.sinceLookingMs())
     this.assumeAtRest()
     this.metrics.stateObserver?.assume(!isLeading || membership.committed.voters.has(serverId), 'only a voter leads')
@@ -381,7 +381,7 @@ class QuorumPeer implements RunningServer, PeerHost {
 
   private close(): void {
     const { joinState, leadingPort, election, replacement, clients, moves } = this.components
-    joinState.unwatch()
+    joinState.stopPolling()
     leadingPort.stop()
     election.stop()
     this.components.membershipStore?.stop()

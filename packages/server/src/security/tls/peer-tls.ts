@@ -14,7 +14,7 @@ import type { Network } from '../../runtime/network.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions } from '../../runtime/tls.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
-import { type CertificateUse, CertificateWatch } from './certificate-watch.ts'
+import { CertificateMonitor, type CertificateUse } from './certificate-monitor.ts'
 import { KeyRenewal } from './key-renewal.ts'
 import { openSecureNetwork, type TlsPurpose } from './open-network.ts'
 
@@ -47,7 +47,7 @@ export class PeerTls {
   /** The network for all connections between servers. */
   readonly network: Network
   private readonly deps: PeerTlsDeps
-  private readonly running: (KeyRenewal | CertificateWatch)[] = []
+  private readonly running: (KeyRenewal | CertificateMonitor)[] = []
 
   private constructor(network: Network, deps: PeerTlsDeps) {
     this.network = network
@@ -78,11 +78,11 @@ export class PeerTls {
   start({ security: metrics, backgroundTasks }: ServerMetrics): void {
     const { runtime, logger, sides } = this.deps
     for (const { use, settings, network, options } of sides) {
-      const watch = new CertificateWatch({ use, settings, ...runtime, logger, metrics })
+      const watch = new CertificateMonitor({ use, settings, ...runtime, logger, metrics })
       watch.watch(options)
       const renewal = new KeyRenewal({ settings, ...runtime, logger, network, watch })
       renewal.start()
-      backgroundTasks.watch(`keys for ${use}`, renewal)
+      backgroundTasks.monitor(`keys for ${use}`, renewal)
       this.running.push(watch, renewal)
     }
   }

@@ -263,7 +263,7 @@ export class ServerMetrics {
 
   constructor(slowRequests: SlowRequests | null = null, runtime: ObservedRuntime | null = null) {
     this.slowRequests = slowRequests
-    this.backgroundTasks.watch('tracing', slowRequests)
+    this.backgroundTasks.monitor('tracing', slowRequests)
     this.stateObserver = runtime?.stateObserver ?? null
   }
 

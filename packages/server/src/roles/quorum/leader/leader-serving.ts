@@ -31,7 +31,7 @@ import { adviceOn, type MemberLimit } from '../feeding/member-limits.ts'
 import { QuorumLink } from '../link/quorum-link.ts'
 import { idByteOf } from '../member-deps.ts'
 import type { RoleDeps } from '../role.ts'
-import { ArchiveWatch } from './archive-watch.ts'
+import { ArchiveMonitor } from './archive-monitor.ts'
 import { LeaderDiskCheck } from './leader-disk-check.ts'
 import { makeLeaderTransfer, type OperatorLeaderTransfer } from './leader-transfer.ts'
 import { LearnerBroadcast } from './learner-broadcast.ts'
@@ -50,7 +50,7 @@ export class LeaderServing {
   readonly broadcast: LearnerBroadcast
   readonly requests: LearnerRequests
   readonly leaderTransfer: OperatorLeaderTransfer
-  readonly archives: ArchiveWatch
+  readonly archives: ArchiveMonitor
   private readonly deps: RoleDeps
   private readonly authority: LeaderReconfigAuthority
   private readonly leader: Leader<QuorumLink>
@@ -78,7 +78,7 @@ export class LeaderServing {
   ) {
     this.deps = deps
     this.leader = leader
-    this.archives = new ArchiveWatch(deps)
+    this.archives = new ArchiveMonitor(deps)
     const { config, replica, endpoints, runtime, metrics } = deps
     this.authority = this.makeReconfigAuthority()
     const preparer = replica.newPreparer(endpoints.authentication, config.reconfigEnabled ? this.authority : undefined)

@@ -12,7 +12,7 @@ interface WatchedLock {
   readonly tokenMin: Record<Mode, bigint>
 }
 
-export class LockWatch {
+export class LockMonitor {
   private readonly locks = new Map<string, WatchedLock>()
   private readonly restoreZxid: () => number
 

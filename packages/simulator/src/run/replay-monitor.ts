@@ -19,7 +19,7 @@ const UNFINISHED_NAME = /unfinished-snapshot\.([0-9a-f]+)$/
 /** Session, xid, zxid, time and type. */
 const HEADER_BYTES = 32
 
-export class ReplayWatch {
+export class ReplayMonitor {
   private readonly history: ReplicatedHistory
   private readonly model: TreeModel
   private readonly snapshots: StoredSnapshot[] = []

@@ -7,7 +7,7 @@ import type { ArchiveReadings, HistoryReadings } from '../../../telemetry/metric
 import { readArchiveReport } from '../link/archive-packets.ts'
 import type { RoleDeps } from '../role.ts'
 
-export class ArchiveWatch {
+export class ArchiveMonitor {
   private readonly deps: RoleDeps
   private readonly sinceMs: number
   private readonly reports = new Map<number, { readonly lag: ArchiveLag; readonly history: HistoryReadings }>()

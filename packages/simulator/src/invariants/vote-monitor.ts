@@ -28,7 +28,7 @@ export function readVote(bytes: Uint8Array): SentVote | null {
   return { candidate, zxid, epoch }
 }
 
-export class VoteWatch {
+export class VoteMonitor {
   private readonly history: ReplicatedHistory
   /** The servers that have had the disk of another installation. Their votes can circulate after that disk is gone. */
   readonly strangers: Set<string> = new Set()

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
 import type { TlsOptions } from '../../../src/runtime/tls.ts'
-import { CertificateWatch } from '../../../src/security/tls/certificate-watch.ts'
+import { CertificateMonitor } from '../../../src/security/tls/certificate-monitor.ts'
 import { loadTlsOptions } from '../../../src/security/tls/key-material.ts'
 import { SecurityMetrics } from '../../../src/telemetry/metrics/server-metrics.ts'
 import { configWith } from '../auth/settings.ts'
@@ -36,7 +36,7 @@ function watchAt(nowMs: number, options: TlsOptions = { ...OPTIONS, authorities:
     },
     soon: () => {},
   }
-  const watch = new CertificateWatch({ use: 'clients', settings, clock, timers, logger, metrics })
+  const watch = new CertificateMonitor({ use: 'clients', settings, clock, timers, logger, metrics })
   watch.watch(options)
   return { watch, clock, logger, daysLeft: () => metrics.certificateDaysLeft.get('clients')?.(), ring: () => ring() }
 }

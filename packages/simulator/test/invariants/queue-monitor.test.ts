@@ -1,7 +1,7 @@
 import type { TakenEntry } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { NodeHistory } from '../../src/invariants/node-history.ts'
-import { QueueWatch } from '../../src/invariants/queue-watch.ts'
+import { QueueMonitor } from '../../src/invariants/queue-monitor.ts'
 import { readTransaction } from '../../src/invariants/transaction.ts'
 import { createBytes, deleteBytes } from './sample-transaction.ts'
 
@@ -13,7 +13,7 @@ function entry(fencingToken: bigint, signal: AbortSignal = new AbortController()
 
 function setting() {
   const nodes = new NodeHistory()
-  const queue = new QueueWatch(nodes)
+  const queue = new QueueMonitor(nodes)
   nodes.committed(readTransaction(createBytes(10, PATH), 0, 'a'))
   const deletion = (): void => nodes.committed(readTransaction(deleteBytes(11, PATH), 0, 'a'))
   return { queue, deletion }

@@ -35,7 +35,7 @@ export interface CertificateMonitorDeps {
   readonly metrics: SecurityMetrics
 }
 
-export class CertificateWatch {
+export class CertificateMonitor {
   private readonly deps: CertificateMonitorDeps
   private localCertificates: readonly X509Certificate[] = []
   private trusted: readonly X509Certificate[] = []

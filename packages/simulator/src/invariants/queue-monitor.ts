@@ -6,7 +6,7 @@ import type { TakenEntry } from '@tskeeper/recipes'
 import type { NodeHistory } from './node-history.ts'
 import { Violation } from './violation.ts'
 
-export class QueueWatch {
+export class QueueMonitor {
   private readonly nodes: NodeHistory
   /** The entries whose creation was acknowledged. */
   private readonly entries = new Set<string>()

@@ -41,7 +41,7 @@ const VISIBLE_FAULTS: ReadonlySet<Fault['kind']> = new Set([
   'failing-config',
 ] as const)
 
-export class ServiceWatch {
+export class LivenessMonitor {
   /** The longest time for which a healthy quorum has had no leader. */
   longestOutageMs = 0
   private readonly network: VirtualNetwork

@@ -24,7 +24,7 @@ interface StoredRecord extends Readonly<Record<EpochFile, number>> {
   readonly hasId: boolean
 }
 
-export class DamageWatch {
+export class CorruptionMonitor {
   private readonly history: ReplicatedHistory
   private readonly diskOf: (server: string) => MemoryDisk
   /** The files that were ever damaged on each server's present disk, by path. */

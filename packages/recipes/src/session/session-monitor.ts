@@ -12,14 +12,14 @@ export interface SessionListener {
 }
 
 /** An observer of a session. */
-export interface SessionWatch {
+export interface SessionMonitor {
   /** Checks the session now, without waiting for a timer or event, and calls the listener if it may have expired or has ended. */
   check(): void
   readonly stop: () => void
 }
 
 /** Watches the client's session `sessionId`. Calls the listener immediately if the session may already have expired. */
-export function watchSession(zk: ZooKeeper, sessionId: bigint, listener: SessionListener): SessionWatch {
+export function monitorSession(zk: ZooKeeper, sessionId: bigint, listener: SessionListener): SessionMonitor {
   const stops: (() => void)[] = []
   let isStopped = false
   const stop = (): void => {
@@ -52,7 +52,7 @@ export function withinSession(zk: ZooKeeper, sessionId: bigint, work: Promise<un
   return new Promise((resolve, reject) => {
     // Without a session there are no ephemeral nodes.
     if (sessionId === 0n) resolve()
-    const watch = watchSession(zk, sessionId, { onDoubt: () => resolve(), onEnd: () => resolve() })
+    const watch = monitorSession(zk, sessionId, { onDoubt: () => resolve(), onEnd: () => resolve() })
     work.then(watch.stop, watch.stop)
     work.then(() => resolve(), reject)
   })

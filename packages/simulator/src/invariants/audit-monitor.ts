@@ -19,7 +19,7 @@ const KINDS: Readonly<Record<string, Change['kind']>> = {
 /** The requests that change a node whenever they succeed. */
 const WRITES: readonly number[] = [Op.create, Op.create2, Op.createContainer, Op.createTTL, Op.delete, Op.setData, Op.setACL]
 
-export class AuditWatch {
+export class AuditMonitor {
   private readonly history: ReplicatedHistory
   private readonly lastApplied = new Map<string, number>()
   /** The changes that have their line on some server. */

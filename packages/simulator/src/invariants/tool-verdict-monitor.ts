@@ -17,7 +17,7 @@ interface Answer extends SyncReport {
   readonly view: ServerView
 }
 
-export class ToolWatch {
+export class ToolVerdictMonitor {
   private readonly network: VirtualNetwork
   private readonly nodes: readonly ServerNode[]
   private readonly history: ReplicatedHistory
