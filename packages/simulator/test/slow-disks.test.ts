@@ -26,7 +26,7 @@ const SETTINGS = {
 /** The rare operations that may block, by a function on their stack. So may a server that starts or stops. */
 const MAY_BLOCK = /\.(truncateLog|truncate|reload|storeLeaderSnapshot)\b/
 /** The elections that each mishap justifies. */
-const MISHAPS = {
+const FAILURES = {
   none: 0,
   'follower restarts': 0,
   'leader is killed': 1,
@@ -47,8 +47,8 @@ function planOf(seed: number) {
     /** The shortest sync, and the longest other call, as fractions of `syncMs`. */
     steadiness: random.pick([0.1, 1]),
     callShare: random.pick([0.001, 0.1]),
-    mishap: random.pick(Object.keys(MISHAPS)) as keyof typeof MISHAPS,
-    mishapAtMs: random.below(15_000),
+    failure: random.pick(Object.keys(FAILURES)) as keyof typeof FAILURES,
+    failureAtMs: random.below(15_000),
     isLeaderFast: random.isLikely(0.25),
   }
 }
@@ -98,7 +98,7 @@ async function run(plan: ReturnType<typeof planOf>) {
   await pass(500)
 
   seen.electionCount = 0
-  const { syncMs, steadiness, callShare, mishap } = plan
+  const { syncMs, steadiness, callShare, failure } = plan
   for (const node of nodes) {
     if (syncMs === 2 || !plan.isLeaderFast || node !== inMode('leader'))
       Object.assign(node.disk.pace, { syncMinMs: syncMs * steadiness, syncMaxMs: syncMs, callMaxMs: syncMs * callShare })
@@ -109,19 +109,19 @@ async function run(plan: ReturnType<typeof planOf>) {
       if (!MAY_BLOCK.test(stack)) seen.blockingCalls.add(`${method} ${path.replace(/\.[\da-f]+$/, '')} ${stack}`)
     }
   }
-  await pass(plan.mishapAtMs)
-  const victim = inMode(mishap.startsWith('follower') ? 'follower' : 'leader')
-  if (mishap === 'leader is paused') {
+  await pass(plan.failureAtMs)
+  const victim = inMode(failure.startsWith('follower') ? 'follower' : 'leader')
+  if (failure === 'leader is paused') {
     victim.machine.pause()
     world.after(2500, () => victim.machine.resume())
-  } else if (mishap === 'links break') {
+  } else if (failure === 'links break') {
     for (const { machine } of nodes) network.reset(machine.address, victim.machine.address)
-  } else if (mishap === 'leader moves') {
+  } else if (failure === 'leader moves') {
     world.after(0, () => victim.moveLeader(null, () => {}))
-  } else if (mishap === 'follower is removed') {
+  } else if (failure === 'follower is removed') {
     operator.send(removeMember(1, victim.id))
-  } else if (mishap !== 'none') {
-    world.after(0, () => (mishap === 'leader stops' ? victim.stop() : victim.killProcess()))
+  } else if (failure !== 'none') {
+    world.after(0, () => (failure === 'leader stops' ? victim.stop() : victim.killProcess()))
     world.after(15_000, () => victim.machine.isUp || victim.start())
   }
   await pass(50_000)
@@ -143,9 +143,9 @@ test.each(SEEDS.map(planOf))('slow disks only make writes slow: %j', async (plan
   const { electionCount, blockingCalls, longestReadMs, writeCount, log } = await run(plan)
 
   expect.soft([...blockingCalls]).toEqual([])
-  expect.soft(electionCount, log).toBeLessThanOrEqual(MISHAPS[plan.mishap])
+  expect.soft(electionCount, log).toBeLessThanOrEqual(FAILURES[plan.failure])
   expect(writeCount, log).toBeGreaterThan(0)
-  if (plan.mishap === 'none') expect(longestReadMs, log).toBe(0)
+  if (plan.failure === 'none') expect(longestReadMs, log).toBe(0)
 })
 
 const SLOWEST = { ...planOf(1), voterCount: 3, syncMs: 2000, steadiness: 1, isLeaderFast: false }
@@ -153,7 +153,7 @@ const SLOWEST = { ...planOf(1), voterCount: 3, syncMs: 2000, steadiness: 1, isLe
 test.each([{ steadiness: 0.1 }, { steadiness: 1 }, { isLeaderFast: true }, planOf(27_104)])(
   'a reconfig on slow disks causes no election: %j',
   async (disks) => {
-    const seen = await run({ ...SLOWEST, ...disks, mishap: 'follower is removed' })
+    const seen = await run({ ...SLOWEST, ...disks, failure: 'follower is removed' })
 
     expect(seen.operator.replies).toMatchObject([{ err: 0 }])
     expect([seen.electionCount, ...seen.blockingCalls], seen.log).toEqual([0])
@@ -192,14 +192,14 @@ test.each(SEEDS.slice(0, 2).flatMap((seed) => Object.entries(LEADER_ENDS).map(([
 
 test('planted bug: a winner is silent while it stores its epochs', async () => {
   onTestFinished(insteadOf(LifeSigns, 'diskWorks', () => () => {}))
-  expect((await run({ ...SLOWEST, mishap: 'links break' })).electionCount).toBeGreaterThan(1)
+  expect((await run({ ...SLOWEST, failure: 'links break' })).electionCount).toBeGreaterThan(1)
 })
 
 test('planted bug: background calls block', async () => {
   const later = Object.getOwnPropertyDescriptor(MemoryDisk.prototype, 'later') as PropertyDescriptor
   onTestFinished(() => void Object.defineProperty(MemoryDisk.prototype, 'later', later))
   Reflect.deleteProperty(MemoryDisk.prototype, 'later')
-  const { blockingCalls, longestReadMs } = await run({ ...SLOWEST, callShare: 0.1, mishap: 'none', mishapAtMs: 0 })
+  const { blockingCalls, longestReadMs } = await run({ ...SLOWEST, callShare: 0.1, failure: 'none', failureAtMs: 0 })
 
   expect(blockingCalls.size).toBeGreaterThan(0)
   expect(longestReadMs).toBeGreaterThan(0)

@@ -76,7 +76,7 @@ export function* snapshotSteps(writer: SnapshotWriter, pauseMs: () => number = (
 }
 
 /** Any other error is a bug, after which the server cannot trust its state. */
-function isMishap(error: unknown): error is Error {
+function isRecoverableFailure(error: unknown): error is Error {
   return error instanceof DiskError || error instanceof BackupAbortedError
 }
 
@@ -314,14 +314,14 @@ export class SnapshotService {
 
   private failAlone(error: unknown): void {
     const { metrics, logger } = this.deps
-    if (this.isWanted || !isMishap(error)) this.retryLater(error)
-    if (!isMishap(error)) return
+    if (this.isWanted || !isRecoverableFailure(error)) this.retryLater(error)
+    if (!isRecoverableFailure(error)) return
     if (this.waiting.length > 0) metrics.backgroundTasks.failed('backup', logger, `A backup failed: ${error.message}`)
     for (const { reject } of this.takeWaiting()) reject(error)
   }
 
   private retryLater(error: unknown): void {
-    if (!isMishap(error)) {
+    if (!isRecoverableFailure(error)) {
       this.fail(error)
       return
     }

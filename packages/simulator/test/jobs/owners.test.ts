@@ -13,13 +13,13 @@ vi.setConfig({ testTimeout: 60_000 })
 
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
 const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_OWNER_SEEDS'] ?? 1) }, (_, index) => FIRST_SEED + index)
-const MISHAPS = ['power cut', 'exit', 'freeze', 'deploy'] as const
+const FAILURES = ['power cut', 'exit', 'freeze', 'deploy'] as const
 /** A session expires, and the others take over. */
 const TAKEOVER_MS = 3 * SESSION_MS
 const HOUR_MS = 3_600_000
 const never = (): Promise<never> => new Promise(() => {})
 
-type Mishap = (typeof MISHAPS)[number]
+type Failure = (typeof FAILURES)[number]
 type Program = (zk: ZooKeeper, signal: AbortSignal, machine: Machine) => Promise<unknown>
 
 class Fleet {
@@ -50,24 +50,24 @@ class Fleet {
   }
 
   /** Each mishap, `count` times. */
-  *mishaps(count: number): Generator<Mishap> {
-    const left = MISHAPS.flatMap((mishap) => Array.from({ length: count }, () => mishap))
+  *mishaps(count: number): Generator<Failure> {
+    const left = FAILURES.flatMap((failure) => Array.from({ length: count }, () => failure))
     while (left.length > 0) yield* left.splice(left.indexOf(this.pick(left)), 1)
   }
 
   /** Strikes the oldest instance, and waits for the takeover. A frozen instance stays so until `replace`. */
-  async strike(mishap: Mishap): Promise<void> {
+  async strike(failure: Failure): Promise<void> {
     const [machine, shutdown] = [...this.instances].at(0) as [Machine, AbortController]
     this.instances.delete(machine)
-    if (mishap === 'deploy') {
+    if (failure === 'deploy') {
       machine.after(0, () => shutdown.abort())
       await this.site.pass(SESSION_MS / 2)
     }
     // After a power cut, nothing tells the servers that the connection is gone.
-    if (mishap === 'freeze' || mishap === 'power cut') machine.pause()
+    if (failure === 'freeze' || failure === 'power cut') machine.pause()
     else this.site.kill(machine)
     await this.site.pass(TAKEOVER_MS)
-    if (mishap === 'freeze') this.instances.set(machine, shutdown)
+    if (failure === 'freeze') this.instances.set(machine, shutdown)
   }
 
   async replace(program: Program): Promise<void> {
@@ -117,9 +117,9 @@ test.each(SEEDS.flatMap((seed) => ['nothing', 'hangs', 'fails'].map((flaw) => ({
 
     let shards = named(8)
     await fleet.replace(member(shards))
-    for (const mishap of fleet.mishaps(2)) {
-      await fleet.strike(mishap)
-      check(`after the ${mishap}`)
+    for (const failure of fleet.mishaps(2)) {
+      await fleet.strike(failure)
+      check(`after the ${failure}`)
       shards = fleet.pick([
         shards.toReversed(),
         named(12),
@@ -128,7 +128,7 @@ test.each(SEEDS.flatMap((seed) => ['nothing', 'hangs', 'fails'].map((flaw) => ({
         named(16).filter(() => fleet.random.next() < 0.5),
       ])
       await fleet.replace(member(shards))
-      check(`after the recovery from the ${mishap}`)
+      check(`after the recovery from the ${failure}`)
     }
   },
 )
@@ -211,8 +211,8 @@ test.each(SEEDS.flatMap((seed) => Object.entries(JITTERS).map(([name, jitter]) =
       }
     await fleet.replace(instance(1))
     for (const step of [1, 4]) {
-      for (const mishap of fleet.mishaps(1)) {
-        await fleet.strike(mishap)
+      for (const failure of fleet.mishaps(1)) {
+        await fleet.strike(failure)
         await fleet.replace(instance(step))
       }
     }

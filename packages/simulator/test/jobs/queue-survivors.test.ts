@@ -11,7 +11,7 @@ const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
 const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_JOB_RUNS'] ?? 2) }, (_, index) => FIRST_SEED + index)
 const KIND_NAMES = Object.keys(KINDS) as Kind[]
 
-const MISHAPS: Readonly<Record<string, (fleet: Fleet, victim: Worker, replace: () => void) => void>> = {
+const FAILURES: Readonly<Record<string, (fleet: Fleet, victim: Worker, replace: () => void) => void>> = {
   'a power failure': (_, { machine }) => machine.kill(),
   'an exit without close': ({ site }, { machine }) => site.kill(machine),
   'a blocked event loop': (fleet, victim) => {
@@ -35,9 +35,9 @@ async function work(job: string, { signal, attempt }: JobContext, machine: Machi
   if (kind === 'fails' || (kind === 'stumbles' && attempt <= 2)) throw new Error(job)
 }
 
-test.each(SEEDS.flatMap((seed) => Object.keys(MISHAPS).map((mishap, index) => [mishap, 4 * seed + index] as const)))(
+test.each(SEEDS.flatMap((seed) => Object.keys(FAILURES).map((failure, index) => [failure, 4 * seed + index] as const)))(
   'after %s, no job waits beside a free slot, and none starves: seed %i',
-  async (mishap, seed) => {
+  async (failure, seed) => {
     const fleet = await Fleet.start(seed, KIND_NAMES[seed % 3])
     const attemptsMax = fleet.oneOf(5, 1_000, Number.POSITIVE_INFINITY)
     const add = () => fleet.addWorker(work, { attemptsMax, concurrency: fleet.oneOf(1, 4, 8), timeoutMs: 3_000, backoff: 300 })
@@ -49,7 +49,7 @@ test.each(SEEDS.flatMap((seed) => Object.keys(MISHAPS).map((mishap, index) => [m
     for (let count = attemptsMax > 5 ? fleet.oneOf(0, 3) : 0; count > 0; count--) fleet.put(fleet.oneOf('hangs', 'fails 400'))
     const spreadMs = fleet.oneOf(0, 4_000)
     for (const victim of victims)
-      fleet.site.world.after(1_000 + fleet.upTo(spreadMs), () => MISHAPS[mishap]?.(fleet, victim, add))
+      fleet.site.world.after(1_000 + fleet.upTo(spreadMs), () => FAILURES[failure]?.(fleet, victim, add))
     let jobCount = 0
     for (let round = 0; round < 6; round++) {
       for (let count = fleet.oneOf(0, 1, 1, 12); count > 0; count--) {

@@ -43,7 +43,7 @@ class Model {
     this.replicas = this.random.pick([1, 3, 5])
   }
 
-  mishap(): void {
+  injectFailure(): void {
     const { random } = this
     const pod = this.pod(random.pick([1, 1, ...IDS]))
     random.pick([
@@ -187,7 +187,7 @@ function failureOf(rules: Rules, count: number): string | null {
     try {
       for (let mishap = 0; mishap < 20; mishap++) {
         run(mishap % 3 === 0 ? 300 : 30)
-        model.mishap()
+        model.injectFailure()
       }
       // Machines come back. Pods that were lost during a scale-down may be needed for a quorum, so they come back, too.
       for (const pod of model.pods) pod.isMachineDown = false
