@@ -106,7 +106,7 @@ const ROUNDS_MAX = 4
 const SLICE_NAMES = 1000
 /** The UUID with which all libraries begin the name of a node in a line. */
 const UNIQUE_PREFIX = /^(?:_c_[\da-f-]{32,37}|[\da-f]{32})/
-const LEAF_KINDS = [...layouts.LINE_KINDS, layouts.LEASE]
+const LEAF_KINDS = [...layouts.WAIT_QUEUE_MARKERS, layouts.LEASE]
 /** Words that merely end like the marker `lock-`. ClickHouse's `block-0000000001` is ephemeral, too. */
 const NO_LOCK = /(?<![a-z\d])[bc]lock-+\d+$/i
 const KAZOO_LEASE = /^[\da-f]{32}$/
@@ -152,13 +152,13 @@ export class RecipeReader {
   async line(path: string, names: readonly string[]): Promise<LineState | null> {
     const semaphore = await this.semaphoreAt(path, names)
     if (semaphore !== null) return semaphore
-    const line = await this.sorted(path, names, layouts.LINE_KINDS)
-    if (line.every(({ name }) => NO_LOCK.test(name)) || (await this.isQueueLine(path))) return null
-    const isElection = line.every(({ kind }) => kind === layouts.LATCH)
+    const waitQueue = await this.sorted(path, names, layouts.WAIT_QUEUE_MARKERS)
+    if (waitQueue.every(({ name }) => NO_LOCK.test(name)) || (await this.isQueueLine(path))) return null
+    const isElection = waitQueue.every(({ kind }) => kind === layouts.LATCH)
     const kind = (await this.isShard(path)) ? 'shard' : isElection ? 'election' : 'lock'
-    const state = await this.lock(kind, path, line, this.listedMax)
+    const state = await this.lock(kind, path, waitQueue, this.listedMax)
     // Persistent nodes without a UUID only look like a line.
-    const isMeant = line.some(({ name }) => UNIQUE_PREFIX.test(name)) || state.holders[0]?.session != null
+    const isMeant = waitQueue.some(({ name }) => UNIQUE_PREFIX.test(name)) || state.holders[0]?.session != null
     return isMeant && state.holderCount !== 0 ? { ...state, ...(await this.scheduleOf(path)) } : null
   }
 
@@ -172,7 +172,7 @@ export class RecipeReader {
       const path = childPath(directory, name)
       const nodes = await this.source.list(path)
       if (nodes === null) return { kind: 'shard', path, holderCount: null, waitingCount: null, holders: [], waiters: [] }
-      return this.lock('shard', path, await this.sorted(path, nodes, layouts.LINE_KINDS), 1)
+      return this.lock('shard', path, await this.sorted(path, nodes, layouts.WAIT_QUEUE_MARKERS), 1)
     })
     if (!shards.some(({ holders }) => holders.length > 0)) return null
     const memberCount = await this.childCount(childPath(path, layout.members))
@@ -265,7 +265,8 @@ export class RecipeReader {
     if (names.includes(layouts.LEASES)) {
       const state = await this.semaphore(path, false)
       // A lock on the same path does not exclude the semaphore. It comes first, and the semaphore is still found at its parts.
-      if (state !== null && !names.some((each) => layouts.parseSequentialName(each, layouts.LINE_KINDS) !== null)) return state
+      if (state !== null && !names.some((each) => layouts.parseSequentialName(each, layouts.WAIT_QUEUE_MARKERS) !== null))
+        return state
     }
     const permits = await this.parsed(names, (each) => (isOurLease(each) || KAZOO_LEASE.test(each) ? each : null))
     return permits.length > 0 ? this.semaphore(path, true, permits) : null
@@ -282,9 +283,9 @@ export class RecipeReader {
     if (hasKazooLine) for (const name of names ?? []) if (KAZOO_LEASE.test(name)) permits.push({ name, kind: '', sequence: 0 })
     if (names === null ? !hasKazooLine && (await this.source.node(paths.requests)) === null : permits.length === 0) return null
     const requests = await this.source.list(paths.requests)
-    const line = await this.sorted(paths.requests, requests ?? [], layouts.LINE_KINDS)
-    if (names === null && line.length === 0) return null
-    const waiting = await this.read(paths.requests, line, () => 0, this.listedMax)
+    const waitQueue = await this.sorted(paths.requests, requests ?? [], layouts.WAIT_QUEUE_MARKERS)
+    if (names === null && waitQueue.length === 0) return null
+    const waiting = await this.read(paths.requests, waitQueue, () => 0, this.listedMax)
     // A permit waits only behind another one.
     const isPending = permits.length > 1 && (await this.isPending(paths, permits.at(-1), waiting.waiters[0]))
     const held = await this.read(paths.leases, isPending ? permits.slice(0, -1) : permits, (all) => all.length, this.listedMax)
@@ -305,9 +306,9 @@ export class RecipeReader {
   private async isPending(paths: layouts.SemaphorePaths, newest?: layouts.SequentialName, first?: Contender): Promise<boolean> {
     if (newest?.kind !== layouts.LEASE || first === undefined) return false
     const nodes = [childPath(paths.leases, newest.name), first.path, paths.requests]
-    const [permit, request, line] = await Promise.all(nodes.map((path) => this.facts(path)))
-    if (!permit || !request || !line || permit.session !== request.session || permit.czxid < request.czxid) return false
-    return line.pzxid < permit.czxid || CURATOR_DATA.test(request.text)
+    const [permit, request, waitQueue] = await Promise.all(nodes.map((path) => this.facts(path)))
+    if (!permit || !request || !waitQueue || permit.session !== request.session || permit.czxid < request.czxid) return false
+    return waitQueue.pzxid < permit.czxid || CURATOR_DATA.test(request.text)
   }
 
   private async isQueueLine(path: string): Promise<boolean> {
@@ -328,10 +329,10 @@ export class RecipeReader {
   private async lock(
     kind: LineState['kind'],
     path: string,
-    line: layouts.SequentialName[],
+    waitQueue: layouts.SequentialName[],
     listedMax: number,
   ): Promise<LineState> {
-    return { kind, path, ...(await this.read(path, line, layouts.countHolders, listedMax)) }
+    return { kind, path, ...(await this.read(path, waitQueue, layouts.countHolders, listedMax)) }
   }
 
   /**
@@ -341,23 +342,28 @@ export class RecipeReader {
   private async read(
     directory: string,
     listed: readonly layouts.SequentialName[],
-    countHolders: (line: readonly layouts.SequentialName[]) => number,
+    countHolders: (waitQueue: readonly layouts.SequentialName[]) => number,
     listedMax: number,
   ): Promise<Omit<LineState, 'kind' | 'path'>> {
     const found = new Map<string, Contender | null>()
-    let line = listed
-    for (let round = 0; round < ROUNDS_MAX && line.length > 0; round++) {
-      const holderCount = countHolders(line)
-      const holders = line.slice(0, Math.min(holderCount, listedMax))
-      const waiters = line.slice(holderCount, holderCount + listedMax)
+    let waitQueue = listed
+    for (let round = 0; round < ROUNDS_MAX && waitQueue.length > 0; round++) {
+      const holderCount = countHolders(waitQueue)
+      const holders = waitQueue.slice(0, Math.min(holderCount, listedMax))
+      const waiters = waitQueue.slice(holderCount, holderCount + listedMax)
       const unread = [...holders, ...waiters].filter(({ name }) => !found.has(name))
       await this.inWindows(unread, async (entry) => found.set(entry.name, await this.contender(directory, entry)))
       if (unread.some(({ name }) => found.get(name) === null)) {
-        line = line.filter(({ name }) => found.get(name) !== null)
+        waitQueue = waitQueue.filter(({ name }) => found.get(name) !== null)
         continue
       }
-      const contenders = (part: typeof line): Contender[] => part.flatMap(({ name }) => found.get(name) ?? [])
-      return { holderCount, waitingCount: line.length - holderCount, holders: contenders(holders), waiters: contenders(waiters) }
+      const contenders = (part: typeof waitQueue): Contender[] => part.flatMap(({ name }) => found.get(name) ?? [])
+      return {
+        holderCount,
+        waitingCount: waitQueue.length - holderCount,
+        holders: contenders(holders),
+        waiters: contenders(waiters),
+      }
     }
     const holderCount = countHolders(listed)
     return { holderCount, waitingCount: listed.length - holderCount, holders: [], waiters: [] }
@@ -372,9 +378,11 @@ export class RecipeReader {
   }
 
   private async sorted(directory: string, names: readonly string[], kinds: readonly string[]): Promise<layouts.SequentialName[]> {
-    const line = layouts.sortBySequence(await this.parsed(names, (name) => layouts.parseSequentialName(name, kinds)))
+    const waitQueue = layouts.sortBySequence(await this.parsed(names, (name) => layouts.parseSequentialName(name, kinds)))
     // All nodes can be tied, so they are read in windows beforehand.
-    const tied = line.filter(({ sequence }, at) => line[at - 1]?.sequence === sequence || line[at + 1]?.sequence === sequence)
+    const tied = waitQueue.filter(
+      ({ sequence }, at) => waitQueue[at - 1]?.sequence === sequence || waitQueue[at + 1]?.sequence === sequence,
+    )
     const czxids = new Map<string, bigint | null>()
     const czxidOf = async (name: string): Promise<bigint | null> => {
       if (!czxids.has(name)) {
@@ -384,7 +392,7 @@ export class RecipeReader {
       return czxids.get(name) ?? null
     }
     await this.inWindows(tied, ({ name }) => czxidOf(name))
-    return layouts.breakTies(line, czxidOf)
+    return layouts.breakTies(waitQueue, czxidOf)
   }
 
   private async facts(path: string, textLengthMax?: number): Promise<RecipeNodeInfo | null> {

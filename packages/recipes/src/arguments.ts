@@ -3,9 +3,9 @@
 // Rules convert loosely typed values that worked in earlier releases, such as a number as a member's id.
 
 import { internalChecks as checks, type ZooKeeper } from '@tskeeper/client'
-import type { AccessOptions } from './line/access.ts'
-import type { LayoutOptions } from './line/layout.ts'
+import type { AccessOptions } from './nodes/acl-options.ts'
 import type { WaitOptions } from './session/cancellation.ts'
+import type { LayoutOptions } from './wait-queue/layout.ts'
 
 export { checks }
 export const rules: typeof checks.rules = checks.rules
@@ -117,7 +117,7 @@ function withCauses(thrown: unknown, seen: Set<unknown>): string {
 
 export const ACCESS_TABLE: Table<AccessOptions> = { acl: checks.acl }
 export const ACCESS: Rule = rules.options<AccessOptions>(ACCESS_TABLE)
-export const LINE_TABLE: Table<AccessOptions & LayoutOptions> = {
+export const WAIT_QUEUE_OPTION_RULES: Table<AccessOptions & LayoutOptions> = {
   ...ACCESS_TABLE,
   layout: rules.byDefault('curator', rules.text),
 }

@@ -5,7 +5,7 @@ import { isatty } from 'node:tty'
 import { decodeText, type ZooKeeper } from '@tskeeper/client'
 import { childPath } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
-import { LINE_KINDS, parseLine } from '@tskeeper/protocol/layouts'
+import { parseWaitQueue, WAIT_QUEUE_MARKERS } from '@tskeeper/protocol/layouts'
 import { nameInData } from '@tskeeper/protocol/recipe-state'
 import type { Environment } from '../command/environment.ts'
 
@@ -33,7 +33,7 @@ async function follow(client: ZooKeeper, path: string, environment: Environment,
     await setTimeout(delayMs, undefined, { signal })
     // While the same node holds the lock, a long line need not be listed again.
     if (named !== '' && (await client.exists(named, { signal }).catch(() => undefined)) !== null) continue
-    const [head] = parseLine(await client.children(path, { signal }).catch(() => []), LINE_KINDS)
+    const [head] = parseWaitQueue(await client.children(path, { signal }).catch(() => []), WAIT_QUEUE_MARKERS)
     if (head === undefined) continue
     named = childPath(path, head.name)
     const node = await client.get(named, { signal }).catch(() => null)

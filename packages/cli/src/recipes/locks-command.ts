@@ -11,7 +11,7 @@ import { SESSION_OPTIONS } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { forEachWide } from '../subtree/tree-walk.ts'
-import { type DisplayedContender, type DisplayedLock, leftOutText, lineText, overviewText } from './locks-text.ts'
+import { type DisplayedContender, type DisplayedLock, leftOutText, overviewText, waitQueueText } from './locks-text.ts'
 import { type Findings, searchLocks } from './recipe-search.ts'
 import { findSessionLocations, type SessionLocations } from './session-locations.ts'
 
@@ -59,7 +59,7 @@ export async function runLocks(args: readonly string[], environment: Environment
   }
   const whole = own === null ? undefined : locks[findings.locks.indexOf(own)]
   const others = locks.filter((lock) => lock !== whole)
-  const parts = [...(whole === undefined ? [] : [lineText(whole)]), ...(others.length === 0 ? [] : [overviewText(others)])]
+  const parts = [...(whole === undefined ? [] : [waitQueueText(whole)]), ...(others.length === 0 ? [] : [overviewText(others)])]
   const searched = leftOut.length === 0 ? `at or below ${shownText(path)}` : 'in the nodes that were searched'
   environment.out(parts.join('\n') || `No client holds or waits for a lock ${searched}.\n`)
   const gaps = sessions.gaps.map((gap) => `Connections may be missing. ${shownText(gap)}.\n`)

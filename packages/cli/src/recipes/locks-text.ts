@@ -58,7 +58,7 @@ function holderText({ name, address, session, side, isReadable, isConnected }: D
 }
 
 /** One row for each client in the line of one lock. */
-export function lineText({ path, kind, holders, waiters, holderCount, waitingCount, schedule }: DisplayedLock): string {
+export function waitQueueText({ path, kind, holders, waiters, holderCount, waitingCount, schedule }: DisplayedLock): string {
   const rowOf = (state: string, contender: DisplayedContender): string[] => {
     const { side, name, session, address, memberId, memberAddress, isConnected, isReadable, askedAtMs } = contender
     return [

@@ -44,8 +44,8 @@ export async function searchLocks(
 ): Promise<Findings> {
   const source = new SessionSource(client, limit)
   // The error of a deadline names a node in the line, which stands for its lock.
-  const isInLine = isRecipeLeaf(start.slice(start.lastIndexOf('/') + 1)) && (await source.countChildren(start)) === 0
-  const top = isInLine ? parentPath(start) : start
+  const isInWaitQueue = isRecipeLeaf(start.slice(start.lastIndexOf('/') + 1)) && (await source.countChildren(start)) === 0
+  const top = isInWaitQueue ? parentPath(start) : start
   const found = new Map<string, LineState>()
   let [own, searchedCount] = [null as LineState | null, 0]
   const examine = async (path: string, names: readonly string[]): Promise<readonly string[]> => {

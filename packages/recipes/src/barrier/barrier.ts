@@ -1,9 +1,9 @@
 import { type Acl, type DataInput, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { ACCESS, checkRecipe, checks, copiedDataRule, rules, SERVER_CALL_SIGNATURE, WAIT, WAITS } from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, isContainer, pin } from '../line/directory.ts'
-import { createPersistent, isBlank } from '../line/persistent.ts'
-import { writeToCurrent } from '../line/same-node.ts'
+import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
+import { checkDirectory, isContainer, pinContainer } from '../nodes/directory.ts'
+import { writeToCurrentNode } from '../nodes/guarded-write.ts'
+import { createPersistent, hasNeverHadData } from '../nodes/persistent.ts'
 import { Cancellation, unlessAborted, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { isSessionOver, retryAcrossSessions, untilConnected } from '../session/retry.ts'
@@ -67,8 +67,8 @@ export class Barrier {
       try {
         const stat = await retryAcrossSessions(zk, signal, () => zk.exists(this.path))
         if (stat === null) continue
-        if (!((await isContainer(zk, this.path, signal)) ?? (isBlank(stat) && stat.cversion !== 0))) return
-        return await unlessAborted(signal, changes.track(pin(zk, this.path, this.#acl)))
+        if (!((await isContainer(zk, this.path, signal)) ?? (hasNeverHadData(stat) && stat.cversion !== 0))) return
+        return await unlessAborted(signal, changes.track(pinContainer(zk, this.path, this.#acl)))
       } catch (error) {
         // The gate is shut. Without the permission to read it, its type is unknown.
         if (isZooKeeperError(error, 'NO_AUTH')) return
@@ -88,7 +88,7 @@ export class Barrier {
     const zk = this.#zk
     const { path } = this
     try {
-      await writeToCurrent(zk, path, signal, (once) => changes.track(zk.delete(path, { ...once, missingOk: true })))
+      await writeToCurrentNode(zk, path, signal, (once) => changes.track(zk.delete(path, { ...once, missingOk: true })))
     } catch (error) {
       // The gate is open, or has been shut again.
       if (!isZooKeeperError(error, 'NO_NODE') && !isZooKeeperError(error, 'BAD_VERSION')) throw error

@@ -10,10 +10,10 @@ import {
   ZooKeeperError,
 } from '@tskeeper/client'
 import { ACCESS_TABLE, checkRecipe, checks, copiedDataRule, count, rules, WAITS } from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, childPath, listDirectory, rootOf } from '../line/directory.ts'
-import { createEphemeral } from '../line/ephemeral.ts'
-import { deleteSurely, deleteWithSession } from '../line/protected-create.ts'
+import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
+import { checkDirectory, childPath, listDirectory, rootClientOf } from '../nodes/directory.ts'
+import { createEphemeral } from '../nodes/ephemeral.ts'
+import { deleteGuaranteed, deleteOwnEphemeral } from '../nodes/protected-create.ts'
 import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import {
   backOffUntilConnected,
@@ -137,7 +137,7 @@ export class DoubleBarrier {
 
   /** A new node must not overtake the deletion of an earlier call's node, or the participant would count twice. */
   #untilWithdrawn(): Promise<unknown> {
-    const deletions = [...(deletionsOfClient.get(rootOf(this.#zk)) ?? [])]
+    const deletions = [...(deletionsOfClient.get(rootClientOf(this.#zk)) ?? [])]
     return Promise.all(deletions.filter(([, path]) => path === this.#zk.chroot + this.path).map(([deletion]) => deletion))
   }
 
@@ -208,10 +208,10 @@ export class DoubleBarrier {
     const highest = left.at(-1) ?? me.name
     if (lowest === me.name && highest === me.name) {
       await this.#removeReady(roundZxid, signal, me)
-      await deleteSurely(this.#zk, me.path, signal)
+      await deleteGuaranteed(this.#zk, me.path, signal)
       return
     }
-    if (lowest !== me.name && left.includes(me.name)) return deleteSurely(this.#zk, me.path, signal)
+    if (lowest !== me.name && left.includes(me.name)) return deleteGuaranteed(this.#zk, me.path, signal)
     const awaited = lowest === me.name ? highest : lowest
     await retryAcrossSessions(this.#zk, signal, async () => {
       const watched = await watchNode(this.#zk, childPath(this.path, awaited), signal)
@@ -269,13 +269,13 @@ export class DoubleBarrier {
     this.#deleteMember(path).catch(() => undefined)
   }
 
-  /** The node's create may still be under way, in any session. After a refusal, `deleteWithSession` keeps trying. */
+  /** The node's create may still be under way, in any session. After a refusal, `deleteOwnEphemeral` keeps trying. */
   #deleteMember(path: string): Promise<void> {
     const zk = this.#zk
-    const deleting = deleteSurely(zk, path).catch(() => deleteWithSession(zk, path, zk.sessionId))
-    const deletions = deletionsOfClient.get(rootOf(zk)) ?? new Map<Promise<unknown>, string>()
+    const deleting = deleteGuaranteed(zk, path).catch(() => deleteOwnEphemeral(zk, path, zk.sessionId))
+    const deletions = deletionsOfClient.get(rootClientOf(zk)) ?? new Map<Promise<unknown>, string>()
     const settled: Promise<unknown> = Promise.allSettled([deleting]).then(() => deletions.delete(settled))
-    deletionsOfClient.set(rootOf(zk), deletions.set(settled, zk.chroot + this.path))
+    deletionsOfClient.set(rootClientOf(zk), deletions.set(settled, zk.chroot + this.path))
     return deleting
   }
 }

@@ -1,6 +1,6 @@
 import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
 import { CLOSES, checkRecipe, checks, printable, rules, WAITS } from '../arguments.ts'
-import { checkDirectory } from '../line/directory.ts'
+import { checkDirectory } from '../nodes/directory.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
 import { FOLLOWS, Follower, type FollowOptions } from './follower.ts'
 import { treeSource } from './sources.ts'

@@ -1,7 +1,7 @@
 // The two kinds of observation that a `Follower` can keep in memory.
 
 import type { NodeValue, Observation, Stat, TreeObservation, ZooKeeper } from '@tskeeper/client'
-import { parentOf } from '../line/directory.ts'
+import { parentOf } from '../nodes/directory.ts'
 
 /** Observes a path, and compares observations. */
 export interface Source<O> {

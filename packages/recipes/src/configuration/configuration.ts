@@ -27,10 +27,10 @@ import {
 } from '../arguments.ts'
 import { FOLLOWS, Follower, type FollowOptions } from '../cache/follower.ts'
 import { NODE } from '../cache/sources.ts'
-import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, isContainer, pin, readNode } from '../line/directory.ts'
-import { ContainerPinner, createPersistent, isBlank } from '../line/persistent.ts'
-import { writeToCurrent } from '../line/same-node.ts'
+import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
+import { checkDirectory, isContainer, pinContainer, readNode } from '../nodes/directory.ts'
+import { writeToCurrentNode } from '../nodes/guarded-write.ts'
+import { ContainerPinner, createPersistent, hasNeverHadData } from '../nodes/persistent.ts'
 import {
   Cancellation,
   type CleanupOptions,
@@ -210,7 +210,7 @@ export class Configuration<T> {
   }
 
   async #hasValue({ data, stat }: NodeValue, signal: AbortSignal): Promise<boolean> {
-    if (!isBlank(stat)) return true
+    if (!hasNeverHadData(stat)) return true
     try {
       this.#codec.decode(data)
     } catch {
@@ -240,7 +240,7 @@ export class Configuration<T> {
     const overwrite = (): Promise<Stat | null> => this.#unlessOvertaken(call, signal, () => write({ retry: retries.none }))
     // Versions restart with each node, so a repeated write could match a successor by chance.
     const writing =
-      version === -1 ? retryAcrossSessions(zk, signal, overwrite) : writeToCurrent(zk, this.path, signal, write, czxid)
+      version === -1 ? retryAcrossSessions(zk, signal, overwrite) : writeToCurrentNode(zk, this.path, signal, write, czxid)
     const pinning = Promise.allSettled([writing]).then(async () => {
       const before = await reading
       if (changes.count === 0) return
@@ -251,10 +251,11 @@ export class Configuration<T> {
       if (after.czxid !== this.#czxid) pinner.forget()
       this.#czxid = after.czxid
       await pinner.pin(null)
-      if (pinner.isTypeKnown || (before !== null && !isBlank(before)) || after.version === 0 || after.cversion === 0) return
+      if (pinner.isTypeKnown || (before !== null && !hasNeverHadData(before)) || after.version === 0 || after.cversion === 0)
+        return
       // Pin the node if this is its first value. If the earlier read failed, infer that from the version, which then counts only
       // this call's writes.
-      if (before !== null || after.version <= changes.count) await pin(zk, this.path, this.#acl)
+      if (before !== null || after.version <= changes.count) await pinContainer(zk, this.path, this.#acl)
     })
     // A failed call may still have written. The pinning then continues in the background.
     const [stat] = await unlessAborted(signal, Promise.all([writing, pinning]))

@@ -1,15 +1,15 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, layouts, WAITS } from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory } from '../line/directory.ts'
-import { exclusiveKinds, type LayoutOptions } from '../line/layout.ts'
+import { acquireLease } from '../lock/acquire-lease.ts'
 import type { Lease } from '../lock/lease.ts'
-import { acquireInLine } from '../lock/line-lease.ts'
+import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
+import { checkDirectory } from '../nodes/directory.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, untilAborted, type WaitOptions } from '../session/cancellation.ts'
 import { logEnd } from '../session/keep-running.ts'
 import { backOffUntilConnected } from '../session/retry.ts'
 import { Latest } from '../state/latest.ts'
-import { blockedByPredecessor, dataOrName, type LineOptions } from '../wait-queue/contender-node.ts'
+import { blockedByPredecessor, contenderData, type WaitQueueOptions } from '../wait-queue/contender-node.ts'
+import { exclusiveLockMarkers, type LayoutOptions } from '../wait-queue/layout.ts'
 import { CANDIDATE_OPTIONS } from './leadership.ts'
 
 /** Options of a candidate. */
@@ -55,7 +55,7 @@ export class LeaderLatch implements AsyncDisposable {
   readonly path: string
   readonly id: string
   readonly #zk: ZooKeeper
-  readonly #line: LineOptions
+  readonly #waitQueue: WaitQueueOptions
   readonly #closeController = new AbortController()
   readonly #state = new Latest<LatchState>(WAITING)
   readonly #loop: Promise<void>
@@ -75,8 +75,14 @@ export class LeaderLatch implements AsyncDisposable {
     this.path = checkDirectory(path)
     this.id = options.id ?? ''
     this.#zk = zk
-    const data = dataOrName(zk, options.id)
-    this.#line = { ...exclusiveKinds(options, layouts.LATCH), recipe: 'LeaderLatch', directory: path, data, acl: aclOf(options) }
+    const data = contenderData(zk, options.id)
+    this.#waitQueue = {
+      ...exclusiveLockMarkers(options, layouts.LATCH),
+      recipe: 'LeaderLatch',
+      directory: path,
+      data,
+      acl: aclOf(options),
+    }
     this.#loop = this.#run()
   }
 
@@ -135,7 +141,7 @@ export class LeaderLatch implements AsyncDisposable {
 
   /** Waits in line, leads for one term, and releases the leadership. */
   async #serve(signal: AbortSignal): Promise<void> {
-    const leadership = await acquireInLine(this.#zk, this.#line, blockedByPredecessor, { signal })
+    const leadership = await acquireLease(this.#zk, this.#waitQueue, blockedByPredecessor, { signal })
     this.#state.set({ type: 'leading', leadership })
     await untilAborted(leadership.signal, signal)
     this.#state.set(WAITING)

@@ -1,16 +1,16 @@
 import { type Acl, decodeText, isZooKeeperError, type NodeValue, type ZooKeeper } from '@tskeeper/client'
 import { ACCESS, checkRecipe, checks, layouts, SERVER_CALL_SIGNATURE } from '../arguments.ts'
 import { FOLLOWS, type FollowOptions } from '../cache/follower.ts'
-import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, childPath, ensureDirectory, listDirectory, markUsed, readNode } from '../line/directory.ts'
-import { LINE_KINDS } from '../line/layout.ts'
-import type { SequentialName } from '../line/sequence.ts'
 import { eitherSignal } from '../lock/loss-signal.ts'
+import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
+import { checkDirectory, childPath, ensureDirectory, listDirectory, markContainerUsed, readNode } from '../nodes/directory.ts'
 import { firstOf, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { logEnd, untilRecheck } from '../session/keep-running.ts'
 import { isSessionOver, untilConnected } from '../session/retry.ts'
 import { type Watched, watchChildren, watchExistence, watchNode } from '../session/shared-watch.ts'
-import { sortLine } from '../wait-queue/contender-node.ts'
+import { sortWaitQueue } from '../wait-queue/contender-node.ts'
+import { WAIT_QUEUE_MARKERS } from '../wait-queue/layout.ts'
+import type { SequentialName } from '../wait-queue/sequence.ts'
 import type { LeaderInfo } from './leadership.ts'
 
 /**
@@ -101,7 +101,7 @@ export class LeaderObserver {
       throw error
     } finally {
       ended.abort()
-      if (this.#acl !== null && this.#hasMadeDirectory) void markUsed(this.#zk, this.path, this.#acl)
+      if (this.#acl !== null && this.#hasMadeDirectory) void markContainerUsed(this.#zk, this.path, this.#acl)
       this.#hasMadeDirectory = false
     }
   }
@@ -159,8 +159,8 @@ export class LeaderObserver {
   }
 
   async #first(names: readonly string[], signal: AbortSignal | null): Promise<SequentialName | null> {
-    const line = await sortLine(this.#zk, { directory: this.path, kinds: LINE_KINDS }, names, signal)
-    return line[0] ?? null
+    const waitQueue = await sortWaitQueue(this.#zk, { directory: this.path, kinds: WAIT_QUEUE_MARKERS }, names, signal)
+    return waitQueue[0] ?? null
   }
 }
 

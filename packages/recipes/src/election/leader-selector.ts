@@ -1,15 +1,15 @@
 import { type ZooKeeper } from '@tskeeper/client'
 import { checkRecipe, checks, layouts, loggerOf, ONLY_SIGNAL, rules, waitingWith } from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory } from '../line/directory.ts'
-import { exclusiveKinds, type LayoutOptions } from '../line/layout.ts'
+import { acquireLease } from '../lock/acquire-lease.ts'
 import type { Lease } from '../lock/lease.ts'
-import { acquireInLine } from '../lock/line-lease.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
+import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
+import { checkDirectory } from '../nodes/directory.ts'
 import { Cancellation, untilAborted } from '../session/cancellation.ts'
 import { logEnd } from '../session/keep-running.ts'
 import { backOffUntilConnected } from '../session/retry.ts'
-import { blockedByPredecessor, dataOrName, type LineOptions } from '../wait-queue/contender-node.ts'
+import { blockedByPredecessor, contenderData, type WaitQueueOptions } from '../wait-queue/contender-node.ts'
+import { exclusiveLockMarkers, type LayoutOptions } from '../wait-queue/layout.ts'
 import { CANDIDATE_OPTIONS } from './leadership.ts'
 
 /**
@@ -52,7 +52,7 @@ export class LeaderSelector {
   readonly path: string
   readonly id: string
   readonly #zk: ZooKeeper
-  readonly #line: LineOptions
+  readonly #waitQueue: WaitQueueOptions
 
   static {
     checks.checkMethods(
@@ -71,9 +71,9 @@ export class LeaderSelector {
     this.path = checkDirectory(path)
     this.id = options.id ?? ''
     this.#zk = zk
-    const data = dataOrName(zk, options.id)
-    this.#line = {
-      ...exclusiveKinds(options, layouts.LOCK),
+    const data = contenderData(zk, options.id)
+    this.#waitQueue = {
+      ...exclusiveLockMarkers(options, layouts.LOCK),
       recipe: 'LeaderSelector',
       directory: path,
       data,
@@ -132,7 +132,7 @@ export class LeaderSelector {
   }
 
   async #serve(lead: Lead, signal: AbortSignal): Promise<void> {
-    await using term = await acquireInLine(this.#zk, this.#line, blockedByPredecessor, { signal })
+    await using term = await acquireLease(this.#zk, this.#waitQueue, blockedByPredecessor, { signal })
     // A `lead` that waits for the abort event would never end.
     if (signal.aborted) return
     try {

@@ -1,9 +1,9 @@
 // The types and options that candidates and observers of an election share.
 
-import { LINE_TABLE, printable, type Rule, rules } from '../arguments.ts'
+import { printable, type Rule, rules, WAIT_QUEUE_OPTION_RULES } from '../arguments.ts'
 
 export const CANDIDATE_OPTIONS: Rule = rules.options(
-  { id: rules.lenient('id', printable), ...LINE_TABLE },
+  { id: rules.lenient('id', printable), ...WAIT_QUEUE_OPTION_RULES },
   { instead: { identifier: 'id', participantId: 'id', data: 'id' } },
 )
 

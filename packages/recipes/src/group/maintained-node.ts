@@ -8,11 +8,11 @@ import {
   ZooKeeperError,
 } from '@tskeeper/client'
 import { ACCESS, CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, loggerOf, WAIT, WAITS } from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, rootOf } from '../line/directory.ts'
-import { createEphemeral } from '../line/ephemeral.ts'
-import { deleteWithSession } from '../line/protected-create.ts'
-import { SameNode } from '../line/same-node.ts'
+import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
+import { checkDirectory, rootClientOf } from '../nodes/directory.ts'
+import { createEphemeral } from '../nodes/ephemeral.ts'
+import { GuardedWrite } from '../nodes/guarded-write.ts'
+import { deleteOwnEphemeral } from '../nodes/protected-create.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { asUncertain } from '../session/changes.ts'
 import { idle, logEnd } from '../session/keep-running.ts'
@@ -298,7 +298,7 @@ export class MaintainedNode implements AsyncDisposable {
 
   async #write({ ephemeralOwner: sessionId, czxid }: Stat, signal: AbortSignal): Promise<void> {
     const content = this.#content
-    const node = new SameNode(this.#zk, { path: this.path, sessionId, czxid })
+    const node = new GuardedWrite(this.#zk, { path: this.path, sessionId, czxid })
     const attempt = (): Promise<boolean> => node.attempt((once) => this.#zk.set(this.path, content.data, once))
     try {
       if (await retryInSession(this.#zk, signal, attempt)) this.#accept(content)
@@ -333,7 +333,7 @@ export class MaintainedNode implements AsyncDisposable {
     const { sessionId } = this.#zk
     const isAdopted = (): boolean => (nodesOf(this.#zk).get(this.#serverPath) ?? this) !== this
     if (await retryInSession(this.#zk, null, () => this.#belongsTo(sessionId)))
-      await deleteWithSession(this.#zk, this.path, sessionId, undefined, isAdopted)
+      await deleteOwnEphemeral(this.#zk, this.path, sessionId, undefined, isAdopted)
   }
 
   async #belongsTo(sessionId: bigint): Promise<boolean> {
@@ -388,7 +388,7 @@ function equalBytes(left: Uint8Array, right: Uint8Array): boolean {
 }
 
 function nodesOf(zk: ZooKeeper): Map<string, MaintainedNode> {
-  const nodes = nodesOfClient.get(rootOf(zk)) ?? new Map<string, MaintainedNode>()
-  nodesOfClient.set(rootOf(zk), nodes)
+  const nodes = nodesOfClient.get(rootClientOf(zk)) ?? new Map<string, MaintainedNode>()
+  nodesOfClient.set(rootClientOf(zk), nodes)
   return nodes
 }

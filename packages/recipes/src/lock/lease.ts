@@ -2,7 +2,7 @@
 
 import { isZooKeeperError, type NodeValue, retries, ZooKeeperError } from '@tskeeper/client'
 import { checks, LEASE_METHODS } from '../arguments.ts'
-import { childPath } from '../line/directory.ts'
+import { childPath } from '../nodes/directory.ts'
 import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { retryInSession } from '../session/retry.ts'
 import { monitorSession, type SessionMonitor, withinSession } from '../session/session-monitor.ts'

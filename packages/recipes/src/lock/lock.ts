@@ -3,21 +3,21 @@ import {
   checkRecipe,
   checks,
   copiedDataRule,
-  LINE_TABLE,
   LOCK_METHODS,
   layouts,
   namePrefix,
   type Rule,
   rules,
   SERVER_CALL_SIGNATURE,
+  WAIT_QUEUE_OPTION_RULES,
 } from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, childPath, listDirectory, readNode } from '../line/directory.ts'
-import { exclusiveKinds, type LayoutOptions } from '../line/layout.ts'
+import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
+import { checkDirectory, childPath, listDirectory, readNode } from '../nodes/directory.ts'
 import { type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
-import { blockedByPredecessor, dataOrName, type LineOptions, sortLine } from '../wait-queue/contender-node.ts'
+import { blockedByPredecessor, contenderData, sortWaitQueue, type WaitQueueOptions } from '../wait-queue/contender-node.ts'
+import { exclusiveLockMarkers, type LayoutOptions } from '../wait-queue/layout.ts'
+import { acquireLease, tryAcquireLease } from './acquire-lease.ts'
 import { type Acquirable, type Lease, withLease } from './lease.ts'
-import { acquireInLine, tryAcquireInLine } from './line-lease.ts'
 
 /** Options of a lock. */
 export interface LockOptions extends AccessOptions, LayoutOptions {
@@ -37,7 +37,11 @@ export interface Contender {
   readonly sessionId: bigint
 }
 
-export const LOCK_OPTIONS: Rule = rules.options<LockOptions>({ data: copiedDataRule, ...LINE_TABLE, kind: namePrefix })
+export const LOCK_OPTIONS: Rule = rules.options<LockOptions>({
+  data: copiedDataRule,
+  ...WAIT_QUEUE_OPTION_RULES,
+  kind: namePrefix,
+})
 
 /**
  * An exclusive lock that is granted in the order of the requests.
@@ -68,7 +72,7 @@ export const LOCK_OPTIONS: Rule = rules.options<LockOptions>({ data: copiedDataR
 export class Lock implements Acquirable {
   readonly path: string
   readonly #zk: ZooKeeper
-  readonly #line: LineOptions
+  readonly #waitQueue: WaitQueueOptions
 
   static {
     checks.checkMethods(Lock.prototype, 'Lock.', { ...LOCK_METHODS, contenders: SERVER_CALL_SIGNATURE }, (self) => self.#zk)
@@ -77,11 +81,11 @@ export class Lock implements Acquirable {
   constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
     ;[options = {}] = checkRecipe('Lock', { options: LOCK_OPTIONS }, [zk, path, options])
     const { kind } = options
-    const data = dataOrName(zk, options.data)
-    const kinds = kind === undefined ? exclusiveKinds(options, layouts.LOCK) : { kind, kinds: [kind] }
+    const data = contenderData(zk, options.data)
+    const kinds = kind === undefined ? exclusiveLockMarkers(options, layouts.LOCK) : { kind, kinds: [kind] }
     this.#zk = zk
     this.path = checkDirectory(path)
-    this.#line = { recipe: 'Lock', directory: path, data, acl: aclOf(options), ...kinds }
+    this.#waitQueue = { recipe: 'Lock', directory: path, data, acl: aclOf(options), ...kinds }
   }
 
   /**
@@ -89,12 +93,12 @@ export class Lock implements Acquirable {
    * message of `TIMEOUT` names the node at the head of the line and the number of waiters, as last seen.
    */
   acquire(options?: WaitOptions): Promise<Lease> {
-    return acquireInLine(this.#zk, this.#line, blockedByPredecessor, options)
+    return acquireLease(this.#zk, this.#waitQueue, blockedByPredecessor, options)
   }
 
   /** Acquires the lock if it is free now. Returns null otherwise. */
   tryAcquire(options?: WaitOptions): Promise<Lease | null> {
-    return tryAcquireInLine(this.#zk, this.#line, blockedByPredecessor, options)
+    return tryAcquireLease(this.#zk, this.#waitQueue, blockedByPredecessor, options)
   }
 
   /** Runs `task` with the lock, and releases the lock afterwards, even if `task` throws. */
@@ -109,8 +113,8 @@ export class Lock implements Acquirable {
 
   async #contenders(signal: AbortSignal): Promise<Contender[]> {
     const names = await listDirectory(this.#zk, this.path, signal)
-    const line = await sortLine(this.#zk, this.#line, names, signal)
-    const found = await Promise.all(line.map((entry) => readContender(this.#zk, childPath(this.path, entry.name), signal)))
+    const waitQueue = await sortWaitQueue(this.#zk, this.#waitQueue, names, signal)
+    const found = await Promise.all(waitQueue.map((entry) => readContender(this.#zk, childPath(this.path, entry.name), signal)))
     return found.filter((contender) => contender !== null)
   }
 }

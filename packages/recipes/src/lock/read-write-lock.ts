@@ -1,13 +1,13 @@
 import { afterChange, type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checkRecipe, checks, copiedDataRule, LINE_TABLE, LOCK_METHODS, layouts, rules, WAIT } from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, nameOf, parentOf } from '../line/directory.ts'
-import { exclusiveKinds, isKazoo, type LayoutOptions } from '../line/layout.ts'
-import { parseSequentialName } from '../line/sequence.ts'
+import { checkRecipe, checks, copiedDataRule, LOCK_METHODS, layouts, rules, WAIT, WAIT_QUEUE_OPTION_RULES } from '../arguments.ts'
+import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
+import { checkDirectory, nameOf, parentOf } from '../nodes/directory.ts'
 import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
-import { type Blocker, blockedByPredecessor, dataOrName, type LineOptions } from '../wait-queue/contender-node.ts'
+import { type BlockingRule, blockedByPredecessor, contenderData, type WaitQueueOptions } from '../wait-queue/contender-node.ts'
+import { exclusiveLockMarkers, isKazoo, type LayoutOptions } from '../wait-queue/layout.ts'
+import { parseSequentialName } from '../wait-queue/sequence.ts'
+import { acquireLease, tryAcquireLease } from './acquire-lease.ts'
 import { type Acquirable, type Lease, NodeLease, withLease } from './lease.ts'
-import { acquireInLine, tryAcquireInLine } from './line-lease.ts'
 
 /** One side of a read/write lock. */
 export interface LockSide extends Acquirable {
@@ -18,7 +18,7 @@ export interface LockSide extends Acquirable {
   withLock<T>(task: (lease: Lease) => Promise<T> | T, options?: WaitOptions): Promise<T>
 }
 
-const OPTIONS = rules.options({ data: copiedDataRule, ...LINE_TABLE })
+const OPTIONS = rules.options({ data: copiedDataRule, ...WAIT_QUEUE_OPTION_RULES })
 const LEASE = rules.implementing('a lease, from await lock.write.acquire()', 'release')
 
 /**
@@ -61,16 +61,16 @@ export class ReadWriteLock {
   constructor(zk: ZooKeeper, path: string, options: AccessOptions & LayoutOptions & { readonly data?: DataInput } = {}) {
     ;[options = {}] = checkRecipe('ReadWriteLock', { options: OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
-    const data = dataOrName(zk, options.data) ?? ''
-    const line = {
-      ...exclusiveKinds(options, layouts.WRITE),
+    const data = contenderData(zk, options.data) ?? ''
+    const waitQueue = {
+      ...exclusiveLockMarkers(options, layouts.WRITE),
       recipe: 'ReadWriteLock',
       directory: path,
       data,
       acl: aclOf(options),
     }
-    this.read = new Side(zk, { ...line, kind: isKazoo(options) ? layouts.KAZOO_READ : layouts.READ }, blockedByWriter)
-    this.write = new Side(zk, line, blockedByPredecessor)
+    this.read = new Side(zk, { ...waitQueue, kind: isKazoo(options) ? layouts.KAZOO_READ : layouts.READ }, blockedByWriter)
+    this.write = new Side(zk, waitQueue, blockedByPredecessor)
     this.#zk = zk
     this.#readKind = isKazoo(options) ? layouts.KAZOO_READ : layouts.READ
   }
@@ -120,31 +120,31 @@ export class ReadWriteLock {
 }
 
 /** A reader waits for the nearest writer before it. Other locks and election candidates count as writers. */
-const blockedByWriter: Blocker = (kind) => !layouts.isReader(kind)
+const blockedByWriter: BlockingRule = (kind) => !layouts.isReader(kind)
 
 class Side implements LockSide {
   readonly path: string
   readonly #zk: ZooKeeper
-  readonly #line: LineOptions
-  readonly #blocker: Blocker
+  readonly #waitQueue: WaitQueueOptions
+  readonly #blocker: BlockingRule
 
   static {
     checks.checkMethods(Side.prototype, 'LockSide.', { ...LOCK_METHODS }, (self) => self.#zk)
   }
 
-  constructor(zk: ZooKeeper, line: LineOptions, blocker: Blocker) {
+  constructor(zk: ZooKeeper, waitQueue: WaitQueueOptions, blocker: BlockingRule) {
     this.#zk = zk
-    this.#line = line
+    this.#waitQueue = waitQueue
     this.#blocker = blocker
-    this.path = line.directory
+    this.path = waitQueue.directory
   }
 
   acquire(options?: WaitOptions): Promise<Lease> {
-    return acquireInLine(this.#zk, this.#line, this.#blocker, options)
+    return acquireLease(this.#zk, this.#waitQueue, this.#blocker, options)
   }
 
   tryAcquire(options?: WaitOptions): Promise<Lease | null> {
-    return tryAcquireInLine(this.#zk, this.#line, this.#blocker, options)
+    return tryAcquireLease(this.#zk, this.#waitQueue, this.#blocker, options)
   }
 
   withLock<T>(task: (lease: Lease) => Promise<T> | T, options?: WaitOptions): Promise<T> {

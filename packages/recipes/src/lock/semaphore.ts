@@ -5,16 +5,14 @@ import {
   checks,
   copiedDataRule,
   count,
-  LINE_TABLE,
   layouts,
   rules,
   SERVER_CALL_SIGNATURE,
+  WAIT_QUEUE_OPTION_RULES,
   waitingWith,
 } from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
-import { isKazoo, type LayoutOptions, LINE_KINDS } from '../line/layout.ts'
-import { parseSequence } from '../line/sequence.ts'
+import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
+import { checkDirectory, childPath, listDirectory } from '../nodes/directory.ts'
 import {
   Cancellation,
   firstOf,
@@ -27,14 +25,16 @@ import { untilConnected } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import {
   type ContenderNode,
+  childrenIfReadable,
+  contenderData,
   createContender,
-  dataOrName,
   isContenderLost,
-  type LineOptions,
   PlaceLostError,
-  readableNames,
-  warnOfRivals,
+  type WaitQueueOptions,
+  warnOfMixedRecipes,
 } from '../wait-queue/contender-node.ts'
+import { isKazoo, type LayoutOptions, WAIT_QUEUE_MARKERS } from '../wait-queue/layout.ts'
+import { parseSequence } from '../wait-queue/sequence.ts'
 import { JointLease, releaseAll } from './joint-lease.ts'
 import { forThisBlock, type Lease, NodeLease, untilGivenBack, withLease } from './lease.ts'
 import { Lock } from './lock.ts'
@@ -48,7 +48,7 @@ export interface SemaphoreOptions extends AccessOptions, LayoutOptions {
 }
 
 const OPTIONS = rules.options<SemaphoreOptions>(
-  { permitsMax: rules.required(count), data: copiedDataRule, ...LINE_TABLE },
+  { permitsMax: rules.required(count), data: copiedDataRule, ...WAIT_QUEUE_OPTION_RULES },
   { example: '{ permitsMax: 3 }' },
 )
 const PERMITS = { permits: rules.byDefault(1, count) }
@@ -81,7 +81,7 @@ export class Semaphore {
   readonly #zk: ZooKeeper
   readonly #isKazoo: boolean
   readonly #lock: Lock
-  readonly #line: LineOptions
+  readonly #waitQueue: WaitQueueOptions
 
   static {
     checks.checkMethods(
@@ -106,11 +106,11 @@ export class Semaphore {
     this.#isKazoo = isKazoo(options)
     const { requests, leases } = layouts.semaphorePaths(path, this.#isKazoo)
     this.#lock = new Lock(zk, requests, { acl, ...(this.#isKazoo ? { layout: 'kazoo' } : {}) })
-    this.#line = {
+    this.#waitQueue = {
       directory: leases,
       kind: this.permitsMax === 1 ? layouts.SOLE_LEASE : layouts.LEASE,
       kinds: [layouts.LEASE],
-      data: dataOrName(zk, options.data) ?? '',
+      data: contenderData(zk, options.data) ?? '',
       acl,
     }
   }
@@ -158,7 +158,7 @@ export class Semaphore {
   }
 
   async #countTaken(signal: AbortSignal): Promise<number> {
-    return this.#count(await listDirectory(this.#zk, this.#line.directory, signal))
+    return this.#count(await listDirectory(this.#zk, this.#waitQueue.directory, signal))
   }
 
   #count(names: readonly string[]): number {
@@ -201,11 +201,11 @@ export class Semaphore {
    * counted here, or a lock or election if this semaphore has a single permit.
    */
   async #warnOfRivals(signal: AbortSignal): Promise<void> {
-    const kinds = [...(this.permitsMax === 1 ? LINE_KINDS : []), ...(this.#isKazoo ? [] : [layouts.LEASE])]
-    const names = await readableNames(this.#zk, this.path, signal)
-    warnOfRivals(this.#zk, this.path, names, kinds)
+    const kinds = [...(this.permitsMax === 1 ? WAIT_QUEUE_MARKERS : []), ...(this.#isKazoo ? [] : [layouts.LEASE])]
+    const names = await childrenIfReadable(this.#zk, this.path, signal)
+    warnOfMixedRecipes(this.#zk, this.path, names, kinds)
     if (this.#isKazoo && names.includes(layouts.LEASES))
-      warnOfRivals(this.#zk, this.path, await readableNames(this.#zk, childPath(this.path, layouts.LEASES), signal), [
+      warnOfMixedRecipes(this.#zk, this.path, await childrenIfReadable(this.#zk, childPath(this.path, layouts.LEASES), signal), [
         layouts.LEASE,
       ])
   }
@@ -215,17 +215,17 @@ export class Semaphore {
     const waiterCount = cancellation.lastSighting()?.waiterCount ?? 1
     const lost = untilAborted(turnSignal)
     for (;;) {
-      const leases = await watchChildren(this.#zk, this.#line.directory, signal)
+      const leases = await watchChildren(this.#zk, this.#waitQueue.directory, signal)
       if (turnSignal.aborted) throw new PlaceLostError(`the internal lock of ${this.path} was lost`, { cause: turnSignal.reason })
       if (leases === null || this.#count(leases.value) + permits <= this.permitsMax) return
-      const oldest = layouts.parseLine(leases.value, [layouts.LEASE])[0]?.name ?? leases.value[0] ?? ''
-      cancellation.sighting = { head: childPath(this.#line.directory, oldest), waiterCount }
+      const oldest = layouts.parseWaitQueue(leases.value, [layouts.LEASE])[0]?.name ?? leases.value[0] ?? ''
+      cancellation.sighting = { head: childPath(this.#waitQueue.directory, oldest), waiterCount }
       await firstOf(signal, [leases.changed, lost])
     }
   }
 
   async #takeOne(signal: AbortSignal): Promise<Lease> {
-    const contender: ContenderNode = await createContender(this.#zk, this.#line, signal)
+    const contender: ContenderNode = await createContender(this.#zk, this.#waitQueue, signal)
     return NodeLease.hold(contender)
   }
 

@@ -1,8 +1,8 @@
 import { decodeText, type ZooKeeper } from '@tskeeper/client'
 import { ACCESS, checkRecipe, checks, printable, SERVER_CALL_SIGNATURE, WAIT } from '../arguments.ts'
 import { MaintainedNode, maintain } from '../group/maintained-node.ts'
-import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, childPath, listDirectory, readNode } from '../line/directory.ts'
+import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
+import { checkDirectory, childPath, listDirectory, readNode } from '../nodes/directory.ts'
 import { type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 
 /**

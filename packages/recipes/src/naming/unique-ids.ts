@@ -1,9 +1,9 @@
 import { type Acl, isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { ACCESS, checkRecipe, checks, copiedDataRule, namePrefix, rules, SERVER_CALL_SIGNATURE, WAIT } from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, childPath, isContainer, listDirectory, nameOf, pin } from '../line/directory.ts'
-import { createPersistent } from '../line/persistent.ts'
-import { createProtected, deleteSurely } from '../line/protected-create.ts'
+import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
+import { checkDirectory, childPath, isContainer, listDirectory, nameOf, pinContainer } from '../nodes/directory.ts'
+import { createPersistent } from '../nodes/persistent.ts'
+import { createProtected, deleteGuaranteed } from '../nodes/protected-create.ts'
 import {
   Cancellation,
   unlessAborted,
@@ -137,7 +137,7 @@ export class UniqueIds {
           }
           return created
         } catch (error) {
-          creating.then((late) => deleteSurely(this.#zk, late.path)).catch(() => undefined)
+          creating.then((late) => deleteGuaranteed(this.#zk, late.path)).catch(() => undefined)
           throw error
         }
       }),
@@ -158,7 +158,7 @@ export class UniqueIds {
       if (stat === null && (await createPersistent(zk, { path: this.path, data: '', acl: this.#acl }, null))) return
       const reply = await isContainer(zk, this.path, null)
       if (reply ?? (await listDirectory(zk, this.path, null)).some((name) => !name.startsWith('_c_')))
-        await pin(zk, this.path, this.#acl)
+        await pinContainer(zk, this.path, this.#acl)
     } catch (error) {
       // The servers have deleted the empty container meanwhile.
       if (isZooKeeperError(error, 'NO_NODE') && error.path?.startsWith(this.path) === true) return await this.#keepDirectory()

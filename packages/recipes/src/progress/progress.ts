@@ -3,8 +3,8 @@ import { ACCESS, CLOSES, checkRecipe, checks, childName, printable, rules, SERVE
 import { ChildrenCache } from '../cache/children-cache.ts'
 import { FOLLOWS, type FollowOptions } from '../cache/follower.ts'
 import { MaintainedNode, startUpdate, type UpdateOutcome } from '../group/maintained-node.ts'
-import type { AccessOptions } from '../line/access.ts'
-import { checkDirectory, childPath } from '../line/directory.ts'
+import type { AccessOptions } from '../nodes/acl-options.ts'
+import { checkDirectory, childPath } from '../nodes/directory.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
 
 /** The progress of a piece of work. */

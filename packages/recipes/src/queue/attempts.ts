@@ -8,7 +8,7 @@
 // If an ACL or a hard quota refuses the child, each client counts its own claims in memory.
 
 import { isZooKeeperError, type Stat, type ZooKeeper } from '@tskeeper/client'
-import { rootOf } from '../line/directory.ts'
+import { rootClientOf } from '../nodes/directory.ts'
 import { retryInSession } from '../session/retry.ts'
 
 /** The name of the temporary child that counts a claim. */
@@ -34,8 +34,8 @@ export function claimsOf(stat: Stat): number {
 
 /** Counts a claim. `stat` is the entry's Stat after the claim. `isCounted` says whether the claim created the temporary child. */
 export function countAttempt(zk: ZooKeeper, path: string, stat: Stat, isCounted: boolean): Attempt {
-  const counts = countsOfClient.get(rootOf(zk)) ?? new Map<string, number>()
-  countsOfClient.set(rootOf(zk), counts)
+  const counts = countsOfClient.get(rootClientOf(zk)) ?? new Map<string, number>()
+  countsOfClient.set(rootClientOf(zk), counts)
   const key = `${stat.czxid}${path}`
   const before = counts.get(key) ?? 0
   // An administrator's change of the ACL also raises `aversion` and so looks like an undone claim. Keep the difference from going

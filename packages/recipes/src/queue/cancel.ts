@@ -3,7 +3,7 @@
 
 import { type Acl, isZooKeeperError, retries, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { layouts } from '../arguments.ts'
-import { ensureDirectory, nameOf, parentOf } from '../line/directory.ts'
+import { ensureDirectory, nameOf, parentOf } from '../nodes/directory.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { retryAcrossSessions } from '../session/retry.ts'

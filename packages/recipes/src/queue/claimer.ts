@@ -2,8 +2,8 @@
 
 import { decodeText, isZooKeeperError, makeUuid, retries, TransactionError, type ZooKeeper } from '@tskeeper/client'
 import { layouts, loggerOf } from '../arguments.ts'
-import { childPath, ensureDirectory, nameOf, readNode, rootOf } from '../line/directory.ts'
 import { NodeLease, untilGivenBack } from '../lock/lease.ts'
+import { childPath, ensureDirectory, nameOf, readNode, rootClientOf } from '../nodes/directory.ts'
 import { Cancellation, unlessAborted } from '../session/cancellation.ts'
 import { backoffMs } from '../session/keep-running.ts'
 import { backOffUntilConnected, isQuotaOrMemoryError, isSessionOver, isTransient, retryAcrossSessions } from '../session/retry.ts'
@@ -166,8 +166,8 @@ export class Claimer {
 
   /** Claims an entry at a hard quota or with a full memory. */
   async #claimAtLimit(claim: Claim): Promise<TakenEntry | null> {
-    const running = unmarkedClaims.get(rootOf(this.#zk)) ?? new Set<string>()
-    unmarkedClaims.set(rootOf(this.#zk), running)
+    const running = unmarkedClaims.get(rootClientOf(this.#zk)) ?? new Set<string>()
+    unmarkedClaims.set(rootClientOf(this.#zk), running)
     const key = this.#zk.chroot + claim.claimPath
     if (running.has(key)) return null
     running.add(key)

@@ -2,18 +2,18 @@
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks, loggerOf, type Rule, reasonOf, rules } from '../arguments.ts'
-import { nameOf } from '../line/directory.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
+import { nameOf } from '../nodes/directory.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
 import { backoffMs, keepRunning } from '../session/keep-running.ts'
 import { isQuotaOrMemoryError, isSessionOver } from '../session/retry.ts'
 import { withinSession } from '../session/session-monitor.ts'
 import { runLimited, TIME_LIMIT } from '../session/time-limit.ts'
+import { settlesWithin } from './client-wait-queue.ts'
 import { RANK_MAX } from './entry-name.ts'
 import { Isolation, type QueueSettings } from './isolation.ts'
 import { mayExceedCountQuota } from './quota-reserve.ts'
 import type { TakenEntry } from './taken-entry.ts'
-import { settlesWithin } from './waiting-line.ts'
 
 /** One attempt at a job. */
 export interface JobContext extends Pick<TakenEntry, 'path' | 'attempt' | 'fencingToken'> {

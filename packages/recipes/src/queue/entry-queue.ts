@@ -2,8 +2,8 @@
 
 import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
 import { checks, copiedDataRule, layouts } from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, ensureDirectory, markUsed } from '../line/directory.ts'
+import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
+import { checkDirectory, ensureDirectory, markContainerUsed } from '../nodes/directory.ts'
 import { unlessAborted, type WaitOptions, within, withServerDeadline } from '../session/cancellation.ts'
 import { coalesce } from '../session/coalesce.ts'
 import { recheckMs } from '../session/keep-running.ts'
@@ -19,6 +19,7 @@ import { watchChildren } from '../session/shared-watch.ts'
 import { type Codec, encodeFor } from '../value/codec.ts'
 import { cancelJobs, type JobSelector } from './cancel.ts'
 import { Claimer } from './claimer.ts'
+import { ClientWaitQueue, settlesWithin, type Waiter } from './client-wait-queue.ts'
 import { Consumer, type JobHandler, type ProcessOptions, type Slots } from './consumer.ts'
 import { type EntryName, entryKind, keyMark } from './entry-name.ts'
 import { EntryWriter } from './entry-writer.ts'
@@ -26,7 +27,6 @@ import { type Choice, Picker, type QueueListing } from './picker.ts'
 import { keepView, readBacklog, watchBacklog } from './queue-view.ts'
 import { claimsSharingQuota, isNearlyFull } from './quota-reserve.ts'
 import type { TakenEntry } from './taken-entry.ts'
-import { settlesWithin, type Waiter, WaitingLine } from './waiting-line.ts'
 
 /** The longest sleep while waiting for a delayed entry. The wall clock may be adjusted, so it is read again after this time. */
 const RECHECK_MS = 60_000
@@ -78,7 +78,7 @@ export class EntryQueue<T = never> {
   readonly #attemptsMax: number
   readonly #entries: string
   readonly #claims: string
-  readonly #line: WaitingLine
+  readonly #waitQueue: ClientWaitQueue
   readonly #acl: readonly Acl[]
   readonly #codec: Codec<T> | undefined
   readonly #claimer: Claimer
@@ -99,7 +99,7 @@ export class EntryQueue<T = never> {
     this.#claims = `${path}/${layouts.CLAIMS}`
     this.#acl = aclOf(options)
     this.#codec = options.codec
-    this.#line = new WaitingLine(zk, `${path}/${layouts.WAITING}`)
+    this.#waitQueue = new ClientWaitQueue(zk, `${path}/${layouts.WAITING}`)
     this.#claimer = new Claimer(zk, { path, acl: this.#acl, attemptsMax: this.#attemptsMax, picker: this.#picker })
   }
 
@@ -188,7 +188,7 @@ export class EntryQueue<T = never> {
   /** Waits for entries. Idle clients wait in line, so that a new entry wakes only one. So do the losers of a race for an entry. */
   async #take(slots: Slots, signal: AbortSignal): Promise<Batch> {
     for (let refusals = 0, standstills = 0, zxids = ''; ; ) {
-      const { isCrowded } = this.#line
+      const { isCrowded } = this.#waitQueue
       let hasPolled = false
       try {
         const outcome = isCrowded ? 0 : await this.#tryNow(slots, signal)
@@ -198,7 +198,7 @@ export class EntryQueue<T = never> {
         await untilConnected(this.zk, signal)
         // A place in line would take the room that other consumers need for their claims.
         if (!(await unlessAborted(signal, isNearlyFull(this.zk, this.path)))) {
-          const batch = await this.#tryInLine(slots, signal).catch(unlessSessionOver)
+          const batch = await this.#tryInWaitQueue(slots, signal).catch(unlessSessionOver)
           if (batch !== null) return batch
           continue
         }
@@ -215,7 +215,7 @@ export class EntryQueue<T = never> {
           checks.warn(`${this.path} has no room for a claim, so consumers wait: raise the limit, or delete nodes`, this.zk)
         }
       }
-      this.#line.isCrowded = false
+      this.#waitQueue.isCrowded = false
       await backOffUntilConnected(this.zk, signal, Math.min(++refusals, REFUSALS_COUNTED_MAX))
     }
   }
@@ -227,7 +227,7 @@ export class EntryQueue<T = never> {
 
   /** Lets the servers remove a queue that has only been waited for. */
   #giveUpDirectories(): void {
-    for (const path of this.#unused) void markUsed(this.zk, path, this.#acl)
+    for (const path of this.#unused) void markContainerUsed(this.zk, path, this.#acl)
     this.#unused.clear()
   }
 
@@ -244,17 +244,17 @@ export class EntryQueue<T = never> {
     return await this.#claim(names.slice(position, position + 1), null, null, signal).catch(unlessSessionOver)
   }
 
-  async #tryInLine(slots: Slots, signal: AbortSignal): Promise<Batch | null> {
+  async #tryInWaitQueue(slots: Slots, signal: AbortSignal): Promise<Batch | null> {
     await slots.untilFree?.(signal)
     // The claim follows after one round trip, or after two with isolation.
     const errand = { acl: this.#acl, stayRoundTrips: slots.isolation === null ? 0.15 : 1.15, hasWork: this.#workProbe(signal) }
-    using waiter = await this.#line.join(errand, signal)
+    using waiter = await this.#waitQueue.join(errand, signal)
     for (let turn = await waiter.next(signal); turn !== 'gone'; turn = await waiter.next(signal)) {
       const outcome = await (turn === 'first'
         ? this.#claimOrWatch(slots, waiter, signal)
         : this.#claimDue(await this.readListing(signal), slots, waiter, signal))
       if (typeof outcome !== 'number') return outcome
-      this.#line.isCrowded = false
+      this.#waitQueue.isCrowded = false
     }
     return null
   }
@@ -344,7 +344,7 @@ export class EntryQueue<T = never> {
       const { entries, wonCount } = await claiming
       const doubled = Math.min(BATCH_MAX, Math.max(1, 2 * wonCount))
       this.#batchMax = wonCount < names.length ? doubled : Math.max(this.#batchMax, doubled)
-      if (wonCount === 0) this.#line.isCrowded = true
+      if (wonCount === 0) this.#waitQueue.isCrowded = true
       else {
         this.#picker.recordClaims(names)
         this.#unused.clear()

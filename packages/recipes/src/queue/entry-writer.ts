@@ -22,15 +22,15 @@ import {
   ZooKeeperError,
 } from '@tskeeper/client'
 import { layouts } from '../arguments.ts'
-import { childPath, ensureDirectory, rootOf } from '../line/directory.ts'
-import { createEphemeral } from '../line/ephemeral.ts'
-import { childrenOrNone, deleteInSession } from '../line/protected-create.ts'
+import { childPath, ensureDirectory, rootClientOf } from '../nodes/directory.ts'
+import { createEphemeral } from '../nodes/ephemeral.ts'
+import { childrenOrNone, deleteOwnEphemeralOrExpire } from '../nodes/protected-create.ts'
 import { pause, unlessAborted } from '../session/cancellation.ts'
 import { asUncertain } from '../session/changes.ts'
 import { backOffUntilConnected, isSessionOver, isTransient, retryAcrossSessions, untilConnected } from '../session/retry.ts'
+import { ClientWaitQueue, type Waiter } from './client-wait-queue.ts'
 import { readBacklog, warnIfTooLong } from './queue-view.ts'
 import { quotaErrorForPut, remainingNodeQuota, spareNodes } from './quota-reserve.ts'
-import { type Waiter, WaitingLine } from './waiting-line.ts'
 
 /** A new entry. */
 export interface NewEntry {
@@ -90,7 +90,7 @@ export class EntryWriter {
   readonly #path: string
   readonly #entries: string
   readonly #receipts: string
-  readonly #line: WaitingLine
+  readonly #waitQueue: ClientWaitQueue
   readonly #pending = new Set<PendingEntry>()
   /** By key: resolves when all its additions have settled, also those whose callers have given up. */
   readonly #keyed = new Map<string, Promise<void>>()
@@ -104,13 +104,13 @@ export class EntryWriter {
     this.#path = path
     this.#entries = `${path}/${layouts.ENTRIES}`
     this.#receipts = `${path}/${layouts.RECEIPTS}`
-    this.#line = new WaitingLine(zk, this.#receipts)
+    this.#waitQueue = new ClientWaitQueue(zk, this.#receipts)
   }
 
   /** Returns the client's writer for a queue. All queue objects for the path share it, so there is only one receipt. */
   static of(zk: ZooKeeper, path: string): EntryWriter {
-    const writers = writersOfClient.get(rootOf(zk)) ?? new Map<string, EntryWriter>()
-    writersOfClient.set(rootOf(zk), writers)
+    const writers = writersOfClient.get(rootClientOf(zk)) ?? new Map<string, EntryWriter>()
+    writersOfClient.set(rootClientOf(zk), writers)
     // A writer returns paths below its client's root, so clients from `at` share it only if their roots are equal.
     const key = `${zk.chroot}/${path}`
     const writer = writers.get(key) ?? new EntryWriter(zk, path)
@@ -236,7 +236,7 @@ export class EntryWriter {
       for (let failures = 1; ; failures += 1) {
         if (isUnwanted()) return []
         const receipt = this.#receipt ?? (await this.#makeReceipt(batch))
-        using waiter = this.#line.isCrowded && !isLost ? await this.#untilTurn(batch) : null
+        using waiter = this.#waitQueue.isCrowded && !isLost ? await this.#untilTurn(batch) : null
         // After a lost reply, the same transaction must be repeated.
         if (!isLost || plan === null) plan = await this.#plan(batch)
         if (isUnwanted()) return []
@@ -267,9 +267,9 @@ export class EntryWriter {
     if (first === undefined) return null
     // The plan takes two round trips. Turns that overlapped more would leave no gap for producers of earlier releases.
     const errand = { acl: first.acl, stayRoundTrips: 1.6, hasWork: async () => true }
-    const mayJoin = (this.#capacity ?? 0) >= NEAR_QUOTA && !this.#line.hasLeftovers
-    const waiter = mayJoin ? await this.#line.join(errand, null).catch(() => null) : null
-    this.#line.isCrowded = false
+    const mayJoin = (this.#capacity ?? 0) >= NEAR_QUOTA && !this.#waitQueue.hasLeftovers
+    const waiter = mayJoin ? await this.#waitQueue.join(errand, null).catch(() => null) : null
+    this.#waitQueue.isCrowded = false
     await (waiter?.next(null).catch(() => null) ?? pause(this.#zk, this.#zk.runtime.random.next() * OVERTAKEN_MS_MAX, null))
     return waiter
   }
@@ -332,7 +332,7 @@ export class EntryWriter {
   async #prepareNextAttempt(batch: readonly PendingEntry[], error: unknown, failures: number): Promise<void> {
     const isDirectoryMissing = error instanceof TransactionError && error.code === 'NO_NODE' && error.failedIndex > 0
     if (isDirectoryMissing) await ensureDirectory(this.#zk, this.#entries, batch[0]?.acl ?? [], null)
-    else if (isOvertaken(error)) this.#line.isCrowded = true
+    else if (isOvertaken(error)) this.#waitQueue.isCrowded = true
     else if (isTransient(error)) await backOffUntilConnected(this.#zk, null, failures)
     else if (isSessionOver(error)) await untilConnected(this.#zk, null)
     else throw error
@@ -342,7 +342,7 @@ export class EntryWriter {
   #retire(): void {
     const receipt = this.#receipt
     this.#receipt = null
-    if (receipt !== null) deleteInSession(this.#zk, receipt.path, receipt.sessionId).catch(() => undefined)
+    if (receipt !== null) deleteOwnEphemeralOrExpire(this.#zk, receipt.path, receipt.sessionId).catch(() => undefined)
   }
 }
 

@@ -3,7 +3,7 @@
 
 import { decodeText, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { layouts, loggerOf } from '../arguments.ts'
-import { childPath, listDirectory, readNode } from '../line/directory.ts'
+import { childPath, listDirectory, readNode } from '../nodes/directory.ts'
 import { type EntryName, nameBeforeFailure, parseEntryName } from './entry-name.ts'
 
 /** The last failure of a job. */

@@ -2,8 +2,8 @@
 
 import { isZooKeeperError } from '@tskeeper/client'
 import { layouts } from '../arguments.ts'
-import { childPath, readNode } from '../line/directory.ts'
 import { forThisBlock } from '../lock/lease.ts'
+import { childPath, readNode } from '../nodes/directory.ts'
 import { unlessAborted, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import { compareEntries, type EntryName, isDelayed } from './entry-name.ts'

@@ -10,7 +10,7 @@
 // All this is decided before the claim, because a claim counts as an attempt even while its job only waits for its turn.
 
 import type { Acl, ZooKeeper } from '@tskeeper/client'
-import { nameOf, rootOf } from '../line/directory.ts'
+import { nameOf, rootClientOf } from '../nodes/directory.ts'
 import type { EntryName } from './entry-name.ts'
 
 /** Without `timeoutMs`, a job that has run this long no longer keeps others waiting, because it may never end. */
@@ -56,8 +56,8 @@ export class Isolation {
     this.#clock = zk.runtime.clock
     this.#attemptsMax = attemptsMax
     this.#blockingMsMax = hasTimeLimit ? Number.POSITIVE_INFINITY : BLOCKING_MS_MAX
-    this.#interrupted = interruptedOfClient.get(rootOf(zk)) ?? new Set()
-    interruptedOfClient.set(rootOf(zk), this.#interrupted)
+    this.#interrupted = interruptedOfClient.get(rootClientOf(zk)) ?? new Set()
+    interruptedOfClient.set(rootClientOf(zk), this.#interrupted)
   }
 
   /** Whether an entry must wait for another job of this client, as far as is known. The entries behind it need not. */

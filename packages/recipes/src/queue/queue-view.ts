@@ -10,7 +10,7 @@
 
 import { isZooKeeperError, retries, type Stat, type WatchEvent, type WatchHandle, type ZooKeeper } from '@tskeeper/client'
 import { checks } from '../arguments.ts'
-import { listDirectory, nameOf, parentOf, rootOf } from '../line/directory.ts'
+import { listDirectory, nameOf, parentOf, rootClientOf } from '../nodes/directory.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { idle } from '../session/keep-running.ts'
 import { isSessionOver, isTransient, retryAcrossSessions } from '../session/retry.ts'
@@ -47,8 +47,8 @@ const AT_THE_REPLY = { retry: retries.none }
 export async function readBacklog(zk: ZooKeeper, directory: string, signal: AbortSignal | null): Promise<Backlog> {
   const view = viewOf(zk, directory)
   if (view !== undefined) return await unlessAborted(signal, view.read())
-  const lists = listsOfClient.get(rootOf(zk)) ?? new Map<string, Listing>()
-  listsOfClient.set(rootOf(zk), lists)
+  const lists = listsOfClient.get(rootClientOf(zk)) ?? new Map<string, Listing>()
+  listsOfClient.set(rootClientOf(zk), lists)
   const key = zk.chroot + directory
   const running = lists.get(key)
   if (running !== undefined) {
@@ -97,7 +97,7 @@ export function warnIfTooLong(zk: ZooKeeper, directory: string, size: number, na
 }
 
 function viewOf(zk: ZooKeeper, directory: string): QueueView | undefined {
-  return viewsOfClient.get(rootOf(zk))?.get(zk.chroot + directory)
+  return viewsOfClient.get(rootClientOf(zk))?.get(zk.chroot + directory)
 }
 
 /** Makes a backlog from a list, and keeps a long one for the next call. */
@@ -105,7 +105,7 @@ function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): 
   const backlog = new Backlog()
   backlog.replace(names)
   warnIfTooLong(zk, directory, backlog.size, backlog.nameLength)
-  const root = rootOf(zk)
+  const root = rootClientOf(zk)
   if (backlog.size < LONG_FROM || clientsWithoutWatches.has(root) || viewOf(zk, directory) !== undefined) return backlog
   const views = viewsOfClient.get(root) ?? new Map<string, QueueView>()
   const key = zk.chroot + directory
@@ -185,7 +185,7 @@ class QueueView {
       if (this.#end.signal.aborted) this.#unwatch()
     } catch (error) {
       if (isTransient(error) || isSessionOver(error)) throw error
-      if (isZooKeeperError(error, 'UNIMPLEMENTED')) clientsWithoutWatches.add(rootOf(this.#zk))
+      if (isZooKeeperError(error, 'UNIMPLEMENTED')) clientsWithoutWatches.add(rootClientOf(this.#zk))
       this.#end.abort()
     }
   }

@@ -8,8 +8,8 @@
 
 import { type Acl, isZooKeeperError, makeUuid, Perm, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks, layouts } from '../arguments.ts'
-import { childPath, inDirectory, isContainer, listDirectory, parentOf, rootOf } from '../line/directory.ts'
-import { deleteSurely } from '../line/protected-create.ts'
+import { childPath, createInDirectory, isContainer, listDirectory, parentOf, rootClientOf } from '../nodes/directory.ts'
+import { deleteGuaranteed } from '../nodes/protected-create.ts'
 import { isQuotaOrMemoryError, retryAcrossSessions } from '../session/retry.ts'
 
 /** The nodes that producers leave free: for the directory of the claims, a claim, and the copy that moves an entry. */
@@ -26,7 +26,7 @@ const enforcesQuotas = new WeakMap<ZooKeeper, boolean>()
 /** How many more nodes the hard count quota allows below a path. Null if the quota cannot be read. */
 export async function remainingNodeQuota(zk: ZooKeeper, path: string): Promise<number | null> {
   const hooks = checks.hooksOf(zk)
-  return hooks === undefined || enforcesQuotas.get(rootOf(zk)) === false
+  return hooks === undefined || enforcesQuotas.get(rootClientOf(zk)) === false
     ? Number.POSITIVE_INFINITY
     : await hooks.quotaRoom(path).catch(() => null)
 }
@@ -80,7 +80,7 @@ export async function quotaErrorForPut(zk: ZooKeeper, queue: string, capacity: n
 
 /** Servers without `enforceQuota` ignore hard quotas, and no request tells. So each client exceeds a nearly full quota once, briefly. */
 async function isEnforced(zk: ZooKeeper, receipts: string, acl: readonly Acl[]): Promise<boolean> {
-  const known = enforcesQuotas.get(rootOf(zk))
+  const known = enforcesQuotas.get(rootClientOf(zk))
   if (known !== undefined) return known
   const last = childPath(receipts, makeUuid(zk.runtime.random))
   const paths = Array.from({ length: PROBE_NODES }, (_, index) => `${last}-${index}`)
@@ -89,18 +89,19 @@ async function isEnforced(zk: ZooKeeper, receipts: string, acl: readonly Acl[]):
   try {
     // Without the permission to delete, this fails before any node stays.
     const attempt = () => zk.transaction().create(last, '', options).delete(last)
-    await inDirectory(zk, receipts, acl, null, () =>
+    await createInDirectory(zk, receipts, acl, null, () =>
       paths.reduce((all, path) => all.create(path, '', options), attempt()).commit(once),
     )
     await paths.reduce((all, path) => all.delete(path), attempt()).commit(once)
-    enforcesQuotas.set(rootOf(zk), false)
+    enforcesQuotas.set(rootClientOf(zk), false)
   } catch (error) {
     // NO_NODE means that a consumer was refused and has deleted the nodes.
-    if (isZooKeeperError(error, 'QUOTA_EXCEEDED') || isZooKeeperError(error, 'NO_NODE')) enforcesQuotas.set(rootOf(zk), true)
+    if (isZooKeeperError(error, 'QUOTA_EXCEEDED') || isZooKeeperError(error, 'NO_NODE'))
+      enforcesQuotas.set(rootClientOf(zk), true)
     if (isZooKeeperError(error, 'NO_AUTH')) return false
-    await Promise.allSettled(paths.map((path) => deleteSurely(zk, path)))
+    await Promise.allSettled(paths.map((path) => deleteGuaranteed(zk, path)))
   }
-  return enforcesQuotas.get(rootOf(zk)) ?? false
+  return enforcesQuotas.get(rootClientOf(zk)) ?? false
 }
 
 /** A queue and its dead-letter queue, given either. */
@@ -134,7 +135,7 @@ export async function reclaimQuota(zk: ZooKeeper, queue: string, ownClaims: numb
   await Promise.allSettled(
     (await list(receipts)).map(async (name) => {
       const path = childPath(receipts, name)
-      if ((await zk.exists(path))?.ephemeralOwner) await deleteSurely(zk, path)
+      if ((await zk.exists(path))?.ephemeralOwner) await deleteGuaranteed(zk, path)
     }),
   )
   await deleteEmpty(zk, [receipts, ...family.flatMap((path) => [`${path}/${layouts.WAITING}`, `${path}/${layouts.CLAIMS}`])])

@@ -1,8 +1,8 @@
 import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { CLOSES, checks, layouts, type Rule, reasonOf, rules, SERVER_CALL_SIGNATURE, waitingWith } from '../arguments.ts'
-import { childPath, ensureDirectory, parentOf } from '../line/directory.ts'
-import { SameNode } from '../line/same-node.ts'
 import { leaseAsJson, type NodeLease } from '../lock/lease.ts'
+import { childPath, ensureDirectory, parentOf } from '../nodes/directory.ts'
+import { GuardedWrite } from '../nodes/guarded-write.ts'
 import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { asUncertain, Changes } from '../session/changes.ts'
 import { backOffUntilConnected, isSessionOver, isTransient, retryInSession } from '../session/retry.ts'
@@ -268,7 +268,11 @@ export class TakenEntry implements AsyncDisposable {
       typeof this.failure?.reason === 'string'
     /** A node of the transaction whose directory is missing. */
     let homeless: string | undefined
-    const claim = new SameNode(this.#zk, { path: this.#claim.path, sessionId: this.#claim.sessionId, czxid: this.fencingToken })
+    const claim = new GuardedWrite(this.#zk, {
+      path: this.#claim.path,
+      sessionId: this.#claim.sessionId,
+      czxid: this.fencingToken,
+    })
     for (let failures = 1, isAmbiguous = false, hasFreed = false; ; failures += 1) {
       try {
         if (homeless !== undefined) await this.#createDirectory(homeless)
@@ -297,7 +301,7 @@ export class TakenEntry implements AsyncDisposable {
     return (await mayExceedCountQuota(this.#zk, this.#queue.path)) && (await reclaimQuota(this.#zk, this.#queue.path, 1))
   }
 
-  async #commit(claim: SameNode, successor: Successor | null, hasReasons: boolean, changes: Changes): Promise<void> {
+  async #commit(claim: GuardedWrite, successor: Successor | null, hasReasons: boolean, changes: Changes): Promise<void> {
     const reason = hasReasons ? successor?.reason : undefined
     const transaction = this.#zk.transaction().delete(this.#claim.path).delete(this.path)
     this.#checkClaim()

@@ -37,7 +37,7 @@ export interface WaitOptions {
 export type CleanupOptions = WaitOptions | NonNullable<unknown> | null | undefined
 
 /** A line of waiting clients, as a call has last seen it. */
-export interface LineSighting {
+export interface WaitQueueSummary {
   /** The path of the first node. */
   readonly head: string
   /** Includes the caller. */
@@ -50,7 +50,7 @@ const bySignal = new WeakMap<AbortSignal, Cancellation>()
 /** The combined signal of one call. Dispose of it to remove its timer and listener. */
 export class Cancellation implements Disposable {
   /** What the error of the deadline says about the line. */
-  sighting: LineSighting | null = null
+  sighting: WaitQueueSummary | null = null
   /** Whether the head of an inner call's line waits, too, as in a semaphore. */
   isHeadWaiting = false
   /** The latest call that waits on behalf of this one. Its sighting counts if this one has none. */
@@ -86,7 +86,7 @@ export class Cancellation implements Disposable {
     return this.#controller.signal
   }
 
-  lastSighting(): LineSighting | null {
+  lastSighting(): WaitQueueSummary | null {
     const seen = this.inner?.lastSighting() ?? null
     return this.sighting ?? (seen && { ...seen, waiterCount: seen.waiterCount + (this.isHeadWaiting ? 1 : 0) })
   }

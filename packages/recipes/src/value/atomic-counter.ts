@@ -10,7 +10,7 @@ import {
   WAIT,
   waitingWith,
 } from '../arguments.ts'
-import type { AccessOptions } from '../line/access.ts'
+import type { AccessOptions } from '../nodes/acl-options.ts'
 import { type CleanupOptions, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { AtomicValue } from './atomic-value.ts'
 import { integerCodec, integerOrDigitsRule, integerRule } from './codec.ts'

@@ -20,11 +20,11 @@ import {
   settled,
   WAIT,
 } from '../arguments.ts'
-import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, childPath, isContainer, pin, readNode, rootOf } from '../line/directory.ts'
-import { createEphemeral } from '../line/ephemeral.ts'
-import { ContainerPinner, createPersistent, isBlank } from '../line/persistent.ts'
-import { deleteWithSession } from '../line/protected-create.ts'
+import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
+import { checkDirectory, childPath, isContainer, pinContainer, readNode, rootClientOf } from '../nodes/directory.ts'
+import { createEphemeral } from '../nodes/ephemeral.ts'
+import { ContainerPinner, createPersistent, hasNeverHadData } from '../nodes/persistent.ts'
+import { deleteOwnEphemeral } from '../nodes/protected-create.ts'
 import {
   awaitCleanup,
   Cancellation,
@@ -190,7 +190,7 @@ export class AtomicValue<T> implements AsyncDisposable {
       for (;;) {
         const node = await readNode(this.#zk, this.path, signal)
         if (node !== null) {
-          const hasNoValue = isBlank(node.stat) && (await this.#isDirectory(signal))
+          const hasNoValue = hasNeverHadData(node.stat) && (await this.#isDirectory(signal))
           return versioned(this.#codec.decode(hasNoValue ? this.#encodeInitial() : node.data), node.stat.version)
         }
         await this.#createNode(signal)
@@ -243,18 +243,18 @@ export class AtomicValue<T> implements AsyncDisposable {
   readonly #dropMarker = (): void => {
     this.#wasDropped = true
     // A client that may not delete markers should not try that at each further path.
-    this.#queue = this.#deleteMarker().catch(() => void pathLimitOfClient.set(rootOf(this.#zk), MARKED_PATHS_MAX))
+    this.#queue = this.#deleteMarker().catch(() => void pathLimitOfClient.set(rootClientOf(this.#zk), MARKED_PATHS_MAX))
   }
 
   async #deleteMarker(): Promise<void> {
     await this.#queue
     const session = this.#markerSession
     this.#markerSession = null
-    const paths = markersOfClient.get(rootOf(this.#zk))
+    const paths = markersOfClient.get(rootClientOf(this.#zk))
     const serverPath = this.#zk.chroot + this.path
     const drops = paths?.get(serverPath)?.drops
     if (drops?.delete(this.#dropMarker) === true && drops.size === 0) paths?.delete(serverPath)
-    if (session !== null) await deleteWithSession(this.#zk, this.#marker, session)
+    if (session !== null) await deleteOwnEphemeral(this.#zk, this.#marker, session)
   }
 
   /** Runs writes one at a time, because the marker records only the last one. */
@@ -277,13 +277,13 @@ export class AtomicValue<T> implements AsyncDisposable {
    * it looks like a container.
    */
   async #write(version: number, value: T, data: Uint8Array, signal: AbortSignal, changes: Changes): Promise<Versioned<T> | null> {
-    const isFirstValue = version === 0 && isBlank(await this.#stat(signal))
+    const isFirstValue = version === 0 && hasNeverHadData(await this.#stat(signal))
     try {
       return (await this.#commit(version, data, signal, changes)) ? versioned(value, (version + 1) | 0) : null
     } finally {
       // A failed call may have written, too.
       if (isFirstValue && changes.count > 0 && !this.#pinner.isTypeKnown && (await this.#isDirectory(null)))
-        await pin(this.#zk, this.path, this.#acl)
+        await pinContainer(this.#zk, this.path, this.#acl)
     }
   }
 
@@ -370,7 +370,7 @@ export class AtomicValue<T> implements AsyncDisposable {
     this.#czxid = (await this.#stat(signal)).czxid
     const stat = await createEphemeral(this.#zk, { path: this.#marker, data: '', acl: this.#acl }, signal)
     this.#markerSession = stat?.ephemeralOwner ?? null
-    limitMarkers(rootOf(this.#zk), this.#zk.chroot + this.path, this.#dropMarker, this.#wasDropped)
+    limitMarkers(rootClientOf(this.#zk), this.#zk.chroot + this.path, this.#dropMarker, this.#wasDropped)
     this.#wasDropped = false
   }
 

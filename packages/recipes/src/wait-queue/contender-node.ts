@@ -5,18 +5,18 @@
 
 import { type Acl, type DataInput, isZooKeeperError, retries, ZooKeeper } from '@tskeeper/client'
 import { checks, layouts } from '../arguments.ts'
-import { childPath, listDirectory, nameOf } from '../line/directory.ts'
-import { LINE_KINDS } from '../line/layout.ts'
-import { childrenOrNone, createProtected, deleteInSession } from '../line/protected-create.ts'
-import { compareSequence, parseSequentialName, type SequentialName } from '../line/sequence.ts'
-import { firstOf, type LineSighting, unlessAborted } from '../session/cancellation.ts'
+import { childPath, listDirectory, nameOf } from '../nodes/directory.ts'
+import { childrenOrNone, createProtected, deleteOwnEphemeralOrExpire } from '../nodes/protected-create.ts'
+import { firstOf, unlessAborted, type WaitQueueSummary } from '../session/cancellation.ts'
 import { isSessionOver, retryInSession } from '../session/retry.ts'
 import { watchNode } from '../session/shared-watch.ts'
+import { WAIT_QUEUE_MARKERS } from './layout.ts'
+import { compareSequence, parseSequentialName, type SequentialName } from './sequence.ts'
 
 const { DIGIT_COUNT, SEQUENCE_MAX } = layouts
 
 /** The directory of a line, and the node to create in it. */
-export interface LineOptions {
+export interface WaitQueueOptions {
   readonly directory: string
   /** The name marker of this client's node. */
   readonly kind: string
@@ -29,24 +29,24 @@ export interface LineOptions {
 }
 
 /** The data of a client's node in a lock, a semaphore or an election: the given data, even if empty, or else the client's name. */
-export function dataOrName(zk: ZooKeeper, data: DataInput | undefined): DataInput {
+export function contenderData(zk: ZooKeeper, data: DataInput | undefined): DataInput {
   return data === undefined ? (checks.hooksOf(zk)?.name ?? '') : data
 }
 
 /** Whether a place must wait for a node ahead of it that has this marker. */
-export type Blocker = (kind: string) => boolean
+export type BlockingRule = (kind: string) => boolean
 
 /** One node in a line. */
 export interface ContenderNode {
   readonly zk: ZooKeeper
   readonly path: string
   readonly name: string
-  readonly options: LineOptions
+  readonly options: WaitQueueOptions
   /** The session that the node lives in. */
   readonly sessionId: bigint
   /** The zxid of the node's creation. It is greater than those of all earlier nodes. */
   readonly czxid: bigint
-  /** The list that `joinLine` has sent behind the create, until `findObstacle` takes it. Empty if the request failed. */
+  /** The list that `joinWaitQueue` has sent behind the create, until `findBlockingNode` takes it. Empty if the request failed. */
   listing?: Promise<readonly string[]> | null
   /** Gets each list of the line that has this node. */
   onListed?: (names: readonly string[]) => void
@@ -65,7 +65,7 @@ export function isContenderLost(error: unknown): boolean {
 /** Joins the end of the line. If the signal is aborted, any node that the server still creates is deleted. */
 export async function createContender(
   zk: ZooKeeper,
-  options: LineOptions,
+  options: WaitQueueOptions,
   signal: AbortSignal | null,
   onSent?: () => void,
 ): Promise<ContenderNode> {
@@ -85,8 +85,12 @@ export async function createContender(
   }
 }
 
-/** Like `createContender`, and lists the line in the same round trip, for the first `findObstacle`. */
-export async function joinLine(zk: ZooKeeper, options: LineOptions, signal: AbortSignal | null): Promise<ContenderNode> {
+/** Like `createContender`, and lists the line in the same round trip, for the first `findBlockingNode`. */
+export async function joinWaitQueue(
+  zk: ZooKeeper,
+  options: WaitQueueOptions,
+  signal: AbortSignal | null,
+): Promise<ContenderNode> {
   let listing: Promise<readonly string[]> | null = null
   const contender = await createContender(zk, options, signal, () => {
     listing = zk.children(options.directory, { retry: retries.none }).catch(() => [])
@@ -103,7 +107,7 @@ export function forgetContender(contender: ContenderNode): void {
 /** Deletes the node. Resolves when it is deleted or its session may have expired. */
 export function deleteContender(contender: ContenderNode): Promise<void> {
   forgetContender(contender)
-  return deleteInSession(contender.zk, contender.path, contender.sessionId, contender.czxid)
+  return deleteOwnEphemeralOrExpire(contender.zk, contender.path, contender.sessionId, contender.czxid)
 }
 
 /**
@@ -117,9 +121,9 @@ export function deleteContenderLater(contender: ContenderNode | Promise<Contende
 }
 
 /** Resolves when no other node blocks the place. If its node is gone, rejects with an error that satisfies `isContenderLost`. */
-export async function untilTurn(contender: ContenderNode, blocker: Blocker, signal: AbortSignal | null): Promise<void> {
+export async function untilTurn(contender: ContenderNode, blocker: BlockingRule, signal: AbortSignal | null): Promise<void> {
   for (;;) {
-    const obstacle = await findObstacle(contender, blocker, signal)
+    const obstacle = await findBlockingNode(contender, blocker, signal)
     if (obstacle === null) return
     const watched = await watchNode(contender.zk, childPath(contender.options.directory, obstacle.name), signal)
     // If the session was renewed meanwhile, the place is gone. The watch would not report that, because it may belong to the new
@@ -137,27 +141,27 @@ export async function untilTurn(contender: ContenderNode, blocker: Blocker, sign
  * Each call needs a new list. A waiter cannot tell whether its predecessor held the lock or gave up, and a writer that becomes a
  * reader adds a node ahead of it, under a name that Curator chooses at random.
  */
-export async function findObstacle(
+export async function findBlockingNode(
   contender: ContenderNode,
-  blocker: Blocker,
+  blocker: BlockingRule,
   signal: AbortSignal | null,
 ): Promise<SequentialName | null> {
   const { zk, options, listing } = contender
   contender.listing = null
   // A list with the new node has all nodes ahead of it. One without it proves nothing: the create may have been sent again.
-  const early = listing ? surveyLine(contender, blocker, await unlessAborted(signal, listing)) : null
+  const early = listing ? scanWaitQueue(contender, blocker, await unlessAborted(signal, listing)) : null
   const survey =
-    early ?? surveyLine(contender, blocker, await retryInSession(zk, signal, () => childrenOrNone(zk, options.directory)))
+    early ?? scanWaitQueue(contender, blocker, await retryInSession(zk, signal, () => childrenOrNone(zk, options.directory)))
   if (survey === null) throw new PlaceLostError(`${contender.path} was deleted`)
   const { names, nearest, isDecided, strangers } = survey
   contender.onListed?.(names)
   const obstacle = isDecided ? nearest : await sortedObstacle(contender, blocker, names, signal)
   if (obstacle !== null) warnOfOwnNode(contender, names, obstacle)
-  else if (options.kinds === LINE_KINDS && strangers.length > 0) {
+  else if (options.kinds === WAIT_QUEUE_MARKERS && strangers.length > 0) {
     const permits = strangers.includes(layouts.LEASES)
-      ? await readableNames(zk, childPath(options.directory, layouts.LEASES), signal)
+      ? await childrenIfReadable(zk, childPath(options.directory, layouts.LEASES), signal)
       : []
-    warnOfRivals(zk, options.directory, [...strangers, ...permits], [layouts.SOLE_LEASE])
+    warnOfMixedRecipes(zk, options.directory, [...strangers, ...permits], [layouts.SOLE_LEASE])
   }
   return obstacle
 }
@@ -166,14 +170,14 @@ interface Survey {
   readonly names: readonly string[]
   /** The nearest blocking node with a lower number. */
   readonly nearest: SequentialName | null
-  /** False if the numbers alone do not give the order: see `sortLine`. */
+  /** False if the numbers alone do not give the order: see `sortWaitQueue`. */
   readonly isDecided: boolean
   /** The names that do not belong to the line, without later sequential ones. Complete only if there is no obstacle. */
   readonly strangers: readonly string[]
 }
 
 /** Null if the place is not among the names. Takes one pass: sorting a long line would cost more than the rest of a handover. */
-function surveyLine(contender: ContenderNode, blocker: Blocker, names: readonly string[]): Survey | null {
+function scanWaitQueue(contender: ContenderNode, blocker: BlockingRule, names: readonly string[]): Survey | null {
   const { kinds } = contender.options
   const ownName = parseSequentialName(contender.name, kinds)?.sequence ?? SEQUENCE_MAX
   const strangers: string[] = []
@@ -203,14 +207,14 @@ function surveyLine(contender: ContenderNode, blocker: Blocker, names: readonly 
 
 async function sortedObstacle(
   contender: ContenderNode,
-  blocker: Blocker,
+  blocker: BlockingRule,
   names: readonly string[],
   signal: AbortSignal | null,
 ): Promise<SequentialName | null> {
-  const line = await sortLine(contender.zk, contender.options, names, signal)
-  const index = line.findIndex((entry) => entry.name === contender.name)
+  const waitQueue = await sortWaitQueue(contender.zk, contender.options, names, signal)
+  const index = waitQueue.findIndex((entry) => entry.name === contender.name)
   if (index < 0) throw new PlaceLostError(`${contender.path} was deleted`)
-  return line.slice(0, index).findLast(({ kind }) => blocker(kind)) ?? null
+  return waitQueue.slice(0, index).findLast(({ kind }) => blocker(kind)) ?? null
 }
 
 /** The names of a client's nodes in shared lines, by recipe. The names contain a UUID, so they are unique across paths. */
@@ -249,14 +253,14 @@ function warnOfOwnNode({ zk, options }: ContenderNode, names: readonly string[],
  * Warns if one of `names` belongs to a recipe that does not exclude the caller's. Both recipes call this after creating their own
  * nodes, so at least one of them sees the other.
  */
-export function warnOfRivals(zk: ZooKeeper, path: string, names: readonly string[], rivalKinds: readonly string[]): void {
+export function warnOfMixedRecipes(zk: ZooKeeper, path: string, names: readonly string[], rivalKinds: readonly string[]): void {
   if (!names.some((name) => parseSequentialName(name, rivalKinds) !== null)) return
   const message = `${path} is in use by another kind of recipe, and the two do not exclude each other: give a semaphore a path of its own, with the same layout in all clients`
   checks.warn(message, zk)
 }
 
 /** The children of a directory; none without the permission to read it, which a recipe must not need only for a warning. */
-export async function readableNames(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<string[]> {
+export async function childrenIfReadable(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<string[]> {
   try {
     return await listDirectory(zk, path, signal)
   } catch (error) {
@@ -266,13 +270,13 @@ export async function readableNames(zk: ZooKeeper, path: string, signal: AbortSi
 }
 
 /** Returns the names that belong to the line, oldest first. */
-export function sortLine(
+export function sortWaitQueue(
   zk: ZooKeeper,
-  options: Pick<LineOptions, 'directory' | 'kinds'>,
+  options: Pick<WaitQueueOptions, 'directory' | 'kinds'>,
   names: readonly string[],
   signal: AbortSignal | null,
 ): Promise<SequentialName[]> {
-  return layouts.breakTies(layouts.parseLine(names, options.kinds), async (name) => {
+  return layouts.breakTies(layouts.parseWaitQueue(names, options.kinds), async (name) => {
     const stat = await retryInSession(zk, signal, () => zk.exists(childPath(options.directory, name)))
     return stat?.czxid ?? null
   })
@@ -281,15 +285,15 @@ export function sortLine(
 /**
  * Summarizes a list of the line in one pass. Keeping the list instead would need quadratic memory in a process with many waiters.
  */
-export function sightingOf({ directory, kinds }: LineOptions, names: readonly string[]): LineSighting | null {
-  const line = names.flatMap((name) => parseSequentialName(name, kinds) ?? [])
+export function summarizeWaitQueue({ directory, kinds }: WaitQueueOptions, names: readonly string[]): WaitQueueSummary | null {
+  const waitQueue = names.flatMap((name) => parseSequentialName(name, kinds) ?? [])
   const first = (part: readonly SequentialName[]): SequentialName | undefined =>
     part.reduce((best, entry) => (best && compareSequence(best.sequence, entry.sequence) <= 0 ? best : entry), part[0])
-  const [head, writer] = [first(line), first(line.filter(({ kind }) => !layouts.isReader(kind)))]
+  const [head, writer] = [first(waitQueue), first(waitQueue.filter(({ kind }) => !layouts.isReader(kind)))]
   if (head === undefined) return null
-  const behind = writer === undefined ? [] : line.filter(({ sequence }) => compareSequence(sequence, writer.sequence) >= 0)
+  const behind = writer === undefined ? [] : waitQueue.filter(({ sequence }) => compareSequence(sequence, writer.sequence) >= 0)
   return { head: childPath(directory, head.name), waiterCount: behind.length - (writer === head ? 1 : 0) }
 }
 
 /** The blocker of an exclusive line: each node waits for its predecessor. */
-export const blockedByPredecessor: Blocker = () => true
+export const blockedByPredecessor: BlockingRule = () => true

@@ -18,7 +18,7 @@ export interface NodeIdentity {
 }
 
 /** The attempts at one write to an ephemeral node of this client. */
-export class SameNode {
+export class GuardedWrite {
   readonly #zk: ZooKeeper
   readonly #node: NodeIdentity
   #isFirst = true
@@ -59,7 +59,7 @@ export class SameNode {
  * `NO_NODE` if the node is gone, and with `BAD_VERSION` if it was replaced. An unreadable node is written unchecked.
  * `knownCzxid` saves the read before the first attempt.
  */
-export function writeToCurrent<T>(
+export function writeToCurrentNode<T>(
   zk: ZooKeeper,
   path: string,
   signal: AbortSignal,

@@ -6,11 +6,11 @@
 
 import type { Acl, TimerHandle, ZooKeeper } from '@tskeeper/client'
 import { layouts } from '../arguments.ts'
-import { childPath, ensureDirectory, listDirectory } from '../line/directory.ts'
-import type { SequentialName } from '../line/sequence.ts'
+import { childPath, ensureDirectory, listDirectory } from '../nodes/directory.ts'
 import { firstOf } from '../session/cancellation.ts'
 import { watchNode } from '../session/shared-watch.ts'
-import { type ContenderNode, createContender, deleteContender, sortLine } from '../wait-queue/contender-node.ts'
+import { type ContenderNode, createContender, deleteContender, sortWaitQueue } from '../wait-queue/contender-node.ts'
+import type { SequentialName } from '../wait-queue/sequence.ts'
 
 /** How often a waiter checks whether work is waiting. */
 const POLL_MS = 1_000
@@ -22,7 +22,7 @@ const TURN_FACTOR = 3
 const ESTIMATE_MS_MIN = 8
 
 /** What a waiter wants to do in its turn. */
-export interface Errand {
+export interface WaiterTask {
   readonly acl: readonly Acl[]
   /**
    * How long it keeps its place in a crowded line once it is called. It may leave almost a round trip before its write: its
@@ -34,7 +34,7 @@ export interface Errand {
 }
 
 /** A client's view of one line. */
-export class WaitingLine {
+export class ClientWaitQueue {
   /** Whether this client should line up before it tries. Its owner sets this after a lost race, and an empty line clears it. */
   isCrowded = false
   /** Whether the servers have refused to delete a place, which then stays until the session ends. */
@@ -50,7 +50,7 @@ export class WaitingLine {
     this.#directory = directory
   }
 
-  async join(errand: Errand, signal: AbortSignal | null): Promise<Waiter> {
+  async join(errand: WaiterTask, signal: AbortSignal | null): Promise<Waiter> {
     const crowdedSinceMs = this.isCrowded ? this.#zk.runtime.clock.monotonicMs() : null
     this.isCrowded = false
     // A fleet that starts on a backlog finds no directory. This costs each loser one failed write instead of two.
@@ -64,16 +64,16 @@ export class WaitingLine {
 
 /** One place in the line. */
 export class Waiter implements Disposable {
-  readonly #line: WaitingLine
+  readonly #waitQueue: ClientWaitQueue
   readonly #contender: ContenderNode
-  readonly #errand: Errand
+  readonly #errand: WaiterTask
   /** When the client began to join a crowded line. Null for an idle waiter. */
   #crowdedSinceMs: number | null
   #state: 'behind' | 'first' | 'gone' = 'behind'
   #leaving: TimerHandle | null = null
 
-  constructor(line: WaitingLine, contender: ContenderNode, errand: Errand, crowdedSinceMs: number | null) {
-    this.#line = line
+  constructor(waitQueue: ClientWaitQueue, contender: ContenderNode, errand: WaiterTask, crowdedSinceMs: number | null) {
+    this.#waitQueue = waitQueue
     this.#contender = contender
     this.#errand = errand
     this.#crowdedSinceMs = crowdedSinceMs
@@ -91,22 +91,22 @@ export class Waiter implements Disposable {
     const listedMs = clock.monotonicMs()
     const all = await listDirectory(zk, options.directory, signal)
     const [nowMs, sinceMs] = [clock.monotonicMs(), this.#crowdedSinceMs]
-    const line = await sortLine(
+    const waitQueue = await sortWaitQueue(
       zk,
       options,
-      all.filter((name) => name === own || !this.#line.passed.has(name)),
+      all.filter((name) => name === own || !this.#waitQueue.passed.has(name)),
       signal,
     )
-    const index = line.findIndex(({ name }) => name === own)
-    const predecessor = line[index - 1]
+    const index = waitQueue.findIndex(({ name }) => name === own)
+    const predecessor = waitQueue[index - 1]
     if (predecessor === undefined) return index === 0 ? (this.#state = 'first') : 'gone'
     const watched = await watchNode(zk, childPath(options.directory, predecessor.name), signal)
     if (zk.sessionId !== sessionId) return 'gone'
     const turnMs = Math.max(ESTIMATE_MS_MIN, TURN_FACTOR * (nowMs - (sinceMs ?? nowMs)))
-    if (watched !== null) await this.#waitOrPass(watched.changed, line.slice(0, index), turnMs, signal)
+    if (watched !== null) await this.#waitOrPass(watched.changed, waitQueue.slice(0, index), turnMs, signal)
     if (this.#crowdedSinceMs !== null) {
       this.#crowdedSinceMs = null
-      this.#line.isCrowded = true
+      this.#waitQueue.isCrowded = true
       const stayMs = Math.max(ESTIMATE_MS_MIN, this.#errand.stayRoundTrips * (nowMs - listedMs))
       this.#leaving = timers.after(stayMs, () => this.leave())
     }
@@ -116,7 +116,7 @@ export class Waiter implements Disposable {
   /** Deletes the place in the background. A write that was sent before is applied before the next waiter wakes. */
   leave(): void {
     this.#leaving?.cancel()
-    if (this.#state !== 'gone') deleteContender(this.#contender).catch(() => (this.#line.hasLeftovers = true))
+    if (this.#state !== 'gone') deleteContender(this.#contender).catch(() => (this.#waitQueue.hasLeftovers = true))
     this.#state = 'gone'
   }
 
@@ -137,7 +137,7 @@ export class Waiter implements Disposable {
       const expectedCount = Math.min(ahead.length, POLL_MS / turnMs)
       const isMoving =
         this.#crowdedSinceMs !== null && rest.length > 0 && ahead.length - rest.length >= expectedCount / TURN_FACTOR
-      if (!isMoving) return void (this.#line.passed = present)
+      if (!isMoving) return void (this.#waitQueue.passed = present)
       ahead = rest
     }
   }

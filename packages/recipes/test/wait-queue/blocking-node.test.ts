@@ -1,8 +1,8 @@
-import { LINE_KINDS, READ, SEQUENCE_MAX } from '@tskeeper/protocol/layouts'
+import { READ, SEQUENCE_MAX, WAIT_QUEUE_MARKERS } from '@tskeeper/protocol/layouts'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
-import { findObstacle } from '../../src/wait-queue/contender-node.ts'
+import { findBlockingNode } from '../../src/wait-queue/contender-node.ts'
 import { manualClient, statOf } from '../support/manual-client.ts'
 
 const COUNTERS: readonly ((index: number) => number)[] = [
@@ -16,7 +16,7 @@ const printed = (number: number): string =>
   number < 0 ? `-${String(-number).padStart(9, '0')}` : String(number).padStart(10, '0')
 
 test('the obstacle is the nearest older node that blocks, even if the counter wraps or stops, or the first list is too old', async () => {
-  const nodes = fc.array(fc.record({ kind: fc.constantFrom(...LINE_KINDS), rank: fc.nat() }), { minLength: 1 })
+  const nodes = fc.array(fc.record({ kind: fc.constantFrom(...WAIT_QUEUE_MARKERS), rank: fc.nat() }), { minLength: 1 })
   const cases = fc.record({ nodes, counter: fc.constantFrom(...COUNTERS), isReader: fc.boolean(), listed: fc.nat(10) })
   const property = fc.asyncProperty(cases, async ({ nodes, counter, isReader, listed }) => {
     const line = nodes.map((node, index) => ({ ...node, name: `${index}-${node.kind}${printed(counter(index))}` }))
@@ -28,9 +28,9 @@ test('the obstacle is the nearest older node that blocks, even if the counter wr
     const zk = Object.assign(manualClient(new ManualTime(), { exists }), { children: () => list() })
     const blocks = (kind: string): boolean => !isReader || kind !== READ
     for (const [index, { name, kind }] of line.entries()) {
-      const options = { directory: '/lock', kind, kinds: LINE_KINDS, data: '', acl: [] }
+      const options = { directory: '/lock', kind, kinds: WAIT_QUEUE_MARKERS, data: '', acl: [] }
       const place = { zk, path: `/lock/${name}`, name, options, sessionId: 1n, czxid: 1n, listing: list(line.slice(0, listed)) }
-      expect((await findObstacle(place, blocks, null))?.name).toBe(
+      expect((await findBlockingNode(place, blocks, null))?.name).toBe(
         line.slice(0, index).findLast((node) => blocks(node.kind))?.name,
       )
     }

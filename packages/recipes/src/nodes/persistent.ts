@@ -8,7 +8,7 @@ import { type Acl, type DataInput, isZooKeeperError, retries, type Stat, type Zo
 import { unlessAborted } from '../session/cancellation.ts'
 import type { Changes } from '../session/changes.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
-import { inDirectory, isContainer, parentOf, pin } from './directory.ts'
+import { createInDirectory, isContainer, parentOf, pinContainer } from './directory.ts'
 
 /** A persistent node to create. */
 export interface PersistentCreate {
@@ -31,7 +31,7 @@ export async function createPersistent(zk: ZooKeeper, create: PersistentCreate, 
     return changes?.track(creating) ?? creating
   }
   try {
-    await inDirectory(zk, parentOf(path), acl, signal, () => retryAcrossSessions(zk, signal, attempt))
+    await createInDirectory(zk, parentOf(path), acl, signal, () => retryAcrossSessions(zk, signal, attempt))
     return true
   } catch (error) {
     if (isZooKeeperError(error, 'NODE_EXISTS')) return false
@@ -73,7 +73,7 @@ export class ContainerPinner {
   async #pinContainer(): Promise<void> {
     try {
       const reply = await isContainer(this.#zk, this.#path, null)
-      if (reply === true) await pin(this.#zk, this.#path, this.#acl)
+      if (reply === true) await pinContainer(this.#zk, this.#path, this.#acl)
       this.#isTypeKnown = reply !== null
     } catch (error) {
       this.forget()
@@ -83,6 +83,6 @@ export class ContainerPinner {
 }
 
 /** Whether a node has never had data, like every directory that a recipe creates. */
-export function isBlank(stat: Stat): boolean {
+export function hasNeverHadData(stat: Stat): boolean {
   return stat.version === 0 && stat.dataLength === 0
 }

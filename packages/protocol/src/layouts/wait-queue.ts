@@ -15,7 +15,7 @@ export const WRITE = '__WRIT__'
 export const READ = '__READ__'
 
 /** All locks and elections on a path share one line, so they exclude each other whichever recipe each client uses. */
-export const LINE_KINDS: readonly string[] = [LOCK, LATCH, WRITE, READ, KAZOO_LOCK, KAZOO_READ]
+export const WAIT_QUEUE_MARKERS: readonly string[] = [LOCK, LATCH, WRITE, READ, KAZOO_LOCK, KAZOO_READ]
 
 /** The marker of a semaphore's permits. */
 export const LEASE = 'lease-'
@@ -55,24 +55,24 @@ export function isReader(kind: string): boolean {
 }
 
 /** How many nodes at the start of a sorted line hold the lock: all readers before the first writer, or one writer. */
-export function countHolders(line: readonly SequentialName[]): number {
-  const [head, next] = line
+export function countHolders(waitQueue: readonly SequentialName[]): number {
+  const [head, next] = waitQueue
   if (head === undefined) return 0
   if (!isReader(head.kind)) {
     // A writer of Curator that also takes the read lock gives that node its own number.
     return next?.kind === READ && next.sequence === head.sequence && head.sequence !== SEQUENCE_MAX ? 2 : 1
   }
-  const firstWriter = line.findIndex(({ kind }) => !isReader(kind))
-  return firstWriter < 0 ? line.length : firstWriter
+  const firstWriter = waitQueue.findIndex(({ kind }) => !isReader(kind))
+  return firstWriter < 0 ? waitQueue.length : firstWriter
 }
 
 /** The nodes of a line, sorted by their numbers alone. */
-export function parseLine(names: readonly string[], kinds: readonly string[]): SequentialName[] {
+export function parseWaitQueue(names: readonly string[], kinds: readonly string[]): SequentialName[] {
   return sortBySequence(names.flatMap((name) => parseSequentialName(name, kinds) ?? []))
 }
 
-export function sortBySequence(line: SequentialName[]): SequentialName[] {
-  return line.sort((left, right) => compareSequence(left.sequence, right.sequence))
+export function sortBySequence(waitQueue: SequentialName[]): SequentialName[] {
+  return waitQueue.sort((left, right) => compareSequence(left.sequence, right.sequence))
 }
 
 /**
@@ -80,13 +80,13 @@ export function sortBySequence(line: SequentialName[]): SequentialName[] {
  * while a writer of Curator also holds the read lock. Drops the nodes for which `czxidOf` gives null.
  */
 export async function breakTies(
-  line: SequentialName[],
+  waitQueue: SequentialName[],
   czxidOf: (name: string) => Promise<bigint | null>,
 ): Promise<SequentialName[]> {
-  if (!line.some((entry, index) => index > 0 && entry.sequence === line[index - 1]?.sequence)) return line
+  if (!waitQueue.some((entry, index) => index > 0 && entry.sequence === waitQueue[index - 1]?.sequence)) return waitQueue
   // The czxid only breaks ties: a downgraded reader keeps its writer's place, but is younger than the nodes that wait for it.
   const byNumber = new Map<number, SequentialName[]>()
-  for (const entry of line) {
+  for (const entry of waitQueue) {
     // An exhausted counter can also overflow for a moment.
     const number = entry.sequence < 0 ? SEQUENCE_MAX : entry.sequence
     const tied = byNumber.get(number) ?? []

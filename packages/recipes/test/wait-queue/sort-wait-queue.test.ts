@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest'
 import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
-import { LINE_KINDS } from '../../src/line/layout.ts'
-import { sortLine } from '../../src/wait-queue/contender-node.ts'
+import { sortWaitQueue } from '../../src/wait-queue/contender-node.ts'
+import { WAIT_QUEUE_MARKERS } from '../../src/wait-queue/layout.ts'
 import { manualClient, statOf } from '../support/manual-client.ts'
 
 const LINE = { directory: '/l', kinds: ['lock-'] }
 
 test('a line is sorted by sequence number across the wraparound, and unrelated nodes are ignored', async () => {
   const names = ['a-lock--2147483647', 'b-lock-2147483647', 'stranger', 'c-lock--2147483648', 'd-latch-0000000000']
-  const line = await sortLine(manualClient(new ManualTime()), LINE, names, null)
+  const line = await sortWaitQueue(manualClient(new ManualTime()), LINE, names, null)
   expect(line.map(({ name }) => name)).toEqual(['b-lock-2147483647', 'c-lock--2147483648', 'a-lock--2147483647'])
 })
 
@@ -26,7 +26,7 @@ test('nodes with the same number are sorted by czxid, and deleted ones are dropp
     },
   })
   const names = [...created.keys(), '/l/gone-lock-2147483647'].map((path) => path.slice(3)).sort()
-  const line = await sortLine(zk, LINE, names, null)
+  const line = await sortWaitQueue(zk, LINE, names, null)
   expect(line.map(({ name }) => name[0]).join('')).toBe('zyma')
 })
 
@@ -57,5 +57,5 @@ async function sortedWith(created: ReadonlyMap<string, bigint>, names: readonly 
       return Promise.resolve(czxid === undefined ? null : statOf(czxid))
     },
   })
-  return (await sortLine(zk, { directory: '/l', kinds: LINE_KINDS }, names, null)).map(({ name }) => name)
+  return (await sortWaitQueue(zk, { directory: '/l', kinds: WAIT_QUEUE_MARKERS }, names, null)).map(({ name }) => name)
 }

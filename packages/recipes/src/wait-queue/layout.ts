@@ -20,16 +20,16 @@ export interface LayoutOptions {
 }
 
 /** The name marker of this recipe's nodes, and the markers of all nodes in the same line. */
-export interface Kinds {
+export interface NameMarkers {
   readonly kind: string
   readonly kinds: readonly string[]
 }
 
-export const LINE_KINDS: readonly string[] = layouts.LINE_KINDS
+export const WAIT_QUEUE_MARKERS: readonly string[] = layouts.WAIT_QUEUE_MARKERS
 
 /** Returns the markers of an exclusive lock or election. `curatorKind` is its marker in Curator's layout. */
-export function exclusiveKinds(options: LayoutOptions, curatorKind: string): Kinds {
-  return { kind: isKazoo(options) ? layouts.KAZOO_LOCK : curatorKind, kinds: LINE_KINDS }
+export function exclusiveLockMarkers(options: LayoutOptions, curatorKind: string): NameMarkers {
+  return { kind: isKazoo(options) ? layouts.KAZOO_LOCK : curatorKind, kinds: WAIT_QUEUE_MARKERS }
 }
 
 /** Whether the options select kazoo's layout. Throws for an unknown layout. */

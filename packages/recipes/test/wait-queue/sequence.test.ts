@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { compareSequence, parseSequence, parseSequentialName } from '../../src/line/sequence.ts'
+import { compareSequence, parseSequence, parseSequentialName } from '../../src/wait-queue/sequence.ts'
 
 const INT32_MAX = 2_147_483_647
 const INT32_MIN = -2_147_483_648

@@ -2,15 +2,15 @@ import type { ZooKeeper } from '@tskeeper/client'
 import { cancellationOf, unlessAborted, type WaitOptions, withDefaultDeadline } from '../session/cancellation.ts'
 import { isSessionOver, untilConnected } from '../session/retry.ts'
 import {
-  type Blocker,
+  type BlockingRule,
   deleteContender,
   deleteContenderLater,
-  findObstacle,
+  findBlockingNode,
   isContenderLost,
-  joinLine,
-  type LineOptions,
-  sightingOf,
+  joinWaitQueue,
+  summarizeWaitQueue,
   untilTurn,
+  type WaitQueueOptions,
 } from '../wait-queue/contender-node.ts'
 import { NodeLease } from './lease.ts'
 
@@ -18,18 +18,18 @@ import { NodeLease } from './lease.ts'
  * Joins the line and waits until the lease is granted. If the node is lost through session expiry or deletion, joins again at the
  * end, as long as the client has a session. A failed call leaves no node behind.
  */
-export async function acquireInLine(
+export async function acquireLease(
   zk: ZooKeeper,
-  options: LineOptions,
-  blocker: Blocker,
+  options: WaitQueueOptions,
+  blocker: BlockingRule,
   wait: WaitOptions | undefined,
 ): Promise<NodeLease> {
   using cancellation = cancellationOf(zk, `waiting for ${options.directory}`, wait)
   const signal = cancellation?.signal ?? null
   for (;;) {
     await untilConnected(zk, signal)
-    const contender = await joinLine(zk, options, signal)
-    if (cancellation?.isTimed) contender.onListed = (names) => (cancellation.sighting = sightingOf(options, names))
+    const contender = await joinWaitQueue(zk, options, signal)
+    if (cancellation?.isTimed) contender.onListed = (names) => (cancellation.sighting = summarizeWaitQueue(options, names))
     try {
       await untilTurn(contender, blocker, signal)
       const lease = NodeLease.hold(contender)
@@ -42,20 +42,20 @@ export async function acquireInLine(
   }
 }
 
-/** As `acquireInLine`, but gives null instead of waiting for others. */
-export async function tryAcquireInLine(
+/** As `acquireLease`, but gives null instead of waiting for others. */
+export async function tryAcquireLease(
   zk: ZooKeeper,
-  options: LineOptions,
-  blocker: Blocker,
+  options: WaitQueueOptions,
+  blocker: BlockingRule,
   wait: WaitOptions | undefined,
 ): Promise<NodeLease | null> {
   using cancellation = cancellationOf(zk, `asking for ${options.directory}`, withDefaultDeadline(zk, wait))
   const signal = cancellation?.signal ?? null
   for (;;) {
     await untilConnected(zk, signal)
-    const contender = await joinLine(zk, options, signal)
+    const contender = await joinWaitQueue(zk, options, signal)
     try {
-      const obstacle = await findObstacle(contender, blocker, signal)
+      const obstacle = await findBlockingNode(contender, blocker, signal)
       if (obstacle !== null) {
         await unlessAborted(signal, deleteContender(contender))
         return null

@@ -1,6 +1,6 @@
 import { type Acl, type DataInput, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { retryInSession } from '../session/retry.ts'
-import { inDirectory, parentOf } from './directory.ts'
+import { createInDirectory, parentOf } from './directory.ts'
 
 /** An ephemeral node with a given name. */
 export interface EphemeralCreate {
@@ -19,7 +19,7 @@ export async function createEphemeral(zk: ZooKeeper, create: EphemeralCreate, si
   const options = { mode: 'ephemeral', acl, retry: retries.none } as const
   for (;;) {
     try {
-      const created = await inDirectory(zk, parentOf(path), acl, signal, () =>
+      const created = await createInDirectory(zk, parentOf(path), acl, signal, () =>
         retryInSession(zk, signal, () => zk.createWithStat(path, data, options)),
       )
       return created.stat

@@ -19,8 +19,8 @@ import {
   untilConnected,
 } from '../session/retry.ts'
 import { monitorSession, withinSession } from '../session/session-monitor.ts'
-import { childPath, inDirectory, inLineDirectory } from './directory.ts'
-import { SameNode } from './same-node.ts'
+import { childPath, createInDirectory, createInWaitQueueDirectory } from './directory.ts'
+import { GuardedWrite } from './guarded-write.ts'
 
 /** The modes that `createProtected` supports. */
 export type ProtectedMode = 'ephemeral-sequential' | 'persistent-sequential'
@@ -62,8 +62,8 @@ export async function createProtected(zk: ZooKeeper, create: ProtectedCreate): P
   for (let failures = 1; ; failures += 1) {
     try {
       return await (onSent === undefined
-        ? inDirectory(zk, directory, acl, null, attempt)
-        : inLineDirectory(zk, directory, acl, attempt))
+        ? createInDirectory(zk, directory, acl, null, attempt)
+        : createInWaitQueueDirectory(zk, directory, acl, attempt))
     } catch (error) {
       if (isSessionOver(error)) await untilConnected(zk, null)
       else if (isTransient(error)) await backOffUntilConnected(zk, null, failures)
@@ -83,15 +83,15 @@ export async function childrenOrNone(zk: ZooKeeper, directory: string): Promise<
 }
 
 /** Deletes a node whose path is never reused, if it exists. Retries after lost connections and in the next session. */
-export async function deleteSurely(zk: ZooKeeper, path: string, signal: AbortSignal | null = null): Promise<void> {
+export async function deleteGuaranteed(zk: ZooKeeper, path: string, signal: AbortSignal | null = null): Promise<void> {
   await retryAcrossSessions(zk, signal, () => zk.delete(path, { missingOk: true }))
 }
 
 /**
- * Like `deleteWithSession`, but also resolves when the session may have expired. The deletion then continues in the background.
+ * Like `deleteOwnEphemeral`, but also resolves when the session may have expired. The deletion then continues in the background.
  */
-export function deleteInSession(zk: ZooKeeper, path: string, sessionId: bigint, czxid?: bigint): Promise<void> {
-  return withinSession(zk, sessionId, deleteWithSession(zk, path, sessionId, czxid))
+export function deleteOwnEphemeralOrExpire(zk: ZooKeeper, path: string, sessionId: bigint, czxid?: bigint): Promise<void> {
+  return withinSession(zk, sessionId, deleteOwnEphemeral(zk, path, sessionId, czxid))
 }
 
 /**
@@ -99,14 +99,14 @@ export function deleteInSession(zk: ZooKeeper, path: string, sessionId: bigint, 
  * it rejects and keeps trying in the background, because the node may block other clients. It stops if `isAdopted` says that this
  * client uses the node again.
  */
-export async function deleteWithSession(
+export async function deleteOwnEphemeral(
   zk: ZooKeeper,
   path: string,
   sessionId: bigint,
   czxid?: bigint,
   isAdopted?: () => boolean,
 ): Promise<void> {
-  const node = new SameNode(zk, { path, sessionId, czxid })
+  const node = new GuardedWrite(zk, { path, sessionId, czxid })
   const remove = (): Promise<boolean> =>
     retryInSession(zk, null, () => node.attempt((once) => zk.delete(path, { missingOk: true, ...once })))
   try {

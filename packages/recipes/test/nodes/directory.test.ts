@@ -1,8 +1,8 @@
 import { OPEN_ACL, ZooKeeperError } from '@tskeeper/client'
 import { expect, test } from 'vitest'
 import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
-import { ensureDirectory } from '../../src/line/directory.ts'
 import { Lock } from '../../src/lock/lock.ts'
+import { ensureDirectory } from '../../src/nodes/directory.ts'
 import { manualClient } from '../support/manual-client.ts'
 import { World } from '../support/test-world.ts'
 

@@ -6,7 +6,7 @@ import { retryAcrossSessions } from '../session/retry.ts'
  * The name of the pin: a persistent child that keeps servers from deleting a container that holds a value. The client leaves it
  * out of lists, and deletes it with its parent.
  */
-export const PIN = '_tskeeper_pin'
+export const CONTAINER_PIN_NAME = '_tskeeper_pin'
 
 /** Joins a node's path and a child's name. */
 export function childPath(directory: string, name: string): string {
@@ -24,8 +24,8 @@ export function parentOf(path: string): string {
 }
 
 /** The client that owns the session of a client from `at`. */
-export function rootOf(zk: ZooKeeper): ZooKeeper {
-  return zk.parent?.sessionId === zk.sessionId ? rootOf(zk.parent) : zk
+export function rootClientOf(zk: ZooKeeper): ZooKeeper {
+  return zk.parent?.sessionId === zk.sessionId ? rootClientOf(zk.parent) : zk
 }
 
 /** Validates a recipe's path, so that the error surfaces in its constructor. */
@@ -46,11 +46,13 @@ export async function ensureDirectory(
   signal: AbortSignal | null,
 ): Promise<void> {
   if (path === '') return ensureRoot(zk, acl, signal)
-  await inDirectory(zk, parentOf(path), acl, signal, () => retryAcrossSessions(zk, signal, () => createDirectory(zk, path, acl)))
+  await createInDirectory(zk, parentOf(path), acl, signal, () =>
+    retryAcrossSessions(zk, signal, () => createDirectory(zk, path, acl)),
+  )
 }
 
 /** Runs `create`, which creates a child of the directory. If that rejects with `NO_NODE`, creates the directory and runs it again. */
-export async function inDirectory<T>(
+export async function createInDirectory<T>(
   zk: ZooKeeper,
   directory: string,
   acl: readonly Acl[],
@@ -68,7 +70,7 @@ export async function inDirectory<T>(
         if (!isZooKeeperError(error, 'NO_NODE')) throw error
       }
     } catch (error) {
-      if (isNew && directory !== '' && signal?.aborted === true) void markUsed(zk, directory, acl)
+      if (isNew && directory !== '' && signal?.aborted === true) void markContainerUsed(zk, directory, acl)
       throw error
     }
   }
@@ -78,8 +80,8 @@ export async function inDirectory<T>(
  * Gives the new directory of a cancelled call a child for one transaction, because servers keep a container that never had one.
  * Deleting the directory instead could hit a persistent node that another client has created.
  */
-export async function markUsed(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
-  const child = childPath(path, PIN)
+export async function markContainerUsed(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
+  const child = childPath(path, CONTAINER_PIN_NAME)
   try {
     // The check spares a container that holds a value.
     await zk.transaction().check(path, 0).create(child, '', { acl }).delete(child).commit({ retry: retries.none })
@@ -88,15 +90,15 @@ export async function markUsed(zk: ZooKeeper, path: string, acl: readonly Acl[])
   }
 }
 
-/** The directory that each client has last created in `inLineDirectory`. */
+/** The directory that each client has last created in `createInWaitQueueDirectory`. */
 const newestDirectories = new WeakMap<ZooKeeper, string>()
 
 /**
- * Like `inDirectory`, for programs that take a lock for each order or request. After one missing directory the client expects its
+ * Like `createInDirectory`, for programs that take a lock for each order or request. After one missing directory the client expects its
  * siblings to be missing, too, and sends their create ahead of the child's, which saves two round trips. A wrong guess costs one
  * request, and ends the guessing.
  */
-export async function inLineDirectory<T>(
+export async function createInWaitQueueDirectory<T>(
   zk: ZooKeeper,
   directory: string,
   acl: readonly Acl[],
@@ -106,7 +108,7 @@ export async function inLineDirectory<T>(
   const isExpectedMissing = newest !== directory && parentOf(newest) === parentOf(directory) && !clientsWithoutContainers.has(zk)
   const guess = isExpectedMissing ? guessDirectory(zk, directory, acl) : null
   let attempts = 0
-  const created = await inDirectory(zk, directory, acl, null, () => {
+  const created = await createInDirectory(zk, directory, acl, null, () => {
     if (++attempts > 1) newestDirectories.set(zk, directory)
     return create()
   })
@@ -144,7 +146,7 @@ export async function isContainer(zk: ZooKeeper, path: string, signal: AbortSign
 async function pinIfWritten(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
   try {
     const stat = await retryAcrossSessions(zk, null, () => zk.exists(path))
-    if (stat !== null && stat.version !== 0 && (await isContainer(zk, path, null)) !== false) await pin(zk, path, acl)
+    if (stat !== null && stat.version !== 0 && (await isContainer(zk, path, null)) !== false) await pinContainer(zk, path, acl)
   } catch (error) {
     loggerOf(zk).debug('could not check whether a new directory holds a value', { path, error })
   }
@@ -154,9 +156,9 @@ async function pinIfWritten(zk: ZooKeeper, path: string, acl: readonly Acl[]): P
  * Pins a node that may be a container. Not cancellable, because the value may already be written. Rejects with `NO_NODE` if the
  * node is gone.
  */
-export async function pin(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
+export async function pinContainer(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
   try {
-    await retryAcrossSessions(zk, null, () => createPersistentDirectory(zk, childPath(path, PIN), acl))
+    await retryAcrossSessions(zk, null, () => createPersistentDirectory(zk, childPath(path, CONTAINER_PIN_NAME), acl))
   } catch (error) {
     if (!isZooKeeperError(error, 'NO_AUTH')) throw error
     // Only warn. A recipe's containers allow creating children, so a node that forbids it is probably not a container.
@@ -177,7 +179,7 @@ async function ensureRoot(zk: ZooKeeper, acl: readonly Acl[], signal: AbortSigna
   }
   const path = zk.chroot.slice(parent.chroot.length)
   if (path === '') return ensureRoot(parent, acl, signal)
-  await inDirectory(parent, parentOf(path), acl, signal, () =>
+  await createInDirectory(parent, parentOf(path), acl, signal, () =>
     retryAcrossSessions(zk, signal, () => createPersistentDirectory(parent, path, acl)),
   )
 }
