@@ -23,7 +23,7 @@ import {
 } from '@tskeeper/recipes'
 import { generateDigest, NodeDisk } from '@tskeeper/server/internal/tools'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { rotate } from '../../packages/cli/src/backup/backup-files.ts'
+import { rotateBackups } from '../../packages/cli/src/backup/backup-files.ts'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { openHistory } from '../../packages/history/src/history-source.ts'
@@ -341,7 +341,7 @@ test.each(WITH_MISHAPS)('a backup that %s has marked stays out of the rotation, 
   onTestFinished(() => rmSync(directory, { recursive: true }))
   cpSync(join(GOLDEN, format, 'backups'), directory, { recursive: true })
   const [kept = ''] = readdirSync(directory).sort()
-  expect(rotate(join(directory, kept.replace(/\d{4}/, '9999')), 1)).toHaveLength(1)
+  expect(rotateBackups(join(directory, kept.replace(/\d{4}/, '9999')), 1)).toHaveLength(1)
   expect(readdirSync(directory).sort()).toEqual([kept, `${kept}.keep`])
   expect(await printed('snapshot', join(directory, kept))).toContain('/plain/child')
 })

@@ -8,7 +8,7 @@ import { PastTree } from '@tskeeper/history/past-tree'
 import { CHECK_STAT_PROBE_VERSION, EXPECTED_STAT } from '@tskeeper/protocol'
 import { NodeDisk } from '@tskeeper/server/internal/tools'
 import { expect, test, vi } from 'vitest'
-import { carryOut } from '../../packages/cli/src/revert/revert-changes.ts'
+import { applyRevert } from '../../packages/cli/src/revert/apply-revert.ts'
 import { pastNodes, planRevert, type RevertPlan } from '../../packages/cli/src/revert/revert-plan.ts'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import type { Outcome } from '../../packages/cli/src/subtree/apply-plan.ts'
@@ -121,7 +121,7 @@ test.each([
   await client.delete('/app/added2')
   await client.create('/app/added2', 'young, too')
   if (answerCount !== null) withOlderLeader(client, answerCount)
-  const { doneCount, changed, overwritten } = await carryOut(client, plan, CONTEXT)
+  const { doneCount, changed, overwritten } = await applyRevert(client, plan, CONTEXT)
   const replaced = ['/app/b', '/app/added2']
   const hasChecks = answerCount === null
   expect(changed).toEqual(['/app/a', '/app/added', '/app/gone', ...(hasChecks ? replaced : [])].sort())
@@ -150,7 +150,7 @@ test('an ACL is not reverted if another client has written or replaced the node 
   await client.delete('/app/replaced')
   await client.create('/app/replaced', 'secret', { acl })
   await client.set('/app/written', 'secret')
-  expect(await carryOut(client, plan, CONTEXT)).toMatchObject({ doneCount: 0, changed: paths })
+  expect(await applyRevert(client, plan, CONTEXT)).toMatchObject({ doneCount: 0, changed: paths })
   for (const path of paths) expect((await client.getAcl(path)).acl).toMatchObject([{ scheme: 'digest' }])
   await client.close()
 })
@@ -165,7 +165,7 @@ test('a node that was closed for its past data gets its ACL back if another clie
   await client.create('/app', 'public')
   const plan = await planTo(server, client, then)
   await client.set('/app', 'newer')
-  expect(await carryOut(client, plan, CONTEXT)).toMatchObject({ doneCount: 0, changed: ['/app'] })
+  expect(await applyRevert(client, plan, CONTEXT)).toMatchObject({ doneCount: 0, changed: ['/app'] })
   expect((await client.getAcl('/app')).acl).toEqual([{ scheme: 'world', id: 'anyone', perms: 31 }])
   await client.close()
 })
@@ -183,7 +183,7 @@ test('a node that replaces one with past secrets keeps its own ACL', async () =>
   const plan = await planTo(server, client, then)
   await client.delete('/app')
   await client.create('/app', 'new secret', { acl })
-  expect(await carryOut(client, plan, CONTEXT)).toMatchObject({ doneCount: 0, changed: ['/app'] })
+  expect(await applyRevert(client, plan, CONTEXT)).toMatchObject({ doneCount: 0, changed: ['/app'] })
   expect((await client.getAcl('/app')).acl).toMatchObject([{ scheme: 'digest' }])
 })
 
@@ -204,7 +204,7 @@ test('an ACL is not reverted if another client has written the node after the re
       await client.set('/app', 'new secret')
     }
   })
-  const { changed } = await carryOut(client, plan, CONTEXT)
+  const { changed } = await applyRevert(client, plan, CONTEXT)
   expect((await client.getAcl('/app')).acl).toMatchObject([{ scheme: 'digest' }])
   expect(changed).toEqual(['/app'])
 })
@@ -240,7 +240,7 @@ test('under load no write is lost without being reported', async () => {
     const begun = state.count
     // At least one write comes between.
     while (state.count < begun + 2) await client.exists('/app')
-    outcomes.push({ outcome: await carryOut(client, plan, CONTEXT), shownZxid })
+    outcomes.push({ outcome: await applyRevert(client, plan, CONTEXT), shownZxid })
   }
   state.isDone = true
   await load

@@ -29,7 +29,7 @@ export const TASKS: Readonly<Record<string, readonly Listed[]>> = {
     [
       'get|ls|stat|tree|find|du|getAcl|export path [--at 14:03] [--data directory]',
       'read nodes as they are now or were in the past, with the options of the shell commands',
-      async (name) => (await import('./history/past-command.ts')).pastCommand(name),
+      async (name) => (await import('./history/past-tree-command.ts')).pastTreeCommand(name),
     ],
     ['create [-p] [-s] path [data|-] [acl] [--json]', 'create a node, and print its path', forScripts('create')],
     ['set [-v version] path [data|-] [--json]', 'replace the data of a node, by default with standard input', forScripts('set')],

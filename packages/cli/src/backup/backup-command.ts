@@ -21,8 +21,15 @@ import { differenceText } from '../survey/digests.ts'
 import { capital, whyNot } from '../survey/ensemble-info.ts'
 import { type EnsembleMemberStatus, type EnsembleStatus, isReliable, measureEnsembleStatus } from '../survey/ensemble-status.ts'
 import { findEnsemble, whyNoAdmin } from '../survey/find-ensemble.ts'
-import { backupPath, backupsBefore, LocalDiskError, PartialBackup, removeAbandoned, rotate } from './backup-files.ts'
-import { counted } from './restore-text.ts'
+import {
+  backupPath,
+  backupsBefore,
+  LocalDiskError,
+  PartialBackup,
+  removeAbandonedBackups,
+  rotateBackups,
+} from './backup-files.ts'
+import { pluralize } from './restore-text.ts'
 import { makeWorkDirectory } from './work-directory.ts'
 
 /** The member writes the whole snapshot before it answers. */
@@ -60,7 +67,7 @@ export async function runBackup(args: readonly string[], environment: Environmen
   using work = isPiped ? makeWorkDirectory('backup') : null
   const path =
     work === null ? backupPath(typed, keep !== undefined, environment.workingDirectory) : join(work.path, 'backup.snap')
-  if (keep !== undefined) removeAbandoned(dirname(path))
+  if (keep !== undefined) removeAbandonedBackups(dirname(path))
   environment.progress?.('Asking the members')
   const connector = await Connector.open(targetOf(given.values, addresses), environment)
   const ensembleStatus = await measureEnsembleStatus(await findEnsemble(connector), connector)
@@ -68,7 +75,7 @@ export async function runBackup(args: readonly string[], environment: Environmen
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
   const mayBeCorrupt = ensembleStatus.dataWarnings.length > 0 && (ensembleStatus.difference?.minority.length ?? 0) === 0
   if (keep !== undefined && mayBeCorrupt) environment.error('The older backups stay, because this one may hold damaged data.\n')
-  const removed = keep === undefined || mayBeCorrupt ? [] : rotate(path, Number(keep))
+  const removed = keep === undefined || mayBeCorrupt ? [] : rotateBackups(path, Number(keep))
   const { nodeCount, sizeBytes } = backup
   const zxid = hexText(backup.zxid)
   if (isPiped) await writeToStdout(path)
@@ -78,7 +85,7 @@ export async function runBackup(args: readonly string[], environment: Environmen
       `${JSON.stringify({ path: isPiped ? typed : path, serverId: source.info.id, zxid, nodeCount, sizeBytes, removed, kept })}\n`,
     )
   else {
-    const content = `${counted(nodeCount, 'node')} of zxid ${zxid}, ${sizeBytes} bytes, from ${source.info.name}`
+    const content = `${pluralize(nodeCount, 'node')} of zxid ${zxid}, ${sizeBytes} bytes, from ${source.info.name}`
     const done = isPiped ? 'Checked and written to stdout' : `Saved and checked ${path}`
     output.out([`${done}: ${content}.\n`, ...removed.map((each) => `Removed ${each}\n`)].join(''))
   }
@@ -164,7 +171,7 @@ function whyNoContinuation({ zxid, origin }: Backup, last: Backup): string | nul
 function refuseIfBehind(source: EnsembleMemberStatus, zxid: number, leaderZxid: number | null, { host }: URL): void {
   if (leaderZxid === null || source.isCompleteAt(zxid)) return
   const lag = Math.min(leaderZxid - zxid, counterOf(leaderZxid))
-  if (lag > 0) throw new CommandError(`The backup from ${host} is ${counted(lag, 'transaction')} behind the leader`)
+  if (lag > 0) throw new CommandError(`The backup from ${host} is ${pluralize(lag, 'transaction')} behind the leader`)
   if (source.lag !== 0)
     throw new CommandError(`The backup from ${host} may lack writes. ${source.whyDetached ?? 'It is behind the leader.'}`)
 }

@@ -134,7 +134,7 @@ export function backupsBefore(newBackup: string): string[] {
 }
 
 /** Keeps `newBackup` and the backups just before it, `count` in all, and those out of the rotation. Returns the removed paths. */
-export function rotate(newBackup: string, count: number): string[] {
+export function rotateBackups(newBackup: string, count: number): string[] {
   const removed = backupsBefore(newBackup)
     .filter((path) => !existsSync(path + RETAINED_SUFFIX))
     .slice(count - 1)
@@ -142,7 +142,7 @@ export function rotate(newBackup: string, count: number): string[] {
   return removed
 }
 
-export function removeAbandoned(directory: string): void {
+export function removeAbandonedBackups(directory: string): void {
   for (const name of readdirSync(directory).filter((each) => TEMPORARY_NAME.test(each))) {
     const path = join(directory, name)
     const stat = statSync(path, { throwIfNoEntry: false })

@@ -26,7 +26,7 @@ export function isPipe(path: string): boolean {
 }
 
 /** Stores the whole stream, because it is read several times. Returns the file's path. */
-export async function receive(pipe: string, directory: string): Promise<string> {
+export async function spoolToFile(pipe: string, directory: string): Promise<string> {
   const isStdin = pipe === '-' || pipe === '/dev/stdin'
   if (isStdin && process.stdin.isTTY)
     throw new CommandError('With -, the backup must come from a file or a program, but stdin is a terminal')

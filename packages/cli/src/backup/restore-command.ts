@@ -15,17 +15,17 @@ import {
 import { CommandError } from '../command/command-error.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
-import { missingText, pointText } from '../history/past-doubt.ts'
+import { historyPointText, missingTransactionsText } from '../history/gap-warnings.ts'
 import { checkDefaultServer } from '../survey/find-ensemble.ts'
 import { queryEnsemble } from '../survey/query-ensemble.ts'
-import { isPipe, receive, refuseOtherFormat, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
-import { comparisonOf } from './comparison.ts'
-import { type Forecast, forecastOf, skipsEpochs, withSelfReports } from './forecast.ts'
+import { isPipe, refuseOtherFormat, spoolToFile, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
+import { memberComparisonOf } from './compare-members.ts'
 import { checkSpaceForRestore } from './free-space.ts'
 import { type RestoreArguments, readRestoreArguments } from './restore-options.ts'
-import { backupText, replacedText } from './restore-text.ts'
-import { sessionForecast } from './sessions.ts'
-import { upload } from './upload.ts'
+import { queryRestoreStatus, type RestoreStatus, skipsEpochsOnRestore, withSelfReports } from './restore-status.ts'
+import { backupText, replacedDataText } from './restore-text.ts'
+import { predictSessionImpact } from './session-impact.ts'
+import { uploadBackup } from './upload.ts'
 import { makeWorkDirectory } from './work-directory.ts'
 
 const MIB = 1024 * 1024
@@ -62,7 +62,7 @@ async function readBackup(
 ): Promise<Backup> {
   const isPiped = isPipe(backup)
   const name = backup === '-' ? 'The backup on stdin' : backup
-  const source = isPiped ? await receive(backup, workDirectory) : backup
+  const source = isPiped ? await spoolToFile(backup, workDirectory) : backup
   for (const path of [source, logs]) if (path !== null && !existsSync(path)) throw new CommandError(`There is nothing at ${path}`)
   await refuseOtherFormat(source, name)
   try {
@@ -88,19 +88,20 @@ async function restore(
 ): Promise<'restored' | 'declined' | 'members differ'> {
   const { connector, isAgreed } = given
   environment.out(backupText(backup, Date.now()))
-  if (backup.moment) environment.out(`Moment:    after ${pointText(backup.moment)}\n`)
-  if (backup.moment?.missing) environment.error(missingText(backup.moment))
+  if (backup.moment) environment.out(`Moment:    after ${historyPointText(backup.moment)}\n`)
+  if (backup.moment?.missing) environment.error(missingTransactionsText(backup.moment))
   if (!backup.isExact) environment.error(INEXACT)
   if (backup.lacksLogs) environment.error(LOGS_LACKING)
   for (const path of backup.truncatedLogs ?? []) environment.error(`Warning: ${truncatedLogText(path)}\n`)
   if (backup.isWithoutLogs) environment.error(`Warning: ${given.logs ?? given.backup} ${NO_LOGS}`)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
   const { server, forecast } = await chooseServer(given, environment)
-  const sessions = sessionForecast(forecast, backup, given.ending)
-  environment.out(replacedText(forecast, sessions))
+  const sessions = predictSessionImpact(forecast, backup, given.ending)
+  environment.out(replacedDataText(forecast, sessions))
   checkRestorable(forecast)
   for (const warning of sessions.warnings) environment.error(`Warning: ${warning}\n`)
-  if (!skipsEpochs(forecast) && (given.skippedEpochs !== null || backup.zxid > forecast.last_zxid)) environment.error(NO_SKIP)
+  if (!skipsEpochsOnRestore(forecast) && (given.skippedEpochs !== null || backup.zxid > forecast.last_zxid))
+    environment.error(NO_SKIP)
   const endpoints = given.servers.map((admin) => ({ id: null, client: null, admin }))
   const { members } = await queryEnsemble({ endpoints, membership: null, known: [], areAdminsNamed: true }, connector)
   for (const warning of checkSpaceForRestore(members, backup.plainBytes ?? backup.sizeBytes, backup.sizeBytes))
@@ -112,9 +113,9 @@ async function restore(
   }
   if (backup.sizeBytes > LARGE_BYTES)
     environment.out(`Sending ${Math.round(backup.sizeBytes / MIB)} MiB, which the server will pass on to all members ...\n`)
-  await upload(given, backup, { server, forecast }, environment)
+  await uploadBackup(given, backup, { server, forecast }, environment)
   environment.progress?.('Comparing the members')
-  const { text, isEqual } = await comparisonOf(given, server, forecast, environment).catch((error: unknown) => {
+  const { text, isEqual } = await memberComparisonOf(given, server, forecast, environment).catch((error: unknown) => {
     if (!(error instanceof CommandError)) throw error
     // The restored root may be closed to the caller.
     environment.error(`Warning: after the restore, ${error.message}\n`)
@@ -128,19 +129,19 @@ async function restore(
 async function chooseServer(
   { servers, connector, isDefault }: RestoreArguments,
   environment: Environment,
-): Promise<{ readonly server: URL; readonly forecast: Forecast }> {
+): Promise<{ readonly server: URL; readonly forecast: RestoreStatus }> {
   const failures: Error[] = []
-  const found: { readonly server: URL; readonly forecast: Forecast }[] = []
+  const found: { readonly server: URL; readonly forecast: RestoreStatus }[] = []
   for (const server of servers) {
     try {
       if (isDefault) await checkDefaultServer(server, connector, 'restore BACKUP')
-      found.push({ server, forecast: await forecastOf(server, connector, true) })
+      found.push({ server, forecast: await queryRestoreStatus(server, connector, true) })
     } catch (error) {
       if (!(error instanceof CommandError)) throw error
       failures.push(error)
     }
   }
-  const waitOf = ({ is_enabled, wait_time = 0 }: Forecast): number =>
+  const waitOf = ({ is_enabled, wait_time = 0 }: RestoreStatus): number =>
     is_enabled === false ? Number.POSITIVE_INFINITY : wait_time
   const waitMs = Math.min(...found.map(({ forecast }) => waitOf(forecast)))
   const soonest = found.filter(({ forecast }) => waitOf(forecast) === waitMs)
@@ -157,7 +158,7 @@ async function chooseServer(
   }
 }
 
-function checkRestorable({ has_quorum, members }: Forecast): void {
+function checkRestorable({ has_quorum, members }: RestoreStatus): void {
   if (!has_quorum) {
     throw new CommandError('The ensemble has no quorum. Start more members: a restore needs an ensemble that is serving')
   }

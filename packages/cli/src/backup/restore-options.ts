@@ -6,7 +6,7 @@ import { helpText, readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { SERVER_OPTIONS } from '../connect/options.ts'
 import { type AdminTarget, adminTarget } from '../survey/find-ensemble.ts'
-import { MOMENT_HELP, parseMoment } from '../text/moment-text.ts'
+import { MOMENT_HELP, parseMoment } from '../text/time-arguments.ts'
 
 export interface RestoreArguments extends AdminTarget {
   /** A path, or `-` for stdin. */

@@ -1,8 +1,8 @@
 // The summary that `tskeeper restore` prints before it asks for confirmation.
 
 import type { Backup } from '@tskeeper/server/internal/backup'
-import { timeText } from '../text/moment-text.ts'
-import type { Forecast, ForecastMember } from './forecast.ts'
+import { timeText } from '../text/time-arguments.ts'
+import type { MemberRestoreStatus, RestoreStatus } from './restore-status.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -10,8 +10,8 @@ const DAY_MS = 24 * HOUR_MS
 
 export function backupText(backup: Backup, nowMs: number): string {
   const { zxid, nodeCount, sessionIds, replayedCount } = backup
-  const state = replayedCount === null ? '' : `, with ${counted(replayedCount, 'transaction')} replayed from its logs`
-  return `Backup:    ${counted(nodeCount, 'node')} and ${counted(sessionIds.size, 'session')} of zxid 0x${zxid.toString(16)}${state}; ${dateText(backup, nowMs)}\n`
+  const state = replayedCount === null ? '' : `, with ${pluralize(replayedCount, 'transaction')} replayed from its logs`
+  return `Backup:    ${pluralize(nodeCount, 'node')} and ${pluralize(sessionIds.size, 'session')} of zxid 0x${zxid.toString(16)}${state}; ${dateText(backup, nowMs)}\n`
 }
 
 function dateText({ zxid, newestMs, lastTransactionMs }: Backup, nowMs: number): string {
@@ -22,13 +22,13 @@ function dateText({ zxid, newestMs, lastTransactionMs }: Backup, nowMs: number):
   return `its newest value was written ${when(newestMs)}, but it may include later deletions and ACL changes`
 }
 
-export function replacedText(
-  forecast: Forecast,
+export function replacedDataText(
+  forecast: RestoreStatus,
   { endingCount, changedCount }: { readonly endingCount: number; readonly changedCount: number },
 ): string {
   const { server_id, leader_id, last_zxid, restored_at, node_count, session_ids, members } = forecast
   const lines = [
-    `Replaces:  ${counted(node_count, 'node')} and ${counted(session_ids.length, 'session')} of zxid 0x${last_zxid.toString(16)}; ${counted(endingCount, 'session')} will end, with their ephemeral nodes`,
+    `Replaces:  ${pluralize(node_count, 'node')} and ${pluralize(session_ids.length, 'session')} of zxid 0x${last_zxid.toString(16)}; ${pluralize(endingCount, 'session')} will end, with their ephemeral nodes`,
   ]
   if (changedCount > 0)
     lines.push(
@@ -43,15 +43,15 @@ export function replacedText(
   return lines.map((line) => `${line}\n`).join('')
 }
 
-function memberText({ id, address, is_voter, state, problem, node_count }: ForecastMember, leaderId: number | null): string {
+function memberText({ id, address, is_voter, state, problem, node_count }: MemberRestoreStatus, leaderId: number | null): string {
   const role = id === leaderId ? 'leads' : is_voter ? 'votes' : 'observes'
   const what = `server ${id} at ${address} ${role}`
-  if (state === 'up') return node_count === null ? what : `${what}, ${counted(node_count, 'node')}`
+  if (state === 'up') return node_count === null ? what : `${what}, ${pluralize(node_count, 'node')}`
   if (state === 'unknown') return `${what}: ${problem}`
   return `${what}, but is away (${problem}): it gets the backup from the others when it is back`
 }
 
-export function counted(count: number, what: string): string {
+export function pluralize(count: number, what: string): string {
   return count === 1 ? `1 ${what}` : `${count} ${what}s`
 }
 

@@ -5,8 +5,8 @@ import type { Backup } from '@tskeeper/server/internal/backup'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { type AdminResponse, sendAdminCommand, withProgress } from '../connect/admin-client.ts'
-import { type Forecast, forecastOf } from './forecast.ts'
 import type { RestoreArguments } from './restore-options.ts'
+import { queryRestoreStatus, type RestoreStatus } from './restore-status.ts'
 import { beforeStopSignal } from './work-directory.ts'
 
 const POLL_COUNT = 20
@@ -16,10 +16,10 @@ const STATUS_UNCLEAR_MIN = 502
 const CLEAR_REFUSAL = /nothing was changed|kept their previous data|enabled=false|not currently serving/
 
 /** Resolves when the data are replaced. `before` is the state before the restore. */
-export async function upload(
+export async function uploadBackup(
   given: RestoreArguments,
   backup: Backup,
-  { server, forecast: before }: { readonly server: URL; readonly forecast: Forecast },
+  { server, forecast: before }: { readonly server: URL; readonly forecast: RestoreStatus },
   environment: Environment,
 ): Promise<void> {
   // The server would hang up during a large upload, before its refusal is read.
@@ -55,14 +55,14 @@ export async function upload(
 
 /** False proves nothing, because the server may still be loading the backup. */
 async function isRestoredSince(
-  before: Forecast,
+  before: RestoreStatus,
   server: URL,
   { connector }: RestoreArguments,
   environment: Environment,
 ): Promise<boolean> {
   for (let left = POLL_COUNT; left > 0; left--) {
     await environment.sleep(POLL_INTERVAL_MS)
-    const now = await forecastOf(server, connector).catch((error: unknown) => {
+    const now = await queryRestoreStatus(server, connector).catch((error: unknown) => {
       if (!(error instanceof CommandError)) throw error
     })
     if (now?.has_quorum === true && now.restored_at !== before.restored_at) return true
@@ -70,7 +70,7 @@ async function isRestoredSince(
   return false
 }
 
-function unknownText({ restored_at }: Forecast): string {
+function unknownText({ restored_at }: RestoreStatus): string {
   const sign = restored_at === 0 ? 'shows a line "Restored at"' : `shows another "Restored at" than ${hexText(restored_at)}`
   return (
     'The whole backup was sent, and it is unknown whether it was restored. Either all members get it, or all keep their data. ' +

@@ -10,8 +10,8 @@ import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { withoutSecrets } from '../command/secrets.ts'
 import { readFlags } from '../init/server-settings.ts'
-import { timeText } from '../text/moment-text.ts'
-import { isPipe, receive, refuseOtherFormat, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
+import { timeText } from '../text/time-arguments.ts'
+import { isPipe, refuseOtherFormat, spoolToFile, trailingBytesWarning, truncatedLogText } from './backup-input.ts'
 import { makeWorkDirectory } from './work-directory.ts'
 
 const EXIT_FINDING = 1
@@ -49,7 +49,7 @@ export async function runVerify(args: readonly string[], environment: Environmen
     if (!path || more.length > 0) throw new CommandError('Name one data directory or backup: tskeeper verify ./copy-of-zk1')
     const named = path === '-' ? path : resolve(workingDirectory, path)
     using work = isPipe(named) ? makeWorkDirectory('verify') : null
-    const source = work === null ? named : await receive(named, work.path)
+    const source = work === null ? named : await spoolToFile(named, work.path)
     await refuseOtherFormat(source, path === '-' ? 'The backup on stdin' : path)
     const configPath = config === undefined ? null : resolve(workingDirectory, config)
     const flags = configPath === null ? null : readFlags(configPath, variables)

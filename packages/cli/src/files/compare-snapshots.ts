@@ -7,7 +7,7 @@ import type { Environment } from '../command/environment.ts'
 import { LineOutput } from '../command/line-output.ts'
 import { COMPARISON_USAGE, type ComparisonOptions, readComparisonOptions } from './comparison-options.ts'
 import { parseInteger, readSnapshot } from './snapshot-file.ts'
-import { NO_NODE, ROOT, type SnapshotTree, type Totals } from './snapshot-tree.ts'
+import { NO_NODE, ROOT, type SnapshotTree, type SubtreeTotals } from './snapshot-tree.ts'
 
 const PROMPT = `- Press enter to move to print current depth layer;
 - Type a number to jump to and print all nodes at a given depth;
@@ -41,7 +41,7 @@ export async function runSnapshotComparison(
 /** One of the two trees. */
 class Side {
   private readonly tree: SnapshotTree
-  private readonly totals: Totals
+  private readonly totals: SubtreeTotals
   /** The nodes at each depth. Depth 0 has only the root. */
   readonly levels: readonly (readonly number[])[]
 

@@ -8,7 +8,7 @@ import type { Environment } from '../command/environment.ts'
 import { LineOutput } from '../command/line-output.ts'
 import { base64 } from '../text/json-values.ts'
 import { DEFAULT_BUCKET_COUNT, javaHashOrder, javaLongHash } from './java-hash-order.ts'
-import { complaintAbout, readSnapshot } from './snapshot-file.ts'
+import { readSnapshot, unreadableFileMessage } from './snapshot-file.ts'
 import { ROOT, type SnapshotTree, walkSnapshot } from './snapshot-tree.ts'
 
 const USAGE = `USAGE: SnapshotFormatter [-d|-json] snapshot_file
@@ -27,7 +27,7 @@ export async function runSnapshotPrint(args: readonly string[], environment: Env
   const file = words.at(-1)
   const isFlag = (word: string): boolean => word === '-d' || word === '-json'
   if (file === undefined || isFlag(file) || !flags.every(isFlag)) return refuse(USAGE, environment)
-  const complaint = complaintAbout(file, environment)
+  const complaint = unreadableFileMessage(file, environment)
   if (complaint !== null) return refuse(`${complaint}\n`, environment)
   const hasData = flags.includes('-d')
   const isJson = flags.includes('-json')

@@ -8,7 +8,7 @@ import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapsho
 import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
-import { type Detail, SnapshotTree } from './snapshot-tree.ts'
+import { type NodeDetailLevel, SnapshotTree } from './snapshot-tree.ts'
 
 export interface SnapshotFile {
   readonly name: string
@@ -18,7 +18,7 @@ export interface SnapshotFile {
 }
 
 /** Returns the error message of Apache's tools for an unreadable file, or null if the file is readable. */
-export function complaintAbout(file: string, { workingDirectory }: Environment): string | null {
+export function unreadableFileMessage(file: string, { workingDirectory }: Environment): string | null {
   const path = resolve(workingDirectory, file)
   if (!existsSync(path)) return `File '${path}' does not exist.`
   if (statSync(path).isDirectory()) return `'${path}' is a directory. it must be a file.`
@@ -33,10 +33,10 @@ export function complaintAbout(file: string, { workingDirectory }: Environment):
 /** Throws a `CommandError` if the file is missing, unreadable or not a complete snapshot. */
 export async function readSnapshot(
   file: string,
-  detail: Detail,
+  detail: NodeDetailLevel,
   environment: Environment,
 ): Promise<{ readonly file: SnapshotFile; readonly tree: SnapshotTree }> {
-  const complaint = complaintAbout(file, environment)
+  const complaint = unreadableFileMessage(file, environment)
   if (complaint !== null) throw new CommandError(complaint)
   const path = resolve(environment.workingDirectory, file)
   const name = basename(path)

@@ -6,7 +6,7 @@ import type { SnapshotSession, SnapshotTarget } from '@tskeeper/server/internal/
 import { CHILDREN_BUCKET_COUNT, javaHashOrder, javaTextHash } from './java-hash-order.ts'
 
 /** The fields to keep for each node, in addition to its name and data length. */
-export type Detail = 'sizes' | 'stats' | 'data'
+export type NodeDetailLevel = 'sizes' | 'stats' | 'data'
 
 /** After a node's data: long ACL id | long czxid, mzxid, ctime, mtime | int version, cversion, aversion | long owner, pzxid */
 const ACL_ID_BYTES = 8
@@ -18,7 +18,7 @@ export const ROOT = 0
 export const NO_NODE = -1
 
 /** The totals of each node's subtree, indexed by node. */
-export interface Totals {
+export interface SubtreeTotals {
   readonly dataBytes: Float64Array
   /** Excludes the node itself. */
   readonly descendants: Int32Array
@@ -28,7 +28,7 @@ export class SnapshotTree implements SnapshotTarget {
   readonly sessions: SnapshotSession[] = []
   /** The number of nodes for each ephemeralOwner. */
   readonly ownedCounts: Map<bigint, number> = new Map()
-  private readonly detail: Detail
+  private readonly detail: NodeDetailLevel
   private readonly names: string[] = []
   private parents = new Int32Array(ROWS_AT_FIRST)
   /** The data length of each node; -1 for null data. */
@@ -44,7 +44,7 @@ export class SnapshotTree implements SnapshotTarget {
   private childStarts = new Int32Array(0)
   private childNodes = new Int32Array(0)
 
-  constructor(detail: Detail) {
+  constructor(detail: NodeDetailLevel) {
     this.detail = detail
   }
 
@@ -196,7 +196,7 @@ export class SnapshotTree implements SnapshotTarget {
     return new DataView(bytes.buffer, bytes.byteOffset, STAT_BYTES)
   }
 
-  totals(): Totals {
+  totals(): SubtreeTotals {
     const count = this.nodeCount
     const dataBytes = Float64Array.from({ length: count }, (_, node) => this.dataLength(node))
     const descendants = new Int32Array(count)

@@ -9,9 +9,9 @@ import type { Environment } from '../command/environment.ts'
 import { LineOutput } from '../command/line-output.ts'
 import { aclChangeText, dataChangeText } from '../text/change-text.ts'
 import { aclJson, dataJson, type JsonValue } from '../text/json-values.ts'
-import { MOMENT_HELP, parseMoment } from '../text/moment-text.ts'
-import { HISTORY_LOCATION_OPTIONS, locateHistory, onlyPath } from './history-location.ts'
-import { DOUBT } from './past-doubt.ts'
+import { MOMENT_HELP, parseMoment } from '../text/time-arguments.ts'
+import { INEXACT_TREE_WARNING } from './gap-warnings.ts'
+import { HISTORY_LOCATION_OPTIONS, locateHistory, singlePathArgument } from './history-location.ts'
 import { queryHistory } from './query-history.ts'
 
 const SYNTAX = {
@@ -33,7 +33,7 @@ export async function runDiff(args: readonly string[], environment: Environment)
   const given = readCommandLine(SYNTAX, args, environment)
   if (given === null) return 0
   const { from, to, json } = given.values
-  const typed = onlyPath(given.positionals, SYNTAX)
+  const typed = singlePathArgument(given.positionals, SYNTAX)
   const nowMs = Date.now()
   const toMoment = to === undefined ? null : parseMoment('--to', to, nowMs, (line) => environment.error(line))
   const fromMoment = parseMoment('--from', from, nowMs, (line) => environment.error(line))
@@ -42,7 +42,7 @@ export async function runDiff(args: readonly string[], environment: Environment)
   const output = new LineOutput(environment)
   let count = 0
   for await (const item of queryHistory(location, query, environment)) {
-    if (item.item === 'tree' && !item.isExact) environment.error(DOUBT)
+    if (item.item === 'tree' && !item.isExact) environment.error(INEXACT_TREE_WARNING)
     if (item.item === 'denied') environment.error(`skipped ${shownText(item.path)}: Insufficient permission\n`)
     if (item.item !== 'difference') continue
     output.write(json ? differenceJson(item.difference) : differenceText(item.difference))

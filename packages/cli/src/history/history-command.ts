@@ -6,11 +6,11 @@ import { type CommandLine, readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { LineOutput } from '../command/line-output.ts'
 import { dataChangeText, isCut } from '../text/change-text.ts'
-import { MOMENT_HELP, parseMoment } from '../text/moment-text.ts'
-import { changeJson, gapJson, originJson, reachJson, sessionJson, unknownAclsJson } from './history-json.ts'
-import { HISTORY_LOCATION_OPTIONS, locateHistory, onlyPath } from './history-location.ts'
-import { changeText, gapText, originText, reachText, sessionText, unknownAclsText } from './history-text.ts'
-import { queryHistory, touchesGap } from './query-history.ts'
+import { MOMENT_HELP, parseMoment } from '../text/time-arguments.ts'
+import { changeJson, logCoverageJson, logGapJson, nodeOriginJson, sessionJson, unknownAclsJson } from './history-json.ts'
+import { HISTORY_LOCATION_OPTIONS, locateHistory, singlePathArgument } from './history-location.ts'
+import { changeText, logCoverageText, logGapText, nodeOriginText, sessionText, unknownAclsText } from './history-text.ts'
+import { queryHistory, revealsLogGap } from './query-history.ts'
 
 /** This many changes are printed as soon as they are found. Later ones are buffered. */
 const PROMPT_COUNT = 50
@@ -35,7 +35,7 @@ export async function runHistory(args: readonly string[], environment: Environme
   const given = readCommandLine(SYNTAX, args, environment)
   if (given === null) return 0
   const output = new LineOutput(environment)
-  const changes = new ChangeLines((text) => output.write(text))
+  const changes = new ChangeFormatter((text) => output.write(text))
   try {
     return await print(given, output, changes, environment)
   } finally {
@@ -47,11 +47,11 @@ export async function runHistory(args: readonly string[], environment: Environme
 async function print(
   { values, positionals }: CommandLine<typeof SYNTAX>,
   output: LineOutput,
-  changes: ChangeLines,
+  changes: ChangeFormatter,
   environment: Environment,
 ): Promise<number> {
   const { recursive: isRecursive = false, json: isJson } = values
-  const typed = onlyPath(positionals, SYNTAX)
+  const typed = singlePathArgument(positionals, SYNTAX)
   const nowMs = Date.now()
   const since = values.since === undefined ? null : parseMoment('--since', values.since, nowMs, (line) => environment.error(line))
   const until = values.until === undefined ? null : parseMoment('--until', values.until, nowMs)
@@ -65,25 +65,25 @@ async function print(
   for await (const item of queryHistory(location, query, environment)) {
     if (environment.isOutClosed?.()) return 0
     if (item.item === 'denied') throw new CommandError(`You may not read ${path}`)
-    isIncomplete ||= touchesGap(item)
+    isIncomplete ||= revealsLogGap(item)
     mayHide ||= item.item === 'unknown-acls'
     if (item.item !== 'change') changes.flush()
     if (item.item === 'change') {
       if (isJson) output.write(changeJson(item.change))
       else changes.add(item.change, changeText(item.change, isRecursive))
       if (++changeCount <= PROMPT_COUNT) output.flush()
-    } else if (item.item === 'origin') output.write(isJson ? originJson(item.origin) : originText(item.origin))
+    } else if (item.item === 'origin') output.write(isJson ? nodeOriginJson(item.origin) : nodeOriginText(item.origin))
     else if (item.item === 'session') {
       if (!isJson && sessionCount++ === 0) output.write('\nSessions:\n')
       output.write(isJson ? sessionJson(item.session, item.clients) : sessionText(item.session, item.clients, isIncomplete))
-    } else if (item.item === 'gap') output.write(isJson ? gapJson(item.gap) : gapText(item.gap))
+    } else if (item.item === 'gap') output.write(isJson ? logGapJson(item.gap) : logGapText(item.gap))
     else if (item.item === 'unknown-acls') output.write(isJson ? unknownAclsJson(item.zxid) : unknownAclsText(item.zxid))
     else if (item.item === 'reach') {
       const isEmpty = changeCount === 0 && !isIncomplete && !mayHide
       // With a time limit, an empty list does not mean that the node is unchanged in the rest of the logs.
       const isLimited = since !== null || until !== null
       if (!isJson && isEmpty && isLimited) output.write('The logs have no change within these limits.\n')
-      output.write(isJson ? reachJson(item) : reachText(item, isEmpty && !isLimited))
+      output.write(isJson ? logCoverageJson(item) : logCoverageText(item, isEmpty && !isLimited))
     }
   }
   return 0
@@ -108,7 +108,7 @@ interface Line {
  * `history` truncates long values, so it appends a diff against the previous version. Changes arrive newest first, so a line with
  * a long value, and the lines after it, are buffered until that previous version arrives.
  */
-export class ChangeLines {
+export class ChangeFormatter {
   private readonly lines: Line[] = []
   private readonly write: (text: string) => void
 

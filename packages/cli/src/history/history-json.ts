@@ -48,7 +48,7 @@ function valueJson(data: Uint8Array | null): { readonly [key: string]: JsonValue
 }
 
 /** The creation and last change of a node that is older than the logs, taken from a snapshot. */
-export function originJson({ created, changed }: NodeOrigin): string {
+export function nodeOriginJson({ created, changed }: NodeOrigin): string {
   const last = changed === null ? null : { ...pointJson(changed), version: changed.version, ...valueJson(changed.data) }
   return line({ before: { created: pointJson(created), set: last } })
 }
@@ -75,7 +75,7 @@ function sessionFields(session: SessionLife, clients: readonly SessionClient[]):
   }
 }
 
-export function gapJson({ afterZxid, beforeZxid, path, offset }: LogGap): string {
+export function logGapJson({ afterZxid, beforeZxid, path, offset }: LogGap): string {
   return line({ gap: { afterZxid: hexText(afterZxid), beforeZxid: hexText(beforeZxid), path, offset } })
 }
 
@@ -83,7 +83,7 @@ export function unknownAclsJson(zxid: number): string {
   return line({ incomplete: { reason: 'unknown-acls', untilZxid: zxid === Number.MAX_SAFE_INTEGER ? null : hexText(zxid) } })
 }
 
-export function reachJson({ reach, replaced }: Extract<AnswerItem, { item: 'reach' }>): string {
+export function logCoverageJson({ reach, replaced }: Extract<AnswerItem, { item: 'reach' }>): string {
   return line({ reach: reach === null ? null : pointJson(reach), ...(replaced === null ? {} : { replaced: { ...replaced } }) })
 }
 

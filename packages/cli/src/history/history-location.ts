@@ -18,7 +18,7 @@ import { readLaunchSettings } from '../command/launch-settings.ts'
 import type { Connector } from '../connect/connector.ts'
 import { ACCESS_OPTIONS, type AccessValues, namedServers, pathOnServer } from '../connect/options.ts'
 import { ConnectSettings } from '../connect/settings.ts'
-import { timeText } from '../text/moment-text.ts'
+import { timeText } from '../text/time-arguments.ts'
 
 const SOURCE_OPTIONS = {
   data: {
@@ -55,7 +55,7 @@ export interface HistoryLocation extends AccessValues {
 }
 
 /** Returns the single path argument. Throws if it is missing or invalid, or if there are several. */
-export function onlyPath([path, ...more]: readonly string[], syntax: Syntax): string {
+export function singlePathArgument([path, ...more]: readonly string[], syntax: Syntax): string {
   if (path === undefined) throw new CommandError(`PATH is missing. ${helpText(syntax)}`)
   if (more.length > 0) throw new CommandError(`Expected one path, but also got ${more.join(' ')}`)
   const problem = validatePath(path)
@@ -109,7 +109,7 @@ export async function historyLocationAt(
   const named = members.filter(({ isNamed }) => isNamed)
   const others = members.filter(({ isNamed, isAdminVerified }) => !isNamed && isAdminVerified)
   const admins = [...named, ...others].flatMap((member) => adminOf(member)?.href ?? [])
-  if (admins.length === 0) throw new CommandError(`${named.map(whyNoAdmin).join('\n')}\n${SOURCE_ADVICE}`)
+  if (admins.length === 0) throw new CommandError(`${named.map(whyNoAdmin).join('\n')}\n${HISTORY_SOURCE_ADVICE}`)
   const skipped = members.filter((member) => !admins.includes(adminOf(member)?.href ?? '')).map(({ name }) => name)
   if (skipped.length > 0) connector.warn(`the logs of ${skipped.join(', ')} cannot be queried: no usable admin port`)
   return { admin: admins.join(','), connector }
@@ -122,7 +122,7 @@ export async function connectorOf(location: HistoryLocation, environment: Enviro
   return connector ?? (await import('../connect/connector.ts')).Connector.open(target, environment)
 }
 
-export const SOURCE_ADVICE = 'Name a member with --server or TSKEEPER_SERVER, or a data directory with --data'
+export const HISTORY_SOURCE_ADVICE = 'Name a member with --server or TSKEEPER_SERVER, or a data directory with --data'
 
 /** Throws a `CommandError` if there is no history. */
 export function openHistoryLocation({ data, logs, journal = [] }: HistoryLocation, environment: Environment): HistorySource {
@@ -138,18 +138,18 @@ export function openHistoryLocation({ data, logs, journal = [] }: HistoryLocatio
     )
     return { ...source, clock: { nowMs: Date.now, sleep: (timeMs) => environment.sleep(timeMs) } }
   } catch (error) {
-    throw inWords(error)
+    throw toCommandError(error)
   }
 }
 
 /** Converts errors in the data files to a `CommandError`, and returns other errors unchanged. */
-export function inWords(error: unknown): unknown {
-  if (error instanceof OutOfReachError && error.begin !== null) return new CommandError(outOfReachText(error.begin))
+export function toCommandError(error: unknown): unknown {
+  if (error instanceof OutOfReachError && error.begin !== null) return new CommandError(beforeHistoryStartText(error.begin))
   const isOfFiles = error instanceof HistoryError || error instanceof CorruptLogError || error instanceof CorruptSnapshotError
   return isOfFiles ? new CommandError(error.message) : error
 }
 
-export function outOfReachText(begin: HistoryPoint): string {
+export function beforeHistoryStartText(begin: HistoryPoint): string {
   return `That time is no longer known: the logs go back to ${timeText(begin.timeMs)} (${hexText(begin.zxid)})`
 }
 

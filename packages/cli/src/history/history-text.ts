@@ -11,7 +11,7 @@ import type { SessionClient } from '@tskeeper/history/session-clients'
 import type { SessionLife } from '@tskeeper/history/session-life'
 import { formatAcl } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
-import { durationText, timeText } from '../text/moment-text.ts'
+import { durationText, timeText } from '../text/time-arguments.ts'
 
 /** The column widths for a zxid in the first 255 epochs, and for a session id. */
 const ZXID_WIDTH = 12
@@ -52,7 +52,7 @@ const deletionText: Readonly<Record<Extract<Deed, { type: 'deleted' }>['by'], st
 }
 
 /** Formats the changes that are older than the logs, in the same columns. Their session is unknown. */
-export function originText({ created, changed }: NodeOrigin): string {
+export function nodeOriginText({ created, changed }: NodeOrigin): string {
   const line = ({ timeMs, zxid }: HistoryPoint, what: string): string =>
     `${timeText(timeMs)}  ${hexText(zxid).padEnd(ZXID_WIDTH)}  ${'?'.padEnd(SESSION_WIDTH)}  ${what}\n`
   // The built-in nodes have no creating transaction.
@@ -92,7 +92,7 @@ const endReasonText: Readonly<Record<NonNullable<SessionLife['ending']>, string>
   expired: 'expired',
 }
 
-export function gapText({ afterZxid, beforeZxid, path, offset }: LogGap): string {
+export function logGapText({ afterZxid, beforeZxid, path, offset }: LogGap): string {
   return `\nChanges between ${hexText(afterZxid)} and ${hexText(beforeZxid)} are missing: ${path} ends at byte ${offset}, or a log is gone. Another member may have them.\n`
 }
 
@@ -102,7 +102,7 @@ export function unknownAclsText(zxid: number): string {
 }
 
 /** Says where the logs begin, and whether a restore replaced earlier data. */
-export function reachText({ reach, replaced }: Extract<AnswerItem, { item: 'reach' }>, isUnchanged: boolean): string {
+export function logCoverageText({ reach, replaced }: Extract<AnswerItem, { item: 'reach' }>, isUnchanged: boolean): string {
   const text = reach === null ? 'The logs hold no transaction.\n' : beginText(reach, isUnchanged)
   if (replaced === null) return text
   return `${text}A backup took the place of all data ${isFromLeader(replaced) ? 'on this server ' : ''}at ${timeText(replaced.replacedMs)}. What was before: ${placeText(replaced)}\n`

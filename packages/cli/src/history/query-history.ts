@@ -9,8 +9,14 @@ import { answer } from '@tskeeper/history/run-query'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
-import { connectorOf, type HistoryLocation, inWords, openHistoryLocation, outOfReachText } from './history-location.ts'
-import { reportResolvedMoment } from './past-doubt.ts'
+import { reportResolvedMoment } from './gap-warnings.ts'
+import {
+  beforeHistoryStartText,
+  connectorOf,
+  type HistoryLocation,
+  openHistoryLocation,
+  toCommandError,
+} from './history-location.ts'
 import { type QueryServerFn, queryMembers } from './query-members.ts'
 
 const READING = 'Reading the history'
@@ -27,7 +33,7 @@ export async function* queryHistory(
   environment.progress?.(READING)
   try {
     for await (const item of await itemsOf(location, query, environment)) {
-      if (item.item === 'failure') throw new CommandError(item.begin === null ? item.message : outOfReachText(item.begin))
+      if (item.item === 'failure') throw new CommandError(item.begin === null ? item.message : beforeHistoryStartText(item.begin))
       if (item.item === 'moment' && !isEndReported) {
         reportResolvedMoment(item.name, item.moment, environment)
         isEndReported = item.moment.missing === 'end'
@@ -37,7 +43,7 @@ export async function* queryHistory(
       yield item
     }
   } catch (error) {
-    throw inWords(error)
+    throw toCommandError(error)
   }
 }
 
@@ -59,7 +65,7 @@ async function itemsOf(
 }
 
 /** Whether this item shows that transactions relevant to the query are missing from the logs. */
-export function touchesGap(item: AnswerItem): boolean {
+export function revealsLogGap(item: AnswerItem): boolean {
   if (item.item === 'moment') return item.name !== 'since' && item.moment.missing === 'gap'
   return item.item === 'gap' || (item.item === 'story' && isIncomplete(item.story))
 }
@@ -75,12 +81,12 @@ export interface TreeView {
 }
 
 /** A proxy can end an answer early without an error, for example if the server behind it dies. */
-export function incomplete(path: string): CommandError {
+export function truncatedResponseError(path: string): CommandError {
   return new CommandError(`The server's answer is incomplete: it lacks ${shownText(path)}. Try again, or ask another member`)
 }
 
 /** Loads the node at `path` at the moment `at`, with its subtree if `isDeep`. From a directory, the whole tree is loaded. */
-export async function openTree(
+export async function loadPastTree(
   location: HistoryLocation,
   { path, isDeep, at }: { readonly path: string; readonly isDeep: boolean; readonly at: Moment | null },
   environment: Environment,
@@ -92,7 +98,7 @@ export async function openTree(
       if (moment !== null) reportResolvedMoment('at', moment, environment)
       return { zxid: tree.zxid, isExact: tree.isExact, moment, node: (each) => tree.node(each) }
     } catch (error) {
-      throw inWords(error)
+      throw toCommandError(error)
     }
   }
   const nodes = new Map<string, PastNode | 'denied'>()
@@ -107,6 +113,6 @@ export async function openTree(
     else if (item.item === 'node') nodes.set(item.path, item.node)
     else if (item.item === 'denied') nodes.set(item.path, 'denied')
   }
-  if (!isAbsent && !nodes.has(path)) throw incomplete(path)
+  if (!isAbsent && !nodes.has(path)) throw truncatedResponseError(path)
   return { ...tree, moment, node: (each) => nodes.get(each) ?? null }
 }

@@ -5,10 +5,10 @@ import type { NodeStory } from '@tskeeper/history/node-explanation'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { durationText, MOMENT_HELP, parseMoment, timeText } from '../text/moment-text.ts'
+import { durationText, MOMENT_HELP, parseMoment, timeText } from '../text/time-arguments.ts'
 import { explanationJson } from './history-json.ts'
-import { HISTORY_LOCATION_OPTIONS, locateHistory, onlyPath } from './history-location.ts'
-import { queryHistory, touchesGap } from './query-history.ts'
+import { HISTORY_LOCATION_OPTIONS, locateHistory, singlePathArgument } from './history-location.ts'
+import { queryHistory, revealsLogGap } from './query-history.ts'
 
 /** The exit code if relevant transactions are missing from the logs. */
 const EXIT_INCOMPLETE = 3
@@ -30,7 +30,7 @@ const SYNTAX = {
 export async function runWhy(args: readonly string[], environment: Environment): Promise<number> {
   const given = readCommandLine(SYNTAX, args, environment)
   if (given === null) return 0
-  const typed = onlyPath(given.positionals, SYNTAX)
+  const typed = singlePathArgument(given.positionals, SYNTAX)
   const { at } = given.values
   const until = at === undefined ? null : parseMoment('--at', at, Date.now(), (line) => environment.error(line))
   const { place: location, path } = await locateHistory(given.values, typed, environment)
@@ -39,7 +39,7 @@ export async function runWhy(args: readonly string[], environment: Environment):
     if (item.item === 'denied') throw new CommandError(`You may not read ${path}`)
     if (item.item === 'story')
       environment.out(given.values.json ? explanationJson(item.story, explanationText(item.story)) : explanationText(item.story))
-    if (touchesGap(item)) exitCode = EXIT_INCOMPLETE
+    if (revealsLogGap(item)) exitCode = EXIT_INCOMPLETE
   }
   return exitCode
 }

@@ -27,7 +27,7 @@ import { whyNot } from '../survey/ensemble-info.ts'
 import { isReliable } from '../survey/ensemble-status.ts'
 import { startOf } from '../survey/find-ensemble.ts'
 import type { Start } from '../survey/query-ensemble.ts'
-import { timeoutSeconds } from '../text/moment-text.ts'
+import { timeoutSeconds } from '../text/time-arguments.ts'
 import {
   type Change,
   commitNoOp,

@@ -2,7 +2,7 @@
 
 import { shownText } from '@tskeeper/protocol/basics'
 import type { Contender, LineState, RunningJob } from '@tskeeper/protocol/recipe-state'
-import { durationText, timeText } from '../text/moment-text.ts'
+import { durationText, timeText } from '../text/time-arguments.ts'
 import type { LeftOut } from './recipe-search.ts'
 
 const SKIPPED_DISPLAYED_MAX = 10

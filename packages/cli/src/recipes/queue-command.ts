@@ -14,7 +14,7 @@ import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { inheritedAcl } from '../subtree/inherited-acl.ts'
 import { dataJson } from '../text/json-values.ts'
-import { durationText } from '../text/moment-text.ts'
+import { durationText } from '../text/time-arguments.ts'
 import { runningText } from './locks-text.ts'
 import { SessionSource, searchQueues } from './recipe-search.ts'
 

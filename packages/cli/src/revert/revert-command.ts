@@ -18,8 +18,8 @@ import {
   type HistoryLocation,
   hasLocalData,
   historyLocationAt,
-  onlyPath,
   serversToQuery,
+  singlePathArgument,
 } from '../history/history-location.ts'
 import type { Outcome } from '../subtree/apply-plan.ts'
 import { pathList } from '../subtree/comparison.ts'
@@ -28,11 +28,11 @@ import { absolutePathUnder, type LiveNode, readLive } from '../subtree/node-reco
 import { COUNTERS_HELP, type CounterPolicy, type CounterRaise, counterPolicy, planRaises } from '../subtree/sequence-counters.ts'
 import { forEachWide } from '../subtree/tree-walk.ts'
 import { describeFailure } from '../text/error-text.ts'
-import { CLOCK_SKEW_MS, MOMENT_HELP, parseMoment, timeText } from '../text/moment-text.ts'
-import { carryOut, checkSteps } from './revert-changes.ts'
-import { finalCounters, wantedCounters } from './revert-counters.ts'
-import { planRevert, type RevertPlan, stepText } from './revert-plan.ts'
-import { type RevertRequest, type RevertSource, readSource } from './revert-source.ts'
+import { CLOCK_SKEW_MS, MOMENT_HELP, parseMoment, timeText } from '../text/time-arguments.ts'
+import { applyRevert, checkRevertSteps } from './apply-revert.ts'
+import { finalCounters, requiredCounters } from './revert-counters.ts'
+import { planRevert, type RevertPlan, revertStepText } from './revert-plan.ts'
+import { type RevertRequest, type RevertSource, readRevertSource } from './revert-source.ts'
 
 const SYNTAX = {
   command: 'tskeeper revert',
@@ -65,7 +65,7 @@ export async function runRevert(args: readonly string[], environment: Environmen
   )
   if (given === null) return 0
   const { values } = given
-  const typed = onlyPath(given.positionals, SYNTAX)
+  const typed = singlePathArgument(given.positionals, SYNTAX)
   const moment = parseMoment('--to', values.to, Date.now())
   const settings = new ConnectSettings(values, environment, 'revert')
   const [servers, session] = [settings.servers, await settings.session()]
@@ -79,7 +79,7 @@ export async function runRevert(args: readonly string[], environment: Environmen
     client = await connectTo(settings, await settleTls(settings, { ...session, servers: withoutChroot(servers) }))
     const forText = values.json ? withTextOnStderr(environment) : environment
     const request = { client, path, moment, isTrusted: values['trust-history'] === true, environment: forText }
-    const source = await readSource(await historyLocation(values, servers, environment), request)
+    const source = await readRevertSource(await historyLocation(values, servers, environment), request)
     const { exitCode, ...report } = await revert(request, source, counters, values.yes === true)
     if (values.json) environment.out(`${JSON.stringify({ path, zxid: hexText(source.zxid), ...report })}\n`)
     return exitCode
@@ -123,8 +123,8 @@ async function revert(request: RevertRequest, source: RevertSource, counters: Co
   const now = await readLive(client, path, {})
   warnOfFastClock(request, now)
   const plan = planRevert(source.nodes, now)
-  await checkSteps(client, plan, await withParent(request, now, plan))
-  const wanted = counters === 'none' ? [] : await wantedCounters(source, now, plan, request)
+  await checkRevertSteps(client, plan, await withParent(request, now, plan))
+  const wanted = counters === 'none' ? [] : await requiredCounters(source, now, plan, request)
   const firstNew = plan.steps.find(({ type }) => type === 'create')?.path ?? null
   const warn = (line: string): void => environment.error(`${line}\n`)
   const freesQuota = plan.steps.some(({ type }) => type === 'delete')
@@ -150,7 +150,9 @@ async function revert(request: RevertRequest, source: RevertSource, counters: Co
     await refuseOutdated(client, plan)
   }
   environment.progress?.(`Reverting ${plan.steps.length} nodes`)
-  const outcome = await interruptible({ operation: {}, environment, warn }, (context) => carryOut(client, plan, context, raises))
+  const outcome = await interruptible({ operation: {}, environment, warn }, (context) =>
+    applyRevert(client, plan, context, raises),
+  )
   environment.out(outcomeText(outcome))
   const exitCode = isComplete && outcome.changed.length === 0 && outcome.overwritten.length === 0 ? 0 : 1
   return { ...undone, exitCode, doneCount: outcome.doneCount, skipped: [...skipped, ...outcome.changed] }
@@ -180,7 +182,7 @@ async function withParent(
   const { acl } = await client.getAcl(parent).catch((error: unknown) => {
     if (isZooKeeperError(error, 'NO_NODE'))
       throw new CommandError(`Nothing was changed: ${shownText(parent)} is gone, too. Revert that node, or create it first`)
-    // The parent's ACL is unreadable. Return an empty ACL, so that `checkSteps` tests the permission with a dry run.
+    // The parent's ACL is unreadable. Return an empty ACL, so that `checkRevertSteps` tests the permission with a dry run.
     if (isZooKeeperError(error, 'NO_AUTH')) return { acl: [] }
     throw error
   })
@@ -206,7 +208,7 @@ async function refuseOutdated(client: ZooKeeper, { steps }: RevertPlan): Promise
 
 function show(plan: RevertPlan, raises: ReadonlyMap<string, CounterRaise>, environment: Environment): void {
   const output = new LineOutput(environment)
-  for (const step of plan.steps) output.write(`${stepText(step)}\n`)
+  for (const step of plan.steps) output.write(`${revertStepText(step)}\n`)
   for (const [path, to] of [...finalCounters(plan, raises)].sort(([left], [right]) => (left < right ? -1 : 1)))
     output.write(`# ${shownText(path)}  sequence counter to ${to}\n`)
   const notes = [

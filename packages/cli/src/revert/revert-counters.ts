@@ -26,7 +26,7 @@ interface LaterLife {
 }
 
 /** Warns of each node whose counter cannot be determined. */
-export async function wantedCounters(
+export async function requiredCounters(
   source: RevertSource,
   now: ReadonlyMap<string, LiveNode>,
   { steps }: RevertPlan,

@@ -7,7 +7,7 @@ import { isSameData } from '@tskeeper/history/tree-difference'
 import { baseName, childPath, PIN_NAME, parentPath, withoutTemporaryEntries } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
-import { incomplete, type TreeView } from '../history/query-history.ts'
+import { type TreeView, truncatedResponseError } from '../history/query-history.ts'
 import { isSameAcl } from '../subtree/comparison.ts'
 import type { LiveNode } from '../subtree/node-record.ts'
 import { isMasked, masked } from '../text/acl-text.ts'
@@ -46,16 +46,16 @@ export function* pastNodes(tree: Pick<TreeView, 'node'>, root: string): Generato
   const waiting = [root]
   for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
     const node = path === SYSTEM_PATH ? null : tree.node(path)
-    if (node === null && path !== root && path !== SYSTEM_PATH) throw incomplete(path)
+    if (node === null && path !== root && path !== SYSTEM_PATH) throw truncatedResponseError(path)
     if (node === null) continue
-    if (node === 'denied' || node.acl.some(isMasked)) throw unreadable(path)
+    if (node === 'denied' || node.acl.some(isMasked)) throw unreadableNodeError(path)
     // Another command may have been at work at that moment.
     yield [path, { ...node, acl: withoutTemporaryEntries(node.acl) }]
     for (const name of [...node.children].reverse()) waiting.push(path === '/' ? `/${name}` : `${path}/${name}`)
   }
 }
 
-export function unreadable(path: string): CommandError {
+export function unreadableNodeError(path: string): CommandError {
   return new CommandError(
     `You may not see all of ${shownText(path)}: log in as the super user, or name the directory with --data`,
   )
@@ -66,7 +66,7 @@ export function unreadable(path: string): CommandError {
  * the servers would delete the reverted node after its last child. Its past children are no protection: clients may delete them,
  * and they may be containers now, too.
  */
-export function addPins(then: Map<string, PastNode>, reapablePaths: readonly string[]): void {
+export function addContainerPins(then: Map<string, PastNode>, reapablePaths: readonly string[]): void {
   for (const path of reapablePaths) {
     const node = then.get(path)
     if (node?.kind !== 'persistent' || (node.data?.length ?? 0) === 0) continue
@@ -120,7 +120,7 @@ export function planRevert(then: ReadonlyMap<string, PastNode>, now: ReadonlyMap
 }
 
 /** One line, such as `~ /a  "now" -> "then"`. */
-export function stepText(step: RevertStep): string {
+export function revertStepText(step: RevertStep): string {
   const path = shownText(step.path)
   switch (step.type) {
     case 'create':

@@ -9,13 +9,13 @@ import { baseName, childPath, parentPath, SEQUENCE_MAX } from '@tskeeper/protoco
 import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
+import { historyPointText, INEXACT_TREE_WARNING } from '../history/gap-warnings.ts'
 import type { HistoryLocation } from '../history/history-location.ts'
-import { DOUBT, pointText } from '../history/past-doubt.ts'
-import { openTree, type TreeView } from '../history/query-history.ts'
+import { loadPastTree, type TreeView } from '../history/query-history.ts'
 import { tryOut } from '../subtree/dry-run.ts'
 import { counterAfter, counterOf } from '../subtree/sequence-counters.ts'
 import { forEachWide, unless, walkTree } from '../subtree/tree-walk.ts'
-import { addPins, pastNodes, unreadable } from './revert-plan.ts'
+import { addContainerPins, pastNodes, unreadableNodeError } from './revert-plan.ts'
 
 export interface RevertRequest {
   readonly client: ZooKeeper
@@ -63,7 +63,7 @@ interface HistoryEnd {
   readonly reapablePaths: readonly string[]
 }
 
-export const TRUST_HINT = 'If you are sure, add --trust-history'
+export const TRUST_HISTORY_HINT = 'If you are sure, add --trust-history'
 /** Within this time, a running member logs a committed transaction and records that it is alive. */
 const CATCH_UP_MS = 1500
 /** The number of children of each ancestor that are compared. */
@@ -71,7 +71,7 @@ const NEIGHBOURS_MAX = 100
 const REPLACED_FOLDER = /[\\/]set-aside[\\/][^\\/]+-restore([\\/]version-2)?$/
 
 /** Uses the first of the named servers that passes the checks. Throws a `CommandError` if none does. */
-export async function readSource(location: HistoryLocation, request: RevertRequest): Promise<RevertSource> {
+export async function readRevertSource(location: HistoryLocation, request: RevertRequest): Promise<RevertSource> {
   const locations = location.admin?.split(',').map((admin) => ({ ...location, admin: admin.trim() })) ?? [location]
   const reasons: string[] = []
   for (const each of locations) {
@@ -91,10 +91,10 @@ async function readOne(location: HistoryLocation, request: RevertRequest): Promi
   // Compare with the servers before building the tree. If the history is up to date now, the tree that is built afterwards is
   // sure to include the target moment.
   const end = isTrusted ? null : await checkEnsemble(owner ?? location, request)
-  const tree = await openTree(location, { path, isDeep: true, at: moment }, withoutWarnings(environment))
+  const tree = await loadPastTree(location, { path, isDeep: true, at: moment }, withoutWarnings(environment))
   const nodes = new Map(pastNodes(tree, path))
-  addPins(nodes, end?.reapablePaths ?? [])
-  const momentText = tree.moment === null ? hexText(tree.zxid) : pointText(tree.moment)
+  addContainerPins(nodes, end?.reapablePaths ?? [])
+  const momentText = tree.moment === null ? hexText(tree.zxid) : historyPointText(tree.moment)
   const isReached = 'zxid' in moment || tree.moment?.missing === null || (end?.isLevel === true && owner === null)
   if (!isReached) {
     throw new CommandError(
@@ -105,8 +105,9 @@ async function readOne(location: HistoryLocation, request: RevertRequest): Promi
   // If the moment is a time, the servers must also share the first transaction after it. Otherwise they may have transactions
   // before that time that the history lacks.
   if (end?.isLevel === false) refuseFork(end, 'zxid' in moment ? moment.zxid : tree.zxid + 1)
-  if (!tree.isExact && !isTrusted) throw new CommandError(`${DOUBT}Choose a later moment or another member. ${TRUST_HINT}`)
-  if (!tree.isExact) environment.error(DOUBT)
+  if (!tree.isExact && !isTrusted)
+    throw new CommandError(`${INEXACT_TREE_WARNING}Choose a later moment or another member. ${TRUST_HISTORY_HINT}`)
+  if (!tree.isExact) environment.error(INEXACT_TREE_WARNING)
   const parentCounter = await readParentCounter(location, tree, request)
   const reapablePaths = end === null ? null : new Set(end.reapablePaths)
   const isBehind = end?.isLevel === false
@@ -121,7 +122,7 @@ async function readParentCounter(
   if (counterAfter(baseName(path), SEQUENCE_MAX) === 0) return null
   const query = { path: parentPath(path), isDeep: false, at: moment }
   // The tree from a server contains only the subtree, so query the parent separately.
-  const above = location.admin === undefined ? tree : await openTree(location, query, withoutWarnings(environment))
+  const above = location.admin === undefined ? tree : await loadPastTree(location, query, withoutWarnings(environment))
   const parent = above.node(query.path)
   return parent === null || parent === 'denied' ? null : counterOf(parent.stat)
 }
@@ -134,7 +135,7 @@ function refuseFork(end: HistoryEnd, zxid: number): void {
   if (zxid <= end.commonZxid) return
   throw new CommandError(
     `The history ends at ${hexText(end.zxid)}, behind the servers, and nothing on the servers shows that they share it after ` +
-      `${hexText(end.commonZxid)}. Use the history of a member that is up to date. ${TRUST_HINT}`,
+      `${hexText(end.commonZxid)}. Use the history of a member that is up to date. ${TRUST_HISTORY_HINT}`,
   )
 }
 
@@ -169,18 +170,20 @@ async function checkEnsemble(location: HistoryLocation, request: RevertRequest):
   if (second.commonZxid > 0) return { ...second, isLevel: false }
   throw new CommandError(
     `The history ends at ${hexText(second.zxid)} and has no node in common with the servers, so it may be that of another ensemble. ` +
-      `Use the history of a running member. ${TRUST_HINT}`,
+      `Use the history of a running member. ${TRUST_HISTORY_HINT}`,
   )
 }
 
 /** Compares the newest tree of the history with the servers. Throws if they contradict each other. */
 async function compareEnd(location: HistoryLocation, { client, path, environment }: RevertRequest): Promise<HistoryEnd> {
   const before = await nextZxid(client)
-  const end = await openTree(location, { path, isDeep: true, at: null }, withoutWarnings(environment)).catch((error: unknown) => {
-    if (!(error instanceof CommandError)) throw error
-    throw new CommandError(`${error.message}\nSo the history cannot be compared with the servers. ${TRUST_HINT}`)
-  })
-  if (end.node(path) === 'denied') throw unreadable(path)
+  const end = await loadPastTree(location, { path, isDeep: true, at: null }, withoutWarnings(environment)).catch(
+    (error: unknown) => {
+      if (!(error instanceof CommandError)) throw error
+      throw new CommandError(`${error.message}\nSo the history cannot be compared with the servers. ${TRUST_HISTORY_HINT}`)
+    },
+  )
+  if (end.node(path) === 'denied') throw unreadableNodeError(path)
   const after = await nextZxid(client)
   if (end.zxid > after) throw foreign(`it goes up to ${hexText(end.zxid)}, but the servers are only at ${hexText(after)}`)
   let commonZxid = 0
@@ -221,7 +224,7 @@ function contradicts(live: Stat, { stat }: PastNode, zxid: number): boolean {
 
 function foreign(reason: string): CommandError {
   return new CommandError(
-    `The history does not match these servers: ${reason}. It belongs to another ensemble, or a restore has replaced it. ${TRUST_HINT}`,
+    `The history does not match these servers: ${reason}. It belongs to another ensemble, or a restore has replaced it. ${TRUST_HISTORY_HINT}`,
   )
 }
 

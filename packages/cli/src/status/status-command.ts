@@ -19,7 +19,7 @@ import {
 } from '../survey/ensemble-status.ts'
 import { startOf } from '../survey/find-ensemble.ts'
 import { queryEnsemble, type Start } from '../survey/query-ensemble.ts'
-import { timeoutSeconds } from '../text/moment-text.ts'
+import { timeoutSeconds } from '../text/time-arguments.ts'
 
 const TIMEOUT_SECONDS = 300
 const POLL_MS = 500

@@ -19,7 +19,7 @@ import { logBytes } from '../../../history/test/sample-directory.ts'
 import { writerOptions } from '../../../storage/test/snapshot/sample-snapshot.ts'
 import { backupText } from '../../src/backup/restore-text.ts'
 import { runCommand } from '../../src/run-command.ts'
-import { timeText } from '../../src/text/moment-text.ts'
+import { timeText } from '../../src/text/time-arguments.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
 class History {

@@ -1,11 +1,11 @@
 import { ByteReader, ByteWriter, writeStatPersisted } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { javaHashOrder, javaLongHash, javaTextHash } from '../../src/files/java-hash-order.ts'
-import { type Detail, NO_NODE, ROOT, SnapshotTree, walkSnapshot } from '../../src/files/snapshot-tree.ts'
+import { NO_NODE, type NodeDetailLevel, ROOT, SnapshotTree, walkSnapshot } from '../../src/files/snapshot-tree.ts'
 
 const STAT = { czxid: 1, mzxid: 2, ctime: 3, mtime: 4, version: 5, cversion: 6, aversion: 7, ephemeralOwner: 0n, pzxid: 8 }
 
-function treeOf(paths: readonly string[], detail: Detail = 'sizes', dataLength = 3): SnapshotTree {
+function treeOf(paths: readonly string[], detail: NodeDetailLevel = 'sizes', dataLength = 3): SnapshotTree {
   const tree = new SnapshotTree(detail)
   for (const [index, path] of paths.entries()) {
     const out = new ByteWriter()

@@ -4,7 +4,7 @@
 import { nodeRuntime as clientRuntime } from '@tskeeper/client'
 import { formatAcl } from '@tskeeper/protocol'
 import { expect, vi } from 'vitest'
-import { timeText } from '../../../cli/src/text/moment-text.ts'
+import { timeText } from '../../../cli/src/text/time-arguments.ts'
 import { FakeEnvironment } from '../../../cli/test/fake-environment.ts'
 import { type ModelNode, parentOf } from '../../src/invariants/tree-model.ts'
 import type { ServerNode } from '../../src/world/server-node.ts'

@@ -1,10 +1,10 @@
 import type { Change } from '@tskeeper/history/change'
 import { expect, test } from 'vitest'
-import { ChangeLines } from '../../src/history/history-command.ts'
+import { ChangeFormatter } from '../../src/history/history-command.ts'
 
 function linesOf(...sets: (readonly [path: string, version: number])[]): string[] {
   const written: string[] = []
-  const lines = new ChangeLines((text) => written.push(text))
+  const lines = new ChangeFormatter((text) => written.push(text))
   for (const [path, version] of sets) {
     const deed: Change['deed'] = { type: 'set', version, data: Buffer.from(`${'-'.repeat(99)}${version}`) }
     lines.add({ path, deed, zxid: 1, timeMs: 0, sessionId: 0n }, `${path} ${version}\n`)

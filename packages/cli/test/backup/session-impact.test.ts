@@ -1,7 +1,7 @@
 import type { Backup } from '@tskeeper/server/internal/backup'
 import { expect, test } from 'vitest'
-import type { Forecast } from '../../src/backup/forecast.ts'
-import { sessionForecast } from '../../src/backup/sessions.ts'
+import type { RestoreStatus } from '../../src/backup/restore-status.ts'
+import { predictSessionImpact } from '../../src/backup/session-impact.ts'
 
 const BACKUP = { sessionIds: new Set([1n]), marks: { markOf: () => 'then' } } as unknown as Backup
 
@@ -18,7 +18,7 @@ test.each([
     session_marks: marks,
     members: [{ id: 2, software: leader }],
   }
-  expect(sessionForecast(forecast as unknown as Forecast, BACKUP, 'changed')).toMatchObject({
+  expect(predictSessionImpact(forecast as unknown as RestoreStatus, BACKUP, 'changed')).toMatchObject({
     endingCount,
     warnings: warning === null ? [] : [expect.stringContaining(warning)],
   })
@@ -26,5 +26,5 @@ test.each([
 
 test('an option for sessions is refused if an earlier release would have to forward it', () => {
   const forecast = { server_id: 1, leader_id: 2, session_ids: [], members: [{ id: 2, software: 'tskeeper 0.5.0' }] }
-  expect(() => sessionForecast(forecast as unknown as Forecast, BACKUP, 'none')).toThrow('would ignore your option')
+  expect(() => predictSessionImpact(forecast as unknown as RestoreStatus, BACKUP, 'none')).toThrow('would ignore your option')
 })

@@ -4,7 +4,7 @@ import { CommandError } from '../command/command-error.ts'
 import { type Caller, sendAdminCommand } from '../connect/admin-client.ts'
 import { RIGHTS_ADVICE } from '../connect/options.ts'
 
-export interface ForecastMember {
+export interface MemberRestoreStatus {
   readonly id: number | null
   readonly address: string
   readonly is_voter: boolean
@@ -16,7 +16,7 @@ export interface ForecastMember {
   readonly node_count: number | null
 }
 
-export interface Forecast {
+export interface RestoreStatus {
   readonly server_id: number | null
   readonly leader_id: number | null
   readonly has_quorum: boolean
@@ -35,17 +35,17 @@ export interface Forecast {
   readonly session_ids: readonly string[]
   /** For each of these sessions, the checksum of its ephemeral nodes. Only if asked for, and missing in earlier releases. */
   readonly session_marks?: readonly string[]
-  readonly members: readonly ForecastMember[]
+  readonly members: readonly MemberRestoreStatus[]
 }
 
 /** Throws a `CommandError` with advice if the server cannot restore the ensemble. */
-export async function forecastOf(server: URL, caller: Caller, hasMarks = false): Promise<Forecast> {
+export async function queryRestoreStatus(server: URL, caller: Caller, hasMarks = false): Promise<RestoreStatus> {
   const { status, error, fields } = await sendAdminCommand(
     server,
     `restore?forecast=true${hasMarks ? '&marks=true' : ''}`,
     caller,
   )
-  if (error === null && Array.isArray(fields['members'])) return fields as unknown as Forecast
+  if (error === null && Array.isArray(fields['members'])) return fields as unknown as RestoreStatus
   if (status === 401 || status === 403) {
     throw new CommandError(`${server.host} refuses: ${error}. A restore ${RIGHTS_ADVICE}`)
   }
@@ -56,20 +56,20 @@ export async function forecastOf(server: URL, caller: Caller, hasMarks = false):
 }
 
 /** A server cannot ask the TLS ports of other members. This adds what those among `servers` report about themselves. */
-export async function withSelfReports(forecast: Forecast, servers: readonly URL[], caller: Caller): Promise<Forecast> {
+export async function withSelfReports(forecast: RestoreStatus, servers: readonly URL[], caller: Caller): Promise<RestoreStatus> {
   if (servers.length === 1 || forecast.members.every(({ state }) => state !== 'unknown')) return forecast
-  const replies = await Promise.all(servers.map((server) => forecastOf(server, caller).catch(() => null)))
+  const replies = await Promise.all(servers.map((server) => queryRestoreStatus(server, caller).catch(() => null)))
   const selfReports = replies.flatMap((reply) => reply?.members.find(({ id }) => id === reply.server_id) ?? [])
   return { ...forecast, members: forecast.members.map((member) => selfReports.find(({ id }) => id === member.id) ?? member) }
 }
 
 /** Whether the asked server and its leader treat a backup of another history as `restore-mark.ts` describes. */
-export function skipsEpochs({ skips_epochs, members, leader_id }: Forecast): boolean {
+export function skipsEpochsOnRestore({ skips_epochs, members, leader_id }: RestoreStatus): boolean {
   return skips_epochs === true && !/^tskeeper 0\.[0-5]\./.test(members.find(({ id }) => id === leader_id)?.software ?? '')
 }
 
 /** The digest of the tree that was restored at `zxid`; null if the server does not report it. */
-export async function digestAt(server: URL, zxid: number, caller: Caller): Promise<string | null> {
+export async function restoredDigestAt(server: URL, zxid: number, caller: Caller): Promise<string | null> {
   try {
     const { fields } = await sendAdminCommand(server, 'hash', caller)
     const digests = (fields['digests'] ?? []) as readonly { readonly zxid: number; readonly digest: string | number }[]

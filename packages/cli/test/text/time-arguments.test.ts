@@ -1,6 +1,6 @@
 import { javaDateText } from '@tskeeper/history/java-date'
 import { beforeEach, expect, test, vi } from 'vitest'
-import { durationText, parseMoment, timeoutSeconds, timeText } from '../../src/text/moment-text.ts'
+import { durationText, parseMoment, timeoutSeconds, timeText } from '../../src/text/time-arguments.ts'
 
 const NOW = Date.UTC(2026, 11, 22, 14, 30)
 

@@ -20,7 +20,7 @@ import type { RevertPlan, RevertStep } from './revert-plan.ts'
  * Throws if the servers would refuse a step, so that a revert does not fail halfway. It dry-runs one step for each combination of
  * ACL and permission. `now` includes the parent of the subtree.
  */
-export async function checkSteps(
+export async function checkRevertSteps(
   client: ZooKeeper,
   { steps }: RevertPlan,
   now: ReadonlyMap<string, Pick<LiveNode, 'acl'>>,
@@ -55,7 +55,7 @@ function tryStep(client: ZooKeeper, step: RevertStep): Promise<ZooKeeperError | 
 }
 
 /** On an unexpected error, a lost connection or an interruption, throws an error that says how much was done. */
-export function carryOut(
+export function applyRevert(
   client: ZooKeeper,
   plan: RevertPlan,
   context: ChangeContext,

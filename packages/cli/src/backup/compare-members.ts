@@ -4,37 +4,43 @@
 
 import { epochOf } from '@tskeeper/protocol/basics'
 import type { Environment } from '../command/environment.ts'
-import { digestAt, type Forecast, type ForecastMember, forecastOf, withSelfReports } from './forecast.ts'
 import type { RestoreArguments } from './restore-options.ts'
-import { counted } from './restore-text.ts'
+import {
+  type MemberRestoreStatus,
+  queryRestoreStatus,
+  type RestoreStatus,
+  restoredDigestAt,
+  withSelfReports,
+} from './restore-status.ts'
+import { pluralize } from './restore-text.ts'
 
 const ATTEMPTS = 40
 const PAUSE_MS = 250
 
-export interface Comparison {
+export interface MemberComparison {
   readonly text: string
   readonly isEqual: boolean
 }
 
 /** `before` is the state before the restore. The comparison waits for the members that were up then. */
-export async function comparisonOf(
+export async function memberComparisonOf(
   given: RestoreArguments,
   server: URL,
-  before: Forecast,
+  before: RestoreStatus,
   environment: Environment,
-): Promise<Comparison> {
+): Promise<MemberComparison> {
   const expectedIds = new Set(before.members.filter(({ state }) => state === 'up').map(({ id }) => id))
-  let comparison: Comparison = { text: '', isEqual: false }
+  let comparison: MemberComparison = { text: '', isEqual: false }
   let previousZxid = 0
   for (let attempt = 0; attempt < ATTEMPTS && !comparison.isEqual; attempt++) {
     if (attempt > 0) await environment.sleep(PAUSE_MS)
-    const forecast = await withSelfReports(await forecastOf(server, given.connector), given.servers, given.connector)
+    const forecast = await withSelfReports(await queryRestoreStatus(server, given.connector), given.servers, given.connector)
     const isComplete = forecast.members.every(({ id, state }) => state === 'up' || !expectedIds.has(id))
     const isBusy = attempt === ATTEMPTS - 1 && forecast.last_zxid !== previousZxid
     previousZxid = forecast.last_zxid
     if (!isComplete && attempt < ATTEMPTS - 1) continue
     const digests = await digestsOf(given, server, forecast)
-    const { text, isEqual } = compare(forecast, digests, isBusy)
+    const { text, isEqual } = compareMembers(forecast, digests, isBusy)
     const doubt =
       digests.length < Math.min(2, given.servers.length) && forecast.members.length > 1
         ? 'The digests could not be compared: run tskeeper doctor.\n'
@@ -50,14 +56,16 @@ export async function comparisonOf(
   return comparison
 }
 
-async function digestsOf({ servers, connector }: RestoreArguments, server: URL, forecast: Forecast): Promise<string[]> {
-  const named = servers.map((url) => digestAt(url, forecast.restored_at, connector))
+async function digestsOf({ servers, connector }: RestoreArguments, server: URL, forecast: RestoreStatus): Promise<string[]> {
+  const named = servers.map((url) => restoredDigestAt(url, forecast.restored_at, connector))
   // Other members probably use the same admin port. Credentials are sent only to servers that the user named.
-  const guessed = othersOf(forecast, server, servers).map((url) => digestAt(url, forecast.restored_at, connector.anonymous))
+  const guessed = othersOf(forecast, server, servers).map((url) =>
+    restoredDigestAt(url, forecast.restored_at, connector.anonymous),
+  )
   return (await Promise.all([...named, ...guessed])).filter((digest) => digest !== null)
 }
 
-function othersOf({ members, server_id }: Forecast, server: URL, servers: readonly URL[]): URL[] {
+function othersOf({ members, server_id }: RestoreStatus, server: URL, servers: readonly URL[]): URL[] {
   const hostOf = (address = ''): string => URL.parse(`http://${address}`)?.hostname ?? ''
   // The membership may use a different host name for the queried server.
   const queriedHost = hostOf(members.find(({ id }) => id === server_id)?.address)
@@ -74,19 +82,20 @@ function othersOf({ members, server_id }: Forecast, server: URL, servers: readon
   return others
 }
 
-export function compare(
-  { members, node_count }: Pick<Forecast, 'members' | 'node_count'>,
+export function compareMembers(
+  { members, node_count }: Pick<RestoreStatus, 'members' | 'node_count'>,
   digests: readonly string[],
   isBusy: boolean,
-): Comparison {
+): MemberComparison {
   const present = members.filter(({ state }) => state === 'up')
   const counts = new Set(present.flatMap((member) => (member.node_count === null ? [] : [member.node_count])))
   const isEqual = counts.size <= 1 && new Set(digests).size <= 1
   const countedCount = present.filter((member) => member.node_count !== null).length
-  const who = members.length === 1 ? 'The server' : `${counted(countedCount, 'member')} of ${members.length}`
+  const who = members.length === 1 ? 'The server' : `${pluralize(countedCount, 'member')} of ${members.length}`
   const have = countedCount === 1 ? 'has' : 'have'
   const digest = digests.length > 1 ? ` and the same digest on the ${digests.length} that report one` : ''
-  if (isEqual) return { text: `Restored. ${who} ${have} ${counted(node_count, 'node')}${digest}.${awayText(members)}\n`, isEqual }
+  if (isEqual)
+    return { text: `Restored. ${who} ${have} ${pluralize(node_count, 'node')}${digest}.${awayText(members)}\n`, isEqual }
   const each = present.map(
     ({ id, node_count: count }) => `server ${id} has ${count === null ? 'an unknown number of' : count} nodes`,
   )
@@ -97,7 +106,7 @@ export function compare(
   return { text: `Restored, but the members differ: ${each.join(', ')}; ${new Set(digests).size} different digests.\n`, isEqual }
 }
 
-function awayText(members: readonly ForecastMember[]): string {
+function awayText(members: readonly MemberRestoreStatus[]): string {
   const listed = (title: string, ...states: string[]): string => {
     const ids = members.filter(({ state }) => states.includes(state)).map(({ id }) => id)
     return ids.length === 0 ? '' : ` ${title}: server ${ids.join(', ')}.`

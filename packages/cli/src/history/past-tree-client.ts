@@ -13,7 +13,7 @@ import { PIN_NAME } from '@tskeeper/protocol'
 import type { TreeClient } from '../subtree/tree-client.ts'
 import type { TreeView } from './query-history.ts'
 
-export class PastClient implements TreeClient {
+export class PastTreeClient implements TreeClient {
   private readonly tree: TreeView
 
   constructor(tree: TreeView) {

@@ -17,11 +17,11 @@ import { exportCommand } from '../shell/commands/transfer.ts'
 import { duCommand, findCommand, treeCommand } from '../shell/commands/tree.ts'
 import type { TreeClient } from '../subtree/tree-client.ts'
 import { describeFailure } from '../text/error-text.ts'
-import { MOMENT_HELP, parseMoment } from '../text/moment-text.ts'
-import { HISTORY_LOCATION_OPTIONS, historyLocationAt, SOURCE_ADVICE, serversToQuery } from './history-location.ts'
-import { PastClient } from './past-client.ts'
-import { DOUBT } from './past-doubt.ts'
-import { openTree } from './query-history.ts'
+import { MOMENT_HELP, parseMoment } from '../text/time-arguments.ts'
+import { INEXACT_TREE_WARNING } from './gap-warnings.ts'
+import { HISTORY_LOCATION_OPTIONS, HISTORY_SOURCE_ADVICE, historyLocationAt, serversToQuery } from './history-location.ts'
+import { PastTreeClient } from './past-tree-client.ts'
+import { loadPastTree } from './query-history.ts'
 
 type PastCommand = (args: readonly string[], environment: Environment) => Promise<number>
 
@@ -36,7 +36,7 @@ const OPTIONS = {
 } as const
 
 /** Returns the past-tree version of the shell command with this name. */
-export function pastCommand(name: string): PastCommand {
+export function pastTreeCommand(name: string): PastCommand {
   const command = COMMANDS.find((candidate) => candidate.name === name)
   if (command === undefined) throw new CommandError(`The command ${name} cannot read a past tree`)
   return (args, environment) => runPast(withoutWatches(command), args, environment)
@@ -73,9 +73,9 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
     }
     const location = servers === null ? given.values : await historyLocationAt(servers, given.values, environment)
     const placed = (each: string): string => pathOnServer(servers ?? '', each)
-    const tree = await openTree(location, { path: placed(path), isDeep: isDeep(call), at: moment }, environment)
-    if (!tree.isExact) environment.error(DOUBT)
-    return await run(new PastClient({ ...tree, node: (each) => tree.node(placed(each)) }))
+    const tree = await loadPastTree(location, { path: placed(path), isDeep: isDeep(call), at: moment }, environment)
+    if (!tree.isExact) environment.error(INEXACT_TREE_WARNING)
+    return await run(new PastTreeClient({ ...tree, node: (each) => tree.node(placed(each)) }))
   } catch (error) {
     if (error instanceof CommandError) throw error
     const failure = describeFailure(error, null)
@@ -90,7 +90,7 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
 async function liveClient(servers: string, values: AccessValues, environment: Environment): Promise<ZooKeeper> {
   const { refuseUnreachable } = await import('../connect/four-letter-client.ts')
   await refuseUnreachable(servers).catch((error: unknown) => {
-    throw error instanceof CommandError ? new CommandError(`${error.message}\n${SOURCE_ADVICE}`) : error
+    throw error instanceof CommandError ? new CommandError(`${error.message}\n${HISTORY_SOURCE_ADVICE}`) : error
   })
   return openSession(new ConnectSettings(values, environment), servers)
 }

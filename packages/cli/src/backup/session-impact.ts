@@ -2,21 +2,25 @@
 
 import type { Backup } from '@tskeeper/server/internal/backup'
 import { CommandError } from '../command/command-error.ts'
-import type { Forecast } from './forecast.ts'
 import type { RestoreArguments } from './restore-options.ts'
-import { counted } from './restore-text.ts'
+import type { RestoreStatus } from './restore-status.ts'
+import { pluralize } from './restore-text.ts'
 
 const EARLIER_RELEASE = /^tskeeper 0\.[0-4]\./
 const RISK = 'a released lock can return and never become free, and a holder can lose its lock unawares'
 
-export interface SessionForecast {
+export interface SessionImpact {
   /** The present sessions that will end, and those of them that end only because their ephemeral nodes differ in the backup. */
   readonly endingCount: number
   readonly changedCount: number
   readonly warnings: readonly string[]
 }
 
-export function sessionForecast(forecast: Forecast, backup: Backup, requested: RestoreArguments['ending']): SessionForecast {
+export function predictSessionImpact(
+  forecast: RestoreStatus,
+  backup: Backup,
+  requested: RestoreArguments['ending'],
+): SessionImpact {
   const { session_ids, session_marks, server_id, leader_id, members } = forecast
   const present = new Map(session_ids.map((id, index) => [BigInt.asIntN(64, BigInt(id)), session_marks?.[index]]))
   const shared = [...present.keys()].filter((id) => backup.sessionIds.has(id))
@@ -41,13 +45,13 @@ export function sessionForecast(forecast: Forecast, backup: Backup, requested: R
     )
   } else if (closePolicy === 'none' && changed.length > 0) {
     warnings.push(
-      `the ephemeral nodes of ${counted(changed.length, 'session')} have changed since the backup. With --keep-sessions, ${RISK}`,
+      `the ephemeral nodes of ${pluralize(changed.length, 'session')} have changed since the backup. With --keep-sessions, ${RISK}`,
     )
   }
   const unknownCount = backup.sessionIds.size - shared.length
   if (unknownCount > 0 && closePolicy === 'changed') {
     warnings.push(
-      `the backup brings back ${counted(unknownCount, 'session')} that these servers do not know. If their programs still run, ${RISK}. --end-sessions ends all sessions`,
+      `the backup brings back ${pluralize(unknownCount, 'session')} that these servers do not know. If their programs still run, ${RISK}. --end-sessions ends all sessions`,
     )
   }
   const endedCount = { none: 0, changed: changed.length, all: shared.length }[closePolicy]
