@@ -2,10 +2,10 @@
 
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { type HelpReader, type Option, optionLabel, type Syntax } from '../packages/cli/src/command/command-line.ts'
+import { type CommandSyntax, type Option, optionLabel, type SyntaxCollector } from '../packages/cli/src/command/command-line.ts'
 import { ACCESS_OPTIONS } from '../packages/cli/src/connect/options.ts'
 import { HISTORY_LOCATION_OPTIONS } from '../packages/cli/src/history/history-location.ts'
-import { runCommand, TASKS } from '../packages/cli/src/run-command.ts'
+import { COMMAND_GROUPS, runCommand } from '../packages/cli/src/run-command.ts'
 import { builtins } from '../packages/cli/src/shell/builtins.ts'
 import { serverCommands } from '../packages/cli/src/shell/command-table.ts'
 import { MOMENT_HELP } from '../packages/cli/src/text/time-arguments.ts'
@@ -31,7 +31,7 @@ export async function commandPages(): Promise<Map<string, string>> {
 async function programBlocks(): Promise<string[]> {
   const index: string[] = []
   const sections: string[] = []
-  for (const [task, commands] of Object.entries(TASKS)) {
+  for (const [task, commands] of Object.entries(COMMAND_GROUPS)) {
     sections.push(`## ${task}`)
     for (const [usage, purpose] of commands) {
       const [names = ''] = usage.split(' ')
@@ -66,12 +66,12 @@ async function commandBlocks(name: string, usage: string, purpose: string): Prom
 }
 
 /** The command's declaration. A command that imitates one of Apache's tools has only a text. */
-async function helpOf(name: string): Promise<Syntax | string> {
+async function helpOf(name: string): Promise<CommandSyntax | string> {
   // The server writes directly to the file descriptor.
   if (name === 'serve') return execFileSync(process.execPath, [PROGRAM, 'serve', '--help'], { encoding: 'utf8' })
-  let [text, declared] = ['', null as Syntax | null]
+  let [text, declared] = ['', null as CommandSyntax | null]
   const print = (more: string): void => void (text += more)
-  const reader: HelpReader = {
+  const reader: SyntaxCollector = {
     variables: {},
     workingDirectory: '/',
     hasOneOutput: true,
@@ -84,7 +84,7 @@ async function helpOf(name: string): Promise<Syntax | string> {
   return declared ?? text
 }
 
-function syntaxBlocks({ command, operands, description, options }: Syntax): string[] {
+function syntaxBlocks({ command, operands, description, options }: CommandSyntax): string[] {
   const all = Object.entries(options)
   const own = all.filter(([, option]) => !SHARED.includes(option))
   const shared = [

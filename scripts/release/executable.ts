@@ -31,7 +31,7 @@ try {
     mainFormat: 'module',
     output,
     disableExperimentalSEAWarning: true,
-    // Node's own options come after `--node-options=`; see program-file.ts of the command.
+    // Node's own options come after `--node-options=`; see program-paths.ts of the command.
     execArgvExtension: 'cli',
   }
   writeFileSync(join(directory, 'settings.json'), JSON.stringify(settings))

@@ -6,7 +6,7 @@ import { RecipeReader } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue, FifoQueue, LeaderLatch, Lock, Partitioner, ReadWriteLock, ScheduledJob, Semaphore } from '@tskeeper/recipes'
 import type { Gathered, RecipeReply, SessionAddresses } from '@tskeeper/server/internal/admin/console/api'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { type DisplayedLock, overviewText, waitQueueText } from '../../packages/cli/src/recipes/locks-text.ts'
+import { type DisplayedLock, lockOverviewText, waitQueueText } from '../../packages/cli/src/recipes/locks-text.ts'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
@@ -169,7 +169,7 @@ test.each([3, 1000])('a lock that moves faster than the reads keeps its counts (
   expect(state).toMatchObject({ holderCount: 1, waitingCount: count - 1, holders: [], waiters: [] })
   expect(node.mock.calls.length).toBeLessThan(30)
   const shown = { ...state, longestWaitMs: null } as DisplayedLock
-  expect(overviewText([shown])).toMatch(new RegExp(`^/busy +lock +\\(moved on\\) +${count - 1} `, 'm'))
+  expect(lockOverviewText([shown])).toMatch(new RegExp(`^/busy +lock +\\(moved on\\) +${count - 1} `, 'm'))
   expect(waitQueueText(shown)).toBe(`/busy: lock, 1 holding, ${count - 1} waiting\n\n(moved on)\n`)
 })
 

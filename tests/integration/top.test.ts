@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
-import { type Top, topLines } from '../../packages/cli/src/status/top-text.ts'
+import { type TopOutput, topLines } from '../../packages/cli/src/status/top-text.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { generateDigest } from '../../packages/server/src/security/auth/digest-provider.ts'
 import { RawCreateMode } from '../support/raw-records.ts'
@@ -44,9 +44,9 @@ test('top finds noisy clients and a growing subtree at other members, and names 
     await visitor.auth('digest', 'cron:pw')
     await visitor.close()
   }
-  const look = async (): Promise<Top> => {
+  const look = async (): Promise<TopOutput> => {
     const { code, stdout } = await top(`${HOST}:${ensemble.clientPort(1)}`, '--json')
-    const view = JSON.parse(stdout) as Top
+    const view = JSON.parse(stdout) as TopOutput
     expect(code).toBe(0)
     expect(view.members.map(({ id }) => id)).toEqual([1, 2])
     expect(view.absent).toMatchObject([{ id: 3, problem: expect.stringContaining('is unreachable') }])

@@ -19,7 +19,7 @@ function forScripts(name: 'create' | 'set' | 'delete' | 'watch'): Load {
 }
 
 /** The commands of `tskeeper --help`, below the headings of their tasks. */
-export const TASKS: Readonly<Record<string, readonly Listed[]>> = {
+export const COMMAND_GROUPS: Readonly<Record<string, readonly Listed[]>> = {
   'Read and change nodes': [
     [
       'shell [-server host:port,...] [--json] [command words...]',
@@ -191,7 +191,7 @@ const UNLISTED: Readonly<Record<string, Load>> = {
   'ensemble-member': async () => (await import('./ensemble/ensemble-member.ts')).runEnsembleMember,
   container: async () => (await import('./container/container-command.ts')).runContainer,
   pod: async () => (await import('./pod/pod-command.ts')).runPod,
-  'print-text': async () => (await import('./tools/print-text.ts')).printText,
+  'print-text': async () => (await import('./tools/print-env-script.ts')).printEnvScript,
   zkCli: async () => (await import('./shell/shell-command.ts')).runShell,
   zkServer: async () => (await import('./server/server-command.ts')).runServerScript,
   'zkServer-initialize': async () => (await import('./server/initialize.ts')).runInitializeScript,
@@ -203,7 +203,7 @@ const UNLISTED: Readonly<Record<string, Load>> = {
 /** Their `--help` follows Apache's tool or is missing, so completion uses only their usage. */
 const WITH_FOREIGN_HELP = ['server', 'serve', 'shell', 'cleanup', 'log', 'snapshot', 'version']
 
-const LISTED = Object.values(TASKS)
+const LISTED = Object.values(COMMAND_GROUPS)
   .flat()
   .flatMap(([usage, , load]) => (usage.split(' ')[0] ?? '').split('|').map((name) => ({ name, usage, load })))
 
@@ -220,7 +220,7 @@ export async function runCommand(argv: readonly string[], environment: Environme
 async function dispatch(argv: readonly string[], environment: Environment): Promise<number> {
   const [name, ...rest] = argv
   if (name === undefined || name === 'help' || name === '--help' || name === '-h') {
-    environment.out(helpText((await import('./command/program-file.ts')).manualDirectory()))
+    environment.out(helpText((await import('./command/program-paths.ts')).manualDirectory()))
     return 0
   }
   const wanted = name === '--version' ? 'version' : name
@@ -266,7 +266,7 @@ const VARIABLES_HELP =
   'For TLS, TSKEEPER_CA, TSKEEPER_CERT and TSKEEPER_KEY name PEM files, or hold their text.\n'
 
 function helpText(manual: string | null): string {
-  const rows = Object.entries(TASKS).flatMap(([task, commands]) => [
+  const rows = Object.entries(COMMAND_GROUPS).flatMap(([task, commands]) => [
     `\n${task}:\n`,
     ...commands.map(([usage, purpose]) => `  tskeeper ${usage}\n      ${purpose}\n`),
   ])

@@ -16,7 +16,7 @@ import { helpText, readCommandLine } from '../command/command-line.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { readAdminResponse, streamAdminCommand, withProgress } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
-import { RIGHTS_ADVICE, SERVER_OPTIONS, targetOf } from '../connect/options.ts'
+import { connectTargetOf, PERMISSION_ADVICE, SERVER_OPTIONS } from '../connect/options.ts'
 import { differenceText } from '../survey/digests.ts'
 import { capital, whyNot } from '../survey/ensemble-info.ts'
 import { type EnsembleMemberStatus, type EnsembleStatus, isReliable, measureEnsembleStatus } from '../survey/ensemble-status.ts'
@@ -69,7 +69,7 @@ export async function runBackup(args: readonly string[], environment: Environmen
     work === null ? backupPath(typed, keep !== undefined, environment.workingDirectory) : join(work.path, 'backup.snap')
   if (keep !== undefined) removeAbandonedBackups(dirname(path))
   environment.progress?.('Asking the members')
-  const connector = await Connector.open(targetOf(given.values, addresses), environment)
+  const connector = await Connector.open(connectTargetOf(given.values, addresses), environment)
   const ensembleStatus = await measureEnsembleStatus(await findEnsemble(connector), connector)
   const { backup, source, kept } = await takeBackup(ensembleStatus, path, connector, environment)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
@@ -199,7 +199,7 @@ async function download(admin: URL, connector: Connector, file: PartialBackup, e
     const response = await streamAdminCommand(admin, 'snapshot?streaming=true', connector, null, silence.signal)
     if (response.statusCode !== 200 || response.headers['content-type']?.startsWith('application/octet-stream') !== true) {
       const { status, error } = await readAdminResponse(admin, response)
-      const advice = status === 401 || status === 403 ? `. A backup ${RIGHTS_ADVICE}` : ''
+      const advice = status === 401 || status === 403 ? `. A backup ${PERMISSION_ADVICE}` : ''
       throw new CommandError(`${host} refuses: ${error ?? 'its answer is no snapshot'}${advice}`)
     }
     clearTimeout(timer)

@@ -19,7 +19,7 @@ import {
 import { basename, dirname, join, resolve } from 'node:path'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from '../command/command-error.ts'
-import { syncName } from '../command/durable-name.ts'
+import { syncDirectoryEntry } from '../command/sync-directory-entry.ts'
 import { beforeStopSignal } from './work-directory.ts'
 
 /** The names sort by time. Rotation touches no other file. */
@@ -50,7 +50,7 @@ export function backupPath(typed: string, isRotated: boolean, workingDirectory: 
       throw new CommandError(`Cannot write ${path}: the directory ${dirname(path)} does not exist`)
     if (!isRotated && !/[\\/]$/.test(typed)) return path
     mkdirSync(path, { mode: 0o700 })
-    syncName(path)
+    syncDirectoryEntry(path)
   }
   return join(path, `backup-${new Date().toISOString().replaceAll(/[-:]/g, '')}.snap`)
 }

@@ -1,8 +1,8 @@
 // Reads a member's view of the ensemble, before and after a restore.
 
 import { CommandError } from '../command/command-error.ts'
-import { type Caller, sendAdminCommand } from '../connect/admin-client.ts'
-import { RIGHTS_ADVICE } from '../connect/options.ts'
+import { type AdminConnector, sendAdminCommand } from '../connect/admin-client.ts'
+import { PERMISSION_ADVICE } from '../connect/options.ts'
 
 export interface MemberRestoreStatus {
   readonly id: number | null
@@ -39,7 +39,7 @@ export interface RestoreStatus {
 }
 
 /** Throws a `CommandError` with advice if the server cannot restore the ensemble. */
-export async function queryRestoreStatus(server: URL, caller: Caller, hasMarks = false): Promise<RestoreStatus> {
+export async function queryRestoreStatus(server: URL, caller: AdminConnector, hasMarks = false): Promise<RestoreStatus> {
   const { status, error, fields } = await sendAdminCommand(
     server,
     `restore?forecast=true${hasMarks ? '&marks=true' : ''}`,
@@ -47,7 +47,7 @@ export async function queryRestoreStatus(server: URL, caller: Caller, hasMarks =
   )
   if (error === null && Array.isArray(fields['members'])) return fields as unknown as RestoreStatus
   if (status === 401 || status === 403) {
-    throw new CommandError(`${server.host} refuses: ${error}. A restore ${RIGHTS_ADVICE}`)
+    throw new CommandError(`${server.host} refuses: ${error}. A restore ${PERMISSION_ADVICE}`)
   }
   if (status === 503) throw new CommandError(`${server.host} cannot restore anything: ${error}`)
   throw new CommandError(
@@ -56,7 +56,11 @@ export async function queryRestoreStatus(server: URL, caller: Caller, hasMarks =
 }
 
 /** A server cannot ask the TLS ports of other members. This adds what those among `servers` report about themselves. */
-export async function withSelfReports(forecast: RestoreStatus, servers: readonly URL[], caller: Caller): Promise<RestoreStatus> {
+export async function withSelfReports(
+  forecast: RestoreStatus,
+  servers: readonly URL[],
+  caller: AdminConnector,
+): Promise<RestoreStatus> {
   if (servers.length === 1 || forecast.members.every(({ state }) => state !== 'unknown')) return forecast
   const replies = await Promise.all(servers.map((server) => queryRestoreStatus(server, caller).catch(() => null)))
   const selfReports = replies.flatMap((reply) => reply?.members.find(({ id }) => id === reply.server_id) ?? [])
@@ -69,7 +73,7 @@ export function skipsEpochsOnRestore({ skips_epochs, members, leader_id }: Resto
 }
 
 /** The digest of the tree that was restored at `zxid`; null if the server does not report it. */
-export async function restoredDigestAt(server: URL, zxid: number, caller: Caller): Promise<string | null> {
+export async function restoredDigestAt(server: URL, zxid: number, caller: AdminConnector): Promise<string | null> {
   try {
     const { fields } = await sendAdminCommand(server, 'hash', caller)
     const digests = (fields['digests'] ?? []) as readonly { readonly zxid: number; readonly digest: string | number }[]

@@ -18,7 +18,7 @@ export interface Option {
   readonly help: string | null
 }
 
-export interface Syntax {
+export interface CommandSyntax {
   /** The command as the user types it: `tskeeper doctor`. */
   readonly command: string
   /** The positional arguments, as shown in the usage line. If this is unset, the command accepts no positional arguments. */
@@ -34,25 +34,25 @@ export interface Syntax {
 
 type Value<O> = O extends { value: string } ? (O extends { multiple: true } ? readonly string[] : string) : boolean
 
-export type Values<Options> = {
+export type ParsedOptionValues<Options> = {
   readonly [Name in keyof Options]: Value<Options[Name]> | (Options[Name] extends { isRequired: true } ? never : undefined)
 }
 
-export interface CommandLine<S extends Syntax> {
-  readonly values: Values<S['options']>
+export interface CommandLine<S extends CommandSyntax> {
+  readonly values: ParsedOptionValues<S['options']>
   readonly positionals: readonly string[]
 }
 
 /** The manual's generator asks for `--help` with such an environment, and so gets the declaration behind the text. */
-export interface HelpReader extends Environment {
-  takeSyntax?(syntax: Syntax): void
+export interface SyntaxCollector extends Environment {
+  takeSyntax?(syntax: CommandSyntax): void
 }
 
 /** Prints the help and returns null if `--help` is given. Throws a `CommandError` for invalid arguments. */
-export function readCommandLine<S extends Syntax>(
+export function readCommandLine<S extends CommandSyntax>(
   syntax: S,
   args: readonly string[],
-  environment: HelpReader,
+  environment: SyntaxCollector,
 ): CommandLine<S> | null {
   const { values, positionals } = parse(syntax, args)
   if (values['help'] === true) {
@@ -62,10 +62,10 @@ export function readCommandLine<S extends Syntax>(
   }
   for (const [name, { isRequired }] of Object.entries(syntax.options))
     if (isRequired && values[name] === undefined) throw new CommandError(`--${name} is missing. ${helpText(syntax)}`)
-  return { values: values as Values<S['options']>, positionals }
+  return { values: values as ParsedOptionValues<S['options']>, positionals }
 }
 
-function parse(syntax: Syntax, args: readonly string[]): { values: Record<string, unknown>; positionals: string[] } {
+function parse(syntax: CommandSyntax, args: readonly string[]): { values: Record<string, unknown>; positionals: string[] } {
   const options: ParseArgsConfig['options'] = { help: { type: 'boolean', ...(syntax.hasLongOptionsOnly ? {} : { short: 'h' }) } }
   for (const [name, { value, short, multiple = false }] of Object.entries(syntax.options))
     options[name] = { type: value === undefined ? 'boolean' : 'string', multiple, ...(short === undefined ? {} : { short }) }
@@ -94,7 +94,7 @@ function withLongServer(args: readonly string[]): string[] {
 }
 
 /** Moves all words except the long options behind `--`, so that `parseArgs` treats them as positional. */
-function longOptionsFirst({ options }: Syntax, args: readonly string[]): string[] {
+function longOptionsFirst({ options }: CommandSyntax, args: readonly string[]): string[] {
   const long: string[] = []
   const others: string[] = []
   const rest = [...args]
@@ -108,7 +108,7 @@ function longOptionsFirst({ options }: Syntax, args: readonly string[]): string[
   return [...long, '--', ...others]
 }
 
-export function helpText({ command, operands, description, options }: Syntax): string {
+export function helpText({ command, operands, description, options }: CommandSyntax): string {
   const rows = Object.entries(options).flatMap(([name, option]) => {
     const { isRequired, help } = option
     const form = longForm(name, option)
@@ -148,6 +148,6 @@ function wrap(head: string, [first = '', ...words]: readonly string[]): string {
 }
 
 /** Splits comma-separated lists into their non-empty items. */
-export function listItems(lists: readonly string[]): string[] {
+export function splitCommaLists(lists: readonly string[]): string[] {
   return lists.flatMap((list) => list.split(',').map((item) => item.trim())).filter((item) => item !== '')
 }

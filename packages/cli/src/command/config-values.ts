@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { directoryNames, parseProperties } from '@tskeeper/server/internal/config/index'
 import { CommandError } from './command-error.ts'
 import type { Environment } from './environment.ts'
-import { given, type LaunchSettings } from './launch-settings.ts'
+import { type LaunchSettings, nonEmptyOrNull } from './launch-settings.ts'
 
 /** Keys and values of a properties file; null when it cannot be read. */
-export function readKeys(path: string): ReadonlyMap<string, string> | null {
+export function readPropertiesFile(path: string): ReadonlyMap<string, string> | null {
   try {
     return parseProperties(readFileSync(path))
   } catch {
@@ -19,9 +19,9 @@ export function readKeys(path: string): ReadonlyMap<string, string> | null {
 /**
  * The value of a key; null if it is missing or empty, or the file cannot be opened. Throws a `CommandError` for a malformed file.
  */
-export function configured({ configPath }: LaunchSettings, key: string): string | null {
+export function configuredValue({ configPath }: LaunchSettings, key: string): string | null {
   try {
-    return given(parseProperties(readFileSync(configPath), configPath).get(key))
+    return nonEmptyOrNull(parseProperties(readFileSync(configPath), configPath).get(key))
   } catch (error) {
     if (error instanceof Error && !('syscall' in error)) throw new CommandError(error.message)
     return null
@@ -30,7 +30,7 @@ export function configured({ configPath }: LaunchSettings, key: string): string 
 
 /** The directory that the server uses for this key. It can differ from the configured text: see `directoryNames`. */
 export function configuredDirectory(settings: LaunchSettings, key: 'dataDir' | 'dataLogDir'): string | null {
-  const text = configured(settings, key)
+  const text = configuredValue(settings, key)
   return text === null ? null : directoryNames(text, existsSync, readdirSync)[0]
 }
 

@@ -73,7 +73,7 @@ export function processEnvironment(): Environment {
 }
 
 /** Formats untrusted text within a line. On a terminal it also escapes line breaks, so that the text cannot forge a line. */
-export function fieldFormat({ hasTerminal }: Pick<Environment, 'hasTerminal'>): (text: string) => string {
+export function untrustedTextFormatter({ hasTerminal }: Pick<Environment, 'hasTerminal'>): (text: string) => string {
   return hasTerminal === true ? shownText : (text) => text
 }
 

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join, sep } from 'node:path'
 import type { Environment } from './environment.ts'
-import { directoryAbove, programArguments } from './program-file.ts'
+import { directoryAbove, programArguments } from './program-paths.ts'
 
 /** The files that a launcher command uses. */
 export interface LaunchSettings {
@@ -26,11 +26,12 @@ export interface LaunchOptions {
 export function readLaunchSettings(options: LaunchOptions, environment: Environment): LaunchSettings {
   const { variables } = environment
   const prefix = installationPrefix(variables)
-  const configDirectory = given(options.configDirectory) ?? given(variables['ZOOCFGDIR']) ?? defaultConfigDirectory(prefix)
-  const file = given(options.configFile) ?? given(variables['ZOOCFG']) ?? 'zoo.cfg'
+  const configDirectory =
+    nonEmptyOrNull(options.configDirectory) ?? nonEmptyOrNull(variables['ZOOCFGDIR']) ?? defaultConfigDirectory(prefix)
+  const file = nonEmptyOrNull(options.configFile) ?? nonEmptyOrNull(variables['ZOOCFG']) ?? 'zoo.cfg'
   return {
     configPath: file.includes('/') || file.includes(sep) ? file : `${configDirectory}/${file}`,
-    logDirectory: given(variables['ZOO_LOG_DIR']) ?? `${prefix}/logs`,
+    logDirectory: nonEmptyOrNull(variables['ZOO_LOG_DIR']) ?? `${prefix}/logs`,
   }
 }
 
@@ -38,9 +39,9 @@ export function readLaunchSettings(options: LaunchOptions, environment: Environm
  * Prints the launcher's opening lines. This server has no JMX, but scripts look for the JMX line on stderr. That line would
  * mislead a human reader, so it is omitted when stdout and stderr go to the same terminal or log.
  */
-export function announce(settings: LaunchSettings, environment: Environment): void {
+export function printLauncherBanner(settings: LaunchSettings, environment: Environment): void {
   const { variables } = environment
-  const isAskedFor = given(variables['JMXDISABLE']) !== null || given(variables['JMXPORT']) !== null
+  const isAskedFor = nonEmptyOrNull(variables['JMXDISABLE']) !== null || nonEmptyOrNull(variables['JMXPORT']) !== null
   if (isAskedFor || !environment.hasOneOutput) announceJmx(environment)
   environment.error(`Using config: ${settings.configPath}\n`)
 }
@@ -48,18 +49,18 @@ export function announce(settings: LaunchSettings, environment: Environment): vo
 function announceJmx(environment: Environment): void {
   const { variables } = environment
   const error = (text: string): void => environment.error(text)
-  const disabled = given(variables['JMXDISABLE'])
+  const disabled = nonEmptyOrNull(variables['JMXDISABLE'])
   if (disabled !== null && disabled !== 'false') {
     error('JMX disabled by user request\n')
     return
   }
   error('ZooKeeper JMX enabled by default\n')
-  const port = given(variables['JMXPORT'])
+  const port = nonEmptyOrNull(variables['JMXPORT'])
   if (port === null) return
   error(`ZooKeeper remote JMX Port set to ${port}\n`)
-  error(`ZooKeeper remote JMX authenticate set to ${given(variables['JMXAUTH']) ?? 'false'}\n`)
-  error(`ZooKeeper remote JMX ssl set to ${given(variables['JMXSSL']) ?? 'false'}\n`)
-  error(`ZooKeeper remote JMX log4j set to ${given(variables['JMXLOG4J']) ?? 'true'}\n`)
+  error(`ZooKeeper remote JMX authenticate set to ${nonEmptyOrNull(variables['JMXAUTH']) ?? 'false'}\n`)
+  error(`ZooKeeper remote JMX ssl set to ${nonEmptyOrNull(variables['JMXSSL']) ?? 'false'}\n`)
+  error(`ZooKeeper remote JMX log4j set to ${nonEmptyOrNull(variables['JMXLOG4J']) ?? 'true'}\n`)
 }
 
 /** The output file of a background server. */
@@ -77,20 +78,20 @@ export function serverCommandLine(settings: LaunchSettings, environment: Environ
 /** Node's options: NODE_FLAGS, and the heap size in MB from ZK_SERVER_HEAP. */
 export function nodeFlags(variables: Environment['variables']): string[] {
   const flags = (variables['NODE_FLAGS'] ?? '').split(/\s+/).filter((flag) => flag !== '')
-  const heap = given(variables['ZK_SERVER_HEAP'])
+  const heap = nonEmptyOrNull(variables['ZK_SERVER_HEAP'])
   return heap === null ? flags : [...flags, `--max-old-space-size=${heap}`]
 }
 
 /** Whether the environment forbids creating data directories. */
 export function isAutocreateDisabled(environment: Pick<Environment, 'variables'>): boolean {
-  return given(environment.variables['ZOO_DATADIR_AUTOCREATE_DISABLE']) !== null
+  return nonEmptyOrNull(environment.variables['ZOO_DATADIR_AUTOCREATE_DISABLE']) !== null
 }
 
 /**
  * The installation directory. The launcher scripts pass ZOOBINDIR; otherwise it is the checkout's root, or the working directory.
  */
 function installationPrefix(variables: Environment['variables']): string {
-  const binDirectory = given(variables['ZOOBINDIR'])
+  const binDirectory = nonEmptyOrNull(variables['ZOOBINDIR'])
   if (binDirectory !== null) return `${binDirectory}/..`
   const root = directoryAbove(4)
   return root !== null && existsSync(join(root, 'bin', 'zkServer.sh')) ? root.replace(/\/$/, '') : '.'
@@ -102,6 +103,6 @@ function defaultConfigDirectory(prefix: string): string {
 }
 
 /** Returns null for an empty or unset value. */
-export function given(text: string | null | undefined): string | null {
+export function nonEmptyOrNull(text: string | null | undefined): string | null {
   return text === undefined || text === null || text === '' ? null : text
 }

@@ -17,7 +17,7 @@ export interface OptionSpec {
 }
 
 /** The parsed arguments of a command. */
-export interface ParsedWords {
+export interface ParsedArguments {
   /** The positional arguments, in order. */
   readonly words: readonly string[]
   /** Values by option name, with the empty string for flags. If an option is repeated, its first value wins. */
@@ -28,14 +28,14 @@ const FOREIGN = 'org.apache.commons.cli.'
 const NEGATIVE_NUMBER = /^-\d+(\.\d+)?$/
 
 /** Parses a command's arguments. For an invalid option, throws the same message as Apache's shell. */
-export function parseOptions(words: readonly string[], specs: readonly OptionSpec[]): ParsedWords {
+export function parseOptions(words: readonly string[], specs: readonly OptionSpec[]): ParsedArguments {
   const parser = new OptionParser(specs)
   for (const word of words) parser.take(word)
   return parser.finish()
 }
 
 /** The index of the first positional argument that `matches`; -1 if there is none. */
-export function findPlainWord(
+export function findPositional(
   words: readonly string[],
   specs: readonly OptionSpec[],
   matches: (index: number, position: number) => boolean,
@@ -85,7 +85,7 @@ class OptionParser {
     }
   }
 
-  finish(): ParsedWords {
+  finish(): ParsedArguments {
     this.requireValue()
     return { words: this.words, options: this.options }
   }

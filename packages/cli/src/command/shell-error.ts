@@ -39,7 +39,7 @@ export class ShellError extends Error {
 }
 
 /** Throws for text that was not valid UTF-8. Decoding has already replaced its invalid bytes with U+FFFD. */
-export function refuseGarbled(text: string, what: string): void {
+export function refuseInvalidUtf8(text: string, what: string): void {
   if (!text.includes('\uFFFD')) return
   throw new ShellError(
     `${what} is not UTF-8. Nothing was changed. Convert the text, for example with iconv -f ISO-8859-1 -t UTF-8, or take data from a file with -file`,

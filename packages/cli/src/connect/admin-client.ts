@@ -23,7 +23,7 @@ export interface SecureConnection {
 }
 
 /** Decides on the encryption and the login of each request. See `Connector`. */
-export interface Caller {
+export interface AdminConnector {
   /** Null for plain HTTP. */
   secure(url: URL, signal: AbortSignal): Promise<SecureConnection | null>
   /** The value of the header `Authorization`. */
@@ -65,7 +65,7 @@ export async function sendAdminCommand(...request: Parameters<typeof streamAdmin
 export async function streamAdminCommand(
   server: URL,
   command: string,
-  caller: Caller,
+  caller: AdminConnector,
   body: Body = null,
   signal?: AbortSignal,
 ): Promise<IncomingMessage> {
@@ -82,7 +82,7 @@ export async function streamAdminCommand(
 /** Every request to an admin port begins here. The caller ends it. Throws a `CommandError` if TLS fails. */
 export async function openRequest(
   url: URL,
-  caller: Caller,
+  caller: AdminConnector,
   options: Pick<RequestOptions, 'method' | 'signal'> & { readonly headers?: Readonly<Record<string, string>> } = {},
 ): Promise<ClientRequest> {
   const signal = AbortSignal.any([AbortSignal.timeout(CONNECT_TIMEOUT_MS), ...(options.signal ? [options.signal] : [])])

@@ -10,7 +10,7 @@ import { parseLaunchArguments, parseProperties } from '@tskeeper/server/internal
 import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'
 import { ShellError } from '../command/shell-error.ts'
-import { SCRIPT_VARIABLES } from './options.ts'
+import { JVM_FLAG_VARIABLES } from './options.ts'
 import { isFileName, type PemSource, type PemSources, pemTextOf } from './pem-source.ts'
 
 const SECURE = 'zookeeper.client.secure'
@@ -282,7 +282,7 @@ function mayAskForTls(text: string): boolean {
 
 function findUnclearFlag(variables: Environment['variables']): string | null {
   const isUnclear = (word: string): boolean => !word.startsWith(`-D${SECURE}=`) && mayAskForTls(word)
-  return SCRIPT_VARIABLES.find((name) => variables[name]?.split(/\s+/).some(isUnclear)) ?? null
+  return JVM_FLAG_VARIABLES.find((name) => variables[name]?.split(/\s+/).some(isUnclear)) ?? null
 }
 
 function findUnclearLine(bytes: Uint8Array, file: string): string | null {

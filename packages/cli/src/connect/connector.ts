@@ -7,14 +7,14 @@ import { isUtf8 } from 'node:buffer'
 import type { TlsOptions } from '@tskeeper/client'
 import { addressText, messageOf } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
-import { listItems } from '../command/command-line.ts'
+import { splitCommaLists } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { adminAddress, type Caller, hostPortOf, type SecureConnection } from './admin-client.ts'
+import { type AdminConnector, adminAddress, hostPortOf, type SecureConnection } from './admin-client.ts'
 import { sendFourLetterWord } from './four-letter-client.ts'
 import type { HostPort } from './member-endpoints.ts'
-import { loginsOf, type Target } from './options.ts'
+import { type ConnectTarget, loginsOf } from './options.ts'
 import { ConnectSettings } from './settings.ts'
-import { connectTls, refusalAdvice, sendFourLetterWordOverTls, TlsError } from './tls-connection.ts'
+import { connectTls, sendFourLetterWordOverTls, TlsError, tlsRefusalAdvice } from './tls-connection.ts'
 
 /** Without a login, the server judges the caller by its IP address. */
 const NO_LOGIN = 'ip'
@@ -28,10 +28,10 @@ export interface FourLetterReply {
   readonly tlsError?: TlsError
 }
 
-export class Connector extends ConnectSettings implements Caller {
-  readonly target: Target
+export class Connector extends ConnectSettings implements AdminConnector {
+  readonly target: ConnectTarget
   /** For the commands that need no login. */
-  readonly anonymous: Caller = { secure: (url, signal) => this.secure(url, signal), authorization: () => NO_LOGIN }
+  readonly anonymous: AdminConnector = { secure: (url, signal) => this.secure(url, signal), authorization: () => NO_LOGIN }
   private readonly login: string
   private readonly loginSource: string
   /** The admin ports that have proved to be members', as `host:port`. */
@@ -41,7 +41,7 @@ export class Connector extends ConnectSettings implements Caller {
   /** Whether a client port has answered with TLS or without. */
   private readonly protocols = new Map<string, boolean>()
 
-  private constructor(target: Target, environment: Environment) {
+  private constructor(target: ConnectTarget, environment: Environment) {
     super({ ...target, server: undefined }, environment)
     this.target = target
     const { logins, source } = loginsOf(target.auth ?? [], environment.variables)
@@ -51,9 +51,9 @@ export class Connector extends ConnectSettings implements Caller {
   }
 
   /** Throws a `CommandError` if an option is invalid. `adminOption` is the source of `target.admin`. */
-  static async open(target: Target, environment: Environment, adminOption = '--admin'): Promise<Connector> {
+  static async open(target: ConnectTarget, environment: Environment, adminOption = '--admin'): Promise<Connector> {
     const connector = new Connector(target, environment)
-    for (const text of listItems(target.admin ?? [])) {
+    for (const text of splitCommaLists(target.admin ?? [])) {
       if (target['require-tls'] && /^http:/i.test(text)) throw new CommandError(`--require-tls needs https://, not ${text}`)
       connector.named.add(adminAddress(text, adminOption).host)
     }
@@ -74,7 +74,7 @@ export class Connector extends ConnectSettings implements Caller {
     const { ca: authorities, ciphers: _ciphers, versionMin: _versionMin, ...tls } = await this.usableTls()
     const trust = this.pem.ca === null || authorities === undefined ? {} : { ca: authorities }
     return connectTls(hostPortOf(url), { ...tls, ...trust, maxVersion: 'TLSv1.3' }, signal).then(
-      (socket) => ({ socket, refusalAdvice: () => refusalAdvice(tls) }),
+      (socket) => ({ socket, refusalAdvice: () => tlsRefusalAdvice(tls) }),
       (error: TlsError) => {
         if (isRequired || error.kind !== 'no TLS') throw error
         return null

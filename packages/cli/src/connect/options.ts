@@ -1,6 +1,6 @@
 // The options that name servers, a login and TLS settings, and the syntax of a connect string. `settings.ts` reads their values.
 
-import type { Values } from '../command/command-line.ts'
+import type { ParsedOptionValues } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 
 /** Holds a connect string. */
@@ -10,7 +10,7 @@ export const DEFAULT_CLIENT_ADDRESS = 'localhost:2181'
 const CHROOT = /(?<![:/])\/[^,;]*/g
 
 /** The variables that Apache's shell passes to Java. They win over those that Java itself reads. */
-export const SCRIPT_VARIABLES: readonly string[] = ['CLIENT_JVMFLAGS', 'JVMFLAGS']
+export const JVM_FLAG_VARIABLES: readonly string[] = ['CLIENT_JVMFLAGS', 'JVMFLAGS']
 
 /** The options of every command that reaches a server. */
 export const ACCESS_OPTIONS = {
@@ -50,16 +50,19 @@ const NAMING_OPTIONS = {
 export const SESSION_OPTIONS: typeof CLIENT_OPTIONS & typeof ACCESS_OPTIONS = { ...CLIENT_OPTIONS, ...ACCESS_OPTIONS }
 export const SERVER_OPTIONS: typeof NAMING_OPTIONS & typeof ACCESS_OPTIONS = { ...NAMING_OPTIONS, ...ACCESS_OPTIONS }
 
-export type AccessValues = Partial<Values<typeof ACCESS_OPTIONS>>
-export type ConnectValues = Partial<Values<typeof SESSION_OPTIONS>>
+export type AccessOptionValues = Partial<ParsedOptionValues<typeof ACCESS_OPTIONS>>
+export type ConnectOptionValues = Partial<ParsedOptionValues<typeof SESSION_OPTIONS>>
 /** A bare address counts as `server`. */
-export type Target = Partial<Values<typeof SERVER_OPTIONS>>
+export type ConnectTarget = Partial<ParsedOptionValues<typeof SERVER_OPTIONS>>
 
 /** The end of the message for a caller whom the admin server has refused. */
-export const RIGHTS_ADVICE = "requires all permissions on the node /: set TSKEEPER_AUTH='digest user:password'"
+export const PERMISSION_ADVICE = "requires all permissions on the node /: set TSKEEPER_AUTH='digest user:password'"
 
 /** The connect string of `--server`, or else of its variable. An empty variable counts as unset. */
-export function namedServers({ server }: ConnectValues, { variables }: Pick<Environment, 'variables'>): string | undefined {
+export function givenConnectString(
+  { server }: ConnectOptionValues,
+  { variables }: Pick<Environment, 'variables'>,
+): string | undefined {
   return server?.trim() ?? (variables[SERVER_VARIABLE]?.trim() || undefined)
 }
 
@@ -98,6 +101,6 @@ export function loginsOf(
 }
 
 /** Adds the addresses among a command's operands to `--server`. */
-export function targetOf(values: Target, addresses: readonly string[]): Target {
+export function connectTargetOf(values: ConnectTarget, addresses: readonly string[]): ConnectTarget {
   return { ...values, server: [...(values.server ?? []), ...addresses] }
 }

@@ -20,7 +20,7 @@ export async function openSession(
   servers: string = settings.servers,
   options: ClientOptions = {},
 ): Promise<ZooKeeper> {
-  const target = await settleTls(settings, { ...(await settings.session()), servers })
+  const target = await preflightTls(settings, { ...(await settings.session()), servers })
   return connectTo(settings, target, options).catch((error: unknown) => {
     throw connectFailure(servers, error)
   })
@@ -44,7 +44,7 @@ export async function connectTo(
   let failedCount = 0
   const logger = attemptLogger(() => {
     if (++failedCount !== serverCount(servers) || client.sessionId !== 0n || target.options.tls !== undefined) return
-    void whyPlainFails(servers).then((cause) => cause !== null && hopeless.abort(new CommandError(cause)))
+    void tlsOnlyReason(servers).then((cause) => cause !== null && hopeless.abort(new CommandError(cause)))
   })
   const client: ZooKeeper = new ZooKeeper(servers, { ...target.options, logger, ...options })
   try {
@@ -73,7 +73,7 @@ export function attemptLogger(onFailure: (failure: string) => void): Logger {
 }
 
 /** The cause, if the servers that run accept only TLS. Otherwise null. */
-export async function whyPlainFails(servers: string): Promise<string | null> {
+export async function tlsOnlyReason(servers: string): Promise<string | null> {
   const [{ sendFourLetterWord }, { clientAddresses }] = await Promise.all([
     import('./four-letter-client.ts'),
     import('./member-endpoints.ts'),
@@ -97,7 +97,7 @@ export async function whyPlainFails(servers: string): Promise<string | null> {
  * with the causes if servers run, but none accepts it. With `mayBePlain` the session goes on without TLS instead: only at ports on
  * loopback that have no TLS and answer `srvr`, and never after a refused certificate.
  */
-export async function settleTls(settings: ConnectSettings, target: SessionTarget): Promise<SessionTarget> {
+export async function preflightTls(settings: ConnectSettings, target: SessionTarget): Promise<SessionTarget> {
   const { tls, ...options } = target.options
   if (tls === undefined) return target
   const [{ sendFourLetterWordOverTls }, { sendFourLetterWord }, { clientAddresses, isOnLoopback }, { parseSrvrAnswer }] =

@@ -6,7 +6,7 @@ import type { ClientOptions, TlsOptions } from '@tskeeper/client'
 import { messageOf } from '@tskeeper/protocol/basics'
 import type { Environment } from '../command/environment.ts'
 import type { ClientConfiguration } from './client-configuration.ts'
-import { type ConnectValues, DEFAULT_CLIENT_ADDRESS, namedServers, SCRIPT_VARIABLES } from './options.ts'
+import { type ConnectOptionValues, DEFAULT_CLIENT_ADDRESS, givenConnectString, JVM_FLAG_VARIABLES } from './options.ts'
 import type { PemSources } from './pem-source.ts'
 
 const SESSION_TIMEOUT_MS = 30_000
@@ -25,7 +25,7 @@ export interface SessionSettings {
 }
 
 export class ConnectSettings {
-  readonly values: ConnectValues
+  readonly values: ConnectOptionValues
   readonly environment: Environment
   readonly pem: PemSources
   /** An option or its variable turns TLS on, whatever `zookeeper.client.secure` says. */
@@ -44,7 +44,7 @@ export class ConnectSettings {
   private tlsOptions: Promise<TlsOptions> | null = null
 
   /** `command` names the two commands whose earlier releases read Java's flags in their own way. */
-  constructor(values: ConnectValues, environment: Environment, command?: 'shell' | 'revert') {
+  constructor(values: ConnectOptionValues, environment: Environment, command?: 'shell' | 'revert') {
     this.values = values
     this.environment = environment
     const pemSource = (name: keyof PemSources): PemSources['ca'] => {
@@ -57,23 +57,26 @@ export class ConnectSettings {
     this.asksForTls = values['require-tls'] === true || Object.values(this.pem).some((file) => file !== null)
     this.hasTlsOption = this.asksForTls || hasFile
     this.hasTls = this.hasTlsOption || this.hasFlag(/-D(zookeeper\.(ssl\.|client\.secure=)|javax\.net\.ssl\.trustStore=)/)
-    this.mayBePlain = command !== undefined && !this.hasTlsOption && !(isShell && this.hasFlag(SECURE_FLAG, SCRIPT_VARIABLES))
-    this.areFlagsOptional = !hasFile && !this.hasFlag(SECURE_FLAG) && !(isShell && this.hasFlag(/-D/, SCRIPT_VARIABLES))
+    this.mayBePlain = command !== undefined && !this.hasTlsOption && !(isShell && this.hasFlag(SECURE_FLAG, JVM_FLAG_VARIABLES))
+    this.areFlagsOptional = !hasFile && !this.hasFlag(SECURE_FLAG) && !(isShell && this.hasFlag(/-D/, JVM_FLAG_VARIABLES))
   }
 
   /** The connect string of a session. */
   get servers(): string {
-    return namedServers(this.values, this.environment) ?? DEFAULT_CLIENT_ADDRESS
+    return givenConnectString(this.values, this.environment) ?? DEFAULT_CLIENT_ADDRESS
   }
 
   /** Like `servers`, but the server in this machine's zoo.cfg comes before the default. */
   async serversOrLocal(): Promise<string> {
-    return namedServers(this.values, this.environment) ?? (await import('./local-config.ts')).localClientAddress(this.environment)
+    return (
+      givenConnectString(this.values, this.environment) ??
+      (await import('./local-config.ts')).localClientAddress(this.environment)
+    )
   }
 
   /** The logins, TLS and limits of a session. Throws a `ShellError` for invalid settings. */
   async session(isSecure: boolean = this.asksForTls): Promise<SessionSettings> {
-    const logins = (await import('./logins.ts')).readCredentials(this.values.auth ?? [], this.environment.variables)
+    const logins = (await import('./credentials.ts')).readCredentials(this.values.auth ?? [], this.environment.variables)
     this.configured ??= this.readConfigured(logins.sasl !== undefined || (logins.auth?.length ?? 0) > 0)
     const { options, ...rest } = await this.configured
     const tls = isSecure && { tls: await this.tls() }
@@ -99,7 +102,7 @@ export class ConnectSettings {
 
   private async readConfigured(hasLogin: boolean): Promise<SessionSettings> {
     const isOptional = this.areFlagsOptional
-    const hasOwnFlags = this.hasFlag(/-D/, SCRIPT_VARIABLES)
+    const hasOwnFlags = this.hasFlag(/-D/, JVM_FLAG_VARIABLES)
     if (isOptional && !hasOwnFlags && !this.hasFlag(/-D(jute|zookeeper)\./)) return { options: {} }
     const read = <T>(part: (configuration: ClientConfiguration) => T | Promise<T>): Promise<T | null> =>
       this.load()
@@ -111,7 +114,7 @@ export class ConnectSettings {
         })
     const { requestTimeoutMs, ...size } = (await read((each) => each.limits(isOptional ? DEFAULT_PACKET_BYTES : 0))) ?? {}
     const limits = isOptional || requestTimeoutMs === undefined ? size : { ...size, requestTimeoutMs }
-    if (isOptional && this.hasFlag(/-Dzookeeper\.request\.timeout=[1-9]/, SCRIPT_VARIABLES))
+    if (isOptional && this.hasFlag(/-Dzookeeper\.request\.timeout=[1-9]/, JVM_FLAG_VARIABLES))
       this.warn('zookeeper.request.timeout has no effect on this command. Put it into a file of --client-configuration')
     const secure: { tls?: TlsOptions; tlsFault?: unknown } = {}
     if (await read((each) => each.isSecure(this.asksForTls)))
@@ -135,7 +138,7 @@ export class ConnectSettings {
     return this.configuration
   }
 
-  private hasFlag(flag: RegExp, names: readonly string[] = [...SCRIPT_VARIABLES, ...JAVA_VARIABLES]): boolean {
+  private hasFlag(flag: RegExp, names: readonly string[] = [...JVM_FLAG_VARIABLES, ...JAVA_VARIABLES]): boolean {
     return names.some((name) => flag.test(this.environment.variables[name] ?? ''))
   }
 }

@@ -79,7 +79,7 @@ function whyRefused(socket: TLSSocket, host: string, { verifyCertificate, verify
 }
 
 /** The likely cause if a server ends a connection during the handshake or just after it. Servers do not tell the client. */
-export function refusalAdvice({ certificate }: TlsOptions): string {
+export function tlsRefusalAdvice({ certificate }: TlsOptions): string {
   const text = [certificate ?? []].flat().map((pem) => Buffer.from(pem).toString())
   const chain = text.join('').match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g)
   if (chain === null) return KEY_ADVICE
@@ -112,7 +112,7 @@ function tlsErrorOf(error: Error & { readonly code?: unknown; readonly reason?: 
   if (error.name === 'AbortError') return new TlsError('unreachable', 'it did not answer in time')
   if (NO_TLS.test(code)) return new TlsError('no TLS', 'it does not answer with TLS')
   if (!/^ERR_O?SSL_/.test(code)) return new TlsError('unreachable', error.message || code)
-  const advice = code.startsWith('ERR_OSSL_') ? 'Check that your key store has a key and its certificate' : refusalAdvice(tls)
+  const advice = code.startsWith('ERR_OSSL_') ? 'Check that your key store has a key and its certificate' : tlsRefusalAdvice(tls)
   return new TlsError('refused', `TLS fails (${error.reason ?? code}). ${advice}`)
 }
 
@@ -133,5 +133,5 @@ export async function sendFourLetterWordOverTls(
     if (error instanceof TlsError) return error
   }
   // With TLS 1.3, a server judges the client's certificate after the client has finished its handshake.
-  return text || new TlsError('refused', `it closes the connection after the TLS handshake. ${refusalAdvice(tls)}`)
+  return text || new TlsError('refused', `it closes the connection after the TLS handshake. ${tlsRefusalAdvice(tls)}`)
 }

@@ -1,13 +1,13 @@
 // The variables of Bitnami's image.
 
 import { CommandError } from '../command/command-error.ts'
-import type { ImageStyle, Setup } from './image-style.ts'
-import { wordsOf } from './official-style.ts'
-import type { Row, Variables } from './variables.ts'
+import type { ContainerSetup, ImageStyle } from './image-style.ts'
+import { splitAtWhitespace } from './official-style.ts'
+import type { ContainerVariables, VariableMapping } from './variables.ts'
 
 const DATA_DIR = '/bitnami/zookeeper/data'
 
-const ROWS: readonly Row[] = [
+const ROWS: readonly VariableMapping[] = [
   ['ZOO_PORT_NUMBER', 'clientPort', '2181'],
   ['ZOO_TICK_TIME', 'tickTime', '2000'],
   ['ZOO_INIT_LIMIT', 'initLimit', '10'],
@@ -25,7 +25,7 @@ const ROWS: readonly Row[] = [
 ]
 
 /** Maps variables whose value is `yes` or `no` to zoo.cfg keys whose value is `true` or `false`. */
-const SWITCHES: readonly Row[] = [
+const SWITCHES: readonly VariableMapping[] = [
   ['ZOO_RECONFIG_ENABLED', 'reconfigEnabled'],
   ['ZOO_LISTEN_ALLIPS_ENABLED', 'quorumListenOnAllIPs'],
   ['ZOO_ENABLE_ADMIN_SERVER', 'admin.enableServer'],
@@ -64,7 +64,7 @@ export const bitnamiStyle: ImageStyle = {
       variables.apply([['ZOO_PROMETHEUS_METRICS_PORT_NUMBER', 'metricsProvider.httpPort']], settings)
     }
     if (variables.isYes('ZOO_TLS_CLIENT_ENABLE')) {
-      const rows: Row[] = [
+      const rows: VariableMapping[] = [
         ['ZOO_TLS_PORT_NUMBER', 'secureClientPort', '3181'],
         ['ZOO_TLS_CLIENT_AUTH', 'ssl.clientAuth'],
       ]
@@ -95,7 +95,7 @@ export const bitnamiStyle: ImageStyle = {
  * neither Bitnami's volume nor logins is exempt: it may be configured for an earlier version of our image, whose probes need the
  * admin server. The defaults go into `lines`, not `settings`, so that a user's own zoo.cfg is not required to have them.
  */
-function closeAdminServer(variables: Variables, { settings, lines, notes }: Setup): void {
+function closeAdminServer(variables: ContainerVariables, { settings, lines, notes }: ContainerSetup): void {
   const hasLogins = ['ZOO_ENABLE_AUTH', 'ZOO_ENABLE_QUORUM_AUTH'].some((name) => variables.isYes(name))
   const hasVolume = settings.get('dataDir') === DATA_DIR && variables.peek('ZOO_DATA_DIR') !== DATA_DIR
   if ((!hasVolume && !hasLogins) || variables.peek('ZOO_ADMINSERVER_ENABLED') !== null) return
@@ -107,14 +107,14 @@ function closeAdminServer(variables: Variables, { settings, lines, notes }: Setu
 }
 
 /** Splits a list at commas, semicolons and whitespace. */
-function listOf(name: string, variables: Variables): string[] {
+function listOf(name: string, variables: ContainerVariables): string[] {
   return variables.text(name)?.match(/[^,;\s]+/g) ?? []
 }
 
-function addServers(variables: Variables, { settings, lines }: Setup): void {
+function addServers(variables: ContainerVariables, { settings, lines }: ContainerSetup): void {
   const text = variables.text('ZOO_SERVERS')
   if (text?.includes('=')) {
-    lines.push(...wordsOf(text))
+    lines.push(...splitAtWhitespace(text))
     return
   }
   const items = listOf('ZOO_SERVERS', variables)
@@ -134,8 +134,8 @@ function addServers(variables: Variables, { settings, lines }: Setup): void {
 }
 
 /** Without a trust store the server would trust every public authority, so both stores are required. */
-function storeRows(prefix: string, keyPrefix: string, variables: Variables): Row[] {
-  return ['keyStore', 'trustStore'].flatMap((store): Row[] => {
+function storeRows(prefix: string, keyPrefix: string, variables: ContainerVariables): VariableMapping[] {
+  return ['keyStore', 'trustStore'].flatMap((store): VariableMapping[] => {
     const [name, key] = [`${prefix}_${store.toUpperCase()}`, `${keyPrefix}.${store}`]
     if (variables.peek(`${name}_FILE`) === null) throw new CommandError(`${prefix}_ENABLE needs ${name}_FILE, which is not set.`)
     return [
@@ -150,7 +150,7 @@ function storeRows(prefix: string, keyPrefix: string, variables: Variables): Row
  * Configures client logins and requires every client to log in. Bitnami's image instead sets an ACL on the root, but only when
  * server 1 has a new disk. A required login also protects a tree without that ACL, from the first request on.
  */
-function addClientLogins(variables: Variables, { settings, logins, notes }: Setup): void {
+function addClientLogins(variables: ContainerVariables, { settings, logins, notes }: ContainerSetup): void {
   const refusing = ['ALLOW_ANONYMOUS_LOGIN', 'ALLOW_EMPTY_PASSWORD'].filter((name) => !variables.isYes(name, true))
   if (!variables.isYes('ZOO_ENABLE_AUTH')) {
     if (refusing.length === 0) return
@@ -168,7 +168,7 @@ function addClientLogins(variables: Variables, { settings, logins, notes }: Setu
   )
 }
 
-function addQuorumLogins(variables: Variables, { settings, logins }: Setup): void {
+function addQuorumLogins(variables: ContainerVariables, { settings, logins }: ContainerSetup): void {
   if (!variables.isYes('ZOO_ENABLE_QUORUM_AUTH')) return
   if (!hasOwnLoginFile(variables)) {
     logins.push(usersSection('QuorumServer', 'ZOO_QUORUM_SERVER', variables))
@@ -178,7 +178,7 @@ function addQuorumLogins(variables: Variables, { settings, logins }: Setup): voi
 }
 
 /** Whether the variables name a login file, for example for Kerberos, and no users for a generated one. */
-function hasOwnLoginFile(variables: Variables): boolean {
+function hasOwnLoginFile(variables: ContainerVariables): boolean {
   if (['ZOO_SERVER_USERS', 'ZOO_QUORUM_SERVER_USERS'].some((name) => variables.peek(name) !== null)) return false
   const flags = ['JVMFLAGS', 'SERVER_JVMFLAGS'].map((name) => variables.peek(name) ?? '').join(' ')
   return (
@@ -186,7 +186,7 @@ function hasOwnLoginFile(variables: Variables): boolean {
   )
 }
 
-function usersSection(section: string, prefix: string, variables: Variables): string {
+function usersSection(section: string, prefix: string, variables: ContainerVariables): string {
   const [users, passwords] = [listOf(`${prefix}_USERS`, variables), listOf(`${prefix}_PASSWORDS`, variables)]
   if (users.length === 0 || users.length !== passwords.length)
     throw new CommandError(
@@ -199,7 +199,7 @@ function usersSection(section: string, prefix: string, variables: Variables): st
   )
 }
 
-function loginSection(section: string, prefix: string, variables: Variables): string {
+function loginSection(section: string, prefix: string, variables: ContainerVariables): string {
   const [user, password] = [variables.line(`${prefix}_USER`), variables.line(`${prefix}_PASSWORD`)]
   if (user === null || password === null) throw new CommandError(`Set both ${prefix}_USER and ${prefix}_PASSWORD.`)
   return formatSection(section, [

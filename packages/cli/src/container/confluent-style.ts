@@ -2,7 +2,7 @@
 
 import { CommandError } from '../command/command-error.ts'
 import type { ImageStyle } from './image-style.ts'
-import type { Row, Variables } from './variables.ts'
+import type { ContainerVariables, VariableMapping } from './variables.ts'
 
 /** Each of these keys is set by a variable such as ZOOKEEPER_TICK_TIME: the key in upper case, with `_` between words. */
 const KEYS = [
@@ -16,19 +16,19 @@ const KEYS = [
 /** These keys exist with the prefix `ssl.` for clients, and `ssl.quorum.` for peers. */
 const TLS_KEYS = ['clientAuth', 'enabledProtocols', 'hostnameVerification', 'crl', 'ocsp', 'handshakeDetectionTimeoutMillis']
 
-const ROWS: readonly Row[] = [
+const ROWS: readonly VariableMapping[] = [
   ...KEYS.map(rowOf),
   ['ZOOKEEPER_FSYNC_WARNING_THRESHOLDMS', 'fsync.warningthresholdms'],
   ['ZOOKEEPER_JUTE_MAX_BUFFER', 'jute.maxbuffer'],
   ['ZOOKEEPER_QUORUM_LISTEN_ON_ALL_IPS', 'quorumListenOnAllIPs'],
-  ...['ssl', 'ssl.quorum'].flatMap((prefix): Row[] => {
+  ...['ssl', 'ssl.quorum'].flatMap((prefix): VariableMapping[] => {
     const [name] = rowOf(prefix)
     const stores = ['keyStore', 'trustStore'].flatMap((store) =>
       ['location', 'password', 'type'].map((part) => `${store}.${part}`),
     )
     return [
       ...TLS_KEYS.map((key) => rowOf(`${prefix}.${key}`)),
-      ...stores.map((key): Row => [`${name}_${key.replace('.', '_').toUpperCase()}`, `${prefix}.${key}`]),
+      ...stores.map((key): VariableMapping => [`${name}_${key.replace('.', '_').toUpperCase()}`, `${prefix}.${key}`]),
       [`${name}_CIPHER_SUITES`, `${prefix}.ciphersuites`],
       // Confluent's image has this misspelling.
       [`${name}_OCPS`, `${prefix}.ocsp`],
@@ -37,26 +37,26 @@ const ROWS: readonly Row[] = [
 ]
 
 /** Semicolon-separated lists, whose items become keys numbered from 1. */
-const LISTS: readonly Row[] = [
+const LISTS: readonly VariableMapping[] = [
   ['ZOOKEEPER_SERVERS', 'server'],
   ['ZOOKEEPER_GROUPS', 'group'],
   ['ZOOKEEPER_WEIGHTS', 'weight'],
 ]
 
-function rowOf(key: string): Row {
+function rowOf(key: string): VariableMapping {
   return [`ZOOKEEPER_${key.replace(/\.|(?<=[a-z\d])(?=[A-Z])/g, '_').toUpperCase()}`, key]
 }
 
 const STYLE_VARIABLES = [...ROWS, ...LISTS].map(([name]) => name).join('|')
 
 /** Whether ZOOKEEPER_SERVERS lists members. Applications also use that name for a client's connect string. */
-export function listsMembers(variables: Variables): boolean {
+export function listsMembers(variables: ContainerVariables): boolean {
   const list = variables.peek('ZOOKEEPER_SERVERS') ?? ''
   return /:\d+:\d+\D.*:\d+:\d/s.test(list) || (variables.peek('ZOOKEEPER_SERVER_ID') !== null && /;.*:/s.test(list))
 }
 
 /** Whether KAFKA_OPTS is the only sign of this style, and names a login file of another container, which shares the environment. */
-export function hasOnlyKafkasFlags(variables: Variables): boolean {
+export function hasOnlyKafkasFlags(variables: ContainerVariables): boolean {
   const flags = variables.peek('KAFKA_OPTS') ?? ''
   // Only a ZooKeeper server demands logins with these flags.
   if (/-D(quorum\.auth\.\w+Sasl=true|zookeeper\.requireClientAuthScheme=)/.test(flags)) return false

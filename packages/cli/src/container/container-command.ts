@@ -14,14 +14,14 @@ import { errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
-import { readKeys } from '../command/config-values.ts'
+import { readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
-import { given } from '../command/launch-settings.ts'
+import { nonEmptyOrNull } from '../command/launch-settings.ts'
 import { launcherLog, reportFailure } from '../server/launcher-log.ts'
 import { type ContainerLayout, chooseContainerLayout, planSetup, readFileVariables } from './container-plan.ts'
-import type { Setup } from './image-style.ts'
-import { countServers, ignoredProtections, lostSettings } from './lost-settings.ts'
-import { Variables } from './variables.ts'
+import type { ContainerSetup } from './image-style.ts'
+import { countServers, ignoredSecurityVariables, ineffectiveSettings } from './ineffective-settings.ts'
+import { ContainerVariables } from './variables.ts'
 
 const IMAGE_USER_ID = 1000
 const BITNAMI_USER = 1001
@@ -29,7 +29,7 @@ const LOGIN_KEY = 'java.security.auth.login.config'
 const MARK = "Written from the container's variables at each start. Remove this line to keep your changes."
 
 export async function runContainer([mode]: readonly string[], environment: Environment): Promise<number> {
-  const directory = given(environment.variables['ZOO_CONF_DIR']) ?? '/conf'
+  const directory = nonEmptyOrNull(environment.variables['ZOO_CONF_DIR']) ?? '/conf'
   const log = (): LauncherLog => containerLog(directory, environment)
   try {
     return setUp(mode, directory, { ...environment, error: (text) => environment.error(log().wrap('INFO', text)) })
@@ -48,7 +48,7 @@ function containerLog(directory: string, { variables }: Environment): LauncherLo
 }
 
 function setUp(mode: string | undefined, directory: string, environment: Environment): number {
-  const variables = new Variables(environment.variables, readTextFile)
+  const variables = new ContainerVariables(environment.variables, readTextFile)
   const placement = chooseContainerLayout(variables, { mountPoints: mountPoints(), hasData, wasUsed })
   const assign = (name: string, value: string): void => environment.out(`${name}='${value.replaceAll("'", "'\\''")}'\n`)
   if (mode === '--leave-root') {
@@ -69,7 +69,7 @@ function setUp(mode: string | undefined, directory: string, environment: Environ
     assign('next_user', String(BITNAMI_USER))
     return 0
   }
-  let setup: Setup
+  let setup: ContainerSetup
   try {
     const lacksLogs = placement.lacksLogs && !namesUsedLogs(`${directory}/zoo.cfg`)
     setup = planSetup({ ...placement, lacksLogs }, variables)
@@ -91,7 +91,12 @@ function setUp(mode: string | undefined, directory: string, environment: Environ
 }
 
 /** Writes zoo.cfg and its companion files. Returns the directory for `myid`. */
-function writeConfiguration(directory: string, placement: ContainerLayout, setup: Setup, environment: Environment): string {
+function writeConfiguration(
+  directory: string,
+  placement: ContainerLayout,
+  setup: ContainerSetup,
+  environment: Environment,
+): string {
   const { style, dataDir } = placement
   const path = `${directory}/zoo.cfg`
   const loginPath = `${directory}/zoo_jaas.conf`
@@ -111,18 +116,18 @@ function writeConfiguration(directory: string, placement: ContainerLayout, setup
   writeMarked(loginPath, '//', hasLogins ? `${setup.logins.join('\n')}\n` : null)
   if (!writeMarked(path, '#', text))
     setup.notes.push(`${path} already exists, so its settings are used instead of the variables.`)
-  const keys = readKeys(path)
+  const keys = readPropertiesFile(path)
   if (keys === null) throw new CommandError(`${path} cannot be read by user ${process.getuid?.()}.`)
   checkSettings(path, keys, setup, flags)
   checkDirectories(path, keys, placement)
   // For zkCli.sh under `docker exec`, which bypasses the entry point.
   const clientFlags = `CLIENT_JVMFLAGS="-D${LOGIN_KEY}=$ZOOCFGDIR/zoo_jaas.conf \${CLIENT_JVMFLAGS:-}"\n`
   writeMarked(`${directory}/java.env`, '#', hasLogins ? clientFlags : null)
-  return given(keys.get('dataDir')) ?? dataDir
+  return nonEmptyOrNull(keys.get('dataDir')) ?? dataDir
 }
 
 /** The `-D` flags that the server will get, from variables and from the user's scripts. */
-function serverFlags(directory: string, setup: Setup, { variables }: Environment): string {
+function serverFlags(directory: string, setup: ContainerSetup, { variables }: Environment): string {
   const scripts = ['zookeeper-env.sh', 'java.env'].map((name) => `${directory}/${name}`).filter((file) => !isOurs(file))
   const { properties } = parseLaunchArguments([], { ...variables, ...Object.fromEntries(setup.exported) })
   return [
@@ -132,18 +137,18 @@ function serverFlags(directory: string, setup: Setup, { variables }: Environment
 }
 
 /** `text` is the generated zoo.cfg, which applies unless the user has a file at `path`. */
-function checkIgnoredVariables(path: string, text: string, setup: Setup, flags: string): void {
+function checkIgnoredVariables(path: string, text: string, setup: ContainerSetup, flags: string): void {
   if (setup.ignored.size === 0) return
-  const keys = isOurs(path) ? parseProperties(Buffer.from(text), path) : readKeys(path)
-  const names = ignoredProtections(setup.ignored, keys ?? new Map(), flags).join(', ')
+  const keys = isOurs(path) ? parseProperties(Buffer.from(text), path) : readPropertiesFile(path)
+  const names = ignoredSecurityVariables(setup.ignored, keys ?? new Map(), flags).join(', ')
   if (names === '') return
   throw new CommandError(
     `These variables for TLS or logins would have no effect, and the server could admit more clients than you intend: ${names}. Correct or remove them. ADDITIONAL_ZOOKEEPER_1=key=value adds any line to zoo.cfg.`,
   )
 }
 
-function checkSettings(path: string, keys: ReadonlyMap<string, string>, setup: Setup, flags: string): void {
-  const lost = lostSettings(setup.settings, keys, flags).join(' ')
+function checkSettings(path: string, keys: ReadonlyMap<string, string>, setup: ContainerSetup, flags: string): void {
+  const lost = ineffectiveSettings(setup.settings, keys, flags).join(' ')
   if (lost === '') return
   if (!isOurs(path))
     throw new CommandError(
@@ -157,15 +162,15 @@ function checkSettings(path: string, keys: ReadonlyMap<string, string>, setup: S
 
 /** Whether the user's own zoo.cfg points to a log directory that is in use. It may differ from the style's directory. */
 function namesUsedLogs(path: string): boolean {
-  const keys = isOurs(path) ? null : readKeys(path)
-  const logs = given(keys?.get('dataLogDir')) ?? given(keys?.get('dataDir'))
+  const keys = isOurs(path) ? null : readPropertiesFile(path)
+  const logs = nonEmptyOrNull(keys?.get('dataLogDir')) ?? nonEmptyOrNull(keys?.get('dataDir'))
   return logs !== null && wasUsed(logs)
 }
 
 /** Throws if the user's own zoo.cfg points to an empty directory while the data is elsewhere. */
 function checkDirectories(path: string, keys: ReadonlyMap<string, string>, placement: ContainerLayout): void {
-  const dataDir = given(keys.get('dataDir')) ?? placement.dataDir
-  const named = { dataDir, dataLogDir: given(keys.get('dataLogDir')) ?? dataDir }
+  const dataDir = nonEmptyOrNull(keys.get('dataDir')) ?? placement.dataDir
+  const named = { dataDir, dataLogDir: nonEmptyOrNull(keys.get('dataLogDir')) ?? dataDir }
   for (const key of ['dataDir', 'dataLogDir'] as const)
     if (hasData(placement[key]) && !wasUsed(named[key]))
       throw new CommandError(
@@ -173,7 +178,7 @@ function checkDirectories(path: string, keys: ReadonlyMap<string, string>, place
       )
 }
 
-function writeId(dataDir: string, { id, isIdReplaced, settings, notes }: Setup): void {
+function writeId(dataDir: string, { id, isIdReplaced, settings, notes }: ContainerSetup): void {
   const path = `${dataDir}/myid`
   const old = existsSync(path) ? readTextFile(path).trim() : null
   // In release 0.2.0 and earlier, our image ignored the ensemble variables of other images, so every member ran standalone as

@@ -4,10 +4,10 @@
 import { CommandError } from '../command/command-error.ts'
 import { bitnamiStyle, FILE_VARIABLES } from './bitnami-style.ts'
 import { confluentStyle, hasOnlyKafkasFlags, listsMembers } from './confluent-style.ts'
-import type { Directories, ImageStyle, Setup } from './image-style.ts'
-import { restrictsNothing } from './lost-settings.ts'
-import { addedLines, officialStyle, SHARED_ROWS } from './official-style.ts'
-import type { Variables } from './variables.ts'
+import type { ContainerSetup, Directories, ImageStyle } from './image-style.ts'
+import { restrictsNothing } from './ineffective-settings.ts'
+import { extraConfigLines, officialStyle, SHARED_VARIABLE_MAPPINGS } from './official-style.ts'
+import type { ContainerVariables } from './variables.ts'
 
 export interface Volumes {
   readonly mountPoints: readonly string[]
@@ -30,7 +30,7 @@ const STYLES: readonly ImageStyle[] = [officialStyle, bitnamiStyle, confluentSty
 const USUAL: Directories = { dataDir: '/data', dataLogDir: '/datalog' }
 
 /** Chooses the style and the directories. It reads no secrets, because the result decides which user will read them. */
-export function chooseContainerLayout(variables: Variables, volumes: Volumes): ContainerLayout {
+export function chooseContainerLayout(variables: ContainerVariables, volumes: Volumes): ContainerLayout {
   const style = chooseStyle(variables, volumes)
   if (style === bitnamiStyle) variables.readFiles(variables.names(/^ZOO_DATA_LOG_DIR_FILE$/))
   const own = {
@@ -64,7 +64,7 @@ function logDirectory({ dataDir, dataLogDir }: Directories, volumes: Volumes): s
 }
 
 /** Compose files often mix the variables of several images, so the indications are checked from strongest to weakest. */
-function chooseStyle(variables: Variables, volumes: Volumes): ImageStyle {
+function chooseStyle(variables: ContainerVariables, volumes: Volumes): ImageStyle {
   const named = variables.text(STYLE_VARIABLE)
   if (named !== null) {
     const style = STYLES.find(({ name }) => name === named)
@@ -93,7 +93,7 @@ function chooseStyle(variables: Variables, volumes: Volumes): ImageStyle {
  * Whether to use the data volume of the style's image. If our own data directory has data, it is used. Otherwise the style's
  * volume is used if it has data, or if it is mounted and ZOO_DATA_DIR is at its default.
  */
-function usesVolume({ volume }: ImageStyle, variables: Variables, volumes: Volumes): boolean {
+function usesVolume({ volume }: ImageStyle, variables: ContainerVariables, volumes: Volumes): boolean {
   const own = variables.peek('ZOO_DATA_DIR') ?? USUAL.dataDir
   if (volume === undefined || volumes.hasData(own)) return false
   if (volumes.hasData(volume.dataDir) || volumes.hasData(volume.dataLogDir)) return true
@@ -101,7 +101,7 @@ function usesVolume({ volume }: ImageStyle, variables: Variables, volumes: Volum
 }
 
 /** Reads the NAME_FILE variables, if the style supports them. Returns the resulting NAME variables. */
-export function readFileVariables({ style }: ContainerLayout, variables: Variables): Map<string, string> {
+export function readFileVariables({ style }: ContainerLayout, variables: ContainerVariables): Map<string, string> {
   return variables.readFiles(style === bitnamiStyle ? variables.names(FILE_VARIABLES) : [])
 }
 
@@ -109,17 +109,17 @@ export function readFileVariables({ style }: ContainerLayout, variables: Variabl
  * Plans the configuration. Throws a `CommandError` if the server would start without its data, or without the members or security
  * settings that the variables request.
  */
-export function planSetup(placement: ContainerLayout, variables: Variables): Setup {
+export function planSetup(placement: ContainerLayout, variables: ContainerVariables): ContainerSetup {
   const { style, dataDir, dataLogDir } = placement
   if (placement.lacksLogs)
     throw new CommandError(
       `${dataDir} has snapshots, but their transaction logs are not in ${dataLogDir}, so the latest writes would be missing. Mount the volume with the logs there: \`docker inspect\` of the old container lists it. To start from the snapshots alone, mount a volume there and create the directory version-2 in it.`,
     )
   const fromFiles = [...readFileVariables(placement, variables)]
-  const setup: Setup = {
+  const setup: ContainerSetup = {
     settings: new Map(Object.entries({ dataDir, dataLogDir })),
     lines: [],
-    addedLines: addedLines(variables),
+    addedLines: extraConfigLines(variables),
     logins: [],
     exported: new Map(fromFiles.filter(([name]) => name === 'JVMFLAGS' || name === 'ZOO_LOG_LEVEL')),
     ignored: new Map(),
@@ -127,7 +127,7 @@ export function planSetup(placement: ContainerLayout, variables: Variables): Set
     id: null,
     isIdReplaced: false,
   }
-  if (style !== officialStyle) variables.apply(SHARED_ROWS, setup.settings)
+  if (style !== officialStyle) variables.apply(SHARED_VARIABLE_MAPPINGS, setup.settings)
   style.configure(variables, setup)
   const isStyleNamed = variables.peek(STYLE_VARIABLE) !== null
   if (!isStyleNamed) refuseMixture(style, variables)
@@ -140,16 +140,16 @@ export function planSetup(placement: ContainerLayout, variables: Variables): Set
   return setup
 }
 
-function isNo(name: string, variables: Variables): boolean {
+function isNo(name: string, variables: ContainerVariables): boolean {
   return /^(no|false|0)$/i.test(variables.peek(name) ?? '')
 }
 
 /** For a variable that matches a style's `protections`. Applications that share the environment set key stores and passwords, too. */
-function asksForProtection(name: string, variables: Variables): boolean {
+function asksForProtection(name: string, variables: ContainerVariables): boolean {
   return !isNo(name, variables) && (name.startsWith('ZOO_CFG_') || !restrictsNothing(name))
 }
 
-function refuseMixture(style: ImageStyle, variables: Variables): void {
+function refuseMixture(style: ImageStyle, variables: ContainerVariables): void {
   const unused = variables.unused()
   const lists = ['ZOO_SERVERS', 'ZOO_SERVERS_FILE'].filter((name) => variables.peek(name) !== null)
   if (listsMembers(variables)) lists.push('ZOOKEEPER_SERVERS')

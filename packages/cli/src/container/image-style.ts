@@ -1,6 +1,6 @@
 // Describes the container images that ours can replace: their variables and their data directories.
 
-import type { Variables } from './variables.ts'
+import type { ContainerVariables } from './variables.ts'
 
 export interface Directories {
   readonly dataDir: string
@@ -8,7 +8,7 @@ export interface Directories {
 }
 
 /** The configuration that the variables request. A style fills it in. */
-export interface Setup {
+export interface ContainerSetup {
   /** Keys of zoo.cfg. */
   readonly settings: Map<string, string>
   /** Lines of zoo.cfg that follow the settings. */
@@ -37,5 +37,5 @@ export interface ImageStyle {
   readonly protections: RegExp
   /** The image's own data directories, and the mount points of volumes that contain them. */
   readonly volume?: Directories & { readonly mountPoints: RegExp }
-  configure(variables: Variables, setup: Setup): void
+  configure(variables: ContainerVariables, setup: ContainerSetup): void
 }

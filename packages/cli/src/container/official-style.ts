@@ -1,9 +1,9 @@
 // The variables of ZooKeeper's official image, and SERVER_ID and ADDITIONAL_ZOOKEEPER_n, which older guides use.
 
 import type { ImageStyle } from './image-style.ts'
-import type { Row, Variables } from './variables.ts'
+import type { ContainerVariables, VariableMapping } from './variables.ts'
 
-const ROWS: readonly Row[] = [
+const ROWS: readonly VariableMapping[] = [
   ['ZOO_TICK_TIME', 'tickTime', '2000'],
   ['ZOO_INIT_LIMIT', 'initLimit', '5'],
   ['ZOO_SYNC_LIMIT', 'syncLimit', '2'],
@@ -15,8 +15,8 @@ const ROWS: readonly Row[] = [
 ]
 
 /** Variables that work in every style, with that style's defaults. */
-export const SHARED_ROWS: readonly Row[] = [
-  ...ROWS.map(([name, key]): Row => [name, key]),
+export const SHARED_VARIABLE_MAPPINGS: readonly VariableMapping[] = [
+  ...ROWS.map(([name, key]): VariableMapping => [name, key]),
   ['ZOO_4LW_COMMANDS_WHITELIST', '4lw.commands.whitelist'],
 ]
 
@@ -29,7 +29,7 @@ export const officialStyle: ImageStyle = {
     variables.apply(ROWS, setup.settings)
     const own = variables.text('ZOO_MY_ID')
     const older = variables.text('SERVER_ID')
-    const servers = wordsOf(variables.text('ZOO_SERVERS'))
+    const servers = splitAtWhitespace(variables.text('ZOO_SERVERS'))
     // Fall back to the id variables of other images. Without an id, every member would be server 1.
     const borrowed = (): string | null => variables.id('ZOO_SERVER_ID') ?? variables.id('ZOOKEEPER_SERVER_ID')
     setup.id = own ?? older ?? (servers.length > 1 ? borrowed() : null)
@@ -40,13 +40,13 @@ export const officialStyle: ImageStyle = {
   },
 }
 
-export function addedLines(variables: Variables): string[] {
+export function extraConfigLines(variables: ContainerVariables): string[] {
   const numberOf = (name: string): number => Number(name.slice(name.lastIndexOf('_') + 1))
   const names = variables.names(/^ADDITIONAL_ZOOKEEPER_\d+$/).toSorted((one, other) => numberOf(one) - numberOf(other))
-  return [...wordsOf(variables.text('ZOO_CFG_EXTRA')), ...names.map((name) => variables.text(name) ?? '')]
+  return [...splitAtWhitespace(variables.text('ZOO_CFG_EXTRA')), ...names.map((name) => variables.text(name) ?? '')]
 }
 
-export function wordsOf(text: string | null): string[] {
+export function splitAtWhitespace(text: string | null): string[] {
   return text?.match(/[^ \t\r\n]+/g) ?? []
 }
 
@@ -54,8 +54,8 @@ export function wordsOf(text: string | null): string[] {
  * Returns the `server.N` lines, and adds `clientPort` if no client port is configured. The official image did the same up to
  * ZooKeeper 3.4, so older server lists have no client ports.
  */
-function serverLines(servers: readonly string[], id: string, variables: Variables): readonly string[] {
-  const lines = [...servers, ...addedLines(variables)].flatMap((text) => text.split('\n')).map((line) => line.trim())
+function serverLines(servers: readonly string[], id: string, variables: ContainerVariables): readonly string[] {
+  const lines = [...servers, ...extraConfigLines(variables)].flatMap((text) => text.split('\n')).map((line) => line.trim())
   const has = (pattern: RegExp): boolean => lines.some((line) => pattern.test(line))
   if (has(/^clientPort[\s=:]/)) return servers
   if (servers.length === 0 && !has(/^server\./)) return ['server.1=localhost:2888:3888;2181']

@@ -4,7 +4,7 @@ import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 
 /** A variable, the zoo.cfg key that it sets, and the default value. */
-export type Row = readonly [variable: string, key: string, usual?: string]
+export type VariableMapping = readonly [variable: string, key: string, usual?: string]
 
 /** The variable names that ZooKeeper images use. */
 const FAMILIES = /^(ZOO_|ZOOKEEPER_|KAFKA_|BITNAMI_|ALLOW_(ANONYMOUS_LOGIN|EMPTY_PASSWORD)|EXTRA_ARGS$)/
@@ -18,7 +18,7 @@ function isServiceLink(name: string, value: string): boolean {
   )
 }
 
-export class Variables {
+export class ContainerVariables {
   private readonly values = new Map<string, string>()
   private readonly used = new Set<string>()
   private readonly readFile: (path: string) => string
@@ -67,7 +67,7 @@ export class Variables {
   }
 
   /** Sets the keys of these rows. A default does not replace an existing value. */
-  apply(rows: readonly Row[], settings: Map<string, string>): void {
+  apply(rows: readonly VariableMapping[], settings: Map<string, string>): void {
     for (const [name, key, usual] of rows) {
       const value = this.line(name) ?? settings.get(key) ?? usual
       if (value !== undefined) settings.set(key, value)

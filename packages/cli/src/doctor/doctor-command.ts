@@ -7,7 +7,7 @@ import { type CommandLine, readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { Connector } from '../connect/connector.ts'
 import { defaultConfigPath, readLocalConfig } from '../connect/local-config.ts'
-import { ACCESS_OPTIONS, SERVER_OPTIONS, targetOf } from '../connect/options.ts'
+import { ACCESS_OPTIONS, connectTargetOf, SERVER_OPTIONS } from '../connect/options.ts'
 import { readServerSettings } from '../init/server-settings.ts'
 import { reachText } from '../survey/archives.ts'
 import { withDigests } from '../survey/digests.ts'
@@ -114,7 +114,7 @@ async function reportMigration({ values, positionals }: DoctorArguments, environ
 async function examine({ values, positionals }: DoctorArguments, environment: Environment): Promise<Examination> {
   const configPath = values.config === undefined ? null : resolve(environment.workingDirectory, values.config)
   // A file on the command line names its own server, so it wins over the environment.
-  const named = await namedStart(targetOf(values, positionals), configPath === null ? environment : { variables: {} })
+  const named = await namedStart(connectTargetOf(values, positionals), configPath === null ? environment : { variables: {} })
   const path = configPath ?? (named === null ? defaultConfigPath(environment) : null)
   const flags = configPath === null ? null : readStartFlags(configPath, environment)
   const { variables } = flags ?? environment

@@ -13,7 +13,7 @@ import { removeExpiredHistory, SET_ASIDE_RETAIN_DAYS } from '@tskeeper/storage/d
 import { LOG_PREFIX, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from '../command/command-error.ts'
-import { configured, configuredDirectory } from '../command/config-values.ts'
+import { configuredDirectory, configuredValue } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { type LaunchSettings, readLaunchSettings } from '../command/launch-settings.ts'
 
@@ -128,9 +128,9 @@ function readRetention(
   settings: LaunchSettings,
   warn: (warning: string) => void,
 ): { readonly retainDays: number; readonly historyRetainHours: number } | string {
-  const daysText = configured(settings, RETAIN_DAYS) ?? String(SET_ASIDE_RETAIN_DAYS)
+  const daysText = configuredValue(settings, RETAIN_DAYS) ?? String(SET_ASIDE_RETAIN_DAYS)
   if (!/^\d+$/.test(daysText)) return `${RETAIN_DAYS}=${daysText} in ${settings.configPath} must be a whole number of days`
-  const retained = configured(settings, RETAIN)
+  const retained = configuredValue(settings, RETAIN)
   const historyRetainHours = retained === null ? 0 : hoursOf(retained, `${RETAIN}=${retained} in ${settings.configPath}`, warn)
   return { retainDays: Number(daysText), historyRetainHours }
 }
@@ -138,7 +138,7 @@ function readRetention(
 /** Keeps the files that `history.retain` covers, as `autopurge` does. */
 function spareOf(settings: LaunchSettings, disk: NodeDisk, hours: number): Pick<PurgeOptions, 'spare'> {
   if (hours <= 0) return {}
-  const share = Number(configured(settings, SHARE) ?? HISTORY_SHARE)
+  const share = Number(configuredValue(settings, SHARE) ?? HISTORY_SHARE)
   if (!(share >= 0 && share <= 1)) throw new CommandError(`${SHARE} in ${settings.configPath} must be a fraction from 0 to 1`)
   const retention = { disk, sinceMs: Date.now() - hours * HOUR_MS, shareMax: share }
   return { spare: (surplus) => retainedHistory(retention, surplus) }

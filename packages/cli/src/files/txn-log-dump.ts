@@ -4,7 +4,7 @@ import { ByteReader, readTransaction } from '@tskeeper/protocol/server'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { ANY_ENTRY_LENGTH, LogCursor } from '@tskeeper/storage/log/log-cursor'
-import { type Environment, fieldFormat } from '../command/environment.ts'
+import { type Environment, untrustedTextFormatter } from '../command/environment.ts'
 import { transactionJson, transactionText } from './transaction-text.ts'
 
 const USAGE = `usage: TxnLogToolkit [-dh] <txn_log_file_name>
@@ -47,7 +47,7 @@ function dump(path: string, isJson: boolean, environment: Environment): void {
   const reader = new LogCursor(new NodeDisk(), path, ANY_ENTRY_LENGTH)
   try {
     if (!isJson) environment.out('ZooKeeper Transactional Log File with dbid 0 txnlog format version 2\n')
-    const field = fieldFormat(environment)
+    const field = untrustedTextFormatter(environment)
     let count = 0
     while (reader.next()) {
       const entry = new ByteReader(reader.buffer.bytes.subarray(reader.start, reader.end))

@@ -11,12 +11,12 @@ import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
 import { CommandError } from '../command/command-error.ts'
-import { helpText, type Syntax } from '../command/command-line.ts'
+import { type CommandSyntax, helpText } from '../command/command-line.ts'
 import { configuredDirectory } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { readLaunchSettings } from '../command/launch-settings.ts'
 import type { Connector } from '../connect/connector.ts'
-import { ACCESS_OPTIONS, type AccessValues, namedServers, pathOnServer } from '../connect/options.ts'
+import { ACCESS_OPTIONS, type AccessOptionValues, givenConnectString, pathOnServer } from '../connect/options.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { timeText } from '../text/time-arguments.ts'
 
@@ -44,7 +44,7 @@ const SOURCE_OPTIONS = {
 /** The options shared by all history commands. */
 export const HISTORY_LOCATION_OPTIONS: typeof SOURCE_OPTIONS & typeof ACCESS_OPTIONS = { ...SOURCE_OPTIONS, ...ACCESS_OPTIONS }
 
-export interface HistoryLocation extends AccessValues {
+export interface HistoryLocation extends AccessOptionValues {
   readonly data?: string | undefined
   readonly logs?: string | undefined
   readonly journal?: readonly string[] | undefined
@@ -55,7 +55,7 @@ export interface HistoryLocation extends AccessValues {
 }
 
 /** Returns the single path argument. Throws if it is missing or invalid, or if there are several. */
-export function singlePathArgument([path, ...more]: readonly string[], syntax: Syntax): string {
+export function singlePathArgument([path, ...more]: readonly string[], syntax: CommandSyntax): string {
   if (path === undefined) throw new CommandError(`PATH is missing. ${helpText(syntax)}`)
   if (more.length > 0) throw new CommandError(`Expected one path, but also got ${more.join(' ')}`)
   const problem = validatePath(path)
@@ -72,7 +72,7 @@ export async function serversToQuery(location: HistoryLocation, environment: Env
     if (server === undefined) return null
     throw new CommandError('Name one source: --server, --admin, or a directory with --data')
   }
-  const isLocal = namedServers(location, environment) === undefined && hasLocalData(environment)
+  const isLocal = givenConnectString(location, environment) === undefined && hasLocalData(environment)
   return isLocal ? null : new ConnectSettings(location, environment).serversOrLocal()
 }
 

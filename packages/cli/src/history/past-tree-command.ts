@@ -7,7 +7,7 @@ import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { LineOutput } from '../command/line-output.ts'
 import { parseOptions } from '../command/option-parser.ts'
-import { type AccessValues, pathOnServer } from '../connect/options.ts'
+import { type AccessOptionValues, pathOnServer } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { CommandCall, type CommandResult, contextAlone, LOGIN_ADVICE, optionLines, type ReadCommand } from '../shell/command.ts'
@@ -87,7 +87,7 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
   }
 }
 
-async function liveClient(servers: string, values: AccessValues, environment: Environment): Promise<ZooKeeper> {
+async function liveClient(servers: string, values: AccessOptionValues, environment: Environment): Promise<ZooKeeper> {
   const { refuseUnreachable } = await import('../connect/four-letter-client.ts')
   await refuseUnreachable(servers).catch((error: unknown) => {
     throw error instanceof CommandError ? new CommandError(`${error.message}\n${HISTORY_SOURCE_ADVICE}`) : error

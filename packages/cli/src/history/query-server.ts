@@ -5,7 +5,7 @@ import type { AnswerItem, Question } from '@tskeeper/history/query'
 import { parseAnswerLine } from '@tskeeper/history/result-json'
 import { textLines } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
-import { adminAddress, type Caller, noResponseError, openRequest, readAdminResponse } from '../connect/admin-client.ts'
+import { type AdminConnector, adminAddress, noResponseError, openRequest, readAdminResponse } from '../connect/admin-client.ts'
 
 const PREFIX = '/history'
 /**
@@ -16,7 +16,7 @@ const TICK_MS = 1000
 /** Each complete answer has a refusal, this item, or else the item that is named like its question. */
 const REQUIRED_ITEMS: Partial<Record<Question['ask'], AnswerItem['item']>> = { changes: 'reach', difference: 'tree' }
 
-export async function* queryServerHistory(admin: string, query: Question, caller: Caller): AsyncGenerator<AnswerItem> {
+export async function* queryServerHistory(admin: string, query: Question, caller: AdminConnector): AsyncGenerator<AnswerItem> {
   const url = adminAddress(admin, '--admin')
   url.pathname = PREFIX
   url.search = new URLSearchParams({ question: JSON.stringify(query) }).toString()
@@ -56,7 +56,7 @@ export async function* queryServerHistory(admin: string, query: Question, caller
   }
 }
 
-async function probe(url: URL, caller: Caller, signal: AbortSignal): Promise<void> {
+async function probe(url: URL, caller: AdminConnector, signal: AbortSignal): Promise<void> {
   const request = await openRequest(url, caller, { signal })
   await new Promise((resolve, reject) =>
     request

@@ -9,9 +9,9 @@ import { formatProperty, redactFlagName, shownLine } from '@tskeeper/server/inte
 import { generateDigest, isArchive, isKnownHash, type Member, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
-import { readKeys } from '../command/config-values.ts'
+import { readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
-import { readCredentials } from '../connect/logins.ts'
+import { readCredentials } from '../connect/credentials.ts'
 import { checkPorts, isLoopbackHost, listenerOf, type NewMember } from './init-members.ts'
 import { isServerFlag, keyOfFlag, readFlags } from './server-settings.ts'
 import { ADDRESS_KEYS, filesToCopy, idOf, PORT_KEYS, readSettings, type Settings, SUPER_DIGEST } from './settings.ts'
@@ -92,10 +92,11 @@ function findAuth(path: string, isSuper: (login: string) => boolean, { variables
 
 /** All new members vote, with equal weights. */
 function readMemberList(path: string): { voters: Member[]; droppedLines: string[] } {
-  const keys = readKeys(path) ?? new Map<string, string>()
+  const keys = readPropertiesFile(path) ?? new Map<string, string>()
   const dynamic = keys.get('dynamicConfigFile')
   // The files may have been copied from another machine.
-  const lines = dynamic === undefined ? keys : (readKeys(join(path, '..', basename(dynamic))) ?? readKeys(dynamic))
+  const lines =
+    dynamic === undefined ? keys : (readPropertiesFile(join(path, '..', basename(dynamic))) ?? readPropertiesFile(dynamic))
   if (lines === null && !keys.has('archive'))
     throw new CommandError(
       `Cannot read ${dynamic}, which has the client ports. Copy it next to ${path}, or replace dynamicConfigFile there with the old clientPort or secureClientPort`,

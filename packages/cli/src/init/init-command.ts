@@ -11,7 +11,7 @@ import { existsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { generateDigest } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
-import { listItems, readCommandLine } from '../command/command-line.ts'
+import { readCommandLine, splitCommaLists } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { escaped } from '../ensemble/ensemble-plan.ts'
 import { FIRST_SNAPSHOT_NAME, firstSnapshot } from './first-snapshot.ts'
@@ -75,7 +75,7 @@ export async function runInit(args: readonly string[], environment: Environment)
     values.from === undefined ? null : readFormerEnsemble(resolve(environment.workingDirectory, values.from), environment)
   const plan = planFiles(
     resolve(environment.workingDirectory, name),
-    readMembers(listItems(values.members), former?.ports),
+    readMembers(splitCommaLists(values.members), former?.ports),
     dataDir,
     former,
   )

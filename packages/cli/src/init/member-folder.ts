@@ -4,7 +4,7 @@ import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, rmdirSync, rmSyn
 import { basename, dirname, isAbsolute, join, posix } from 'node:path'
 import { messageOf } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
-import { syncName } from '../command/durable-name.ts'
+import { syncDirectoryEntry } from '../command/sync-directory-entry.ts'
 import type { NewMember } from './init-members.ts'
 
 /** The directory in which the systemd units may write. */
@@ -41,7 +41,7 @@ export function writeAllOrNone(files: ReadonlyMap<string, string | Uint8Array>):
     makeDirectory(dirname(path))
     mkdirSync(path, 0o700)
     undo.push(() => rmdirSync(path))
-    syncName(path)
+    syncDirectoryEntry(path)
   }
   for (const [path, content] of files) {
     try {
@@ -55,7 +55,7 @@ export function writeAllOrNone(files: ReadonlyMap<string, string | Uint8Array>):
       } finally {
         closeSync(descriptor)
       }
-      syncName(path)
+      syncDirectoryEntry(path)
     } catch (error) {
       for (const step of undo.toReversed()) step()
       throw new CommandError(`Cannot write ${path}, so nothing was written: ${messageOf(error)}`)

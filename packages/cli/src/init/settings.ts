@@ -16,7 +16,7 @@ import { generateDigest, isKnownHash, isMembershipKey } from '@tskeeper/server/i
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
 import type { Connector } from '../connect/connector.ts'
-import { readCredentials } from '../connect/logins.ts'
+import { readCredentials } from '../connect/credentials.ts'
 import type { MemberInfo } from '../survey/ensemble-info.ts'
 import { queryAdminFields } from '../survey/query-member.ts'
 import { keyOfFlag, readFlags, readServerSettings } from './server-settings.ts'

@@ -7,27 +7,27 @@ import { type Acl, isZooKeeperError, ZooKeeper, type ZooKeeperError } from '@tsk
 import { shownText } from '@tskeeper/protocol/basics'
 import { type Lease, Lock, ScheduledJob } from '@tskeeper/recipes'
 import { readDuration } from '@tskeeper/server/internal/time-text'
+import { callersDescriptors, stdioWithDescriptors } from '../command/caller-environment.ts'
 import { CommandError } from '../command/command-error.ts'
-import { readCommandLine, type Values } from '../command/command-line.ts'
+import { type ParsedOptionValues, readCommandLine } from '../command/command-line.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
-import { callersDescriptors, stdioWith } from '../command/inheritance.ts'
-import { programArguments } from '../command/program-file.ts'
+import { programArguments } from '../command/program-paths.ts'
 import { withoutSecrets } from '../command/secrets.ts'
 import { ShellError } from '../command/shell-error.ts'
 import { SESSION_OPTIONS } from '../connect/options.ts'
-import { connectTo, settleTls } from '../connect/session.ts'
+import { connectTo, preflightTls } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { inheritedAcl } from '../subtree/inherited-acl.ts'
 import { exitCodeOf } from './command-process.ts'
 import { ProcessGroup } from './process-group.ts'
 import { withWaitingNotice } from './waiting-notice.ts'
 import {
-  EXIT_LOST,
-  EXIT_NOT_OBTAINED,
+  type CommandOutcome,
+  EXIT_LOCK_LOST,
+  EXIT_LOCK_NOT_ACQUIRED,
   FORWARDED_SIGNALS,
   GROUP_POLL_MS,
-  type HolderMessage,
-  type Outcome,
+  type LockHolderMessage,
   runWatchdog,
   type WatchdogMessage,
 } from './watchdog.ts'
@@ -75,7 +75,7 @@ Exit code: that of the command; 75 if the lock was not acquired or the command h
 interface Job {
   readonly path: string
   readonly command: readonly string[]
-  readonly values: Values<typeof SYNTAX.options>
+  readonly values: ParsedOptionValues<typeof SYNTAX.options>
   /** Null for no limit. */
   readonly waitMs: number | null
   /** The length of the periods of `--once-per`. */
@@ -101,7 +101,7 @@ interface PeriodClaims {
 export async function runLock(args: readonly string[], environment: Environment): Promise<number> {
   if (args[0] === WATCHDOG && process.send !== undefined) return runWatchdog(args.slice(1), (text) => environment.error(text))
   const signals = new Signals()
-  let outcome: Outcome
+  let outcome: CommandOutcome
   try {
     const job = readJob(args, environment)
     outcome = job === null ? { exitCode: 0 } : await runJob(job, signals, environment)
@@ -146,12 +146,12 @@ function durationMs(option: string, text: string, leastMs: number, hoursMax: num
   )
 }
 
-async function runJob(job: Job, signals: Signals, environment: Environment): Promise<Outcome> {
+async function runJob(job: Job, signals: Signals, environment: Environment): Promise<CommandOutcome> {
   const { values, waitMs } = job
   const timeout = values['session-timeout']
   const settings = new ConnectSettings(values, environment)
   const { servers } = settings
-  const target = await settleTls(settings, { ...(await settings.session()), servers })
+  const target = await preflightTls(settings, { ...(await settings.session()), servers })
   const options = {
     ...(timeout === undefined ? {} : { sessionTimeoutMs: durationMs('--session-timeout', timeout, 1) }),
     // A waiting command joins the line again after an outage. A lease never continues in a new session.
@@ -179,7 +179,7 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
     const { exitCode, message } = outcome
     if (message !== undefined) environment.error(`${message}\n`)
     // Unlike `close`, this waits for a connection, so that a short outage does not keep the lock until the session expires.
-    if (lease !== null && exitCode !== EXIT_LOST && !interrupted.aborted)
+    if (lease !== null && exitCode !== EXIT_LOCK_LOST && !interrupted.aborted)
       await Promise.race([lease.release().catch(() => undefined), once(interrupted, 'abort')])
     return outcome
   } catch (error) {
@@ -250,10 +250,13 @@ async function claimPeriod(
   client: ZooKeeper,
   { path, periodMs }: Job,
   options: Parameters<PeriodClaims['claim']>[3],
-): Promise<Outcome | null> {
+): Promise<CommandOutcome | null> {
   if (periodMs === null) return null
   const period = { startMs: Math.floor(Date.now() / periodMs) * periodMs, lengthMs: periodMs }
-  const skip = (reason: string): Outcome => ({ exitCode: EXIT_NOT_OBTAINED, message: shownText(`${path} is skipped: ${reason}`) })
+  const skip = (reason: string): CommandOutcome => ({
+    exitCode: EXIT_LOCK_NOT_ACQUIRED,
+    message: shownText(`${path} is skipped: ${reason}`),
+  })
   try {
     const last = await (ScheduledJob as unknown as PeriodClaims).claim(client, path, period, options)
     if (last === null) return null
@@ -265,12 +268,12 @@ async function claimPeriod(
   }
 }
 
-async function refusal(lock: Lock): Promise<Outcome> {
+async function refusal(lock: Lock): Promise<CommandOutcome> {
   const reason = await lock.contenders({ deadlineMs: COURTESY_MS }).then(
     ([holder]) => `it is held by ${new TextDecoder().decode(holder?.data.subarray(0, NAME_BYTES_MAX)) || 'another client'}`,
     (error: Error) => error.message,
   )
-  return { exitCode: EXIT_NOT_OBTAINED, message: shownText(`The lock ${lock.path} was not obtained: ${reason}`) }
+  return { exitCode: EXIT_LOCK_NOT_ACQUIRED, message: shownText(`The lock ${lock.path} was not obtained: ${reason}`) }
 }
 
 /** Runs the command through a watchdog. Resolves only when no process of the command's group runs. */
@@ -280,8 +283,8 @@ async function supervise(
   { command, descriptors }: Job,
   signals: Signals,
   environment: Environment,
-): Promise<Outcome> {
-  const stdio: StdioOptions = stdioWith(descriptors)
+): Promise<CommandOutcome> {
+  const stdio: StdioOptions = stdioWithDescriptors(descriptors)
   stdio[stdio.includes('ignore') ? stdio.indexOf('ignore') : stdio.length] = 'ipc'
   const args = ['lock', WATCHDOG, `${lease.fencingToken}`, JSON.stringify(descriptors), ...command]
   const watchdog = spawn(process.execPath, [...programArguments([]), ...args], {
@@ -292,9 +295,9 @@ async function supervise(
     stdio,
   })
   // Sending fails only if the watchdog has ended, which `close` reports.
-  const send = (message: HolderMessage): void => void watchdog.send(message, () => undefined)
+  const send = (message: LockHolderMessage): void => void watchdog.send(message, () => undefined)
   const lose = (): void => send({ type: 'lost', reason: (lease.signal.reason as Error).message })
-  const known: { group?: ProcessGroup; outcome?: Outcome } = {}
+  const known: { group?: ProcessGroup; outcome?: CommandOutcome } = {}
   watchdog.on('message', (message: WatchdogMessage) => {
     if (message.type === 'started') known.group = new ProcessGroup(message.groupId)
     else if (message.type === 'ended') known.outcome = message.outcome
@@ -319,7 +322,7 @@ async function supervise(
   group?.signal('SIGKILL')
   while (group?.hasEnded() === false) await environment.sleep(GROUP_POLL_MS)
   const ending = group && { ending: { exitCode: exitCodeOf('SIGKILL'), isBySignal: true } }
-  return { exitCode: EXIT_LOST, ...ending, message: "The lock's watchdog was killed, so the command was ended" }
+  return { exitCode: EXIT_LOCK_LOST, ...ending, message: "The lock's watchdog was killed, so the command was ended" }
 }
 
 /** Asks until a quorum confirms the lease, or until it is lost. A server that is cut off could answer an ordinary read. */
@@ -327,7 +330,7 @@ async function confirm(
   client: ZooKeeper,
   { path, fencingToken, signal }: Lease,
   environment: Environment,
-): Promise<HolderMessage> {
+): Promise<LockHolderMessage> {
   while (!signal.aborted) {
     const stat = await client.exists(path, { linearizable: true, signal }).catch(() => undefined)
     if (stat === undefined) await environment.sleep(PROBE_RETRY_MS)

@@ -9,15 +9,15 @@
 //
 // The watchdog writes nothing to stdout or stderr while the command runs, because a full pipe would block its timers.
 
+import { callersVariables, stdioWithDescriptors } from '../command/caller-environment.ts'
 import { EXIT_NOT_FOUND } from '../command/command-error.ts'
-import { callersVariables, stdioWith } from '../command/inheritance.ts'
 import { CommandProcess, type ExitStatus, exitCodeOf } from './command-process.ts'
 import { ProcessGroup } from './process-group.ts'
 
 /** The command has not run. This is EX_TEMPFAIL of sysexits.h. */
-export const EXIT_NOT_OBTAINED = 75
+export const EXIT_LOCK_NOT_ACQUIRED = 75
 /** The command was interrupted, and may have done a part of its work. */
-export const EXIT_LOST = 76
+export const EXIT_LOCK_LOST = 76
 const EXIT_NOT_EXECUTABLE = 126
 
 // Shares of the session timeout, counted from the last answered probe.
@@ -32,7 +32,7 @@ export const GROUP_POLL_MS = 20
 
 export const FORWARDED_SIGNALS = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2', 'SIGWINCH'] as const
 
-export type HolderMessage =
+export type LockHolderMessage =
   | { readonly type: 'held'; readonly timeoutMs: number }
   /** Another client may have the lock already. */
   | { readonly type: 'lost'; readonly reason: string }
@@ -42,9 +42,9 @@ export type WatchdogMessage =
   | { readonly type: 'probe' }
   | { readonly type: 'started'; readonly groupId: number }
   /** No process of the group runs. */
-  | { readonly type: 'ended'; readonly outcome: Outcome }
+  | { readonly type: 'ended'; readonly outcome: CommandOutcome }
 
-export interface Outcome {
+export interface CommandOutcome {
   readonly exitCode: number
   /** A line for stderr. */
   readonly message?: string
@@ -63,10 +63,10 @@ export async function runWatchdog(args: readonly string[], report: (text: string
     env: { ...callersVariables(process.env), TSKEEPER_FENCING_TOKEN: token },
     // `detached` is Node's only way to create a process group.
     detached: true,
-    stdio: stdioWith(JSON.parse(descriptors)),
+    stdio: stdioWithDescriptors(JSON.parse(descriptors)),
   })
   await child.ready
-  const outcome = await new Promise<Outcome>((resolve) => new Watchdog(command[0] ?? '', child, resolve).begin())
+  const outcome = await new Promise<CommandOutcome>((resolve) => new Watchdog(command[0] ?? '', child, resolve).begin())
   const isDelivered = await send({ type: 'ended', outcome })
   if (!isDelivered && outcome.message !== undefined) report(`${outcome.message}\n`)
   return outcome.exitCode
@@ -79,7 +79,7 @@ function send(message: WatchdogMessage): Promise<boolean> {
 class Watchdog {
   private readonly program: string
   private readonly child: CommandProcess
-  private readonly end: (outcome: Outcome) => void
+  private readonly end: (outcome: CommandOutcome) => void
   private group: ProcessGroup | null = null
   /** Also true if the start has failed, which is reported a moment later. */
   private isStarted = false
@@ -91,7 +91,7 @@ class Watchdog {
   /** Why the command is being ended. Once this is set, no answer moves the deadlines. */
   private loss: string | null = null
 
-  constructor(program: string, child: CommandProcess, end: (outcome: Outcome) => void) {
+  constructor(program: string, child: CommandProcess, end: (outcome: CommandOutcome) => void) {
     this.program = program
     this.child = child
     this.end = end
@@ -99,13 +99,13 @@ class Watchdog {
 
   begin(): void {
     const orphaned = (): void => this.lose('tskeeper lock was killed', 'SIGTERM')
-    process.on('message', (message: HolderMessage) => this.receive(message))
+    process.on('message', (message: LockHolderMessage) => this.receive(message))
     process.once('disconnect', orphaned)
     if (process.connected) this.probe()
     else orphaned()
   }
 
-  private receive(message: HolderMessage): void {
+  private receive(message: LockHolderMessage): void {
     if (this.hasEnded) return
     if (message.type === 'held') this.extend(message.timeoutMs)
     else if (message.type === 'lost') this.lose(message.reason, 'SIGKILL')
@@ -152,7 +152,7 @@ class Watchdog {
   private lose(reason: string, signal: 'SIGTERM' | 'SIGKILL'): void {
     if (this.hasEnded) return
     if (this.group === null)
-      return this.finish({ exitCode: EXIT_NOT_OBTAINED, message: `The lock was lost before the command started: ${reason}` })
+      return this.finish({ exitCode: EXIT_LOCK_NOT_ACQUIRED, message: `The lock was lost before the command started: ${reason}` })
     if (signal === 'SIGKILL' || this.loss === null) this.group.signal(signal)
     this.loss ??= reason
   }
@@ -162,10 +162,10 @@ class Watchdog {
     // After a pause of this process, the exit may be reported before the timers run.
     if (performance.now() > this.killAtMs) this.loss ??= 'its watchdog was paused'
     if (this.loss === null) this.finish({ exitCode: ending.exitCode, ending })
-    else this.finish({ exitCode: EXIT_LOST, ending, message: `The lock was lost, so the command was ended: ${this.loss}` })
+    else this.finish({ exitCode: EXIT_LOCK_LOST, ending, message: `The lock was lost, so the command was ended: ${this.loss}` })
   }
 
-  private finish(outcome: Outcome): void {
+  private finish(outcome: CommandOutcome): void {
     this.hasEnded = true
     for (const timer of this.timers) clearTimeout(timer)
     this.end(outcome)

@@ -4,7 +4,7 @@ import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { addressText } from '@tskeeper/protocol/basics'
 import { isAnyAddress, isArchive, type Member, type Membership, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
-import { listItems } from '../command/command-line.ts'
+import { splitCommaLists } from '../command/command-line.ts'
 import type { Connector } from '../connect/connector.ts'
 import { type Endpoint, guessMemberEndpoint, type HostPort } from '../connect/member-endpoints.ts'
 import { connectFailure, connectTo } from '../connect/session.ts'
@@ -131,7 +131,7 @@ export async function openAtMember(id: number, { status }: View, connector: Conn
         ...status.members.flatMap(({ info }) => (info.isAdminVerified ? [] : whyNoAdmin(info))),
       ].join('\n'),
     )
-  const isHttpsNamed = listItems(connector.target.admin ?? []).some((text) => /^https:/i.test(text))
+  const isHttpsNamed = splitCommaLists(connector.target.admin ?? []).some((text) => /^https:/i.test(text))
   if (isHttpsNamed && options.tls === undefined && (options.auth?.length ?? 0) > 0)
     connector.warn(`your login goes to the client port ${address} in plain text. For TLS, add --require-tls`)
   return connectTo(connector, { ...settings, servers: address }).catch((error: unknown) => {

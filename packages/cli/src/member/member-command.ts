@@ -14,7 +14,7 @@ import {
   serverNames,
 } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
-import { readCommandLine, type Values } from '../command/command-line.ts'
+import { type ParsedOptionValues, readCommandLine } from '../command/command-line.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { Connector } from '../connect/connector.ts'
 import { defaultConfigPath } from '../connect/local-config.ts'
@@ -68,7 +68,7 @@ const SYNTAX = {
   },
 } as const
 
-type Options = Values<typeof SYNTAX.options>
+type Options = ParsedOptionValues<typeof SYNTAX.options>
 /** `prepared`: the new member has yet to start. `manual`: the operator has to change the files. */
 type Outcome = 'done' | 'prepared' | 'manual'
 

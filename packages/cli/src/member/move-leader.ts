@@ -4,7 +4,7 @@ import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { type AdminResponse, sendAdminCommand } from '../connect/admin-client.ts'
-import { RIGHTS_ADVICE, SERVER_OPTIONS, targetOf } from '../connect/options.ts'
+import { connectTargetOf, PERMISSION_ADVICE, SERVER_OPTIONS } from '../connect/options.ts'
 import { type AdminTarget, adminTarget, checkDefaultServer } from '../survey/find-ensemble.ts'
 
 /** A member that needs longer to say whether it leads is left out. */
@@ -29,7 +29,7 @@ export async function runMoveLeader(args: readonly string[], environment: Enviro
   const id = given.positionals.filter((word) => !word.includes(':')).join(' ') || null
   if (id !== null && !/^\d+$/.test(id))
     throw new CommandError(`ID must be the number of one server, as in tskeeper move-leader 2, not "${id}"`)
-  const target = await adminTarget(targetOf(given.values, addresses), environment)
+  const target = await adminTarget(connectTargetOf(given.values, addresses), environment)
   const server = await chooseServer(target, environment)
   if (target.isDefault) await checkDefaultServer(server, target.connector, 'move-leader')
   const command = id === null ? 'move_leader' : `move_leader?id=${id}`
@@ -77,7 +77,7 @@ async function chooseServer({ servers, connector }: AdminTarget, environment: En
 }
 
 function failureText({ host }: URL, { status, error }: AdminResponse): string {
-  if (status === 401 || status === 403) return `${host} refuses: ${error}. Moving the leader ${RIGHTS_ADVICE}`
+  if (status === 401 || status === 403) return `${host} refuses: ${error}. Moving the leader ${PERMISSION_ADVICE}`
   // Servers without the command either reject the method, or report the unknown name with the status 200 or 404.
   if (status === 200 || status === 404 || status === 405)
     return `${host} has no command move_leader (${error ?? 'its answer names no leader'}). Check that this is the admin port (8080 by default). Apache's servers and tskeeper before 0.4.0 cannot move the leader: restart the leader instead`

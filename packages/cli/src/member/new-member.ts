@@ -14,7 +14,7 @@ import {
 } from '@tskeeper/server/internal/tools'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { CommandError } from '../command/command-error.ts'
-import { syncName } from '../command/durable-name.ts'
+import { syncDirectoryEntry } from '../command/sync-directory-entry.ts'
 import { isLoopbackHost, listenerOf, machineOf, PORT_MAX, readAddress, shortest } from '../init/init-members.ts'
 import { type Machine, type MemberFolder, planMemberFolder, writeAllOrNone } from '../init/member-folder.ts'
 import { ADDRESS_KEYS, idOf, PORT_KEYS, PROTECTION, readSettings, type Settings } from '../init/settings.ts'
@@ -157,6 +157,6 @@ export function writeFolder({ id, config, settings, member, next }: Newcomer, fl
   for (const path of files.keys()) rmSync(path, { force: true })
   writeAllOrNone(files)
   renameSync(staged, folder)
-  syncName(folder)
+  syncDirectoryEntry(folder)
   return []
 }

@@ -13,7 +13,7 @@ import { beginAwaitingLeader } from '@tskeeper/storage/directory/lineage-change'
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { readText } from '@tskeeper/storage/disk/text-file'
-import { readKeys } from '../command/config-values.ts'
+import { readPropertiesFile } from '../command/config-values.ts'
 import { type PodSettings } from './pod-settings.ts'
 
 export function configPath({ dataDir }: PodSettings): string {
@@ -22,7 +22,7 @@ export function configPath({ dataDir }: PodSettings): string {
 
 /** The file with the last membership that this server knew; null on a new disk. */
 export function knownMembersFile(pod: PodSettings): string | null {
-  const path = readKeys(configPath(pod))?.get('dynamicConfigFile')
+  const path = readPropertiesFile(configPath(pod))?.get('dynamicConfigFile')
   return path !== undefined && existsSync(path) ? path : null
 }
 

@@ -4,13 +4,13 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { membershipLines, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
-import { type Caller, COMMANDS_PREFIX, sendAdminCommand } from '../connect/admin-client.ts'
+import { type AdminConnector, COMMANDS_PREFIX, sendAdminCommand } from '../connect/admin-client.ts'
 import type { Report } from './decisions.ts'
 import { hostOf, type PodSettings } from './pod-settings.ts'
 
 const TIMEOUT_MS = 3000
 /** Pods report over HTTP, and need no login for it. */
-const PLAIN: Caller = { secure: () => Promise.resolve(null), authorization: () => 'ip' }
+const PLAIN: AdminConnector = { secure: () => Promise.resolve(null), authorization: () => 'ip' }
 
 /** Tells other pods that this pod's disk is empty, until the result is disposed. Health probes fail meanwhile. */
 export async function reportEmptyDisk(pod: PodSettings): Promise<AsyncDisposable> {

@@ -11,8 +11,14 @@ import { SESSION_OPTIONS } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { forEachWide } from '../subtree/tree-walk.ts'
-import { type DisplayedContender, type DisplayedLock, leftOutText, overviewText, waitQueueText } from './locks-text.ts'
-import { type Findings, searchLocks } from './recipe-search.ts'
+import {
+  type DisplayedContender,
+  type DisplayedLock,
+  lockOverviewText,
+  skippedSubtreesText,
+  waitQueueText,
+} from './locks-text.ts'
+import { type LockSearchResult, searchLocks } from './recipe-search.ts'
 import { findSessionLocations, type SessionLocations } from './session-locations.ts'
 
 const NODES_MAX = 200_000
@@ -59,15 +65,18 @@ export async function runLocks(args: readonly string[], environment: Environment
   }
   const whole = own === null ? undefined : locks[findings.locks.indexOf(own)]
   const others = locks.filter((lock) => lock !== whole)
-  const parts = [...(whole === undefined ? [] : [waitQueueText(whole)]), ...(others.length === 0 ? [] : [overviewText(others)])]
+  const parts = [
+    ...(whole === undefined ? [] : [waitQueueText(whole)]),
+    ...(others.length === 0 ? [] : [lockOverviewText(others)]),
+  ]
   const searched = leftOut.length === 0 ? `at or below ${shownText(path)}` : 'in the nodes that were searched'
   environment.out(parts.join('\n') || `No client holds or waits for a lock ${searched}.\n`)
   const gaps = sessions.gaps.map((gap) => `Connections may be missing. ${shownText(gap)}.\n`)
-  environment.error([leftOutText(leftOut, limit), ...gaps].join(''))
+  environment.error([skippedSubtreesText(leftOut, limit), ...gaps].join(''))
   return 0
 }
 
-async function search(client: ZooKeeper, path: string, limit: number, environment: Environment): Promise<Findings> {
+async function search(client: ZooKeeper, path: string, limit: number, environment: Environment): Promise<LockSearchResult> {
   const refusal = new CommandError(`No permission for ${shownText(path)}: set TSKEEPER_AUTH='digest user:password'`)
   try {
     await client.sync(path)

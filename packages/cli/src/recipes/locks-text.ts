@@ -3,7 +3,7 @@
 import { shownText } from '@tskeeper/protocol/basics'
 import type { Contender, LineState, RunningJob } from '@tskeeper/protocol/recipe-state'
 import { durationText, timeText } from '../text/time-arguments.ts'
-import type { LeftOut } from './recipe-search.ts'
+import type { SkippedSubtree } from './recipe-search.ts'
 
 const SKIPPED_DISPLAYED_MAX = 10
 /** A longer cell does not widen its column for all other rows. */
@@ -26,7 +26,7 @@ export interface DisplayedLock extends LineState {
 }
 
 /** One row for each lock. */
-export function overviewText(locks: readonly DisplayedLock[]): string {
+export function lockOverviewText(locks: readonly DisplayedLock[]): string {
   const rows = locks.map(({ path, kind, holders, holderCount, waitingCount, longestWaitMs, schedule }) => {
     const more = (holderCount ?? 0) - holders.length
     const rest = holders.length === 0 ? MOVED_ON : ` and ${more} more`
@@ -79,7 +79,7 @@ export function waitQueueText({ path, kind, holders, waiters, holderCount, waiti
   return `${shownText(path)}: ${summary}\n\n${rows.length === 0 ? `${MOVED_ON}\n` : table}`
 }
 
-export function runningText(jobs: readonly RunningJob[]): string {
+export function runningJobsText(jobs: readonly RunningJob[]): string {
   const rows = jobs.map(({ id, session, startedAtMs }) => [
     id,
     startedAtMs === null ? '(no permission)' : (session ?? 'none (persistent)'),
@@ -88,7 +88,7 @@ export function runningText(jobs: readonly RunningJob[]): string {
   return tableText([['RUNNING JOB', 'SESSION', 'SINCE'], ...rows])
 }
 
-export function leftOutText(leftOut: readonly LeftOut[], limit: string): string {
+export function skippedSubtreesText(leftOut: readonly SkippedSubtree[], limit: string): string {
   const lines = leftOut.slice(0, SKIPPED_DISPLAYED_MAX).map(({ path, reason, children }) => {
     const what = reason === 'limit' ? `${children} children of ${path}, beyond the limit` : `${path}, for lack of permission`
     return `Left out: ${shownText(what)}.\n`

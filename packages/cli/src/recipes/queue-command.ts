@@ -6,7 +6,7 @@ import { escapeControls, hexText, shownText } from '@tskeeper/protocol/basics'
 import { jobIdOf, RecipeReader } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue, type FailedJob } from '@tskeeper/recipes'
 import { CommandError } from '../command/command-error.ts'
-import { readCommandLine, type Values } from '../command/command-line.ts'
+import { type ParsedOptionValues, readCommandLine } from '../command/command-line.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import type { Environment } from '../command/environment.ts'
 import { SESSION_OPTIONS } from '../connect/options.ts'
@@ -15,8 +15,8 @@ import { ConnectSettings } from '../connect/settings.ts'
 import { inheritedAcl } from '../subtree/inherited-acl.ts'
 import { dataJson } from '../text/json-values.ts'
 import { durationText } from '../text/time-arguments.ts'
-import { runningText } from './locks-text.ts'
-import { SessionSource, searchQueues } from './recipe-search.ts'
+import { runningJobsText } from './locks-text.ts'
+import { ClientRecipeSource, searchQueues } from './recipe-search.ts'
 
 /** The failed jobs that the overview lists. */
 const LISTED_MAX = 10
@@ -45,7 +45,7 @@ In a PriorityQueue whose priorities are timestamps, jobs with a future one are c
   },
 } as const
 
-type Options = Values<typeof SYNTAX.options>
+type Options = ParsedOptionValues<typeof SYNTAX.options>
 
 export async function runQueue(args: readonly string[], environment: Environment): Promise<number> {
   const given = readCommandLine(SYNTAX, args, environment)
@@ -82,7 +82,7 @@ export async function runQueue(args: readonly string[], environment: Environment
 async function show(client: ZooKeeper, queue: DelayQueue, values: Options, environment: Environment): Promise<boolean> {
   const counts = await queue.jobCounts()
   // The source needs no limit: `jobCounts` has just listed the same claims.
-  const reader = new RecipeReader(new SessionSource(client, Number.POSITIVE_INFINITY), RUNNING_MAX)
+  const reader = new RecipeReader(new ClientRecipeSource(client, Number.POSITIVE_INFINITY), RUNNING_MAX)
   const running = values.failed && !values.json ? [] : await reader.runningJobs(queue.path)
   const { oldestWaitingMs, ...states } = counts
   const age = oldestWaitingMs === null ? '' : `, the oldest for ${durationText(oldestWaitingMs)}`
@@ -98,13 +98,14 @@ async function show(client: ZooKeeper, queue: DelayQueue, values: Options, envir
   }
   if (values.json) environment.out(`],"runningJobs":${shownText(JSON.stringify(running))}}\n`)
   else if (count < counts.failed && !values.failed) environment.out(`\n--failed also lists the other ${counts.failed - count}.\n`)
-  if (!values.json && running.length > 0) environment.out(`\n${runningText(running)}${moreText(counts.running - running.length)}`)
+  if (!values.json && running.length > 0)
+    environment.out(`\n${runningJobsText(running)}${moreText(counts.running - running.length)}`)
   return Object.values(states).some((each) => each > 0)
 }
 
 /** Empty if `path` is a queue. */
 async function otherQueuesText(client: ZooKeeper, path: string): Promise<string> {
-  const source = new SessionSource(client, SEARCHED_MAX)
+  const source = new ClientRecipeSource(client, SEARCHED_MAX)
   const queues = await searchQueues(source, path)
   if (queues.includes(path)) return ''
   const lines = [

@@ -20,20 +20,20 @@ const HOLDERS_MAX = 3
 const LARGE_CHILDREN = 1000
 
 /** A node below which the search has not looked, or not everywhere. */
-export interface LeftOut {
+export interface SkippedSubtree {
   readonly path: string
   readonly reason: 'no permission' | 'limit'
   /** The number of children that were left out, if it is known. */
   readonly children: number | null
 }
 
-export interface Findings {
+export interface LockSearchResult {
   /** Sorted by path. */
   readonly locks: readonly LineState[]
   /** The one at the searched path itself, with its whole line. */
   readonly own: LineState | null
   readonly searchedCount: number
-  readonly leftOut: readonly LeftOut[]
+  readonly leftOut: readonly SkippedSubtree[]
 }
 
 export async function searchLocks(
@@ -41,8 +41,8 @@ export async function searchLocks(
   start: string,
   limit: number,
   onProgress: (searchedCount: number, foundCount: number) => void,
-): Promise<Findings> {
-  const source = new SessionSource(client, limit)
+): Promise<LockSearchResult> {
+  const source = new ClientRecipeSource(client, limit)
   // The error of a deadline names a node in the line, which stands for its lock.
   const isInWaitQueue = isRecipeLeaf(start.slice(start.lastIndexOf('/') + 1)) && (await source.countChildren(start)) === 0
   const top = isInWaitQueue ? parentPath(start) : start
@@ -61,7 +61,7 @@ export async function searchLocks(
 }
 
 /** The sorted paths of the queues at or below `top`. It does not search inside a queue. */
-export async function searchQueues(source: SessionSource, top: string): Promise<string[]> {
+export async function searchQueues(source: ClientRecipeSource, top: string): Promise<string[]> {
   const found: string[] = []
   await walk(source, top, async (path, names) => {
     const isKnown = (await new RecipeReader(source, 0).queue(path, names, 0)) !== null
@@ -78,7 +78,7 @@ export async function searchQueues(source: SessionSource, top: string): Promise<
  * separately the names that are listed in large directories.
  */
 async function walk(
-  source: SessionSource,
+  source: ClientRecipeSource,
   top: string,
   inspect: (path: string, names: readonly string[]) => Promise<readonly string[]>,
   onVisit?: () => void,
@@ -115,8 +115,8 @@ async function walk(
   }
 }
 
-export class SessionSource implements RecipeSource {
-  readonly leftOut: Map<string, LeftOut> = new Map()
+export class ClientRecipeSource implements RecipeSource {
+  readonly leftOut: Map<string, SkippedSubtree> = new Map()
   readonly limit: number
   private readonly client: ZooKeeper
 
@@ -125,7 +125,7 @@ export class SessionSource implements RecipeSource {
     this.limit = limit
   }
 
-  leaveOut(path: string, reason: LeftOut['reason'], children: number | null): null {
+  leaveOut(path: string, reason: SkippedSubtree['reason'], children: number | null): null {
     this.leftOut.set(path, { path, reason, children })
     return null
   }

@@ -4,13 +4,13 @@ import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { parentPath, ReservedPath } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
-import { readCommandLine, type Values } from '../command/command-line.ts'
+import { type ParsedOptionValues, readCommandLine } from '../command/command-line.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { LineOutput } from '../command/line-output.ts'
 import { ShellError } from '../command/shell-error.ts'
 import { DEFAULT_CLIENT_ADDRESS, withoutChroot } from '../connect/options.ts'
-import { connectTo, settleTls } from '../connect/session.ts'
+import { connectTo, preflightTls } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import {
   connectorOf,
@@ -76,7 +76,7 @@ export async function runRevert(args: readonly string[], environment: Environmen
     const path = absolutePathUnder(new ZooKeeper(servers).chroot || '/', typed)
     if (path === ReservedPath.zookeeper || path === ReservedPath.config)
       throw new CommandError(`${path} belongs to the servers. Change the members with reconfig, and quotas with setquota`)
-    client = await connectTo(settings, await settleTls(settings, { ...session, servers: withoutChroot(servers) }))
+    client = await connectTo(settings, await preflightTls(settings, { ...session, servers: withoutChroot(servers) }))
     const forText = values.json ? withTextOnStderr(environment) : environment
     const request = { client, path, moment, isTrusted: values['trust-history'] === true, environment: forText }
     const source = await readRevertSource(await historyLocation(values, servers, environment), request)
@@ -95,7 +95,7 @@ export async function runRevert(args: readonly string[], environment: Environmen
 
 /** `--server` alone does not replace this machine's data directory, because Apache's servers have no history to ask for. */
 async function historyLocation(
-  values: Values<typeof SYNTAX.options>,
+  values: ParsedOptionValues<typeof SYNTAX.options>,
   servers: string,
   environment: Environment,
 ): Promise<HistoryLocation> {

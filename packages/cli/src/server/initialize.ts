@@ -13,7 +13,7 @@ import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from '../command/command-error.ts'
 import { helpText, readCommandLine } from '../command/command-line.ts'
-import { configuredDirectory, readKeys } from '../command/config-values.ts'
+import { configuredDirectory, readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { type LaunchSettings, readLaunchSettings } from '../command/launch-settings.ts'
 import { locatePidFile, readServerPid } from './pid-file.ts'
@@ -52,7 +52,8 @@ function initialize(args: readonly string[], configDirectory: string | null, pro
   if (options === null) return 1
   const settings = readLaunchSettings({ configDirectory, configFile: options.configFile }, environment)
   const dataDir = configuredDirectory(settings, 'dataDir')
-  if (readKeys(settings.configPath) === null) return refuse(`Unable to find config file at ${settings.configPath}`, environment)
+  if (readPropertiesFile(settings.configPath) === null)
+    return refuse(`Unable to find config file at ${settings.configPath}`, environment)
   if (dataDir === null) return refuse(`Unable to determine dataDir from ${settings.configPath}`, environment)
   const dataLogDir = configuredDirectory(settings, 'dataLogDir') ?? dataDir
   if (isServerRunning(settings, environment)) return refuse(RUNNING, environment)

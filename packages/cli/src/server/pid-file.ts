@@ -6,13 +6,13 @@ import { LOCK_NAME } from '@tskeeper/storage/directory/directory-lock'
 import { isAlive, runningHolder } from '@tskeeper/storage/disk/lock-holder'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from '../command/command-error.ts'
-import { configured, readKeys } from '../command/config-values.ts'
+import { configuredValue, readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
-import { given, type LaunchSettings } from '../command/launch-settings.ts'
+import { type LaunchSettings, nonEmptyOrNull } from '../command/launch-settings.ts'
 
 /** Returns the path of the PID file, and creates its directory. Null if the configuration has no data directory. */
 export function locatePidFile(settings: LaunchSettings, environment: Environment): string | null {
-  const path = given(environment.variables['ZOOPIDFILE']) ?? usualPidFile(settings, environment)
+  const path = nonEmptyOrNull(environment.variables['ZOOPIDFILE']) ?? usualPidFile(settings, environment)
   if (path === null) return null
   new NodeDisk().makeDirectory(dirname(path))
   return path
@@ -23,7 +23,7 @@ export function locatePidFile(settings: LaunchSettings, environment: Environment
  * holds a running server's PID file. Apache's script and release 0.2.0 may have used a different spelling than the server.
  */
 function usualPidFile(settings: LaunchSettings, environment: Environment): string | null {
-  const dataDir = configured(settings, 'dataDir')
+  const dataDir = configuredValue(settings, 'dataDir')
   if (dataDir === null) return null
   const [usual = null, ...others] = directoryNames(dataDir, existsSync).map((name) => `${name}/zookeeper_server.pid`)
   return others.find((path) => readServerPid(path, settings, environment) !== null) ?? usual
@@ -50,8 +50,8 @@ export function readPid(path: string): number | null {
 export function readServerPid(path: string, settings: LaunchSettings, environment: Environment): number | null {
   const pid = readPid(path)
   if (pid === null || !isAlive(pid)) return null
-  // `readKeys` tolerates a broken configuration, so that a server with ZOOPIDFILE can still be stopped.
-  const dataDir = readKeys(settings.configPath)?.get('dataDir')
+  // `readPropertiesFile` tolerates a broken configuration, so that a server with ZOOPIDFILE can still be stopped.
+  const dataDir = readPropertiesFile(settings.configPath)?.get('dataDir')
   const names = dataDir === undefined ? [] : directoryNames(dataDir, existsSync)
   if (names.some((name) => runningHolder(resolve(environment.workingDirectory, name, 'version-2', LOCK_NAME)) === pid)) return pid
   // Fall back to the command line: the server may not hold the lock yet, and Apache's server takes none.

@@ -4,7 +4,7 @@
 import { nearestName, shownLines } from '@tskeeper/protocol/basics'
 import { EXIT_NOT_FOUND } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
-import { announce, isAutocreateDisabled, type LaunchSettings, readLaunchSettings } from '../command/launch-settings.ts'
+import { isAutocreateDisabled, type LaunchSettings, printLauncherBanner, readLaunchSettings } from '../command/launch-settings.ts'
 
 /** Runs a verb and returns the exit code. */
 type Verb = (settings: LaunchSettings, environment: Environment, args: ParsedArguments) => Promise<number>
@@ -81,14 +81,14 @@ async function runVerb(parsed: ParsedArguments, environment: Environment, progra
     const { writeToStandardError } = await import('@tskeeper/server/internal/launcher-api')
     const { launcherLog, reportFailure } = await import('./launcher-log.ts')
     const log = launcherLog(environment.variables, [settings.configPath])
-    announce(settings, { ...environment, error: (text) => writeToStandardError(shownLines(log.wrap('INFO', text))) })
+    printLauncherBanner(settings, { ...environment, error: (text) => writeToStandardError(shownLines(log.wrap('INFO', text))) })
     try {
       if (!(await hasDirectories(settings, { ...environment, out: (text) => environment.out(log.wrap('ERROR', text)) }))) return 1
     } catch (error) {
       return reportFailure(error, log, environment)
     }
   } else {
-    announce(settings, environment)
+    printLauncherBanner(settings, environment)
     if (!(await hasDirectories(settings, environment))) return 1
   }
   const verb = parsed.verb === null || isCallForHelp(parsed) ? undefined : verbs.get(parsed.verb)

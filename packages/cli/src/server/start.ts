@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { asError, messageOf } from '@tskeeper/protocol/basics'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { createFile } from '@tskeeper/storage/disk/node-file-access'
-import { configured, readKeys } from '../command/config-values.ts'
+import { configuredValue, readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { type LaunchSettings, outputFile, serverCommandLine } from '../command/launch-settings.ts'
-import { programDirectory } from '../command/program-file.ts'
+import { programDirectory } from '../command/program-paths.ts'
 import { locatePidFile, readServerPid } from './pid-file.ts'
 import { serverEnvironment } from './server-environment.ts'
 
@@ -81,8 +81,8 @@ function openLog(path: string, isSecret: boolean): number {
 
 /** Whether the server will log a console token, which it does if the console has no password. */
 function logsToken(settings: LaunchSettings): boolean {
-  const isOff = (key: string): boolean => configured(settings, key)?.toLowerCase() === 'false'
-  return configured(settings, 'console.password') === null && !isOff('console.enabled') && !isOff('admin.enableServer')
+  const isOff = (key: string): boolean => configuredValue(settings, key)?.toLowerCase() === 'false'
+  return configuredValue(settings, 'console.password') === null && !isOff('console.enabled') && !isOff('admin.enableServer')
 }
 
 /** Resolves to true when the child exits or fails to spawn. */
@@ -95,7 +95,7 @@ function ended(child: ChildProcess): Promise<boolean> {
 
 function whyNoDataDir(settings: LaunchSettings): string {
   const path = settings.configPath
-  if (readKeys(path) !== null) return `There is no dataDir in ${path}.`
+  if (readPropertiesFile(path) !== null) return `There is no dataDir in ${path}.`
   const sample = join(programDirectory(), 'zoo_sample.cfg')
   const remedy = existsSync(sample)
     ? `cp ${sample} ${path}`

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { entryOfFileKey, parseLaunchArguments } from '@tskeeper/server/internal/config/index'
 import { readText } from '@tskeeper/storage/disk/text-file'
-import { configuredDirectory, readKeys } from '../command/config-values.ts'
+import { configuredDirectory, readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { type LaunchSettings } from '../command/launch-settings.ts'
 import { type ClientAddress, type FourLetterResult, sendFourLetterWord } from '../connect/four-letter-client.ts'
@@ -13,9 +13,9 @@ const NOT_SERVING = 'This ZooKeeper instance is not currently serving requests'
 /** Prints the server's mode. The exit code is 0 only if the server is serving, so this works as a health check. */
 export async function status(settings: LaunchSettings, environment: Environment): Promise<number> {
   const search = findClientPort({
-    keys: readKeys(settings.configPath) ?? new Map<string, string>(),
+    keys: readPropertiesFile(settings.configPath) ?? new Map<string, string>(),
     myId: readMyId(configuredDirectory(settings, 'dataDir')),
-    readOther: readKeys,
+    readOther: readPropertiesFile,
   })
   for (const line of search.lines) environment.out(`${line}\n`)
   const { address } = search
@@ -59,7 +59,7 @@ function explain({ isConnected, text }: FourLetterResult, { port, isSecure }: Cl
 
 /** A server closes the connections beyond its limits before it reads from them, so only its configuration can name the limit. */
 function limitHint({ port, isSecure }: ClientAddress, { configPath }: LaunchSettings, { variables }: Environment): string {
-  const keys = readKeys(configPath)
+  const keys = readPropertiesFile(configPath)
   const { properties } = parseLaunchArguments([], variables)
   const total = Number(keys?.get('maxCnxns') ?? properties.get('zookeeper.maxCnxns') ?? 0)
   const perAddress = Number(keys?.get('maxClientCnxns') ?? entryOfFileKey('maxClientCnxns')?.defaultText)

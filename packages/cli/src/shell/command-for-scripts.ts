@@ -8,7 +8,7 @@ import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { parseOptions } from '../command/option-parser.ts'
-import { refuseGarbled, ShellError } from '../command/shell-error.ts'
+import { refuseInvalidUtf8, ShellError } from '../command/shell-error.ts'
 import { refuseUnreachable } from '../connect/four-letter-client.ts'
 import { SESSION_OPTIONS } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
@@ -110,7 +110,7 @@ async function callOf(command: NodeCommand, args: readonly string[], environment
   // The command of `watch` is all that follows the path and `--`.
   const program = command.name === 'watch' && args.includes('--') ? args.slice(args.indexOf('--') + 1) : []
   const count = program.length === words.length - 1 && program[0] !== '' ? 1 : words.length
-  if (count < words.length) for (const word of program) refuseGarbled(word, 'The command')
+  if (count < words.length) for (const word of program) refuseInvalidUtf8(word, 'The command')
   if (count < command.wordsMin || count > (command.wordsMax ?? count))
     throw new ShellError(`Usage: tskeeper ${command.name} ${command.synopsis}`)
   if (command.options.includes(DATA_FILE) && !options.has(DATA_FILE.name)) {

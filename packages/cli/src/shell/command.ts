@@ -4,7 +4,7 @@
 import type { AuthCredentials, OperationOptions, WatchFn, ZooKeeper } from '@tskeeper/client'
 import { validatePath } from '@tskeeper/protocol'
 import type { Environment } from '../command/environment.ts'
-import type { OptionSpec, ParsedWords } from '../command/option-parser.ts'
+import type { OptionSpec, ParsedArguments } from '../command/option-parser.ts'
 import { ShellError } from '../command/shell-error.ts'
 import type { TreeClient } from '../subtree/tree-client.ts'
 import type { JsonValue } from '../text/json-values.ts'
@@ -122,7 +122,7 @@ export class CommandCall {
   readonly words: readonly string[]
   private readonly options: ReadonlyMap<string, string>
 
-  constructor(command: ShellCommand, parsed: ParsedWords) {
+  constructor(command: ShellCommand, parsed: ParsedArguments) {
     this.command = command
     this.words = parsed.words
     this.options = parsed.options

@@ -2,12 +2,12 @@
 
 import { readDuration } from '@tskeeper/server/internal/time-text'
 import { withoutSecrets } from '../command/secrets.ts'
-import { ACCESS_OPTIONS, type ConnectValues } from '../connect/options.ts'
+import { ACCESS_OPTIONS, type ConnectOptionValues } from '../connect/options.ts'
 
 /** How the shell was called. */
 export interface ShellArguments {
   /** The options that the other commands have, too. */
-  readonly connect: ConnectValues
+  readonly connect: ConnectOptionValues
   readonly sessionTimeoutMs: number
   /** Whether the client may connect to a read-only server. */
   readonly isReadOnlyAllowed: boolean

@@ -6,7 +6,7 @@ import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { withoutSecrets } from '../command/secrets.ts'
 import { ShellError } from '../command/shell-error.ts'
-import { type SessionTarget, settleTls } from '../connect/session.ts'
+import { preflightTls, type SessionTarget } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { commandNames, isExtraCommand } from './builtins.ts'
 import { Shell } from './shell.ts'
@@ -71,7 +71,7 @@ async function shellOptions(parsed: ShellArguments, settings: ConnectSettings): 
   // With only the settings of Apache's shell, this shell also starts without a connection, and prints the same errors.
   if (!settings.mayBePlain && !settings.asksForTls) return { servers, client }
   const settle = (target: SessionTarget): Promise<SessionTarget> =>
-    settleTls(settings, { ...session, ...target }).catch((cause: unknown) => {
+    preflightTls(settings, { ...session, ...target }).catch((cause: unknown) => {
       throw cause instanceof CommandError ? new ShellError(cause.message, { code: 'CONNECTION_LOSS', cause }) : cause
     })
   return { servers, client, settle }

@@ -13,7 +13,7 @@ import {
 import { messageOf } from '@tskeeper/protocol/basics'
 import { ShellError } from '../command/shell-error.ts'
 import { serverCount } from '../connect/options.ts'
-import { attemptLogger, type SessionTarget, whyPlainFails } from '../connect/session.ts'
+import { attemptLogger, type SessionTarget, tlsOnlyReason } from '../connect/session.ts'
 import { keeperErrorText } from '../text/error-text.ts'
 
 /** The longest wait for the server when closing. After that, the session is left to expire. */
@@ -250,7 +250,7 @@ export class ShellSession {
 
   /** A server that is silent is not asked again, because that would delay the error. */
   private async tlsCause(servers: string, failure: string | null = this.lastFailure): Promise<string | null> {
-    return this.options.client.tls === undefined && /TLS|ECONNRESET/.test(failure ?? '') ? whyPlainFails(servers) : null
+    return this.options.client.tls === undefined && /TLS|ECONNRESET/.test(failure ?? '') ? tlsOnlyReason(servers) : null
   }
 
   /** A Kerberos login can fail on this machine or at the KDC, so the server is not always the cause. */

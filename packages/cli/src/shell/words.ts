@@ -1,6 +1,6 @@
 // Splits a line into words, with the quoting rules of Apache's shell, and removes a trailing comment.
 
-import { findPlainWord } from '../command/option-parser.ts'
+import { findPositional } from '../command/option-parser.ts'
 import type { ShellCommand } from './command.ts'
 
 /** The parts of a command's definition that determine where a comment can start. */
@@ -64,7 +64,7 @@ export function commandWords(line: string, syntaxOf: (name: string) => Syntax | 
   // is ambiguous. It is data if it is the last word, or if a comment, an option or an ACL follows it.
   const isText = (index: number): boolean =>
     needsText || !/^(?:#|\/\/|;)$/.test(unquoted(index)) || hasMark(index + 1) || /^(?:-.|\w+:.*:)/.test(words[index + 1] ?? '--')
-  const start = findPlainWord(
+  const start = findPositional(
     indexes.map((index) => words[index] ?? ''),
     syntax.options,
     (at, position) => {

@@ -6,7 +6,7 @@ import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { Connector } from '../connect/connector.ts'
-import { SERVER_OPTIONS, targetOf } from '../connect/options.ts'
+import { connectTargetOf, SERVER_OPTIONS } from '../connect/options.ts'
 import { type ArchiveStatus, lossTexts, reachText } from '../survey/archives.ts'
 import { DIFFERENCE_ADVICE } from '../survey/digests.ts'
 import { capital, isUnlocated, STRANGER_ADVICE, softwareOf, whyNot } from '../survey/ensemble-info.ts'
@@ -51,7 +51,7 @@ export async function runStatus(args: readonly string[], environment: Environmen
   const { wait: isWaiting, timeout, json: isJson } = given.values
   if (timeout !== undefined && !isWaiting) throw new CommandError('--timeout limits --wait, so it needs that option')
   const seconds = timeoutSeconds(timeout, TIMEOUT_SECONDS)
-  const connector = await Connector.open(targetOf(given.values, given.positionals), environment)
+  const connector = await Connector.open(connectTargetOf(given.values, given.positionals), environment)
   const start = await startOf(connector)
   environment.progress?.('Asking the members')
   const { status, problem } = isWaiting

@@ -7,10 +7,10 @@ import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { sendAdminCommand } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
-import { SERVER_OPTIONS, targetOf } from '../connect/options.ts'
+import { connectTargetOf, SERVER_OPTIONS } from '../connect/options.ts'
 import type { MemberInfo } from '../survey/ensemble-info.ts'
 import { adminOf, findEnsemble, whyNoAdmin } from '../survey/find-ensemble.ts'
-import { type AbsentMember, type Top, topLines } from './top-text.ts'
+import { type AbsentMember, type TopOutput, topLines } from './top-text.ts'
 
 /** A member measures for two seconds. */
 const TIMEOUT_MS = 10_000
@@ -38,7 +38,7 @@ export async function runTop(args: readonly string[], environment: Environment):
   const given = readCommandLine(SYNTAX, args, environment)
   if (given === null) return 0
   const { once = false, json = false } = given.values
-  const connector = await Connector.open(targetOf(given.values, given.positionals), environment)
+  const connector = await Connector.open(connectTargetOf(given.values, given.positionals), environment)
   const find = async (): Promise<readonly MemberInfo[]> => (await findEnsemble(connector)).members
   const meter = new EnsembleMeter(await find(), connector)
   // `hasTerminal` is also true for /dev/null.
@@ -68,7 +68,7 @@ class EnsembleMeter {
     this.connector = connector
   }
 
-  async measure(stopped?: AbortSignal): Promise<Top> {
+  async measure(stopped?: AbortSignal): Promise<TopOutput> {
     const replies = await Promise.all(
       this.members.map(async (member) => ({ id: member.id, address: member.address, ...(await this.ask(member, stopped)) })),
     )

@@ -3,7 +3,7 @@
 
 import { type Membership, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
-import { listItems } from '../command/command-line.ts'
+import { splitCommaLists } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { adminAddress, sendAdminCommand } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
@@ -15,7 +15,7 @@ import {
   readLocalConfig,
 } from '../connect/local-config.ts'
 import { clientAddresses, type Endpoint, endpointsOf, hasPortOf, type KnownEndpoint } from '../connect/member-endpoints.ts'
-import { DEFAULT_CLIENT_ADDRESS, namedServers, SERVER_VARIABLE, type Target } from '../connect/options.ts'
+import { type ConnectTarget, DEFAULT_CLIENT_ADDRESS, givenConnectString, SERVER_VARIABLE } from '../connect/options.ts'
 import { capital, type MemberInfo, whyNot } from './ensemble-info.ts'
 import { type Ensemble, queryEnsemble, type Start } from './query-ensemble.ts'
 
@@ -57,17 +57,19 @@ export function withMembershipReader(start: Start, connector: Connector): Start 
 
 /** Null if neither the command line nor the environment names a server. */
 export async function namedStart(
-  { server = [], admin }: Target,
+  { server = [], admin }: ConnectTarget,
   environment: Pick<Environment, 'variables'>,
 ): Promise<Start | null> {
   if (server.length > 0 && admin !== undefined)
     throw new CommandError('Name the members by their client ports or by their admin ports, not by both')
   if (server.length > 0) return clientStart(server, 'A server')
   if (admin === undefined) {
-    const text = namedServers({}, environment)
+    const text = givenConnectString({}, environment)
     return text === undefined ? null : clientStart([text], SERVER_VARIABLE)
   }
-  const endpoints = listItems(admin).map((text): Endpoint => ({ id: null, client: null, admin: adminAddress(text, '--admin') }))
+  const endpoints = splitCommaLists(admin).map(
+    (text): Endpoint => ({ id: null, client: null, admin: adminAddress(text, '--admin') }),
+  )
   if (endpoints.length === 0) throw new CommandError('--admin must be the host and the admin port of a member, but is empty')
   return { endpoints, membership: null, known: [], areAdminsNamed: true }
 }
@@ -100,7 +102,7 @@ export async function readMembership(
   connector: Connector,
   withLogin = false,
 ): Promise<{ id: number | null; membership: Membership } | null> {
-  const [{ connectTo, settleTls }, { isZooKeeperError }] = await Promise.all([
+  const [{ connectTo, preflightTls }, { isZooKeeperError }] = await Promise.all([
     import('../connect/session.ts'),
     import('@tskeeper/client'),
   ])
@@ -109,7 +111,7 @@ export async function readMembership(
   const { options } = await connector.session(isRequired || (withLogin && connector.asksForTls))
   const { auth = [], sasl, ...anonymous } = options
   try {
-    const target = await settleTls(connector, { servers: address, options: withLogin ? options : anonymous })
+    const target = await preflightTls(connector, { servers: address, options: withLogin ? options : anonymous })
     await using client = await connectTo(connector, target, {}, { deadlineMs: MEMBERSHIP_TIMEOUT_MS })
     const text = new TextDecoder().decode((await client.get('/zookeeper/config', { deadlineMs: MEMBERSHIP_TIMEOUT_MS })).data)
     if (text === '') return null
@@ -143,12 +145,12 @@ export function whyNoAdmin(member: MemberInfo): string {
  * The target of a command that changes something: the admin ports that the user named, or the verified ones of the named members,
  * which forward such commands to their leader. Throws a `CommandError` if there is none. `option` is the source of `admin`.
  */
-export async function adminTarget(target: Target, environment: Environment, option = '--admin'): Promise<AdminTarget> {
+export async function adminTarget(target: ConnectTarget, environment: Environment, option = '--admin'): Promise<AdminTarget> {
   const { server = [], admin } = target
   const connector = await Connector.open(target, environment, option)
   const start = server.length === 0 && admin !== undefined ? null : await namedStart(target, environment)
   if (start === null) {
-    const items = listItems(admin ?? [DEFAULT_ADMIN_ADDRESS])
+    const items = splitCommaLists(admin ?? [DEFAULT_ADMIN_ADDRESS])
     const servers = (items.length === 0 ? [''] : items).map((text) => adminAddress(text, option))
     for (const url of servers) connector.trust(url, true)
     return { servers, connector, isDefault: admin === undefined }

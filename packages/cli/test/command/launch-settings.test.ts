@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import {
-  announce,
   type LaunchOptions,
   nodeFlags,
   outputFile,
+  printLauncherBanner,
   readLaunchSettings,
   serverCommandLine,
 } from '../../src/command/launch-settings.ts'
@@ -42,7 +42,7 @@ test('if stdout and stderr are the same file, the JMX line appears only when a J
   const lines = (variables: Record<string, string>): string => {
     const environment = new FakeEnvironment(variables)
     environment.hasOneOutput = true
-    announce({ configPath: 'zoo.cfg', logDirectory: '' }, environment)
+    printLauncherBanner({ configPath: 'zoo.cfg', logDirectory: '' }, environment)
     return environment.stderr
   }
   expect(lines({})).toBe('Using config: zoo.cfg\n')
@@ -51,7 +51,7 @@ test('if stdout and stderr are the same file, the JMX line appears only when a J
 
 test("the launcher prints the same opening lines as Apache's script", () => {
   const environment = new FakeEnvironment({})
-  announce({ configPath: '/opt/zk/bin/../conf/zoo.cfg', logDirectory: '' }, environment)
+  printLauncherBanner({ configPath: '/opt/zk/bin/../conf/zoo.cfg', logDirectory: '' }, environment)
   expect(environment.stderr).toBe('ZooKeeper JMX enabled by default\nUsing config: /opt/zk/bin/../conf/zoo.cfg\n')
   expect(environment.stdout).toBe('')
 })
@@ -66,7 +66,7 @@ test.each([
   ],
 ])('the variables %j change the opening lines', (variables, expected) => {
   const environment = new FakeEnvironment(variables)
-  announce({ configPath: 'x', logDirectory: '' }, environment)
+  printLauncherBanner({ configPath: 'x', logDirectory: '' }, environment)
   expect(environment.stderr).toBe(`${expected}Using config: x\n`)
 })
 

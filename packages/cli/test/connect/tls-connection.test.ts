@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { afterEach, expect, test, vi } from 'vitest'
-import { refusalAdvice } from '../../src/connect/tls-connection.ts'
+import { tlsRefusalAdvice } from '../../src/connect/tls-connection.ts'
 
 const certificate = readFileSync(new URL('../../../server/test/security/tls/golden/client.pem', import.meta.url), 'utf8')
 const { validFrom, validTo } = new X509Certificate(certificate)
@@ -15,7 +15,7 @@ test.each([
   [from.getTime() + 1000, 'It may not trust your certificate'],
 ])('a refused certificate gets its own cause, and only a missing one the advice to name one (%#)', (nowMs, cause) => {
   vi.setSystemTime(nowMs)
-  expect(refusalAdvice({ certificate })).toContain(cause)
-  expect(refusalAdvice({ certificate })).not.toContain('--cert')
-  expect(refusalAdvice({})).toContain('--cert')
+  expect(tlsRefusalAdvice({ certificate })).toContain(cause)
+  expect(tlsRefusalAdvice({ certificate })).not.toContain('--cert')
+  expect(tlsRefusalAdvice({})).toContain('--cert')
 })

@@ -2,7 +2,7 @@
 
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../../command/command-error.ts'
-import { type Caller, sendAdminCommand } from '../../connect/admin-client.ts'
+import { type AdminConnector, sendAdminCommand } from '../../connect/admin-client.ts'
 import { diagnosed, type EnsembleInfo, isServing, isStranger, type MemberInfo, softwareOf } from '../../survey/ensemble-info.ts'
 import type { Check, Finding } from '../finding.ts'
 
@@ -52,7 +52,7 @@ interface OpenNodes {
 }
 
 /** Has one member search its tree. Returns no check if no member can. */
-export async function openNodeChecks(info: EnsembleInfo, caller: Caller): Promise<readonly Check[]> {
+export async function openNodeChecks(info: EnsembleInfo, caller: AdminConnector): Promise<readonly Check[]> {
   const able = diagnosed(info).filter((each) => each.diagnosis.acl_inherit !== undefined && isServing(each))
   const member = able.find(({ isAdminVerified }) => isAdminVerified) ?? able[0]
   if (member === undefined || member.endpoint.admin === null) return []

@@ -1,8 +1,8 @@
 // getAcl, setAcl, addauth and whoami.
 
 import { isZooKeeperError } from '@tskeeper/client'
-import { fieldFormat } from '../../command/environment.ts'
-import { refuseGarbled, ShellError } from '../../command/shell-error.ts'
+import { untrustedTextFormatter } from '../../command/environment.ts'
+import { refuseInvalidUtf8, ShellError } from '../../command/shell-error.ts'
 import { aclLines, readAcl } from '../../text/acl-text.ts'
 import { aclJson, statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
@@ -55,7 +55,7 @@ export const whoAmICommand: ShellCommand = {
 async function getAcl(call: CommandCall, context: ReadContext): Promise<CommandResult> {
   const { acl, stat } = await context.client.getAcl(call.path, context.operation)
   return {
-    out: [...aclLines(acl).map(fieldFormat(context.environment)), ...(call.has('s') ? statLines(stat) : [])],
+    out: [...aclLines(acl).map(untrustedTextFormatter(context.environment)), ...(call.has('s') ? statLines(stat) : [])],
     json: { path: call.path, acl: aclJson(acl), stat: statJson(stat) },
   }
 }
@@ -81,7 +81,7 @@ async function setAcl(call: CommandCall, context: CommandContext): Promise<Comma
 function checkAddAuth({ words }: CommandCall): void {
   if (words.length > 2)
     throw new SuperfluousWordsError(`addauth takes 2 words, not ${words.length}: a password with spaces needs quotes`)
-  refuseGarbled(words[1] ?? '', 'The login')
+  refuseInvalidUtf8(words[1] ?? '', 'The login')
 }
 
 async function addAuth(call: CommandCall, context: CommandContext): Promise<CommandResult> {

@@ -1,7 +1,7 @@
 import { type CreateOptions, isZooKeeperError } from '@tskeeper/client'
 import { parentPath } from '@tskeeper/protocol'
 import { readDuration } from '@tskeeper/server/internal/time-text'
-import { refuseGarbled, ShellError } from '../../command/shell-error.ts'
+import { refuseInvalidUtf8, ShellError } from '../../command/shell-error.ts'
 import { TemporaryAccess } from '../../subtree/temporary-access.ts'
 import { readAcl } from '../../text/acl-text.ts'
 import { describeFailure, keeperErrorText } from '../../text/error-text.ts'
@@ -37,8 +37,8 @@ export const createCommand: NodeCommand = {
 
 function checkCreate(call: CommandCall): void {
   atMostToAcl(call.has(DATA_FILE.name) ? 2 : 3)(call)
-  refuseGarbled(call.rawPath, 'The path')
-  refuseGarbled(call.words[1] ?? '', 'The data')
+  refuseInvalidUtf8(call.rawPath, 'The path')
+  refuseInvalidUtf8(call.words[1] ?? '', 'The data')
 }
 
 async function create(call: CommandCall, context: NodeContext): Promise<CommandResult> {

@@ -1,7 +1,7 @@
 // set and delete.
 
 import { readText } from '@tskeeper/storage/disk/text-file'
-import { refuseGarbled, ShellError } from '../../command/shell-error.ts'
+import { refuseInvalidUtf8, ShellError } from '../../command/shell-error.ts'
 import { isBase64, statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
 import type { CommandCall, CommandResult, NodeCommand, NodeContext } from '../command.ts'
@@ -42,7 +42,7 @@ function checkSet(call: CommandCall): void {
   const [path = '', data, ...more] = call.words
   if (call.has(DATA_FILE.name)) atMost(1)(call)
   else if (data === undefined) throw call.usage()
-  refuseGarbled(data ?? '', 'The data')
+  refuseInvalidUtf8(data ?? '', 'The data')
   const [version] = more
   if (version === undefined) return
   const text = [data, ...more].join(' ')

@@ -27,14 +27,14 @@ export async function writeExport(file: string, text: AsyncIterable<string>): Pr
 
 async function writeAndRename(file: string, text: AsyncIterable<string>, isNew: boolean): Promise<void> {
   const { createFile } = await import('@tskeeper/storage/disk/node-file-access')
-  const { syncName } = await import('../../command/durable-name.ts')
+  const { syncDirectoryEntry } = await import('../../command/sync-directory-entry.ts')
   const unfinished = `${file}.unfinished`
   try {
     // An export contains data that ACLs protect, and password digests.
     const fd = createFile(unfinished, { like: file, isSecret: isNew })
     await pipeline(text, createWriteStream(unfinished, { fd, flush: true }))
     await rename(unfinished, file)
-    syncName(file)
+    syncDirectoryEntry(file)
   } catch (error) {
     await rm(unfinished, { force: true })
     throw error

@@ -17,7 +17,11 @@ const EXACT = new RegExp(
 const PRESENT = /^(secureClientPort|java\.security\.auth\.login\.config|ssl\.(quorum\.)?(server\.)?trustStore\.location)$/
 
 /** Returns the settings in `requested` that would not take effect with this file and these `-D` flags. */
-export function lostSettings(requested: ReadonlyMap<string, string>, file: ReadonlyMap<string, string>, flags: string): string[] {
+export function ineffectiveSettings(
+  requested: ReadonlyMap<string, string>,
+  file: ReadonlyMap<string, string>,
+  flags: string,
+): string[] {
   const properties = new Map([...flags.matchAll(/-D([\w.]+)=["']?([^\s"']*)/g)].map(([, name, value]) => [name, value]))
   const inFile = new Map([...file].map(([name, value]) => [entryOfFileKey(name)?.key ?? name, value]))
   const valueOf = (key: string): string => {
@@ -46,7 +50,7 @@ export function restrictsNothing(name: string): boolean {
 }
 
 /** Returns the names of the `ignored` variables that ask for a protection which this file and these `-D` flags lack. */
-export function ignoredProtections(
+export function ignoredSecurityVariables(
   ignored: ReadonlyMap<string, string>,
   file: ReadonlyMap<string, string>,
   flags: string,

@@ -3,7 +3,7 @@ import { DiskError, errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 
 /** Makes the name of a new file or directory durable. A sync of a file covers only its content. Throws the error of `node:fs`. */
-export function syncName(path: string): void {
+export function syncDirectoryEntry(path: string): void {
   try {
     new NodeDisk().syncDirectory(dirname(path))
   } catch (error) {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { readCredentials } from '../../src/connect/logins.ts'
+import { readCredentials } from '../../src/connect/credentials.ts'
 
 test('a login is a scheme and its data, and the password may contain spaces and colons', () => {
   expect(readCredentials(['digest bob:a b:c', 'digest:eve:x'], {}).auth).toEqual([

@@ -1,6 +1,6 @@
 import { type ClientOptions, digestMd5 } from '@tskeeper/client'
 import type { Environment } from '../command/environment.ts'
-import { refuseGarbled, ShellError } from '../command/shell-error.ts'
+import { refuseInvalidUtf8, ShellError } from '../command/shell-error.ts'
 import { loginsOf } from './options.ts'
 
 /** Returns the logins from the command line, or else from the environment. Throws if one is malformed. */
@@ -28,7 +28,7 @@ function readOne(text: string, source: string): { readonly scheme: string; reado
   const match = /^([^\s:]+)[\s:](.+)$/s.exec(text)
   const [, scheme = '', auth = ''] = match ?? []
   const isComplete = match !== null && (!['digest', 'sasl'].includes(scheme) || /^[^:]+:./s.test(auth))
-  refuseGarbled(text, source)
+  refuseInvalidUtf8(text, source)
   // The message omits the text, which may contain a password.
   if (!isComplete) throw new ShellError(`${source} must be a scheme and its data, as in 'digest user:password'`)
   return { scheme, auth }

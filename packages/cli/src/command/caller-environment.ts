@@ -45,7 +45,7 @@ export function callersDescriptors(): number[] {
 }
 
 /** The `stdio` option of `spawn` that passes on the standard streams and these descriptors, under their own numbers. */
-export function stdioWith(descriptors: readonly number[]): (number | 'ignore')[] {
+export function stdioWithDescriptors(descriptors: readonly number[]): (number | 'ignore')[] {
   const length = Math.max(2, ...descriptors) + 1
   return Array.from({ length }, (_, number) => (number <= 2 || descriptors.includes(number) ? number : 'ignore'))
 }

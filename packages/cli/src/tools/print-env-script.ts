@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'
 
-export async function printText([path = '']: readonly string[], environment: Environment): Promise<number> {
+export async function printEnvScript([path = '']: readonly string[], environment: Environment): Promise<number> {
   // The script sources this text from /dev/stdin, and keeps the file's real name in `tskeeper_file`.
   environment.out(readText(readFileSync(path), path).replace(/(?<=\$\{?)BASH_SOURCE\b/g, 'tskeeper_file'))
   return 0

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ignoredProtections, lostSettings } from '../../src/container/lost-settings.ts'
+import { ignoredSecurityVariables, ineffectiveSettings } from '../../src/container/ineffective-settings.ts'
 
 const keysOf = (text: string) => new Map(text.split(' ').map((line) => line.split('=') as [string, string]))
 const SASL = 'sessionRequireClientSASLAuth'
@@ -13,7 +13,7 @@ test.each([
   ['admin.enableServer=false admin.serverAddress=127.0.0.1 clientPortAddress=127.0.0.1', 'a=1', ''],
   ['server.1=a server.2=b', 'server.1=a', ''],
 ])('%s is lost with the file %s and the flags %j', (asked, file, flags) => {
-  expect(lostSettings(keysOf(asked), keysOf(file), flags).join(' ')).toBe(asked)
+  expect(ineffectiveSettings(keysOf(asked), keysOf(file), flags).join(' ')).toBe(asked)
 })
 
 test.each([
@@ -24,7 +24,7 @@ test.each([
   ['server.1=a server.2=b clientPortAddress=a', 'dynamicConfigFile=/d', ''],
   ['server.1=a', 'a=1', ''],
 ])('%s stays in effect with the file %s and the flags %j', (asked, file, flags) => {
-  expect(lostSettings(keysOf(asked), keysOf(file), flags)).toEqual([])
+  expect(ineffectiveSettings(keysOf(asked), keysOf(file), flags)).toEqual([])
 })
 
 test.each([
@@ -33,7 +33,7 @@ test.each([
   ['ZOOKEEPER_SSL_SERVER_TRUSTSTORE_LOCATION=/t ZOOKEEPER_SSL_TRUST_STORE_LOCATION=/t', 'secureClientPort=1'],
   ['ZOO_TLS_QUORUM_TRUST_STORE=/t', 'sslQuorum=true'],
 ])('the unknown variables %s ask for a protection that the file %s lacks', (ignored, file) => {
-  expect(ignoredProtections(keysOf(ignored), keysOf(file), '')).toEqual([...keysOf(ignored).keys()])
+  expect(ignoredSecurityVariables(keysOf(ignored), keysOf(file), '')).toEqual([...keysOf(ignored).keys()])
 })
 
 test.each([
@@ -48,7 +48,7 @@ test.each([
   ['ZOOKEEPER_ENFORCE_AUTH_ENABLED=true', 'enforce.auth.enabled=true', ''],
   ['ZOOKEEPER_ENFORCE_AUTH_ENABLED=true', 'a=1', '-Dzookeeper.enforce.auth.enabled=true'],
 ])('ignoring %s loses no protection with the file %s and the flags %j', (ignored, file, flags) => {
-  expect(ignoredProtections(keysOf(ignored), keysOf(file), flags)).toEqual([])
+  expect(ignoredSecurityVariables(keysOf(ignored), keysOf(file), flags)).toEqual([])
 })
 
 test.each([
@@ -66,5 +66,5 @@ test.each([
   ['-Dzookeeper.allowSaslFailedClients=false', 'a=1', true],
   ['-Dzookeeper.ssl.trustStore.location=/t', 'secureClientPort=1', true],
 ])('ignoring KAFKA_OPTS=%s with the file %s loses a protection: %s', (flags, file, isLost) => {
-  expect(ignoredProtections(new Map([['KAFKA_OPTS', flags]]), keysOf(file), '')).toEqual(isLost ? ['KAFKA_OPTS'] : [])
+  expect(ignoredSecurityVariables(new Map([['KAFKA_OPTS', flags]]), keysOf(file), '')).toEqual(isLost ? ['KAFKA_OPTS'] : [])
 })
