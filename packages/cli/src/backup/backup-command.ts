@@ -17,10 +17,10 @@ import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { readAdminResponse, streamAdminCommand, withProgress } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
 import { connectTargetOf, PERMISSION_ADVICE, SERVER_OPTIONS } from '../connect/options.ts'
-import { differenceText } from '../survey/digests.ts'
-import { capital, whyNot } from '../survey/ensemble-info.ts'
+import { digestMismatchText } from '../survey/digests.ts'
+import { capitalize, notServingReason } from '../survey/ensemble-info.ts'
 import { type EnsembleMemberStatus, type EnsembleStatus, isReliable, measureEnsembleStatus } from '../survey/ensemble-status.ts'
-import { findEnsemble, whyNoAdmin } from '../survey/find-ensemble.ts'
+import { adminUnavailableReason, findEnsemble } from '../survey/find-ensemble.ts'
 import {
   backupPath,
   backupsBefore,
@@ -112,9 +112,9 @@ async function takeBackup(
     // An unverified port may belong to another ensemble, whose backups would then push out the right ones.
     const admin = info.isAdminVerified ? info.endpoint.admin : null
     if (!isUp && (info.diagnosis !== null || info.client.kind === 'not serving'))
-      failures.push(`${capital(info.name)} is not serving. ${whyNot(info)}`)
-    else if (difference?.minority.includes(info) === true) failures.push(differenceText(difference))
-    else if (admin === null) failures.push(whyNoAdmin(info))
+      failures.push(`${capitalize(info.name)} is not serving. ${notServingReason(info)}`)
+    else if (difference?.minority.includes(info) === true) failures.push(digestMismatchText(difference))
+    else if (admin === null) failures.push(adminUnavailableReason(info))
     else {
       try {
         using file = new PartialBackup(path)

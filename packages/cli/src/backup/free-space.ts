@@ -2,7 +2,7 @@
 
 import { formatSpaceShortage, RESERVED_INODES } from '@tskeeper/storage/snapshot/snapshot-space'
 import { CommandError } from '../command/command-error.ts'
-import { capital, type MemberInfo } from '../survey/ensemble-info.ts'
+import { capitalize, type MemberInfo } from '../survey/ensemble-info.ts'
 
 /** Throws a `CommandError` if a member reports too little room. Returns a warning for each member that cannot tell. */
 export function checkSpaceForRestore(
@@ -26,9 +26,9 @@ export function checkSpaceForRestore(
     const lack = `${formatSpaceShortage(snapshotBytes + reserveBytes, freeBytes)} in ${path}`
     const isCompressed = (diagnosis?.snapshot_compression ?? 'none') !== 'none'
     const leastBytes = reserveBytes + (isCompressed ? compressedBytes : snapshotBytes)
-    if (freeBytes < leastBytes) refusals.push(`${capital(name)} ${formatSpaceShortage(leastBytes, freeBytes)} in ${path}.`)
+    if (freeBytes < leastBytes) refusals.push(`${capitalize(name)} ${formatSpaceShortage(leastBytes, freeBytes)} in ${path}.`)
     else if (inodes != null && inodes.free <= RESERVED_INODES)
-      refusals.push(`${capital(name)} has only ${inodes.free} inodes left in ${path}.`)
+      refusals.push(`${capitalize(name)} has only ${inodes.free} inodes left in ${path}.`)
     else if (freeBytes < reserveBytes + snapshotBytes)
       warnings.push(`Warning: without compression, ${name} ${lack}. It can rejoin only if the compressed backup fits\n`)
   }

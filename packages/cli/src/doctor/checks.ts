@@ -1,25 +1,25 @@
-import { areComparable } from '../survey/digests.ts'
-import { type Diagnosis, type EnsembleInfo, isServing, type MemberInfo, softwareOf } from '../survey/ensemble-info.ts'
+import { areDigestsComparable } from '../survey/digests.ts'
+import { type Diagnosis, type EnsembleInfo, isServing, type MemberInfo, softwareVersionOf } from '../survey/ensemble-info.ts'
 import { checkAdminPorts } from './checks/admin-ports.ts'
-import { checkArchives, hasArchive, isFollowing, withArchives } from './checks/archives.ts'
+import { checkArchives, hasArchive, isArchiveFollowing, withArchives } from './checks/archives.ts'
 import { checkBackgroundTasks } from './checks/background-tasks.ts'
 import { checkCertificates } from './checks/certificates.ts'
 import { checkClocks } from './checks/clocks.ts'
+import { checkConfigFile } from './checks/config-file.ts'
 import { checkDiskSpace } from './checks/disk-space.ts'
 import { checkDiskSpeed } from './checks/disk-speed.ts'
-import { checkFiles } from './checks/files.ts'
-import { checkInheritance, isInheritanceUsed } from './checks/inherited-acls.ts'
+import { checkAclInheritance, isAclInheritanceUsed } from './checks/inherited-acls.ts'
+import { checkLargeChildLists } from './checks/large-child-lists.ts'
 import { checkLeaders } from './checks/leaders.ts'
-import { checkLimits } from './checks/limits.ts'
-import { checkLongLists } from './checks/long-lists.ts'
 import { checkListedPorts, checkMembership } from './checks/membership.ts'
 import { checkPorts } from './checks/ports.ts'
 import { checkPurging } from './checks/purging.ts'
 import { checkQuarantine, checkRepairs } from './checks/quarantine.ts'
 import { checkQuorum } from './checks/quorum.ts'
-import { checkConnections, checkContainers, checkResources, isBacklogKnown } from './checks/resources.ts'
+import { checkDataConsistency, checkLeaderContact, isLeaderContactKnown } from './checks/replication.ts'
+import { checkConnections, checkContainerBacklog, checkResources, isContainerBacklogKnown } from './checks/resources.ts'
 import { checkSequences } from './checks/sequences.ts'
-import { checkContact, checkData, isContactKnown } from './checks/sync.ts'
+import { checkSettingMismatches } from './checks/setting-mismatches.ts'
 import { checkVersions } from './checks/versions.ts'
 import { checkVoters } from './checks/voters.ts'
 import type { Check } from './finding.ts'
@@ -28,12 +28,17 @@ import type { Check } from './finding.ts'
 export const CHECKS: readonly Check[] = [
   { name: 'quorum', needsDiagnosis: false, covers: isListKnown, run: checkQuorum },
   { name: 'leader', needsDiagnosis: true, run: checkLeaders },
-  { name: 'contact with the leader', needsDiagnosis: false, isConclusive: isContactKnown, run: checkContact },
-  { name: 'data', needsDiagnosis: true, isConclusive: areComparable, run: withArchives(checkData, isFollowing) },
+  { name: 'contact with the leader', needsDiagnosis: false, isConclusive: isLeaderContactKnown, run: checkLeaderContact },
+  {
+    name: 'data',
+    needsDiagnosis: true,
+    isConclusive: areDigestsComparable,
+    run: withArchives(checkDataConsistency, isArchiveFollowing),
+  },
   {
     name: 'members',
     needsDiagnosis: true,
-    run: (info) => [...withArchives(checkMembership, isFollowing)(info), ...checkListedPorts(info)],
+    run: (info) => [...withArchives(checkMembership, isArchiveFollowing)(info), ...checkListedPorts(info)],
   },
   {
     name: 'ports',
@@ -41,7 +46,7 @@ export const CHECKS: readonly Check[] = [
     covers: (member) => isServing(member) || member.client.kind !== 'silent',
     run: withArchives(checkPorts),
   },
-  { name: 'configuration file', needsDiagnosis: false, run: withArchives(checkFiles) },
+  { name: 'configuration file', needsDiagnosis: false, run: withArchives(checkConfigFile) },
   {
     name: 'room on disks',
     needsDiagnosis: true,
@@ -56,16 +61,16 @@ export const CHECKS: readonly Check[] = [
   { name: 'memory and open files', needsDiagnosis: true, run: withArchives(checkResources) },
   { name: 'connections', needsDiagnosis: true, covers: reports('connections_max'), run: checkConnections },
   { name: 'sequence counters', needsDiagnosis: true, covers: reports('sequence_counters'), run: checkSequences },
-  { name: 'long lists', needsDiagnosis: true, covers: reports('oversized_lists'), run: checkLongLists },
-  { name: 'containers and TTL nodes', needsDiagnosis: true, isConclusive: isBacklogKnown, run: checkContainers },
-  { name: 'limits', needsDiagnosis: true, run: withArchives(checkLimits) },
-  { name: 'inherited ACLs', needsDiagnosis: true, isConclusive: isInheritanceUsed, run: checkInheritance },
+  { name: 'long lists', needsDiagnosis: true, covers: reports('oversized_lists'), run: checkLargeChildLists },
+  { name: 'containers and TTL nodes', needsDiagnosis: true, isConclusive: isContainerBacklogKnown, run: checkContainerBacklog },
+  { name: 'limits', needsDiagnosis: true, run: withArchives(checkSettingMismatches) },
+  { name: 'inherited ACLs', needsDiagnosis: true, isConclusive: isAclInheritanceUsed, run: checkAclInheritance },
   { name: 'clocks', needsDiagnosis: true, run: withArchives(checkClocks) },
   { name: 'number of voters', needsDiagnosis: false, covers: isListKnown, run: checkVoters },
   {
     name: 'releases',
     needsDiagnosis: false,
-    covers: (member, info) => softwareOf(member) !== null && isListKnown(member, info),
+    covers: (member, info) => softwareVersionOf(member) !== null && isListKnown(member, info),
     run: withArchives(checkVersions),
   },
   { name: 'damaged files', needsDiagnosis: true, covers: reports('disk_repairs'), run: withArchives(checkRepairs) },

@@ -9,27 +9,27 @@ import { Connector } from '../connect/connector.ts'
 import { defaultConfigPath, readLocalConfig } from '../connect/local-config.ts'
 import { ACCESS_OPTIONS, connectTargetOf, SERVER_OPTIONS } from '../connect/options.ts'
 import { readServerSettings } from '../init/server-settings.ts'
-import { reachText } from '../survey/archives.ts'
+import { restorableSinceText } from '../survey/archives.ts'
 import { withDigests } from '../survey/digests.ts'
-import { diagnosed, type EnsembleInfo } from '../survey/ensemble-info.ts'
+import { type EnsembleInfo, membersWithDiagnosis } from '../survey/ensemble-info.ts'
 import { ensembleStatusOf, followerCountOf } from '../survey/ensemble-status.ts'
-import { defaultStart, knownFrom, localSeeds, namedStart, withMembershipReader } from '../survey/find-ensemble.ts'
+import { defaultSeeds, endpointsFromConfig, explicitSeeds, localSeeds, withMembershipReader } from '../survey/find-ensemble.ts'
 import { queryEnsemble } from '../survey/query-ensemble.ts'
 import { withArchives } from './checks/archives.ts'
-import { openNodeChecks } from './checks/inherited-acls.ts'
+import { openAclChecks } from './checks/inherited-acls.ts'
 import { securityChecks } from './checks/security.ts'
 import { CHECKS, uncheckedMembers } from './checks.ts'
 import { type Check, type Finding, finding, type Severity } from './finding.ts'
 import { examineKeytabs } from './keytabs.ts'
-import { EDITED_FILE, examineMigration } from './migration.ts'
+import { EDITED_CONFIG_FINDING, examineMigration } from './migration.ts'
 import {
   checkLocalCertificateName,
   checksPassedBy,
   examineAdminCommands,
   examineFlags,
-  examineStart,
+  examineStartup,
   readStartFlags,
-} from './next-start.ts'
+} from './startup-checks.ts'
 
 const EXIT_CODES: Readonly<Record<Severity, number>> = { error: 2, warning: 1, note: 0 }
 /** The exit code if no check could run, for example because of invalid arguments. */
@@ -104,8 +104,8 @@ async function reportMigration({ values, positionals }: DoctorArguments, environ
     : first
       ? ['fix first', EXIT_CODES.error]
       : ['the settings carry over', 0]
-  const isFileEdited = findings.includes(EDITED_FILE)
-  const ending = first ? `: ${first.problem}` : isFileEdited ? `, as far as compared. ${EDITED_FILE.problem}` : '.'
+  const isFileEdited = findings.includes(EDITED_CONFIG_FINDING)
+  const ending = first ? `: ${first.problem}` : isFileEdited ? `, as far as compared. ${EDITED_CONFIG_FINDING.problem}` : '.'
   const lines = [...findings.map(findingText), `Verdict: ${verdict}${ending}`]
   environment.out(`${json ? JSON.stringify({ verdict, isFileEdited, findings }, null, 2) : lines.join('\n')}\n`)
   return exitCode
@@ -114,16 +114,16 @@ async function reportMigration({ values, positionals }: DoctorArguments, environ
 async function examine({ values, positionals }: DoctorArguments, environment: Environment): Promise<Examination> {
   const configPath = values.config === undefined ? null : resolve(environment.workingDirectory, values.config)
   // A file on the command line names its own server, so it wins over the environment.
-  const named = await namedStart(connectTargetOf(values, positionals), configPath === null ? environment : { variables: {} })
+  const named = await explicitSeeds(connectTargetOf(values, positionals), configPath === null ? environment : { variables: {} })
   const path = configPath ?? (named === null ? defaultConfigPath(environment) : null)
   const flags = configPath === null ? null : readStartFlags(configPath, environment)
   const { variables } = flags ?? environment
   const localConfig = path === null ? null : readLocalConfig(path, { variables, workingDirectory: environment.workingDirectory })
   const sources = flags === null ? [] : examineFlags(flags)
   if (localConfig?.config === null) for (const { problem } of sources) environment.error(`${problem}\n`)
-  const start = named ?? (localConfig === null ? await defaultStart() : localSeeds(localConfig))
+  const start = named ?? (localConfig === null ? await defaultSeeds() : localSeeds(localConfig))
   const withFile =
-    localConfig === null ? start : { ...start, membership: localConfig.info.membership, known: knownFrom(localConfig) }
+    localConfig === null ? start : { ...start, membership: localConfig.info.membership, known: endpointsFromConfig(localConfig) }
   const connector = await Connector.open(values, environment)
   const asked = await queryEnsemble(
     withMembershipReader({ ...withFile, acceptsAnyList: true, includesArchives: true }, connector),
@@ -153,12 +153,12 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
       readServerSettings(localConfig.info.path, flags.properties),
       connector,
     )
-    sources.push(...(await examineStart(localConfig.config, flags, keytabs, passed)))
+    sources.push(...(await examineStartup(localConfig.config, flags, keytabs, passed)))
   }
   const isNew = ({ problem }: { problem: string }): boolean => members.every((each) => each.diagnosis?.loopback_only !== problem)
   return {
     info,
-    searches: values.security ? await openNodeChecks(info, connector) : [],
+    searches: values.security ? await openAclChecks(info, connector) : [],
     keytabs,
     ownName,
     adminCommands: flags && localConfig?.config ? examineAdminCommands(localConfig.config) : [],
@@ -172,7 +172,7 @@ function report(
   environment: Environment,
 ): number {
   const { json: isJson, security: checksSecurity } = values
-  const isExamined = diagnosed(info).length > 0
+  const isExamined = membersWithDiagnosis(info).length > 0
   const checks: Check[] = [
     ...CHECKS.filter(({ name }) => name !== 'configuration file' || info.file !== null),
     ...(keytabs === null ? [] : [{ name: 'keytabs', needsDiagnosis: false, run: () => keytabs }]),
@@ -220,7 +220,7 @@ function reportText(info: EnsembleInfo, findings: readonly Finding[], passed: re
   const fine = passed.length === 0 ? [] : [`${'ok'.padEnd(MARGIN)}${passed.join(', ')}`, '']
   const leader = leaderOf(info)
   const reaches = ensembleStatusOf(info).archives.map(
-    (each) => `Archive ${each.id}: ${reachText(each) ?? 'Its oldest restorable moment is unknown.'}`,
+    (each) => `Archive ${each.id}: ${restorableSinceText(each) ?? 'Its oldest restorable moment is unknown.'}`,
   )
   return [
     `Asked: ${askedText(info)}`,

@@ -31,6 +31,6 @@ export function finding(severity: Severity, meaning: string, remedy: string): (p
   return (problem) => ({ severity, problem, meaning, remedy })
 }
 
-export function unchecked(problem: string, remedy = "Run the command as the server's user."): Finding {
+export function uncheckedFinding(problem: string, remedy = "Run the command as the server's user."): Finding {
   return { severity: 'note', problem, meaning: 'This part was not checked.', remedy, isUnchecked: true }
 }

@@ -18,9 +18,15 @@ import { isLoopbackHost } from '../init/init-members.ts'
 import { isServerFlag, keyOfFlag, readServerSettings } from '../init/server-settings.ts'
 import { PROTECTION, type Settings } from '../init/settings.ts'
 import { type ApacheProcess, readApacheProcess } from './apache-process.ts'
-import { type Finding, finding, unchecked } from './finding.ts'
+import { type Finding, finding, uncheckedFinding } from './finding.ts'
 import { examineKeytabs } from './keytabs.ts'
-import { checkLocalCertificateName, examineAdminCommands, examineFlags, examineStart, readStartFlags } from './next-start.ts'
+import {
+  checkLocalCertificateName,
+  examineAdminCommands,
+  examineFlags,
+  examineStartup,
+  readStartFlags,
+} from './startup-checks.ts'
 
 const CHANGE = 'The server would behave differently after the switch.'
 const lost = finding('error', CHANGE, "Give it Apache's value in the file, or in SERVER_JVMFLAGS in zookeeper-env.sh next to it.")
@@ -29,7 +35,7 @@ const remark = finding('note', 'This does not prevent the switch.', 'Check that 
 const added = finding('error', 'That may open access, or change the ensemble.', 'Remove it, or add it after the switch.')
 
 /** Only a note, because the remedies edit the file, too. */
-export const EDITED_FILE: Finding = {
+export const EDITED_CONFIG_FINDING: Finding = {
   severity: 'note',
   problem: "The lines of Apache's configuration file were not compared: it has changed since that server's start.",
   meaning: 'Each edit takes effect at the switch, even one that opens access.',
@@ -58,7 +64,7 @@ export async function examineMigration(path: string, pid: string, environment: E
     const apache = readApacheProcess(pid)
     const ours = readServerSettings(path, flags.properties)
     const theirs = settingsOf(apache)
-    if (apache.isFileNewer) findings.push(EDITED_FILE, ...overriddenFlags(apache, theirs))
+    if (apache.isFileNewer) findings.push(EDITED_CONFIG_FINDING, ...overriddenFlags(apache, theirs))
     findings.push(...compareSettings(apache, theirs, ours, environment.workingDirectory))
     findings.push(
       ...compareKerberos(apache, ours, { workingDirectory: environment.workingDirectory, variables: flags.variables }),
@@ -72,7 +78,7 @@ export async function examineMigration(path: string, pid: string, environment: E
     if (names.length > 0) findings.push(remark(`tskeeper has no use for ${names.join(', ')}.`))
   } catch (error) {
     const remedy = "Name the Java process of Apache's server, and run the command as its user. Or compare the flags by hand."
-    findings.push(unchecked(`Cannot compare with process ${pid}: ${messageOf(error)}`, remedy))
+    findings.push(uncheckedFinding(`Cannot compare with process ${pid}: ${messageOf(error)}`, remedy))
   }
   if (info.error !== null) findings.push(blocking(`A server cannot start with ${path}: ${info.error}`))
   if (config === null) return findings
@@ -81,7 +87,7 @@ export async function examineMigration(path: string, pid: string, environment: E
     ...findings,
     ...(keytabs ?? []),
     ...((await checkLocalCertificateName(config)) ?? []).map((each): Finding => ({ ...each, severity: 'error' })),
-    ...(await examineStart(config, flags, keytabs)),
+    ...(await examineStartup(config, flags, keytabs)),
     ...examineAdminCommands(config),
     // The comparison covers overridden flags, without their values.
     ...info.warnings.filter((warning) => !warning.includes(' wins over ')).map(remark),
@@ -109,7 +115,7 @@ function overriddenFlags({ properties, workingDirectory }: ApacheProcess, theirs
     .filter((key) => normalValue(key, flags, workingDirectory) !== normalValue(key, theirs, workingDirectory))
     .filter((key) => !CLOSING.test(`${key}=${normalValue(key, theirs, workingDirectory)}`))
     .map((key) =>
-      unchecked(
+      uncheckedFinding(
         `The line ${key} overrides a flag with another value. If the line is new, the switch changes that setting.`,
         "If you have miscopied the flag, correct the line. Otherwise restart Apache's server first.",
       ),
@@ -185,7 +191,7 @@ function compareDefaults(
   if (major !== 3 || minor > 10) {
     const problem =
       release === null ? 'Cannot tell the release from the names of the jars.' : `The defaults of ${release} are unknown.`
-    return [unchecked(problem, 'Compare the defaults by hand: see docs/operating/migration.md.')]
+    return [uncheckedFinding(problem, 'Compare the defaults by hand: see docs/operating/migration.md.')]
   }
   if (minor < 8) return [blocking(`Apache's server is ${release}: upgrade it to 3.8 or later.`)]
   // Apache's server goes on without its admin port if it cannot start Jetty, so the release alone does not tell.

@@ -103,14 +103,14 @@ export async function historyLocationAt(
   location: HistoryLocation,
   environment: Environment,
 ): Promise<HistoryLocation> {
-  const { adminOf, findEnsemble, whyNoAdmin } = await import('../survey/find-ensemble.ts')
+  const { adminUrlOf, findEnsemble, adminUnavailableReason } = await import('../survey/find-ensemble.ts')
   const connector = await connectorOf({ ...location, server: servers }, environment)
   const { members } = await findEnsemble(connector)
   const named = members.filter(({ isNamed }) => isNamed)
   const others = members.filter(({ isNamed, isAdminVerified }) => !isNamed && isAdminVerified)
-  const admins = [...named, ...others].flatMap((member) => adminOf(member)?.href ?? [])
-  if (admins.length === 0) throw new CommandError(`${named.map(whyNoAdmin).join('\n')}\n${HISTORY_SOURCE_ADVICE}`)
-  const skipped = members.filter((member) => !admins.includes(adminOf(member)?.href ?? '')).map(({ name }) => name)
+  const admins = [...named, ...others].flatMap((member) => adminUrlOf(member)?.href ?? [])
+  if (admins.length === 0) throw new CommandError(`${named.map(adminUnavailableReason).join('\n')}\n${HISTORY_SOURCE_ADVICE}`)
+  const skipped = members.filter((member) => !admins.includes(adminUrlOf(member)?.href ?? '')).map(({ name }) => name)
   if (skipped.length > 0) connector.warn(`the logs of ${skipped.join(', ')} cannot be queried: no usable admin port`)
   return { admin: admins.join(','), connector }
 }

@@ -194,12 +194,12 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
 /** Lets the command outlive the one named member. An unverified address could lead to another ensemble, and so to another lock. */
 async function addOtherMembers(client: ZooKeeper, { servers, values, environment }: ConnectSettings): Promise<void> {
   try {
-    const [{ namedStart }, { queryEnsemble }, { Connector }] = await Promise.all([
+    const [{ explicitSeeds }, { queryEnsemble }, { Connector }] = await Promise.all([
       import('../survey/find-ensemble.ts'),
       import('../survey/query-ensemble.ts'),
       import('../connect/connector.ts'),
     ])
-    const start = await namedStart({ server: [servers] }, environment)
+    const start = await explicitSeeds({ server: [servers] }, environment)
     // The search sends no login, and stderr belongs to the command.
     const quiet = { ...withTextOnStderr(environment), error: () => undefined }
     const connector = await Connector.open({ 'client-configuration': values['client-configuration'] }, quiet)

@@ -8,10 +8,10 @@ import { splitCommaLists } from '../command/command-line.ts'
 import type { Connector } from '../connect/connector.ts'
 import { type Endpoint, guessMemberEndpoint, type HostPort } from '../connect/member-endpoints.ts'
 import { connectFailure, connectTo } from '../connect/session.ts'
-import { capital, isServing, type MemberInfo, whyNot } from '../survey/ensemble-info.ts'
+import { capitalize, isServing, type MemberInfo, notServingReason } from '../survey/ensemble-info.ts'
 import { type EnsembleMemberStatus, type EnsembleStatus, ensembleStatusOf, isReliable } from '../survey/ensemble-status.ts'
-import { readMembership, whyNoAdmin } from '../survey/find-ensemble.ts'
-import { queryEnsemble, type Start } from '../survey/query-ensemble.ts'
+import { adminUnavailableReason, readMembership } from '../survey/find-ensemble.ts'
+import { type DiscoverySeeds, queryEnsemble } from '../survey/query-ensemble.ts'
 import { queryMember } from '../survey/query-member.ts'
 import { lineOf, type Newcomer } from './new-member.ts'
 
@@ -40,7 +40,7 @@ export interface View {
 }
 
 /** `known` is the list from the last look, because the named member may be the one that leaves. */
-export async function pollEnsemble(start: Start, known: Membership | null, connector: Connector): Promise<View> {
+export async function pollEnsemble(start: DiscoverySeeds, known: Membership | null, connector: Connector): Promise<View> {
   const ensemble = await queryEnsemble({ ...start, membership: known ?? start.membership }, connector)
   const { members } = ensemble
   const status = ensembleStatusOf(ensemble)
@@ -51,7 +51,7 @@ export async function pollEnsemble(start: Start, known: Membership | null, conne
     throw new CommandError(
       status.hasQuorum
         ? 'The server is standalone, or does not list its members. See "Convert a standalone server to an ensemble" in docs/operating/ensemble.md'
-        : members.map((info) => `${capital(info.name)}: ${whyNot(info)}`).join('\n'),
+        : members.map((info) => `${capitalize(info.name)}: ${notServingReason(info)}`).join('\n'),
     )
   }
   // A server may have 0.0.0.0 in its own line, so the others must tell its address.
@@ -128,7 +128,7 @@ export async function openAtMember(id: number, { status }: View, connector: Conn
     throw new CommandError(
       [
         'No client port has proved to belong to a member. Name a running member with --server.',
-        ...status.members.flatMap(({ info }) => (info.isAdminVerified ? [] : whyNoAdmin(info))),
+        ...status.members.flatMap(({ info }) => (info.isAdminVerified ? [] : adminUnavailableReason(info))),
       ].join('\n'),
     )
   const isHttpsNamed = splitCommaLists(connector.target.admin ?? []).some((text) => /^https:/i.test(text))

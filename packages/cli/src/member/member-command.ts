@@ -23,10 +23,10 @@ import { MEMBERS_MAX } from '../init/init-members.ts'
 import { checkDataDir, startSteps } from '../init/member-folder.ts'
 import { accessDifferences, currentSettings, filesToCopy, queryRunningSettings, readSettings } from '../init/settings.ts'
 import { isArchiveInSync } from '../survey/archives.ts'
-import { whyNot } from '../survey/ensemble-info.ts'
+import { notServingReason } from '../survey/ensemble-info.ts'
 import { isReliable } from '../survey/ensemble-status.ts'
-import { startOf } from '../survey/find-ensemble.ts'
-import type { Start } from '../survey/query-ensemble.ts'
+import { discoverySeedsOf } from '../survey/find-ensemble.ts'
+import type { DiscoverySeeds } from '../survey/query-ensemble.ts'
 import { timeoutSeconds } from '../text/time-arguments.ts'
 import {
   type Change,
@@ -96,7 +96,7 @@ export async function runMember(args: readonly string[], environment: Environmen
   const connector = await Connector.open(values, values.json ? withTextOnStderr(environment) : environment)
   for (const name of ['config', 'dir', 'data-dir', 'no-wait'] as const)
     if (action === 'remove' && values[name] !== undefined) connector.warn(`member remove ignores --${name}`)
-  const start = await startOf(connector)
+  const start = await discoverySeedsOf(connector)
   const job = new Job(Number(id), values, start, await pollEnsemble(start, null, connector), connector)
   const result = action === 'remove' ? await job.remove() : await job.join(action === 'replace', address)
   if (values.json) environment.out(`${JSON.stringify(result, null, 2)}\n`)
@@ -111,7 +111,7 @@ function unfinishedMarker(folder: string, isReplacement: boolean): string {
 class Job {
   private readonly id: number
   private readonly options: Options
-  private readonly start: Start
+  private readonly start: DiscoverySeeds
   private readonly connector: Connector
   private readonly environment: Environment
   private readonly endMs: number
@@ -125,7 +125,7 @@ class Job {
   /** An earlier run has finished adding this member. */
   private isRepeated = false
 
-  constructor(id: number, options: Options, start: Start, view: View, connector: Connector) {
+  constructor(id: number, options: Options, start: DiscoverySeeds, view: View, connector: Connector) {
     this.id = id
     this.options = options
     this.start = start
@@ -245,7 +245,10 @@ class Job {
         await this.send({ joining: member })
       } else if (this.options['no-wait'])
         return { ...this.report('prepared', next, `When server ${id} runs, repeat this command without --no-wait.`), ...files() }
-      else await this.pause(`server ${id} to be in sync. ${own?.whyDetached ?? (own?.isUp === false ? whyNot(own.info) : '')}`)
+      else
+        await this.pause(
+          `server ${id} to be in sync. ${own?.whyDetached ?? (own?.isUp === false ? notServingReason(own.info) : '')}`,
+        )
     }
   }
 
@@ -387,7 +390,9 @@ class Job {
     )
     const remedy =
       down.length === 0 ? 'The ensemble has too few voters for this step' : `First start or replace ${serverNames(down)}`
-    const doubt = unasked.map((one) => `\nServer ${one.id} could not be asked, so it may be running. ${whyNot(one)}`).join('')
+    const doubt = unasked
+      .map((one) => `\nServer ${one.id} could not be asked, so it may be running. ${notServingReason(one)}`)
+      .join('')
     throw new CommandError(`${condition}, the running voters would be no quorum, so nothing was changed. ${remedy}${doubt}`)
   }
 

@@ -6,8 +6,8 @@ import { streamAdminCommand } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
 import { clientAddresses } from '../connect/member-endpoints.ts'
 import type { ConnectSettings } from '../connect/settings.ts'
-import { capital, type MemberInfo, softwareOf } from '../survey/ensemble-info.ts'
-import { adminOf } from '../survey/find-ensemble.ts'
+import { capitalize, type MemberInfo, softwareVersionOf } from '../survey/ensemble-info.ts'
+import { adminUrlOf } from '../survey/find-ensemble.ts'
 import { queryEnsemble } from '../survey/query-ensemble.ts'
 
 const TIMEOUT_MS = 5000
@@ -61,8 +61,8 @@ export async function findSessionLocations(settings: ConnectSettings, ownSession
 
 /** A text says why there is no answer. */
 async function connectionsOf(member: MemberInfo, connector: Connector): Promise<readonly Connection[] | string> {
-  const [admin, name] = [adminOf(member), capital(member.name)]
-  if (softwareOf(member)?.startsWith('tskeeper') === false) return `${name} runs Apache ZooKeeper`
+  const [admin, name] = [adminUrlOf(member), capitalize(member.name)]
+  if (softwareVersionOf(member)?.startsWith('tskeeper') === false) return `${name} runs Apache ZooKeeper`
   if (admin === null) return `${name} ${member.client.kind === 'silent' ? 'is unreachable' : 'has no usable admin port'}`
   try {
     const response = await streamAdminCommand(admin, 'connections', connector.anonymous, null, AbortSignal.timeout(TIMEOUT_MS))

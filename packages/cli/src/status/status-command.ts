@@ -7,18 +7,18 @@ import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { Connector } from '../connect/connector.ts'
 import { connectTargetOf, SERVER_OPTIONS } from '../connect/options.ts'
-import { type ArchiveStatus, lossTexts, reachText } from '../survey/archives.ts'
-import { DIFFERENCE_ADVICE } from '../survey/digests.ts'
-import { capital, isUnlocated, STRANGER_ADVICE, softwareOf, whyNot } from '../survey/ensemble-info.ts'
+import { type ArchiveStatus, archiveGapTexts, restorableSinceText } from '../survey/archives.ts'
+import { DIGEST_MISMATCH_ADVICE } from '../survey/digests.ts'
+import { capitalize, hasUnknownAddress, NON_MEMBER_ADVICE, notServingReason, softwareVersionOf } from '../survey/ensemble-info.ts'
 import {
   type EnsembleMemberStatus,
   type EnsembleStatus,
   isReliable,
   measureEnsembleStatus,
-  separateServersText,
+  multipleStandalonesText,
 } from '../survey/ensemble-status.ts'
-import { startOf } from '../survey/find-ensemble.ts'
-import { queryEnsemble, type Start } from '../survey/query-ensemble.ts'
+import { discoverySeedsOf } from '../survey/find-ensemble.ts'
+import { type DiscoverySeeds, queryEnsemble } from '../survey/query-ensemble.ts'
 import { timeoutSeconds } from '../text/time-arguments.ts'
 
 const TIMEOUT_SECONDS = 300
@@ -52,7 +52,7 @@ export async function runStatus(args: readonly string[], environment: Environmen
   if (timeout !== undefined && !isWaiting) throw new CommandError('--timeout limits --wait, so it needs that option')
   const seconds = timeoutSeconds(timeout, TIMEOUT_SECONDS)
   const connector = await Connector.open(connectTargetOf(given.values, given.positionals), environment)
-  const start = await startOf(connector)
+  const start = await discoverySeedsOf(connector)
   environment.progress?.('Asking the members')
   const { status, problem } = isWaiting
     ? await untilInSync(start, seconds, connector)
@@ -67,7 +67,7 @@ export async function runStatus(args: readonly string[], environment: Environmen
  * at the previous poll.
  */
 async function untilInSync(
-  start: Start,
+  start: DiscoverySeeds,
   seconds: number,
   connector: Connector,
 ): Promise<{ status: EnsembleStatus; problem: string | null }> {
@@ -82,7 +82,7 @@ async function untilInSync(
     membership = ensemble.membership
     const status = await measureEnsembleStatus(ensemble, connector)
     const { members, hasQuorum, leader } = status
-    const unknown = members.filter(({ info }) => isUnlocated(info))
+    const unknown = members.filter(({ info }) => hasUnknownAddress(info))
     unknownPolls = unknown.length === 0 ? 0 : unknownPolls + 1
     const mayStart = unknownPolls < STARTING_POLLS && unknown.every(({ info }) => info.endpoint.secure !== undefined)
     if (hasQuorum && (areOthersUnknown(status) || !mayStart))
@@ -123,7 +123,7 @@ function statusJson({ members, archives, leader, hasQuorum, voters, difference }
     members: members.map((member) => {
       const { info, isUp, role, zxid, lag, connections, latencyMs } = member
       const { id, address } = info
-      const release = softwareOf(info)
+      const release = softwareVersionOf(info)
       return {
         id,
         address,
@@ -147,11 +147,13 @@ function awaitsRestore({ info }: EnsembleMemberStatus): boolean {
 }
 
 function problemOf({ info, isUp, isMember, whyDetached }: EnsembleMemberStatus): string | null {
-  if (!isMember) return STRANGER_ADVICE
+  if (!isMember) return NON_MEMBER_ADVICE
   const hung = info.diagnosis?.hung_disk
   if (hung != null) return `Its disk has not finished an operation on ${hung.path} for ${Math.round(hung.duration / 1000)} s.`
   if (isUp) return whyDetached
-  return info.diagnosis?.serving_state === 'serving' ? 'It is electing a leader, and keeps its clients meanwhile.' : whyNot(info)
+  return info.diagnosis?.serving_state === 'serving'
+    ? 'It is electing a leader, and keeps its clients meanwhile.'
+    : notServingReason(info)
 }
 
 function statusText(status: EnsembleStatus): string {
@@ -167,15 +169,17 @@ function statusText(status: EnsembleStatus): string {
   )
   const problems = members.flatMap((member) => {
     const problem = problemOf(member)
-    return problem === null ? [] : [shownText(`${capital(member.info.name)}: ${problem}`)]
+    return problem === null ? [] : [shownText(`${capitalize(member.info.name)}: ${problem}`)]
   })
   for (const archive of archives)
-    for (const text of [archive.problem ?? [], reachText(archive) ?? [], lossTexts(archive)].flat())
+    for (const text of [archive.problem ?? [], restorableSinceText(archive) ?? [], archiveGapTexts(archive)].flat())
       problems.push(shownText(`Archive ${archive.id}: ${text}`))
-  const unseen = members.filter(({ isUp, info }) => isUp && info.diagnosis === null && softwareOf(info)?.startsWith('tskeeper'))
+  const unseen = members.filter(
+    ({ isUp, info }) => isUp && info.diagnosis === null && softwareVersionOf(info)?.startsWith('tskeeper'),
+  )
   if (members.length > 1 && unseen.length > 0)
     problems.push(`The data of ${unseen.map(({ info }) => info.name).join(', ')} was not compared: no usable admin port.`)
-  for (const warning of dataWarnings) problems.push(`${warning} ${DIFFERENCE_ADVICE}`)
+  for (const warning of dataWarnings) problems.push(`${warning} ${DIGEST_MISMATCH_ADVICE}`)
   return [...table, '', ...problems, verdictOf(status), ...(members.some(awaitsRestore) ? [AWAITS_RESTORE_TEXT] : []), ''].join(
     '\n',
   )
@@ -184,9 +188,9 @@ function statusText(status: EnsembleStatus): string {
 function rowOf({ info, isUp, isMember, role, lag, connections, latencyMs }: EnsembleMemberStatus): string[] {
   const { id, address, diagnosis, client } = info
   const isRunning = diagnosis !== null || client.kind === 'not serving' || client.kind === 'report'
-  const state = isUp ? 'serving' : isRunning ? 'not serving' : isUnlocated(info) ? 'unknown' : 'unreachable'
+  const state = isUp ? 'serving' : isRunning ? 'not serving' : hasUnknownAddress(info) ? 'unknown' : 'unreachable'
   const latency = latencyMs === null ? null : `${latencyMs.average.toFixed(1)}/${latencyMs.max} ms`
-  return [id, address, isMember ? (role ?? state) : 'no member', softwareOf(info), lag, connections, latency].map((cell) =>
+  return [id, address, isMember ? (role ?? state) : 'no member', softwareVersionOf(info), lag, connections, latency].map((cell) =>
     shownText(String(cell ?? '-')),
   )
 }
@@ -204,7 +208,8 @@ function verdictOf(status: EnsembleStatus): string {
       return 'None of the named servers serves. Their addresses must be client ports, as in tskeeper status zk1:2181.'
     return areOthersUnknown(status)
       ? 'A quorum serves. The other members are unknown, because /zookeeper/config could not be read: set TSKEEPER_AUTH.'
-      : (separateServersText(status.members.map(({ info }) => info)) ?? 'A standalone server has no other voter to take over.')
+      : (multipleStandalonesText(status.members.map(({ info }) => info)) ??
+          'A standalone server has no other voter to take over.')
   }
   const { count, upCount, unknownCount, spareCount } = voters
   if (!hasQuorum)

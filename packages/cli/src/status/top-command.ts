@@ -9,7 +9,7 @@ import { sendAdminCommand } from '../connect/admin-client.ts'
 import { Connector } from '../connect/connector.ts'
 import { connectTargetOf, SERVER_OPTIONS } from '../connect/options.ts'
 import type { MemberInfo } from '../survey/ensemble-info.ts'
-import { adminOf, findEnsemble, whyNoAdmin } from '../survey/find-ensemble.ts'
+import { adminUnavailableReason, adminUrlOf, findEnsemble } from '../survey/find-ensemble.ts'
 import { type AbsentMember, type TopOutput, topLines } from './top-text.ts'
 
 /** A member measures for two seconds. */
@@ -89,11 +89,11 @@ class EnsembleMeter {
   ): Promise<{ report: TopReport } | { problem: string; status: number }> {
     const { id, address, client, diagnosis } = member
     const who = id === null ? `The server at ${address}` : `Server ${id} (${address})`
-    const admin = adminOf(member)
+    const admin = adminUrlOf(member)
     const software = client.kind === 'report' ? client.report.software : `tskeeper ${diagnosis?.version}`
     if (!software.startsWith('tskeeper'))
       return { problem: `${who} runs Apache's ${software}, which does not measure its load.`, status: 0 }
-    if (admin === null) return { problem: whyNoAdmin(member), status: 0 }
+    if (admin === null) return { problem: adminUnavailableReason(member), status: 0 }
     const timeout = AbortSignal.timeout(TIMEOUT_MS)
     try {
       const signal = stopped === undefined ? timeout : AbortSignal.any([timeout, stopped])
@@ -147,7 +147,7 @@ async function refresh(
       if (round % ROUNDS_PER_SEARCH > 0 || quit.signal.aborted) continue
       const found = await find().catch(() => [])
       // If the named server is down, the search finds only that one.
-      if (found.some((member) => adminOf(member) !== null)) meter.members = found
+      if (found.some((member) => adminUrlOf(member) !== null)) meter.members = found
     }
   } finally {
     if (stdin.isTTY) stdin.setRawMode(false).off('data', onKey).pause()

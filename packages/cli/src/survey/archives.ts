@@ -3,7 +3,7 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import { timeText } from '@tskeeper/server/internal/time-text'
 import { isArchive } from '@tskeeper/server/internal/tools'
-import { type ArchiveReport, type Diagnosis, type MemberInfo, softwareOf } from './ensemble-info.ts'
+import { type ArchiveReport, type Diagnosis, type MemberInfo, softwareVersionOf } from './ensemble-info.ts'
 import type { Ensemble } from './query-ensemble.ts'
 
 /** An archive reports twice a tick, so a healthy one is far below this. */
@@ -47,7 +47,7 @@ export function archivesOf({ membership, archives = [] }: Ensemble, leader: Memb
     return {
       id,
       host,
-      release: selfReport === undefined ? null : softwareOf(selfReport),
+      release: selfReport === undefined ? null : softwareVersionOf(selfReport),
       isUp,
       lag: report?.lag ?? null,
       lagMs: report?.lag_time ?? null,
@@ -82,13 +82,13 @@ function problemOf(isUp: boolean | null, report: ArchiveReport | undefined, self
 }
 
 /** Null if the oldest restorable moment is unknown. */
-export function reachText({ oldestRestorableMs: oldestMs }: ArchiveStatus): string | null {
+export function restorableSinceText({ oldestRestorableMs: oldestMs }: ArchiveStatus): string | null {
   if (oldestMs === undefined) return null
   return oldestMs === null ? 'It can restore only its latest state.' : `Its oldest restorable moment is ${timeText(oldestMs)}.`
 }
 
 /** One sentence for each period within its retention that the archive cannot restore. */
-export function lossTexts({ lostFromMs, gaps }: ArchiveStatus): string[] {
+export function archiveGapTexts({ lostFromMs, gaps }: ArchiveStatus): string[] {
   const texts = gaps.map(({ afterZxid, lastZxid, fromMs, untilMs }) => {
     const period = `${fromMs === null ? '' : ` after ${timeText(fromMs)}`}${untilMs === null ? '' : ` until ${timeText(untilMs)}`}`
     return `Its logs have a gap: they lack the transactions after ${afterZxid}, up to ${lastZxid}, or the snapshot before them.${period && ` It cannot restore the moments${period}.`}`

@@ -4,10 +4,10 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import { fingerprintOf, makeQuorumVerifier } from '@tskeeper/server/internal/tools'
 import type { Connector } from '../connect/connector.ts'
-import { type Diagnosis, type EnsembleInfo, isStranger, type MemberInfo } from './ensemble-info.ts'
+import { type Diagnosis, type EnsembleInfo, isNonMember, type MemberInfo } from './ensemble-info.ts'
 import { queryAdminFields } from './query-member.ts'
 
-export interface Difference {
+export interface DigestMismatch {
   readonly zxid: number
   /** The members with equal digests at `zxid`, the group with the most voters first. */
   readonly groups: readonly (readonly MemberInfo[])[]
@@ -15,7 +15,7 @@ export interface Difference {
   readonly minority: readonly MemberInfo[]
 }
 
-export const DIFFERENCE_ADVICE = 'See TskeeperDataDiffer in docs/operating/runbook.md.'
+export const DIGEST_MISMATCH_ADVICE = 'See TskeeperDataDiffer in docs/operating/runbook.md.'
 
 /** Earlier releases report their digests only in the command `hash`. */
 export async function withDigests(info: MemberInfo, connector: Connector): Promise<MemberInfo> {
@@ -31,9 +31,9 @@ export async function withDigests(info: MemberInfo, connector: Connector): Promi
 }
 
 /** Null if each pair of members agrees at the newest zxid that both report. A later write can repair an earlier difference. */
-export function differenceOf({ members, membership }: Omit<EnsembleInfo, 'file'>): Difference | null {
+export function findDigestMismatch({ members, membership }: Omit<EnsembleInfo, 'file'>): DigestMismatch | null {
   if (membership === null) return null
-  const all = members.filter((info) => !isStranger(info, membership)).map((info) => ({ info, at: digestsOf(info.diagnosis) }))
+  const all = members.filter((info) => !isNonMember(info, membership)).map((info) => ({ info, at: digestsOf(info.diagnosis) }))
   const zxids = all.flatMap((one) =>
     all.flatMap((other) => {
       const common = [...one.at.keys()].filter((zxid) => other.at.has(zxid)).toSorted((left, right) => right - left)
@@ -55,13 +55,13 @@ export function differenceOf({ members, membership }: Omit<EnsembleInfo, 'file'>
 }
 
 /** Whether there are several members, and all report a digest for one zxid. */
-export function areComparable({ members }: EnsembleInfo): boolean {
+export function areDigestsComparable({ members }: EnsembleInfo): boolean {
   const [first, ...others] = members.map(({ diagnosis }) => digestsOf(diagnosis))
   return others.length > 0 && [...(first?.keys() ?? [])].some((zxid) => others.every((at) => at.has(zxid)))
 }
 
 /** Reports each member whose digest differs from its leader's last transaction, unless all members agree now. */
-export function suspicionsOf(members: readonly MemberInfo[]): string[] {
+export function digestWarningsOf(members: readonly MemberInfo[]): string[] {
   const newest = new Set(members.map(({ diagnosis }) => diagnosis?.digests?.at(-1)?.digest))
   if (members.length > 1 && newest.size === 1 && !newest.has(undefined)) return []
   return members
@@ -72,7 +72,7 @@ export function suspicionsOf(members: readonly MemberInfo[]): string[] {
     )
 }
 
-export function differenceText({ zxid, groups, minority }: Difference): string {
+export function digestMismatchText({ zxid, groups, minority }: DigestMismatch): string {
   const names = (group: readonly MemberInfo[]): string => group.map(({ name }) => name).join(' and ')
   return minority.length > 0
     ? `The data of ${names(minority)} differ from those of the majority, by the digests at zxid ${hexText(zxid)}.`

@@ -164,21 +164,21 @@ export function isServing({ diagnosis, client }: MemberInfo): boolean {
 }
 
 /** The membership does not say where the member listens, so it may well be serving. */
-export function isUnlocated({ endpoint, diagnosis, adminProblem }: MemberInfo): boolean {
+export function hasUnknownAddress({ endpoint, diagnosis, adminProblem }: MemberInfo): boolean {
   return endpoint.client === null && diagnosis === null && adminProblem === null
 }
 
 /** A named server that the membership lacks, for example because it was removed. */
-export function isStranger({ id }: MemberInfo, membership: Membership | null): boolean {
+export function isNonMember({ id }: MemberInfo, membership: Membership | null): boolean {
   return membership !== null && (id === null || !membership.members.has(id))
 }
 
-export const STRANGER_ADVICE = 'No member has this address. If the server was removed, take it out of TSKEEPER_SERVER.'
+export const NON_MEMBER_ADVICE = 'No member has this address. If the server was removed, take it out of TSKEEPER_SERVER.'
 
 export const TLS_ADVICE = 'your TLS settings with --ca FILE or --client-configuration FILE, or the admin ports with --admin'
 
 /** Explains why a member is not serving, using its own reason if it reports one. */
-export function whyNot({ endpoint, diagnosis, client, adminProblem }: MemberInfo): string {
+export function notServingReason({ endpoint, diagnosis, client, adminProblem }: MemberInfo): string {
   if (diagnosis?.reason != null) return diagnosis.reason
   if (diagnosis?.serving_state === 'read-only' || client.kind === 'report')
     return 'It has no leader and serves in read-only mode.'
@@ -192,16 +192,16 @@ export function whyNot({ endpoint, diagnosis, client, adminProblem }: MemberInfo
 }
 
 /** The members that returned a diagnosis. */
-export function diagnosed(info: EnsembleInfo): readonly (MemberInfo & { readonly diagnosis: Diagnosis })[] {
+export function membersWithDiagnosis(info: EnsembleInfo): readonly (MemberInfo & { readonly diagnosis: Diagnosis })[] {
   return info.members.flatMap((member) => (member.diagnosis === null ? [] : [{ ...member, diagnosis: member.diagnosis }]))
 }
 
-export function softwareOf({ diagnosis, client }: MemberInfo): string | null {
+export function softwareVersionOf({ diagnosis, client }: MemberInfo): string | null {
   if (diagnosis !== null) return softwareName(diagnosis.version)
   return client.kind === 'report' ? client.report.software : null
 }
 
 /** For a member's name at the start of a sentence. */
-export function capital(text: string): string {
+export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1)
 }

@@ -3,8 +3,8 @@
 import { makeQuorumVerifier, quorumStatus, SyncJudge, type SyncReport } from '@tskeeper/server/internal/tools'
 import type { Connector } from '../connect/connector.ts'
 import { type ArchiveStatus, archivesOf } from './archives.ts'
-import { type Difference, differenceOf, differenceText, suspicionsOf, withDigests } from './digests.ts'
-import { isServing, isStranger, isUnlocated, type MemberInfo } from './ensemble-info.ts'
+import { type DigestMismatch, digestMismatchText, digestWarningsOf, findDigestMismatch, withDigests } from './digests.ts'
+import { hasUnknownAddress, isNonMember, isServing, type MemberInfo } from './ensemble-info.ts'
 import type { Ensemble } from './query-ensemble.ts'
 import { queryClientPort, queryDiagnosis, queryFollowerCount } from './query-member.ts'
 
@@ -12,7 +12,7 @@ export interface EnsembleMemberStatus {
   readonly info: MemberInfo
   /** It follows a leader, leads, or serves alone. */
   readonly isUp: boolean
-  /** See `isStranger`. */
+  /** See `isNonMember`. */
   readonly isMember: boolean
   /** As `srvr` shows it. Null unless the member is up and says it. */
   readonly role: string | null
@@ -33,7 +33,7 @@ export interface EnsembleStatus {
   readonly archives: readonly ArchiveStatus[]
   readonly leader: EnsembleMemberStatus | null
   readonly hasQuorum: boolean
-  readonly difference: Difference | null
+  readonly difference: DigestMismatch | null
   /** Sentences about data that differ, or may differ. */
   readonly dataWarnings: readonly string[]
   /** Null for a standalone server, and if the membership is unknown. */
@@ -69,7 +69,7 @@ export async function followerCountOf(members: readonly MemberInfo[], connector:
 export function ensembleStatusOf(ensemble: Ensemble, followerCount: number | null = null): EnsembleStatus {
   const { members, membership } = ensemble
   const readings = members.map(readingOf).map((each) => {
-    const isMember = !isStranger(each.info, membership)
+    const isMember = !isNonMember(each.info, membership)
     const isJudged = each.isUp && (isMember || each.role === 'leader')
     return { ...each, isMember, report: isJudged ? reportOf(each, followerCount) : null }
   })
@@ -81,15 +81,15 @@ export function ensembleStatusOf(ensemble: Ensemble, followerCount: number | nul
     isCompleteAt: (zxid: number) => judge.isComplete(report ?? reportOf(each, null), zxid),
   }))
   const leader = standings[readings.findIndex(({ report }) => report !== null && report === judge.leader)] ?? null
-  const difference = differenceOf({ members, membership })
-  const dataWarnings = difference === null ? suspicionsOf(members) : [differenceText(difference)]
+  const difference = findDigestMismatch({ members, membership })
+  const dataWarnings = difference === null ? digestWarningsOf(members) : [digestMismatchText(difference)]
   const up = standings.filter(({ isUp, isMember }) => isUp && isMember)
   const found = { members: standings, archives: archivesOf(ensemble, leader?.info), difference, dataWarnings, leader }
   // A member serves only while it has a leader, so without a membership it stands for a quorum.
   if (membership === null) return { ...found, hasQuorum: up.length > 0, voters: null }
   const verifier = makeQuorumVerifier(membership)
   const ids = up.flatMap(({ info }) => info.id ?? [])
-  const unknownIds = members.flatMap((info) => (isUnlocated(info) ? (info.id ?? []) : []))
+  const unknownIds = members.flatMap((info) => (hasUnknownAddress(info) ? (info.id ?? []) : []))
   const { voterCount: count, upCount, unknownCount } = quorumStatus(verifier, new Set(ids), new Set(unknownIds))
   const reliableIds = up.filter(isReliable).flatMap(({ info }) => info.id ?? [])
   const { spareCount } = quorumStatus(verifier, new Set(reliableIds), new Set(unknownIds))
@@ -100,7 +100,7 @@ export function ensembleStatusOf(ensemble: Ensemble, followerCount: number | nul
 }
 
 /** Null unless several standalone servers were named. Two names of one server do not count. */
-export function separateServersText(members: readonly MemberInfo[]): string | null {
+export function multipleStandalonesText(members: readonly MemberInfo[]): string | null {
   const alone = members.filter(({ diagnosis }) => diagnosis?.server_state === 'standalone')
   if (new Set(alone.flatMap(({ diagnosis }) => diagnosis?.instance ?? [])).size < 2) return null
   return `The servers at ${alone.map(({ address }) => address).join(', ')} run standalone, and each has its own data.`

@@ -16,8 +16,8 @@ import {
 } from '../connect/local-config.ts'
 import { clientAddresses, type Endpoint, endpointsOf, hasPortOf, type KnownEndpoint } from '../connect/member-endpoints.ts'
 import { type ConnectTarget, DEFAULT_CLIENT_ADDRESS, givenConnectString, SERVER_VARIABLE } from '../connect/options.ts'
-import { capital, type MemberInfo, whyNot } from './ensemble-info.ts'
-import { type Ensemble, queryEnsemble, type Start } from './query-ensemble.ts'
+import { capitalize, type MemberInfo, notServingReason } from './ensemble-info.ts'
+import { type DiscoverySeeds, type Ensemble, queryEnsemble } from './query-ensemble.ts'
 
 const DEFAULT_ADMIN_ADDRESS = 'localhost:8080'
 const MEMBERSHIP_TIMEOUT_MS = 4000
@@ -34,32 +34,32 @@ export interface AdminTarget {
 
 /** Asks all members. Those that do not answer are part of the result. */
 export async function findEnsemble(connector: Connector): Promise<Ensemble> {
-  return queryEnsemble(await startOf(connector), connector)
+  return queryEnsemble(await discoverySeedsOf(connector), connector)
 }
 
 /** Where to begin. Throws a `CommandError` for an invalid address. */
-export async function startOf(connector: Connector): Promise<Start> {
+export async function discoverySeedsOf(connector: Connector): Promise<DiscoverySeeds> {
   const { target, environment } = connector
-  const named = await namedStart(target, environment)
+  const named = await explicitSeeds(target, environment)
   const localPath = named === null ? defaultConfigPath(environment) : null
-  const start = named ?? (localPath === null ? await defaultStart() : localSeeds(readLocalConfig(localPath, environment)))
+  const start = named ?? (localPath === null ? await defaultSeeds() : localSeeds(readLocalConfig(localPath, environment)))
   return withMembershipReader(start, connector)
 }
 
-export function defaultStart(): Promise<Start> {
+export function defaultSeeds(): Promise<DiscoverySeeds> {
   return clientStart([DEFAULT_CLIENT_ADDRESS], 'A server')
 }
 
 /** Lets the search open a session, if a member does not list the others at its admin port. */
-export function withMembershipReader(start: Start, connector: Connector): Start {
+export function withMembershipReader(start: DiscoverySeeds, connector: Connector): DiscoverySeeds {
   return { ...start, readMembership: (address) => readMembership(address, connector) }
 }
 
 /** Null if neither the command line nor the environment names a server. */
-export async function namedStart(
+export async function explicitSeeds(
   { server = [], admin }: ConnectTarget,
   environment: Pick<Environment, 'variables'>,
-): Promise<Start | null> {
+): Promise<DiscoverySeeds | null> {
   if (server.length > 0 && admin !== undefined)
     throw new CommandError('Name the members by their client ports or by their admin ports, not by both')
   if (server.length > 0) return clientStart(server, 'A server')
@@ -74,20 +74,25 @@ export async function namedStart(
   return { endpoints, membership: null, known: [], areAdminsNamed: true }
 }
 
-async function clientStart(connectStrings: readonly string[], source: string): Promise<Start> {
+async function clientStart(connectStrings: readonly string[], source: string): Promise<DiscoverySeeds> {
   const addresses = (await Promise.all(connectStrings.map((text) => clientAddresses(text.trim(), source)))).flat()
   const distinct = new Map(addresses.map((address) => [`${address.host} ${address.port}`, address]))
   return { endpoints: endpointsOf([...distinct.values()]), membership: null, known: [], areAdminsNamed: false }
 }
 
 /** Begins with the server of a local configuration file. */
-export function localSeeds(localConfig: LocalConfig): Start {
+export function localSeeds(localConfig: LocalConfig): DiscoverySeeds {
   const { info, config } = localConfig
   if (config === null) throw new CommandError(`A server cannot start with ${info.path}: ${info.error}`)
-  return { endpoints: [localEndpoint(config)], membership: info.membership, known: knownFrom(localConfig), areAdminsNamed: false }
+  return {
+    endpoints: [localEndpoint(config)],
+    membership: info.membership,
+    known: endpointsFromConfig(localConfig),
+    areAdminsNamed: false,
+  }
 }
 
-export function knownFrom({ info, config }: LocalConfig): readonly KnownEndpoint[] {
+export function endpointsFromConfig({ info, config }: LocalConfig): readonly KnownEndpoint[] {
   const { membership, myId } = info
   const member = myId === null ? undefined : membership?.members.get(myId)
   const host = member?.addresses[0]?.host
@@ -126,17 +131,17 @@ export async function readMembership(
 }
 
 /** The URL of a member's admin commands; null if the member cannot be asked there. A guess must at least have the right ports. */
-export function adminOf({ endpoint, diagnosis, isAdminVerified }: MemberInfo): URL | null {
+export function adminUrlOf({ endpoint, diagnosis, isAdminVerified }: MemberInfo): URL | null {
   return diagnosis !== null || isAdminVerified ? endpoint.admin : null
 }
 
 /** One line that says why a member cannot be asked at its admin port, or why that port is not verified. */
-export function whyNoAdmin(member: MemberInfo): string {
+export function adminUnavailableReason(member: MemberInfo): string {
   const { name, id, address, endpoint, diagnosis, client, adminProblem } = member
-  const who = capital(id === null ? name : `${name} (${address})`)
+  const who = capitalize(id === null ? name : `${name} (${address})`)
   if (diagnosis !== null)
     return `${who} cannot prove that ${endpoint.admin?.host} is its admin port. If it is, pass --admin ${endpoint.admin?.host}`
-  if (client.kind === 'silent' || client.kind === 'foreign') return `${who} is unreachable. ${whyNot(member)}`
+  if (client.kind === 'silent' || client.kind === 'foreign') return `${who} is unreachable. ${notServingReason(member)}`
   if (adminProblem?.startsWith('No HTTPS')) return `${who} has no usable admin port. ${adminProblem}`
   return `${who} has no usable admin port: ${adminProblem ?? 'it is unknown'}. Name it with --admin HOST:PORT`
 }
@@ -148,7 +153,7 @@ export function whyNoAdmin(member: MemberInfo): string {
 export async function adminTarget(target: ConnectTarget, environment: Environment, option = '--admin'): Promise<AdminTarget> {
   const { server = [], admin } = target
   const connector = await Connector.open(target, environment, option)
-  const start = server.length === 0 && admin !== undefined ? null : await namedStart(target, environment)
+  const start = server.length === 0 && admin !== undefined ? null : await explicitSeeds(target, environment)
   if (start === null) {
     const items = splitCommaLists(admin ?? [DEFAULT_ADMIN_ADDRESS])
     const servers = (items.length === 0 ? [''] : items).map((text) => adminAddress(text, option))
@@ -156,8 +161,8 @@ export async function adminTarget(target: ConnectTarget, environment: Environmen
     return { servers, connector, isDefault: admin === undefined }
   }
   const named = (await queryEnsemble(withMembershipReader(start, connector), connector)).members.filter(({ isNamed }) => isNamed)
-  const servers = named.flatMap((member) => (member.isAdminVerified ? (adminOf(member) ?? []) : []))
-  if (servers.length === 0) throw new CommandError(named.map(whyNoAdmin).join('\n'))
+  const servers = named.flatMap((member) => (member.isAdminVerified ? (adminUrlOf(member) ?? []) : []))
+  if (servers.length === 0) throw new CommandError(named.map(adminUnavailableReason).join('\n'))
   return { servers, connector, isDefault: false }
 }
 

@@ -15,9 +15,9 @@ import {
   unmatchedMembers,
 } from '../connect/member-endpoints.ts'
 import { type ClosedPort, type EnsembleInfo, isServing, type MemberInfo } from './ensemble-info.ts'
-import { announcementAt, type MemberProbeResult, queryMember } from './query-member.ts'
+import { type MemberProbeResult, queryAdminAnnouncement, queryMember } from './query-member.ts'
 
-export interface Start {
+export interface DiscoverySeeds {
   /** The servers to query first. */
   readonly endpoints: readonly Endpoint[]
   /** The membership to use if none of these servers reports one. */
@@ -37,7 +37,7 @@ export interface Start {
 export type Ensemble = Omit<EnsembleInfo, 'file'>
 
 /** Also tells the connector which admin ports may get the login. */
-export async function queryEnsemble(start: Start, connector: Connector): Promise<Ensemble> {
+export async function queryEnsemble(start: DiscoverySeeds, connector: Connector): Promise<Ensemble> {
   const ensemble = await search(start, connector)
   // Two members can lead to one port, so the proofs come last.
   for (const { endpoint } of ensemble.members) if (endpoint.admin !== null) connector.trust(endpoint.admin, false)
@@ -48,7 +48,7 @@ export async function queryEnsemble(start: Start, connector: Connector): Promise
   return { ...ensemble, members: members.filter((each) => !archives.includes(each)), archives }
 }
 
-async function search(start: Start, connector: Connector): Promise<Ensemble> {
+async function search(start: DiscoverySeeds, connector: Connector): Promise<Ensemble> {
   const isTlsRequired = start.areAdminsNamed && start.endpoints.some(({ admin }) => admin?.protocol === 'https:')
   const query = (endpoint: Endpoint): Promise<MemberProbeResult> => queryMember(endpoint, connector, isTlsRequired)
   const identified = await Promise.all(
@@ -132,7 +132,7 @@ function isBetter(own: MemberProbeResult, alias: MemberProbeResult, areAddresses
 async function withoutOtherServer(
   reply: MemberProbeResult,
   endpoint: Endpoint,
-  { membership }: Start,
+  { membership }: DiscoverySeeds,
 ): Promise<MemberProbeResult> {
   const { diagnosis, instance } = reply
   if (!endpoint.isAdminConfigured || diagnosis === null || instance !== undefined || hasPortOf(endpoint, diagnosis)) return reply
@@ -145,7 +145,7 @@ async function withoutOtherServer(
 
 async function identify(
   reply: MemberProbeResult,
-  start: Start,
+  start: DiscoverySeeds,
 ): Promise<{ answer: MemberProbeResult; membership: Membership | null }> {
   const { diagnosis, client, endpoint } = reply
   if (diagnosis !== null) return { answer: reply, membership: listOf(reply) }
@@ -224,7 +224,7 @@ async function areAddressesValid(
     const client = endpoint?.client ?? (connector.hasTls ? endpoint?.secure : null) ?? null
     if (client === null || reply.client.kind === 'silent' || found.some((each) => idOf(each) === member?.id)) return false
     if (reply.endpoint.client !== null && addressText(client) === addressText(reply.endpoint.client)) return true
-    return instance !== undefined && (await announcementAt(client, connector))?.instance === instance
+    return instance !== undefined && (await queryAdminAnnouncement(client, connector))?.instance === instance
   })
   return (await Promise.all(results)).includes(true)
 }

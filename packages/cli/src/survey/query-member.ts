@@ -60,7 +60,7 @@ async function queryByAdminPort(endpoint: Endpoint, connector: Connector): Promi
   // If the admin port is forwarded, the number of the client port may lead to another server, which must get no session.
   const instance = examined.diagnosis?.instance
   const isCheckable = client !== null && instance !== undefined && reply.kind !== 'silent'
-  if (isCheckable && (await announcementAt(client, connector))?.instance !== instance)
+  if (isCheckable && (await queryAdminAnnouncement(client, connector))?.instance !== instance)
     return { ...examined, endpoint: { ...endpoint, client: null }, client: { kind: 'unasked' }, isAdminVerified }
   return { ...examined, endpoint: { ...endpoint, client }, client: reply, isAdminVerified }
 }
@@ -102,7 +102,7 @@ async function queryByClientPort(
   if (isSecure && !connector.hasTls) return byGuess(usual, { kind: 'unasked' })
   const reply = await queryClientPort(isSecure ? { ...client, isSecure } : client, connector)
   const mayAnnounce = reply.kind === 'report' ? !WITHOUT_ANNOUNCEMENT.test(reply.report.software) : reply.kind === 'not serving'
-  const announced = mayAnnounce ? await announcementAt(client, connector) : null
+  const announced = mayAnnounce ? await queryAdminAnnouncement(client, connector) : null
   if (announced === null) return byGuess(usual ?? (await query(guess, isPlausible)), reply)
   const { instance } = announced
   if (announced.admin === null) return { ...byGuess(unexamined('its admin server is not running'), reply), instance }
@@ -139,7 +139,7 @@ function adminUrls(host: string, admin: AdminPlace, isTlsRequired: boolean): URL
 }
 
 /** Null if the server does not know the word. */
-export async function announcementAt(client: HostPort, connector: Connector): Promise<Announcement | null> {
+export async function queryAdminAnnouncement(client: HostPort, connector: Connector): Promise<Announcement | null> {
   const { text } = await connector.sendWord(client, 'admn')
   try {
     const { instance, admin } = JSON.parse(text) as Announcement

@@ -5,18 +5,18 @@ import { checkAdminPorts } from '../../src/doctor/checks/admin-ports.ts'
 import { checkBackgroundTasks } from '../../src/doctor/checks/background-tasks.ts'
 import { checkCertificates } from '../../src/doctor/checks/certificates.ts'
 import { checkClocks } from '../../src/doctor/checks/clocks.ts'
+import { checkConfigFile } from '../../src/doctor/checks/config-file.ts'
 import { checkDiskSpace } from '../../src/doctor/checks/disk-space.ts'
 import { checkDiskSpeed } from '../../src/doctor/checks/disk-speed.ts'
-import { checkFiles } from '../../src/doctor/checks/files.ts'
+import { checkLargeChildLists } from '../../src/doctor/checks/large-child-lists.ts'
 import { checkLeaders } from '../../src/doctor/checks/leaders.ts'
-import { checkLimits } from '../../src/doctor/checks/limits.ts'
-import { checkLongLists } from '../../src/doctor/checks/long-lists.ts'
 import { checkListedPorts, checkMembership } from '../../src/doctor/checks/membership.ts'
 import { checkPorts } from '../../src/doctor/checks/ports.ts'
 import { checkQuarantine, checkRepairs } from '../../src/doctor/checks/quarantine.ts'
 import { checkQuorum } from '../../src/doctor/checks/quorum.ts'
 import { checkResources } from '../../src/doctor/checks/resources.ts'
 import { checkSequences } from '../../src/doctor/checks/sequences.ts'
+import { checkSettingMismatches } from '../../src/doctor/checks/setting-mismatches.ts'
 import { checkVersions } from '../../src/doctor/checks/versions.ts'
 import { checkVoters } from '../../src/doctor/checks/voters.ts'
 import { CHECKS } from '../../src/doctor/checks.ts'
@@ -89,7 +89,7 @@ test("0.0.0.0 in a server's own line and different client ports are not reported
 
 test('limits that differ are named with their values', () => {
   const limits = { tickTime: 2000, 'jute.maxbuffer': 4_194_304 }
-  expect(told(checkLimits(exampleEnsembleInfo([exampleMember(1), exampleMember(2, {}, { limits })])))).toEqual([
+  expect(told(checkSettingMismatches(exampleEnsembleInfo([exampleMember(1), exampleMember(2, {}, { limits })])))).toEqual([
     'warning: The members have different values of jute.maxbuffer (server 1: 1048575, server 2: 4194304).',
   ])
 })
@@ -162,7 +162,7 @@ test('set-aside data is reported as a note that lists its folders', () => {
 
 test('the long lists of two closed nodes are two warnings, however many members have sent them', () => {
   const lists = { oversized_lists: [20, 30].map((children) => ({ path: 'a closed node', children, bytes: 2_000_000 })) }
-  expect(told(checkLongLists(exampleEnsembleInfo([exampleMember(1, {}, lists), exampleMember(2, {}, lists)])))).toEqual([
+  expect(told(checkLargeChildLists(exampleEnsembleInfo([exampleMember(1, {}, lists), exampleMember(2, {}, lists)])))).toEqual([
     'warning: A client has listed a closed node, whose 20 children take about 2000000 bytes.',
     'warning: A client has listed a closed node, whose 30 children take about 2000000 bytes.',
   ])
@@ -216,7 +216,7 @@ test('the configuration file is checked for startup errors, and compared with th
     limits: { tickTime: 2000, 'jute.maxbuffer': 1_048_575 },
   }
   const judged = (changed: Partial<ConfigFileInfo>) =>
-    told(checkFiles({ ...exampleEnsembleInfo(), file: { ...file, ...changed } }))
+    told(checkConfigFile({ ...exampleEnsembleInfo(), file: { ...file, ...changed } }))
   expect(judged({})).toEqual([])
   expect(judged({ error: 'dataDir is not set' })).toEqual(['error: A server cannot start with /etc/zoo.cfg: dataDir is not set'])
   expect(judged({ warnings: ['the key tickTyme is unknown'] })).toEqual(['warning: /etc/zoo.cfg: the key tickTyme is unknown'])

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { readLocalConfig } from '../../src/connect/local-config.ts'
-import { checkLocalCertificateName } from '../../src/doctor/next-start.ts'
+import { checkLocalCertificateName } from '../../src/doctor/startup-checks.ts'
 import { runCommand } from '../../src/run-command.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 

@@ -1,7 +1,7 @@
 import { parseMembershipText, parseSrvrAnswer } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
-import { checkFiles } from '../../src/doctor/checks/files.ts'
-import { checkInheritance } from '../../src/doctor/checks/inherited-acls.ts'
+import { checkConfigFile } from '../../src/doctor/checks/config-file.ts'
+import { checkAclInheritance } from '../../src/doctor/checks/inherited-acls.ts'
 import type { MemberInfo } from '../../src/survey/ensemble-info.ts'
 import { exampleEnsembleInfo, exampleMember, MEMBER_LINES, unreachableMember } from './example-info.ts'
 
@@ -26,7 +26,7 @@ test.each([
   ['has no admin port', withoutAdmin('3.9.5-tskeeper.0.5.0'), 'warning', 'unknown'],
   ['is down', unreachableMember(3), 'warning', 'unknown'],
 ])('a voter that %s is reported', (_, third, severity, value) => {
-  expect(checkInheritance(exampleEnsembleInfo([withPaths(1), withPaths(2), third]))).toMatchObject([
+  expect(checkAclInheritance(exampleEnsembleInfo([withPaths(1), withPaths(2), third]))).toMatchObject([
     { severity, problem: expect.stringContaining(`(server 1: /app; server 2: /app; server 3: ${value})`) },
   ])
 })
@@ -34,17 +34,17 @@ test.each([
 test('an observer that differs causes only a warning, because it cannot lead', () => {
   const membership = parseMembershipText(MEMBER_LINES.replace('zk3:2888:3888:participant', 'zk3:2888:3888:observer'), true)
   const info = { ...exampleEnsembleInfo([withPaths(1), withPaths(2), withPaths(3, '')]), membership }
-  expect(checkInheritance(info)).toMatchObject([{ severity: 'warning' }])
+  expect(checkAclInheritance(info)).toMatchObject([{ severity: 'warning' }])
 })
 
 test('nothing is reported if all members agree, or if none has the setting', () => {
-  expect(checkInheritance(exampleEnsembleInfo([1, 2, 3].map((id) => withPaths(id))))).toEqual([])
-  expect(checkInheritance(exampleEnsembleInfo([withPaths(1, ''), exampleMember(2), unreachableMember(3)]))).toEqual([])
+  expect(checkAclInheritance(exampleEnsembleInfo([1, 2, 3].map((id) => withPaths(id))))).toEqual([])
+  expect(checkAclInheritance(exampleEnsembleInfo([withPaths(1, ''), exampleMember(2), unreachableMember(3)]))).toEqual([])
 })
 
 test('a setting in the file that the server does not have yet is reported', () => {
   const file = { path: 'zoo.cfg', error: null, warnings: [], myId: 1, membership: null, limits: {}, aclInherit: '/app' }
-  expect(checkFiles({ ...exampleEnsembleInfo([withPaths(1, '')]), file })).toMatchObject([
+  expect(checkConfigFile({ ...exampleEnsembleInfo([withPaths(1, '')]), file })).toMatchObject([
     { problem: expect.stringContaining('acl.inherit is /app in the file and not set in the server') },
   ])
 })

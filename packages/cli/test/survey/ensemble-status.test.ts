@@ -1,8 +1,8 @@
 import { parseMembershipText, parseSrvrAnswer } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
-import { checkContact, checkData, isContactKnown } from '../../src/doctor/checks/sync.ts'
+import { checkDataConsistency, checkLeaderContact, isLeaderContactKnown } from '../../src/doctor/checks/replication.ts'
 import { type ArchiveStatus, isArchiveInSync } from '../../src/survey/archives.ts'
-import { areComparable } from '../../src/survey/digests.ts'
+import { areDigestsComparable } from '../../src/survey/digests.ts'
 import type { Diagnosis } from '../../src/survey/ensemble-info.ts'
 import { ensembleStatusOf, isReliable } from '../../src/survey/ensemble-status.ts'
 import { exampleEnsembleInfo, exampleMember } from '../doctor/example-info.ts'
@@ -36,7 +36,7 @@ test('a follower of an older epoch is not in sync, and its backup is not complet
   const info = idle({}, {}, { epoch: 1 })
   expect(lags(info)).toEqual([0, 0, null])
   expect(ensembleStatusOf(info).members[2]?.isCompleteAt(OLD)).toBe(false)
-  expect(checkContact(info)).toMatchObject([
+  expect(checkLeaderContact(info)).toMatchObject([
     { problem: 'Server 3 is not in sync. It is still in epoch 1, but epoch 2 has begun.' },
   ])
 })
@@ -65,25 +65,25 @@ test("Apache's members are judged by their zxids and the leader's count of follo
 })
 
 test('the minority is named at a zxid that all report, even if it leads', () => {
-  expect(checkData(idle(digests(1, 9, 9), digests(1, 2, 3), digests(1, 2)))).toMatchObject([
+  expect(checkDataConsistency(idle(digests(1, 9, 9), digests(1, 2, 3), digests(1, 2)))).toMatchObject([
     { severity: 'error', problem: 'The data of server 1 differ from those of the majority, by the digests at zxid 0x2.' },
   ])
 })
 
 test('without a majority no member is blamed', () => {
-  expect(checkData(idle(digests(1), digests(2)))).toMatchObject([
+  expect(checkDataConsistency(idle(digests(1), digests(2)))).toMatchObject([
     { problem: expect.stringContaining('no digest has a majority: server 1 against server 2') },
   ])
 })
 
 test('lag and a repaired difference are no damage', () => {
-  expect(checkData(idle(digests(9, 2, 3), digests(1, 2), digests(1, 2, 3, 4)))).toEqual([])
+  expect(checkDataConsistency(idle(digests(9, 2, 3), digests(1, 2), digests(1, 2, 3, 4)))).toEqual([])
 })
 
 test("a member's own mismatch is a warning unless all members agree", () => {
   const alarmed = { ...digests(1), digest_differs: true }
-  expect(checkData(idle({}, alarmed, digests(1)))).toMatchObject([{ severity: 'warning' }])
-  expect(checkData(idle(digests(1), alarmed, digests(1)))).toEqual([])
+  expect(checkDataConsistency(idle({}, alarmed, digests(1)))).toMatchObject([{ severity: 'warning' }])
+  expect(checkDataConsistency(idle(digests(1), alarmed, digests(1)))).toEqual([])
 })
 
 test("status and backup learn of a member's own mismatch", () => {
@@ -106,9 +106,12 @@ test('a follower that names no learners vouches only for an observer that it fee
 
 test('doctor passes contact and data only if the reports prove them', () => {
   const uncounted = apache(START, OLD, OLD)
-  expect([idle(), uncounted, { ...uncounted, followerCount: 2 }].map(isContactKnown)).toEqual([true, false, true])
-  expect(checkContact({ ...uncounted, followerCount: 1 })).toHaveLength(2)
-  expect([digests(), digests(1)].map((third) => areComparable(idle(digests(1, 2), digests(1), third)))).toEqual([false, true])
+  expect([idle(), uncounted, { ...uncounted, followerCount: 2 }].map(isLeaderContactKnown)).toEqual([true, false, true])
+  expect(checkLeaderContact({ ...uncounted, followerCount: 1 })).toHaveLength(2)
+  expect([digests(), digests(1)].map((third) => areDigestsComparable(idle(digests(1, 2), digests(1), third)))).toEqual([
+    false,
+    true,
+  ])
 })
 
 test.each([

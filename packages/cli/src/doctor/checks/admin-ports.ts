@@ -1,4 +1,4 @@
-import { capital, type EnsembleInfo, softwareOf } from '../../survey/ensemble-info.ts'
+import { capitalize, type EnsembleInfo, softwareVersionOf } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports members that are reachable but returned no diagnosis. */
@@ -7,7 +7,7 @@ export function checkAdminPorts({ members }: EnsembleInfo): readonly Finding[] {
     .filter((member) => member.diagnosis === null && member.client.kind !== 'silent')
     .map((member) => ({
       severity: 'note',
-      problem: `${capital(member.name)} (${softwareOf(member) ?? 'unknown release'}) was not examined: ${member.adminProblem ?? 'its admin port is unknown'}.`,
+      problem: `${capitalize(member.name)} (${softwareVersionOf(member) ?? 'unknown release'}) was not examined: ${member.adminProblem ?? 'its admin port is unknown'}.`,
       meaning: 'Its clock, disks, limits and certificates are unknown.',
       remedy: "Name the admin ports with --admin host:port,... Apache's servers and older releases cannot be examined.",
     }))

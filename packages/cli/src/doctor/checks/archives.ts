@@ -1,5 +1,5 @@
 import { isArchive } from '@tskeeper/server/internal/tools'
-import { archivesOf, lossTexts } from '../../survey/archives.ts'
+import { archiveGapTexts, archivesOf } from '../../survey/archives.ts'
 import type { EnsembleInfo, MemberInfo } from '../../survey/ensemble-info.ts'
 import { ensembleStatusOf } from '../../survey/ensemble-status.ts'
 import type { Check, Finding } from '../finding.ts'
@@ -15,7 +15,7 @@ export function checkArchives(info: EnsembleInfo): readonly Finding[] {
         remedy: 'Start it, or look for the reason at the end of its log. See docs/operating/archive.md.',
       }),
     ),
-    ...lossTexts(archive).map(
+    ...archiveGapTexts(archive).map(
       (text): Finding => ({
         severity: 'warning',
         problem: `Server ${archive.id} is an archive. ${text}`,
@@ -37,7 +37,7 @@ function isReached({ diagnosis, client }: MemberInfo): boolean {
 }
 
 /** An archive that refuses its leader keeps the list of another ensemble on purpose. */
-export function isFollowing({ diagnosis }: MemberInfo): boolean {
+export function isArchiveFollowing({ diagnosis }: MemberInfo): boolean {
   return diagnosis?.phase === 'broadcast'
 }
 

@@ -1,13 +1,13 @@
-import { capital, diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
+import { capitalize, type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports work that has failed without ending the server, such as a snapshot. */
 export function checkBackgroundTasks(info: EnsembleInfo): readonly Finding[] {
-  return diagnosed(info).flatMap(({ name, diagnosis }) =>
+  return membersWithDiagnosis(info).flatMap(({ name, diagnosis }) =>
     Object.entries(diagnosis.failed_side_jobs ?? {}).map(
       ([job, problem]): Finding => ({
         severity: 'warning',
-        problem: `${capital(name)} has a failed side job (${job}): ${problem}`,
+        problem: `${capitalize(name)} has a failed side job (${job}): ${problem}`,
         meaning: 'The server keeps running without it. This warning ends when the job succeeds again.',
         remedy: 'Remove the cause. docs/operating/side-jobs.md says what each job is for, and when it runs again.',
       }),

@@ -1,11 +1,11 @@
-import { diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
+import { type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 const APART_MAX_MS = 1000
 
 /** Reports clocks that differ by more than a second. */
 export function checkClocks(info: EnsembleInfo): readonly Finding[] {
-  const clocks = diagnosed(info)
+  const clocks = membersWithDiagnosis(info)
     .flatMap(({ name, clockAheadMs }) => (clockAheadMs === null ? [] : [{ name, clockAheadMs }]))
     .toSorted((left, right) => left.clockAheadMs - right.clockAheadMs)
   const [slowest, fastest] = [clocks[0], clocks.at(-1)]

@@ -1,4 +1,4 @@
-import { capital, type DiskInfo, diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
+import { capitalize, type DiskInfo, type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 const MIB = 1024 * 1024
@@ -11,7 +11,9 @@ const INODES_WANTED_SHARE = 0.05
 
 /** Reports disks with too little space for the next snapshots and logs. */
 export function checkDiskSpace(info: EnsembleInfo): readonly Finding[] {
-  const inodes = diagnosed(info).flatMap(({ name, diagnosis }) => diagnosis.disks.flatMap((disk) => checkInodes(name, disk)))
+  const inodes = membersWithDiagnosis(info).flatMap(({ name, diagnosis }) =>
+    diagnosis.disks.flatMap((disk) => checkInodes(name, disk)),
+  )
   return [...checkBytes(info), ...inodes]
 }
 
@@ -20,7 +22,7 @@ function checkInodes(name: string, { path, inodes }: DiskInfo): readonly Finding
   return [
     {
       severity: inodes.free < INODES_MIN ? 'error' : 'warning',
-      problem: `${capital(name)} has only ${inodes.free} of ${inodes.total} inodes left for ${path}.`,
+      problem: `${capitalize(name)} has only ${inodes.free} of ${inodes.total} inodes left for ${path}.`,
       meaning: 'Without a free inode the server cannot create its next log, and stops as on a full disk.',
       remedy:
         'Remove files from that file system: du --inodes shows where they are. zkCleanup.sh -n 3 removes old snapshots and logs.',
@@ -29,7 +31,7 @@ function checkInodes(name: string, { path, inodes }: DiskInfo): readonly Finding
 }
 
 function checkBytes(info: EnsembleInfo): readonly Finding[] {
-  return diagnosed(info).flatMap(({ name, diagnosis }) =>
+  return membersWithDiagnosis(info).flatMap(({ name, diagnosis }) =>
     diagnosis.disks.flatMap(({ path, free_bytes: free }): Finding[] => {
       if (free === null) return [unreadable(name, path)]
       // A snapshot is about as large as the data, and the old one stays until the next purge.
@@ -37,7 +39,7 @@ function checkBytes(info: EnsembleInfo): readonly Finding[] {
       return [
         {
           severity: free < FREE_MIN_BYTES ? 'error' : 'warning',
-          problem: `${capital(name)} has only ${Math.floor(free / MIB)} MiB left for ${path}.`,
+          problem: `${capitalize(name)} has only ${Math.floor(free / MIB)} MiB left for ${path}.`,
           meaning: 'A server whose disk is full stops before it acknowledges anything more.',
           remedy:
             'Enlarge the disk, or set autopurge.purgeInterval=1, so that the server removes old snapshots and logs. zkCleanup.sh -n 3 removes them immediately.',
@@ -50,7 +52,7 @@ function checkBytes(info: EnsembleInfo): readonly Finding[] {
 function unreadable(name: string, path: string): Finding {
   return {
     severity: 'error',
-    problem: `${capital(name)} cannot access its directory ${path}.`,
+    problem: `${capitalize(name)} cannot access its directory ${path}.`,
     meaning: 'The disk may be gone, or the directory may belong to another user.',
     remedy: `Check ${path} on that machine, and check the kernel log for disk errors.`,
   }

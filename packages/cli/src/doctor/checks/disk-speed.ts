@@ -1,4 +1,4 @@
-import { capital, diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
+import { capitalize, type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** A healthy disk syncs in less than 10 ms, even a spinning disk with a write cache. */
@@ -6,13 +6,13 @@ const SLOW_MS = 100
 
 /** Reports disks that hang or sync slowly. */
 export function checkDiskSpeed(info: EnsembleInfo): readonly Finding[] {
-  return diagnosed(info).flatMap(({ name, diagnosis }): Finding[] => {
+  return membersWithDiagnosis(info).flatMap(({ name, diagnosis }): Finding[] => {
     if (diagnosis.hung_disk != null) {
       const { operation, path, duration } = diagnosis.hung_disk
       return [
         {
           severity: 'error',
-          problem: `${capital(name)} has a disk that hangs: a ${operation} of ${path} has been pending for ${Math.floor(duration / 1000)} s.`,
+          problem: `${capitalize(name)} has a disk that hangs: a ${operation} of ${path} has been pending for ${Math.floor(duration / 1000)} s.`,
           meaning: 'If its data is on that disk, it acknowledges no writes. Treat it as failed before you stop another member.',
           remedy: 'Check the kernel log and the state of the volume. The server resumes automatically when the disk responds.',
         },
@@ -23,7 +23,7 @@ export function checkDiskSpeed(info: EnsembleInfo): readonly Finding[] {
     return [
       {
         severity: 'warning',
-        problem: `${capital(name)} syncs its log slowly: 1 % of syncs take ${Math.round(recentMs)} ms or more.`,
+        problem: `${capitalize(name)} syncs its log slowly: 1 % of syncs take ${Math.round(recentMs)} ms or more.`,
         meaning: diagnosis.is_archive
           ? 'The archive may fall behind. Clients are not affected.'
           : 'Each write waits for a sync on more than half of the voters. A slow leader, or two slow voters of three, slow all clients down.',

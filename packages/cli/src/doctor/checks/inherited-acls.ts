@@ -3,20 +3,27 @@
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../../command/command-error.ts'
 import { type AdminConnector, sendAdminCommand } from '../../connect/admin-client.ts'
-import { diagnosed, type EnsembleInfo, isServing, isStranger, type MemberInfo, softwareOf } from '../../survey/ensemble-info.ts'
+import {
+  type EnsembleInfo,
+  isNonMember,
+  isServing,
+  type MemberInfo,
+  membersWithDiagnosis,
+  softwareVersionOf,
+} from '../../survey/ensemble-info.ts'
 import type { Check, Finding } from '../finding.ts'
 
 const GUIDE = 'docs/operating/security.md'
 const SEARCH_TIMEOUT_MS = 60_000
 const DISPLAYED_MAX = 20
 
-export function isInheritanceUsed({ members }: EnsembleInfo): boolean {
+export function isAclInheritanceUsed({ members }: EnsembleInfo): boolean {
   return members.some(({ diagnosis }) => diagnosis?.acl_inherit)
 }
 
 /** Any voter can become the leader, whose setting decides. */
-export function checkInheritance({ members, membership }: EnsembleInfo): readonly Finding[] {
-  const known = members.filter((member) => !isStranger(member, membership))
+export function checkAclInheritance({ members, membership }: EnsembleInfo): readonly Finding[] {
+  const known = members.filter((member) => !isNonMember(member, membership))
   if (!known.some(({ diagnosis }) => diagnosis?.acl_inherit)) return []
   const isVoter = ({ id }: MemberInfo): boolean => membership?.members.get(id ?? -1)?.role !== 'observer'
   const areAlike = (some: readonly MemberInfo[]): boolean => new Set(some.flatMap((each) => settingOf(each) ?? [])).size < 2
@@ -39,7 +46,7 @@ export function checkInheritance({ members, membership }: EnsembleInfo): readonl
 function settingOf(member: MemberInfo): string | null {
   const { diagnosis } = member
   if (diagnosis?.acl_inherit !== undefined) return shownText(diagnosis.acl_inherit) || 'not set'
-  const software = softwareOf(member)
+  const software = softwareVersionOf(member)
   if (software === null || (diagnosis === null && /^tskeeper (?!0\.[0-4]\.)/.test(software))) return null
   return `not supported by ${software}`
 }
@@ -52,8 +59,8 @@ interface OpenNodes {
 }
 
 /** Has one member search its tree. Returns no check if no member can. */
-export async function openNodeChecks(info: EnsembleInfo, caller: AdminConnector): Promise<readonly Check[]> {
-  const able = diagnosed(info).filter((each) => each.diagnosis.acl_inherit !== undefined && isServing(each))
+export async function openAclChecks(info: EnsembleInfo, caller: AdminConnector): Promise<readonly Check[]> {
+  const able = membersWithDiagnosis(info).filter((each) => each.diagnosis.acl_inherit !== undefined && isServing(each))
   const member = able.find(({ isAdminVerified }) => isAdminVerified) ?? able[0]
   if (member === undefined || member.endpoint.admin === null) return []
   const reply = await sendAdminCommand(

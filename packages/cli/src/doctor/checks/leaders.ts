@@ -1,6 +1,6 @@
 import { serverNames } from '@tskeeper/server/internal/tools'
-import { diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
-import { separateServersText } from '../../survey/ensemble-status.ts'
+import { type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
+import { multipleStandalonesText } from '../../survey/ensemble-status.ts'
 import type { Finding } from '../finding.ts'
 
 const SEPARATE = {
@@ -12,10 +12,10 @@ const SEPARATE = {
 
 /** Reports members that follow different leaders, and servers that have formed no ensemble. */
 export function checkLeaders(info: EnsembleInfo): readonly Finding[] {
-  const problem = separateServersText(info.members)
+  const problem = multipleStandalonesText(info.members)
   const separate: Finding[] = problem === null ? [] : [{ ...SEPARATE, problem }]
   const followersOf = new Map<number, number[]>()
-  for (const { diagnosis } of diagnosed(info)) {
+  for (const { diagnosis } of membersWithDiagnosis(info)) {
     const { leader_id: leader, server_id: id, serving_state: state } = diagnosis
     if (leader === null || id === null || state !== 'serving') continue
     followersOf.set(leader, [...(followersOf.get(leader) ?? []), id])

@@ -1,5 +1,5 @@
 import { parseMembershipText, portClashOf } from '@tskeeper/server/internal/tools'
-import { capital, diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
+import { capitalize, type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 import { membershipDifferences } from '../membership-differences.ts'
 
@@ -19,7 +19,7 @@ export function checkListedPorts({ membership }: EnsembleInfo): readonly Finding
 
 /** Reports members that disagree about the membership. */
 export function checkMembership(info: EnsembleInfo): readonly Finding[] {
-  const [first, ...others] = diagnosed(info).flatMap(({ name, diagnosis }) =>
+  const [first, ...others] = membersWithDiagnosis(info).flatMap(({ name, diagnosis }) =>
     diagnosis.membership === null ? [] : [{ name, membership: parseMembershipText(diagnosis.membership, true) }],
   )
   if (first === undefined) return []
@@ -29,7 +29,7 @@ export function checkMembership(info: EnsembleInfo): readonly Finding[] {
     return [
       {
         severity: 'error',
-        problem: `${capital(first.name)} and ${other.name} have different lists of members:\n${differences.join('\n')}`,
+        problem: `${capitalize(first.name)} and ${other.name} have different lists of members:\n${differences.join('\n')}`,
         meaning: 'They may fail to connect to each other, or disagree on what a majority is.',
         remedy:
           'Give all members the same server.N lines and restart them one after the other. After a reconfiguration the list is in the file that dynamicConfigFile names.',

@@ -1,10 +1,10 @@
 import { serverNames } from '@tskeeper/server/internal/tools'
-import { diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
+import { type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports members that never remove old snapshots and logs. It is only a note, because a cron job may do that. */
 export function checkPurging(info: EnsembleInfo): readonly Finding[] {
-  const members = diagnosed(info).filter(({ diagnosis }) => (diagnosis.purge_interval_hours ?? 1) <= 0)
+  const members = membersWithDiagnosis(info).filter(({ diagnosis }) => (diagnosis.purge_interval_hours ?? 1) <= 0)
   if (members.length === 0) return []
   const ids = members.flatMap(({ id }) => id ?? [])
   return [

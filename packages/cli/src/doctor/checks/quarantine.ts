@@ -1,15 +1,15 @@
-import { capital, diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
+import { capitalize, type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports set-aside data, which an operator may want to recover. */
 export function checkQuarantine(info: EnsembleInfo): readonly Finding[] {
-  return diagnosed(info).flatMap(({ name, diagnosis }): Finding[] =>
+  return membersWithDiagnosis(info).flatMap(({ name, diagnosis }): Finding[] =>
     diagnosis.set_aside.length === 0
       ? []
       : [
           {
             severity: 'note',
-            problem: `${capital(name)} has set history aside:\n${diagnosis.set_aside.join('\n')}`,
+            problem: `${capitalize(name)} has set history aside:\n${diagnosis.set_aside.join('\n')}`,
             meaning:
               'A leader, a backup or an operator replaced this data. No writes are lost if the replacement was intended, or if this follower was only behind the leader.',
             remedy:
@@ -21,11 +21,11 @@ export function checkQuarantine(info: EnsembleInfo): readonly Finding[] {
 
 /** Reports the damaged files that a server has found in the last day. */
 export function checkRepairs(info: EnsembleInfo): readonly Finding[] {
-  return diagnosed(info).flatMap(({ name, diagnosis }) =>
+  return membersWithDiagnosis(info).flatMap(({ name, diagnosis }) =>
     (diagnosis.disk_repairs ?? []).map(
       (repair): Finding => ({
         severity: 'warning',
-        problem: `${capital(name)} has found damage on its disk: ${repair}`,
+        problem: `${capitalize(name)} has found damage on its disk: ${repair}`,
         meaning: 'The server repairs that from its memory or from its leader. This warning ends after a day, or at a restart.',
         remedy:
           'Find the cause: a job that deletes files in version-2, or a failing disk. See "Corrupt snapshot or transaction log" in docs/operating/recovery.md.',

@@ -1,20 +1,20 @@
 import { type Membership, makeQuorumVerifier, serverNames } from '@tskeeper/server/internal/tools'
 import {
-  capital,
+  capitalize,
   type EnsembleInfo,
+  hasUnknownAddress,
+  isNonMember,
   isServing,
-  isStranger,
-  isUnlocated,
   type MemberInfo,
-  STRANGER_ADVICE,
-  whyNot,
+  NON_MEMBER_ADVICE,
+  notServingReason,
 } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports a lost quorum, or else each member that is not serving. */
 export function checkQuorum({ members, membership }: EnsembleInfo): readonly Finding[] {
   // A member that serves has a quorum. So members that cannot be asked are left to the check of the admin ports.
-  const mayServe = (member: MemberInfo): boolean => isServing(member) || (isUnlocated(member) && members.some(isServing))
+  const mayServe = (member: MemberInfo): boolean => isServing(member) || (hasUnknownAddress(member) && members.some(isServing))
   const away = members.filter((member) => !mayServe(member))
   if (membership === null) return away.map(aloneAndAway)
   const verifier = makeQuorumVerifier(membership)
@@ -24,21 +24,21 @@ export function checkQuorum({ members, membership }: EnsembleInfo): readonly Fin
   const isFragile = missing.length > 0 && missing.length * 2 + 1 >= verifier.voters.size
   return away.map((member) => ({
     ...oneAway(member, isFragile),
-    ...(isStranger(member, membership) && { remedy: STRANGER_ADVICE }),
+    ...(isNonMember(member, membership) && { remedy: NON_MEMBER_ADVICE }),
   }))
 }
 
 function aloneAndAway(member: MemberInfo): Finding {
   return {
     severity: 'error',
-    problem: `${capital(member.name)} serves no clients. ${whyNot(member)}`,
+    problem: `${capitalize(member.name)} serves no clients. ${notServingReason(member)}`,
     meaning: 'Clients can neither read nor write here.',
     remedy: `Start the server, or look for the reason at the end of its log.${tlsHint([member])}`,
   }
 }
 
 function noQuorum({ members }: Membership, missing: readonly number[], away: readonly MemberInfo[]): Finding {
-  const reasons = away.map((member) => `${capital(member.name)} (${member.address}): ${whyNot(member)}`)
+  const reasons = away.map((member) => `${capitalize(member.name)} (${member.address}): ${notServingReason(member)}`)
   const voterCount = [...members.values()].filter(({ role }) => role === 'participant').length
   return {
     severity: 'error',
@@ -52,7 +52,7 @@ function noQuorum({ members }: Membership, missing: readonly number[], away: rea
 function oneAway(member: MemberInfo, isFragile: boolean): Finding {
   return {
     severity: 'warning',
-    problem: `${capital(member.name)} (${member.address}) serves no clients. ${whyNot(member)}`,
+    problem: `${capitalize(member.name)} (${member.address}) serves no clients. ${notServingReason(member)}`,
     meaning: isFragile
       ? 'The ensemble is serving, but will stop if one more voter fails.'
       : 'The ensemble is serving. The clients of this member have moved to other members.',

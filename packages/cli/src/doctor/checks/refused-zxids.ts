@@ -1,6 +1,6 @@
 import { epochOf, hexText } from '@tskeeper/protocol/basics'
 import { AWAITS_RESTORE_TEXT } from '@tskeeper/server/internal/tools'
-import { diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
+import { type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** Our client gives up its zxid after it has tried each member about once. */
@@ -10,7 +10,7 @@ const SPARE_EPOCHS = 1000
 
 /** Reports clients that have seen a later zxid than any member has, and members that refuse all clients until a restore. */
 export function checkRefusedZxids(info: EnsembleInfo): readonly Finding[] {
-  const reports = diagnosed(info).map(({ diagnosis }) => diagnosis)
+  const reports = membersWithDiagnosis(info).map(({ diagnosis }) => diagnosis)
   if (reports.some(({ awaits_restore }) => awaits_restore)) {
     const meaning = "The members have awaitRestore=true, and have never held clients' data."
     return [{ severity: 'error', problem: 'The ensemble waits for a restore.', meaning, remedy: AWAITS_RESTORE_TEXT }]

@@ -1,4 +1,4 @@
-import { capital, diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
+import { capitalize, type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 import { checkRefusedZxids } from './refused-zxids.ts'
 
@@ -7,13 +7,13 @@ const RAISE_LIMIT = 'Raise the limit (LimitNOFILE= in a systemd unit, ulimit -n 
 
 /** Reports members that are running out of memory or file descriptors. */
 export function checkResources(info: EnsembleInfo): readonly Finding[] {
-  return diagnosed(info).flatMap(({ name, diagnosis }) => {
+  return membersWithDiagnosis(info).flatMap(({ name, diagnosis }) => {
     const findings: Finding[] = []
     const { memory_used_bytes: used, memory_max_bytes: max, open_files: open, open_files_max: openMax, clients } = diagnosis
     if (used > FULL * max) {
       findings.push({
         severity: 'warning',
-        problem: `${capital(name)} uses ${percent(used / max)} of the memory of its machine or container.`,
+        problem: `${capitalize(name)} uses ${percent(used / max)} of the memory of its machine or container.`,
         meaning: 'All data must fit into memory. A server that runs out of memory exits, and the others will soon follow.',
         remedy:
           'Add memory, one member at a time. Look for clients that keep creating nodes: tskeeper top shows the subtrees that grow.',
@@ -22,14 +22,14 @@ export function checkResources(info: EnsembleInfo): readonly Finding[] {
     if (clients != null && (clients.refused > 0 || clients.count > FULL * clients.max)) {
       findings.push({
         severity: clients.count >= clients.max ? 'error' : clients.count > FULL * clients.max ? 'warning' : 'note',
-        problem: `${capital(name)} has ${clients.count} of the ${clients.max} clients that its limit of ${openMax} open files allows, and has refused ${clients.refused} since its start.`,
+        problem: `${capitalize(name)} has ${clients.count} of the ${clients.max} clients that its limit of ${openMax} open files allows, and has refused ${clients.refused} since its start.`,
         meaning: 'At the limit it refuses new clients, but keeps serving connected ones.',
         remedy: `Look for clients that leak connections: the four-letter word cons lists them. ${RAISE_LIMIT}`,
       })
     } else if (open !== null && openMax !== null && open > FULL * openMax) {
       findings.push({
         severity: 'warning',
-        problem: `${capital(name)} has ${open} of ${openMax} files and sockets open.`,
+        problem: `${capitalize(name)} has ${open} of ${openMax} files and sockets open.`,
         meaning: 'At the limit it refuses clients and cannot open its logs.',
         remedy: RAISE_LIMIT,
       })
@@ -44,18 +44,20 @@ export function checkConnections(info: EnsembleInfo): readonly Finding[] {
 }
 
 function checkConnectionCounts(info: EnsembleInfo): readonly Finding[] {
-  return diagnosed(info).flatMap(({ name, diagnosis: { connections: count = 0, connections_max: max = 0 } }): Finding[] => {
-    if (max <= 0 || count <= FULL * max) return []
-    return [
-      {
-        severity: count >= max ? 'error' : 'note',
-        problem: `${capital(name)} has ${count} of the ${max} connections that maxCnxns allows.`,
-        meaning: 'At the limit it refuses new clients, but keeps serving connected ones.',
-        remedy:
-          'Look for clients that leak connections with tskeeper top --admin HOST:ADMINPORT, or raise maxCnxns and restart the server.',
-      },
-    ]
-  })
+  return membersWithDiagnosis(info).flatMap(
+    ({ name, diagnosis: { connections: count = 0, connections_max: max = 0 } }): Finding[] => {
+      if (max <= 0 || count <= FULL * max) return []
+      return [
+        {
+          severity: count >= max ? 'error' : 'note',
+          problem: `${capitalize(name)} has ${count} of the ${max} connections that maxCnxns allows.`,
+          meaning: 'At the limit it refuses new clients, but keeps serving connected ones.',
+          remedy:
+            'Look for clients that leak connections with tskeeper top --admin HOST:ADMINPORT, or raise maxCnxns and restart the server.',
+        },
+      ]
+    },
+  )
 }
 
 function percent(share: number): string {
@@ -63,8 +65,8 @@ function percent(share: number): string {
 }
 
 /** Only a leader or a standalone server deletes such nodes, so at most one member has a backlog. */
-export function checkContainers(info: EnsembleInfo): readonly Finding[] {
-  return diagnosed(info)
+export function checkContainerBacklog(info: EnsembleInfo): readonly Finding[] {
+  return membersWithDiagnosis(info)
     .filter(({ diagnosis }) => (diagnosis.container_backlog ?? 0) > 0)
     .map(({ diagnosis: { container_backlog: count, container_max_per_minute: limit = null } }) => ({
       severity: 'warning',
@@ -77,6 +79,6 @@ export function checkContainers(info: EnsembleInfo): readonly Finding[] {
     }))
 }
 
-export function isBacklogKnown(info: EnsembleInfo): boolean {
-  return diagnosed(info).every(({ diagnosis }) => diagnosis.container_backlog !== undefined)
+export function isContainerBacklogKnown(info: EnsembleInfo): boolean {
+  return membersWithDiagnosis(info).every(({ diagnosis }) => diagnosis.container_backlog !== undefined)
 }

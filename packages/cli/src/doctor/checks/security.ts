@@ -1,7 +1,7 @@
 // The checks of `doctor --security`: one for each item of docs/operating/security.md that a server can check itself.
 
 import type { SecurityItem } from '@tskeeper/server/internal/tools'
-import { capital, type EnsembleInfo } from '../../survey/ensemble-info.ts'
+import { capitalize, type EnsembleInfo } from '../../survey/ensemble-info.ts'
 import type { Check, Finding } from '../finding.ts'
 
 /**
@@ -141,7 +141,7 @@ export function securityChecks(info: EnsembleInfo): readonly Check[] {
 function checkItem(item: SecurityItem, { members }: EnsembleInfo): readonly Finding[] {
   const lines = members.flatMap(({ name, diagnosis }) => {
     const open = diagnosis?.security?.[item] ?? []
-    return open.length === 0 ? [] : [`${capital(name)}: ${open.join(', ')}`]
+    return open.length === 0 ? [] : [`${capitalize(name)}: ${open.join(', ')}`]
   })
   const finding = ITEMS[item]
   return lines.length === 0 ? [] : [{ ...finding, problem: [finding.problem, ...lines].join('\n') }]

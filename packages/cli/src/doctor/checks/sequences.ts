@@ -1,11 +1,11 @@
 import { SEQUENCE_MAX } from '@tskeeper/server/internal/tools'
-import { diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
+import { type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports nodes that have used half of their sequence numbers. Each node is reported once, even if several members list it. */
 export function checkSequences(info: EnsembleInfo): readonly Finding[] {
   const highest = new Map<string, number>()
-  for (const { diagnosis } of diagnosed(info))
+  for (const { diagnosis } of membersWithDiagnosis(info))
     for (const { path, counter } of diagnosis.sequence_counters ?? [])
       highest.set(path, Math.max(counter, highest.get(path) ?? 0))
   return Array.from(highest, ([path, counter]): Finding => {

@@ -1,11 +1,11 @@
-import { type EnsembleInfo, softwareOf } from '../../survey/ensemble-info.ts'
+import { type EnsembleInfo, softwareVersionOf } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports members that run different releases. */
 export function checkVersions({ members }: EnsembleInfo): readonly Finding[] {
   const namesOf = new Map<string, string[]>()
   for (const member of members) {
-    const software = softwareOf(member)
+    const software = softwareVersionOf(member)
     if (software !== null) namesOf.set(software, [...(namesOf.get(software) ?? []), member.name])
   }
   if (namesOf.size < 2) return []

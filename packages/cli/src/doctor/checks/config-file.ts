@@ -1,4 +1,4 @@
-import { capital, diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
+import { capitalize, type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 import { membershipDifferences } from '../membership-differences.ts'
 
@@ -6,7 +6,7 @@ import { membershipDifferences } from '../membership-differences.ts'
 const IDLE_PROTECTION = / protects? nothing: /
 
 /** Reports a local configuration file that is invalid, or differs from the running server's settings. */
-export function checkFiles(info: EnsembleInfo): readonly Finding[] {
+export function checkConfigFile(info: EnsembleInfo): readonly Finding[] {
   const { file } = info
   if (file === null) return []
   if (file.error !== null) {
@@ -31,7 +31,7 @@ export function checkFiles(info: EnsembleInfo): readonly Finding[] {
 }
 
 function changesSinceStart(info: EnsembleInfo, file: NonNullable<EnsembleInfo['file']>): readonly Finding[] {
-  const running = diagnosed(info).find(({ id }) => id !== null && id === file.myId)
+  const running = membersWithDiagnosis(info).find(({ id }) => id !== null && id === file.myId)
   if (running === undefined) return []
   const changes = Object.entries(file.limits)
     .filter(([name, value]) => running.diagnosis.limits[name] !== value)
@@ -48,7 +48,7 @@ function changesSinceStart(info: EnsembleInfo, file: NonNullable<EnsembleInfo['f
   return [
     {
       severity: 'warning',
-      problem: `${capital(running.name)} runs with settings that differ from ${file.path}:\n${changes.join('\n')}`,
+      problem: `${capitalize(running.name)} runs with settings that differ from ${file.path}:\n${changes.join('\n')}`,
       meaning: 'The file was changed after the server started. The changes take effect at the next restart.',
       remedy: 'Restart the server to apply the changes, or undo them.',
     },

@@ -1,4 +1,4 @@
-import { diagnosed, type EnsembleInfo } from '../../survey/ensemble-info.ts'
+import { type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
 const MEANINGS: Readonly<Record<string, string>> = {
@@ -10,8 +10,8 @@ const MEANINGS: Readonly<Record<string, string>> = {
 const OTHER_MEANING = 'The limit for a client depends on which member it connects to, or on which member is the leader.'
 
 /** Reports settings that should be equal on all members, but differ. */
-export function checkLimits(info: EnsembleInfo): readonly Finding[] {
-  const members = diagnosed(info)
+export function checkSettingMismatches(info: EnsembleInfo): readonly Finding[] {
+  const members = membersWithDiagnosis(info)
   const names = new Set(members.flatMap(({ diagnosis }) => Object.keys(diagnosis.limits)))
   return [...names].flatMap((name): Finding[] => {
     const valueOf = new Map(members.map((member) => [member.name, member.diagnosis.limits[name]]))

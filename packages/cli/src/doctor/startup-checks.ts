@@ -16,9 +16,9 @@ import { isAutocreateDisabled } from '../command/launch-settings.ts'
 import type { Connector } from '../connect/connector.ts'
 import { type Flags, readFlags } from '../init/server-settings.ts'
 import { queryRunningSettings, type Settings } from '../init/settings.ts'
-import { type MemberInfo, softwareOf } from '../survey/ensemble-info.ts'
+import { type MemberInfo, softwareVersionOf } from '../survey/ensemble-info.ts'
 import { loopbackFinding } from './checks/ports.ts'
-import { type Finding, finding, unchecked } from './finding.ts'
+import { type Finding, finding, uncheckedFinding } from './finding.ts'
 
 /** The warnings about settings that are ignored, or that do what the operator has asked for. */
 const HARMLESS = /has no effect|logs in no client|is no log level|of TLS 1\.3 are accepted|^skipACL=/
@@ -38,7 +38,7 @@ export function examineFlags({ problem, sourceNote, debianNote }: Flags): Findin
     'Start the server with bin/zkServer.sh or bin/tskeeper.',
   )
   return [
-    ...(problem === null ? [] : [unchecked(problem, 'Do that before you rely on the other findings about this file.')]),
+    ...(problem === null ? [] : [uncheckedFinding(problem, 'Do that before you rely on the other findings about this file.')]),
     ...[sourceNote, debianNote].filter((text) => text !== null).map(note),
   ]
 }
@@ -55,7 +55,7 @@ export async function checksPassedBy(
   const localMember =
     members.find(({ id }) => id === config.myId) ?? members.find(({ id }) => id === null || !config.isDistributed)
   // Apache's server proves nothing about a start of ours.
-  if (localMember === undefined || !softwareOf(localMember)?.startsWith('tskeeper')) return []
+  if (localMember === undefined || !softwareVersionOf(localMember)?.startsWith('tskeeper')) return []
   const {
     running: [started = settings],
     fileKeys,
@@ -71,7 +71,7 @@ export async function checksPassedBy(
 }
 
 /** What a start would log, apart from the warnings of reading the file. */
-export async function examineStart(
+export async function examineStartup(
   config: ServerConfig,
   { variables, problem }: Flags,
   keytabs: readonly Finding[] | null,
@@ -97,11 +97,11 @@ export async function examineStart(
   // The check of the keytabs explains the same failure better.
   const isSaslReported = keytabs?.some(({ severity, isUnchecked }) => severity === 'error' || isUnchecked)
   const judge = (error: string, check?: LocalCheck): Finding => {
-    if (/EACCES|permission denied/i.test(error)) return unchecked(error)
+    if (/EACCES|permission denied/i.test(error)) return uncheckedFinding(error)
     if (problem !== null && (check === 'sasl' || (check && /admin\.server|autocreate/.test(error))))
-      return unchecked(`Unless the unread flags change it: ${error}`, 'Run the command through the launcher.')
+      return uncheckedFinding(`Unless the unread flags change it: ${error}`, 'Run the command through the launcher.')
     if (check === undefined || !passed.includes(check) || error.includes('a port of its own')) return failing(error)
-    return unchecked(
+    return uncheckedFinding(
       `The server runs, but a start from here would not work: ${error}`,
       "If this command has the server's flags, working directory, mounts and network, correct this before a restart.",
     )
