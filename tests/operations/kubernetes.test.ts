@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { readLocalConfig } from '../../packages/cli/src/connect/local-config.ts'
-import { configPath, writeConfiguration, writeFirstMembers } from '../../packages/cli/src/pod/pod-files.ts'
+import { configPath, writeConfiguration, writeInitialMembership } from '../../packages/cli/src/pod/pod-files.ts'
 import { memberLine, readPodSettings } from '../../packages/cli/src/pod/pod-settings.ts'
 import { MANIFESTS, plainManifests } from '../../scripts/generate-kubernetes-manifests.ts'
 import { MONITORING_FOLDER } from '../support/monitoring-files.ts'
@@ -284,7 +284,7 @@ test('a server starts with the settings of the chart, without a warning', () => 
     const pod = readPodSettings({ variables })
     writeConfiguration(
       pod,
-      writeFirstMembers(pod, { lines: [1, 2, 3].map((id) => memberLine(pod, id)), hasData: false }),
+      writeInitialMembership(pod, { lines: [1, 2, 3].map((id) => memberLine(pod, id)), hasData: false }),
       'secret',
     )
     const { info } = readLocalConfig(configPath(pod), { variables: {}, workingDirectory: folder })

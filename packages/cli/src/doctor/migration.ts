@@ -14,9 +14,9 @@ import {
 } from '@tskeeper/server/internal/config/index'
 import type { Environment } from '../command/environment.ts'
 import { readLocalConfig } from '../connect/local-config.ts'
+import { ACCESS_CONTROL_KEY_PATTERN, type Settings } from '../init/inherited-settings.ts'
 import { isLoopbackHost } from '../init/init-members.ts'
 import { isServerFlag, keyOfFlag, readServerSettings } from '../init/server-settings.ts'
-import { PROTECTION, type Settings } from '../init/settings.ts'
 import { type ApacheProcess, readApacheProcess } from './apache-process.ts'
 import { type Finding, finding, uncheckedFinding } from './finding.ts'
 import { examineKeytabs } from './keytabs.ts'
@@ -42,7 +42,7 @@ export const EDITED_CONFIG_FINDING: Finding = {
   remedy: "Review the edits, or restart Apache's server first.",
 }
 
-/** Like `PROTECTION`, for the membership, listeners and durability. */
+/** Like `ACCESS_CONTROL_KEY_PATTERN`, for the membership, listeners and durability. */
 const CRITICAL =
   /^(server|group|weight)\.|^(dynamicConfigFile|peerType|oraclePath|reconfigEnabled|quorumListenOnAllIPs|forceSync)$|(client|Master)Port$|^kerberos\.|^console\.hosts|Provider\.className/i
 /** The lines that close what tskeeper's defaults open, whatever Apache's value is. */
@@ -170,7 +170,7 @@ function compareSettings(apache: ApacheProcess, theirs: Settings, ours: Settings
     const line = `${key}=${value}`
     if (ours.has(key) && CLOSING.test(line)) return remark(`tskeeper would get a stricter ${key}.`)
     if (!theirs.has(key)) {
-      const isRisky = (PROTECTION.test(key) || CRITICAL.test(key)) && !SAFE_TO_ADD.some((safe) => safe.test(line))
+      const isRisky = (ACCESS_CONTROL_KEY_PATTERN.test(key) || CRITICAL.test(key)) && !SAFE_TO_ADD.some((safe) => safe.test(line))
       return (isRisky ? added : remark)(`Only tskeeper would get ${redactFlagName(key)}.`)
     }
     const [flag] = [...apache.properties].find(([name, text]) => keyOfFlag(name) === key && text === theirs.get(key)) ?? []

@@ -14,8 +14,8 @@ import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import type { Environment } from '../command/environment.ts'
 import { isAutocreateDisabled } from '../command/launch-settings.ts'
 import type { Connector } from '../connect/connector.ts'
-import { type Flags, readFlags } from '../init/server-settings.ts'
-import { queryRunningSettings, type Settings } from '../init/settings.ts'
+import { queryRunningSettings, type Settings } from '../init/inherited-settings.ts'
+import { readFlags, type SystemPropertyFlags } from '../init/server-settings.ts'
 import { type MemberInfo, softwareVersionOf } from '../survey/ensemble-info.ts'
 import { loopbackFinding } from './checks/ports.ts'
 import { type Finding, finding, uncheckedFinding } from './finding.ts'
@@ -24,14 +24,14 @@ import { type Finding, finding, uncheckedFinding } from './finding.ts'
 const HARMLESS = /has no effect|logs in no client|is no log level|of TLS 1\.3 are accepted|^skipACL=/
 
 /** Adds the flag that `zkServer.sh` passes as an argument. */
-export function readStartFlags(path: string, environment: Environment): Flags {
+export function readStartFlags(path: string, environment: Environment): SystemPropertyFlags {
   const flags = readFlags(path, environment.variables)
   if (!isAutocreateDisabled(flags)) return flags
   const variables = { ...flags.variables, JVMFLAGS: `${flags.variables['JVMFLAGS'] ?? ''} -Dzookeeper.datadir.autocreate=false` }
   return { ...flags, variables, properties: parseLaunchArguments([], variables).properties }
 }
 
-export function examineFlags({ problem, sourceNote, debianNote }: Flags): Finding[] {
+export function examineFlags({ problem, sourceNote, debianNote }: SystemPropertyFlags): Finding[] {
   const note = finding(
     'note',
     'The checks use the flags that the launchers would pass.',
@@ -73,7 +73,7 @@ export async function checksPassedBy(
 /** What a start would log, apart from the warnings of reading the file. */
 export async function examineStartup(
   config: ServerConfig,
-  { variables, problem }: Flags,
+  { variables, problem }: SystemPropertyFlags,
   keytabs: readonly Finding[] | null,
   passed: readonly LocalCheck[] = [],
 ): Promise<readonly Finding[]> {

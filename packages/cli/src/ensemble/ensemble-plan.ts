@@ -80,7 +80,7 @@ export function memberConfig(member: PlannedMember, { members, consolePassword }
     'tickTime=2000',
     'initLimit=10',
     'syncLimit=5',
-    `dataDir=${escaped(member.directory)}`,
+    `dataDir=${escapePropertyValue(member.directory)}`,
     `clientPort=${member.clientPort}`,
     `clientPortAddress=${HOST}`,
     '4lw.commands.whitelist=*',
@@ -98,6 +98,6 @@ function memberLine({ id, quorumPort, electionPort, isObserver, clientPort }: Pl
 }
 
 /** Escapes a path for a Java properties file. */
-export function escaped(path: string): string {
+export function escapePropertyValue(path: string): string {
   return path.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll('\r', '\\r').replaceAll('\t', '\\t')
 }

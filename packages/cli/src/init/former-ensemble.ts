@@ -12,9 +12,17 @@ import { CommandError } from '../command/command-error.ts'
 import { readPropertiesFile } from '../command/config-values.ts'
 import type { Environment } from '../command/environment.ts'
 import { readCredentials } from '../connect/credentials.ts'
-import { checkPorts, isLoopbackHost, listenerOf, type NewMember } from './init-members.ts'
+import {
+  ADDRESS_KEYS,
+  filesToCopy,
+  PORT_KEYS,
+  readSettings,
+  type Settings,
+  SUPER_DIGEST,
+  serverIdOf,
+} from './inherited-settings.ts'
+import { checkPorts, isLoopbackHost, matchingListener, type NewMember } from './init-members.ts'
 import { isServerFlag, keyOfFlag, readFlags } from './server-settings.ts'
-import { ADDRESS_KEYS, filesToCopy, idOf, PORT_KEYS, readSettings, type Settings, SUPER_DIGEST } from './settings.ts'
 
 /** These are about the old disks and the old list of members. */
 const DROPPED = /^(archive|acceptLoss|dataLogDir|snapshot\.trust\.empty|oraclePath)$/
@@ -120,7 +128,7 @@ function readMemberList(path: string): { voters: Member[]; droppedLines: string[
 function takePorts(settings: Map<string, string>, voters: readonly Member[], wasArchive: boolean): FormerEnsemble['ports'] {
   const portOf = (key: string): number | undefined => Number(settings.get(key)) || undefined
   const tlsPort = portOf('secureClientPort')
-  const ownId = idOf(settings)
+  const ownId = serverIdOf(settings)
   const line =
     voters.find(({ id }) => id === ownId) ?? voters.find(({ client }) => client === null || client.port === tlsPort) ?? voters[0]
   const { client = null, secureClient = null, addresses: [peer] = [] } = line ?? {}
@@ -149,7 +157,7 @@ function listenersOf({ settings }: FormerEnsemble, member: NewMember): Map<strin
   for (const key of ADDRESS_KEYS) {
     const address = settings.get(key) ?? ''
     if (address !== '' || (isOnLoopback && (key === 'admin.serverAddress' || listeners.has(key.replace('Address', '')))))
-      listeners.set(key, isOnLoopback ? bare : listenerOf(address, bare))
+      listeners.set(key, isOnLoopback ? bare : matchingListener(address, bare))
   }
   return listeners
 }
@@ -200,7 +208,7 @@ ${lines.join('\n')}
 `
 }
 
-export function formerText(former: FormerEnsemble, member: NewMember): string {
+export function formerEnsembleText(former: FormerEnsemble, member: NewMember): string {
   const { kept, dropped, filesToCopy: files, isPasswordNew } = former.report
   const section = (title: string, lines: readonly string[]): string =>
     lines.length === 0 ? '' : `${title}\n${lines.map((line) => `  ${shownText(line)}\n`).join('')}\n`

@@ -13,19 +13,26 @@ import { generateDigest } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine, splitCommaLists } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { escaped } from '../ensemble/ensemble-plan.ts'
+import { escapePropertyValue } from '../ensemble/ensemble-plan.ts'
 import { FIRST_SNAPSHOT_NAME, firstSnapshot } from './first-snapshot.ts'
 import {
   checkFormerPorts,
   type FormerEnsemble,
-  formerText,
+  formerEnsembleText,
   inheritedConfig,
   reachableAddress,
   readFormerEnsemble,
 } from './former-ensemble.ts'
+import { SUPER_DIGEST } from './inherited-settings.ts'
 import { type NewMember, readMembers } from './init-members.ts'
-import { checkDataDir, type MemberFolder, planMemberFolder, quoted, startSteps, writeAllOrNone } from './member-folder.ts'
-import { SUPER_DIGEST } from './settings.ts'
+import {
+  checkDataDir,
+  installCommands,
+  type MemberFolder,
+  planMemberFolder,
+  shellQuote,
+  writeAllOrNone,
+} from './member-folder.ts'
 
 const SYNTAX = {
   command: 'tskeeper init',
@@ -120,7 +127,7 @@ function contents(
   const consolePassword = former?.settings.get('console.password') || newPassword()
   const snapshot = firstSnapshot()
   const files = new Map<string, string | Uint8Array>()
-  files.set(loginFile, `TSKEEPER_SERVER='${connectString}'\nTSKEEPER_AUTH=${quoted(auth)}\n`)
+  files.set(loginFile, `TSKEEPER_SERVER='${connectString}'\nTSKEEPER_AUTH=${shellQuote(auth)}\n`)
   files.set(consolePasswordFile, `${consolePassword}\n`)
   for (const member of members) {
     files.set(join(member.data, 'version-2', FIRST_SNAPSHOT_NAME), snapshot)
@@ -155,7 +162,7 @@ function configText(
 tickTime=2000
 initLimit=10
 syncLimit=5
-dataDir=${escaped(thisMember.dataDir)}
+dataDir=${escapePropertyValue(thisMember.dataDir)}
 
 # Purge every hour, but keep a week of history for tskeeper why and revert.
 autopurge.purgeInterval=1
@@ -186,12 +193,12 @@ function refuseExisting(paths: readonly string[]): void {
 
 function nextSteps({ loginFile, consolePasswordFile, members }: Plan, former: FormerEnsemble | null): string {
   if (former !== null && members[0] !== undefined) {
-    return `${formerText(former, members[0])}Wrote the files to ${dirname(loginFile)}. Keep them: admin.env has the super user's password.
+    return `${formerEnsembleText(former, members[0])}Wrote the files to ${dirname(loginFile)}. Keep them: admin.env has the super user's password.
 
 Start the members:
-${members.map(startSteps).join('')}
+${members.map(installCommands).join('')}
 They admit no client until you have restored the data:
-  set -a; . ${quoted(loginFile)}; set +a
+  set -a; . ${shellQuote(loginFile)}; set +a
   tskeeper status --wait
   tskeeper restore BACKUP --end-sessions
 `
@@ -199,9 +206,9 @@ They admit no client until you have restored the data:
   return `Wrote the files to ${dirname(loginFile)}. Keep them: they have the only copy of the super user's password.
 
 Start the members:
-${members.map(startSteps).join('')}
+${members.map(installCommands).join('')}
 Log in as the super user, who alone may create nodes directly below /, and give each application its node:
-  set -a; . ${quoted(loginFile)}; set +a
+  set -a; . ${shellQuote(loginFile)}; set +a
   tskeeper doctor ${members[0]?.host}:${members[0]?.clientPort}
   tskeeper shell -server "$TSKEEPER_SERVER" create /app
 

@@ -71,14 +71,14 @@ export function machineOf(host: string): string {
 }
 
 /** The list of members spells out IPv6 addresses, and operators abbreviate them. */
-export function shortest(host: string): string {
+export function abbreviateAddress(host: string): string {
   const bare = host.replace(/[[\]]/g, '').toLowerCase()
   return URL.parse(`http://[${bare}]`)?.hostname.slice(1, -1) ?? bare
 }
 
 /** The counterpart on `host` of another member's listener. One that was closed to other machines stays closed. */
-export function listenerOf(address: string, host: string): string {
-  return isAnyAddress(address) || (isLoopbackHost(shortest(address)) && !isLoopbackHost(host)) ? address : host
+export function matchingListener(address: string, host: string): string {
+  return isAnyAddress(address) || (isLoopbackHost(abbreviateAddress(address)) && !isLoopbackHost(host)) ? address : host
 }
 
 /** `portsOf` names a member's further ports. */

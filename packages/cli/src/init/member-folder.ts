@@ -64,17 +64,17 @@ export function writeAllOrNone(files: ReadonlyMap<string, string | Uint8Array>):
 }
 
 /** The commands that install the folder and start its server. */
-export function startSteps({ id, host, isOnLoopback, sharesHost, config, data, dataDir }: Machine & MemberFolder): string {
-  if (data === dataDir) return `  tskeeper serve ${quoted(config)}\n`
+export function installCommands({ id, host, isOnLoopback, sharesHost, config, data, dataDir }: Machine & MemberFolder): string {
+  if (data === dataDir) return `  tskeeper serve ${shellQuote(config)}\n`
   const [file, unit] = sharesHost || isOnLoopback ? [`${id}.cfg`, `tskeeper@${id}`] : ['zoo.cfg', 'tskeeper']
-  const folder = quoted(basename(dirname(config)))
+  const folder = shellQuote(basename(dirname(config)))
   return `  # Copy ${dirname(config)} to ${host}. There, as root:
   install -o tskeeper -g tskeeper -m 600 ${folder}/zoo.cfg /etc/tskeeper/${file}
-  mkdir -p ${quoted(dataDir)} && cp -rn ${folder}/data/. ${quoted(dataDir)} && chown -R tskeeper: ${quoted(dataDir)}
+  mkdir -p ${shellQuote(dataDir)} && cp -rn ${folder}/data/. ${shellQuote(dataDir)} && chown -R tskeeper: ${shellQuote(dataDir)}
   systemctl enable --now ${unit}\n`
 }
 
 /** Quotes a word for a POSIX shell, if necessary. */
-export function quoted(word: string): string {
+export function shellQuote(word: string): string {
   return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
 }

@@ -14,9 +14,9 @@ import { isSameDirectory } from '@tskeeper/server/internal/tools'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
-import { quoted } from './member-folder.ts'
+import { shellQuote } from './member-folder.ts'
 
-export interface Flags {
+export interface SystemPropertyFlags {
   /** The environment after the scripts. */
   readonly variables: Environment['variables']
   readonly properties: ReadonlyMap<string, string>
@@ -54,7 +54,7 @@ export function keyOfFlag(name: string): string {
 }
 
 /** The -D flags of the environment, and of the scripts that the launchers read next to the file. Those are never executed. */
-export function readFlags(path: string, given: Environment['variables']): Flags {
+export function readFlags(path: string, given: Environment['variables']): SystemPropertyFlags {
   const directory = resolve(path, '..')
   // The packages install them empty, and unreadable for others.
   const scripts = ['zookeeper-env.sh', 'java.env']
@@ -73,12 +73,15 @@ export function readFlags(path: string, given: Environment['variables']): Flags 
   }
   const variables = { ...given, ...assigned }
   const { properties } = parseLaunchArguments([], variables)
-  const advice = `To get the right flags, run this command through the launcher bin/tskeeper, with ZOOCFGDIR=${quoted(directory)}`
+  const advice = `To get the right flags, run this command through the launcher bin/tskeeper, with ZOOCFGDIR=${shellQuote(directory)}`
   const sourceNote = assigned && names ? `Read the flags in ${names}. A start without a launcher from bin/ ignores them.` : null
   return { variables, properties, problem: problem && `${problem} ${advice}`, sourceNote, ...readDebianFlags(path, properties) }
 }
 
-function readDebianFlags(path: string, properties: Flags['properties']): Pick<Flags, 'debianFlags' | 'debianNote'> {
+function readDebianFlags(
+  path: string,
+  properties: SystemPropertyFlags['properties'],
+): Pick<SystemPropertyFlags, 'debianFlags' | 'debianNote'> {
   const file = join(path, '../environment')
   const note = (flags: string): string =>
     `tskeeper ignores ${flags} in ${file}. Move them to SERVER_JVMFLAGS in zookeeper-env.sh.`

@@ -19,27 +19,33 @@ import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { Connector } from '../connect/connector.ts'
 import { defaultConfigPath } from '../connect/local-config.ts'
 import { SERVER_OPTIONS } from '../connect/options.ts'
+import {
+  accessDifferences,
+  currentSettings,
+  filesToCopy,
+  queryRunningSettings,
+  readSettings,
+} from '../init/inherited-settings.ts'
 import { MEMBERS_MAX } from '../init/init-members.ts'
-import { checkDataDir, startSteps } from '../init/member-folder.ts'
-import { accessDifferences, currentSettings, filesToCopy, queryRunningSettings, readSettings } from '../init/settings.ts'
+import { checkDataDir, installCommands } from '../init/member-folder.ts'
 import { isArchiveInSync } from '../survey/archives.ts'
 import { notServingReason } from '../survey/ensemble-info.ts'
 import { isReliable } from '../survey/ensemble-status.ts'
 import { discoverySeedsOf } from '../survey/find-ensemble.ts'
 import type { DiscoverySeeds } from '../survey/query-ensemble.ts'
 import { timeoutSeconds } from '../text/time-arguments.ts'
+import { checkRetain, planArchive, RETAIN_DEFAULT } from './new-archive.ts'
+import { type JoiningMember, planMember, serverLineOf, writeMemberFolder } from './new-member.ts'
 import {
-  type Change,
   commitNoOp,
+  type MemberChange,
+  type PolledEnsemble,
   pollEnsemble,
   pollNewMember,
   queryMembership,
   reconfigure,
-  reliableIds,
-  type View,
-} from './live-ensemble.ts'
-import { checkRetain, planArchive, RETAIN_DEFAULT } from './new-archive.ts'
-import { lineOf, type Newcomer, planMember, writeFolder } from './new-member.ts'
+  reliableMemberIds,
+} from './reconfiguration.ts'
 import { recordNewDisk, recordOldMachine } from './record-replacement.ts'
 
 const TIMEOUT_SECONDS = 1800
@@ -115,17 +121,17 @@ class Job {
   private readonly connector: Connector
   private readonly environment: Environment
   private readonly endMs: number
-  private view: View
+  private view: PolledEnsemble
   /** Only `reconfigEnabled` gives the list a version. */
   private isManual: boolean
   /** The view from which this run has last sent a change. */
-  private sentFrom: View | null = null
+  private sentFrom: PolledEnsemble | null = null
   /** The members whose lists `membersWhere` could not read. */
   private unreadIds: number[] = []
   /** An earlier run has finished adding this member. */
   private isRepeated = false
 
-  constructor(id: number, options: Options, start: DiscoverySeeds, view: View, connector: Connector) {
+  constructor(id: number, options: Options, start: DiscoverySeeds, view: PolledEnsemble, connector: Connector) {
     this.id = id
     this.options = options
     this.start = start
@@ -153,12 +159,12 @@ class Job {
         )
       } else {
         this.requirePlainList()
-        this.requireQuorum(next, reliableIds(this.view), `Without server ${id}`)
+        this.requireQuorum(next, reliableMemberIds(this.view), `Without server ${id}`)
         // Until their restart, the others count the stopped server.
         if (this.isManual)
           this.requireQuorum(
             membership,
-            reliableIds(this.view).filter((each) => each !== id),
+            reliableMemberIds(this.view).filter((each) => each !== id),
             `With server ${id} stopped`,
           )
         if (this.isManual)
@@ -179,22 +185,23 @@ class Job {
     const folder = resolve(config, '..')
     const toCopy = filesToCopy(settings, this.environment.workingDirectory)
     const files = (): object => ({ folder: existsSync(config) ? folder : null, filesToCopy: toCopy })
-    const line = lineOf(member)
+    const line = serverLineOf(member)
     const isHostChecked = settings.get('quorum.auth.kerberos.servicePrincipal')?.includes('_HOST') === true
     const observer: Member = { ...member, role: 'observer' }
     let isExplained = false
     for (;;) {
       const { membership, status } = this.view
       const listed = membership.members.get(id)
-      const isListed = listed !== undefined && lineOf(listed) === line
-      const isOutdated = (list: Membership): boolean => lineOf(list.members.get(id) ?? { ...member, addresses: [] }) !== line
+      const isListed = listed !== undefined && serverLineOf(listed) === line
+      const isOutdated = (list: Membership): boolean =>
+        serverLineOf(list.members.get(id) ?? { ...member, addresses: [] }) !== line
       const pending = this.isManual ? await this.membersWhere(isOutdated) : []
       // The old server is down and a new disk counts for no quorum, so a replacement's address can change before it starts.
       // With Kerberos the members accept only hosts that they list, so a new member is an observer until it is in sync.
       // An archive is listed first, because only then does the leader measure its lag.
       if (!this.isManual && (isReplacement ? !isListed : (isHostChecked || isArchive(member)) && listed === undefined)) {
         if (!isReplacement && !isArchive(member))
-          this.requireQuorum(next, reliableIds(this.view), `Until server ${id} has a vote`)
+          this.requireQuorum(next, reliableMemberIds(this.view), `Until server ${id} has a vote`)
         if (isReplacement && listed !== undefined && !(await this.record(recordOldMachine(listed, this.view, this.connector))))
           continue
         await this.send({ joining: isReplacement ? member : observer })
@@ -237,11 +244,11 @@ class Job {
       if (isInSync) {
         this.requireQuorum(
           { ...membership, members: new Map([...membership.members, [id, member]]) },
-          [...reliableIds(this.view), id],
+          [...reliableMemberIds(this.view), id],
           `With server ${id}`,
         )
-        if (listed !== undefined && lineOf(listed) !== lineOf(observer))
-          throw new CommandError(`Another server has become server ${id} meanwhile: ${lineOf(listed)}`)
+        if (listed !== undefined && serverLineOf(listed) !== serverLineOf(observer))
+          throw new CommandError(`Another server has become server ${id} meanwhile: ${serverLineOf(listed)}`)
         await this.send({ joining: member })
       } else if (this.options['no-wait'])
         return { ...this.report('prepared', next, `When server ${id} runs, repeat this command without --no-wait.`), ...files() }
@@ -253,7 +260,7 @@ class Job {
   }
 
   /** Checks the whole change, and only then writes the folder. */
-  private async prepare(isReplacement: boolean, address: string | undefined): Promise<Newcomer> {
+  private async prepare(isReplacement: boolean, address: string | undefined): Promise<JoiningMember> {
     const { id, options, environment, connector, view } = this
     const { membership } = view
     this.requireLeader()
@@ -268,7 +275,7 @@ class Job {
       )
     const hidden = [...membership.members.values()].find(({ addresses }) => addresses.some(({ host }) => isAnyAddress(host)))
     if (hidden !== undefined)
-      throw new CommandError(`The address of server ${hidden.id} is unknown: the members have ${lineOf(hidden)}`)
+      throw new CommandError(`The address of server ${hidden.id} is unknown: the members have ${serverLineOf(hidden)}`)
     const path =
       options.config === undefined ? defaultConfigPath(environment) : resolve(environment.workingDirectory, options.config)
     if (path === null)
@@ -281,15 +288,15 @@ class Job {
     const newcomer = options.archive
       ? planArchive(wish, options.retain ?? RETAIN_DEFAULT, membership, source)
       : planMember(wish, membership, source)
-    const isMoved = old === undefined || lineOf({ ...old, role: newcomer.member.role }) !== lineOf(newcomer.member)
+    const isMoved = old === undefined || serverLineOf({ ...old, role: newcomer.member.role }) !== serverLineOf(newcomer.member)
     if (isMoved) this.requirePlainList()
     const marker = unfinishedMarker(folder, isReplacement)
     const isResumed = !isMoved && existsSync(marker)
     if (!isReplacement && old !== undefined && (isMoved || (old.role === 'observer' && !isResumed && !options.archive)))
       throw new CommandError(
-        `The id ${id} is taken by ${lineOf(old)}. Choose an id that no server has had, or use member replace`,
+        `The id ${id} is taken by ${serverLineOf(old)}. Choose an id that no server has had, or use member replace`,
       )
-    const others = reliableIds(view).filter((each) => each !== id)
+    const others = reliableMemberIds(view).filter((each) => each !== id)
     if (!isReplacement) this.requireQuorum(newcomer.next, [...others, id], `With server ${id}`)
     else if (!isResumed) {
       this.requireQuorum(membership, others, `While server ${id} is replaced`)
@@ -317,20 +324,20 @@ class Job {
         connector.warn(`server ${id} runs already, and keeps its retention and other settings until you start it from ${folder}`)
       const inFile = readSettings(path)
       const flagKeys = [...source.keys()].filter((key) => !inFile.has(key))
-      const lacking = writeFolder(newcomer, flagKeys)
+      const lacking = writeMemberFolder(newcomer, flagKeys)
       if (lacking.length > 0)
         connector.warn(`${newcomer.config} lacks ${lacking.join(', ')}. Set the same -D flags on the new member`)
       writeFileSync(marker, '')
-    } else if (!reliableIds(view).includes(id) && !options.archive)
+    } else if (!reliableMemberIds(view).includes(id) && !options.archive)
       throw new CommandError(`Server ${id} is a member already, but does not serve. Start it, or use member replace`)
     return newcomer
   }
 
-  private explainStart(newcomer: Newcomer, files: ReturnType<typeof filesToCopy>): void {
+  private explainStart(newcomer: JoiningMember, files: ReturnType<typeof filesToCopy>): void {
     const { id, host, config, data, dataDir, settings } = newcomer
     if (this.isRepeated) {
       if (!this.options.archive) return
-      if (!existsSync(config)) writeFolder(newcomer)
+      if (!existsSync(config)) writeMemberFolder(newcomer)
       this.environment.out(
         `Server ${id} is listed already. If it still has its data, keep that and let it catch up. Otherwise:\n`,
       )
@@ -347,12 +354,12 @@ class Job {
       rows.length === 0 ? '' : `First copy these files to ${host}, readable only by the server's user:\n${rows.join('')}`
     this.environment.out(
       `The files of server ${id} are in ${resolve(config, '..')}. They contain the ensemble's secrets.\n` +
-        `${copying}${logs}Start server ${id}, with no older data in its directories:\n${startSteps(newcomer)}\n`,
+        `${copying}${logs}Start server ${id}, with no older data in its directories:\n${installCommands(newcomer)}\n`,
     )
   }
 
   /** The operator may have started the server with another file than the one in its folder. Returns false if that is unknown. */
-  private async compareSettings(newcomer: View['members']): Promise<boolean> {
+  private async compareSettings(newcomer: PolledEnsemble['members']): Promise<boolean> {
     const reply = await queryRunningSettings(newcomer, this.connector)
     const [own] = reply.running
     if (own === undefined) return false
@@ -438,7 +445,7 @@ While no further voter may fail, each restart interrupts the service.`
     return code === null
   }
 
-  private async send(change: Change): Promise<void> {
+  private async send(change: MemberChange): Promise<void> {
     this.sentFrom = this.view
     const code = await reconfigure(change, this.view, this.connector)
     if (code === 'RECONFIG_DISABLED') this.isManual = true
@@ -461,7 +468,11 @@ While no further voter may fail, each restart interrupts the service.`
   /** Prints the text, and how many failures `result` tolerates once this member is in it or out of it. */
   private report(outcome: Outcome, result: Membership, text: string): object {
     const verifier = makeQuorumVerifier(result)
-    const { voterCount, upCount, spareCount } = quorumStatus(verifier, new Set([...reliableIds(this.view), this.id]), new Set())
+    const { voterCount, upCount, spareCount } = quorumStatus(
+      verifier,
+      new Set([...reliableMemberIds(this.view), this.id]),
+      new Set(),
+    )
     const toleratedFailures = quorumStatus(verifier, verifier.voters, new Set()).spareCount
     const [has, tolerates] = outcome === 'done' ? ['has', 'tolerates'] : ['will have', 'tolerate']
     const now =

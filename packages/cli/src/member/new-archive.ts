@@ -4,8 +4,8 @@ import { hoursOf } from '@tskeeper/server/internal/config/index'
 import { readDuration } from '@tskeeper/server/internal/time-text'
 import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
-import type { Settings } from '../init/settings.ts'
-import { type Newcomer, planMember, type Wish } from './new-member.ts'
+import type { Settings } from '../init/inherited-settings.ts'
+import { type JoiningMember, type NewMemberOptions, planMember } from './new-member.ts'
 
 export const RETAIN_DEFAULT = '7d'
 /** The rest of the disk is for the newest snapshots and logs, and for the writes between two purges. */
@@ -19,7 +19,7 @@ export function checkRetain(retain: string | undefined, isArchive: boolean): voi
     throw new CommandError(`--retain must be at least 1s, with the units s, m, h, d or w, as in --retain 30d, not ${retain}`)
 }
 
-export function planArchive(wish: Wish, retain: string, membership: Membership, source: Settings): Newcomer {
+export function planArchive(wish: NewMemberOptions, retain: string, membership: Membership, source: Settings): JoiningMember {
   // The line of an earlier run has no ports to keep.
   const members = new Map([...membership.members].filter(([id]) => id !== wish.id))
   const observer = planMember({ ...wish, role: 'observer' }, { ...membership, members }, source)

@@ -15,13 +15,20 @@ import {
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { CommandError } from '../command/command-error.ts'
 import { syncDirectoryEntry } from '../command/sync-directory-entry.ts'
-import { isLoopbackHost, listenerOf, machineOf, PORT_MAX, readAddress, shortest } from '../init/init-members.ts'
+import {
+  ACCESS_CONTROL_KEY_PATTERN,
+  ADDRESS_KEYS,
+  PORT_KEYS,
+  readSettings,
+  type Settings,
+  serverIdOf,
+} from '../init/inherited-settings.ts'
+import { abbreviateAddress, isLoopbackHost, machineOf, matchingListener, PORT_MAX, readAddress } from '../init/init-members.ts'
 import { type Machine, type MemberFolder, planMemberFolder, writeAllOrNone } from '../init/member-folder.ts'
-import { ADDRESS_KEYS, idOf, PORT_KEYS, PROTECTION, readSettings, type Settings } from '../init/settings.ts'
 
 const DEFAULT_ADMIN_PORT = 8080
 
-export interface Wish {
+export interface NewMemberOptions {
   readonly id: number
   /** As for `init --members`. Without it, the member keeps its line. */
   readonly address: string | undefined
@@ -30,7 +37,7 @@ export interface Wish {
   readonly dataDir: string | undefined
 }
 
-export interface Newcomer extends Machine, MemberFolder {
+export interface JoiningMember extends Machine, MemberFolder {
   readonly member: Member
   /** For an archive: a line with the client ports, which its own line omits. */
   readonly listening?: Member
@@ -41,12 +48,12 @@ export interface Newcomer extends Machine, MemberFolder {
 }
 
 /** Throws a `CommandError` for an address at which the member could not run. */
-export function planMember(wish: Wish, membership: Membership, source: Settings): Newcomer {
+export function planMember(wish: NewMemberOptions, membership: Membership, source: Settings): JoiningMember {
   const { id, role } = wish
   const old = membership.members.get(id)
   const others = [...membership.members.values()].filter((each) => each.id !== id)
   const given = wish.address === undefined ? null : readAddress(wish.address, 'The address')
-  const host = given === null ? hostOf(old) : shortest(given.host)
+  const host = given === null ? hostOf(old) : abbreviateAddress(given.host)
   const isOnLoopback = isLoopbackHost(host)
   const apart = others.find((each) => isLoopbackHost(hostOf(each)) !== isOnLoopback)
   if (given !== null && apart !== undefined)
@@ -54,7 +61,9 @@ export function planMember(wish: Wish, membership: Membership, source: Settings)
   const sharesHost = others.some((each) => machineOf(hostOf(each)) === machineOf(host))
 
   // The ports in the file belong to its own member, so that member is the model.
-  const model = [membership.members.get(idOf(source)), ...others, old].find((each) => each !== undefined && !isArchive(each))
+  const model = [membership.members.get(serverIdOf(source)), ...others, old].find(
+    (each) => each !== undefined && !isArchive(each),
+  )
   const portOf = (member: Member | undefined): number =>
     (member?.client ?? member?.secureClient)?.port ?? (Number(source.get('clientPort')) || Number(source.get('secureClientPort')))
   const base = old ?? model
@@ -63,7 +72,7 @@ export function planMember(wish: Wish, membership: Membership, source: Settings)
   const moved = (port: number, from: Member | undefined): number =>
     port > 0 && (movesPorts || port === portOf(from)) ? port + clientPort - portOf(from) : port
   const client = (address: Member['client'] | undefined): Member['client'] =>
-    address == null ? null : { host: listenerOf(address.host, host), port: moved(address.port, base) }
+    address == null ? null : { host: matchingListener(address.host, host), port: moved(address.port, base) }
   const [peer = { quorumPort: 0, electionPort: 0 }] = base?.addresses ?? []
   // `reconfig` accepts only lines with a client port.
   const listed = {
@@ -93,7 +102,7 @@ export function planMember(wish: Wish, membership: Membership, source: Settings)
   const settings = new Map(source)
   settings.delete('archive')
   for (const [key, value] of source) {
-    if (ADDRESS_KEYS.includes(key) && value !== '') settings.set(key, listenerOf(value, host))
+    if (ADDRESS_KEYS.includes(key) && value !== '') settings.set(key, matchingListener(value, host))
     if (PORT_KEYS.includes(key)) settings.set(key, `${moved(Number(value), model)}`)
     if (key === 'dataLogDir' && movesPorts) settings.set(key, folder.data === folder.dataDir ? folder.data : `${value}-${id}`)
     // The server removes these keys, too, when it rewrites the file.
@@ -115,11 +124,11 @@ export function planMember(wish: Wish, membership: Membership, source: Settings)
 }
 
 function hostOf(member: Member | undefined): string {
-  return shortest(member?.addresses[0]?.host ?? '')
+  return abbreviateAddress(member?.addresses[0]?.host ?? '')
 }
 
 /** The member's `server.N` line. */
-export function lineOf(member: Member): string {
+export function serverLineOf(member: Member): string {
   return membershipLines({ members: new Map([[member.id, member]]), hierarchy: null, version: 0 }).join()
 }
 
@@ -127,16 +136,19 @@ export function lineOf(member: Member): string {
  * Writes the folder, or keeps the one of an earlier run. Throws a `CommandError` if that one is out of date. 0.6.0 did not read the
  * flags in `java.env`, so its folder may lack those of `flagKeys` that protect nothing. Returns them.
  */
-export function writeFolder({ id, config, settings, member, next }: Newcomer, flagKeys: readonly string[] = []): string[] {
+export function writeMemberFolder(
+  { id, config, settings, member, next }: JoiningMember,
+  flagKeys: readonly string[] = [],
+): string[] {
   const folder = dirname(config)
   if (existsSync(folder)) {
     const found = existsSync(config) ? readSettings(config) : new Map<string, string>()
     const keys = [...new Set([...settings.keys(), ...found.keys()])].filter((key) => settings.get(key) !== found.get(key))
     // A server that runs in this folder has moved the lines to a dynamic file.
     const lines = found.size === 0 ? null : parseProperties(readFileSync(config))
-    if (lines?.has('dynamicConfigFile') === false && `server.${id}=${lines.get(`server.${id}`)}` !== lineOf(member))
+    if (lines?.has('dynamicConfigFile') === false && `server.${id}=${lines.get(`server.${id}`)}` !== serverLineOf(member))
       keys.push(`server.${id}`)
-    if (keys.every((key) => flagKeys.includes(key) && !found.has(key) && !PROTECTION.test(key))) return keys
+    if (keys.every((key) => flagKeys.includes(key) && !found.has(key) && !ACCESS_CONTROL_KEY_PATTERN.test(key))) return keys
     const difference = lines === null ? 'has no zoo.cfg' : `differs in ${keys.join(', ')}`
     throw new CommandError(`${folder} exists already, and ${difference}. Move it away, or name a new folder with --dir`)
   }

@@ -6,13 +6,13 @@ import { addressText } from '@tskeeper/protocol/basics'
 import { type Member, parseReplacement, type Replacement, replacementPath } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import type { Connector } from '../connect/connector.ts'
-import { isPassing, openAtMember, REQUEST_MS, type View } from './live-ensemble.ts'
+import { isTransientCode, openOperatorSession, type PolledEnsemble, REQUEST_TIMEOUT_MS } from './reconfiguration.ts'
 
 /** The node is replaced as a whole, which takes the permission for a reconfiguration. */
 const READ_ONLY = [{ perms: Perm.read, scheme: 'world', id: 'anyone' }]
 
 /** Call it before the list changes. Returns an error code if it must be repeated. */
-export function recordOldMachine(old: Member, view: View, connector: Connector): Promise<string | null> {
+export function recordOldMachine(old: Member, view: PolledEnsemble, connector: Connector): Promise<string | null> {
   const addresses = old.addresses.map(({ host, electionPort }) => addressText({ host, port: electionPort }))
   return update(old.id, view, connector, ({ formerAddresses, zxid }) => ({
     formerAddresses: [...new Set([...formerAddresses, ...addresses])],
@@ -21,7 +21,7 @@ export function recordOldMachine(old: Member, view: View, connector: Connector):
 }
 
 /** Call it when the successor is in sync. Returns an error code if it must be repeated. */
-export function recordNewDisk(id: number, view: View, connector: Connector): Promise<string | null> {
+export function recordNewDisk(id: number, view: PolledEnsemble, connector: Connector): Promise<string | null> {
   return update(id, view, connector, ({ formerAddresses }) =>
     formerAddresses.length === 0 ? null : { formerAddresses, zxid: view.membership.version },
   )
@@ -30,14 +30,14 @@ export function recordNewDisk(id: number, view: View, connector: Connector): Pro
 /** A login that may change the list need not be able to write the node, so a refusal is only a warning. */
 async function update(
   id: number,
-  view: View,
+  view: PolledEnsemble,
   connector: Connector,
   change: (present: Replacement) => Replacement | null,
 ): Promise<string | null> {
   const path = replacementPath(id)
-  const limit = { deadlineMs: REQUEST_MS }
+  const limit = { deadlineMs: REQUEST_TIMEOUT_MS }
   try {
-    await using client = await openAtMember(id, view, connector)
+    await using client = await openOperatorSession(id, view, connector)
     await client.sync(path, limit)
     const stat = await client.exists(path, limit)
     const next = change(parseReplacement(stat === null ? null : (await client.get(path, limit)).data))
@@ -46,7 +46,7 @@ async function update(
     await client.multi(stat === null ? [create] : [{ type: 'delete', path }, create], limit)
   } catch (error) {
     if (!isZooKeeperError(error) && !(error instanceof CommandError)) throw error
-    if (isZooKeeperError(error) && isPassing(error.code)) return error.code
+    if (isZooKeeperError(error) && isTransientCode(error.code)) return error.code
     connector.warn(
       `${path} cannot be written (${error.message}), so the members may count the old machine of server ${id} if it boots again. Make sure that it does not`,
     )

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { type RequestOptions, request } from 'node:https'
-import { type PodStatus, type Size } from './decisions.ts'
+import { type PodStatus, type ReplicaCount } from './membership-decisions.ts'
 import { type PodSettings, podName } from './pod-settings.ts'
 
 const TIMEOUT_MS = 5000
@@ -20,7 +20,7 @@ class Refusal extends Error {
 }
 
 /** Reads the replica count. Never rejects: errors are passed to `onError`. */
-export async function readSize(pod: PodSettings, onError: (error: unknown) => void): Promise<Size> {
+export async function readReplicaCount(pod: PodSettings, onError: (error: unknown) => void): Promise<ReplicaCount> {
   try {
     const { spec } = await callApi<{ readonly spec: { readonly replicas?: number } }>(pod, 'GET', `${setPath(pod)}/scale`)
     // Kubernetes omits the field if it is zero.
@@ -74,20 +74,20 @@ interface PodObject {
   }
 }
 
-export interface ReadPod extends PodStatus {
+export interface FetchedPod extends PodStatus {
   readonly uid: string
   readonly resourceVersion: string
 }
 
 /** Reads the pods of the StatefulSet. Returns none if all are up to date and ready. */
-export async function readUnsettledPods(pod: PodSettings): Promise<readonly ReadPod[]> {
+export async function readPodsDuringRollout(pod: PodSettings): Promise<readonly FetchedPod[]> {
   const { spec, status } = await callApi<SetObject>(pod, 'GET', setPath(pod))
   const { type, rollingUpdate } = spec.updateStrategy
   // With `OnDelete` or a partition, an operator decides which pods are replaced.
   if (type !== 'RollingUpdate' || (rollingUpdate?.partition ?? 0) > 0) return []
   const isSettled = status.updatedReplicas === status.replicas && status.readyReplicas === status.replicas
   if (isSettled || status.updateRevision === undefined) return []
-  const pods: ReadPod[] = []
+  const pods: FetchedPod[] = []
   for (let id = 1; id <= Math.min(spec.replicas ?? 0, PODS_MAX); id++) {
     const object = await find<PodObject>(pod, podPath(pod, id))
     if (object === null) continue
@@ -113,7 +113,7 @@ export async function isDeleted(pod: PodSettings): Promise<boolean> {
 }
 
 /** Fails if the pod has changed since it was read. */
-export async function deletePod(pod: PodSettings, { id, uid, resourceVersion }: ReadPod): Promise<void> {
+export async function deletePod(pod: PodSettings, { id, uid, resourceVersion }: FetchedPod): Promise<void> {
   await callApi(pod, 'DELETE', podPath(pod, id), JSON.stringify({ preconditions: { uid, resourceVersion } }))
 }
 

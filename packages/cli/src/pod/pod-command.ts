@@ -8,8 +8,8 @@ import type { LauncherLog } from '@tskeeper/server/internal/config/index'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { launcherLog, reportFailure } from '../server/launcher-log.ts'
-import { Member } from './member.ts'
-import { configPath, knownMembersFile, readPassword, writeConfiguration, writeFirstMembers } from './pod-files.ts'
+import { configPath, knownMembersFile, readPassword, writeConfiguration, writeInitialMembership } from './pod-files.ts'
+import { PodReconciler } from './pod-reconciler.ts'
 import { type PodSettings, readPodSettings } from './pod-settings.ts'
 
 const PAUSE_MS = 1000
@@ -24,7 +24,7 @@ export async function runPod([verb, ...rest]: readonly string[], environment: En
 }
 
 async function start(pod: PodSettings, log: LauncherLog): Promise<number> {
-  const member = new Member(pod, (text) => writeToStandardError(log.wrap('INFO', text)))
+  const member = new PodReconciler(pod, (text) => writeToStandardError(log.wrap('INFO', text)))
   const signals = new EventEmitter()
   process.on('SIGTERM', () => member.end())
   process.on('SIGINT', () => signals.emit('SIGINT') || process.exit(0))
@@ -34,7 +34,7 @@ async function start(pod: PodSettings, log: LauncherLog): Promise<number> {
   if (membersFile === null) {
     const members = await member.firstMembers()
     if (members === null) return 0
-    membersFile = writeFirstMembers(pod, members)
+    membersFile = writeInitialMembership(pod, members)
   }
   // Read the password only once. The Secret may change while the pod runs, but the server accepts only the password that it
   // started with.
@@ -47,7 +47,7 @@ async function start(pod: PodSettings, log: LauncherLog): Promise<number> {
 
 /** The `preStop` hook of the 0.2.0 manifests. It waits until a surplus pod has been removed from the membership. */
 async function leave(pod: PodSettings, environment: Environment): Promise<number> {
-  const member = new Member(pod, (text) => environment.error(text))
+  const member = new PodReconciler(pod, (text) => environment.error(text))
   for (let isFirst = true; ; isFirst = false) {
     const { size, reports } = await member.observe(false)
     if (typeof size !== 'number' || size === 0 || pod.id <= size || !reports[0]?.voters.includes(pod.id)) return 0

@@ -27,18 +27,18 @@ export function knownMembersFile(pod: PodSettings): string | null {
 }
 
 /** The file that an operator creates to let a server start with an empty disk. The server deletes it after use. */
-export function permissionPath({ dataDir }: PodSettings): string {
+export function emptyDiskPermitPath({ dataDir }: PodSettings): string {
   return `${dataDir}/initialize`
 }
 
-export interface FirstMembers {
+export interface InitialMembership {
   readonly lines: readonly string[]
   /** Another server has data, so this one must not begin with an empty tree. */
   readonly hasData: boolean
 }
 
 /** Writes the initial membership, and returns the path of its file. */
-export function writeFirstMembers(pod: PodSettings, { lines, hasData }: FirstMembers): string {
+export function writeInitialMembership(pod: PodSettings, { lines, hasData }: InitialMembership): string {
   if (hasData) {
     const disk = new NodeDisk()
     const directories = locateDirectories(pod.dataDir, pod.dataLogDir)

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { expect, onTestFinished, test } from 'vitest'
-import { accessDifferences, filesToCopy } from '../../src/init/settings.ts'
+import { accessDifferences, filesToCopy } from '../../src/init/inherited-settings.ts'
 import { planArchive } from '../../src/member/new-archive.ts'
-import { lineOf, planMember } from '../../src/member/new-member.ts'
+import { planMember, serverLineOf } from '../../src/member/new-member.ts'
 import { runCommand } from '../../src/run-command.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
@@ -15,7 +15,7 @@ function plan(address: string | undefined, ending: string, keys = {}, id = 4) {
   const membership = parseMembershipText([1, 2, 3].map((n) => `server.${n}=zk${n}:2888:3888${ending}`).join('\n'), true)
   const wish = { id, address, role: 'participant', folder: '/new', dataDir: undefined } as const
   const { member, settings } = planMember(wish, membership, map({ dataDir: '/nowhere/zk', ...keys }))
-  return { line: lineOf(member), ...Object.fromEntries(settings) }
+  return { line: serverLineOf(member), ...Object.fromEntries(settings) }
 }
 
 test.each([

@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
-import { type Report, reasonToStay, type Size, stuckPods } from '../../src/pod/decisions.ts'
-import { readSize } from '../../src/pod/kubernetes-api.ts'
-import { knownMembersFile, readPassword, writeConfiguration, writeFirstMembers } from '../../src/pod/pod-files.ts'
+import { readReplicaCount } from '../../src/pod/kubernetes-api.ts'
+import { type PodReport, type ReplicaCount, reasonToDelayShutdown, stuckPods } from '../../src/pod/membership-decisions.ts'
+import { knownMembersFile, readPassword, writeConfiguration, writeInitialMembership } from '../../src/pod/pod-files.ts'
+import { parseReport } from '../../src/pod/pod-reports.ts'
 import { memberLine, type PodSettings, readPodSettings } from '../../src/pod/pod-settings.ts'
-import { parseReport } from '../../src/pod/reports.ts'
 import { runCommand } from '../../src/run-command.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
@@ -70,7 +70,7 @@ test('a report of an empty disk is accepted only from the expected pod of this s
   expect(parseReport(podWith({ TSKEEPER_POD_DOMAIN: 'other' }), 2, fields)).toBeNull()
 })
 
-function report(id: number, changed: Partial<Report> = {}): Report {
+function report(id: number, changed: Partial<PodReport> = {}): PodReport {
   return { id, isServing: true, intent: 'stay', version: 1, voters: [1, 2, 3], podVoters: [1, 2, 3], lines: [], ...changed }
 }
 
@@ -78,7 +78,7 @@ const NO_QUORUM = 'the other members have no quorum without it. Away or stopping
 const ENDING = { intent: 'wait' } as const
 const PAIR = { voters: [2, 3], podVoters: [2, 3] }
 
-test.each<[string, Size, Report[], boolean, string | null]>([
+test.each<[string, ReplicaCount, PodReport[], boolean, string | null]>([
   ['all serve', 3, [report(1), report(2), report(3)], true, null],
   ['one is away', 3, [report(2), report(3)], true, NO_QUORUM],
   ['there has been no quorum for long', 3, [report(3, { isServing: false })], false, null],
@@ -89,12 +89,12 @@ test.each<[string, Size, Report[], boolean, string | null]>([
   ['the API server is silent', 'unknown', [report(2, ENDING), report(3, ENDING)], true, NO_QUORUM],
   ['a third member is to come', 3, [report(2, PAIR), report(3, PAIR)], true, 'the other members have no quorum without it'],
 ])('decides whether a terminating pod stays if %s', (_, size, reports, hasServedLately, reason) => {
-  expect(reasonToStay({ id: 3, size, reports }, hasServedLately)).toBe(reason)
+  expect(reasonToDelayShutdown({ id: 3, size, reports }, hasServedLately)).toBe(reason)
 })
 
 test('a member of an ensemble of two stops without waiting for a third', () => {
   const pair = { voters: [1, 2], podVoters: [1, 2] }
-  expect(reasonToStay({ id: 2, size: 2, reports: [report(1, pair), report(2, pair)] }, true)).toBeNull()
+  expect(reasonToDelayShutdown({ id: 2, size: 2, reports: [report(1, pair), report(2, pair)] }, true)).toBeNull()
 })
 
 test.each<[string, number, string[], number[]]>([
@@ -124,7 +124,7 @@ test('a volume keeps its membership, and all other settings come from the chart'
   writeFileSync(pod.settingsPath, 'tickTime=2000\n')
   writeFileSync(pod.passwordPath, 'test\n')
   expect(knownMembersFile(pod)).toBeNull()
-  const members = writeFirstMembers(pod, { lines: ['server.3=a:1:2'], hasData: false })
+  const members = writeInitialMembership(pod, { lines: ['server.3=a:1:2'], hasData: false })
   writeConfiguration(pod, members, readPassword(pod))
   expect(knownMembersFile(pod)).toBe(members)
   expect(readFileSync(join(pod.dataDir, 'conf', 'zoo.cfg'), 'utf8')).toBe(
@@ -162,14 +162,14 @@ test('a missing replica count means zero, and a failed request yields no count',
   try {
     const pod = podWith({ KUBERNETES_SERVICE_PORT: String((server.address() as AddressInfo).port) })
     const errors: unknown[] = []
-    const sizes: Size[] = []
-    for (const _ of answers) sizes.push(await readSize(pod, (error) => errors.push(error)))
+    const sizes: ReplicaCount[] = []
+    for (const _ of answers) sizes.push(await readReplicaCount(pod, (error) => errors.push(error)))
     expect(sizes).toEqual([3, 0, 'refused', 'refused', 'unknown', 'unknown'])
     expect(String(errors[1])).toContain('Kubernetes answers 403 to GET /apis/apps/')
     expect(asked[0]).toEqual(['/apis/apps/v1/namespaces/default/statefulsets/my-zk/scale', 'Bearer mine'])
     // The token must not reach a server that the cluster's authority does not vouch for.
     writeFileSync(join(FOLDER, 'ca.crt'), readFileSync(`${GOLDEN}stranger.pem`))
-    expect([await readSize(pod, () => {}), asked.length]).toEqual(['unknown', answers.length])
+    expect([await readReplicaCount(pod, () => {}), asked.length]).toEqual(['unknown', answers.length])
   } finally {
     server.close()
   }

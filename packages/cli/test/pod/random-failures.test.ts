@@ -5,7 +5,7 @@
 
 import { SeededRandom } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
-import * as decisions from '../../src/pod/decisions.ts'
+import * as decisions from '../../src/pod/membership-decisions.ts'
 
 type Rules = typeof decisions
 
@@ -18,7 +18,7 @@ interface Pod {
   readonly id: number
   /** The membership on the pod's volume. Its version is 0 until the server has had a leader. */
   disk: (Config & { readonly awaitsLeader?: boolean }) | null
-  process: { intent: decisions.Intent; readonly rounds: Generator<void> } | null
+  process: { intent: decisions.ShutdownIntent; readonly rounds: Generator<void> } | null
   isMachineDown: boolean
   /** The pod's claim is bound. */
   hasVolume: boolean
@@ -127,7 +127,7 @@ class Model {
     if (this.hasLeader) for (const id of this.running) this.pod(id).disk = this.config
   }
 
-  /** The loop of `Member`. Other pods act at each `yield`. */
+  /** The loop of `PodReconciler`. Other pods act at each `yield`. */
   private *life(pod: Pod): Generator<void> {
     const { rules, random } = this
     const { id } = pod
@@ -137,7 +137,7 @@ class Model {
       const { intent } = process
       const size = random.isLikely(this.trouble) ? 'unknown' : this.replicas
       const { surprises } = this
-      const reports: decisions.Report[] = []
+      const reports: decisions.PodReport[] = []
       for (const other of this.pods) {
         if (random.isLikely(0.3)) yield
         if (other.process === null || (other !== pod && random.isLikely(this.trouble))) continue
@@ -150,26 +150,26 @@ class Model {
       if (pod.disk === null) {
         if (intent !== 'stay') return
         const volumeIds = IDS.filter((other) => this.pod(other).hasVolume)
-        const start = rules.firstStart(view, volumeIds)
+        const start = rules.decideBootstrap(view, volumeIds)
         if (start.kind === 'found') pod.disk = { version: 0, voters: IDS.slice(0, start.count) }
         if (start.kind === 'copy')
           pod.disk = { version: 0, voters: [...new Set([...start.source.voters, id])], awaitsLeader: start.hasData }
         continue
       }
       if (intent !== 'stay') {
-        const next = rules.nextIntent(intent, rules.reasonToStay(view, pod.disk.version > 0) === null)
+        const next = rules.nextShutdownIntent(intent, rules.reasonToDelayShutdown(view, pod.disk.version > 0) === null)
         const isNeeded = this.hasLeader && !this.isQuorum(this.running.filter((other) => other !== id))
         if (next === 'stop' && isNeeded && surprises === this.surprises && this.config?.voters.length !== 1)
           throw new Error('a lost quorum')
         if (next === 'stop') return
         process.intent = next
       }
-      const change = rules.nextChange(view, process.intent)
+      const change = rules.nextReconfig(view, process.intent)
       if (change !== null && !random.isLikely(this.trouble)) this.reconfigure(change)
     }
   }
 
-  private reconfigure({ joining, leaving, fromVersion }: decisions.Change): void {
+  private reconfigure({ joining, leaving, fromVersion }: decisions.PodReconfig): void {
     if (this.config?.version !== fromVersion) return
     const voters = [...this.config.voters.filter((id) => !leaving.includes(id)), ...joining].sort()
     if (!this.hasLeader || !this.isQuorum(this.running, voters)) return
@@ -216,19 +216,22 @@ test('pods keep the quorum, found only one ensemble, and all become its members'
 })
 
 test.each<[string, string, Partial<Rules>]>([
-  ['stop without announcing it', 'a lost quorum', { nextIntent: (_, mayStop) => (mayStop ? 'stop' : 'wait') }],
+  ['stop without announcing it', 'a lost quorum', { nextShutdownIntent: (_, mayStop) => (mayStop ? 'stop' : 'wait') }],
   [
     'stop when the API server is silent',
     'a lost quorum',
-    { reasonToStay: (view, hasServed) => (view.size === 'unknown' ? null : decisions.reasonToStay(view, hasServed)) },
+    {
+      reasonToDelayShutdown: (view, hasServed) =>
+        view.size === 'unknown' ? null : decisions.reasonToDelayShutdown(view, hasServed),
+    },
   ],
-  ['overlook the volumes of others', 'a second ensemble', { firstStart: (view) => decisions.firstStart(view, []) }],
+  ['overlook the volumes of others', 'a second ensemble', { decideBootstrap: (view) => decisions.decideBootstrap(view, []) }],
   [
     'list the pods with volumes, but do not wait for their word',
     'a second ensemble',
     {
-      firstStart: (view, volumeIds) => {
-        const start = decisions.firstStart(view, [])
+      decideBootstrap: (view, volumeIds) => {
+        const start = decisions.decideBootstrap(view, [])
         return start.kind === 'found' ? { ...start, count: Math.max(start.count, ...volumeIds) } : start
       },
     },
@@ -236,9 +239,9 @@ test.each<[string, string, Partial<Rules>]>([
   [
     'do not tell their server that another one has data',
     'a second ensemble',
-    { firstStart: (view, volumeIds) => ({ ...decisions.firstStart(view, volumeIds), hasData: false }) },
+    { decideBootstrap: (view, volumeIds) => ({ ...decisions.decideBootstrap(view, volumeIds), hasData: false }) },
   ],
-  ['never join', 'no convergence', { nextChange: (view) => decisions.nextChange(view, 'wait') }],
+  ['never join', 'no convergence', { nextReconfig: (view) => decisions.nextReconfig(view, 'wait') }],
 ])('the model finds pods that %s', (_, failure, bug) => {
   expect(failureOf({ ...decisions, ...bug }, 300)).toContain(failure)
 })

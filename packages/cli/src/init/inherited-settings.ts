@@ -24,10 +24,10 @@ import { keyOfFlag, readFlags, readServerSettings } from './server-settings.ts'
 export type Settings = ReadonlyMap<string, string>
 
 /** The settings that decide which clients and members get access. */
-export const PROTECTION: RegExp =
+export const ACCESS_CONTROL_KEY_PATTERN: RegExp =
   /auth|sasl|ssl|skipACL|^acl\.|super|password|forceHttps|whitelist|portUnification|^audit\.enable|^(admin|console)\..*enabled?/i
 /** Those of them that grant access by being present. */
-export const OPENING: RegExp = /skipACL|super|letAnySaslUser|allowSaslFailed|whitelist|portUnification/i
+export const ACCESS_GRANTING_KEY_PATTERN: RegExp = /skipACL|super|letAnySaslUser|allowSaslFailed|whitelist|portUnification/i
 /** The settings that name a file, which may have another name on each member. */
 const FILE = /\.location$|passwordPath$|login\.config$|krb5\.conf$/
 export const ADDRESS_KEYS: readonly string[] = [
@@ -51,7 +51,7 @@ export function readSettings(path: string, properties: Iterable<[string, string]
 }
 
 /** The id of the file's member. NaN if the file was copied from another machine. */
-export function idOf(settings: Settings): number {
+export function serverIdOf(settings: Settings): number {
   try {
     return Number(readFileSync(join(settings.get('dataDir') ?? '', 'myid'), 'utf8'))
   } catch {
@@ -92,9 +92,10 @@ export async function queryRunningSettings(members: readonly MemberInfo[], conne
 
 /** The keys about access in which `settings` departs from all running members. */
 export function accessDifferences(settings: Settings, running: readonly Settings[]): string[] {
-  const isDropped = (key: string): boolean => OPENING.test(key) && running.length > 0 && !running.some((each) => each.has(key))
+  const isDropped = (key: string): boolean =>
+    ACCESS_GRANTING_KEY_PATTERN.test(key) && running.length > 0 && !running.some((each) => each.has(key))
   const changed = [...(running[0] ?? [])].flatMap(([key, value]) => {
-    if (!PROTECTION.test(key) || !running.every((each) => each.has(key))) return []
+    if (!ACCESS_CONTROL_KEY_PATTERN.test(key) || !running.every((each) => each.has(key))) return []
     const localValue = settings.get(key)
     const isAgreed = !FILE.test(key) && running.every((each) => each.get(key) === value)
     return localValue === undefined || (isAgreed && shownValue(entryOfFileKey(key), localValue) !== value) ? [key] : []

@@ -7,13 +7,13 @@ import { serverNames } from '@tskeeper/server/internal/tools'
  * A pod's announced plan. `stay`: the pod is not terminating. `wait`: it is terminating, but the ensemble still needs it. `go`:
  * it is about to stop.
  */
-export type Intent = 'stay' | 'wait' | 'go'
+export type ShutdownIntent = 'stay' | 'wait' | 'go'
 
 /** The state of one pod's server. A pod that waits with an empty disk has no voters. */
-export interface Report {
+export interface PodReport {
   readonly id: number
   readonly isServing: boolean
-  readonly intent: Intent
+  readonly intent: ShutdownIntent
   /** The version of the server's configuration; 0 until it has had a leader. */
   readonly version: number
   readonly voters: readonly number[]
@@ -24,25 +24,25 @@ export interface Report {
 }
 
 /** The StatefulSet's `replicas`. `refused`: the set or the pod's permissions seem to be gone. `unknown`: the request failed. */
-export type Size = number | 'refused' | 'unknown'
+export type ReplicaCount = number | 'refused' | 'unknown'
 
-export interface View {
+export interface StatefulSetView {
   readonly id: number
-  readonly size: Size
+  readonly size: ReplicaCount
   /** The reports of the servers that answered, including this pod's own. */
-  readonly reports: readonly Report[]
+  readonly reports: readonly PodReport[]
 }
 
 /**
  * The maximum number of pods in a new ensemble's first membership; the others join later. With more founders, pods with empty
  * disks could outvote members with data.
  */
-export const FOUNDERS_MAX = 3
+export const INITIAL_MEMBERS_MAX = 3
 
 /** How a pod with an empty disk starts. */
-export type Start =
+export type BootstrapDecision =
   /** Start with another server's membership. With `hasData`, this server never elects a member whose disk is also empty. */
-  | { readonly kind: 'copy'; readonly source: Report; readonly hasData: boolean }
+  | { readonly kind: 'copy'; readonly source: PodReport; readonly hasData: boolean }
   | { readonly kind: 'found'; readonly count: number }
   /** Do not start yet. `unheard` lists the pods that have not answered and whose volumes may have data. */
   | { readonly kind: 'wait'; readonly unheard: readonly number[] }
@@ -52,7 +52,7 @@ export type Start =
  * create a second ensemble or overwrite the existing data. So unless some pod reports data, this pod waits until every pod in
  * `volumeIds` has reported an empty disk. There is no other way to know that a volume is empty.
  */
-export function firstStart({ id, size, reports }: View, volumeIds: readonly number[]): Start {
+export function decideBootstrap({ id, size, reports }: StatefulSetView, volumeIds: readonly number[]): BootstrapDecision {
   const hasData = reports.some(({ version }) => version > 0)
   const unheard = volumeIds.filter((other) => other !== id && !reports.some((report) => report.id === other))
   if (!hasData && unheard.length > 0) return { kind: 'wait', unheard }
@@ -62,10 +62,10 @@ export function firstStart({ id, size, reports }: View, volumeIds: readonly numb
   if (hasData || id !== 1 || !isRunning(size)) return { kind: 'wait', unheard: [] }
   // A pod beyond `size` may be starting with a membership that it copied before this pod lost its disk. Count that pod as a
   // founder, so that the two cannot form separate quorums.
-  return { kind: 'found', count: Math.min(Math.max(size, ...volumeIds), FOUNDERS_MAX) }
+  return { kind: 'found', count: Math.min(Math.max(size, ...volumeIds), INITIAL_MEMBERS_MAX) }
 }
 
-export interface Change {
+export interface PodReconfig {
   readonly joining: readonly number[]
   readonly leaving: readonly number[]
   readonly fromVersion: number
@@ -76,7 +76,7 @@ export interface Change {
  * them in one step, because an intermediate membership might have no quorum. The leader refuses a change while the new voters
  * have no quorum.
  */
-export function nextChange({ id, size, reports }: View, intent: Intent): Change | null {
+export function nextReconfig({ id, size, reports }: StatefulSetView, intent: ShutdownIntent): PodReconfig | null {
   const localReport = reports.find((report) => report.id === id)
   if (localReport === undefined || !localReport.isServing) return null
   const leaving = surplus(localReport, size)
@@ -91,7 +91,7 @@ export function nextChange({ id, size, reports }: View, intent: Intent): Change 
  * Returns the reason why a terminating pod must keep running, or null if it may stop. `hasServedLately` is false if the server
  * has had no leader for longer than an election takes.
  */
-export function reasonToStay({ id, size, reports }: View, hasServedLately: boolean): string | null {
+export function reasonToDelayShutdown({ id, size, reports }: StatefulSetView, hasServedLately: boolean): string | null {
   const known = newest(reports)
   if (known === null) return hasServedLately ? 'no server answers' : null
   const otherVoters = known.voters.filter((voter) => voter !== id)
@@ -119,22 +119,22 @@ export function reasonToStay({ id, size, reports }: View, hasServedLately: boole
  * safe. If two pods do this at the same time, at least one sees the other's announcement, so they never both assume that the
  * other stays.
  */
-export function nextIntent(intent: 'wait' | 'go', mayStop: boolean): Intent | 'stop' {
+export function nextShutdownIntent(intent: 'wait' | 'go', mayStop: boolean): ShutdownIntent | 'stop' {
   if (!mayStop) return 'wait'
   return intent === 'go' ? 'stop' : 'go'
 }
 
-function isRunning(size: Size): size is number {
+function isRunning(size: ReplicaCount): size is number {
   return typeof size === 'number' && size > 0
 }
 
-function surplus({ podVoters }: Report, size: Size): readonly number[] {
+function surplus({ podVoters }: PodReport, size: ReplicaCount): readonly number[] {
   return isRunning(size) ? podVoters.filter((id) => id > size) : []
 }
 
-function newest(reports: readonly Report[]): Report | null {
+function newest(reports: readonly PodReport[]): PodReport | null {
   const servers = reports.filter(({ voters }) => voters.length > 0)
-  return servers.reduce<Report | null>((best, next) => (best === null || next.version > best.version ? next : best), null)
+  return servers.reduce<PodReport | null>((best, next) => (best === null || next.version > best.version ? next : best), null)
 }
 
 /** A pod as the API server describes it. */

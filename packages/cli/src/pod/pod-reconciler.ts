@@ -1,24 +1,24 @@
-// The control loops of a pod: they observe, call `decisions.ts`, and act. A failure is logged, and the next round retries.
+// The control loops of a pod: they observe, call `membership-decisions.ts`, and act. A failure is logged, and the next round retries.
 
 import { lookup } from 'node:dns/promises'
 import { existsSync } from 'node:fs'
 import { connect, silentLogger } from '@tskeeper/client'
 import { messageOf } from '@tskeeper/protocol/basics'
+import { deletePod, isDeleted, readPodsDuringRollout, readReplicaCount, readVolumeIds } from './kubernetes-api.ts'
 import {
-  type Change,
-  FOUNDERS_MAX,
-  firstStart,
-  type Intent,
-  nextChange,
-  nextIntent,
-  reasonToStay,
+  decideBootstrap,
+  INITIAL_MEMBERS_MAX,
+  nextReconfig,
+  nextShutdownIntent,
+  type PodReconfig,
+  reasonToDelayShutdown,
+  type ShutdownIntent,
+  type StatefulSetView,
   stuckPods,
-  type View,
-} from './decisions.ts'
-import { deletePod, isDeleted, readSize, readUnsettledPods, readVolumeIds } from './kubernetes-api.ts'
-import { type FirstMembers, permissionPath } from './pod-files.ts'
+} from './membership-decisions.ts'
+import { emptyDiskPermitPath, type InitialMembership } from './pod-files.ts'
+import { readPodReports, reportEmptyDisk } from './pod-reports.ts'
 import { hostOf, memberLine, type PodSettings, podName } from './pod-settings.ts'
-import { readReports, reportEmptyDisk } from './reports.ts'
 
 const PAUSE_MS = 1000
 const IDLE_PAUSE_MS = 3000
@@ -33,8 +33,8 @@ const STUCK_MS = 10_000
 const CONNECT_MS = 5000
 const REQUEST_MS = 15_000
 
-export class Member {
-  intent: Intent = 'stay'
+export class PodReconciler {
+  intent: ShutdownIntent = 'stay'
   private readonly pod: PodSettings
   private readonly log: (text: string) => void
   /** The last line logged for each subject, so that an unchanged state is logged once. */
@@ -55,7 +55,7 @@ export class Member {
   }
 
   /** Waits for the initial membership of a new disk. Returns null if the pod is terminated first. */
-  async firstMembers(): Promise<FirstMembers | null> {
+  async firstMembers(): Promise<InitialMembership | null> {
     await using _ = await reportEmptyDisk(this.pod)
     while (this.intent === 'stay') {
       const members = await this.attempt('No list of members yet', () => this.findMembers())
@@ -89,7 +89,7 @@ export class Member {
         // and Kubernetes does not send another.
         if (!isSignalChecked && (await isDeleted(pod))) this.end()
         isSignalChecked = true
-        for (const stuck of stuckPods(pod.id, await readUnsettledPods(pod))) {
+        for (const stuck of stuckPods(pod.id, await readPodsDuringRollout(pod))) {
           const sinceMs = before.get(stuck.uid) ?? performance.now()
           stuckSince.set(stuck.uid, sinceMs)
           if (performance.now() - sinceMs < STUCK_MS) continue
@@ -102,19 +102,19 @@ export class Member {
   }
 
   /** Reads the replica count and this pod's report, and the other pods' reports if `isOthersWanted`. */
-  async observe(isOthersWanted: boolean): Promise<View> {
+  async observe(isOthersWanted: boolean): Promise<StatefulSetView> {
     const { pod } = this
     const subject = `The size of ${pod.set} is unknown`
-    const size = await readSize(pod, (error) => this.tell(subject, error))
+    const size = await readReplicaCount(pod, (error) => this.tell(subject, error))
     if (typeof size === 'number') this.lastLogged.delete(subject)
-    const localReports = await readReports(pod, [pod.id])
+    const localReports = await readPodReports(pod, [pod.id])
     if (localReports[0]?.isServing) this.servedAtMs = performance.now()
-    const last = Math.max(pod.id, FOUNDERS_MAX, typeof size === 'number' ? size : 0, ...(localReports[0]?.podVoters ?? []))
+    const last = Math.max(pod.id, INITIAL_MEMBERS_MAX, typeof size === 'number' ? size : 0, ...(localReports[0]?.podVoters ?? []))
     const others = isOthersWanted ? idsUpTo(last).filter((id) => id !== pod.id) : []
-    return { id: pod.id, size, reports: [...localReports, ...(await readReports(pod, others))] }
+    return { id: pod.id, size, reports: [...localReports, ...(await readPodReports(pod, others))] }
   }
 
-  private async findMembers(): Promise<FirstMembers> {
+  private async findMembers(): Promise<InitialMembership> {
     const { pod } = this
     // Check the DNS name before writing the membership to disk. Until then, a chart upgrade can still correct the domain or
     // `replicas`.
@@ -126,8 +126,8 @@ export class Member {
     // If there is a leader, the volumes do not matter, so a pod can join even while the API server is down.
     const volumeIds = view.reports.some(({ isServing }) => isServing) ? [] : await readVolumeIds(pod)
     const unasked = volumeIds.filter((id) => !view.reports.some((report) => report.id === id))
-    const reports = [...view.reports, ...(await readReports(pod, unasked))]
-    const start = firstStart({ ...view, reports }, existsSync(permissionPath(pod)) ? [] : volumeIds)
+    const reports = [...view.reports, ...(await readPodReports(pod, unasked))]
+    const start = decideBootstrap({ ...view, reports }, existsSync(emptyDiskPermitPath(pod)) ? [] : volumeIds)
     if (start.kind === 'wait') throw new Error(`this pod has an empty disk, and waits for ${awaitedText(pod, start.unheard)}`)
     if (start.kind === 'copy') {
       const others = start.source.lines.filter((line) => !line.startsWith(`server.${pod.id}=`))
@@ -146,19 +146,19 @@ export class Member {
     const { intent } = this
     const view = await this.observe(intent !== 'stay')
     if (intent !== 'stay') {
-      const reason = reasonToStay(view, performance.now() - this.servedAtMs < ELECTION_MS)
-      const next = nextIntent(intent, reason === null)
+      const reason = reasonToDelayShutdown(view, performance.now() - this.servedAtMs < ELECTION_MS)
+      const next = nextShutdownIntent(intent, reason === null)
       if (next === 'stop') return true
       this.intent = next
       if (reason !== null) this.tell('This server cannot stop yet', reason)
     }
-    const change = nextChange(view, this.intent)
+    const change = nextReconfig(view, this.intent)
     if (change !== null) await this.reconfigure(change, password)
     return false
   }
 
   /** Sends the reconfiguration through this pod's own server, because the others may have a different password. */
-  private async reconfigure({ joining, leaving, fromVersion }: Change, password: string): Promise<void> {
+  private async reconfigure({ joining, leaving, fromVersion }: PodReconfig, password: string): Promise<void> {
     const { pod } = this
     const port = pod.clientAddress.slice(pod.clientAddress.lastIndexOf(':') + 1)
     const auth = [{ scheme: 'digest', auth: `super:${password}` }]
@@ -205,7 +205,7 @@ function awaitedText(pod: PodSettings, unheard: readonly number[]): string {
   if (unheard.length === 0) return pod.id === 1 ? 'the size of the set or a leader' : `${podName(pod, 1)} or a leader`
   return (
     `${unheard.map((id) => podName(pod, id)).join(', ')}, whose volumes may have data. Let these pods run, by scaling up if necessary, ` +
-    `or delete their claims. To begin without them, and lose their data, create the file ${permissionPath(pod)} in each waiting pod`
+    `or delete their claims. To begin without them, and lose their data, create the file ${emptyDiskPermitPath(pod)} in each waiting pod`
   )
 }
 

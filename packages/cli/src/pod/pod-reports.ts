@@ -5,7 +5,7 @@ import { createServer } from 'node:http'
 import { membershipLines, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { type AdminConnector, COMMANDS_PREFIX, sendAdminCommand } from '../connect/admin-client.ts'
-import type { Report } from './decisions.ts'
+import type { PodReport } from './membership-decisions.ts'
 import { hostOf, type PodSettings } from './pod-settings.ts'
 
 const TIMEOUT_MS = 3000
@@ -28,11 +28,11 @@ export async function reportEmptyDisk(pod: PodSettings): Promise<AsyncDisposable
 }
 
 /** Queries the pods in parallel, and omits those that do not answer. */
-export async function readReports(pod: PodSettings, ids: readonly number[]): Promise<readonly Report[]> {
+export async function readPodReports(pod: PodSettings, ids: readonly number[]): Promise<readonly PodReport[]> {
   return (await Promise.all(ids.map((id) => readReport(pod, id)))).filter((report) => report !== null)
 }
 
-async function readReport(pod: PodSettings, id: number): Promise<Report | null> {
+async function readReport(pod: PodSettings, id: number): Promise<PodReport | null> {
   const origin = `http://${id === pod.id ? '127.0.0.1' : hostOf(pod, id)}:${pod.adminPort}`
   const query = (path: string, name: string) =>
     sendAdminCommand(new URL(path, origin), name, PLAIN, null, AbortSignal.timeout(TIMEOUT_MS))
@@ -48,7 +48,7 @@ async function readReport(pod: PodSettings, id: number): Promise<Report | null> 
 }
 
 /** Returns null if the wrong server answered: a cached DNS entry may point to another pod that now has the address. */
-export function parseReport(pod: PodSettings, id: number, fields: Readonly<Record<string, unknown>>): Report | null {
+export function parseReport(pod: PodSettings, id: number, fields: Readonly<Record<string, unknown>>): PodReport | null {
   if (fields['empty_disk_of'] === hostOf(pod, id))
     return { id, isServing: false, intent: 'stay', version: 0, voters: [], podVoters: [], lines: [] }
   const { server_id: serverId, membership: text, reason, intent } = fields

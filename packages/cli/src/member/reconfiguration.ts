@@ -13,9 +13,9 @@ import { type EnsembleMemberStatus, type EnsembleStatus, ensembleStatusOf, isRel
 import { adminUnavailableReason, readMembership } from '../survey/find-ensemble.ts'
 import { type DiscoverySeeds, queryEnsemble } from '../survey/query-ensemble.ts'
 import { queryMember } from '../survey/query-member.ts'
-import { lineOf, type Newcomer } from './new-member.ts'
+import { type JoiningMember, serverLineOf } from './new-member.ts'
 
-export const REQUEST_MS = 30_000
+export const REQUEST_TIMEOUT_MS = 30_000
 /** After these errors the next look at the ensemble shows whether the change is still needed. */
 const PASSING = [
   'CONNECTION_LOSS',
@@ -33,14 +33,18 @@ const REMEDIES: Readonly<Record<string, string>> = {
   BAD_ARGUMENTS: 'Each member needs its own ports, and a single voter needs standaloneEnabled=false',
 }
 
-export interface View {
+export interface PolledEnsemble {
   readonly members: readonly MemberInfo[]
   readonly membership: Membership
   readonly status: EnsembleStatus
 }
 
 /** `known` is the list from the last look, because the named member may be the one that leaves. */
-export async function pollEnsemble(start: DiscoverySeeds, known: Membership | null, connector: Connector): Promise<View> {
+export async function pollEnsemble(
+  start: DiscoverySeeds,
+  known: Membership | null,
+  connector: Connector,
+): Promise<PolledEnsemble> {
   const ensemble = await queryEnsemble({ ...start, membership: known ?? start.membership }, connector)
   const { members } = ensemble
   const status = ensembleStatusOf(ensemble)
@@ -75,8 +79,8 @@ function listOf(info: MemberInfo | undefined): Membership | null {
 
 /** Asks the new member after the leader, so that a lag of 0 proves that it has all earlier writes. */
 export async function pollNewMember(
-  { id, member, listening = member, next, adminPort }: Newcomer,
-  view: View,
+  { id, member, listening = member, next, adminPort }: JoiningMember,
+  view: PolledEnsemble,
   connector: Connector,
 ): Promise<EnsembleMemberStatus | undefined> {
   const endpoint = guessMemberEndpoint(listening, [], false)
@@ -95,19 +99,19 @@ export async function pollNewMember(
 }
 
 /** The members that the leader can count on. */
-export function reliableIds({ status }: View): number[] {
+export function reliableMemberIds({ status }: PolledEnsemble): number[] {
   return status.members.filter(isReliable).flatMap(({ info }) => info.id ?? [])
 }
 
-export type Change = { readonly joining: Member } | { readonly leaving: number }
+export type MemberChange = { readonly joining: Member } | { readonly leaving: number }
 
 /** A line without a client address can only be part of a whole new list. */
 function joiningOf(member: Member, { members }: Membership): { joining: string[] } | { members: string[] } {
-  return isArchive(member) ? { members: [...members.values(), member].map(lineOf) } : { joining: [lineOf(member)] }
+  return isArchive(member) ? { members: [...members.values(), member].map(serverLineOf) } : { joining: [serverLineOf(member)] }
 }
 
 /** Opens a session with the operator's login, if possible on another member than `id`. */
-export async function openAtMember(id: number, { status }: View, connector: Connector): Promise<ZooKeeper> {
+export async function openOperatorSession(id: number, { status }: PolledEnsemble, connector: Connector): Promise<ZooKeeper> {
   // A member that is removed may drop its clients before it answers. The answer awaits the member's disk, and a slow one rarely leads.
   const endpoints = status.members
     .filter(({ isUp, info }) => isUp && (info.isNamed || info.isAdminVerified))
@@ -143,42 +147,42 @@ export async function openAtMember(id: number, { status }: View, connector: Conn
  * Commits a transaction that changes nothing. A member acknowledges it only after storing the present list, so a quorum then restarts
  * without the former members. Returns why it must be repeated, or null.
  */
-export async function commitNoOp(id: number, view: View, connector: Connector): Promise<string | null> {
+export async function commitNoOp(id: number, view: PolledEnsemble, connector: Connector): Promise<string | null> {
   try {
-    await using client = await openAtMember(id, view, connector)
+    await using client = await openOperatorSession(id, view, connector)
     // Opening the session is not enough, because a local session is no transaction.
-    await client.multi([{ type: 'check', path: '/', version: -1 }], { deadlineMs: REQUEST_MS })
+    await client.multi([{ type: 'check', path: '/', version: -1 }], { deadlineMs: REQUEST_TIMEOUT_MS })
     return null
   } catch (error) {
     if (!isZooKeeperError(error) && !(error instanceof CommandError)) throw error
     const code = isZooKeeperError(error) ? error.code : String(error.cause)
     // A refused write is a transaction, too.
     if (code === 'NO_AUTH') return null
-    if (isPassing(code)) return code
+    if (isTransientCode(code)) return code
     throw new CommandError(`No transaction has confirmed the list, so keep its former members running: ${error.message}`)
   }
 }
 
-export function isPassing(code: string): boolean {
+export function isTransientCode(code: string): boolean {
   return PASSING.includes(code)
 }
 
 /** Returns the error code if the change must be checked and perhaps sent again, and throws a `CommandError` if that is useless. */
-export async function reconfigure(change: Change, view: View, connector: Connector): Promise<string | null> {
+export async function reconfigure(change: MemberChange, view: PolledEnsemble, connector: Connector): Promise<string | null> {
   const id = 'leaving' in change ? change.leaving : change.joining.id
   const { membership } = view
-  await using client = await openAtMember(id, view, connector)
+  await using client = await openOperatorSession(id, view, connector)
   try {
     // The version makes the leader refuse the change if another operator has changed the list since it was judged.
     await client.reconfig({
       ...('leaving' in change ? { leaving: [id] } : joiningOf(change.joining, membership)),
       fromVersion: BigInt(membership.version),
-      deadlineMs: REQUEST_MS,
+      deadlineMs: REQUEST_TIMEOUT_MS,
     })
     return null
   } catch (error) {
     if (!isZooKeeperError(error)) throw error
-    if (error.code === 'RECONFIG_DISABLED' || isPassing(error.code)) return error.code
+    if (error.code === 'RECONFIG_DISABLED' || isTransientCode(error.code)) return error.code
     throw new CommandError(`The ensemble refuses the change (${error.code}). ${REMEDIES[error.code] ?? error.message}`)
   }
 }
