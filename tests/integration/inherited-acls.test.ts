@@ -9,7 +9,7 @@ import { generateDigest } from '@tskeeper/server/internal/tools'
 import type { Properties } from '@tskeeper/testing'
 import { expect, test } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
-import { readLive } from '../../packages/cli/src/subtree/node-record.ts'
+import { readLiveSubtree } from '../../packages/cli/src/subtree/node-record.ts'
 import { TemporaryAccess } from '../../packages/cli/src/subtree/temporary-access.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { RECIPE_TABLE } from '../../packages/recipes/test/table/recipe-table.ts'
@@ -63,7 +63,7 @@ async function start(user: string, more: Properties = {}) {
       }
     },
     async acls(top: string): Promise<Record<string, string>> {
-      const nodes = [...(await readLive(root, top, {}))]
+      const nodes = [...(await readLiveSubtree(root, top, {}))]
       return Object.fromEntries(nodes.map(([path, { acl }]) => [path.slice(top.length), acl.map(formatAcl).join()]))
     },
     async [Symbol.asyncDispose]() {

@@ -11,8 +11,8 @@ import { expect, test, vi } from 'vitest'
 import { applyRevert } from '../../packages/cli/src/revert/apply-revert.ts'
 import { pastNodes, planRevert, type RevertPlan } from '../../packages/cli/src/revert/revert-plan.ts'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
-import type { Outcome } from '../../packages/cli/src/subtree/apply-plan.ts'
-import { readLive } from '../../packages/cli/src/subtree/node-record.ts'
+import type { PlanOutcome } from '../../packages/cli/src/subtree/apply-plan.ts'
+import { readLiveSubtree } from '../../packages/cli/src/subtree/node-record.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { ServerFixture } from './server-fixture.ts'
 
@@ -24,7 +24,7 @@ async function connect(server: ServerFixture): Promise<ZooKeeper> {
 
 async function treeOf(client: ZooKeeper, root = '/app'): Promise<Record<string, string>> {
   return Object.fromEntries(
-    [...(await readLive(client, root, {}))].map(([path, { data }]) => [path, Buffer.from(data ?? []).toString()]),
+    [...(await readLiveSubtree(client, root, {}))].map(([path, { data }]) => [path, Buffer.from(data ?? []).toString()]),
   )
 }
 
@@ -32,7 +32,7 @@ async function treeOf(client: ZooKeeper, root = '/app'): Promise<Record<string, 
 async function planTo(server: ServerFixture, client: ZooKeeper, zxid: bigint): Promise<RevertPlan> {
   const source = openHistory(new NodeDisk(), server.dataFolder, null)
   const tree = await PastTree.open(source, { zxid: Number(zxid) })
-  return planRevert(new Map(pastNodes(tree, '/app')), await readLive(client, '/app', {}))
+  return planRevert(new Map(pastNodes(tree, '/app')), await readLiveSubtree(client, '/app', {}))
 }
 
 test('revert shows its changes, applies them, and finds nothing to do on a second run', async () => {
@@ -233,7 +233,7 @@ test('under load no write is lost without being reported', async () => {
   const load = (async () => {
     while (!state.isDone) await write().catch(() => undefined)
   })()
-  const outcomes: { readonly outcome: Outcome; readonly shownZxid: bigint }[] = []
+  const outcomes: { readonly outcome: PlanOutcome; readonly shownZxid: bigint }[] = []
   for (let round = 0; round < 20; round++) {
     const plan = await planTo(server, client, mzxid)
     const shownZxid = (await client.set('/app', 'top')).mzxid

@@ -15,7 +15,7 @@ type Load = (name: string) => Promise<Run>
 type Listed = readonly [usage: string, purpose: string, load: Load]
 
 function forScripts(name: 'create' | 'set' | 'delete' | 'watch'): Load {
-  return async () => (await import('./shell/command-for-scripts.ts')).runForScript.bind(null, name)
+  return async () => (await import('./shell/one-shot-command.ts')).runOneShotCommand.bind(null, name)
 }
 
 /** The commands of `tskeeper --help`, below the headings of their tasks. */

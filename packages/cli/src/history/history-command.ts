@@ -5,7 +5,7 @@ import { CommandError } from '../command/command-error.ts'
 import { type CommandLine, readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { LineOutput } from '../command/line-output.ts'
-import { dataChangeText, isCut } from '../text/change-text.ts'
+import { dataChangeText, isDisplayTruncated } from '../text/change-text.ts'
 import { MOMENT_HELP, parseMoment } from '../text/time-arguments.ts'
 import { changeJson, logCoverageJson, logGapJson, nodeOriginJson, sessionJson, unknownAclsJson } from './history-json.ts'
 import { HISTORY_LOCATION_OPTIONS, locateHistory, singlePathArgument } from './history-location.ts'
@@ -125,7 +125,7 @@ export class ChangeFormatter {
         newer.text = `${newer.text.trimEnd()}; ${dataChangeText(deed.data, newer.set.data)}\n`
       newer.set = null
     }
-    const isLong = deed.type === 'set' && deed.data !== null && isCut(deed.data)
+    const isLong = deed.type === 'set' && deed.data !== null && isDisplayTruncated(deed.data)
     this.lines.push({ text, set: isLong ? { path, version: deed.version, data: Buffer.from(deed.data) } : null })
     while (this.lines[0]?.set === null || this.lines.length > LINES_MAX) this.write(this.lines.shift()?.text ?? '')
   }

@@ -10,10 +10,10 @@ import { parseOptions } from '../command/option-parser.ts'
 import { type AccessOptionValues, pathOnServer } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
-import { CommandCall, type CommandResult, contextAlone, LOGIN_ADVICE, optionLines, type ReadCommand } from '../shell/command.ts'
-import { getAclCommand } from '../shell/commands/access.ts'
+import { CommandCall, type CommandResult, LOGIN_ADVICE, oneShotContext, optionLines, type ReadCommand } from '../shell/command.ts'
+import { getAclCommand } from '../shell/commands/acl-and-auth.ts'
+import { exportCommand } from '../shell/commands/export-import.ts'
 import { getCommand, lsCommand, statCommand } from '../shell/commands/read.ts'
-import { exportCommand } from '../shell/commands/transfer.ts'
 import { duCommand, findCommand, treeCommand } from '../shell/commands/tree.ts'
 import type { TreeClient } from '../subtree/tree-client.ts'
 import { describeFailure } from '../text/error-text.ts'
@@ -64,7 +64,7 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
     const moment = at === undefined ? null : parseMoment('--at', at, Date.now(), (line) => environment.error(line))
     const printLine = (line: string): void => output.write(`${line}\n`)
     const run = async (client: TreeClient): Promise<number> =>
-      print(await command.run(call, contextAlone(client, isJson, printLine, environment)), isJson, output, environment)
+      print(await command.run(call, oneShotContext(client, isJson, printLine, environment)), isJson, output, environment)
     const path = call.words.length === 0 ? '/' : call.path
     const servers = await serversToQuery(given.values, environment)
     if (servers !== null && moment === null) {

@@ -10,7 +10,7 @@ import type { Environment } from '../command/environment.ts'
 import { SESSION_OPTIONS } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
-import { forEachWide } from '../subtree/tree-walk.ts'
+import { forEachConcurrently } from '../subtree/tree-walk.ts'
 import {
   type DisplayedContender,
   type DisplayedLock,
@@ -104,7 +104,7 @@ async function withLocations(
   const unplaced = locks
     .flatMap(({ holders, waiters }) => [...holders, ...waiters])
     .filter(({ session }) => gaps.length === 0 && session !== null && !locations.has(session))
-  await forEachWide(unplaced, async (contender) => {
+  await forEachConcurrently(unplaced, async (contender) => {
     if ((await client.exists(contender.path).catch(() => null)) !== null) disconnected.add(contender)
   })
   const displayed = (contender: Contender): DisplayedContender => {

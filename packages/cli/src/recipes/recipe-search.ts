@@ -12,7 +12,7 @@ import {
   RecipeReader,
   type RecipeSource,
 } from '@tskeeper/protocol/recipe-state'
-import { forEachWide } from '../subtree/tree-walk.ts'
+import { forEachConcurrently } from '../subtree/tree-walk.ts'
 
 /** The holders that a row of the overview names. */
 const HOLDERS_MAX = 3
@@ -103,7 +103,7 @@ async function walk(
     while (next.length > 0) {
       const level = next
       next = []
-      await forEachWide(level, visit)
+      await forEachConcurrently(level, visit)
     }
     const smallest = large.sort((left, right) => right.count - left.count).pop()
     if (smallest === undefined) break

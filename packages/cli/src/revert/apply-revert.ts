@@ -6,13 +6,13 @@ import type { PastNode } from '@tskeeper/history/past-tree'
 import { formatAcl, Perm, parentPath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
-import { applyPlan, CONFLICTS, type Outcome } from '../subtree/apply-plan.ts'
-import type { ChangePlan, CreatedKind, Step } from '../subtree/change-plan.ts'
-import { tryAcl, tryOut } from '../subtree/dry-run.ts'
+import { applyPlan, CONFLICT_CODES, type PlanOutcome } from '../subtree/apply-plan.ts'
+import type { ChangePlan, CreatedKind, PlanStep } from '../subtree/change-plan.ts'
+import { dryRun, dryRunSetAcl } from '../subtree/dry-run.ts'
 import type { ChangeContext } from '../subtree/interruption.ts'
 import type { LiveNode } from '../subtree/node-record.ts'
 import type { CounterRaise } from '../subtree/sequence-counters.ts'
-import { forEachWide } from '../subtree/tree-walk.ts'
+import { forEachConcurrently } from '../subtree/tree-walk.ts'
 import { describeFailure } from '../text/error-text.ts'
 import type { RevertPlan, RevertStep } from './revert-plan.ts'
 
@@ -34,10 +34,10 @@ export async function checkRevertSteps(
     // Servers refuse TTL nodes unless they are enabled. Try one at the first step's path, whose parent exists.
     if (step.type === 'create' && step.past.kind === 'ttl') trials.set('ttl', { ...step, path: steps[0]?.path ?? step.path })
   }
-  await forEachWide(trials.values(), async (step) => {
+  await forEachConcurrently(trials.values(), async (step) => {
     const error = await tryStep(client, step)
     // The revert's own deletions may make room in a quota.
-    if (error === null || CONFLICTS.has(error.code) || error.code === 'QUOTA_EXCEEDED') return
+    if (error === null || CONFLICT_CODES.has(error.code) || error.code === 'QUOTA_EXCEEDED') return
     const verb = { create: 'create', delete: 'delete', set: 'write', 'set-acl': 'set the ACL of' }[step.type]
     const what = step === trials.get('ttl') ? 'TTL nodes' : shownText(step.path)
     throw new CommandError(
@@ -48,10 +48,10 @@ export async function checkRevertSteps(
 
 function tryStep(client: ZooKeeper, step: RevertStep): Promise<ZooKeeperError | null> {
   const { path } = step
-  if (step.type === 'create') return tryOut(client, [{ type: 'create', path, acl: step.past.acl, ...kindOf(step.past) }])
-  if (step.type === 'delete') return tryOut(client, [{ type: 'delete', path }])
-  if (step.type === 'set') return tryOut(client, [{ type: 'set', path, data: null }])
-  return tryAcl(client, path, step.past.acl)
+  if (step.type === 'create') return dryRun(client, [{ type: 'create', path, acl: step.past.acl, ...kindOf(step.past) }])
+  if (step.type === 'delete') return dryRun(client, [{ type: 'delete', path }])
+  if (step.type === 'set') return dryRun(client, [{ type: 'set', path, data: null }])
+  return dryRunSetAcl(client, path, step.past.acl)
 }
 
 /** On an unexpected error, a lost connection or an interruption, throws an error that says how much was done. */
@@ -60,13 +60,13 @@ export function applyRevert(
   plan: RevertPlan,
   context: ChangeContext,
   raises: ReadonlyMap<string, CounterRaise> = new Map(),
-): Promise<Outcome> {
+): Promise<PlanOutcome> {
   // The present readers of these nodes must not see their past data, so their ACLs change together with the data.
   const exposed = new Set(
     plan.steps.flatMap((step) => (step.type === 'set' && hasNewReaders(step.past.acl, step.now.acl) ? [step.path] : [])),
   )
   const lists = new Set(plan.steps.flatMap(({ type, path }) => (type === 'set-acl' && exposed.has(path) ? [path] : [])))
-  const steps = plan.steps.flatMap((step): Step[] => {
+  const steps = plan.steps.flatMap((step): PlanStep[] => {
     const { type, path } = step
     if (type === 'create') return [{ type, path, data: step.past.data, acl: step.past.acl, kind: kindOf(step.past) }]
     const seen = step.now.stat

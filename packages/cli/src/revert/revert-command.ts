@@ -21,12 +21,18 @@ import {
   serversToQuery,
   singlePathArgument,
 } from '../history/history-location.ts'
-import type { Outcome } from '../subtree/apply-plan.ts'
+import type { PlanOutcome } from '../subtree/apply-plan.ts'
 import { pathList } from '../subtree/comparison.ts'
 import { interruptible } from '../subtree/interruption.ts'
-import { absolutePathUnder, type LiveNode, readLive } from '../subtree/node-record.ts'
-import { COUNTERS_HELP, type CounterPolicy, type CounterRaise, counterPolicy, planRaises } from '../subtree/sequence-counters.ts'
-import { forEachWide } from '../subtree/tree-walk.ts'
+import { absolutePathUnder, type LiveNode, readLiveSubtree } from '../subtree/node-record.ts'
+import {
+  COUNTERS_HELP,
+  type CounterPolicy,
+  type CounterRaise,
+  counterPolicy,
+  planCounterRaises,
+} from '../subtree/sequence-counters.ts'
+import { forEachConcurrently } from '../subtree/tree-walk.ts'
 import { describeFailure } from '../text/error-text.ts'
 import { CLOCK_SKEW_MS, MOMENT_HELP, parseMoment, timeText } from '../text/time-arguments.ts'
 import { applyRevert, checkRevertSteps } from './apply-revert.ts'
@@ -120,7 +126,7 @@ async function revert(request: RevertRequest, source: RevertSource, counters: Co
   const { client, path, environment } = request
   environment.progress?.('Reading the present nodes')
   await client.sync()
-  const now = await readLive(client, path, {})
+  const now = await readLiveSubtree(client, path, {})
   warnOfFastClock(request, now)
   const plan = planRevert(source.nodes, now)
   await checkRevertSteps(client, plan, await withParent(request, now, plan))
@@ -128,7 +134,7 @@ async function revert(request: RevertRequest, source: RevertSource, counters: Co
   const firstNew = plan.steps.find(({ type }) => type === 'create')?.path ?? null
   const warn = (line: string): void => environment.error(`${line}\n`)
   const freesQuota = plan.steps.some(({ type }) => type === 'delete')
-  const raises = await planRaises({ client, operation: {}, counters, warn, freesQuota }, wanted, firstNew, '--counters')
+  const raises = await planCounterRaises({ client, operation: {}, counters, warn, freesQuota }, wanted, firstNew, '--counters')
   const skipped = [...plan.blocked, ...plan.locked]
   const isComplete = skipped.length === 0
   const undone = { steps: plan.steps.map(({ type, path: each }) => ({ type, path: each })), doneCount: 0, skipped }
@@ -193,7 +199,7 @@ async function withParent(
 async function refuseOutdated(client: ZooKeeper, { steps }: RevertPlan): Promise<void> {
   await client.sync()
   const changed = new Set<string>()
-  await forEachWide(steps, async (step) => {
+  await forEachConcurrently(steps, async (step) => {
     const stat = await client.exists(step.path)
     const displayed = step.type === 'create' ? null : step.now.stat
     const hasOtherChildren = step.type === 'delete' && stat?.pzxid !== displayed?.pzxid
@@ -222,7 +228,7 @@ function show(plan: RevertPlan, raises: ReadonlyMap<string, CounterRaise>, envir
   output.flush()
 }
 
-function outcomeText({ doneCount, changed, overwritten }: Outcome): string {
+function outcomeText({ doneCount, changed, overwritten }: PlanOutcome): string {
   const lines = [doneCount === 1 ? 'Reverted 1 node.' : `Reverted ${doneCount} nodes.`]
   if (changed.length > 0) lines.push(`Skipped, since another client has changed them meanwhile: ${pathList(changed)}`)
   for (const { path, zxid } of overwritten) {

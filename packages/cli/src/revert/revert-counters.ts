@@ -8,7 +8,7 @@ import { CommandError } from '../command/command-error.ts'
 import type { HistoryLocation } from '../history/history-location.ts'
 import { queryHistory } from '../history/query-history.ts'
 import type { LiveNode } from '../subtree/node-record.ts'
-import { type CounterRaise, counterAfter, counterOf, type WantedCounter } from '../subtree/sequence-counters.ts'
+import { type CounterRaise, counterAfter, counterOf, type RequiredCounter } from '../subtree/sequence-counters.ts'
 import type { RevertPlan } from './revert-plan.ts'
 import { type RevertRequest, type RevertSource, withoutWarnings } from './revert-source.ts'
 
@@ -31,7 +31,7 @@ export async function requiredCounters(
   now: ReadonlyMap<string, LiveNode>,
   { steps }: RevertPlan,
   request: RevertRequest,
-): Promise<WantedCounter[]> {
+): Promise<RequiredCounter[]> {
   const created = new Set(steps.filter(({ type }) => type === 'create').map(({ path }) => path))
   const lives = new Map<string, LaterLife>()
   const lasting = [...source.nodes].filter(([path, { kind }]) => {
@@ -47,7 +47,7 @@ export async function requiredCounters(
   })
   const creations = creationCounts(steps)
 
-  const wanted: WantedCounter[] = []
+  const wanted: RequiredCounter[] = []
   /** Nodes with an unknown counter and no sign that they use it. They can be many, so they share one warning. */
   const doubtful: string[] = []
   for (const [path, past] of lasting) {
@@ -114,7 +114,7 @@ async function parentCounter(
   source: RevertSource,
   { client, path }: RevertRequest,
   created: ReadonlySet<string>,
-): Promise<WantedCounter[]> {
+): Promise<RequiredCounter[]> {
   const name = baseName(path)
   const to = source.parentCounter === null ? counterAfterName(name) : counterAfter(name, source.parentCounter)
   const stat = to > 0 && created.has(path) ? await client.exists(parentPath(path)) : null

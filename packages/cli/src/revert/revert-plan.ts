@@ -10,7 +10,7 @@ import { CommandError } from '../command/command-error.ts'
 import { type TreeView, truncatedResponseError } from '../history/query-history.ts'
 import { isSameAcl } from '../subtree/comparison.ts'
 import type { LiveNode } from '../subtree/node-record.ts'
-import { isMasked, masked } from '../text/acl-text.ts'
+import { isMasked, maskPasswordHash } from '../text/acl-text.ts'
 import { aclChangeText, dataChangeText } from '../text/change-text.ts'
 
 export type RevertStep =
@@ -90,7 +90,7 @@ export function planRevert(then: ReadonlyMap<string, PastNode>, now: ReadonlyMap
     else {
       // Servers mask password hashes for users without the admin permission.
       const isLocked = live.acl.some(isMasked)
-      const acl = isLocked ? node.acl.map(masked) : node.acl
+      const acl = isLocked ? node.acl.map(maskPasswordHash) : node.acl
       const wouldReveal = isLocked && hasNewReaders(acl, live.acl)
       if (!isSameData(node.data, live.data) && !QUOTA_USAGE.test(path) && !wouldReveal)
         changes.push({ type: 'set', path, past: node, now: live })

@@ -12,9 +12,9 @@ import type { Environment } from '../command/environment.ts'
 import { historyPointText, INEXACT_TREE_WARNING } from '../history/gap-warnings.ts'
 import type { HistoryLocation } from '../history/history-location.ts'
 import { loadPastTree, type TreeView } from '../history/query-history.ts'
-import { tryOut } from '../subtree/dry-run.ts'
+import { dryRun } from '../subtree/dry-run.ts'
 import { counterAfter, counterOf } from '../subtree/sequence-counters.ts'
-import { forEachWide, unless, walkTree } from '../subtree/tree-walk.ts'
+import { forEachConcurrently, ignoreErrorCodes, walkTree } from '../subtree/tree-walk.ts'
 import { addContainerPins, pastNodes, unreadableNodeError } from './revert-plan.ts'
 
 export interface RevertRequest {
@@ -230,7 +230,7 @@ function foreign(reason: string): CommandError {
 
 /** Returns the servers' current zxid by sending a failing write, which takes a zxid and is answered after all earlier ones. */
 async function nextZxid(client: ZooKeeper): Promise<number> {
-  await tryOut(client, [])
+  await dryRun(client, [])
   return Number(client.lastZxid)
 }
 
@@ -240,7 +240,7 @@ async function nextZxid(client: ZooKeeper): Promise<number> {
  */
 async function liveStats(client: ZooKeeper, root: string, hasNeighbours: boolean): Promise<Map<string, Stat>> {
   const stats = new Map<string, Stat>()
-  const orNothing = unless('NO_NODE', 'NO_AUTH')
+  const orNothing = ignoreErrorCodes('NO_NODE', 'NO_AUTH')
   try {
     for await (const { path, stat } of walkTree(client, root, { withPin: true }, { onDenied: () => undefined }))
       stats.set(path, stat)
@@ -250,7 +250,7 @@ async function liveStats(client: ZooKeeper, root: string, hasNeighbours: boolean
   for (let below = root; hasNeighbours && below !== '/'; below = parentPath(below)) {
     const above = parentPath(below)
     const names = (await client.children(above, { withPin: true }).catch(orNothing)) ?? []
-    await forEachWide([above, ...names.slice(0, NEIGHBOURS_MAX).map((name) => childPath(above, name))], async (path) => {
+    await forEachConcurrently([above, ...names.slice(0, NEIGHBOURS_MAX).map((name) => childPath(above, name))], async (path) => {
       const stat = await client.exists(path).catch(orNothing)
       if (stat != null) stats.set(path, stat)
     })

@@ -124,7 +124,7 @@ export function usageText(): string[] {
 }
 
 /** Lists the commands that Apache's shell lacks. */
-export function extrasText(): string {
+export function extraCommandsText(): string {
   const extras = [...serverCommands, ...builtins].filter((command) => command.isExtra === true)
   const names = extras.map((command) => command.name).sort()
   return `Only here: ${names.join(', ')}; for details, type help and the name`
@@ -142,7 +142,7 @@ export function commandNames(): string[] {
 
 async function help(call: CommandCall): Promise<CommandResult> {
   const [name] = call.words
-  if (name === undefined) return { out: [...usageText(), '', extrasText()], json: { commands: commandNames() } }
+  if (name === undefined) return { out: [...usageText(), '', extraCommandsText()], json: { commands: commandNames() } }
   const command = [...serverCommands, ...builtins].find((candidate) => candidate.name === name)
   if (command === undefined)
     throw new ShellError(`Command not found: Command not found ${name}`, { code: 'NO_COMMAND', exitCode: 127 })

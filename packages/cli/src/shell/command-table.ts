@@ -1,15 +1,15 @@
 import type { ShellCommand } from './command.ts'
-import { addAuthCommand, getAclCommand, setAclCommand, whoAmICommand } from './commands/access.ts'
+import { addAuthCommand, getAclCommand, setAclCommand, whoAmICommand } from './commands/acl-and-auth.ts'
 import { copyCommand } from './commands/copy.ts'
 import { getAllChildrenNumberCommand, getEphemeralsCommand, syncCommand } from './commands/counts.ts'
 import { createCommand } from './commands/create.ts'
 import { deleteAllCommand } from './commands/delete-all.ts'
 import { diffCommand } from './commands/diff.ts'
+import { exportCommand, importCommand } from './commands/export-import.ts'
 import { configCommand, reconfigCommand } from './commands/membership.ts'
 import { moveCommand } from './commands/move.ts'
 import { deleteQuotaCommand, listQuotaCommand, setQuotaCommand } from './commands/quota.ts'
 import { getCommand, lsCommand, statCommand } from './commands/read.ts'
-import { exportCommand, importCommand } from './commands/transfer.ts'
 import { duCommand, findCommand, treeCommand } from './commands/tree.ts'
 import { watchCommand } from './commands/watch-view.ts'
 import { addWatchCommand, removeWatchesCommand } from './commands/watches.ts'
@@ -50,7 +50,7 @@ export const serverCommands: readonly ShellCommand[] = [
 ]
 
 /** A command name from older releases and guides. */
-export interface OlderSpelling {
+export interface DeprecatedAlias {
   readonly name: string
   /** The equivalent command and options in the current shell. */
   readonly today: readonly string[]
@@ -59,7 +59,7 @@ export interface OlderSpelling {
 }
 
 /** Old command names that still appear in scripts and books. */
-export const olderSpellings: readonly OlderSpelling[] = [
+export const olderSpellings: readonly DeprecatedAlias[] = [
   { name: 'ls2', today: ['ls', '-s'], advice: "'ls2' has been deprecated. Please use 'ls [-s] path' instead." },
   {
     name: 'rmr',

@@ -8,7 +8,7 @@ import type { OptionSpec, ParsedArguments } from '../command/option-parser.ts'
 import { ShellError } from '../command/shell-error.ts'
 import type { TreeClient } from '../subtree/tree-client.ts'
 import type { JsonValue } from '../text/json-values.ts'
-import type { Paint } from './terminal.ts'
+import type { ColourizeFn } from './terminal.ts'
 
 /** The result of a command. */
 export interface CommandResult {
@@ -36,7 +36,7 @@ export interface ReadContext {
   readonly hasColour: boolean
   readonly environment: Environment
   /** Prints a line on stdout immediately, while the command is still running. */
-  print(line: string, paint?: Paint): void
+  print(line: string, paint?: ColourizeFn): void
   /** Prints a warning on stderr immediately, even with `--json`. */
   warn(line: string): void
 }
@@ -94,7 +94,7 @@ export interface NodeCommand extends ShellCommand {
 export const LOGIN_ADVICE = "To log in, set TSKEEPER_AUTH='digest user:password'"
 
 /** The context of a command that runs without the shell, as in `tskeeper get`. */
-export function contextAlone<Client extends TreeClient>(
+export function oneShotContext<Client extends TreeClient>(
   client: Client,
   isJson: boolean,
   print: (line: string) => void,

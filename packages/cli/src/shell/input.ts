@@ -50,7 +50,7 @@ async function* readAll(stream: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8
 }
 
 /** The option of `create` and `set` that reads the data from a file. */
-export const DATA_FILE: OptionSpec = {
+export const DATA_FILE_OPTION: OptionSpec = {
   name: 'file',
   value: 'file',
   help: 'reads the data from this file, byte for byte; - is standard input, if the command is given on the command line',
@@ -63,6 +63,6 @@ export async function dataOf(
   word: string | undefined,
   context: ReadContext,
 ): Promise<Uint8Array | string | null> {
-  const file = call.value(DATA_FILE.name)
+  const file = call.value(DATA_FILE_OPTION.name)
   return file === null ? (word ?? null) : readInput(file, context)
 }

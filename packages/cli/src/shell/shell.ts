@@ -7,22 +7,22 @@ import { parseOptions } from '../command/option-parser.ts'
 import { ShellError } from '../command/shell-error.ts'
 import { describeFailure } from '../text/error-text.ts'
 import type { JsonValue } from '../text/json-values.ts'
-import { type Builtin, builtins, extrasText, type ShellControl, usageText } from './builtins.ts'
+import { SuperfluousWordsError } from './argument-count.ts'
+import { type Builtin, builtins, extraCommandsText, type ShellControl, usageText } from './builtins.ts'
 import { CommandCall, type CommandContext, type CommandResult, type ShellCommand } from './command.ts'
 import { olderSpellings, serverCommands } from './command-table.ts'
 import { History } from './history.ts'
 import { type DisplayedEvent, eventText, type ShellSession } from './shell-session.ts'
-import type { Paint } from './terminal.ts'
-import { SuperfluousWordsError } from './word-checks.ts'
-import { commandWords, JSON_WORD, type Syntax } from './words.ts'
+import type { ColourizeFn } from './terminal.ts'
+import { type CommentSyntax, commandWords, JSON_FLAG } from './tokenizer.ts'
 
 /** Releases a resource when its command ends. */
 type Cleanup = () => Promise<void>
 
 /** The shell's output. It receives whole lines. */
 export interface ShellOutput {
-  out(text: string, paint?: Paint): void
-  error(text: string, paint?: Paint): void
+  out(text: string, paint?: ColourizeFn): void
+  error(text: string, paint?: ColourizeFn): void
 }
 
 export interface ShellOptions {
@@ -172,7 +172,7 @@ export class Shell implements ShellControl {
   private refuse(name: string, isJson: boolean): number {
     const message = `Command not found: Command not found ${name}`
     const text = [...usageText(), message].join('\n')
-    this.printFailure(new ShellError(isJson ? message : text, { code: 'NO_COMMAND', hint: extrasText() }), isJson)
+    this.printFailure(new ShellError(isJson ? message : text, { code: 'NO_COMMAND', hint: extraCommandsText() }), isJson)
     return EXIT_NOT_FOUND
   }
 
@@ -269,7 +269,7 @@ export class Shell implements ShellControl {
   }
 }
 
-function syntaxOf(name: string): Syntax | null {
+function syntaxOf(name: string): CommentSyntax | null {
   const today = olderSpellings.find((spelling) => spelling.name === name)?.today[0] ?? name
   const command = [...builtins, ...serverCommands].find((candidate) => candidate.name === today)
   return command === undefined ? null : { options: [], ...command }
@@ -283,7 +283,7 @@ function checkWordCount(call: CommandCall): void {
 /** Extracts `--json`, which may appear anywhere before `--`. */
 function takeJson(words: readonly string[]): { readonly isJson: boolean; readonly words: readonly string[] } {
   const end = words.indexOf('--')
-  const at = words.indexOf(JSON_WORD)
+  const at = words.indexOf(JSON_FLAG)
   if (at < 0 || (end >= 0 && at > end)) return { isJson: false, words }
   return { isJson: true, words: words.filter((_word, index) => index !== at) }
 }

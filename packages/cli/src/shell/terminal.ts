@@ -7,18 +7,18 @@ import { type TextLine, textLines } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'
 
 /** Returns the completions for a line, and the part of the line that they complete. */
-export type Complete = (line: string) => Promise<[string[], string]>
+export type CompleterFn = (line: string) => Promise<[string[], string]>
 
 /** Adds colours to text whose control characters are already escaped. Only the interactive terminal applies it. */
-export type Paint = (text: string) => string
+export type ColourizeFn = (text: string) => string
 
 export interface Terminal {
   /** The terminal has failed, so results may be lost. Unset if the output goes through the environment. */
   readonly isLost?: boolean
   /** Prints whole lines on stdout. */
-  out(text: string, paint?: Paint): void
+  out(text: string, paint?: ColourizeFn): void
   /** Prints whole lines on stderr. */
-  error(text: string, paint?: Paint): void
+  error(text: string, paint?: ColourizeFn): void
   /** The next line that is entered; null at the end of the input. */
   nextLine(): Promise<string | null>
   /** Redraws the prompt after it has changed. */
@@ -30,7 +30,7 @@ export interface Terminal {
 export interface TerminalOptions {
   readonly environment: Environment
   readonly prompt: () => string
-  readonly complete: Complete
+  readonly complete: CompleterFn
   /** Called on Ctrl-C while a command runs. */
   readonly onInterrupt: () => void
 }
@@ -123,11 +123,11 @@ export class InteractiveTerminal implements Terminal {
     this.editor.on('SIGINT', () => this.interrupt())
   }
 
-  out(text: string, paint: Paint = (escaped) => escaped): void {
+  out(text: string, paint: ColourizeFn = (escaped) => escaped): void {
     this.above(paint(shownLines(text)))
   }
 
-  error(text: string, paint?: Paint): void {
+  error(text: string, paint?: ColourizeFn): void {
     if (this.streams.isErrorHere) this.out(text, paint)
     else this.options.environment.error(text)
   }

@@ -19,16 +19,16 @@ import {
 import { baseName, type ExpectedStat, PIN_NAME, parentPath } from '@tskeeper/protocol'
 import { ShellError } from '../command/shell-error.ts'
 import { describeFailure } from '../text/error-text.ts'
-import { batchesOf, type ChangePlan, type Step, type Unit, unitsOf } from './change-plan.ts'
-import { mayFitAfter } from './dry-run.ts'
-import { hasIdentityChecks, identityCheck } from './identity-check.ts'
-import { type ChangeContext, interrupted } from './interruption.ts'
-import { OpenNodes } from './open-nodes.ts'
-import { checkRaises, stepTo } from './sequence-counters.ts'
-import { GIVING_BACK_MS, TemporaryAccess } from './temporary-access.ts'
-import { forEachWide, unless } from './tree-walk.ts'
+import { type BatchItem, batchesOf, batchItemsOf, type ChangePlan, type PlanStep } from './change-plan.ts'
+import { mayFitQuotaAfter } from './dry-run.ts'
+import { type ChangeContext, interruptedError } from './interruption.ts'
+import { nodeIdentityCheck, supportsNodeIdentityChecks } from './node-identity-check.ts'
+import { OpenAclNodes } from './open-acl-nodes.ts'
+import { checkCounterRaises, counterRaiseOps } from './sequence-counters.ts'
+import { ACL_RESTORE_TIMEOUT_MS, TemporaryAccess } from './temporary-access.ts'
+import { forEachConcurrently, ignoreErrorCodes } from './tree-walk.ts'
 
-export interface Outcome {
+export interface PlanOutcome {
   readonly doneCount: number
   /** The nodes that were skipped because another client has changed, created or deleted them. */
   readonly changed: readonly string[]
@@ -39,7 +39,7 @@ export interface Outcome {
 }
 
 /** The error codes that mean that another client has changed a node. */
-export const CONFLICTS: ReadonlySet<string> = new Set([
+export const CONFLICT_CODES: ReadonlySet<string> = new Set([
   'BAD_VERSION',
   'NO_NODE',
   'NODE_EXISTS',
@@ -51,15 +51,15 @@ export const CONFLICTS: ReadonlySet<string> = new Set([
 const PIPELINE = { width: 10, batchSizeMax: 100 }
 
 /** Throws a `ShellError` with the plan's report unless the plan is complete. */
-export function applyPlan(client: ZooKeeper, plan: ChangePlan, context: ChangeContext): Promise<Outcome> {
+export function applyPlan(client: ZooKeeper, plan: ChangePlan, context: ChangeContext): Promise<PlanOutcome> {
   return new Application(client, plan, context).run()
 }
 
 /** A refused transaction. */
 interface Refusal {
   readonly error: ZooKeeperError
-  readonly units: readonly Unit[]
-  readonly unit: Unit
+  readonly units: readonly BatchItem[]
+  readonly unit: BatchItem
   /** The operation that failed is the check before the unit's own, or the transaction has one and is too long. */
   readonly guard: TransactionOperation['type'] | null
 }
@@ -72,11 +72,11 @@ class Application {
   private readonly timeoutController = new AbortController()
   private readonly operation: OperationOptions = { signal: this.timeoutController.signal }
   private readonly access: TemporaryAccess
-  private readonly openNodes: OpenNodes
+  private readonly openNodes: OpenAclNodes
   /** The changed nodes, each with a zxid that is not before its change, and before any later one of another client. */
   private readonly done = new Map<string, bigint>()
   /** The units that need no further attempt. */
-  private readonly finished = new WeakSet<Unit>()
+  private readonly finished = new WeakSet<BatchItem>()
   /** The nodes of transactions whose outcome is unknown: they are in flight, or their reply was lost. */
   private readonly doubtful = new Set<string>()
   private readonly changed = new Set<string>()
@@ -84,7 +84,7 @@ class Application {
   private readonly blocking = { create: new Set<string>(), delete: new Set<string>() }
   private readonly overwritten: { path: string; zxid: bigint }[] = []
   /** The units for which the servers refuse more than a check of the version. */
-  private readonly unguarded = new Set<Unit>()
+  private readonly unguarded = new Set<BatchItem>()
   private hasChecks = false
   private hasConflict = false
   /** The error that the command ends with, after it has tried the other steps of the same stage. */
@@ -97,12 +97,12 @@ class Application {
     this.plan = plan
     this.context = context
     this.access = new TemporaryAccess(client, this.operation)
-    this.openNodes = new OpenNodes(client, this.access)
+    this.openNodes = new OpenAclNodes(client, this.access)
   }
 
-  async run(): Promise<Outcome> {
+  async run(): Promise<PlanOutcome> {
     const { operation, environment } = this.context
-    const giveUp = (): void => void setTimeout(() => this.timeoutController.abort(), GIVING_BACK_MS).unref()
+    const giveUp = (): void => void setTimeout(() => this.timeoutController.abort(), ACL_RESTORE_TIMEOUT_MS).unref()
     operation.signal?.addEventListener('abort', giveUp)
     try {
       const closed = await this.apply()
@@ -120,14 +120,14 @@ class Application {
     const { steps, batchSize = Number.POSITIVE_INFINITY, raises = new Map() } = plan
     if (steps.some((step) => 'data' in step && step.acl !== null)) await access.findEntry()
     await this.openNodes.prepare(plan)
-    await forEachWide(steps, async (step) => {
+    await forEachConcurrently(steps, async (step) => {
       if (step.type !== 'set' || step.acl === null) return
       this.stopIfInterrupted()
       if (!(await access.openExisting(step.path, step.acl, step.seen))) this.onConflict(step, changedError(step.path))
     })
-    const batches = (): Iterable<Unit[]> => batchesOf(unitsOf(plan), plan.batchSize)
+    const batches = (): Iterable<BatchItem[]> => batchesOf(batchItemsOf(plan), plan.batchSize)
     // The second pass then finds only the transactions that were refused.
-    if (batchSize < PIPELINE.batchSizeMax) await forEachWide(batches(), (batch) => this.attempt(batch), PIPELINE.width)
+    if (batchSize < PIPELINE.batchSizeMax) await forEachConcurrently(batches(), (batch) => this.attempt(batch), PIPELINE.width)
     for (const batch of batches()) await this.commit(batch)
     this.stopIfRefused()
     await access.end((path, stat) => this.hasOwnData(path, stat))
@@ -135,10 +135,10 @@ class Application {
     // The first node is alone, so that a wrong version there changes nothing.
     const lists = steps.filter((step) => step.type === 'set-acl')
     for (const some of [lists.slice(0, 1), lists.slice(1)]) {
-      await forEachWide(some, (step) => this.setAcl(step))
+      await forEachConcurrently(some, (step) => this.setAcl(step))
       this.stopIfRefused()
     }
-    await checkRaises(
+    await checkCounterRaises(
       client,
       [...raises.values()].filter(({ path }) => !this.blocking.create.has(path)),
       operation,
@@ -147,23 +147,23 @@ class Application {
   }
 
   private stopIfInterrupted(): void {
-    if (this.context.operation.signal?.aborted === true) throw interrupted()
+    if (this.context.operation.signal?.aborted === true) throw interruptedError()
   }
 
   private stopIfRefused(): void {
     if (this.refusal !== null) throw this.refusal
   }
 
-  private async commit(batch: readonly Unit[]): Promise<void> {
+  private async commit(batch: readonly BatchItem[]): Promise<void> {
     // Ask again for each batch, because an election may bring a leader that has the checks.
     if (!this.hasChecks && batch.some((unit) => this.expected(unit) !== null))
-      this.hasChecks = await hasIdentityChecks(this.client, this.operation)
+      this.hasChecks = await supportsNodeIdentityChecks(this.client, this.operation)
     for (let refusal = await this.attempt(batch); refusal !== null; refusal = await this.attempt(batch))
       await this.recover(refusal)
   }
 
   /** Sends the units that are still wanted as one transaction. */
-  private async attempt(batch: readonly Unit[]): Promise<Refusal | null> {
+  private async attempt(batch: readonly BatchItem[]): Promise<Refusal | null> {
     const units = batch.filter((unit) => this.isWanted(unit))
     const ops = units.flatMap((unit) => this.operationsOf(unit).map((operation) => ({ unit, operation })))
     if (ops.length === 0) return null
@@ -189,21 +189,21 @@ class Application {
     }
   }
 
-  private isWanted(unit: Unit): boolean {
+  private isWanted(unit: BatchItem): boolean {
     const { type, path } = unit
     if (type === 'raise') return !this.finished.has(unit) && !this.blocking.create.has(path)
     if (type !== 'set' && this.blocking[type].has(type === 'create' ? parentPath(path) : path)) this.skip(unit)
     return !this.finished.has(unit) && !this.changed.has(path)
   }
 
-  private operationsOf(unit: Unit): TransactionOperation[] {
+  private operationsOf(unit: BatchItem): TransactionOperation[] {
     const { type, path } = unit
-    if (type === 'raise') return stepTo(path, unit.to)
+    if (type === 'raise') return counterRaiseOps(path, unit.to)
     if (type === 'create') return [{ type, path, data: unit.data, ...unit.kind, ...this.openNodes.aclOption(unit) }]
     const version = unit.seen?.version ?? -1
     const own: TransactionOperation = type === 'set' ? { type, path, data: unit.data, version } : { type, path, version }
     const expected = this.unguarded.has(unit) ? null : this.expected(unit)
-    if (expected !== null && this.hasChecks) return [identityCheck(path, expected), own]
+    if (expected !== null && this.hasChecks) return [nodeIdentityCheck(path, expected), own]
     if (expected === null || type === 'set' || this.plan.skipsChanged !== true) return [own]
     // A deletion returns no Stat. That of a write shows at least afterwards whether the node had been recreated.
     return [
@@ -213,7 +213,7 @@ class Application {
   }
 
   /** The identity that the unit's node must have. The ACL is part of it, because another ACL has other readers. */
-  private expected(unit: Unit): ExpectedStat | null {
+  private expected(unit: BatchItem): ExpectedStat | null {
     const stat = unit.type === 'set' || unit.type === 'delete' ? (this.access.statOf(unit.path) ?? unit.seen) : undefined
     if (stat === undefined) return null
     return { czxid: stat.czxid, aversion: stat.aversion, cversion: (unit.type === 'delete' ? unit.cversion : undefined) ?? -1 }
@@ -230,7 +230,7 @@ class Application {
     return [{ type, path: await client.create(path, data, { ...operation, ...options }), stat: null }]
   }
 
-  private record(unit: Unit, result: TransactionResult | undefined): void {
+  private record(unit: BatchItem, result: TransactionResult | undefined): void {
     const { type, path, seen } = unit
     this.finished.add(unit)
     if (type === 'raise') return
@@ -249,7 +249,7 @@ class Application {
     const { client, operation, plan } = this
     const { code } = error
     if (code === 'MARSHALLING_ERROR' && this.hasChecks) {
-      this.hasChecks = await hasIdentityChecks(client, operation)
+      this.hasChecks = await supportsNodeIdentityChecks(client, operation)
       if (!this.hasChecks) return
     }
     // Inherited ACLs can make a transaction too long.
@@ -259,7 +259,7 @@ class Application {
     }
     // A check needs the permission read, which the session has had unless it has closed the node itself.
     const isUnreadable = code === 'NO_AUTH' && guard === 'check'
-    const isGuardInTheWay = isUnreadable ? unit.type === 'set' && unit.acl !== null : guard !== null && !CONFLICTS.has(code)
+    const isGuardInTheWay = isUnreadable ? unit.type === 'set' && unit.acl !== null : guard !== null && !CONFLICT_CODES.has(code)
     if (isGuardInTheWay) await this.dropGuards(unit, isUnreadable ? units : [])
     else if (code === 'QUOTA_EXCEEDED' && !this.hasFreedRoom) await this.freeRoom(units, error)
     else if (code === 'NO_AUTH' && !isUnreadable && plan.mayOpenParents === true && !this.hasOpenedParents)
@@ -269,17 +269,18 @@ class Application {
     else if (plan.refusal !== undefined) {
       this.refusal = plan.refusal
       for (const each of units) this.finished.add(each)
-    } else if (CONFLICTS.has(code) || isUnreadable) this.onConflict(unit, error)
+    } else if (CONFLICT_CODES.has(code) || isUnreadable) this.onConflict(unit, error)
     else throw error
   }
 
   /** Looks for all nodes that the session has closed to itself, so that a transaction does not fail once for each. */
-  private async dropGuards(failed: Unit, others: readonly Unit[]): Promise<void> {
+  private async dropGuards(failed: BatchItem, others: readonly BatchItem[]): Promise<void> {
     this.unguarded.add(failed)
-    await forEachWide(others, async (unit) => {
+    await forEachConcurrently(others, async (unit) => {
       if (unit.type !== 'set' || unit.acl === null || this.unguarded.has(unit)) return
       this.stopIfInterrupted()
-      if ((await this.client.exists(unit.path, this.operation).catch(unless('NO_AUTH'))) === undefined) this.unguarded.add(unit)
+      if ((await this.client.exists(unit.path, this.operation).catch(ignoreErrorCodes('NO_AUTH'))) === undefined)
+        this.unguarded.add(unit)
     })
   }
 
@@ -287,14 +288,14 @@ class Application {
    * Servers check a quota against the usage before a transaction, so the steps that lower it need their own, earlier ones. Throws
    * `error` without a change if they cannot make enough room for the refused units.
    */
-  private async freeRoom(refused: readonly Unit[], error: ZooKeeperError): Promise<void> {
+  private async freeRoom(refused: readonly BatchItem[], error: ZooKeeperError): Promise<void> {
     this.hasFreedRoom = true
     const deletions = this.plan.steps.filter((step) => step.type === 'delete')
     const shorter = this.plan.steps
       .filter((step) => step.type === 'set')
       .filter((step) => (step.data?.length ?? 0) < step.oldLength)
     const freeing = [...deletions, ...shorter].filter((step) => !this.finished.has(step))
-    if (!(await mayFitAfter(this.client, freeing, refused, (unit) => this.operationsOf(unit)))) throw error
+    if (!(await mayFitQuotaAfter(this.client, freeing, refused, (unit) => this.operationsOf(unit)))) throw error
     for (const batch of [...batchesOf(deletions), ...batchesOf(shorter)]) await this.commit(batch)
   }
 
@@ -303,33 +304,35 @@ class Application {
     await this.access.findEntry()
     const rest = this.plan.steps.filter(({ path }) => !this.done.has(path))
     const parents = new Set(rest.map(({ path }) => parentPath(path)))
-    await forEachWide(rest, async ({ path, seen }) => {
+    await forEachConcurrently(rest, async ({ path, seen }) => {
       this.stopIfInterrupted()
       // The ACL may already allow the deletions. If not, they will fail with their own error.
-      if (parents.has(path)) await this.access.openExisting(path, null, seen).catch(unless('NO_AUTH', 'NO_NODE'))
+      if (parents.has(path)) await this.access.openExisting(path, null, seen).catch(ignoreErrorCodes('NO_AUTH', 'NO_NODE'))
     })
   }
 
   /** A move must notice a deletion by another client. But servers delete a container whose children the command has deleted. */
-  private mayBeGone({ type, seen }: Unit): boolean {
+  private mayBeGone({ type, seen }: BatchItem): boolean {
     return type === 'delete' && (seen === undefined || seen.numChildren > 0 || this.plan.skipsChanged === true)
   }
 
   /** Looks for all deleted nodes of a transaction, so that it does not fail once for each. */
-  private async dropGone(failed: Unit, units: readonly Unit[]): Promise<void> {
-    await forEachWide(units, async (unit) => {
-      const stat = this.mayBeGone(unit) ? await this.client.exists(unit.path, this.operation).catch(unless('NO_AUTH')) : undefined
+  private async dropGone(failed: BatchItem, units: readonly BatchItem[]): Promise<void> {
+    await forEachConcurrently(units, async (unit) => {
+      const stat = this.mayBeGone(unit)
+        ? await this.client.exists(unit.path, this.operation).catch(ignoreErrorCodes('NO_AUTH'))
+        : undefined
       if (unit === failed || stat === null) this.finished.add(unit)
     })
   }
 
-  private onConflict(step: Step | Unit, error: Error): void {
+  private onConflict(step: PlanStep | BatchItem, error: Error): void {
     this.hasConflict = true
     if (this.plan.skipsChanged !== true) throw error
     this.skip(step)
   }
 
-  private skip({ type, path }: Step | Unit): void {
+  private skip({ type, path }: PlanStep | BatchItem): void {
     this.changed.add(path)
     if (type === 'delete') this.blocking.delete.add(parentPath(path))
     if (type === 'create' || type === 'raise') this.blocking.create.add(path)
@@ -344,12 +347,12 @@ class Application {
     return false
   }
 
-  private async setAcl(step: Extract<Step, { readonly type: 'set-acl' }>): Promise<void> {
+  private async setAcl(step: Extract<PlanStep, { readonly type: 'set-acl' }>): Promise<void> {
     const { client, operation } = this
     const { path, acl, seen } = step
     if (this.changed.has(path)) return
     // The ACL's version does not show that another client has written or replaced the node, whose new data may be secret.
-    const stat = seen && (await client.exists(path, operation).catch(unless('NO_AUTH')))
+    const stat = seen && (await client.exists(path, operation).catch(ignoreErrorCodes('NO_AUTH')))
     if (seen !== undefined && stat?.mzxid !== (this.done.get(path) ?? seen.mzxid))
       return this.onConflict(step, changedError(path))
     this.stopIfInterrupted()
@@ -360,7 +363,7 @@ class Application {
     } catch (error) {
       // One forbidden node, such as /zookeeper/config, must not leave the later ones open.
       if (isZooKeeperError(error, 'NO_AUTH')) this.refusal ??= error
-      else if (!isZooKeeperError(error) || !CONFLICTS.has(error.code)) throw error
+      else if (!isZooKeeperError(error) || !CONFLICT_CODES.has(error.code)) throw error
       else if (error.code !== 'NO_NODE' || seen !== undefined || step === this.plan.steps[0]) this.onConflict(step, error)
     }
   }

@@ -12,7 +12,7 @@ export type CreatedKind = { readonly mode: 'container' | 'persistent' } | { read
  * A step with `seen` applies only to the node as the command has read it. A step without it applies to any node at its path. A null
  * ACL leaves the ACL to the servers, or as it is. The ACL of a `set` belongs to its data: nobody else sees them at any time.
  */
-export type Step = { readonly path: string; readonly seen?: Stat } & (
+export type PlanStep = { readonly path: string; readonly seen?: Stat } & (
   | {
       readonly type: 'create'
       readonly data: Uint8Array | null
@@ -27,7 +27,7 @@ export type Step = { readonly path: string; readonly seen?: Stat } & (
 
 export interface ChangePlan {
   /** Creations have parents first, and deletions have parents last. */
-  readonly steps: readonly Step[]
+  readonly steps: readonly PlanStep[]
   readonly raises?: ReadonlyMap<string, CounterRaise>
   /** The most steps in one transaction. */
   readonly batchSize?: number
@@ -44,8 +44,8 @@ export interface ChangePlan {
 }
 
 /** The smallest part of a transaction: a step, or the creation and deletion of a child that raise a counter. */
-export type Unit =
-  | Exclude<Step, { readonly type: 'set-acl' }>
+export type BatchItem =
+  | Exclude<PlanStep, { readonly type: 'set-acl' }>
   | { readonly type: 'raise'; readonly path: string; readonly to: number; readonly seen?: never }
 
 export const BATCH_SIZE = 1000
@@ -56,10 +56,10 @@ export const BATCH_BYTES_MAX = 400_000
  * Puts the raises among the steps, as early as possible, so that an interrupted command leaves no node that issues the name of a
  * child again. But servers delete an empty container once its counter is above 0, so a node that may be one gets a child first.
  */
-export function* unitsOf({ steps, raises = new Map() }: ChangePlan): Generator<Unit> {
+export function* batchItemsOf({ steps, raises = new Map() }: ChangePlan): Generator<BatchItem> {
   const parents = new Set(steps.flatMap(({ type, path }) => (type === 'create' ? [parentPath(path)] : [])))
   const waiting = new Map<string, CounterRaise>(raises)
-  function* raise(path: string, createdCount: number): Generator<Unit> {
+  function* raise(path: string, createdCount: number): Generator<BatchItem> {
     const { from = 0, to = 0, canJump = false } = waiting.get(path) ?? {}
     waiting.delete(path)
     for (let next = canJump ? to : from + 1; next <= to; next++) yield { type: 'raise', path, to: next + createdCount }
@@ -75,8 +75,8 @@ export function* unitsOf({ steps, raises = new Map() }: ChangePlan): Generator<U
 }
 
 /** Splits the units into transactions, in order. An oversized unit gets its own. */
-export function* batchesOf(units: Iterable<Unit>, batchSize: number = BATCH_SIZE): Generator<Unit[]> {
-  let batch: Unit[] = []
+export function* batchesOf(units: Iterable<BatchItem>, batchSize: number = BATCH_SIZE): Generator<BatchItem[]> {
+  let batch: BatchItem[] = []
   let byteCount = 0
   for (const unit of units) {
     // A unit may have two operations.

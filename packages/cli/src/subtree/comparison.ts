@@ -2,7 +2,7 @@
 
 import { type Acl, formatAcl } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
-import { isMasked, masked } from '../text/acl-text.ts'
+import { isMasked, maskPasswordHash } from '../text/acl-text.ts'
 import type { NodeRecord } from './node-record.ts'
 
 const LISTED_MAX = 10
@@ -11,7 +11,7 @@ const LISTED_MAX = 10
 type Sign = '-' | '+' | '~'
 
 /** A node that differs between the two subtrees. */
-export interface Difference {
+export interface SubtreeDifference {
   readonly sign: Sign
   readonly path: string
   /** Which of `data`, `kind` and `acl` differ. */
@@ -19,8 +19,8 @@ export interface Difference {
 }
 
 /** The differences in the order of their paths. */
-export function compareNodes(left: ReadonlyMap<string, NodeRecord>, right: ReadonlyMap<string, NodeRecord>): Difference[] {
-  const differences: Difference[] = []
+export function compareNodes(left: ReadonlyMap<string, NodeRecord>, right: ReadonlyMap<string, NodeRecord>): SubtreeDifference[] {
+  const differences: SubtreeDifference[] = []
   for (const path of [...new Set([...left.keys(), ...right.keys()])].sort()) {
     const mine = left.get(path)
     const other = right.get(path)
@@ -35,7 +35,7 @@ export function compareNodes(left: ReadonlyMap<string, NodeRecord>, right: Reado
 }
 
 /** One line, such as `~ /a (data)`. */
-export function differenceText({ sign, path, fields }: Difference): string {
+export function differenceText({ sign, path, fields }: SubtreeDifference): string {
   return `${sign} ${path}${fields.length === 0 ? '' : ` (${fields.join(', ')})`}`
 }
 
@@ -61,6 +61,6 @@ function isSameData(left: Uint8Array | null, right: Uint8Array | null): boolean 
 /** If either side has masked password hashes, the hashes are not compared. */
 export function isSameAcl(left: readonly Acl[], right: readonly Acl[]): boolean {
   const isHidden = left.some(isMasked) || right.some(isMasked)
-  const text = (acl: readonly Acl[]): string => (isHidden ? acl.map(masked) : acl).map(formatAcl).sort().join(',')
+  const text = (acl: readonly Acl[]): string => (isHidden ? acl.map(maskPasswordHash) : acl).map(formatAcl).sort().join(',')
   return text(left) === text(right)
 }

@@ -3,12 +3,12 @@
 import type { Stat, ZooKeeper } from '@tskeeper/client'
 import { type Acl, baseName, childPath, counterAfterName, Perm, PIN_NAME, parentPath, READ_ACL } from '@tskeeper/protocol'
 import { ShellError } from '../command/shell-error.ts'
-import type { ChangePlan, Step } from './change-plan.ts'
-import { tryOut } from './dry-run.ts'
+import type { ChangePlan, PlanStep } from './change-plan.ts'
+import { dryRun } from './dry-run.ts'
 import { inheritedAcl } from './inherited-acl.ts'
-import { absolutePathUnder, guessedCounter, type NodeRecord } from './node-record.ts'
-import { type CounterTarget, counterAfter, counterOf, planRaises, type WantedCounter } from './sequence-counters.ts'
-import { forEachWide, unless } from './tree-walk.ts'
+import { absolutePathUnder, guessSequenceCounter, type NodeRecord } from './node-record.ts'
+import { type CounterTarget, counterAfter, counterOf, planCounterRaises, type RequiredCounter } from './sequence-counters.ts'
+import { forEachConcurrently, ignoreErrorCodes } from './tree-walk.ts'
 
 /** A path and the client for its server. */
 export interface NodeRef {
@@ -31,12 +31,12 @@ export interface SubtreeTarget extends CounterTarget {
 /** The nodes to write, and the existing nodes that they collide with. */
 export interface WritePlan {
   /** Parents first. */
-  readonly steps: readonly Step[]
+  readonly steps: readonly PlanStep[]
   /** The paths that already exist, whether or not they may be overwritten. */
   readonly existing: readonly string[]
   /** Whether `/` is left unchanged although the subtree has data or an ACL for it. */
   readonly isTopKept: boolean
-  readonly counters: readonly WantedCounter[]
+  readonly counters: readonly RequiredCounter[]
 }
 
 /**
@@ -76,8 +76,8 @@ export async function planWrite(
   // `/` always exists. If it has nothing to lose, it gets the data and ACL of the subtree's root.
   const top = wanted.get('/')
   const isTopUntouched = top !== undefined && !target.mayOverwrite && (await isReplaceable(target, present.get('/'), top))
-  const steps: Step[] = []
-  const pins = target.mayOverwrite ? await findPins(target, wanted, present) : new Map<string, Step>()
+  const steps: PlanStep[] = []
+  const pins = target.mayOverwrite ? await findPins(target, wanted, present) : new Map<string, PlanStep>()
   for (const path of paths) {
     const record = wanted.get(path)
     const stat = present.get(path)
@@ -94,14 +94,14 @@ export async function planWrite(
     steps.push(stat === undefined ? { type: 'create', ...node } : { type: 'set', ...node, oldLength: stat.dataLength })
   }
   const isTopKept = top !== undefined && hasContent(top) && !isTopUntouched && !target.mayOverwrite
-  const counters = Array.from(wanted, ([path, { counter, acl }]): WantedCounter => {
+  const counters = Array.from(wanted, ([path, { counter, acl }]): RequiredCounter => {
     const stat = present.get(path)
     const below = children.get(path) ?? []
     // Creating each of these children raises the counter by one.
     const created = below.filter((child) => wanted.has(child) && !present.has(child))
     const createdCount = created.length + Number(pins.has(path))
     const isOwn = stat === undefined || (acl !== null && target.mayOverwrite)
-    const original = counter ?? guessedCounter(below)
+    const original = counter ?? guessSequenceCounter(below)
     const numbers = new Set(created.map((child) => counterAfter(baseName(child), original)).filter((after) => after > 0))
     // Without an exported counter, only consecutive numbers distinguish sequential names from ones like acct-0004711000.
     const isSequential = counter !== null || source !== null || [...numbers].some((after) => numbers.has(after + 1))
@@ -129,12 +129,12 @@ async function isReplaceable({ client, operation }: SubtreeTarget, stat: Stat | 
 }
 
 /** The subtree's root may be a sequential node, so its new parent must not issue that name again. */
-async function parentCounter({ root, operation }: SubtreeTarget, from: number, source: NodeRef | null): Promise<WantedCounter> {
+async function parentCounter({ root, operation }: SubtreeTarget, from: number, source: NodeRef | null): Promise<RequiredCounter> {
   const name = baseName(root)
   const counter = { path: parentPath(root), from, isOwn: false }
   if (source === null || !source.path.endsWith(name.slice(-10)) || !/\d{10}$/.test(name))
     return { ...counter, to: counterAfter(name, from + NEAR_NUMBERS) - 1, least: 0 }
-  const stat = await source.client.exists(parentPath(source.path), operation).catch(unless('NO_AUTH'))
+  const stat = await source.client.exists(parentPath(source.path), operation).catch(ignoreErrorCodes('NO_AUTH'))
   const to = (stat == null ? counterAfterName(name) : counterAfter(name, counterOf(stat))) - 1
   return { ...counter, to, least: to }
 }
@@ -144,16 +144,16 @@ async function findPins(
   { client, operation, warn }: SubtreeTarget,
   wanted: ReadonlyMap<string, NodeRecord>,
   present: ReadonlyMap<string, Stat>,
-): Promise<Map<string, Step>> {
-  const pins = new Map<string, Step>()
-  await forEachWide(wanted, async ([container, { data, acl }]) => {
+): Promise<Map<string, PlanStep>> {
+  const pins = new Map<string, PlanStep>()
+  await forEachConcurrently(wanted, async ([container, { data, acl }]) => {
     const path = childPath(container, PIN_NAME)
     if (!present.has(container) || !data?.length || wanted.has(path) || !(await client.isContainer(container, operation))) return
     const isAsLong = present.get(container)?.dataLength === data.length
     const now = isAsLong ? await client.get(container, operation) : null
     if (now !== null && Buffer.compare(now.data, data) === 0) return
     if ((await client.children(container, { ...operation, withPin: true })).includes(PIN_NAME)) return
-    const refusal = await tryOut(client, [{ type: 'create', path }])
+    const refusal = await dryRun(client, [{ type: 'create', path }])
     // A command that replaces the ACL gives itself the permission.
     if (refusal !== null && (refusal.code !== 'NO_AUTH' || acl === null))
       return warn(
@@ -167,7 +167,7 @@ async function findPins(
 
 /** Adds the counter raises, without changing anything. Throws if `-counters all` is impossible. */
 export async function completePlan(target: SubtreeTarget, { steps, counters }: WritePlan, nextStep: string): Promise<ChangePlan> {
-  const raises = await planRaises(target, counters, steps.find(({ type }) => type === 'create')?.path ?? null, '-counters')
+  const raises = await planCounterRaises(target, counters, steps.find(({ type }) => type === 'create')?.path ?? null, '-counters')
   const report: ChangePlan['report'] = ({ done, isUnknown }) => {
     const paths = steps.map(({ path }) => path).filter((path) => baseName(path) !== PIN_NAME)
     const count = paths.filter((path) => done.has(path)).length
@@ -207,6 +207,6 @@ async function findPresent(target: SubtreeTarget, paths: readonly string[]): Pro
   await checkNode(root)
   // If the root does not exist, neither do its descendants.
   const isBelow = (path: string): boolean => path.startsWith(`${root}/`)
-  await forEachWide(present.has(root) ? paths : paths.filter((path) => !isBelow(path)), checkNode)
+  await forEachConcurrently(present.has(root) ? paths : paths.filter((path) => !isBelow(path)), checkNode)
   return present
 }

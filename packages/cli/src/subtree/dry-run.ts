@@ -8,13 +8,13 @@ import {
   type ZooKeeperError,
 } from '@tskeeper/client'
 import type { Acl } from '@tskeeper/protocol'
-import { BATCH_BYTES_MAX, type Unit } from './change-plan.ts'
+import { BATCH_BYTES_MAX, type BatchItem } from './change-plan.ts'
 
 /** An ACL version that no node has in practice. */
 const UNUSED_VERSION = 0x7fffffff
 
 /** Dry-runs the operations in a transaction that always fails. Returns the error of the first refused operation, or null. */
-export async function tryOut(client: ZooKeeper, operations: readonly TransactionOperation[]): Promise<TransactionError | null> {
+export async function dryRun(client: ZooKeeper, operations: readonly TransactionOperation[]): Promise<TransactionError | null> {
   try {
     await client.multi([...operations, { type: 'check', path: '/', version: 0 }, { type: 'check', path: '/', version: 1 }])
   } catch (error) {
@@ -28,11 +28,11 @@ export async function tryOut(client: ZooKeeper, operations: readonly Transaction
  * False if a quota would still refuse the `refused` units after the `freeing` ones. It dry-runs them with data that are shorter by
  * the freed bytes, because a session may be unable to read the quota.
  */
-export async function mayFitAfter(
+export async function mayFitQuotaAfter(
   client: ZooKeeper,
-  freeing: readonly Unit[],
-  refused: readonly Unit[],
-  operationsOf: (unit: Unit) => TransactionOperation[],
+  freeing: readonly BatchItem[],
+  refused: readonly BatchItem[],
+  operationsOf: (unit: BatchItem) => TransactionOperation[],
 ): Promise<boolean> {
   const freedBytes = freeing.reduce((sum, unit) => sum - growthOf(unit), 0)
   const isRefusedWithout = async (bytes: number): Promise<boolean> => {
@@ -43,19 +43,19 @@ export async function mayFitAfter(
       if (data.length > BATCH_BYTES_MAX) return []
       return unit.type === 'set' ? [{ type: 'set', path: unit.path, data }] : operationsOf({ ...unit, data })
     })
-    return (await tryOut(client, trials))?.code === 'QUOTA_EXCEEDED'
+    return (await dryRun(client, trials))?.code === 'QUOTA_EXCEEDED'
   }
   if (!(await isRefusedWithout(freedBytes))) return true
   // If even empty nodes are refused, the limit is on their number, which deletions lower.
   return freeing.some(({ type }) => type === 'delete') && isRefusedWithout(Number.POSITIVE_INFINITY)
 }
 
-function growthOf(unit: Unit): number {
+function growthOf(unit: BatchItem): number {
   return unit.type === 'set' ? (unit.data?.length ?? 0) - unit.oldLength : -(unit.seen?.dataLength ?? 0)
 }
 
 /** Dry-runs `setAcl`. Servers check the ACL and the permission before the version. */
-export async function tryAcl(client: ZooKeeper, path: string, acl: readonly Acl[]): Promise<ZooKeeperError | null> {
+export async function dryRunSetAcl(client: ZooKeeper, path: string, acl: readonly Acl[]): Promise<ZooKeeperError | null> {
   try {
     await client.setAcl(path, acl, { version: UNUSED_VERSION })
   } catch (error) {

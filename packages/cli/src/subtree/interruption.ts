@@ -33,7 +33,7 @@ export async function interruptible<Context extends ChangeContext, Result>(
     return await work({ ...context, operation: { signal } })
   } catch (error) {
     // `applyPlan` explains its own interruption, so this one came during the planning.
-    const failure = isZooKeeperError(error, 'ABORTED') ? interrupted('. No node was changed') : error
+    const failure = isZooKeeperError(error, 'ABORTED') ? interruptedError('. No node was changed') : error
     lastWords = failure instanceof Error ? failure.message : String(failure)
     throw failure
   } finally {
@@ -44,6 +44,6 @@ export async function interruptible<Context extends ChangeContext, Result>(
   }
 }
 
-export function interrupted(more = ''): ShellError {
+export function interruptedError(more = ''): ShellError {
   return new ShellError(`Interrupted${more}`, { code: 'ABORTED' })
 }

@@ -18,10 +18,10 @@ import { rules } from '@tskeeper/protocol/basics'
 import { ShellError } from '../command/shell-error.ts'
 import { isMasked } from '../text/acl-text.ts'
 import { dataFromJson, dataJson, isBase64, type JsonValue } from '../text/json-values.ts'
-import { findKeeperNodes, KEEPER_PATH, KEEPER_WARNING } from './keeper-source.ts'
-import { counterOf, STEPS_MAX } from './sequence-counters.ts'
+import { CLICKHOUSE_KEEPER_PATH, CLICKHOUSE_KEEPER_WARNING, findKeeperNodes } from './clickhouse-keeper.ts'
+import { COUNTER_INCREMENTS_MAX, counterOf } from './sequence-counters.ts'
 import type { TreeClient } from './tree-client.ts'
-import { unless, type WalkedNode, walk } from './tree-walk.ts'
+import { ignoreErrorCodes, type WalkedNode, walkTreeWith } from './tree-walk.ts'
 
 /** Servers do not reveal containers and TTL nodes to clients, so those count as persistent. */
 export type NodeKind = 'persistent' | 'ephemeral'
@@ -81,8 +81,8 @@ export async function* readSubtree(client: TreeClient, root: string, options: Re
   const hasChroot = client instanceof ZooKeeper && client.chroot !== ''
   const keeperNodes = hasChroot ? 'none' : await findKeeperNodes(client, operation)
   const isOwn = (path: string): boolean =>
-    !hasChroot && (path === SYSTEM_PATH || (keeperNodes !== 'none' && path === KEEPER_PATH))
-  if (hasCounters && keeperNodes === 'original') options.warn?.(KEEPER_WARNING)
+    !hasChroot && (path === SYSTEM_PATH || (keeperNodes !== 'none' && path === CLICKHOUSE_KEEPER_PATH))
+  if (hasCounters && keeperNodes === 'original') options.warn?.(CLICKHOUSE_KEEPER_WARNING)
   for await (const { path, data, acl, stat, children } of readNodes(client, root, operation, hasAcl, isOwn)) {
     const masked = acl.find(isMasked)
     if (masked !== undefined && options.onHidden === undefined) throw hiddenList(path, masked)
@@ -95,19 +95,23 @@ export async function* readSubtree(client: TreeClient, root: string, options: Re
       kind: kindOf(stat),
       acl: hasAcl ? withoutGap(withoutTemporaryEntries(acl)) : null,
       // Record a high counter even if the names imply it, because an import does not trust large numbers in names.
-      counter: !hasCounters || (counter === implied && counter <= STEPS_MAX) ? null : counter,
+      counter: !hasCounters || (counter === implied && counter <= COUNTER_INCREMENTS_MAX) ? null : counter,
       stat,
     }
   }
 }
 
 /** Reads the subtree at `root` into a map by path, parents first. The map is empty if the root does not exist. */
-export async function readLive(client: TreeClient, root: string, operation: OperationOptions): Promise<Map<string, LiveNode>> {
+export async function readLiveSubtree(
+  client: TreeClient,
+  root: string,
+  operation: OperationOptions,
+): Promise<Map<string, LiveNode>> {
   const nodes = new Map<string, LiveNode>()
   try {
     for await (const node of readNodes(client, root, operation, true, (path) => path === SYSTEM_PATH)) nodes.set(node.path, node)
   } catch (error) {
-    unless('NO_NODE')(error)
+    ignoreErrorCodes('NO_NODE')(error)
   }
   return nodes
 }
@@ -121,7 +125,7 @@ function readNodes(
   hasAcl: boolean,
   isOmitted: (path: string) => boolean,
 ): AsyncGenerator<ReadNode> {
-  return walk(root, async function read(path): Promise<ReadNode> {
+  return walkTreeWith(root, async function read(path): Promise<ReadNode> {
     const [{ data, isNull, stat }, names, list] = await Promise.all([
       client.get(path, operation),
       client.children(path, { ...operation, withPin: true }),
@@ -143,7 +147,7 @@ function impliedCounter(children: readonly string[]): number {
 const LIKELY_COUNTER_MAX = 100_000_000
 
 /** The counter of a node whose record has none. A very high number in a name counts only if a sibling has the number before it. */
-export function guessedCounter(children: readonly string[]): number {
+export function guessSequenceCounter(children: readonly string[]): number {
   const counters = new Set(children.map((path) => counterAfterName(baseName(path))))
   const likely = [...counters].filter((counter) => counter <= LIKELY_COUNTER_MAX || counters.has(counter - 1))
   return likely.reduce((highest, counter) => Math.max(highest, counter), children.length)

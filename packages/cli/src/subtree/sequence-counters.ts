@@ -6,24 +6,24 @@ import { type OperationOptions, type Stat, TransactionError, type TransactionOpe
 import { childPath, counterChildName, formatSequence, SEQUENCE_MAX } from '@tskeeper/protocol'
 import { ShellError } from '../command/shell-error.ts'
 import { describeFailure } from '../text/error-text.ts'
-import { forEachWide } from './tree-walk.ts'
+import { forEachConcurrently } from './tree-walk.ts'
 
 /** The default limit on create-delete pairs per command. A million take minutes, and over 100 MB of logs on each server. */
-export const STEPS_MAX = 1_000_000
+export const COUNTER_INCREMENTS_MAX = 1_000_000
 /**
  * The counter value that a trial jump asks for. It is high enough that a server that only increments cannot reach it in the
  * trial.
  */
 const TRIAL_COUNTER = 1000
 
-/** `limited` is the default: up to `STEPS_MAX`. */
+/** `limited` is the default: up to `COUNTER_INCREMENTS_MAX`. */
 export type CounterPolicy = 'all' | 'limited' | 'none'
 
 export const COUNTERS_HELP =
   "all: copy the sequence counters even if that is slow, as it is on Apache's servers; none: do not copy them"
 
 /** A counter that must be at least `to` before the command creates the node's children. */
-export interface WantedCounter {
+export interface RequiredCounter {
   readonly path: string
   readonly to: number
   /**
@@ -42,7 +42,7 @@ export interface WantedCounter {
   readonly mayVanish?: boolean
 }
 
-export interface CounterRaise extends WantedCounter {
+export interface CounterRaise extends RequiredCounter {
   readonly canJump: boolean
 }
 
@@ -83,9 +83,9 @@ export function counterAfter(name: string, counter: number): number {
  * Plans the counter raises, by path, without changing anything. A raise that is forbidden or too slow is skipped with a warning.
  * With the policy `all`, a forbidden raise throws. `firstNew` is the first node to be created.
  */
-export async function planRaises(
+export async function planCounterRaises(
   target: CounterTarget,
-  wanted: readonly WantedCounter[],
+  wanted: readonly RequiredCounter[],
   firstNew: string | null,
   option: string,
 ): Promise<Map<string, CounterRaise>> {
@@ -93,7 +93,7 @@ export async function planRaises(
   const needed = target.counters === 'none' ? [] : wanted.filter(({ from, to }) => to > from)
   const isAll = target.counters === 'all'
   const warnings: string[] = []
-  const leaveBehind = ({ path, least }: WantedCounter, reached: number, reason: string): void => {
+  const leaveBehind = ({ path, least }: RequiredCounter, reached: number, reason: string): void => {
     const risk =
       least > reached
         ? 'new sequential nodes may sort before its children, or fail because their name exists'
@@ -105,7 +105,7 @@ export async function planRaises(
   // Under `acl.inherit`, a new node can get an ACL that forbids its creator to delete children.
   const isLockedOut = trial instanceof TransactionError && trial.code === 'NO_AUTH' && trial.failedIndex > 0
   const inNew = isLockedOut ? trial : trial === true
-  await forEachWide(needed, async (counter) => {
+  await forEachConcurrently(needed, async (counter) => {
     const { path, from, to, isOwn, mayVanish = false } = counter
     if (mayVanish && !isAll)
       return leaveBehind(
@@ -122,20 +122,20 @@ export async function planRaises(
     }
     raises.set(path, { ...counter, canJump: outcome === true })
   })
-  const stepsOf = ({ from, to }: WantedCounter): number => to - from
-  const spareOf = ({ from, to, least }: WantedCounter): number => to - Math.max(from, least)
+  const stepsOf = ({ from, to }: RequiredCounter): number => to - from
+  const spareOf = ({ from, to, least }: RequiredCounter): number => to - Math.max(from, least)
   const stepped = [...raises.values()].filter(({ canJump }) => !canJump).sort((left, right) => spareOf(right) - spareOf(left))
   let steps = isAll ? 0 : stepped.reduce((sum, each) => sum + stepsOf(each), 0)
   // First give up the numbers that no child depends on, and then the longest raises.
   const lowered = new Map<CounterRaise, number>()
   for (const raise of stepped) {
-    if (steps <= STEPS_MAX || spareOf(raise) <= 0) break
+    if (steps <= COUNTER_INCREMENTS_MAX || spareOf(raise) <= 0) break
     steps -= spareOf(raise)
     lowered.set(raise, raise.to - spareOf(raise))
   }
   const neededOf = (raise: CounterRaise): number => (lowered.get(raise) ?? raise.to) - raise.from
   for (const raise of stepped.toSorted((left, right) => neededOf(right) - neededOf(left))) {
-    if (steps <= STEPS_MAX) break
+    if (steps <= COUNTER_INCREMENTS_MAX) break
     steps -= neededOf(raise)
     lowered.set(raise, raise.from)
   }
@@ -162,7 +162,7 @@ async function tryJump(
   const deletion = { type: 'delete', path: prefix + formatSequence(to) } as const
   const operations: TransactionOperation[] = [
     ...(isNew ? [{ type: 'create', path } as const] : []),
-    ...stepTo(path, to),
+    ...counterRaiseOps(path, to),
     { type: 'create', path: prefix, mode: 'persistent-sequential' },
     deletion,
     deletion,
@@ -179,7 +179,7 @@ async function tryJump(
 }
 
 /** The create-delete pair that raises a counter. */
-export function stepTo(parent: string, to: number): TransactionOperation[] {
+export function counterRaiseOps(parent: string, to: number): TransactionOperation[] {
   const path = childPath(parent, counterChildName(to))
   return [
     { type: 'create', path },
@@ -188,8 +188,12 @@ export function stepTo(parent: string, to: number): TransactionOperation[] {
 }
 
 /** Throws if a counter did not jump, because a server that cannot jump may have become the leader after the trial. */
-export async function checkRaises(client: ZooKeeper, raises: Iterable<CounterRaise>, operation: OperationOptions): Promise<void> {
-  await forEachWide(raises, async ({ path, to, canJump }) => {
+export async function checkCounterRaises(
+  client: ZooKeeper,
+  raises: Iterable<CounterRaise>,
+  operation: OperationOptions,
+): Promise<void> {
+  await forEachConcurrently(raises, async ({ path, to, canJump }) => {
     const stat = canJump ? await client.exists(path, operation) : null
     if (stat === null || counterOf(stat) >= to) return
     const message = `The sequence counter of ${path} is ${counterOf(stat)}, not ${to}: the leader or the node has changed meanwhile`

@@ -5,12 +5,12 @@
 import { isZooKeeperError, type OperationOptions, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { hasNewReaders, letsRead } from '@tskeeper/history/acl-readers'
 import { type Acl, Perm, TEMPORARY_ENTRY, withoutTemporaryEntries } from '@tskeeper/protocol'
-import { tryAcl } from './dry-run.ts'
-import { forEachWide, unless } from './tree-walk.ts'
+import { dryRunSetAcl } from './dry-run.ts'
+import { forEachConcurrently, ignoreErrorCodes } from './tree-walk.ts'
 
 const NEEDED = Perm.create | Perm.delete | Perm.write | Perm.admin
 /** The timeout for restoring an ACL after a failure, when the server may be unreachable. */
-export const GIVING_BACK_MS = 5_000
+export const ACL_RESTORE_TIMEOUT_MS = 5_000
 
 /** A node that has the temporary entry. */
 interface OpenedNode {
@@ -59,7 +59,9 @@ export class TemporaryAccess {
    */
   async openExisting(path: string, newAcl: readonly Acl[] | null, seen?: Stat): Promise<boolean> {
     const { client, operation } = this
-    const found = await client.getAcl(path, operation).catch(seen === undefined ? unless() : unless('NO_NODE', 'NO_AUTH'))
+    const found = await client
+      .getAcl(path, operation)
+      .catch(seen === undefined ? ignoreErrorCodes() : ignoreErrorCodes('NO_NODE', 'NO_AUTH'))
     if (found === undefined) return false
     const { acl: before, stat } = found
     if (seen !== undefined && (stat.mzxid !== seen.mzxid || stat.aversion !== seen.aversion)) return false
@@ -68,7 +70,7 @@ export class TemporaryAccess {
     const acl = [...(hasNewReaders(before, wanted) ? withoutNewReaders(before, wanted) : wanted), ...this.entries]
     const after = await client.setAcl(path, acl, { ...operation, version: stat.aversion }).catch((error: unknown) => {
       if (isZooKeeperError(error) && !error.mayHaveBeenApplied) this.forget(path)
-      return unless('BAD_VERSION', 'NO_NODE')(error)
+      return ignoreErrorCodes('BAD_VERSION', 'NO_NODE')(error)
     })
     return after?.czxid === stat.czxid
   }
@@ -92,15 +94,17 @@ export class TemporaryAccess {
       }
       this.forget(path)
     }
-    await forEachWide([...this.open], ([path, node]) =>
+    await forEachConcurrently([...this.open], ([path, node]) =>
       // NO_AUTH means that the entry is gone, because it would have permitted both requests.
-      remove(path, node).catch((error: unknown) => unless('NO_NODE', 'NO_AUTH', 'BAD_VERSION')(error) ?? this.forget(path)),
+      remove(path, node).catch(
+        (error: unknown) => ignoreErrorCodes('NO_NODE', 'NO_AUTH', 'BAD_VERSION')(error) ?? this.forget(path),
+      ),
     )
   }
 
   /** Like `end`, after a failure, when the servers may be unreachable. Returns the paths that may still have the entry. */
   async giveBack(isWritten: IsWritten): Promise<readonly string[]> {
-    const operation = { deadlineMs: GIVING_BACK_MS }
+    const operation = { deadlineMs: ACL_RESTORE_TIMEOUT_MS }
     try {
       // A write whose reply was lost may still be on its way.
       if (this.open.size > 0) await this.client.sync('/', operation)
@@ -131,7 +135,7 @@ async function ownEntry(client: ZooKeeper, operation: OperationOptions): Promise
     if (!isZooKeeperError(error, 'UNIMPLEMENTED')) throw error
     // Servers before 3.7 lack whoAmI and close the connection. Send a read now, so that the connection loss fails this read and
     // not a later write.
-    await client.getAcl('/', operation).catch(unless('CONNECTION_LOSS', 'NO_AUTH'))
+    await client.getAcl('/', operation).catch(ignoreErrorCodes('CONNECTION_LOSS', 'NO_AUTH'))
     return []
   })
   const logins = { perms: NEEDED, scheme: 'auth', id: '' }
@@ -140,5 +144,7 @@ async function ownEntry(client: ZooKeeper, operation: OperationOptions): Promise
   const entry = address === undefined ? logins : { perms: NEEDED, scheme: 'ip', id: address.id }
   if (/^[\d.]+$/.test(entry.id)) return entry
   // Without whoAmI the session may have no login, and most of Apache's releases accept no IPv6 address in an ACL.
-  return (await tryAcl(client, '/', [entry]))?.code === 'INVALID_ACL' ? { perms: NEEDED, scheme: 'world', id: 'anyone' } : entry
+  return (await dryRunSetAcl(client, '/', [entry]))?.code === 'INVALID_ACL'
+    ? { perms: NEEDED, scheme: 'world', id: 'anyone' }
+    : entry
 }

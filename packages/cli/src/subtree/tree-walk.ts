@@ -40,7 +40,7 @@ export function walkTree(
     const isDeepest = limits.levels !== undefined && depthBelow(root, path) >= limits.levels
     return { path, stat, children: isDeepest ? [] : children.sort().map((name) => childPath(path, name)) }
   }
-  return walk(root, fetch, limits.onDenied)
+  return walkTreeWith(root, fetch, limits.onDenied)
 }
 
 /** The depth of `path` below `root`. */
@@ -53,7 +53,7 @@ export function depthBelow(root: string, path: string): number {
  * Like `walkTree`, but `fetch` reads each node. With `onDenied`, unreadable nodes below the root are reported and skipped;
  * without it, they make the walk fail.
  */
-export async function* walk<T extends { readonly children: readonly string[] }>(
+export async function* walkTreeWith<T extends { readonly children: readonly string[] }>(
   root: string,
   fetch: (path: string) => Promise<T>,
   onDenied?: (path: string) => void,
@@ -81,7 +81,7 @@ export async function* walk<T extends { readonly children: readonly string[] }>(
 }
 
 /** Runs `work` for each item, many at a time. After a failure, waits for the running tasks and throws the first error. */
-export async function forEachWide<T>(
+export async function forEachConcurrently<T>(
   items: Iterable<T> | AsyncIterable<T>,
   work: (item: T) => Promise<unknown>,
   width: number = WINDOW,
@@ -106,7 +106,7 @@ export async function forEachWide<T>(
 }
 
 /** A handler for `catch` that rethrows all errors but these. */
-export function unless(...codes: readonly ErrorCode[]): (error: unknown) => undefined {
+export function ignoreErrorCodes(...codes: readonly ErrorCode[]): (error: unknown) => undefined {
   return (error) => {
     if (!isZooKeeperError(error) || !codes.includes(error.code)) throw error
   }

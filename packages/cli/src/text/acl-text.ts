@@ -6,13 +6,13 @@ export function aclLines(acl: readonly Acl[]): string[] {
 }
 
 /** A parsed ACL with its warnings. Malformed entries are omitted, and unknown permission letters are ignored. */
-export interface TypedAcl {
+export interface ParsedAcl {
   readonly acl: readonly Acl[]
   readonly complaints: readonly string[]
 }
 
 /** Reads `scheme:id:perms,...`. */
-export function readAcl(text: string): TypedAcl {
+export function readAcl(text: string): ParsedAcl {
   const acl: Acl[] = []
   const complaints: string[] = []
   for (const item of text.split(',')) {
@@ -34,6 +34,6 @@ export function isMasked({ scheme, id }: Acl): boolean {
 }
 
 /** Masks the password hash, as a server does for users without the admin permission. */
-export function masked(entry: Acl): Acl {
+export function maskPasswordHash(entry: Acl): Acl {
   return entry.scheme === 'digest' ? { ...entry, id: entry.id.replace(/:.*/s, ':x') } : entry
 }

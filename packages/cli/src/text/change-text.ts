@@ -27,13 +27,14 @@ interface Hunk {
 }
 
 /** Whether `shownData` shows only the beginning of the data. */
-export function isCut(data: Uint8Array | null): boolean {
+export function isDisplayTruncated(data: Uint8Array | null): boolean {
   return /(\.\.\.|bytes\))$/.test(shownData(data))
 }
 
 /** Formats `"old" -> "new"`. For long values, lists each difference: `at byte 70: ..."workers=5" -> ..."workers=0"`. */
 export function dataChangeText(before: Uint8Array | null, after: Uint8Array | null): string {
-  if (!before?.length || !after?.length || !(isCut(before) || isCut(after))) return pairText(shownData(before), shownData(after))
+  if (!before?.length || !after?.length || !(isDisplayTruncated(before) || isDisplayTruncated(after)))
+    return pairText(shownData(before), shownData(after))
   const [oldText, newText] = [textOf(before), textOf(after)]
   const isText = oldText !== null && newText !== null
   const [old, fresh] = isText

@@ -33,11 +33,11 @@ export const LOST_REPLY_TEXT = 'The answer to a request was lost: its change may
 
 /** Converts an error to a `ShellError`. `path` is used if the error has none. */
 export function describeFailure(error: unknown, path: string | null): ShellError {
-  return failureAbout(error, isZooKeeperError(error) ? (error.path ?? path) : path)
+  return describeFailureAt(error, isZooKeeperError(error) ? (error.path ?? path) : path)
 }
 
 /** Like `describeFailure`, but always uses `path`. */
-export function failureAbout(error: unknown, path: string | null): ShellError {
+export function describeFailureAt(error: unknown, path: string | null): ShellError {
   if (error instanceof ShellError) return error
   if (error instanceof TextError) return new ShellError(error.message, { code: error.code, cause: error })
   if (!isZooKeeperError(error)) throw error

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { batchesOf, unitsOf } from '../../src/subtree/change-plan.ts'
+import { batchesOf, batchItemsOf } from '../../src/subtree/change-plan.ts'
 
 const create = (path: string, more = {}) => ({ type: 'create' as const, path, data: null, acl: null, ...more })
 
@@ -25,7 +25,7 @@ test('a counter is raised as early as possible, but after the first child of a n
       { path, from: 0, to: 2, least: 0, isOwn: true, canJump: path !== '/old' },
     ]),
   )
-  const units = [...unitsOf({ steps, raises, report: () => [] })].map((unit) =>
+  const units = [...batchItemsOf({ steps, raises, report: () => [] })].map((unit) =>
     unit.type === 'raise' ? `${unit.path} to ${unit.to}` : unit.path,
   )
   expect(units.join(', ')).toBe('/idle to 2, /new, /new to 2, /new/a, /box, /box/a, /box to 3, /old/a, /old to 2, /old to 3')

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { forEachWide, walk } from '../../src/subtree/tree-walk.ts'
+import { forEachConcurrently, walkTreeWith } from '../../src/subtree/tree-walk.ts'
 
 interface Node {
   readonly path: string
@@ -41,14 +41,14 @@ test('a concurrent walk yields the same nodes in the same order as a sequential 
       const { nodes, order } = treeOf(some)
       const seen: string[] = []
       const fetch = async (path: string): Promise<Node> => nodes.get(path) ?? { path, children: [] }
-      for await (const node of walk('/', fetch)) seen.push(node.path)
+      for await (const node of walkTreeWith('/', fetch)) seen.push(node.path)
       expect(seen).toEqual(order)
     }),
   )
 })
 
 test('an error at the root is thrown', async () => {
-  const walking = walk('/', async (): Promise<Node> => {
+  const walking = walkTreeWith('/', async (): Promise<Node> => {
     throw new Error('refused')
   })
   await expect(walking.next()).rejects.toThrow('refused')
@@ -56,7 +56,7 @@ test('an error at the root is thrown', async () => {
 
 test('concurrent work stops at the first failure, after the running tasks have finished', async () => {
   const done: number[] = []
-  const work = forEachWide([1, 2, 3], async (item) => {
+  const work = forEachConcurrently([1, 2, 3], async (item) => {
     if (item === 2) throw new Error('two')
     done.push(item)
   })

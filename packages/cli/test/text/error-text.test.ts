@@ -1,6 +1,6 @@
 import { type ErrorCode, ZooKeeperError } from '@tskeeper/client'
 import { expect, test } from 'vitest'
-import { describeFailure, failureAbout } from '../../src/text/error-text.ts'
+import { describeFailure, describeFailureAt } from '../../src/text/error-text.ts'
 
 const expected: readonly (readonly [ErrorCode, string])[] = [
   ['NO_NODE', 'Node does not exist: /x'],
@@ -32,7 +32,7 @@ test('an error without a path is reported with the path of the command', () => {
 
 test('the messages for a failed reconfiguration have no path', () => {
   const error = new ZooKeeperError('BAD_VERSION', '', { path: '/zookeeper/config' })
-  expect(failureAbout(error, '').message).toBe('version No is not valid : ')
+  expect(describeFailureAt(error, '').message).toBe('version No is not valid : ')
 })
 
 test('an error that does not come from the client is rethrown', () => {

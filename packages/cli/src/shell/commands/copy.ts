@@ -4,8 +4,8 @@ import { absolutePathUnder, type NodeRecord, readSubtree } from '../../subtree/n
 import { COUNTERS_HELP } from '../../subtree/sequence-counters.ts'
 import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
 import { withPartialChangeReport } from '../partial-changes.ts'
-import { checkCopy, targetOf, writeCopy } from '../subtree/copying.ts'
 import { openNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
+import { checkCopy, copyTargetOf, writeCopy } from '../subtree/write-copy.ts'
 
 export const copyCommand: ShellCommand = {
   name: 'cp',
@@ -30,7 +30,7 @@ async function copy(call: CommandCall, outer: CommandContext): Promise<CommandRe
   const target = await openNodeRef(to, outer)
   refuseTargetInSource(source, target, 'copied')
   return interruptible(outer, async (context) => {
-    const subtree = targetOf(target, call, context)
+    const subtree = copyTargetOf(target, call, context)
     const reading = { ...subtree, hasAcl: call.has('a'), hasCounters: subtree.counters !== 'none' }
     const records: NodeRecord[] = []
     for await (const record of readSubtree(source.client, source.path, reading)) {

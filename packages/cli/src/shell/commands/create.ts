@@ -5,10 +5,10 @@ import { refuseInvalidUtf8, ShellError } from '../../command/shell-error.ts'
 import { TemporaryAccess } from '../../subtree/temporary-access.ts'
 import { readAcl } from '../../text/acl-text.ts'
 import { describeFailure, keeperErrorText } from '../../text/error-text.ts'
+import { maxArgumentsWithAcl } from '../argument-count.ts'
 import { type CommandCall, type CommandResult, type NodeCommand, type NodeContext, validPath } from '../command.ts'
-import { DATA_FILE, dataOf } from '../input.ts'
+import { DATA_FILE_OPTION, dataOf } from '../input.ts'
 import { type RecordChangesFn, withPartialChangeReport } from '../partial-changes.ts'
-import { atMostToAcl } from '../word-checks.ts'
 
 /** The largest TTL that fits into the 40 bits reserved for it in an ephemeralOwner. */
 const TTL_MS_MAX = 1_099_511_627_775
@@ -27,7 +27,7 @@ export const createCommand: NodeCommand = {
       help: 'time to live, in ms or as in 1h30m: deleted if it has no children and is unchanged for this long',
     },
     { name: 'p', help: 'also creates missing ancestors, with the same ACL', isExtra: true },
-    DATA_FILE,
+    DATA_FILE_OPTION,
   ],
   wordsMin: 1,
   textWord: 1,
@@ -36,7 +36,7 @@ export const createCommand: NodeCommand = {
 }
 
 function checkCreate(call: CommandCall): void {
-  atMostToAcl(call.has(DATA_FILE.name) ? 2 : 3)(call)
+  maxArgumentsWithAcl(call.has(DATA_FILE_OPTION.name) ? 2 : 3)(call)
   refuseInvalidUtf8(call.rawPath, 'The path')
   refuseInvalidUtf8(call.words[1] ?? '', 'The data')
 }
@@ -47,7 +47,7 @@ async function create(call: CommandCall, context: NodeContext): Promise<CommandR
   // A sequential path such as `/queue/` becomes valid when the number is appended.
   validPath(call.has('s') ? `${path}1` : path)
   const [, first, second] = call.words
-  const hasFile = call.has(DATA_FILE.name)
+  const hasFile = call.has(DATA_FILE_OPTION.name)
   const aclText = hasFile ? first : second
   const acl = aclText === undefined ? null : readAcl(aclText)
   for (const complaint of acl?.complaints ?? []) context.warn(complaint)

@@ -1,8 +1,8 @@
 import { ShellError } from '../../command/shell-error.ts'
 import { BATCH_SIZE } from '../../subtree/change-plan.ts'
+import { maxArguments } from '../argument-count.ts'
 import type { CommandCall, CommandResult, NodeCommand, NodeContext } from '../command.ts'
-import { changeEach } from '../subtree/each-node.ts'
-import { atMost } from '../word-checks.ts'
+import { changeEachNode } from '../subtree/recursive-change.ts'
 
 export const deleteAllCommand: NodeCommand = {
   name: 'deleteall',
@@ -10,7 +10,7 @@ export const deleteAllCommand: NodeCommand = {
   purpose: 'Deletes a node and everything below it, children first, with one transaction per batch.',
   options: [{ name: 'b', value: 'batch size', help: 'the number of nodes in each transaction' }],
   wordsMin: 1,
-  check: atMost(1),
+  check: maxArguments(1),
   run: removeAll,
 }
 
@@ -18,7 +18,7 @@ async function removeAll(call: CommandCall, context: NodeContext): Promise<Comma
   const batchSize = batchSizeOf(call)
   const { path } = call
   const refusal = new ShellError('Failed to delete some node(s) in the subtree!', { code: 'NOT_EMPTY', path })
-  const deleted = await changeEach(path, context, 'deleted', (paths) => ({
+  const deleted = await changeEachNode(path, context, 'deleted', (paths) => ({
     steps: paths.reverse().map((each) => ({ type: 'delete', path: each })),
     batchSize,
     refusal,

@@ -1,4 +1,4 @@
-import { compareNodes, type Difference, differenceText } from '../../subtree/comparison.ts'
+import { compareNodes, differenceText, type SubtreeDifference } from '../../subtree/comparison.ts'
 import { collectSubtree, type NodeRecord, type ReadingOptions } from '../../subtree/node-record.ts'
 import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
 import { openNodeRef } from '../subtree/node-ref.ts'
@@ -41,7 +41,7 @@ async function diff(call: CommandCall, context: CommandContext): Promise<Command
 async function detailsOf(
   left: ReadonlyMap<string, NodeRecord>,
   right: ReadonlyMap<string, NodeRecord>,
-): Promise<(difference: Difference) => string> {
+): Promise<(difference: SubtreeDifference) => string> {
   const { aclChangeText, dataChangeText } = await import('../../text/change-text.ts')
   return ({ path, fields }) => {
     const [before, after] = [left.get(path), right.get(path)]

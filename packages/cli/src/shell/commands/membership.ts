@@ -5,7 +5,7 @@ import { resolve } from 'node:path'
 import { decodeText, type ReconfigOptions } from '@tskeeper/client'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { ShellError } from '../../command/shell-error.ts'
-import { failureAbout } from '../../text/error-text.ts'
+import { describeFailureAt } from '../../text/error-text.ts'
 import { statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
 import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
@@ -81,7 +81,7 @@ async function reconfig(call: CommandCall, context: CommandContext): Promise<Com
     }
   } catch (error) {
     // Apache's messages for reconfig have no path, and scripts match them.
-    const failure = failureAbout(error, '')
+    const failure = describeFailureAt(error, '')
     if (failure.code !== 'NO_AUTH') throw failure
     throw new ShellError(failure.message, { code: failure.code, path: failure.path, remedy: NEEDED_LOGIN, cause: error })
   }

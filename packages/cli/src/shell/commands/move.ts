@@ -1,15 +1,15 @@
 import { parentPath } from '@tskeeper/protocol'
 import { ShellError } from '../../command/shell-error.ts'
 import { applyPlan } from '../../subtree/apply-plan.ts'
-import type { ChangePlan, Step } from '../../subtree/change-plan.ts'
+import type { ChangePlan, PlanStep } from '../../subtree/change-plan.ts'
 import { type NodeRef, planWrite } from '../../subtree/copy-plan.ts'
 import { interruptible } from '../../subtree/interruption.ts'
 import { absolutePathUnder, collectSubtree, type SourceNode } from '../../subtree/node-record.ts'
 import { COUNTERS_HELP } from '../../subtree/sequence-counters.ts'
 import type { CommandCall, CommandContext, CommandResult, ShellCommand } from '../command.ts'
 import { withPartialChangeReport } from '../partial-changes.ts'
-import { checkCopy, targetOf, writeCopy } from '../subtree/copying.ts'
 import { openNodeRef, refuseTargetInSource } from '../subtree/node-ref.ts'
+import { checkCopy, copyTargetOf, writeCopy } from '../subtree/write-copy.ts'
 
 /** `cp -f` deletes nothing, so the named step alone would bring back a job that a client has taken from a queue. */
 const STALE_NODES = 'Nodes that a client has deleted from the source meanwhile stay in the copy: delete them there, too'
@@ -39,7 +39,7 @@ async function move(call: CommandCall, outer: CommandContext): Promise<CommandRe
   const counters = call.has('counters') ? `-counters ${call.value('counters')} ` : ''
   const copyingAgain = `run cp -r -a -f -c ${counters}${word(from)} ${word(to)}, and then ${deleting}`
   return interruptible(outer, async (context) => {
-    const subtree = targetOf(target, call, context)
+    const subtree = copyTargetOf(target, call, context)
     const hasCounters = subtree.counters !== 'none'
     const nodes = await collectSubtree(source.client, source.path, { ...subtree, hasAcl: true, hasCounters })
     refuseEphemerals(source, nodes)
@@ -52,7 +52,7 @@ async function move(call: CommandCall, outer: CommandContext): Promise<CommandRe
     })
     // A client may have created ephemeral nodes meanwhile. They stay, and so do their ancestors.
     const lasting = [...copied.values()].filter(({ kind }) => kind === 'persistent').reverse()
-    const steps = lasting.map(({ path, stat }): Step => {
+    const steps = lasting.map(({ path, stat }): PlanStep => {
       const cversion = hasCounters ? (stat.cversion + stat.numChildren) | 0 : -1
       return { type: 'delete', path: absolutePathUnder(source.path, path), seen: stat, cversion }
     })

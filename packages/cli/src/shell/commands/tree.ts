@@ -4,7 +4,7 @@ import { decodeText } from '@tskeeper/client'
 import { baseName, parentPath } from '@tskeeper/protocol'
 import { ShellError } from '../../command/shell-error.ts'
 import { kindOf } from '../../subtree/node-record.ts'
-import { depthBelow, forEachWide, type WalkedNode, walkTree } from '../../subtree/tree-walk.ts'
+import { depthBelow, forEachConcurrently, type WalkedNode, walkTree } from '../../subtree/tree-walk.ts'
 import type { CommandCall, CommandResult, ReadCommand, ReadContext } from '../command.ts'
 
 export const treeCommand: ReadCommand = {
@@ -101,7 +101,7 @@ async function find(call: CommandCall, context: ReadContext): Promise<CommandRes
   const text = call.value('text')
   const found: string[] = []
   const nodes = filtered(walkReadable(rootOf(call), context), matches)
-  await forEachWide(nodes, async ({ path }) => {
+  await forEachConcurrently(nodes, async ({ path }) => {
     const isFound = text === null || decodeText((await context.client.get(path, context.operation)).data).includes(text)
     if (isFound) found.push(path)
   })

@@ -27,7 +27,7 @@ async function watch(call: CommandCall, context: NodeContext): Promise<CommandRe
   const changesMax = call.int('n') ?? Number.POSITIVE_INFINITY
   const view = new WatchView(context, changesMax)
   try {
-    for await (const { nodes, changed, gap } of watchSteps(call, context.client, { signal: context.signal })) {
+    for await (const { nodes, changed, gap } of watchObservations(call, context.client, { signal: context.signal })) {
       if (gap) view.showGap()
       for (const path of [...changed].sort()) view.show(path, nodes.get(path) ?? null)
       view.endStep()
@@ -43,7 +43,7 @@ async function watch(call: CommandCall, context: NodeContext): Promise<CommandRe
 }
 
 /** Observes a single node as a tree of at most one node. */
-export async function* watchSteps(
+export async function* watchObservations(
   call: CommandCall,
   client: ZooKeeper,
   { signal, resume = true }: ObserveOptions & { readonly signal: AbortSignal },

@@ -4,9 +4,9 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import { refuseInvalidUtf8, ShellError } from '../../command/shell-error.ts'
 import { isBase64, statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
+import { maxArguments, SuperfluousWordsError } from '../argument-count.ts'
 import type { CommandCall, CommandResult, NodeCommand, NodeContext } from '../command.ts'
-import { DATA_FILE, dataOf } from '../input.ts'
-import { atMost, SuperfluousWordsError } from '../word-checks.ts'
+import { DATA_FILE_OPTION, dataOf } from '../input.ts'
 
 const DISPLAYED_LENGTH_MAX = 16
 
@@ -18,11 +18,11 @@ export const setCommand: NodeCommand = {
     { name: 's', help: 'Print znode stats additionally' },
     { name: 'v', value: 'version', help: 'Set with an expected version' },
     { name: 'b', help: 'Supply data in base64 format' },
-    DATA_FILE,
+    DATA_FILE_OPTION,
   ],
   wordsMin: 1,
   textWord: 1,
-  textOption: DATA_FILE.name,
+  textOption: DATA_FILE_OPTION.name,
   hasOptionTable: true,
   check: checkSet,
   run: set,
@@ -34,13 +34,13 @@ export const deleteCommand: NodeCommand = {
   purpose: 'Deletes a node that has no children.',
   options: [{ name: 'v', value: 'version', help: 'fails unless the node has this version' }],
   wordsMin: 1,
-  check: atMost(2),
+  check: maxArguments(2),
   run: remove,
 }
 
 function checkSet(call: CommandCall): void {
   const [path = '', data, ...more] = call.words
-  if (call.has(DATA_FILE.name)) atMost(1)(call)
+  if (call.has(DATA_FILE_OPTION.name)) maxArguments(1)(call)
   else if (data === undefined) throw call.usage()
   refuseInvalidUtf8(data ?? '', 'The data')
   const [version] = more
@@ -58,7 +58,7 @@ function checkSet(call: CommandCall): void {
 async function set(call: CommandCall, context: NodeContext): Promise<CommandResult> {
   const data = (await dataOf(call, call.words[1], context)) ?? ''
   const bytes = call.has('b')
-    ? decodeBase64(typeof data === 'string' ? data : readText(data, call.value(DATA_FILE.name) ?? '').trim())
+    ? decodeBase64(typeof data === 'string' ? data : readText(data, call.value(DATA_FILE_OPTION.name) ?? '').trim())
     : data
   const version = call.int('v') ?? -1
   const stat = await context.client.set(call.path, bytes, { ...context.operation, version })

@@ -4,9 +4,9 @@ import { findPositional } from '../command/option-parser.ts'
 import type { ShellCommand } from './command.ts'
 
 /** The parts of a command's definition that determine where a comment can start. */
-export type Syntax = Pick<ShellCommand, 'options' | 'wordsMin' | 'textWord' | 'textOption'>
+export type CommentSyntax = Pick<ShellCommand, 'options' | 'wordsMin' | 'textWord' | 'textOption'>
 
-export const JSON_WORD = '--json'
+export const JSON_FLAG = '--json'
 
 const BLANK = /\s/
 const MARK = /^(?:#|\/\/|\/\*|;|::$|rem$)/i
@@ -47,7 +47,7 @@ export function splitWords(line: string, quoted: Set<number> = new Set()): strin
  * marker such as `#` or `//`. Apache's shell has no comments and ignores extra words. So where the command requires an argument
  * or accepts data, such a word is an ordinary argument: `set /colour #fff # white` stores `#fff`.
  */
-export function commandWords(line: string, syntaxOf: (name: string) => Syntax | null): string[] {
+export function commandWords(line: string, syntaxOf: (name: string) => CommentSyntax | null): string[] {
   const quoted = new Set<number>()
   const words = splitWords(line, quoted)
   const unquoted = (index: number): string => (quoted.has(index) ? '' : (words[index] ?? ''))
@@ -56,7 +56,7 @@ export function commandWords(line: string, syntaxOf: (name: string) => Syntax | 
   // letter and has no colon, unlike a version or an ACL.
   const hasMark = (index: number): boolean =>
     MARK.test(unquoted(index)) || (unquoted(index - 1) === '--' && /^\p{L}[^:]*$/u.test(unquoted(index)))
-  const [nameIndex = 0, ...indexes] = [...words.keys()].filter((index) => words[index] !== JSON_WORD)
+  const [nameIndex = 0, ...indexes] = [...words.keys()].filter((index) => words[index] !== JSON_FLAG)
   const syntax = syntaxOf(words[nameIndex] ?? '')
   if (syntax === null || !indexes.some(hasMark)) return words
   const needsText = syntax.textOption !== undefined && !words.some((word) => word.startsWith(`-${syntax.textOption}`))

@@ -6,7 +6,7 @@ import { LOST_REPLY_TEXT } from '../../text/error-text.ts'
 import type { NodeContext } from '../command.ts'
 
 /** Applies the plan for all paths of a subtree, which come parents first. Returns the number of changed nodes. */
-export function changeEach(
+export function changeEachNode(
   root: string,
   outer: NodeContext,
   verb: string,

@@ -1,9 +1,9 @@
 // export and import. A subtree is stored as JSON lines, one node per line, parents first.
 
 import { resolve } from 'node:path'
+import { CLICKHOUSE_KEEPER_CHILDREN, CLICKHOUSE_KEEPER_PATH } from '../../subtree/clickhouse-keeper.ts'
 import { completePlan, planWrite, type SubtreeTarget, type WritePlan } from '../../subtree/copy-plan.ts'
 import { interruptible } from '../../subtree/interruption.ts'
-import { KEEPER_MARKS, KEEPER_PATH } from '../../subtree/keeper-source.ts'
 import { type NodeRecord, readSubtree, recordToJson } from '../../subtree/node-record.ts'
 import { COUNTERS_HELP, counterPolicy } from '../../subtree/sequence-counters.ts'
 import {
@@ -15,8 +15,8 @@ import {
   type ShellCommand,
   validPath,
 } from '../command.ts'
-import { targetOf, writeCopy } from '../subtree/copying.ts'
 import { readExport, writeExport } from '../subtree/export-file.ts'
+import { copyTargetOf, writeCopy } from '../subtree/write-copy.ts'
 
 export const exportCommand: ReadCommand = {
   name: 'export',
@@ -77,7 +77,7 @@ async function exportSubtree(call: CommandCall, context: ReadContext): Promise<C
 
 async function importSubtree(call: CommandCall, context: CommandContext): Promise<CommandResult> {
   const [file = '', path = ''] = call.words
-  const target = targetOf({ client: context.client, path: validPath(path) }, call, context)
+  const target = copyTargetOf({ client: context.client, path: validPath(path) }, call, context)
   const records = withoutKeeperNodes(await readExport(file, context))
   const lasting = records.filter((record) => record.kind === 'persistent')
   const skipped = records.length - lasting.length
@@ -91,8 +91,8 @@ async function importSubtree(call: CommandCall, context: CommandContext): Promis
 
 /** Drops ClickHouse Keeper's own nodes, which earlier releases exported. */
 function withoutKeeperNodes(records: readonly NodeRecord[]): readonly NodeRecord[] {
-  if (!records.some(({ path }) => KEEPER_MARKS.includes(path))) return records
-  return records.filter(({ path }) => !`${path}/`.startsWith(`${KEEPER_PATH}/`))
+  if (!records.some(({ path }) => CLICKHOUSE_KEEPER_CHILDREN.includes(path))) return records
+  return records.filter(({ path }) => !`${path}/`.startsWith(`${CLICKHOUSE_KEEPER_PATH}/`))
 }
 
 /** The dry run of `import -n`. The exit code is 1 if the import would fail. */

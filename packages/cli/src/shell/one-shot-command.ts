@@ -15,11 +15,11 @@ import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { readAcl } from '../text/acl-text.ts'
 import { describeFailure } from '../text/error-text.ts'
-import { CommandCall, contextAlone, LOGIN_ADVICE, type NodeCommand, optionLines, validPath } from './command.ts'
+import { CommandCall, LOGIN_ADVICE, type NodeCommand, oneShotContext, optionLines, validPath } from './command.ts'
 import { createCommand } from './commands/create.ts'
 import { watchCommand } from './commands/watch-view.ts'
 import { deleteCommand, setCommand } from './commands/write.ts'
-import { DATA_FILE, STANDARD_INPUT } from './input.ts'
+import { DATA_FILE_OPTION, STANDARD_INPUT } from './input.ts'
 
 type Name = 'create' | 'set' | 'delete' | 'watch'
 
@@ -44,7 +44,7 @@ const COMMANDS: Readonly<Record<Name, NodeCommand>> = {
 To run a command instead, put it last, after two dashes. It runs at the start and after changes, one run at a time, and always with the latest state. Its standard input is the data, or with -R or --json one line of JSON for each node. TSKEEPER_WATCH_EXISTS is true or false. With -n, the exit code is that of the last run.`,
     run: async (call, context) =>
       call.words.length > 1
-        ? (await import('./commands/watch-run.ts')).watchAndRun(call, context)
+        ? (await import('./commands/watch-exec.ts')).watchAndRun(call, context)
         : watchCommand.run(call, context),
   },
 }
@@ -72,7 +72,7 @@ const EXIT_UNKNOWN_OUTCOME = 76
 const EXIT_HELP =
   'Exit code: 2 for invalid arguments, 3 if the node or its parent is missing, 4 if it exists or has children, 5 for a version mismatch, 6 if permission is denied, 75 if there is no session, 76 if the change may have been made, 1 for other errors.'
 
-export async function runForScript(name: Name, args: readonly string[], environment: Environment): Promise<number> {
+export async function runOneShotCommand(name: Name, args: readonly string[], environment: Environment): Promise<number> {
   const command = COMMANDS[name]
   const description = [command.purpose, ...optionLines(command.options).map((line) => ` ${line}`), EXIT_HELP].join('\n')
   const syntax = { command: `tskeeper ${name}`, operands: command.synopsis, description, options: OPTIONS }
@@ -85,7 +85,7 @@ export async function runForScript(name: Name, args: readonly string[], environm
     path = call.rawPath
     await using client = await connect(new ConnectSettings(given.values, environment))
     const print = (line: string): void => environment.out(`${line}\n`)
-    const { out = [], json, exitCode = 0 } = await command.run(call, contextAlone(client, isJson, print, environment))
+    const { out = [], json, exitCode = 0 } = await command.run(call, oneShotContext(client, isJson, print, environment))
     const lines = isJson
       ? json === null
         ? []
@@ -113,17 +113,17 @@ async function callOf(command: NodeCommand, args: readonly string[], environment
   if (count < words.length) for (const word of program) refuseInvalidUtf8(word, 'The command')
   if (count < command.wordsMin || count > (command.wordsMax ?? count))
     throw new ShellError(`Usage: tskeeper ${command.name} ${command.synopsis}`)
-  if (command.options.includes(DATA_FILE) && !options.has(DATA_FILE.name)) {
+  if (command.options.includes(DATA_FILE_OPTION) && !options.has(DATA_FILE_OPTION.name)) {
     const hasNoData = words.length === 1
     if (hasNoData && command.name === 'set') {
       // An unset variable, or a failed program before the pipe, must not erase the node.
       if (!(await hasInput()))
         throw new ShellError("The data is missing. Pass it after the path or on standard input, or '' for none")
-      options.set(DATA_FILE.name, STANDARD_INPUT)
+      options.set(DATA_FILE_OPTION.name, STANDARD_INPUT)
     } else if (words[1] === STANDARD_INPUT && !args.includes('--')) {
       // After `--` a dash is data, so that a script can pass any value.
       words.splice(1, 1)
-      options.set(DATA_FILE.name, STANDARD_INPUT)
+      options.set(DATA_FILE_OPTION.name, STANDARD_INPUT)
     } else if (hasNoData && (fstatSync(0).isFIFO() || fstatSync(0).isFile())) {
       // Data is optional for `create`, and the input may belong to a loop around it.
       environment.error(`Warning: ${words[0]} gets no data. Add - to read standard input, or '' for empty data\n`)

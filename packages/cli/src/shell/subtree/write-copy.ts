@@ -17,7 +17,7 @@ function shortened(lines: readonly string[]): string[] {
 }
 
 /** The target with the options `-f` and `-counters`. */
-export function targetOf(
+export function copyTargetOf(
   { client, path }: Pick<NodeRef, 'client' | 'path'>,
   call: CommandCall,
   { operation, warn }: ChangeContext,

@@ -6,9 +6,9 @@ import { refuseInvalidUtf8, ShellError } from '../../command/shell-error.ts'
 import { aclLines, readAcl } from '../../text/acl-text.ts'
 import { aclJson, statJson } from '../../text/json-values.ts'
 import { statLines } from '../../text/stat-text.ts'
+import { maxArgumentsWithAcl, SuperfluousWordsError } from '../argument-count.ts'
 import type { CommandCall, CommandContext, CommandResult, ReadCommand, ReadContext, ShellCommand } from '../command.ts'
-import { changeEach } from '../subtree/each-node.ts'
-import { atMostToAcl, SuperfluousWordsError } from '../word-checks.ts'
+import { changeEachNode } from '../subtree/recursive-change.ts'
 
 export const getAclCommand: ReadCommand = {
   name: 'getAcl',
@@ -29,7 +29,7 @@ export const setAclCommand: ShellCommand = {
     { name: 'R', help: 'sets the ACL of all descendants, too' },
   ],
   wordsMin: 2,
-  check: atMostToAcl(2),
+  check: maxArgumentsWithAcl(2),
   run: setAcl,
 }
 
@@ -70,7 +70,7 @@ async function setAcl(call: CommandCall, context: CommandContext): Promise<Comma
     const stat = await context.client.setAcl(path, acl, { ...context.operation, version })
     return { out: call.has('s') ? statLines(stat) : [], json: { path, stat: statJson(stat) } }
   }
-  const changed = await changeEach(path, context, 'changed the ACLs of', (paths) => ({
+  const changed = await changeEachNode(path, context, 'changed the ACLs of', (paths) => ({
     steps: paths.map((each) => ({ type: 'set-acl', path: each, acl, version })),
     nextStep: `run it again${call.has('v') ? ' without -v' : ''}. That needs the permissions read and admin in the new ACL, too`,
   }))

@@ -10,7 +10,7 @@ import { callersVariables } from '../../command/caller-environment.ts'
 import { descendantsOf, readStatus } from '../../command/process-status.ts'
 import { dataJson } from '../../text/json-values.ts'
 import type { CommandCall, CommandResult, NodeContext } from '../command.ts'
-import { watchSteps } from './watch-view.ts'
+import { watchObservations } from './watch-view.ts'
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 const EXIT_POLL_MS = 20
@@ -36,7 +36,7 @@ export async function watchAndRun(call: CommandCall, context: NodeContext): Prom
   }
   for (const signal of SIGNALS) process.on(signal, stop)
   try {
-    for await (const { nodes } of watchSteps(call, context.client, { signal: stopped.signal, resume: false })) {
+    for await (const { nodes } of watchObservations(call, context.client, { signal: stopped.signal, resume: false })) {
       // A tree omits unreadable nodes, but a missing login must not look like a deletion.
       if (call.has('R') && !nodes.has(path))
         await context.client.get(path, { signal: stopped.signal }).catch((error: unknown) => {

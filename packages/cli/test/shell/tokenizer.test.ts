@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { splitWords } from '../../src/shell/words.ts'
+import { splitWords } from '../../src/shell/tokenizer.ts'
 
 test.each([
   ['get /a', ['get', '/a']],

@@ -12,13 +12,13 @@ import {
   READ_ACL,
   TEMPORARY_ENTRY,
 } from '@tskeeper/protocol'
-import { BATCH_BYTES_MAX, type ChangePlan, type Step } from './change-plan.ts'
+import { BATCH_BYTES_MAX, type ChangePlan, type PlanStep } from './change-plan.ts'
 import { pathList } from './comparison.ts'
-import { tryAcl, tryOut } from './dry-run.ts'
+import { dryRun, dryRunSetAcl } from './dry-run.ts'
 import type { TemporaryAccess } from './temporary-access.ts'
-import { forEachWide, unless } from './tree-walk.ts'
+import { forEachConcurrently, ignoreErrorCodes } from './tree-walk.ts'
 
-export class OpenNodes {
+export class OpenAclNodes {
   private readonly client: ZooKeeper
   private readonly access: TemporaryAccess
   /** The new open nodes. Those that inherit from each other share a list, which begins with the highest one. */
@@ -53,7 +53,7 @@ export class OpenNodes {
   }
 
   /** The ACL to create any node of the plan with. */
-  aclOption({ path, acl: wanted, data }: Extract<Step, { readonly type: 'create' }>): { readonly acl?: readonly Acl[] } {
+  aclOption({ path, acl: wanted, data }: Extract<PlanStep, { readonly type: 'create' }>): { readonly acl?: readonly Acl[] } {
     if (wanted === null) return {}
     const acl = this.inherited.get(path) ?? wanted
     if (!isOpenAcl(acl)) return { acl: this.parents.has(path) ? this.access.listForNew(path, acl) : acl }
@@ -76,13 +76,13 @@ export class OpenNodes {
         // Another client's node or ACL stays. Removing a temporary entry raises the version, too.
         const version = Number(this.inherited.has(path) && this.parents.has(path))
         if (stat.czxid <= (created.get(path) ?? 0n) && stat.aversion <= version)
-          await client.setAcl(path, OPEN_ACL, { ...operation, version: stat.aversion }).catch(unless('BAD_VERSION'))
+          await client.setAcl(path, OPEN_ACL, { ...operation, version: stat.aversion }).catch(ignoreErrorCodes('BAD_VERSION'))
       }
     }
-    await forEachWide(new Set(this.groups.values()), async (group) => {
+    await forEachConcurrently(new Set(this.groups.values()), async (group) => {
       const paths = group.filter((path) => created.has(path))
       await open(paths).catch((error: unknown) => {
-        if (!isZooKeeperError(error, 'NO_AUTH')) return unless('NO_NODE')(error)
+        if (!isZooKeeperError(error, 'NO_AUTH')) return ignoreErrorCodes('NO_NODE')(error)
         for (const path of paths) closed.push(path)
       })
     })
@@ -96,9 +96,9 @@ async function inheritsWithoutAdmin(client: ZooKeeper, top: string): Promise<boo
   // The third create is refused only if the second node inherits the read-only ACL.
   const acl = [...READ_ACL, { scheme: 'world', id: 'anyone', perms: Perm.create | TEMPORARY_ENTRY }]
   const below = [`${top}/a`, `${top}/a/b`].map((path) => ({ type: 'create', path, acl: OPEN_ACL }) as const)
-  const refusal = await tryOut(client, [{ type: 'create', path: top, acl }, ...below])
+  const refusal = await dryRun(client, [{ type: 'create', path: top, acl }, ...below])
   if (refusal?.failedIndex !== 2 || refusal.code !== 'NO_AUTH') return false
-  return (await tryAcl(client, parentPath(top), READ_ACL))?.code === 'NO_AUTH'
+  return (await dryRunSetAcl(client, parentPath(top), READ_ACL))?.code === 'NO_AUTH'
 }
 
 function warningOf(paths: readonly string[]): string {

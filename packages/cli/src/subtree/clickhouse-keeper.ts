@@ -2,14 +2,14 @@
 
 import type { OperationOptions } from '@tskeeper/client'
 import type { TreeClient } from './tree-client.ts'
-import { unless } from './tree-walk.ts'
+import { ignoreErrorCodes } from './tree-walk.ts'
 
 /** Keeper's own nodes. If they were copied, ClickHouse would send operations that only Keeper supports. */
-export const KEEPER_PATH = '/keeper'
+export const CLICKHOUSE_KEEPER_PATH = '/keeper'
 /** These children distinguish Keeper's `/keeper` from an application's node of the same name. */
-export const KEEPER_MARKS: readonly string[] = ['/keeper/api_version', '/keeper/feature_flags']
+export const CLICKHOUSE_KEEPER_CHILDREN: readonly string[] = ['/keeper/api_version', '/keeper/feature_flags']
 
-export const KEEPER_WARNING =
+export const CLICKHOUSE_KEEPER_WARNING =
   'ClickHouse Keeper does not show its sequence counters. They are estimated from the children and the Stat, so the copy may skip numbers'
 
 /**
@@ -17,7 +17,9 @@ export const KEEPER_WARNING =
  * nodes. Returns `copy` if they were copied from Keeper to this server.
  */
 export async function findKeeperNodes(client: TreeClient, operation: OperationOptions): Promise<'original' | 'copy' | 'none'> {
-  const stats = await Promise.all(KEEPER_MARKS.map((path) => client.exists(path, operation).catch(unless('NO_AUTH'))))
+  const stats = await Promise.all(
+    CLICKHOUSE_KEEPER_CHILDREN.map((path) => client.exists(path, operation).catch(ignoreErrorCodes('NO_AUTH'))),
+  )
   const stat = stats.find((each) => each != null)
   if (stat === undefined) return 'none'
   return stat.czxid === 0n ? 'original' : 'copy'

@@ -8,7 +8,7 @@ import type { CommandCall } from './command.ts'
 export class SuperfluousWordsError extends ShellError {}
 
 /** Returns a check that rejects more than `wordsMax` arguments. */
-export function atMost(wordsMax: number): (call: CommandCall) => void {
+export function maxArguments(wordsMax: number): (call: CommandCall) => void {
   return ({ command, words }) => {
     const unexpected = words[wordsMax]
     if (unexpected === undefined) return
@@ -18,9 +18,9 @@ export function atMost(wordsMax: number): (call: CommandCall) => void {
   }
 }
 
-/** Like `atMost`, where the last argument is an ACL. An invalid ACL is left for the command to report, as in Apache's shell. */
-export function atMostToAcl(wordsMax: number): (call: CommandCall) => void {
+/** Like `maxArguments`, where the last argument is an ACL. An invalid ACL is left for the command to report, as in Apache's shell. */
+export function maxArgumentsWithAcl(wordsMax: number): (call: CommandCall) => void {
   return (call) => {
-    if (readAcl(call.words[wordsMax - 1] ?? '').acl.length > 0) atMost(wordsMax)(call)
+    if (readAcl(call.words[wordsMax - 1] ?? '').acl.length > 0) maxArguments(wordsMax)(call)
   }
 }
