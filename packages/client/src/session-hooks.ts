@@ -2,7 +2,7 @@ import type { Chroot } from './chroot.ts'
 import { remainingQuota } from './operations/remaining-quota.ts'
 import { removeWatches } from './operations/watch-operations.ts'
 import { HOOKS, type RecipeHooks } from './recipe-hooks.ts'
-import { GUARD, type RequestOptions } from './session/request.ts'
+import { type RequestOptions, WRITE_GUARD_OPTION } from './session/request.ts'
 import type { Session } from './session/session.ts'
 import type { EventPathMapper } from './watch/event-paths.ts'
 import type { WatchKind } from './watch/watch-event.ts'
@@ -16,7 +16,7 @@ export function installHooks(client: object, session: Session, chroot: Chroot, m
     name: session.settings.name,
     recipeTimeoutMs: session.settings.recipeTimeoutMs,
     defer: (call) => session.deferred.add(call),
-    guard: (guard): RequestOptions => ({ [GUARD]: { serverPath: chroot.toServer(guard.path), ...guard } }),
+    guard: (guard): RequestOptions => ({ [WRITE_GUARD_OPTION]: { serverPath: chroot.toServer(guard.path), ...guard } }),
     justRead: (path) => {
       const read = session.connection?.lastRead
       return read?.serverPath === chroot.toServer(path) ? read.stat : null

@@ -5,7 +5,7 @@ import { ByteReader, ByteWriter, beginFrame, endFrame, Op, Xid } from '@tskeeper
 import type { Timers, TransportConnection, TransportHandler } from '../src/portable.ts'
 
 /** A request that the server has received. */
-export interface Received {
+export interface ReceivedRequest {
   readonly xid: number
   readonly op: number
   /** Positioned at the request's body. */
@@ -70,7 +70,7 @@ export class FakeConnection implements TransportConnection {
   readonly #server: FakeServer
   readonly #handler: TransportHandler
   readonly #timers: Timers
-  readonly received: Received[] = []
+  readonly received: ReceivedRequest[] = []
   /** Answers to pings stop when it is false. */
   answersPings = true
   answersClose = true
@@ -88,20 +88,20 @@ export class FakeConnection implements TransportConnection {
     this.#timers = timers
   }
 
-  get credentials(): Received[] {
+  get credentials(): ReceivedRequest[] {
     return this.received.filter(({ xid }) => xid === Xid.auth)
   }
 
   /** Requests of one kind. */
-  requests(op: number): Received[] {
+  requests(op: number): ReceivedRequest[] {
     return this.received.filter((request) => request.op === op)
   }
 
   /** The only request of a kind. */
-  request(op: number): Received {
+  request(op: number): ReceivedRequest {
     const found = this.requests(op)
     if (found.length !== 1) throw new Error(`${found.length} requests of type ${op}`)
-    return found[0] as Received
+    return found[0] as ReceivedRequest
   }
 
   open(): void {
@@ -141,11 +141,11 @@ export class FakeConnection implements TransportConnection {
   }
 
   /** Answers a request. */
-  reply(request: Received, zxid: bigint, writeBody: (out: ByteWriter) => void = () => undefined, err = 0): void {
+  reply(request: ReceivedRequest, zxid: bigint, writeBody: (out: ByteWriter) => void = () => undefined, err = 0): void {
     this.send((out) => writeReply(out, request.xid, zxid, err, writeBody))
   }
 
-  refuse(request: Received, err: number, zxid = 1n): void {
+  refuse(request: ReceivedRequest, err: number, zxid = 1n): void {
     this.reply(request, zxid, undefined, err)
   }
 

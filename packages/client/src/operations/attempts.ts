@@ -3,7 +3,7 @@ import { afterChange, isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import type { OperationOptions, RetryPolicy } from '../options.ts'
 import { retries } from '../retry.ts'
 import type { ClientRuntime } from '../runtime/runtime.ts'
-import { GUARD, type RequestGuard, type RequestOptions } from '../session/request.ts'
+import { type RequestGuard, type RequestOptions, WRITE_GUARD_OPTION } from '../session/request.ts'
 import { deadlineOf } from './arguments.ts'
 
 /** The client settings that retries need. */
@@ -68,7 +68,7 @@ export class Limits {
     this.#linearizable = options?.linearizable
     this.#runtime = context.runtime
     this.#signal = options?.signal
-    this.#guard = options?.[GUARD]
+    this.#guard = options?.[WRITE_GUARD_OPTION]
     const deadlineMs = deadlineOf(options?.deadlineMs ?? context.requestTimeoutMs)
     this.#deadlineAtMs = deadlineMs === null ? null : context.runtime.clock.monotonicMs() + deadlineMs
   }
@@ -86,7 +86,7 @@ export class Limits {
     }
     if (this.#signal !== undefined) options.signal = this.#signal
     if (this.#linearizable !== undefined) options.linearizable = this.#linearizable
-    if (this.#guard !== undefined) options[GUARD] = this.#guard
+    if (this.#guard !== undefined) options[WRITE_GUARD_OPTION] = this.#guard
     return options
   }
 }

@@ -23,7 +23,7 @@ import { FrameSplitter } from './frame-splitter.ts'
 import { readSessionGrant, type SessionGrant, type SessionRequest, writeSessionRequest } from './handshake.ts'
 import type { LastZxid } from './last-zxid.ts'
 import { OutputBuffer } from './output-buffer.ts'
-import { type AbandonCode, type AnyRequest, RequestStatus, requestTooLarge, requestUnwritable } from './request.ts'
+import { type AbandonCode, type AnyRequest, RequestStatus, requestEncodingError, requestTooLarge } from './request.ts'
 
 /** The events that a connection reports to its session. */
 export interface ConnectionOwner {
@@ -237,7 +237,7 @@ export class Connection implements TransportHandler {
       else out.writeBytes(request.encoded)
     } catch (error) {
       out.position = start
-      request.fail(requestUnwritable(request, error))
+      request.fail(requestEncodingError(request, error))
       return
     }
     const length = out.position - start - 4

@@ -39,13 +39,13 @@ export class HostList {
   }
 
   /** Whether the list has exactly these servers, in any order. */
-  holds(hosts: readonly HostPort[]): boolean {
-    return hosts.length === this.size && hosts.every((host) => this.#hosts.some((known) => isSame(known, host)))
+  includes(hosts: readonly HostPort[]): boolean {
+    return hosts.length === this.size && hosts.every((host) => this.#hosts.some((known) => isSameServer(known, host)))
   }
 
   /** Whether the list has a server besides these. */
   hasOtherThan(hosts: readonly HostPort[]): boolean {
-    return this.#hosts.some((known) => !hosts.some((host) => isSame(known, host)))
+    return this.#hosts.some((known) => !hosts.some((host) => isSameServer(known, host)))
   }
 
   /** The number of failed rounds before the current attempt. */
@@ -75,7 +75,7 @@ export class HostList {
 
   /** Makes `next` return `host` next. */
   prefer(host: HostPort): void {
-    const index = this.#hosts.findIndex((known) => isSame(known, host))
+    const index = this.#hosts.findIndex((known) => isSameServer(known, host))
     if (index < 0) return
     this.#move = null
     this.#current = (index + this.#hosts.length - 1) % this.#hosts.length
@@ -83,22 +83,22 @@ export class HostList {
 
   /** Every server but `current`, in the order in which they would be tried. */
   others(current: HostPort): HostPort[] {
-    return this.#hosts.filter((host) => !isSame(host, current))
+    return this.#hosts.filter((host) => !isSameServer(host, current))
   }
 
   /** Replaces the list. Returns true if the client should leave `current` and connect to `next()`. */
   update(hosts: readonly HostPort[], current: HostPort | null): boolean {
     const old = this.#hosts
     this.#hosts = shuffled(hosts, this.#random)
-    const staying = this.#hosts.filter((host) => old.some((known) => isSame(known, host)))
+    const staying = this.#hosts.filter((host) => old.some((known) => isSameServer(known, host)))
     const fresh = this.#hosts.filter((host) => !staying.includes(host))
     this.#tries = 0
     this.#move = null
-    this.#current = current === null ? -1 : this.#hosts.findIndex((host) => isSame(host, current))
+    this.#current = current === null ? -1 : this.#hosts.findIndex((host) => isSameServer(host, current))
     const isListed = this.#current >= 0
     const newProbability = this.#moveProbability(old.length, staying.length, fresh.length, isListed)
     if (newProbability === null) return false
-    this.#move = { fresh, staying: staying.filter((host) => current === null || !isSame(host, current)), newProbability }
+    this.#move = { fresh, staying: staying.filter((host) => current === null || !isSameServer(host, current)), newProbability }
     return true
   }
 
@@ -140,6 +140,6 @@ interface Move {
   readonly newProbability: number
 }
 
-export function isSame(a: HostPort, b: HostPort): boolean {
+export function isSameServer(a: HostPort, b: HostPort): boolean {
   return a.port === b.port && a.host === b.host
 }

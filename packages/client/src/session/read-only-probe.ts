@@ -1,7 +1,7 @@
 import type { HostPort } from '../connect-string.ts'
 import type { ClientRuntime, TimerHandle } from '../runtime/runtime.ts'
 import type { TransportConnection } from '../transport/transport.ts'
-import type { Dialer } from './dialer.ts'
+import type { AddressResolver } from './address-resolver.ts'
 
 const INTERVAL_MS_MIN = 100
 const INTERVAL_MS_MAX = 60_000
@@ -15,7 +15,7 @@ const ISRO_REQUEST = encode('isro')
  */
 export class ReadOnlyProbe {
   readonly #runtime: ClientRuntime
-  readonly #dialer: Dialer
+  readonly #dialer: AddressResolver
   readonly #servers: readonly HostPort[]
   readonly #found: (server: HostPort) => void
   #timer: TimerHandle | null = null
@@ -24,7 +24,7 @@ export class ReadOnlyProbe {
   #probeCount = 0
   #isStopped = false
 
-  constructor(runtime: ClientRuntime, dialer: Dialer, servers: readonly HostPort[], found: (server: HostPort) => void) {
+  constructor(runtime: ClientRuntime, dialer: AddressResolver, servers: readonly HostPort[], found: (server: HostPort) => void) {
     this.#runtime = runtime
     this.#dialer = dialer
     this.#servers = servers

@@ -52,10 +52,10 @@ export interface RequestGuard extends WriteGuard {
 }
 
 /** The option that carries a guard. A symbol is not public, and survives when a subclass spreads the options. */
-export const GUARD: unique symbol = Symbol.for('tskeeper.client.guard')
+export const WRITE_GUARD_OPTION: unique symbol = Symbol.for('tskeeper.client.guard')
 
 export interface RequestOptions extends ReadOptions {
-  readonly [GUARD]?: RequestGuard
+  readonly [WRITE_GUARD_OPTION]?: RequestGuard
 }
 
 /** The stages of a request. */
@@ -87,7 +87,7 @@ export class Request<Body, Result> implements RequestContent<Body> {
   /** The `WriteGuards` of the connection that the write may use without a further check. */
   passedGuards: object | null = null
   status: RequestStatus = RequestStatus.waiting
-  /** Whether the request continues on the next connection if this one is lost: see `LostRequests`. */
+  /** Whether the request continues on the next connection if this one is lost: see `RequestRecovery`. */
   isRepeatable = false
   /** For a repeatable write: a zxid that its server had applied when the write was sent, or 0. */
   sentAfterZxid = 0
@@ -203,7 +203,7 @@ export function requestTooLarge(request: AnyRequest, length: number, lengthMax: 
 }
 
 /** The error for arguments that cannot be encoded, which callers without TypeScript can pass. */
-export function requestUnwritable(request: AnyRequest, cause: unknown): ZooKeeperError {
+export function requestEncodingError(request: AnyRequest, cause: unknown): ZooKeeperError {
   const reason = messageOf(cause)
   return new ZooKeeperError('BAD_ARGUMENTS', `${request.subject}: the arguments cannot be encoded: ${reason}; it was not sent`, {
     path: request.path,
@@ -212,7 +212,7 @@ export function requestUnwritable(request: AnyRequest, cause: unknown): ZooKeepe
 }
 
 /** Makes a request fail when its signal is aborted or its deadline passes. */
-export function limitRequest(
+export function applySignalAndDeadline(
   request: AnyRequest,
   options: OperationOptions,
   deadlineMs: number | null,

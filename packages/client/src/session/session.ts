@@ -1,4 +1,4 @@
-// A client's session: its state, its connections one after the other, and its end. `server-search.ts` finds the servers.
+// A client's session: its state, its connections one after the other, and its end. `server-selector.ts` finds the servers.
 //
 //   attempt -> connection -> grant -> [SASL] -> auth, watches, waiting requests -> connected
 //      ^                        |                                                     |
@@ -6,7 +6,7 @@
 //      +---- pause, next server <------------- connection lost: suspended <-----------+
 //
 // Requests that were sent before a connection was lost fail with CONNECTION_LOSS, because their outcome is unknown, unless
-// `retryWrites` is set: see `lost-requests.ts`. Requests made without a connection wait for the next one. They fail, too, if the session may be gone and another attempt has failed.
+// `retryWrites` is set: see `request-recovery.ts`. Requests made without a connection wait for the next one. They fail, too, if the session may be gone and another attempt has failed.
 
 import { type ByteReader, Op } from '@tskeeper/protocol'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
@@ -30,28 +30,28 @@ import { Connection, type ConnectionContext, type ConnectionOwner, plainXids, re
 import { DeferredCalls } from './deferred-calls.ts'
 import { NO_PASSWORD, type SessionGrant } from './handshake.ts'
 import { LastZxid } from './last-zxid.ts'
-import { LostRequests } from './lost-requests.ts'
-import { PathWrites } from './path-writes.ts'
 import { ReadFence } from './read-fence.ts'
 import {
   type AnyRequest,
-  GUARD,
+  applySignalAndDeadline,
   internalRequest,
-  limitRequest,
   type Operation,
   Request,
   type RequestOptions,
   RequestStatus,
+  WRITE_GUARD_OPTION,
 } from './request.ts'
+import { RequestRecovery } from './request-recovery.ts'
 import { RollbackDetector } from './rollback-probe.ts'
 import { SaslLogin } from './sasl-login.ts'
-import { ServerSearch, type Servers, type ServerUser } from './server-search.ts'
+import { ServerSelector, type ServerSelectorOwner, type Servers } from './server-selector.ts'
 import { SessionLiveness } from './session-liveness.ts'
 import type { SessionSettings } from './session-settings.ts'
-import { StateFeed } from './state-feed.ts'
+import { StateEmitter } from './state-emitter.ts'
 import { WaitingRequests } from './waiting-requests.ts'
 import { WatchRenewal } from './watch-renewal.ts'
 import { WriteGuards } from './write-guards.ts'
+import { WriteTracker } from './write-tracker.ts'
 
 /** Minimum delay before a new session after the ensemble's data was rolled back. Jitter adds up to the same again. */
 const ROLLBACK_PAUSE_MS = 250
@@ -71,24 +71,24 @@ const FINAL_CODES = { expired: 'SESSION_EXPIRED', 'auth-failed': 'AUTH_FAILED', 
 
 const NO_LIMITS: OperationOptions = {}
 
-export class Session implements ConnectionOwner, ServerUser {
-  readonly feed: StateFeed
+export class Session implements ConnectionOwner, ServerSelectorOwner {
+  readonly feed: StateEmitter
   readonly watches: WatchDispatcher
   readonly settings: SessionSettings
-  readonly pathWrites: PathWrites = new PathWrites()
+  readonly pathWrites: WriteTracker = new WriteTracker()
   /** Event paths are relative to this chroot. */
   readonly chroot: Chroot
   readonly deferred: DeferredCalls = new DeferredCalls()
   readonly #runtime: ClientRuntime
   readonly #logger: Logger
-  readonly #search: ServerSearch
+  readonly #search: ServerSelector
   readonly #auth: AuthList
   readonly #rollback: RollbackDetector
   readonly #login: SaslLogin | null
   readonly #context: ConnectionContext
   readonly #liveness: SessionLiveness
   readonly #waiting: WaitingRequests
-  readonly #lost: LostRequests
+  readonly #lost: RequestRecovery
   readonly #connectErrors: ConnectErrors
   #state: ClientState = 'connecting'
   #sessionId: bigint
@@ -128,9 +128,9 @@ export class Session implements ConnectionOwner, ServerUser {
     this.chroot = chroot
     this.#runtime = settings.runtime
     this.#logger = settings.logger
-    this.feed = new StateFeed(settings.logger)
+    this.feed = new StateEmitter(settings.logger)
     this.watches = new WatchDispatcher(settings.logger, chroot, () => this.#state)
-    this.#search = new ServerSearch(servers, this, settings)
+    this.#search = new ServerSelector(servers, this, settings)
     this.#auth = new AuthList(settings.auth)
     this.#rollback = new RollbackDetector(settings, this.#auth)
     this.#login = settings.sasl === null ? null : new SaslLogin(settings.sasl, settings, (cause) => this.#failAuth(cause))
@@ -149,7 +149,7 @@ export class Session implements ConnectionOwner, ServerUser {
     }
     const mayFindOther = (tried: readonly HostPort[]): boolean =>
       this.#search.mayFindOther(tried, this.#runtime.clock.monotonicMs() - this.#startedMs)
-    this.#lost = new LostRequests(this.#context.lastZxid, mayFindOther, (repeated) => {
+    this.#lost = new RequestRecovery(this.#context.lastZxid, mayFindOther, (repeated) => {
       this.#succeed()
       this.#waiting.prepend(repeated)
       this.#sendWaiting()
@@ -228,17 +228,17 @@ export class Session implements ConnectionOwner, ServerUser {
       if (operation.isWrite) this.pathWrites.submitted(operation.op, serverPath, body)
       if (options.linearizable === true) request.isLinearizable = !operation.isWrite
       if (this.settings.retryWrites) request.isRepeatable = operation.op !== Op.reconfig
-      if (operation.isWrite) request.guard = options[GUARD] ?? null
+      if (operation.isWrite) request.guard = options[WRITE_GUARD_OPTION] ?? null
       if (request.guard?.isTrusted === true) this.#guards?.pass(request)
       const tracing = this.#runtime.tracing
       if (tracing?.isEnabled === true) this.#trace(request)
       const deadlineMs = deadlineOf(options.deadlineMs ?? this.settings.requestTimeoutMs)
       if (deadlineMs !== null || options.signal !== undefined) {
-        limitRequest(request, options, deadlineMs, this.#runtime)
+        applySignalAndDeadline(request, options, deadlineMs, this.#runtime)
         if (request.status === RequestStatus.settled) return
       }
       if (this.#hasOldServers && operation.substitute !== undefined) return this.#substitute(request)
-      if (this.#closing !== null || !this.#trySend(request)) this.#park(request)
+      if (this.#closing !== null || !this.#trySend(request)) this.#enqueueWaiting(request)
     })
   }
 
@@ -263,7 +263,7 @@ export class Session implements ConnectionOwner, ServerUser {
 
   /** Adds an identity. It must not overtake the requests behind a guard, because it would change their rights and ACLs. */
   addAuth(credentials: AuthCredentials): Promise<void> {
-    if (this.#isOver || this.#closing !== null) return Promise.reject(this.#overError('addAuth'))
+    if (this.#isOver || this.#closing !== null) return Promise.reject(this.#terminalError('addAuth'))
     this.start()
     const connection = this.#ready
     return this.#auth.add(credentials, (send) => {
@@ -363,12 +363,12 @@ export class Session implements ConnectionOwner, ServerUser {
     const isListTried = hasWaitedTooLong || this.#search.isListTried
     if (isListTried && connection.wasTurnedAway && connection.target !== null && this.lastZxid > 0n) {
       this.#probeForRollback(connection.target)
-    } else this.#search.goOn(wasEstablished)
+    } else this.#search.tryNext(wasEstablished)
   }
 
   #suspend(error: Error): void {
     this.#isReconnecting = false
-    if (isConnectedState(this.#state)) this.#become('suspended', error)
+    if (isConnectedState(this.#state)) this.#setState('suspended', error)
   }
 
   /**
@@ -376,13 +376,13 @@ export class Session implements ConnectionOwner, ServerUser {
    * `rollback-probe.ts`.
    */
   #probeForRollback(target: TransportTarget): void {
-    if (!this.#rollback.canProbe) return this.#search.goOn(false)
-    this.#search.goOnAfter(PROBE_WAIT_MS)
+    if (!this.#rollback.canProbe) return this.#search.tryNext(false)
+    this.#search.tryNextAfter(PROBE_WAIT_MS)
     const seen = this.lastZxid
     this.#rollback.probe({ target, seenZxid: seen, handshakeMs: this.#search.handshakeMs }, (zxid) => {
       const attempt = this.#connection
       if (zxid === null || zxid >= seen) {
-        if (attempt === null) this.#search.goOn(false)
+        if (attempt === null) this.#search.tryNext(false)
         return
       }
       const reason = `the data of the servers are older (zxid ${hexText(zxid)}) than what this client has seen (zxid ${hexText(seen)})`
@@ -393,7 +393,7 @@ export class Session implements ConnectionOwner, ServerUser {
       this.#expire(cause)
       if (this.#isOver) return
       // All clients detect the rollback at once, just after the servers started. Jitter spreads out their new sessions.
-      this.#search.goOnAfter(ROLLBACK_PAUSE_MS * (1 + this.#runtime.random.next()))
+      this.#search.tryNextAfter(ROLLBACK_PAUSE_MS * (1 + this.#runtime.random.next()))
     })
   }
 
@@ -416,7 +416,7 @@ export class Session implements ConnectionOwner, ServerUser {
     this.#password = grant.password
     this.#negotiatedTimeoutMs = grant.timeoutMs
     if (!grant.isReadOnly) this.#isGlobal = true
-    this.#search.granted(grant.timeoutMs)
+    this.#search.onSessionGranted(grant.timeoutMs)
     this.#liveness.begin(grant.timeoutMs)
     const proceed = (): void => this.#becomeReady(connection, grant)
     if (this.#login === null) proceed()
@@ -472,7 +472,7 @@ export class Session implements ConnectionOwner, ServerUser {
   #becomeConnected(connection: Connection, grant: SessionGrant): void {
     this.#logger.info('connected', { server: formatHost(connection.server), sessionId: hexText(grant.sessionId) })
     const state = grant.isReadOnly ? 'connected-read-only' : 'connected'
-    if (!this.#isReconnecting || state !== this.#state) this.#become(state, null)
+    if (!this.#isReconnecting || state !== this.#state) this.#setState(state, null)
     this.#isReconnecting = false
     if (grant.isReadOnly) this.#search.probeForWritableServer(connection)
   }
@@ -536,7 +536,7 @@ export class Session implements ConnectionOwner, ServerUser {
     this.#logger.warn('the session has expired; starting a new one', { sessionId: hexText(this.#sessionId), error: cause })
     this.#liveness.end()
     this.#search.startOver()
-    this.#become('expired', cause)
+    this.#setState('expired', cause)
     this.#lost.abandon()
     this.#waiting.abandon('SESSION_EXPIRED', cause)
     this.watches.endOneShots()
@@ -545,7 +545,7 @@ export class Session implements ConnectionOwner, ServerUser {
     this.#isGlobal = false
     this.#negotiatedTimeoutMs = 0
     this.#startedMs = this.#runtime.clock.monotonicMs()
-    this.#become('connecting', null)
+    this.#setState('connecting', null)
   }
 
   #finish(state: FinalState, cause: Error | null): void {
@@ -556,11 +556,11 @@ export class Session implements ConnectionOwner, ServerUser {
       this.#connectErrors.end()
       this.#rollback.stop()
       this.#liveness.end()
-      this.#become(state, cause)
+      this.#setState(state, cause)
       this.#lost.abandon()
       connection?.abandonPending(FINAL_CODES[state], cause)
       this.#waiting.abandon(FINAL_CODES[state], cause)
-      this.#auth.failAll(this.#overError('addAuth'))
+      this.#auth.failAll(this.#terminalError('addAuth'))
       this.watches.endAll()
       connection?.close(cause ?? new Error('the client is closed'))
     }
@@ -568,7 +568,7 @@ export class Session implements ConnectionOwner, ServerUser {
     this.#resolveClosed?.()
   }
 
-  #become(state: ClientState, cause: Error | null): void {
+  #setState(state: ClientState, cause: Error | null): void {
     const previous = this.#state
     this.#state = state
     if (previous === 'suspended') this.deferred.run()
@@ -576,7 +576,7 @@ export class Session implements ConnectionOwner, ServerUser {
   }
 
   /** Queues a request until there is a connection, or fails it if the session is ending. */
-  #park(request: AnyRequest): void {
+  #enqueueWaiting(request: AnyRequest): void {
     if (this.#isOver || this.#closing !== null) {
       const code = this.#isOver ? FINAL_CODES[this.#state as FinalState] : 'CLOSED'
       return request.abandon(code, false, this.#finalCause)
@@ -585,7 +585,7 @@ export class Session implements ConnectionOwner, ServerUser {
     if (request.status !== RequestStatus.settled) this.start()
   }
 
-  #overError(subject: string): ZooKeeperError {
+  #terminalError(subject: string): ZooKeeperError {
     const code = this.#isOver ? FINAL_CODES[this.#state as FinalState] : 'CLOSED'
     return new ZooKeeperError(code, `${subject}: the client is ${this.#isOver ? this.#state : 'being closed'}`, {
       cause: this.#finalCause ?? undefined,

@@ -1,5 +1,5 @@
 import { ByteWriter } from '@tskeeper/protocol'
-import { type AbandonCode, type AnyRequest, RequestStatus, requestTooLarge, requestUnwritable } from './request.ts'
+import { type AbandonCode, type AnyRequest, RequestStatus, requestEncodingError, requestTooLarge } from './request.ts'
 
 /** Bytes before a request's body: xid and type. */
 const HEADER_SIZE = 8
@@ -26,7 +26,7 @@ export class WaitingRequests {
     try {
       request.operation.encode(out, request)
     } catch (error) {
-      return request.fail(requestUnwritable(request, error))
+      return request.fail(requestEncodingError(request, error))
     }
     const length = out.position + HEADER_SIZE
     if (length > this.#lengthMax) return request.fail(requestTooLarge(request, length, this.#lengthMax))

@@ -10,8 +10,8 @@ import type { ZooKeeperError } from '../errors.ts'
 import { exists, getEphemerals, sync } from '../operations/read-operations.ts'
 import type { FoundNode } from '../recipe-hooks.ts'
 import type { Connection } from './connection.ts'
-import { writeOpsOf } from './path-writes.ts'
 import { type AnyRequest, type Operation, Request, type RequestGuard, RequestStatus } from './request.ts'
+import { writeOpsOf } from './write-tracker.ts'
 
 /** The checks of guarded writes on one connection. */
 export class WriteGuards {

@@ -48,7 +48,7 @@ class NodeConnection implements TransportConnection {
         },
       },
     })
-    this.#attend(socket, 'connect')
+    this.#attachListeners(socket, 'connect')
   }
 
   /** `node:tls` is loaded on demand, because it takes longer to load than the rest of the client. */
@@ -66,14 +66,14 @@ class NodeConnection implements TransportConnection {
         socket.on('data', (chunk: Buffer) => {
           this.#handler.onData(chunk, new DataView(chunk.buffer, chunk.byteOffset, chunk.length), chunk.length)
         })
-        this.#attend(socket, 'secureConnect', () => certificateError(socket, target, tls))
+        this.#attachListeners(socket, 'secureConnect', () => certificateError(socket, target, tls))
       },
       (error: unknown) => this.#handler.onClose(asError(error)),
     )
   }
 
   /** Calls `verify` when the connection is open, and closes the connection with the error that it returns. */
-  #attend(socket: Socket, opened: 'connect' | 'secureConnect', verify = acceptAny): void {
+  #attachListeners(socket: Socket, opened: 'connect' | 'secureConnect', verify = acceptAny): void {
     this.#socket = socket
     socket.setNoDelay(true)
     socket.once(opened, () => {

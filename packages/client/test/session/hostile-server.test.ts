@@ -5,7 +5,7 @@ import { ByteWriter, Op } from '@tskeeper/protocol'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { isZooKeeperError, type ZooKeeper } from '../../src/portable.ts'
-import { type FakeConnection, type Received, writeEvent, writeReply, writeStatOf } from '../fake-server.ts'
+import { type FakeConnection, type ReceivedRequest, writeEvent, writeReply, writeStatOf } from '../fake-server.ts'
 import { type Outcome, outcomeOf, VirtualWorld } from '../virtual-world.ts'
 
 const HOST = 'a:2181'
@@ -75,7 +75,7 @@ function writePartHeader(out: ByteWriter, type: number, isEnd = false): void {
 }
 
 /** A valid reply to a request, including its length prefix. */
-function replyTo(request: Received, xid: number = request.xid, err = 0): Uint8Array {
+function replyTo(request: ReceivedRequest, xid: number = request.xid, err = 0): Uint8Array {
   const out = new ByteWriter()
   out.writeInt(0)
   writeReply(out, xid, 5n, err, err === 0 ? (BODIES[request.op] ?? (() => undefined)) : () => undefined)
@@ -222,7 +222,7 @@ class HostileStage {
   readonly client: ZooKeeper
   readonly outcomes: Outcome<unknown>[] = []
   /** Requests that have been answered, well or badly. */
-  readonly #answered = new Set<Received>()
+  readonly #answered = new Set<ReceivedRequest>()
 
   constructor(renewSession: boolean) {
     this.client = this.world.client(HOST, { renewSession, readOnly: true, maxReplyBytes: 1024 * 1024 })
@@ -352,7 +352,7 @@ async function forEachByte(
     const outcome = outcomeOf(call(client))
     await world.settle()
     const connection = world.server(`h${number}:2181`).last
-    return { client, outcome, connection, reply: replyTo(connection.received[0] as Received) }
+    return { client, outcome, connection, reply: replyTo(connection.received[0] as ReceivedRequest) }
   }
   const first = await ask(0)
   const others = await Promise.all(Array.from(first.reply.subarray(1), (_, index) => ask(index + 1)))

@@ -1,7 +1,7 @@
 import { CONFIRMED_SYNC_PATH, LINEARIZABLE_SYNC_PATH, Op } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
 import { type ClientOptions, retries, type ZooKeeper } from '../../src/portable.ts'
-import { type FakeServer, nodeBody, type Received } from '../fake-server.ts'
+import { type FakeServer, nodeBody, type ReceivedRequest } from '../fake-server.ts'
 import { outcomeOf, VirtualWorld } from '../virtual-world.ts'
 
 const LINEARIZABLE = { linearizable: true } as const
@@ -30,7 +30,7 @@ class Stage {
     return this.server.last.received.map(({ op }) => op)
   }
 
-  async request(index: number): Promise<Received> {
+  async request(index: number): Promise<ReceivedRequest> {
     await this.world.settle()
     const request = this.server.last.received[index]
     if (request === undefined) throw new Error(`no request number ${index}`)

@@ -3,14 +3,14 @@
 
 import { ZooKeeper } from '@tskeeper/client'
 import { expect, test } from 'vitest'
-import { HeldLeader } from '../../../client/test/held-leader.ts'
+import { ManualCommitServer } from '../../../client/test/manual-commit-server.ts'
 import { outcomeOf, VirtualWorld } from '../../../client/test/virtual-world.ts'
 import { Lock } from '../../src/index.ts'
 
 test('a lock creates only one node and is granted, even if reads overtake its create request', async () => {
   const world = new VirtualWorld()
   const server = world.server('a:2181')
-  const leader = new HeldLeader(server, '/lock')
+  const leader = new ManualCommitServer(server, '/lock')
   const pass = async (durationMs: number): Promise<void> => {
     for (let passedMs = 0; passedMs < durationMs; passedMs += 10) {
       await world.run(10)

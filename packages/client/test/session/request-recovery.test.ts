@@ -11,7 +11,7 @@ import {
 import { SeededRandom } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
 import type { ClientOptions } from '../../src/portable.ts'
-import { nodeBody, type Received, writeStatOf } from '../fake-server.ts'
+import { nodeBody, type ReceivedRequest, writeStatOf } from '../fake-server.ts'
 import { type Outcome, outcomeOf, VirtualWorld } from '../virtual-world.ts'
 
 const UNKNOWN = { code: 'CONNECTION_LOSS', mayHaveBeenApplied: true }
@@ -19,7 +19,7 @@ const NOT_APPLIED = { code: 'CONNECTION_LOSS', mayHaveBeenApplied: false }
 
 type Body = (out: ByteWriter) => void
 /** A request, the error code of its lost reply, and the body of that reply. */
-type Kept = readonly [request: Received, code: number, body: Body | null]
+type Kept = readonly [request: ReceivedRequest, code: number, body: Body | null]
 
 const NO_OUTCOMES = outcomes([], true)
 
@@ -67,7 +67,7 @@ async function stage(options: ClientOptions = {}, first: 'with a body' | 'withou
     return server.last.received
   }
   const newest = async (op: number) => {
-    const request = (await received()).at(-1) as Received
+    const request = (await received()).at(-1) as ReceivedRequest
     expect(request?.op).toBe(op)
     return request
   }
@@ -98,7 +98,7 @@ async function stage(options: ClientOptions = {}, first: 'with a body' | 'withou
   /** Sends a `set` for each path, and returns the calls with the requests that the server has received. */
   const setAll = async (...paths: string[]) => {
     const calls = paths.map((path) => outcomeOf(zk.set(path, 'x')))
-    return { calls, sent: (await received()).slice(-paths.length) as [Received, Received, Received] }
+    return { calls, sent: (await received()).slice(-paths.length) as [ReceivedRequest, ReceivedRequest, ReceivedRequest] }
   }
   /** The paths of the reads and writes on the present connection. It consumes the bodies of the requests. */
   const paths = async () =>
@@ -149,7 +149,7 @@ test('a write that is sent again has its original data, even if the caller has m
     await reconnect()
     await passFence()
     await answer([])
-    const { body } = (await received()).at(-1) as Received
+    const { body } = (await received()).at(-1) as ReceivedRequest
     expect([body.readString(), body.readBuffer()]).toEqual(['/a', Uint8Array.of(1, 2, 3)])
   }
   await reply(Op.setData, version(1))
@@ -174,7 +174,7 @@ test('a linearizable read gets a new fence on the new connection', async () => {
   await reconnect()
   await answer([])
   await reply(Op.sync, confirmed)
-  const [, fence, get] = (await received()).slice(1) as [Received, Received, Received]
+  const [, fence, get] = (await received()).slice(1) as [ReceivedRequest, ReceivedRequest, ReceivedRequest]
   expect([fence.body.readString(), get.op, read.isSettled]).toEqual([LINEARIZABLE_SYNC_PATH, Op.getData, false])
   server.last.reply(fence, 5n, confirmed)
   server.last.reply(get, 5n, nodeBody('fresh'))
@@ -403,7 +403,7 @@ test('a request that was lost twice is sent alone, and the others follow after i
   }
   const repeated = async () => (await received()).slice(2).map(({ op }) => op)
   expect(await repeated()).toEqual([Op.getData, Op.setWatches])
-  server.last.reply((await received())[2] as Received, 5n, nodeBody('value'))
+  server.last.reply((await received())[2] as ReceivedRequest, 5n, nodeBody('value'))
   await answer([])
   expect([read.value?.text(), await repeated()]).toEqual(['value', [Op.getData, Op.setWatches, Op.setData, Op.setData]])
 })

@@ -17,7 +17,7 @@ export function writeOpsOf(op: number, serverPath: string, body: unknown): reado
 }
 
 /** Tells a call that takes several requests whether the session has meanwhile submitted another write to one of its nodes. */
-export class PathWrites {
+export class WriteTracker {
   /** Has only the server paths that are being tracked. */
   readonly #counts = new Map<string, Count>()
 

@@ -2,15 +2,22 @@
 // followers. It has a single directory.
 
 import { Op } from '@tskeeper/protocol'
-import { type FakeConnection, type FakeServer, nodeBody, type Received, type StatFields, writeStatOf } from './fake-server.ts'
+import {
+  type FakeConnection,
+  type FakeServer,
+  nodeBody,
+  type ReceivedRequest,
+  type StatFields,
+  writeStatOf,
+} from './fake-server.ts'
 
 const NO_NODE = -101
 
-export class HeldLeader {
+export class ManualCommitServer {
   readonly names: string[] = []
   readonly #server: FakeServer
   readonly #directory: string
-  readonly #taken = new Set<Received>()
+  readonly #taken = new Set<ReceivedRequest>()
   #writes: (() => void)[] = []
   #zxid = 100n
 
@@ -31,7 +38,7 @@ export class HeldLeader {
     for (const write of this.#writes.splice(0)) write()
   }
 
-  #take(connection: FakeConnection, request: Received): void {
+  #take(connection: FakeConnection, request: ReceivedRequest): void {
     if (this.#taken.has(request)) return
     this.#taken.add(request)
     const { op, body } = request
@@ -44,7 +51,7 @@ export class HeldLeader {
     else connection.reply(request, this.#zxid, (out) => out.writeString(this.#directory))
   }
 
-  #create(connection: FakeConnection, request: Received, prefix: string): void {
+  #create(connection: FakeConnection, request: ReceivedRequest, prefix: string): void {
     const path = `${prefix}${String(this.names.length).padStart(10, '0')}`
     this.names.push(path.slice(this.#directory.length + 1))
     this.#zxid += 1n
@@ -55,7 +62,7 @@ export class HeldLeader {
   }
 
   /** Answers an empty transaction. */
-  #finishEmpty(connection: FakeConnection, request: Received): void {
+  #finishEmpty(connection: FakeConnection, request: ReceivedRequest): void {
     this.#zxid += 1n
     connection.reply(request, this.#zxid, (out) => {
       out.writeInt(-1)
@@ -64,14 +71,14 @@ export class HeldLeader {
     })
   }
 
-  #list(connection: FakeConnection, request: Received): void {
+  #list(connection: FakeConnection, request: ReceivedRequest): void {
     connection.reply(request, this.#zxid, (out) => {
       out.writeInt(this.names.length)
       for (const name of this.names) out.writeString(name)
     })
   }
 
-  #read(connection: FakeConnection, request: Received): void {
+  #read(connection: FakeConnection, request: ReceivedRequest): void {
     const path = request.body.readString() ?? ''
     const isThere = path === this.#directory || this.names.includes(path.slice(this.#directory.length + 1))
     if (!isThere) return connection.refuse(request, NO_NODE, this.#zxid)

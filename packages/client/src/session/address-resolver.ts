@@ -5,7 +5,7 @@ import type { TransportTarget } from '../transport/transport.ts'
 import { shuffled } from './shuffled.ts'
 
 /** Finds the addresses of the servers in a connect string. */
-export class Dialer {
+export class AddressResolver {
   readonly #runtime: ClientRuntime
   readonly #tls: TlsOptions | null
 

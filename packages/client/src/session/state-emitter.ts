@@ -10,7 +10,7 @@ type Listener<T> = (value: T) => void
  * Calls the `state` and `suspect` listeners. Each call runs in a microtask, so that it is ordered correctly relative to the
  * promises settled before and after the change.
  */
-export class StateFeed {
+export class StateEmitter {
   readonly #logger: Logger
   readonly #stateListeners = new Set<Listener<StateChange>>()
   readonly #suspectListeners = new Set<Listener<boolean>>()

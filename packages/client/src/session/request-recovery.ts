@@ -25,7 +25,7 @@ import { type AnyRequest, internalRequest, type Operation, RequestStatus } from 
  */
 const REPEATS_MAX = 5
 
-export class LostRequests {
+export class RequestRecovery {
   readonly #lastZxid: LastZxid
   readonly #mayFindOther: (tried: readonly HostPort[]) => boolean
   readonly #onRecovered: (repeated: AnyRequest[]) => void

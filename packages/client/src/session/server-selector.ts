@@ -5,7 +5,7 @@
 // may also be merely slow, so the oldest continues in the background, and the first result wins.
 //
 // There is one attempt at a time, and only it may send a connect request: a second request could move the session away from the
-// connection that the client has chosen. A late lookup (`pending-dials.ts`) starts a handshake in the background. A socket that
+// connection that the client has chosen. A late lookup (`pending-connects.ts`) starts a handshake in the background. A socket that
 // opens late gets an extra attempt, which interrupts the current one unless that has sent its request. The interrupted attempt
 // resumes afterwards, so that late failures do not raise the rate of new handshakes.
 
@@ -13,10 +13,10 @@ import { type ConnectString, formatHost, type HostPort } from '../connect-string
 import { ZooKeeperError } from '../errors.ts'
 import type { ClientRuntime, Random, Resolver, TimerHandle } from '../runtime/runtime.ts'
 import type { TransportTarget } from '../transport/transport.ts'
+import { AddressResolver } from './address-resolver.ts'
 import type { Connection } from './connection.ts'
-import { Dialer } from './dialer.ts'
-import { HostList, isSame } from './host-list.ts'
-import { type LookupCallback, LookupRace, SharedSocket } from './pending-dials.ts'
+import { HostList, isSameServer } from './host-list.ts'
+import { type LookupCallback, LookupRace, SharedSocket } from './pending-connects.ts'
 import { ReadOnlyProbe } from './read-only-probe.ts'
 import type { SessionSettings } from './session-settings.ts'
 
@@ -24,7 +24,7 @@ import type { SessionSettings } from './session-settings.ts'
 export type Servers = Pick<ConnectString, 'hosts' | 'service'>
 
 /** The part of the session that the search uses. */
-export interface ServerUser {
+export interface ServerSelectorOwner {
   /** The current connection or connection attempt. */
   readonly connection: Connection | null
   /** Creates a connection that replaces the current one. The search opens it. */
@@ -57,12 +57,12 @@ function restOf({ server, addressCount }: Attempt, addresses: TransportTarget[])
   return { ...attemptAt(server), addresses, addressCount }
 }
 
-export class ServerSearch {
+export class ServerSelector {
   /** How long the TCP and TLS handshakes of the newest connection took. */
   handshakeMs = 0
-  readonly #user: ServerUser
+  readonly #user: ServerSelectorOwner
   readonly #settings: SessionSettings
-  readonly #dialer: Dialer
+  readonly #dialer: AddressResolver
   readonly #hosts: HostList
   #current: Attempt | null = null
   /** Late results and interrupted attempts. They go before the next server of the list. */
@@ -81,12 +81,12 @@ export class ServerSearch {
   #pause: TimerHandle | null = null
   #probe: ReadOnlyProbe | null = null
 
-  constructor({ hosts, service }: Servers, user: ServerUser, settings: SessionSettings) {
+  constructor({ hosts, service }: Servers, user: ServerSelectorOwner, settings: SessionSettings) {
     const { runtime } = settings
     this.#user = user
     this.#settings = settings
     this.#sessionTimeoutMs = settings.sessionTimeoutMs
-    this.#dialer = new Dialer(runtime, settings.tls)
+    this.#dialer = new AddressResolver(runtime, settings.tls)
     if (service !== null) this.#service = new ServiceLookup(service, runtime)
     this.#hosts = new HostList(service === null ? hosts : [placeholderOf(service)], runtime.random)
   }
@@ -123,20 +123,20 @@ export class ServerSearch {
   }
 
   /** Tries the next server, after a pause that grows with the number of failures. */
-  goOn(wasEstablished: boolean): void {
-    if (this.#deferred.some((attempt) => this.#canResume(attempt))) return this.goOnAfter(0)
+  tryNext(wasEstablished: boolean): void {
+    if (this.#deferred.some((attempt) => this.#canResume(attempt))) return this.tryNextAfter(0)
     const { runtime, sessionTimeoutMs } = this.#settings
-    this.goOnAfter(attemptPauseMs(this.#hosts.roundsFailed, wasEstablished, sessionTimeoutMs, runtime.random))
+    this.tryNextAfter(attemptPauseMs(this.#hosts.roundsFailed, wasEstablished, sessionTimeoutMs, runtime.random))
   }
 
   /** Tries the next server after a pause, which replaces a running one. */
-  goOnAfter(pauseMs: number): void {
+  tryNextAfter(pauseMs: number): void {
     this.#pause?.cancel()
     this.#pause = this.#settings.runtime.timers.after(pauseMs, () => this.#attempt())
   }
 
   /** Called when a server has granted a session. */
-  granted(sessionTimeoutMs: number): void {
+  onSessionGranted(sessionTimeoutMs: number): void {
     this.#deadlineMs = null
     this.#sessionTimeoutMs = sessionTimeoutMs
     this.#service?.race.cancel()
@@ -199,7 +199,7 @@ export class ServerSearch {
 
   /** Cancels the pending lookups and sockets of all other servers. */
   #keepDials(hosts: readonly HostPort[]): void {
-    const isRetained = (server: HostPort): boolean => hosts.some((host) => isSame(host, server))
+    const isRetained = (server: HostPort): boolean => hosts.some((host) => isSameServer(host, server))
     for (const socket of this.#sockets) if (socket.isPending && !isRetained(socket.target)) socket.discard()
     for (const { server, lookup } of this.#lookups) if (!isRetained(server)) lookup.cancel()
     this.#sockets = this.#sockets.filter(({ isPending }) => isPending)
@@ -212,7 +212,7 @@ export class ServerSearch {
     this.#pause = null
     if (this.#resume()) return
     const service = this.#service
-    const isListKnown = service === null || !this.#hosts.holds([placeholderOf(service.name)])
+    const isListKnown = service === null || !this.#hosts.includes([placeholderOf(service.name)])
     this.#wasLookup = service !== null && (!isListKnown || (this.#hosts.isRoundOver && !this.#wasLookup))
     if (service === null || !this.#wasLookup) return this.#dial(attemptAt(this.#hosts.next()))
     // A connection that is never opened represents the lookup, so that the lookup times out and fails like any other attempt.
@@ -220,11 +220,11 @@ export class ServerSearch {
     this.#runLookup(service.race, (error, servers) => {
       if (error !== null) return lookupAttempt.close(error)
       if (!lookupAttempt.isOpen) {
-        if (!this.#usesLateResults || this.#service !== service || this.#hosts.holds(servers)) return
+        if (!this.#usesLateResults || this.#service !== service || this.#hosts.includes(servers)) return
         this.#wasLookup = true
         return this.#replaceServers(servers)
       }
-      if (!this.#hosts.holds(servers)) this.#hosts.update(servers, null)
+      if (!this.#hosts.includes(servers)) this.#hosts.update(servers, null)
       this.#keepDials(servers)
       this.#dial(attemptAt(this.#hosts.next()))
     })
@@ -236,7 +236,7 @@ export class ServerSearch {
     const attempt = attempts.find(({ socket }) => socket?.isReady) ?? attempts[0]
     this.#deferred = attempts.filter((other) => other !== attempt)
     if (attempt === undefined) return false
-    const leftMs = this.#leftMs(attempt)
+    const leftMs = this.#remainingMs(attempt)
     if (leftMs <= 0) this.#open(attempt, this.#begin(attempt), attempt.addresses.shift() as TransportTarget)
     else if (attempt.socket === null) this.#dial(attempt, leftMs)
     else this.#attach(attempt, this.#begin(attempt, leftMs), attempt.socket)
@@ -244,11 +244,11 @@ export class ServerSearch {
   }
 
   #canResume(attempt: Attempt): boolean {
-    return attempt.addresses.length > 0 || this.#leftMs(attempt) > 0
+    return attempt.addresses.length > 0 || this.#remainingMs(attempt) > 0
   }
 
   /** The time that a deferred attempt has left for its lookup or socket. */
-  #leftMs(attempt: Attempt): number {
+  #remainingMs(attempt: Attempt): number {
     const limitMs = this.#limitMs(attempt)
     // A late socket delays the regular attempts, so its handshake counts against its time.
     if (attempt.socket?.isReady === true)
@@ -257,7 +257,7 @@ export class ServerSearch {
     return isPending ? attempt.endMs - this.#nowMs : 0
   }
 
-  #useLate(attempt: Attempt): void {
+  #useLateResult(attempt: Attempt): void {
     const { connection } = this.#user
     this.#deferred.unshift(attempt)
     if (connection?.isOpening === false) return
@@ -288,7 +288,7 @@ export class ServerSearch {
   }
 
   #lookupOf(server: HostPort): LookupRace<TransportTarget> {
-    const known = this.#lookups.find((entry) => isSame(entry.server, server))
+    const known = this.#lookups.find((entry) => isSameServer(entry.server, server))
     if (known !== undefined) return known.lookup
     const lookup = new LookupRace<TransportTarget>((done) => this.#dialer.resolve(server, (found, error) => done(error, found)))
     this.#lookups.push({ server, lookup })
@@ -306,7 +306,7 @@ export class ServerSearch {
 
   #newSocket(target: TransportTarget, attempt: Attempt): SharedSocket {
     this.#sockets = this.#sockets.filter(({ isPending }) => isPending)
-    const onLateOpen = (): void => this.#useLate({ ...restOf(attempt, []), socket })
+    const onLateOpen = (): void => this.#useLateResult({ ...restOf(attempt, []), socket })
     const socket = new SharedSocket(this.#settings.runtime, target, this.#usesLateResults ? this.#shareMs : 0, onLateOpen)
     this.#sockets.push(socket)
     return socket
