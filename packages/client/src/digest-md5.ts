@@ -1,5 +1,5 @@
 import { CLIENT_SERVICE, DigestMd5Client, NONCE_BYTES, nonceOf } from '@tskeeper/protocol/sasl'
-import { checkArguments, rules } from './checks.ts'
+import { checkArguments, rules } from './argument-checks.ts'
 import type { SaslMechanism } from './sasl.ts'
 
 const word = rules.secret(rules.rule('a string', (value) => typeof value === 'string' || typeof value === 'number'))

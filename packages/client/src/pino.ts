@@ -1,5 +1,5 @@
 import { type LogFields, type Logger, rules } from '@tskeeper/protocol/basics'
-import { checkArguments } from './checks.ts'
+import { checkArguments } from './argument-checks.ts'
 
 /** A logger that takes the fields before the message, such as pino. The entries of a missing level are dropped. */
 export type FieldsFirstLogger = { readonly [Level in keyof Logger]?: (fields: LogFields, message: string) => unknown }

@@ -1,5 +1,5 @@
+import { checkMethods, rules } from './argument-checks.ts'
 import { messageOf } from './callbacks.ts'
-import { checkMethods, rules } from './checks.ts'
 import { decodeText } from './data.ts'
 import type { ReadableValue, Schema } from './results.ts'
 import type { Stat } from './stat.ts'

@@ -35,9 +35,9 @@ export interface RecipeHooks {
 }
 
 /** A registered symbol, because the recipes may have loaded another copy of this module than the program. */
-export const HOOKS: symbol = Symbol.for('tskeeper.client.hooks')
+export const RECIPE_HOOKS_KEY: symbol = Symbol.for('tskeeper.client.hooks')
 
 /** Undefined for a program's stand-in for a client. */
 export function hooksOf(client: object): RecipeHooks | undefined {
-  return (client as Record<symbol, RecipeHooks | undefined>)[HOOKS]
+  return (client as Record<symbol, RecipeHooks | undefined>)[RECIPE_HOOKS_KEY]
 }

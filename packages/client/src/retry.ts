@@ -1,4 +1,4 @@
-import { checkArguments, rules } from './checks.ts'
+import { checkArguments, rules } from './argument-checks.ts'
 import type { RetryPolicy } from './options.ts'
 
 /** Options of `retries.bounded`. */

@@ -1,6 +1,6 @@
 import { type ByteReader, DecodeError, STAT_SIZE } from '@tskeeper/protocol'
 import { numberAt } from '@tskeeper/protocol/basics'
-import { withJson } from './json-form.ts'
+import { withJson } from './to-json.ts'
 
 /** Metadata of a znode. `JSON.stringify` writes its bigints as decimal strings. */
 export interface Stat {

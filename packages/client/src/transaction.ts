@@ -1,8 +1,8 @@
-import { checkMethods, type Warned } from './checks.ts'
+import { checkMethods, type Warned } from './argument-checks.ts'
+import { builderMethods } from './argument-rules.ts'
 import type { DataInput } from './data.ts'
 import type { OperationOptions, TransactionCreateOptions, TransactionOperation } from './options.ts'
 import type { TransactionResult } from './results.ts'
-import { builderMethods } from './signatures.ts'
 
 /** Applies a list of operations as one transaction. */
 export type CommitFn = (

@@ -1,20 +1,21 @@
 import { type Acl, ReservedPath } from '@tskeeper/protocol'
 import type { Logger } from '@tskeeper/protocol/basics'
-import { checkArguments, checkMethods, warn } from './checks.ts'
+import { checkArguments, checkMethods, warn } from './argument-checks.ts'
+import { CLIENT_METHODS, CLIENT_OPTIONS, clientSignature } from './argument-rules.ts'
 import { Chroot } from './chroot.ts'
 import { parseConnectString } from './connect-string.ts'
 import type { DataInput } from './data.ts'
 import { afterChange, isZooKeeperError } from './errors.ts'
+import { installRecipeHooks } from './install-recipe-hooks.ts'
 import { childrenSubject, dataSubject } from './observe/node-subjects.ts'
 import { Observer } from './observe/observer.ts'
 import { Stream, watchStream } from './observe/stream.ts'
 import { TreeSubject } from './observe/tree-subject.ts'
 import { aclOrOpen, badArguments, checkPath, dataBytes, isSequentialKind } from './operations/arguments.ts'
-import { type AttemptContext, EARLIER_ATTEMPT } from './operations/attempts.ts'
+import { commitWithPins, deleteWithPin } from './operations/container-pins.ts'
 import { createFailure, createOnce, planCreate } from './operations/create.ts'
 import { deleteSubtree } from './operations/delete-tree.ts'
 import { multiRead } from './operations/multi-operations.ts'
-import { commitWithPins, deleteWithPin } from './operations/pins.ts'
 import { planReads, planTransaction } from './operations/plan-multi.ts'
 import { ProtectedCreate } from './operations/protected-create.ts'
 import {
@@ -32,6 +33,7 @@ import {
   whoAmI,
 } from './operations/read-operations.ts'
 import { Requester } from './operations/requester.ts'
+import { EARLIER_ATTEMPT_TEXT, type RetryContext } from './operations/retry-loop.ts'
 import { reconfig, setAcl, setData } from './operations/write-operations.ts'
 import type {
   AuthCredentials,
@@ -66,8 +68,6 @@ import type { ClientRuntime } from './runtime/runtime.ts'
 import { Session } from './session/session.ts'
 import { NO_AUTH, settingsFrom } from './session/session-settings.ts'
 import { type ConnectOptions, untilConnected } from './session/until-connected.ts'
-import { installHooks } from './session-hooks.ts'
-import { CLIENT_METHODS, CLIENT_OPTIONS, clientSignature } from './signatures.ts'
 import type { Stat } from './stat.ts'
 import { type ClientState, isFinalState, type StateChange } from './state.ts'
 import { TransactionBuilder } from './transaction.ts'
@@ -112,7 +112,7 @@ export class ZooKeeper implements AsyncDisposable {
   readonly #session: Session
   readonly #watches: PersistentWatches
   readonly #requester: Requester
-  readonly #attempts: AttemptContext
+  readonly #attempts: RetryContext
 
   static {
     checkMethods(ZooKeeper.prototype, '', CLIENT_METHODS, (client) => client)
@@ -134,7 +134,7 @@ export class ZooKeeper implements AsyncDisposable {
       const mapPaths = pathMapperFor(this.#chroot, this.#session.chroot)
       this.#watches = new PersistentWatches(this.#session, mapPaths, origin.#watches)
       this.#requester = new Requester(this.#session, this.#chroot, this.#attempts, mapPaths)
-      installHooks(this, this.#session, this.#chroot, mapPaths)
+      installRecipeHooks(this, this.#session, this.#chroot, mapPaths)
       return
     }
     const given = [origin as string, second as ClientOptions | undefined, ...surplus] as const
@@ -150,7 +150,7 @@ export class ZooKeeper implements AsyncDisposable {
     this.#session = new Session(servers, this.#chroot, settings)
     this.#watches = new PersistentWatches(this.#session)
     this.#requester = new Requester(this.#session, this.#chroot, settings)
-    installHooks(this, this.#session, this.#chroot, this.#watches.mapPaths)
+    installRecipeHooks(this, this.#session, this.#chroot, this.#watches.mapPaths)
   }
 
   /**
@@ -326,7 +326,7 @@ export class ZooKeeper implements AsyncDisposable {
         return isThere ? await this.set(path, value, limits) : (await this.#create(path, value, options)).stat
       } catch (error) {
         if (!isZooKeeperError(error, isThere ? 'NO_NODE' : 'NODE_EXISTS'))
-          throw isInDoubt ? afterChange(error, EARLIER_ATTEMPT) : error
+          throw isInDoubt ? afterChange(error, EARLIER_ATTEMPT_TEXT) : error
         isInDoubt ||= error.mayHaveBeenApplied
         // The caller may have reused its array by now.
         value = plan.body.data

@@ -1,12 +1,12 @@
 import { whenAborted } from '../abort-listeners.ts'
 import { isZooKeeperError } from '../errors.ts'
-import { pause } from '../operations/attempts.ts'
+import { pause } from '../operations/retry-loop.ts'
 import type { Session } from '../session/session.ts'
 import { isFinalState } from '../state.ts'
 import type { MissedValueFn } from '../watch/missed-events.ts'
 import type { PersistentWatches } from '../watch/persistent-watches.ts'
 import type { PersistentWatchMode, WatchEvent, WatchFn, WatchHandle } from '../watch/watch-event.ts'
-import { sessionOver } from './stream.ts'
+import { sessionEndedError } from './stream.ts'
 
 /** Delay before a failed read is retried. */
 const READ_AGAIN_MS = 100
@@ -104,7 +104,7 @@ export class Observer<T> implements AsyncIterableIterator<T> {
       const { state } = this.#session
       const isOver = isZooKeeperError(error) && error.category === 'session' && isFinalState(state)
       if (isOver && state === 'closed') this.#end()
-      else if (isOver) this.#fail(sessionOver(state, this.#subject.path))
+      else if (isOver) this.#fail(sessionEndedError(state, this.#subject.path))
       else if (!isZooKeeperError(error) || (!error.isRetryable && error.category !== 'session')) this.#fail(error)
       else await pause(this.#session.settings.runtime, READ_AGAIN_MS)
       return null

@@ -88,7 +88,7 @@ export class Stream<T> implements AsyncIterableIterator<T> {
 }
 
 /** Creates the error that ends an iteration because the session has ended. */
-export function sessionOver(state: string, path: string): ZooKeeperError {
+export function sessionEndedError(state: string, path: string): ZooKeeperError {
   const code = state === 'expired' ? 'SESSION_EXPIRED' : state === 'auth-failed' ? 'AUTH_FAILED' : 'CLOSED'
   return new ZooKeeperError(code, `watching ${path} has ended: the client is ${state} (${code})`, { path })
 }
@@ -112,7 +112,7 @@ export function watchStream(
   )
   const listener = (event: WatchEvent): void => {
     if (event.type !== 'none') stream.push(event)
-    else stream.end(event.state === 'closed' ? null : sessionOver(event.state, path))
+    else stream.end(event.state === 'closed' ? null : sessionEndedError(event.state, path))
     // A removed watch gets no further event, not even for the end of the session.
     if (event.type === 'persistent-watch-removed') stream.end()
   }

@@ -1,4 +1,4 @@
-// Validates argument values before the client sends a request. `signatures.ts` has already checked their types.
+// Validates argument values before the client sends a request. `argument-rules.ts` has already checked their types.
 
 import { type Acl, CreateMode as Flags, OPEN_ACL, validatePath } from '@tskeeper/protocol'
 import type { DataInput } from '../data.ts'

@@ -6,7 +6,7 @@ import type { CreateOptions, OperationOptions } from '../options.ts'
 import type { CreatedNode } from '../results.ts'
 import type { Session } from '../session/session.ts'
 import { aclOrOpen, checkCreatePath, createKind, dataBytes, isSequentialKind } from './arguments.ts'
-import { mayHaveChanged } from './attempts.ts'
+import { mayHaveChanged } from './retry-loop.ts'
 import { type CreateBody, create2, createContainer, createTtl } from './write-operations.ts'
 
 /** The validated arguments of a create. */

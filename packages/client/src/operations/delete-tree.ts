@@ -3,9 +3,9 @@ import { afterChange, errorFromWire, isZooKeeperError, TransactionError } from '
 import type { OperationOptions } from '../options.ts'
 import type { Session } from '../session/session.ts'
 import { badArguments } from './arguments.ts'
-import { type AttemptContext, Limits, mayHaveChanged, withRetries } from './attempts.ts'
-import { checks } from './multi-operations.ts'
+import { checkOnlyMulti } from './multi-operations.ts'
 import { getChildrenWithPin } from './read-operations.ts'
+import { CallLimits, mayHaveChanged, type RetryContext, withRetries } from './retry-loop.ts'
 import { deleteNode } from './write-operations.ts'
 
 /** The most requests that a recursive delete has in flight. */
@@ -26,7 +26,7 @@ interface Deleted {
 /** Deletes a node and its descendants, with retries according to `options`. Rejects with `NO_NODE` if the node does not exist. */
 export async function deleteSubtree(
   session: Session,
-  context: AttemptContext,
+  context: RetryContext,
   path: string,
   serverPath: string,
   version: number,
@@ -37,7 +37,7 @@ export async function deleteSubtree(
   try {
     // Retrying is safe, because each attempt lists the remaining nodes first.
     await withRetries(context, true, options, (limits) => {
-      const rest = new Limits(context, limits)
+      const rest = new CallLimits(context, limits)
       return deleteTree(session, { path, serverPath, version }, deleted, () => rest.remaining())
     })
   } catch (error) {
@@ -69,7 +69,7 @@ async function deleteTree(session: Session, top: Top, deleted: Deleted, options:
 /** Rejects if the top node's version differs. Uses a transaction, which the leader checks, because a read could be stale. */
 async function checkTop(session: Session, top: Top, options: OperationOptions): Promise<void> {
   try {
-    await session.request(checks, top.path, top.serverPath, [{ ...top, op: Op.check }], null, options)
+    await session.request(checkOnlyMulti, top.path, top.serverPath, [{ ...top, op: Op.check }], null, options)
   } catch (error) {
     throw error instanceof TransactionError && error.wireCode !== null ? errorFromWire(error.wireCode, 'delete', top.path) : error
   }

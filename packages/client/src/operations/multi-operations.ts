@@ -62,7 +62,7 @@ export const multi: Operation<readonly MultiOp[], TransactionResult[]> = {
 }
 
 /** A multi that contains only checks. It goes through the leader and a quorum, but changes nothing. */
-export const checks: Operation<readonly MultiOp[], TransactionResult[]> = { ...multi, isWrite: false }
+export const checkOnlyMulti: Operation<readonly MultiOp[], TransactionResult[]> = { ...multi, isWrite: false }
 
 export const multiRead: Operation<readonly MultiReadOp[], ReadResult[]> = {
   op: Op.multiRead,

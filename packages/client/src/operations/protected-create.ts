@@ -16,10 +16,10 @@ import { afterDeadline } from '../runtime/deadline.ts'
 import type { Session } from '../session/session.ts'
 import type { Stat } from '../stat.ts'
 import { isFinalState } from '../state.ts'
-import { type AttemptContext, Limits, pause, policyOf } from './attempts.ts'
 import { type CreatePlan, createParents, isEphemeral, requestCreate } from './create.ts'
 import { multi } from './multi-operations.ts'
 import { exists, getChildren } from './read-operations.ts'
+import { CallLimits, pause, type RetryContext, retryPolicyOf } from './retry-loop.ts'
 import { deleteNode } from './write-operations.ts'
 
 /** The name prefix of protected nodes, shared with other ZooKeeper libraries. */
@@ -30,7 +30,7 @@ const RECHECK_MS = 100
 /** One protected create. If the caller aborts or times out, a node that was created is deleted in the background. */
 export class ProtectedCreate {
   readonly #session: Session
-  readonly #context: AttemptContext
+  readonly #context: RetryContext
   readonly #logger: Logger
   readonly #plan: CreatePlan
   readonly #parent: string
@@ -38,7 +38,7 @@ export class ProtectedCreate {
   /** Whether the caller has aborted or timed out. */
   #isUnwanted = false
 
-  constructor(session: Session, context: AttemptContext, plan: CreatePlan) {
+  constructor(session: Session, context: RetryContext, plan: CreatePlan) {
     this.#session = session
     this.#context = context
     this.#logger = session.settings.logger
@@ -48,8 +48,8 @@ export class ProtectedCreate {
   }
 
   run(options: OperationOptions | undefined): Promise<CreatedNode> {
-    const limits = new Limits(this.#context, options)
-    const created = this.#carryThrough(policyOf(this.#context, options).repeatsAmbiguousWrites)
+    const limits = new CallLimits(this.#context, options)
+    const created = this.#runToCompletion(retryPolicyOf(this.#context, options).repeatsAmbiguousWrites)
     const { signal } = options ?? {}
     if (signal === undefined && limits.remainingMs === Number.POSITIVE_INFINITY) return created
     return new Promise((resolve, reject) => {
@@ -75,7 +75,7 @@ export class ProtectedCreate {
     })
   }
 
-  async #carryThrough(repeatsAmbiguous: boolean): Promise<CreatedNode> {
+  async #runToCompletion(repeatsAmbiguous: boolean): Promise<CreatedNode> {
     try {
       return await this.#create(repeatsAmbiguous)
     } catch (error) {

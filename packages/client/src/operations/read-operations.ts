@@ -139,7 +139,7 @@ export function readNodeValue(input: ByteReader, { path }: { readonly path: stri
   return new ReadValue(data, readStat(input), path)
 }
 
-/** Reads the names of a node's children, without the pin (see pins.ts). */
+/** Reads the names of a node's children, without the pin (see container-pins.ts). */
 export function readChildren(input: ByteReader): string[] {
   const names = readStrings(input)
   const index = names.indexOf(PIN_NAME)

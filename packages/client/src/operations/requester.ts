@@ -5,18 +5,18 @@ import type { Operation } from '../session/request.ts'
 import type { Session } from '../session/session.ts'
 import { type EventPathMapper, unchangedPaths } from '../watch/event-paths.ts'
 import { pathProblem } from './arguments.ts'
-import { type AttemptContext, policyOf, withRetries } from './attempts.ts'
+import { type RetryContext, retryPolicyOf, withRetries } from './retry-loop.ts'
 
 /** Turns API calls into requests: validates the path, prepends the chroot, and retries according to the call's options. */
 export class Requester {
   readonly #session: Session
   readonly #chroot: Chroot
-  readonly #context: AttemptContext
+  readonly #context: RetryContext
   readonly #mapPaths: EventPathMapper
   /** Whether the client's default policy retries. */
   readonly #hasRetries: boolean
 
-  constructor(session: Session, chroot: Chroot, context: AttemptContext, mapPaths: EventPathMapper = unchangedPaths) {
+  constructor(session: Session, chroot: Chroot, context: RetryContext, mapPaths: EventPathMapper = unchangedPaths) {
     this.#mapPaths = mapPaths
     this.#session = session
     this.#chroot = chroot
@@ -70,6 +70,6 @@ export class Requester {
 
   #isRetried(options: OperationOptions | undefined): boolean {
     if (options?.retry === undefined) return this.#hasRetries
-    return policyOf(this.#context, options) !== retries.none
+    return retryPolicyOf(this.#context, options) !== retries.none
   }
 }

@@ -5,7 +5,7 @@ import { TransactionError } from '../errors.ts'
 import type { Operation } from '../session/request.ts'
 import { type MissedEvents, readMissedEvents } from '../watch/missed-events.ts'
 import type { WatchBatch } from '../watch/watch-table.ts'
-import { checks, type MultiOp } from './multi-operations.ts'
+import { checkOnlyMulti, type MultiOp } from './multi-operations.ts'
 
 /** Ends the session. */
 export const closeSession: Operation<undefined, true> = {
@@ -19,7 +19,7 @@ export const closeSession: Operation<undefined, true> = {
 }
 
 /** Keeps the place of an `addAuth` among waiting requests. It succeeds in its turn, and `AuthList` then writes the packet. */
-export const authTurn: Operation<undefined, undefined> = {
+export const authPlaceholder: Operation<undefined, undefined> = {
   op: Op.auth,
   name: 'addAuth',
   isWrite: false,
@@ -50,10 +50,10 @@ export const fenceWrite: Operation<undefined, undefined> = {
   isWrite: false,
   watchKind: null,
   resultIfMissing: undefined,
-  encode: (out, request) => checks.encode(out, { ...request, body: ROOT_CHECK }),
+  encode: (out, request) => checkOnlyMulti.encode(out, { ...request, body: ROOT_CHECK }),
   decode: (input, request) => {
     try {
-      checks.decode(input, { ...request, body: ROOT_CHECK })
+      checkOnlyMulti.decode(input, { ...request, body: ROOT_CHECK })
     } catch (error) {
       // A NO_AUTH result is committed like any other transaction, so it works as a fence and the client needs no permission.
       if (!(error instanceof TransactionError) || error.code !== 'NO_AUTH') throw error

@@ -5,7 +5,7 @@
 // for some microtasks, and all later frames wait behind it. A turn of the event loop for each event would slow down a pipeline.
 
 import { Ring } from '@tskeeper/protocol/basics'
-import { soonest } from '../runtime/soonest.ts'
+import { runInMicrotask } from '../runtime/microtask.ts'
 
 /** The client's longest chain of async functions needs about 10. The rest is for the program's own. */
 const WAIT_MICROTASKS = 32
@@ -84,8 +84,8 @@ export class EventOrder {
 
   #wait(count: number): void {
     let left = count
-    const step = (): void => (--left > 0 ? soonest(step) : this.#release())
-    soonest(step)
+    const step = (): void => (--left > 0 ? runInMicrotask(step) : this.#release())
+    runInMicrotask(step)
   }
 
   #release(): void {

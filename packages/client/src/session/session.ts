@@ -16,7 +16,7 @@ import type { Chroot } from '../chroot.ts'
 import { formatHost, type HostPort } from '../connect-string.ts'
 import { ZooKeeperError } from '../errors.ts'
 import { deadlineOf } from '../operations/arguments.ts'
-import { authTurn, closeSession } from '../operations/session-operations.ts'
+import { authPlaceholder, closeSession } from '../operations/session-operations.ts'
 import type { AuthCredentials, OperationOptions } from '../options.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle, TracedRequest } from '../runtime/runtime.ts'
@@ -271,7 +271,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
       const proceed = (): void => {
         if (connection?.isOpen === true) send(connection)
       }
-      const turn = internalRequest(authTurn, undefined, proceed, () => undefined)
+      const turn = internalRequest(authPlaceholder, undefined, proceed, () => undefined)
       if (this.#guards?.admit(turn) === false) this.#waiting.add(turn)
       else proceed()
     })

@@ -1,8 +1,8 @@
 import { type Logger } from '@tskeeper/protocol/basics'
 import { report } from '../callbacks.ts'
-import { withJson } from '../json-form.ts'
-import { soonest } from '../runtime/soonest.ts'
+import { runInMicrotask } from '../runtime/microtask.ts'
 import type { StateChange } from '../state.ts'
+import { withJson } from '../to-json.ts'
 
 type Listener<T> = (value: T) => void
 
@@ -30,11 +30,11 @@ export class StateEmitter {
   }
 
   emitState(change: StateChange): void {
-    soonest(() => this.#call(this.#stateListeners, withJson(change)))
+    runInMicrotask(() => this.#call(this.#stateListeners, withJson(change)))
   }
 
   emitSuspect(isSuspect: boolean): void {
-    soonest(() => this.#call(this.#suspectListeners, isSuspect))
+    runInMicrotask(() => this.#call(this.#suspectListeners, isSuspect))
   }
 
   #call<T>(listeners: ReadonlySet<Listener<T>>, value: T): void {

@@ -1,5 +1,5 @@
 import type { Chroot } from '../chroot.ts'
-import { withJson } from '../json-form.ts'
+import { withJson } from '../to-json.ts'
 import type { WatchFn } from './watch-event.ts'
 
 /** Wraps an application's watch callback to translate the paths of its events. */

@@ -2,10 +2,10 @@ import { type ByteReader, EventType } from '@tskeeper/protocol'
 import { type Logger } from '@tskeeper/protocol/basics'
 import { report } from '../callbacks.ts'
 import type { Chroot } from '../chroot.ts'
-import { withJson } from '../json-form.ts'
-import { soonest } from '../runtime/soonest.ts'
+import { runInMicrotask } from '../runtime/microtask.ts'
 import type { LastZxid } from '../session/last-zxid.ts'
 import type { ClientState } from '../state.ts'
+import { withJson } from '../to-json.ts'
 import { EventPosition, eventKey, type ResumePoint } from './event-position.ts'
 import { type MissedEvents, missedValueFns } from './missed-events.ts'
 import type { WatchEvent, WatchEventType, WatchFn, WatchKind } from './watch-event.ts'
@@ -93,7 +93,7 @@ export class WatchDispatcher {
       // Deliver the value even if the previous connection delivered its event. That connection broke before any further reply, so
       // the client cannot have read the value.
       if (value === null && name !== 'deleted') continue
-      soonest(() => {
+      runInMicrotask(() => {
         for (const watcher of watchers) missedValueFns.get(watcher)?.(value)
       })
     }
@@ -125,7 +125,7 @@ export class WatchDispatcher {
   #notify(watchers: ReadonlySet<WatchFn>, type: WatchEventType, serverPath: string, zxid: bigint | null): void {
     if (watchers.size === 0) return
     const event: WatchEvent = withJson({ type, path: this.#chroot.toClient(serverPath), zxid, state: this.#stateNow() })
-    soonest(() => {
+    runInMicrotask(() => {
       for (const watcher of watchers)
         report(this.#logger, `a watch callback failed at an event of ${event.path}`, () => watcher(event))
     })

@@ -1,7 +1,7 @@
 import { channel } from 'node:diagnostics_channel'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { nodeRuntime, ZooKeeper } from '../../src/index.ts'
-import { soonest } from '../../src/runtime/soonest.ts'
+import { runInMicrotask } from '../../src/runtime/microtask.ts'
 import { VirtualWorld } from '../virtual-world.ts'
 
 test('the start and end of each request are published on diagnostics_channel while it has subscribers', async () => {
@@ -75,7 +75,7 @@ test('fake timers of a test do not stop the client', async () => {
     const [wallMs, monotonicMs] = [clock.nowMs(), clock.monotonicMs()]
     await new Promise<void>((resolve) => void timers.after(5, resolve))
     await new Promise<void>((resolve) => timers.soon(resolve))
-    await new Promise<void>((resolve) => soonest(resolve))
+    await new Promise<void>((resolve) => runInMicrotask(resolve))
     expect(clock.nowMs()).toBeGreaterThan(wallMs)
     expect(clock.monotonicMs()).toBeGreaterThan(monotonicMs)
   } finally {

@@ -7,9 +7,9 @@ import { errorFromWire, isZooKeeperError, TransactionError } from '../errors.ts'
 import type { OperationOptions } from '../options.ts'
 import type { TransactionResult } from '../results.ts'
 import type { Session } from '../session/session.ts'
-import { type AttemptContext, Limits } from './attempts.ts'
 import { type MultiOp, multi, transactionError } from './multi-operations.ts'
 import { exists } from './read-operations.ts'
+import { CallLimits, type RetryContext } from './retry-loop.ts'
 import { deleteNode } from './write-operations.ts'
 
 type Deletion = MultiOp & { readonly op: typeof Op.delete; readonly version: number }
@@ -17,14 +17,14 @@ type Deletion = MultiOp & { readonly op: typeof Op.delete; readonly version: num
 /** Deletes a node that has no children, or only a pin. */
 export async function deleteWithPin(
   session: Session,
-  context: AttemptContext,
+  context: RetryContext,
   node: Omit<Deletion, 'op'>,
   options: OperationOptions,
 ): Promise<void> {
   const { path, serverPath, version } = node
   const first = (): Promise<unknown> => session.request(deleteNode, path, serverPath, version, null, options)
   try {
-    await withPins(session, [{ ...node, op: Op.delete }], new Limits(context, options), first)
+    await withPins(session, [{ ...node, op: Op.delete }], new CallLimits(context, options), first)
   } catch (error) {
     throw error instanceof TransactionError && error.wireCode !== null ? errorFromWire(error.wireCode, 'delete', path) : error
   }
@@ -33,19 +33,19 @@ export async function deleteWithPin(
 /** Commits a transaction whose deleted nodes may have pins. Results and errors refer to `ops` only. */
 export function commitWithPins(
   session: Session,
-  context: AttemptContext,
+  context: RetryContext,
   ops: readonly MultiOp[],
   options: OperationOptions,
 ): Promise<TransactionResult[]> {
   const first = (): Promise<TransactionResult[]> => session.request(multi, null, '', ops, null, options)
-  return ops.some(({ op }) => op === Op.delete) ? withPins(session, ops, new Limits(context, options), first) : first()
+  return ops.some(({ op }) => op === Op.delete) ? withPins(session, ops, new CallLimits(context, options), first) : first()
 }
 
 /** Calls `first`, which sends `ops`, and repeats them if only pins were in the way. */
 function withPins<T>(
   session: Session,
   ops: readonly MultiOp[],
-  limits: Limits,
+  limits: CallLimits,
   first: () => Promise<T>,
 ): Promise<T | TransactionResult[]> {
   const serverPaths = ops.map(({ serverPath }) => serverPath)
@@ -77,7 +77,7 @@ async function retryWithPins(
   session: Session,
   ops: readonly MultiOp[],
   failedIndex: number,
-  limits: Limits,
+  limits: CallLimits,
   commit: (body: readonly MultiOp[]) => Promise<TransactionResult[]> | null,
 ): Promise<TransactionResult[] | null> {
   const pins = pinDeletions(ops)

@@ -2,7 +2,7 @@
 
 import { PASSWORD_LENGTH } from '@tskeeper/protocol'
 import { rules, shownText } from '@tskeeper/protocol/basics'
-import { acl, data, deadlineMs, operationOptions, orOff, path, retry, signal, version, waitAdvice } from './checks.ts'
+import { acl, data, deadlineMs, operationOptions, orOff, path, retry, signal, version, waitAdvice } from './argument-checks.ts'
 import { CREATE_FLAGS } from './operations/arguments.ts'
 import type * as Options from './options.ts'
 import { SESSION_TIMEOUT_MS } from './session/session-settings.ts'

@@ -7,7 +7,7 @@ import { type RequestGuard, type RequestOptions, WRITE_GUARD_OPTION } from '../s
 import { deadlineOf } from './arguments.ts'
 
 /** The client settings that retries need. */
-export interface AttemptContext {
+export interface RetryContext {
   readonly runtime: ClientRuntime
   /** The default retry policy. */
   readonly retry: RetryPolicy
@@ -16,10 +16,10 @@ export interface AttemptContext {
 }
 
 /** Appended to the error message of a call that was retried after a lost reply. */
-export const EARLIER_ATTEMPT = 'an earlier attempt may have been carried out'
+export const EARLIER_ATTEMPT_TEXT = 'an earlier attempt may have been carried out'
 
 /** Returns the call's retry policy, or the client's default. */
-export function policyOf(context: AttemptContext, options: OperationOptions | undefined): RetryPolicy {
+export function retryPolicyOf(context: RetryContext, options: OperationOptions | undefined): RetryPolicy {
   return options?.retry ?? context.retry
 }
 
@@ -28,15 +28,15 @@ export function policyOf(context: AttemptContext, options: OperationOptions | un
  * its requests.
  */
 export async function withRetries<T>(
-  context: AttemptContext,
+  context: RetryContext,
   isIdempotent: boolean,
   options: OperationOptions | undefined,
   attempt: (options: OperationOptions) => Promise<T>,
 ): Promise<T> {
-  const policy = policyOf(context, options)
+  const policy = retryPolicyOf(context, options)
   const { clock, random } = context.runtime
   const startedMs = clock.monotonicMs()
-  const limits = new Limits(context, options)
+  const limits = new CallLimits(context, options)
   let isInDoubt = false
   try {
     for (let count = 1; ; count++) {
@@ -52,19 +52,19 @@ export async function withRetries<T>(
       }
     }
   } catch (error) {
-    throw isInDoubt ? afterChange(error, EARLIER_ATTEMPT) : error
+    throw isInDoubt ? afterChange(error, EARLIER_ATTEMPT_TEXT) : error
   }
 }
 
 /** The deadline, signal, guard and consistency of a call that makes several requests. */
-export class Limits {
+export class CallLimits {
   readonly #runtime: ClientRuntime
   readonly #signal: AbortSignal | undefined
   readonly #guard: RequestGuard | undefined
   readonly #deadlineAtMs: number | null
   readonly #linearizable: boolean | undefined
 
-  constructor(context: AttemptContext, options: RequestOptions | undefined) {
+  constructor(context: RetryContext, options: RequestOptions | undefined) {
     this.#linearizable = options?.linearizable
     this.#runtime = context.runtime
     this.#signal = options?.signal

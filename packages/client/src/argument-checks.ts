@@ -9,8 +9,8 @@ import { type Warned, warn } from './warning-logger.ts'
 export { withoutTemporaryEntries } from '@tskeeper/protocol'
 export * as layouts from '@tskeeper/protocol/layouts'
 export { asError, inspected, messageOf, report } from './callbacks.ts'
-export { printedCopy, withJson } from './json-form.ts'
 export { type FoundNode, hooksOf, type WriteGuard } from './recipe-hooks.ts'
+export { printedCopy, withJson } from './to-json.ts'
 export { loggerOf } from './warning-logger.ts'
 export { rules, type Warned, warn }
 

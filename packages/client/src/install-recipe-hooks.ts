@@ -1,7 +1,7 @@
 import type { Chroot } from './chroot.ts'
 import { remainingQuota } from './operations/remaining-quota.ts'
 import { removeWatches } from './operations/watch-operations.ts'
-import { HOOKS, type RecipeHooks } from './recipe-hooks.ts'
+import { RECIPE_HOOKS_KEY, type RecipeHooks } from './recipe-hooks.ts'
 import { type RequestOptions, WRITE_GUARD_OPTION } from './session/request.ts'
 import type { Session } from './session/session.ts'
 import type { EventPathMapper } from './watch/event-paths.ts'
@@ -11,7 +11,7 @@ import type { WatchKind } from './watch/watch-event.ts'
 const removeIfPossible: typeof removeWatches = { ...removeWatches, substitute: async () => undefined }
 
 /** Gives a client its `RecipeHooks`. */
-export function installHooks(client: object, session: Session, chroot: Chroot, mapPaths: EventPathMapper): void {
+export function installRecipeHooks(client: object, session: Session, chroot: Chroot, mapPaths: EventPathMapper): void {
   const hooks: RecipeHooks = {
     name: session.settings.name,
     recipeTimeoutMs: session.settings.recipeTimeoutMs,
@@ -30,5 +30,5 @@ export function installHooks(client: object, session: Session, chroot: Chroot, m
     },
     quotaRoom: (path, unit = 'nodes') => remainingQuota(session, chroot.toServer(path), unit),
   }
-  Object.defineProperty(client, HOOKS, { value: hooks })
+  Object.defineProperty(client, RECIPE_HOOKS_KEY, { value: hooks })
 }
