@@ -12,11 +12,11 @@ export const rules: typeof checks.rules = checks.rules
 /** The description of the recipes' nodes, which `tskeeper locks` and the console share. */
 export const layouts: typeof checks.layouts = checks.layouts
 export type Rule = checks.rules.Rule
-export type Table<T> = checks.rules.Table<T>
+export type RuleTable<T> = checks.rules.Table<T>
 type Signature = checks.rules.Signature
 
 /** Validates a recipe constructor's arguments, and returns those after the client and the path. Missing options are undefined. */
-export function checkRecipe<const Rest extends readonly unknown[]>(
+export function checkRecipeArguments<const Rest extends readonly unknown[]>(
   recipe: string,
   signature: Signature,
   [zk, path, ...rest]: readonly [ZooKeeper, string, ...Rest],
@@ -28,7 +28,7 @@ export function checkRecipe<const Rest extends readonly unknown[]>(
 // ---- values
 
 /** A string, or a value with a meaningful `toString`, such as a number or a URL. */
-export const printable: Rule = {
+export const printableRule: Rule = {
   check(value) {
     if (typeof value === 'string') return value
     const print: unknown = value === null || value === undefined ? null : Reflect.get(Object(value), 'toString')
@@ -44,7 +44,7 @@ export const printable: Rule = {
 function matching(pattern: RegExp, form: string): Rule {
   return {
     check(value, warn) {
-      const text = printable.check(value, warn) as string
+      const text = printableRule.check(value, warn) as string
       if (pattern.test(text)) return text
       throw rules.mustBe(form, value)
     },
@@ -52,15 +52,15 @@ function matching(pattern: RegExp, form: string): Rule {
 }
 
 /** The name of a direct child. A name with a slash would not appear in the directory's list of children. */
-export const childName: Rule = matching(/^(?!\.\.?$)[^/]+$/, 'the name of a node, without a slash')
+export const childNameRule: Rule = matching(/^(?!\.\.?$)[^/]+$/, 'the name of a node, without a slash')
 /** The start of a direct child's name. */
-export const namePrefix: Rule = matching(/^[^/]*$/, 'the start of the name of a node, without a slash')
+export const namePrefixRule: Rule = matching(/^[^/]*$/, 'the start of the name of a node, without a slash')
 
 /** Checks only the type. Each recipe checks the range. */
-export const count: Rule = rules.rule('a whole number', (value) => typeof value === 'number')
+export const countRule: Rule = rules.rule('a whole number', (value) => typeof value === 'number')
 
 /** Any value except a promise, which usually means a missing `await`. */
-export const settled: Rule = {
+export const notPromiseRule: Rule = {
   ...rules.rule('the value itself', (value) => !rules.isPromise(value)),
   takesNull: true,
 }
@@ -83,7 +83,7 @@ const REASON_LENGTH_MAX = 1_000
 const CAUSES_MAX = 10
 
 /** Any thrown value as text of a limited length. Never throws. */
-export function reasonOf(thrown: unknown): string {
+export function failureReasonText(thrown: unknown): string {
   try {
     return withCauses(thrown, new Set()).slice(0, REASON_LENGTH_MAX)
   } catch {
@@ -115,36 +115,40 @@ function withCauses(thrown: unknown, seen: Set<unknown>): string {
 
 // ---- options
 
-export const ACCESS_TABLE: Table<AccessOptions> = { acl: checks.acl }
-export const ACCESS: Rule = rules.options<AccessOptions>(ACCESS_TABLE)
-export const WAIT_QUEUE_OPTION_RULES: Table<AccessOptions & LayoutOptions> = {
-  ...ACCESS_TABLE,
+export const ACL_OPTION_RULES: RuleTable<AccessOptions> = { acl: checks.acl }
+export const ACL_OPTIONS: Rule = rules.options<AccessOptions>(ACL_OPTION_RULES)
+export const WAIT_QUEUE_OPTION_RULES: RuleTable<AccessOptions & LayoutOptions> = {
+  ...ACL_OPTION_RULES,
   layout: rules.byDefault('curator', rules.text),
 }
 
-export type Instead = NonNullable<checks.rules.Advice['instead']>
+export type OptionHints = NonNullable<checks.rules.Advice['instead']>
 
 /** The rule for `WaitOptions` plus the options in `table`. */
-export function waitingWith<T>(table: Table<T>, instead: Instead = {}, claims: (value: unknown) => boolean = () => false): Rule {
-  const waits: Table<WaitOptions> = { signal: checks.signal, deadlineMs: rules.numeric(checks.deadlineMs) }
+export function waitOptionsRule<T>(
+  table: RuleTable<T>,
+  instead: OptionHints = {},
+  claims: (value: unknown) => boolean = () => false,
+): Rule {
+  const waits: RuleTable<WaitOptions> = { signal: checks.signal, deadlineMs: rules.numeric(checks.deadlineMs) }
   return rules.options<object>({ ...table, ...waits }, { instead: { ...checks.waitAdvice, ...instead }, claims })
 }
 
 const WITHOUT_WAITING = 'use tryAcquire or poll, or write { deadlineMs: ... }'
 
 /** Hints for other libraries' options that turn blocking on or off. */
-export const BLOCKING: Instead = {
-  ...rules.each<Instead[string]>('blocking block', (_, value) => (rules.isOff(value) ? WITHOUT_WAITING : null)),
+export const BLOCKING_OPTION_HINTS: OptionHints = {
+  ...rules.each<OptionHints[string]>('blocking block', (_, value) => (rules.isOff(value) ? WITHOUT_WAITING : null)),
   wait: (_, value) => (value === true ? null : WITHOUT_WAITING),
   ...rules.each('nonBlocking noWait', WITHOUT_WAITING),
 }
 
 /**
- * Like `waitingWith`, for a call that acquires a lock or a permit. If it ignored `timeoutMs` it could wait forever, so that key
+ * Like `waitOptionsRule`, for a call that acquires a lock or a permit. If it ignored `timeoutMs` it could wait forever, so that key
  * counts as `deadlineMs`. Keys without a unit, such as `timeout`, only cause a warning.
  */
-export function acquiringWith<T>(table: Table<T>, instead: Instead = {}): Rule {
-  const inner = waitingWith(table, { ...BLOCKING, ...instead })
+export function acquireOptionsRule<T>(table: RuleTable<T>, instead: OptionHints = {}): Rule {
+  const inner = waitOptionsRule(table, { ...BLOCKING_OPTION_HINTS, ...instead })
   return {
     ...inner,
     check(value, warn) {
@@ -156,12 +160,12 @@ export function acquiringWith<T>(table: Table<T>, instead: Instead = {}): Rule {
   }
 }
 
-export const ACQUIRE: Rule = acquiringWith({})
-export const WAIT: Rule = waitingWith({}, BLOCKING)
-export const TRY: Rule = waitingWith({})
+export const ACQUIRE_OPTIONS: Rule = acquireOptionsRule({})
+export const WAIT_OPTIONS: Rule = waitOptionsRule({}, BLOCKING_OPTION_HINTS)
+export const TRY_OPTIONS: Rule = waitOptionsRule({})
 
 /** Hints for calls that accept a signal but no deadline. */
-export const ONLY_SIGNAL: checks.rules.Advice = {
+export const SIGNAL_ONLY_HINTS: checks.rules.Advice = {
   instead: { abortSignal: 'signal', ...rules.each('deadlineMs timeoutMs', 'signal: AbortSignal.timeout(ms)') },
 }
 
@@ -171,9 +175,9 @@ type Rejecting = { readonly rejects: Signature }
 type Throwing = { readonly throws: Signature }
 
 /** A method that takes only `WaitOptions`, and waits for other clients. */
-export const WAITS: Rejecting = { rejects: { options: WAIT } }
+export const WAIT_SIGNATURE: Rejecting = { rejects: { options: WAIT_OPTIONS } }
 /** A method that waits only for the servers. */
-export const SERVER_CALL_SIGNATURE: Rejecting = { rejects: { options: TRY } }
+export const SERVER_CALL_SIGNATURE: Rejecting = { rejects: { options: TRY_OPTIONS } }
 
 const CLEANUP_LIMITS = rules.options<WaitOptions>(
   { signal: rules.lenient('signal', checks.signal), deadlineMs: rules.lenient('deadlineMs', rules.numeric(checks.deadlineMs)) },
@@ -188,7 +192,7 @@ function isMeantAsLimits(value: unknown): boolean {
 }
 
 /** A method that takes `CleanupOptions`. It refuses nothing, because a refused cleanup would keep locks and registrations. */
-export const CLOSES: Rejecting = {
+export const CLEANUP_SIGNATURE: Rejecting = {
   rejects: {
     options: {
       ignoresSurplus: true,
@@ -198,25 +202,25 @@ export const CLOSES: Rejecting = {
   },
 }
 
-export const LEASE_METHODS: { readonly release: Rejecting; readonly toJSON: null } = { release: CLOSES, toJSON: null }
+export const LEASE_METHODS: { readonly release: Rejecting; readonly toJSON: null } = { release: CLEANUP_SIGNATURE, toJSON: null }
 
 export const LOCK_METHODS: Readonly<Record<'acquire' | 'tryAcquire' | 'withLock', Rejecting>> = {
-  acquire: { rejects: { options: ACQUIRE } },
-  tryAcquire: { rejects: { options: TRY } },
-  withLock: { rejects: { task: rules.callback, options: ACQUIRE } },
+  acquire: { rejects: { options: ACQUIRE_OPTIONS } },
+  tryAcquire: { rejects: { options: TRY_OPTIONS } },
+  withLock: { rejects: { task: rules.callback, options: ACQUIRE_OPTIONS } },
 }
 
 // Some iterators take a signal and others `{ signal }`. All accept both forms, because an ignored signal would make a loop
 // endless.
-const SIGNAL_OPTIONS = rules.options<Pick<WaitOptions, 'signal'>>({ signal: checks.signal }, ONLY_SIGNAL)
+const SIGNAL_OPTIONS = rules.options<Pick<WaitOptions, 'signal'>>({ signal: checks.signal }, SIGNAL_ONLY_HINTS)
 
 function signalOf(value: unknown, warn: checks.rules.Warn): unknown {
   if (typeof Reflect.get(Object(value), 'addEventListener') === 'function') return value
   return (SIGNAL_OPTIONS.check(value, warn) as WaitOptions | undefined)?.signal
 }
 
-export const ITERATES_UNTIL_SIGNAL: Throwing = { throws: { signal: { check: signalOf } } }
-export const ITERATES_WITH_OPTIONS: Throwing = {
+export const SIGNAL_ITERATOR_SIGNATURE: Throwing = { throws: { signal: { check: signalOf } } }
+export const OPTIONS_ITERATOR_SIGNATURE: Throwing = {
   throws: { options: { check: (value, warn) => ({ signal: signalOf(value, warn) }) } },
 }
 

@@ -1,5 +1,14 @@
 import { type Acl, type DataInput, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
-import { ACCESS, checkRecipe, checks, copiedDataRule, rules, SERVER_CALL_SIGNATURE, WAIT, WAITS } from '../arguments.ts'
+import {
+  ACL_OPTIONS,
+  checkRecipeArguments,
+  checks,
+  copiedDataRule,
+  rules,
+  SERVER_CALL_SIGNATURE,
+  WAIT_OPTIONS,
+  WAIT_SIGNATURE,
+} from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, isContainer, pinContainer } from '../nodes/directory.ts'
 import { writeToCurrentNode } from '../nodes/guarded-write.ts'
@@ -42,13 +51,17 @@ export class Barrier {
     checks.checkMethods(
       Barrier.prototype,
       'Barrier.',
-      { shut: { rejects: { data: rules.optional(copiedDataRule), options: WAIT } }, open: SERVER_CALL_SIGNATURE, wait: WAITS },
+      {
+        shut: { rejects: { data: rules.optional(copiedDataRule), options: WAIT_OPTIONS } },
+        open: SERVER_CALL_SIGNATURE,
+        wait: WAIT_SIGNATURE,
+      },
       (self) => self.#zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipe('Barrier', { options: ACCESS }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments('Barrier', { options: ACL_OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
     this.#zk = zk
     this.#acl = aclOf(options)

@@ -9,7 +9,7 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { ACCESS_TABLE, checkRecipe, checks, copiedDataRule, count, rules, WAITS } from '../arguments.ts'
+import { ACL_OPTION_RULES, checkRecipeArguments, checks, copiedDataRule, countRule, rules, WAIT_SIGNATURE } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath, listDirectory, rootClientOf } from '../nodes/directory.ts'
 import { createEphemeral } from '../nodes/ephemeral.ts'
@@ -53,7 +53,7 @@ interface Member {
 }
 
 const OPTIONS = rules.options<DoubleBarrierOptions>(
-  { participants: rules.required(count), data: copiedDataRule, ...ACCESS_TABLE },
+  { participants: rules.required(countRule), data: copiedDataRule, ...ACL_OPTION_RULES },
   { example: '{ participants: 4 }' },
 )
 
@@ -89,11 +89,11 @@ export class DoubleBarrier {
   readonly #readyPath: string
 
   static {
-    checks.checkMethods(DoubleBarrier.prototype, 'DoubleBarrier.', { enter: WAITS }, (self) => self.#zk)
+    checks.checkMethods(DoubleBarrier.prototype, 'DoubleBarrier.', { enter: WAIT_SIGNATURE }, (self) => self.#zk)
   }
 
   constructor(zk: ZooKeeper, path: string, options: DoubleBarrierOptions) {
-    ;[options] = checkRecipe('DoubleBarrier', { options: OPTIONS }, [zk, path, options])
+    ;[options] = checkRecipeArguments('DoubleBarrier', { options: OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
     if (!Number.isSafeInteger(options.participants) || options.participants < 1) {
       throw new ZooKeeperError('BAD_ARGUMENTS', `participants must be a whole number above 0, and is ${options.participants}`)
@@ -181,7 +181,7 @@ export class DoubleBarrier {
   }
 
   async #leave(me: Member, roundZxid: bigint, wait: WaitOptions | undefined): Promise<void> {
-    ;[wait] = checks.checkArguments('BarrierRound.leave', WAITS.rejects, [wait], this.#zk)
+    ;[wait] = checks.checkArguments('BarrierRound.leave', WAIT_SIGNATURE.rejects, [wait], this.#zk)
     using cancellation = new Cancellation(this.#zk, `waiting to leave ${this.path}`, wait)
     const { signal } = cancellation
     try {

@@ -1,8 +1,8 @@
 import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
-import { CLOSES, checkRecipe, checks, printable, rules, WAITS } from '../arguments.ts'
+import { CLEANUP_SIGNATURE, checkRecipeArguments, checks, printableRule, rules, WAIT_SIGNATURE } from '../arguments.ts'
 import { checkDirectory } from '../nodes/directory.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
-import { FOLLOWS, Follower, type FollowOptions } from './follower.ts'
+import { CACHE_ITERATOR_SIGNATURE, Follower, type FollowOptions } from './follower.ts'
 import { treeSource } from './sources.ts'
 
 /** The children of a node at one moment. */
@@ -34,13 +34,18 @@ export class ChildrenCache implements AsyncDisposable {
     checks.checkMethods(
       ChildrenCache.prototype,
       'ChildrenCache.',
-      { get: { throws: { name: rules.optional(printable) } }, ready: WAITS, changes: FOLLOWS, close: CLOSES },
+      {
+        get: { throws: { name: rules.optional(printableRule) } },
+        ready: WAIT_SIGNATURE,
+        changes: CACHE_ITERATOR_SIGNATURE,
+        close: CLEANUP_SIGNATURE,
+      },
       (self) => self.#follower.zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string) {
-    checkRecipe('ChildrenCache', {}, [zk, path])
+    checkRecipeArguments('ChildrenCache', {}, [zk, path])
     this.path = checkDirectory(path)
     this.#follower = new Follower(zk, path, treeSource(), (tree) => viewOf(path, tree))
   }

@@ -1,5 +1,5 @@
 import { isZooKeeperError, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, ONLY_SIGNAL, type Rule, rules } from '../arguments.ts'
+import { checks, type Rule, rules, SIGNAL_ONLY_HINTS } from '../arguments.ts'
 import { eitherSignal } from '../lock/loss-signal.ts'
 import { childPath, readNode } from '../nodes/directory.ts'
 import { childrenOrNone } from '../nodes/protected-create.ts'
@@ -20,12 +20,12 @@ export interface FollowOptions {
   readonly waitForPermission?: boolean
 }
 
-const OPTIONS = rules.options<FollowOptions>({ signal: checks.signal, waitForPermission: rules.flag }, ONLY_SIGNAL)
+const OPTIONS = rules.options<FollowOptions>({ signal: checks.signal, waitForPermission: rules.flag }, SIGNAL_ONLY_HINTS)
 
 /** All iterators also accept a bare signal, because an ignored signal would make a loop endless. */
 const SIGNAL_OR_OPTIONS: Rule = { check: (value, warn) => (isSignal(value) ? { signal: value } : OPTIONS.check(value, warn)) }
 
-export const FOLLOWS: { readonly throws: checks.rules.Signature } = { throws: { options: SIGNAL_OR_OPTIONS } }
+export const CACHE_ITERATOR_SIGNATURE: { readonly throws: checks.rules.Signature } = { throws: { options: SIGNAL_OR_OPTIONS } }
 
 function isSignal(value: unknown): value is AbortSignal {
   return typeof Reflect.get(Object(value), 'addEventListener') === 'function'

@@ -1,7 +1,7 @@
 import type { NodeValue, Observation, ZooKeeper } from '@tskeeper/client'
-import { CLOSES, checkRecipe, checks, WAITS } from '../arguments.ts'
+import { CLEANUP_SIGNATURE, checkRecipeArguments, checks, WAIT_SIGNATURE } from '../arguments.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
-import { FOLLOWS, Follower, type FollowOptions } from './follower.ts'
+import { CACHE_ITERATOR_SIGNATURE, Follower, type FollowOptions } from './follower.ts'
 import { NODE } from './sources.ts'
 
 /**
@@ -29,13 +29,13 @@ export class NodeCache implements AsyncDisposable {
     checks.checkMethods(
       NodeCache.prototype,
       'NodeCache.',
-      { ready: WAITS, changes: FOLLOWS, close: CLOSES },
+      { ready: WAIT_SIGNATURE, changes: CACHE_ITERATOR_SIGNATURE, close: CLEANUP_SIGNATURE },
       (self) => self.#follower.zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string) {
-    checkRecipe('NodeCache', {}, [zk, path])
+    checkRecipeArguments('NodeCache', {}, [zk, path])
     this.path = path
     this.#follower = new Follower(zk, path, NODE, (observation) => observation)
   }

@@ -1,7 +1,7 @@
 import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
-import { CLOSES, checkRecipe, checks, rules, WAITS } from '../arguments.ts'
+import { CLEANUP_SIGNATURE, checkRecipeArguments, checks, rules, WAIT_SIGNATURE } from '../arguments.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
-import { FOLLOWS, Follower, type FollowOptions } from './follower.ts'
+import { CACHE_ITERATOR_SIGNATURE, Follower, type FollowOptions } from './follower.ts'
 import { treeSource } from './sources.ts'
 
 const NOTHING: ReadonlyMap<string, NodeValue> = new Map()
@@ -30,13 +30,18 @@ export class TreeCache implements AsyncDisposable {
     checks.checkMethods(
       TreeCache.prototype,
       'TreeCache.',
-      { get: { throws: { path: rules.optional(checks.path) } }, ready: WAITS, changes: FOLLOWS, close: CLOSES },
+      {
+        get: { throws: { path: rules.optional(checks.path) } },
+        ready: WAIT_SIGNATURE,
+        changes: CACHE_ITERATOR_SIGNATURE,
+        close: CLEANUP_SIGNATURE,
+      },
       (self) => self.#follower.zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string) {
-    checkRecipe('TreeCache', {}, [zk, path])
+    checkRecipeArguments('TreeCache', {}, [zk, path])
     this.path = path
     this.#follower = new Follower(zk, path, treeSource(), (observation) => observation)
   }

@@ -11,21 +11,21 @@ import {
   ZooKeeperError,
 } from '@tskeeper/client'
 import {
-  ACCESS,
-  CLOSES,
-  checkRecipe,
+  ACL_OPTIONS,
+  CLEANUP_SIGNATURE,
+  checkRecipeArguments,
   checks,
   codecRule,
+  failureReasonText,
   loggerOf,
-  reasonOf,
+  notPromiseRule,
   rules,
   SERVER_CALL_SIGNATURE,
-  settled,
-  WAIT,
-  WAITS,
-  waitingWith,
+  WAIT_OPTIONS,
+  WAIT_SIGNATURE,
+  waitOptionsRule,
 } from '../arguments.ts'
-import { FOLLOWS, Follower, type FollowOptions } from '../cache/follower.ts'
+import { CACHE_ITERATOR_SIGNATURE, Follower, type FollowOptions } from '../cache/follower.ts'
 import { NODE } from '../cache/sources.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, isContainer, pinContainer, readNode } from '../nodes/directory.ts'
@@ -78,7 +78,7 @@ export interface ConfigurationSubscription<T> extends AsyncDisposable {
 /** Programs that start together often subscribe just before the first `publish`, which deserves no warning. */
 const MISSING_MS = 1_000
 
-const PUBLISH = waitingWith({ version: checks.version }, { expectedVersion: 'version' })
+const PUBLISH = waitOptionsRule({ version: checks.version }, { expectedVersion: 'version' })
 const NO_LISTENER = rules.rule(
   'left out: read subscription.value, or iterate over subscription.states()',
   (value) => typeof value !== 'function',
@@ -134,8 +134,8 @@ export class Configuration<T> {
       Configuration.prototype,
       'Configuration.',
       {
-        publish: { rejects: { value: settled, options: PUBLISH } },
-        publishIfAbsent: { rejects: { value: settled, options: WAIT } },
+        publish: { rejects: { value: notPromiseRule, options: PUBLISH } },
+        publishIfAbsent: { rejects: { value: notPromiseRule, options: WAIT_OPTIONS } },
         read: SERVER_CALL_SIGNATURE,
         subscribe: { throws: { listener: rules.lenient('the listener', NO_LISTENER) } },
       },
@@ -144,7 +144,12 @@ export class Configuration<T> {
   }
 
   constructor(zk: ZooKeeper, path: string, codec: Codec<T>, options: AccessOptions = {}) {
-    ;[, options = {}] = checkRecipe('Configuration', { codec: codecRule, options: ACCESS }, [zk, path, codec, options])
+    ;[, options = {}] = checkRecipeArguments('Configuration', { codec: codecRule, options: ACL_OPTIONS }, [
+      zk,
+      path,
+      codec,
+      options,
+    ])
     this.path = checkDirectory(path)
     this.#zk = zk
     this.#codec = codec
@@ -321,7 +326,7 @@ class Subscription<T> implements ConfigurationSubscription<T> {
     checks.checkMethods<Subscription<unknown>>(
       Subscription.prototype,
       'ConfigurationSubscription.',
-      { ready: WAITS, states: FOLLOWS, close: CLOSES },
+      { ready: WAIT_SIGNATURE, states: CACHE_ITERATOR_SIGNATURE, close: CLEANUP_SIGNATURE },
       (self) => self.#zk,
     )
   }
@@ -365,7 +370,7 @@ class Subscription<T> implements ConfigurationSubscription<T> {
       : new ZooKeeperError('CLOSED', `the subscription of ${path} has ended before it received a valid value`, { path })
     const { problem } = this.state
     if (problem === null) throw endReason
-    const message = `${endReason.message}. The value of ${path} is invalid: ${reasonOf(problem)}`
+    const message = `${endReason.message}. The value of ${path} is invalid: ${failureReasonText(problem)}`
     throw new ZooKeeperError(endReason.code, message, { path, cause: endReason.cause ?? problem })
   }
 

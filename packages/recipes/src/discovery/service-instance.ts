@@ -1,5 +1,5 @@
 import { decodeJson, encodeJson } from '@tskeeper/client'
-import { checks, printable, rules, settled, type Table } from '../arguments.ts'
+import { checks, notPromiseRule, printableRule, type RuleTable, rules } from '../arguments.ts'
 
 /** One running provider of a service. */
 export interface ServiceInstance<P = unknown> {
@@ -20,18 +20,18 @@ export interface ServiceInstance<P = unknown> {
 /**
  * Validated on registration, because providers ignore an instance whose address is not a string or whose port is not a number.
  */
-export const DESCRIPTION_TABLE: Table<Pick<ServiceInstance, 'address' | 'port' | 'payload'>> = {
-  address: printable,
+export const INSTANCE_FIELD_RULES: RuleTable<Pick<ServiceInstance, 'address' | 'port' | 'payload'>> = {
+  address: printableRule,
   port: rules.numeric(rules.number('a number such as 8080', -Number.MAX_VALUE, Number.MAX_VALUE)),
-  payload: settled,
+  payload: notPromiseRule,
 }
 
 const INSTANCE = rules.options<ServiceInstance>({
-  name: rules.required(printable),
-  id: rules.required(printable),
-  address: rules.required(DESCRIPTION_TABLE.address),
-  port: rules.required(DESCRIPTION_TABLE.port),
-  payload: settled,
+  name: rules.required(printableRule),
+  id: rules.required(printableRule),
+  address: rules.required(INSTANCE_FIELD_RULES.address),
+  port: rules.required(INSTANCE_FIELD_RULES.port),
+  payload: notPromiseRule,
   registeredMs: rules.number('a number of milliseconds since 1970'),
   isEnabled: rules.byDefault(true, rules.flag),
 })

@@ -1,7 +1,7 @@
 import { type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { CLOSES, checkRecipe, checks, type Rule, rules, WAIT, WAITS } from '../arguments.ts'
+import { CLEANUP_SIGNATURE, checkRecipeArguments, checks, type Rule, rules, WAIT_OPTIONS, WAIT_SIGNATURE } from '../arguments.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
-import { FOLLOWS, type FollowOptions } from '../cache/follower.ts'
+import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/follower.ts'
 import { Cancellation, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
 import { balancerRule, balancers, type LoadBalancer } from './load-balancing.ts'
 import { decodeInstance, type ServiceInstance } from './service-instance.ts'
@@ -42,10 +42,10 @@ export class ServiceProvider<P> implements AsyncDisposable {
       {
         markDown: { throws: { instance: INSTANCE, options: MARK_DOWN } },
         choose: null,
-        instance: WAITS,
-        use: { rejects: { call: rules.callback, options: WAIT } },
-        changes: FOLLOWS,
-        close: CLOSES,
+        instance: WAIT_SIGNATURE,
+        use: { rejects: { call: rules.callback, options: WAIT_OPTIONS } },
+        changes: CACHE_ITERATOR_SIGNATURE,
+        close: CLEANUP_SIGNATURE,
       },
       (self) => self.#zk,
     )
@@ -56,7 +56,7 @@ export class ServiceProvider<P> implements AsyncDisposable {
     path: string,
     options: { readonly balancer?: LoadBalancer; readonly payload: (payload: unknown) => P },
   ) {
-    ;[options] = checkRecipe('ServiceProvider', { options: PROVIDER_OPTIONS }, [zk, path, options])
+    ;[options] = checkRecipeArguments('ServiceProvider', { options: PROVIDER_OPTIONS }, [zk, path, options])
     this.path = path
     this.#zk = zk
     this.#balancer = options.balancer ?? balancers.roundRobin()

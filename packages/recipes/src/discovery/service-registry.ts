@@ -1,11 +1,21 @@
 import { makeUuid, type ZooKeeper } from '@tskeeper/client'
-import { ACCESS, CLOSES, checkRecipe, checks, childName, printable, rules, SERVER_CALL_SIGNATURE, WAIT } from '../arguments.ts'
+import {
+  ACL_OPTIONS,
+  CLEANUP_SIGNATURE,
+  checkRecipeArguments,
+  checks,
+  childNameRule,
+  printableRule,
+  rules,
+  SERVER_CALL_SIGNATURE,
+  WAIT_OPTIONS,
+} from '../arguments.ts'
 import { inputOf, MaintainedNode, maintain } from '../group/maintained-node.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath, listDirectory } from '../nodes/directory.ts'
 import { type CleanupOptions, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import type { LoadBalancer } from './load-balancing.ts'
-import { DESCRIPTION_TABLE, encodeInstance, type ServiceInstance } from './service-instance.ts'
+import { encodeInstance, INSTANCE_FIELD_RULES, type ServiceInstance } from './service-instance.ts'
 import { PROVIDER_OPTIONS, ServiceProvider } from './service-provider.ts'
 
 /** The description of an instance that a provider registers. */
@@ -39,15 +49,15 @@ export interface ProviderOptions<P> {
 
 const DESCRIPTION = rules.options<InstanceDescription<unknown>>(
   {
-    ...DESCRIPTION_TABLE,
-    address: rules.required(DESCRIPTION_TABLE.address),
-    port: rules.required(DESCRIPTION_TABLE.port),
-    id: childName,
+    ...INSTANCE_FIELD_RULES,
+    address: rules.required(INSTANCE_FIELD_RULES.address),
+    port: rules.required(INSTANCE_FIELD_RULES.port),
+    id: childNameRule,
   },
   { example: "{ address: '10.0.0.7', port: 8080, payload: null }", instead: { metadata: 'payload' } },
 )
 const CHANGE = rules.options(
-  { ...DESCRIPTION_TABLE, isEnabled: rules.byDefault(true, rules.flag) },
+  { ...INSTANCE_FIELD_RULES, isEnabled: rules.byDefault(true, rules.flag) },
   { example: '{ payload, isEnabled }' },
 )
 
@@ -81,8 +91,8 @@ export class ServiceRegistry {
       ServiceRegistry.prototype,
       'ServiceRegistry.',
       {
-        register: { rejects: { name: printable, description: DESCRIPTION, options: WAIT } },
-        provider: { throws: { name: printable, options: PROVIDER_OPTIONS } },
+        register: { rejects: { name: printableRule, description: DESCRIPTION, options: WAIT_OPTIONS } },
+        provider: { throws: { name: printableRule, options: PROVIDER_OPTIONS } },
         services: SERVER_CALL_SIGNATURE,
       },
       (self) => self.#zk,
@@ -90,7 +100,7 @@ export class ServiceRegistry {
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipe('ServiceRegistry', { options: ACCESS }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments('ServiceRegistry', { options: ACL_OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
     this.#zk = zk
     this.#access = { acl: aclOf(options) }
@@ -127,7 +137,7 @@ class NodeRegistration<P> implements Registration<P> {
     checks.checkMethods(
       NodeRegistration.prototype,
       'Registration.',
-      { update: { rejects: { change: CHANGE, options: WAIT } }, unregister: CLOSES },
+      { update: { rejects: { change: CHANGE, options: WAIT_OPTIONS } }, unregister: CLEANUP_SIGNATURE },
       (self) => self.#zk,
     )
   }

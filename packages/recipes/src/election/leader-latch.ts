@@ -1,5 +1,12 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, layouts, WAITS } from '../arguments.ts'
+import {
+  CLEANUP_SIGNATURE,
+  checkRecipeArguments,
+  checks,
+  layouts,
+  SIGNAL_ITERATOR_SIGNATURE,
+  WAIT_SIGNATURE,
+} from '../arguments.ts'
 import { acquireLease } from '../lock/acquire-lease.ts'
 import type { Lease } from '../lock/lease.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
@@ -64,14 +71,14 @@ export class LeaderLatch implements AsyncDisposable {
     checks.checkMethods(
       LeaderLatch.prototype,
       'LeaderLatch.',
-      { states: ITERATES_UNTIL_SIGNAL, whenLeading: WAITS, close: CLOSES },
+      { states: SIGNAL_ITERATOR_SIGNATURE, whenLeading: WAIT_SIGNATURE, close: CLEANUP_SIGNATURE },
       (self) => self.#zk,
     )
   }
 
   /** Joins the election immediately. */
   constructor(zk: ZooKeeper, path: string, options: LeaderLatchOptions = {}) {
-    ;[options = {}] = checkRecipe('LeaderLatch', { options: CANDIDATE_OPTIONS }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments('LeaderLatch', { options: CANDIDATE_OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
     this.id = options.id ?? ''
     this.#zk = zk

@@ -1,6 +1,6 @@
 import { type Acl, decodeText, isZooKeeperError, type NodeValue, type ZooKeeper } from '@tskeeper/client'
-import { ACCESS, checkRecipe, checks, layouts, SERVER_CALL_SIGNATURE } from '../arguments.ts'
-import { FOLLOWS, type FollowOptions } from '../cache/follower.ts'
+import { ACL_OPTIONS, checkRecipeArguments, checks, layouts, SERVER_CALL_SIGNATURE } from '../arguments.ts'
+import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/follower.ts'
 import { eitherSignal } from '../lock/loss-signal.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath, ensureDirectory, listDirectory, markContainerUsed, readNode } from '../nodes/directory.ts'
@@ -41,14 +41,14 @@ export class LeaderObserver {
     checks.checkMethods(
       LeaderObserver.prototype,
       'LeaderObserver.',
-      { leader: SERVER_CALL_SIGNATURE, changes: FOLLOWS },
+      { leader: SERVER_CALL_SIGNATURE, changes: CACHE_ITERATOR_SIGNATURE },
       (self) => self.#zk,
     )
   }
 
   /** With `acl`, `changes` creates a missing directory of the candidates, if the servers allow that. */
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipe('LeaderObserver', { options: ACCESS }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments('LeaderObserver', { options: ACL_OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
     this.#zk = zk
     this.#acl = options.acl === undefined ? null : aclOf(options)

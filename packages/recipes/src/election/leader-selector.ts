@@ -1,5 +1,5 @@
 import { type ZooKeeper } from '@tskeeper/client'
-import { checkRecipe, checks, layouts, loggerOf, ONLY_SIGNAL, rules, waitingWith } from '../arguments.ts'
+import { checkRecipeArguments, checks, layouts, loggerOf, rules, SIGNAL_ONLY_HINTS, waitOptionsRule } from '../arguments.ts'
 import { acquireLease } from '../lock/acquire-lease.ts'
 import type { Lease } from '../lock/lease.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
@@ -24,8 +24,8 @@ export interface LeaderSelectorOptions extends AccessOptions, LayoutOptions {
   readonly id?: string
 }
 
-const RUN = waitingWith({ termsMax: rules.numeric(rules.number('a number of terms')) }, { maxTerms: 'termsMax' })
-const UNTIL_STOPPED = rules.options({ signal: rules.required(checks.signal) }, ONLY_SIGNAL)
+const RUN = waitOptionsRule({ termsMax: rules.numeric(rules.number('a number of terms')) }, { maxTerms: 'termsMax' })
+const UNTIL_STOPPED = rules.options({ signal: rules.required(checks.signal) }, SIGNAL_ONLY_HINTS)
 
 /**
  * An election in which candidates take turns: each term is one call of a function, and the next candidate leads when it returns.
@@ -67,7 +67,7 @@ export class LeaderSelector {
   }
 
   constructor(zk: ZooKeeper, path: string, options: LeaderSelectorOptions = {}) {
-    ;[options = {}] = checkRecipe('LeaderSelector', { options: CANDIDATE_OPTIONS }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments('LeaderSelector', { options: CANDIDATE_OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
     this.id = options.id ?? ''
     this.#zk = zk

@@ -1,9 +1,9 @@
 // The types and options that candidates and observers of an election share.
 
-import { printable, type Rule, rules, WAIT_QUEUE_OPTION_RULES } from '../arguments.ts'
+import { printableRule, type Rule, rules, WAIT_QUEUE_OPTION_RULES } from '../arguments.ts'
 
 export const CANDIDATE_OPTIONS: Rule = rules.options(
-  { id: rules.lenient('id', printable), ...WAIT_QUEUE_OPTION_RULES },
+  { id: rules.lenient('id', printableRule), ...WAIT_QUEUE_OPTION_RULES },
   { instead: { identifier: 'id', participantId: 'id', data: 'id' } },
 )
 

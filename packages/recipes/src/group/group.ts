@@ -1,7 +1,15 @@
 import type { DataInput, NodeValue, ZooKeeper } from '@tskeeper/client'
-import { ACCESS, checkRecipe, checks, childName, rules, SERVER_CALL_SIGNATURE, WAIT } from '../arguments.ts'
+import {
+  ACL_OPTIONS,
+  checkRecipeArguments,
+  checks,
+  childNameRule,
+  rules,
+  SERVER_CALL_SIGNATURE,
+  WAIT_OPTIONS,
+} from '../arguments.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
-import { FOLLOWS, type FollowOptions } from '../cache/follower.ts'
+import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/follower.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath, listDirectory } from '../nodes/directory.ts'
 import { type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
@@ -48,16 +56,16 @@ export class Group {
       Group.prototype,
       'Group.',
       {
-        join: { rejects: { id: childName, data: rules.optional(checks.data), options: WAIT } },
+        join: { rejects: { id: childNameRule, data: rules.optional(checks.data), options: WAIT_OPTIONS } },
         members: SERVER_CALL_SIGNATURE,
-        changes: FOLLOWS,
+        changes: CACHE_ITERATOR_SIGNATURE,
       },
       (self) => self.#zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipe('Group', { options: ACCESS }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments('Group', { options: ACL_OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
     this.#zk = zk
     this.#access = { acl: aclOf(options) }

@@ -7,7 +7,16 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { ACCESS, CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, loggerOf, WAIT, WAITS } from '../arguments.ts'
+import {
+  ACL_OPTIONS,
+  CLEANUP_SIGNATURE,
+  checkRecipeArguments,
+  checks,
+  loggerOf,
+  SIGNAL_ITERATOR_SIGNATURE,
+  WAIT_OPTIONS,
+  WAIT_SIGNATURE,
+} from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, rootClientOf } from '../nodes/directory.ts'
 import { createEphemeral } from '../nodes/ephemeral.ts'
@@ -109,7 +118,12 @@ export class MaintainedNode implements AsyncDisposable {
     checks.checkMethods(
       MaintainedNode.prototype,
       'MaintainedNode.',
-      { states: ITERATES_UNTIL_SIGNAL, ready: WAITS, update: { rejects: { data: checks.data, options: WAIT } }, close: CLOSES },
+      {
+        states: SIGNAL_ITERATOR_SIGNATURE,
+        ready: WAIT_SIGNATURE,
+        update: { rejects: { data: checks.data, options: WAIT_OPTIONS } },
+        close: CLEANUP_SIGNATURE,
+      },
       (self) => self.#zk,
     )
   }
@@ -119,7 +133,12 @@ export class MaintainedNode implements AsyncDisposable {
    * this path. If another client from `at` does so with the same data, it only warns.
    */
   constructor(zk: ZooKeeper, path: string, data: DataInput = '', options: AccessOptions = {}) {
-    ;[data, options = {}] = checkRecipe('MaintainedNode', { data: checks.data, options: ACCESS }, [zk, path, data, options])
+    ;[data, options = {}] = checkRecipeArguments('MaintainedNode', { data: checks.data, options: ACL_OPTIONS }, [
+      zk,
+      path,
+      data,
+      options,
+    ])
     this.path = checkDirectory(path)
     this.#zk = zk
     this.#acl = aclOf(options)

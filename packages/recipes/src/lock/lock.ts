@@ -1,11 +1,11 @@
 import type { DataInput, ZooKeeper } from '@tskeeper/client'
 import {
-  checkRecipe,
+  checkRecipeArguments,
   checks,
   copiedDataRule,
   LOCK_METHODS,
   layouts,
-  namePrefix,
+  namePrefixRule,
   type Rule,
   rules,
   SERVER_CALL_SIGNATURE,
@@ -40,7 +40,7 @@ export interface Contender {
 export const LOCK_OPTIONS: Rule = rules.options<LockOptions>({
   data: copiedDataRule,
   ...WAIT_QUEUE_OPTION_RULES,
-  kind: namePrefix,
+  kind: namePrefixRule,
 })
 
 /**
@@ -79,7 +79,7 @@ export class Lock implements Acquirable {
   }
 
   constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
-    ;[options = {}] = checkRecipe('Lock', { options: LOCK_OPTIONS }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments('Lock', { options: LOCK_OPTIONS }, [zk, path, options])
     const { kind } = options
     const data = contenderData(zk, options.data)
     const kinds = kind === undefined ? exclusiveLockMarkers(options, layouts.LOCK) : { kind, kinds: [kind] }

@@ -1,5 +1,14 @@
 import { afterChange, type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checkRecipe, checks, copiedDataRule, LOCK_METHODS, layouts, rules, WAIT, WAIT_QUEUE_OPTION_RULES } from '../arguments.ts'
+import {
+  checkRecipeArguments,
+  checks,
+  copiedDataRule,
+  LOCK_METHODS,
+  layouts,
+  rules,
+  WAIT_OPTIONS,
+  WAIT_QUEUE_OPTION_RULES,
+} from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, nameOf, parentOf } from '../nodes/directory.ts'
 import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
@@ -53,13 +62,13 @@ export class ReadWriteLock {
     checks.checkMethods(
       ReadWriteLock.prototype,
       'ReadWriteLock.',
-      { downgrade: { rejects: { writing: LEASE, options: WAIT } } },
+      { downgrade: { rejects: { writing: LEASE, options: WAIT_OPTIONS } } },
       (self) => self.#zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions & LayoutOptions & { readonly data?: DataInput } = {}) {
-    ;[options = {}] = checkRecipe('ReadWriteLock', { options: OPTIONS }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments('ReadWriteLock', { options: OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
     const data = contenderData(zk, options.data) ?? ''
     const waitQueue = {

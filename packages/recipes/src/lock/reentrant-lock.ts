@@ -1,5 +1,5 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ACQUIRE, checkRecipe, checks, LEASE_METHODS, type Rule, rules, TRY } from '../arguments.ts'
+import { ACQUIRE_OPTIONS, checkRecipeArguments, checks, LEASE_METHODS, type Rule, rules, TRY_OPTIONS } from '../arguments.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { type Lease, leaseAsJson, untilGivenBack, withLease } from './lease.ts'
 import { LOCK_OPTIONS, Lock, type LockOptions } from './lock.ts'
@@ -55,9 +55,9 @@ export class ReentrantLock {
       ReentrantLock.prototype,
       'ReentrantLock.',
       {
-        acquire: { rejects: { owner: OWNER, options: ACQUIRE } },
-        tryAcquire: { rejects: { owner: OWNER, options: TRY } },
-        withLock: { rejects: { owner: OWNER, task: rules.callback, options: ACQUIRE } },
+        acquire: { rejects: { owner: OWNER, options: ACQUIRE_OPTIONS } },
+        tryAcquire: { rejects: { owner: OWNER, options: TRY_OPTIONS } },
+        withLock: { rejects: { owner: OWNER, task: rules.callback, options: ACQUIRE_OPTIONS } },
         entriesOf: null,
       },
       (self) => self.#zk,
@@ -65,7 +65,7 @@ export class ReentrantLock {
   }
 
   constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
-    ;[options = {}] = checkRecipe('ReentrantLock', { options: LOCK_OPTIONS }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments('ReentrantLock', { options: LOCK_OPTIONS }, [zk, path, options])
     this.#zk = zk
     this.#lock = new Lock(zk, path, options)
     this.path = path

@@ -1,15 +1,15 @@
 import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import {
-  acquiringWith,
-  checkRecipe,
+  acquireOptionsRule,
+  checkRecipeArguments,
   checks,
   copiedDataRule,
-  count,
+  countRule,
   layouts,
   rules,
   SERVER_CALL_SIGNATURE,
   WAIT_QUEUE_OPTION_RULES,
-  waitingWith,
+  waitOptionsRule,
 } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath, listDirectory } from '../nodes/directory.ts'
@@ -48,12 +48,12 @@ export interface SemaphoreOptions extends AccessOptions, LayoutOptions {
 }
 
 const OPTIONS = rules.options<SemaphoreOptions>(
-  { permitsMax: rules.required(count), data: copiedDataRule, ...WAIT_QUEUE_OPTION_RULES },
+  { permitsMax: rules.required(countRule), data: copiedDataRule, ...WAIT_QUEUE_OPTION_RULES },
   { example: '{ permitsMax: 3 }' },
 )
-const PERMITS = { permits: rules.byDefault(1, count) }
+const PERMITS = { permits: rules.byDefault(1, countRule) }
 const PERMITS_ADVICE = rules.each('count leases qty', 'permits')
-const ACQUIRE = acquiringWith(PERMITS, PERMITS_ADVICE)
+const ACQUIRE = acquireOptionsRule(PERMITS, PERMITS_ADVICE)
 
 /**
  * A fixed number of leases that clients share, granted in the order of the requests.
@@ -89,7 +89,7 @@ export class Semaphore {
       'Semaphore.',
       {
         acquire: { rejects: { options: ACQUIRE } },
-        tryAcquire: { rejects: { options: waitingWith(PERMITS, PERMITS_ADVICE) } },
+        tryAcquire: { rejects: { options: waitOptionsRule(PERMITS, PERMITS_ADVICE) } },
         withLock: { rejects: { task: rules.callback, options: ACQUIRE } },
         permitsTaken: SERVER_CALL_SIGNATURE,
       },
@@ -98,7 +98,7 @@ export class Semaphore {
   }
 
   constructor(zk: ZooKeeper, path: string, options: SemaphoreOptions) {
-    ;[options] = checkRecipe('Semaphore', { options: OPTIONS }, [zk, path, options])
+    ;[options] = checkRecipeArguments('Semaphore', { options: OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
     this.permitsMax = checkCount(options.permitsMax, 'permitsMax')
     this.#zk = zk

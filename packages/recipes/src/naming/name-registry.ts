@@ -1,5 +1,5 @@
 import { decodeText, type ZooKeeper } from '@tskeeper/client'
-import { ACCESS, checkRecipe, checks, printable, SERVER_CALL_SIGNATURE, WAIT } from '../arguments.ts'
+import { ACL_OPTIONS, checkRecipeArguments, checks, printableRule, SERVER_CALL_SIGNATURE, WAIT_OPTIONS } from '../arguments.ts'
 import { MaintainedNode, maintain } from '../group/maintained-node.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath, listDirectory, readNode } from '../nodes/directory.ts'
@@ -32,8 +32,8 @@ export class NameRegistry {
       NameRegistry.prototype,
       'NameRegistry.',
       {
-        bind: { rejects: { name: printable, target: checks.data, options: WAIT } },
-        resolve: { rejects: { name: printable, options: WAIT } },
+        bind: { rejects: { name: printableRule, target: checks.data, options: WAIT_OPTIONS } },
+        resolve: { rejects: { name: printableRule, options: WAIT_OPTIONS } },
         names: SERVER_CALL_SIGNATURE,
       },
       (self) => self.#zk,
@@ -41,7 +41,7 @@ export class NameRegistry {
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipe('NameRegistry', { options: ACCESS }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments('NameRegistry', { options: ACL_OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
     this.#zk = zk
     this.#access = { acl: aclOf(options) }

@@ -1,5 +1,14 @@
 import { type Acl, isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ACCESS, checkRecipe, checks, copiedDataRule, namePrefix, rules, SERVER_CALL_SIGNATURE, WAIT } from '../arguments.ts'
+import {
+  ACL_OPTIONS,
+  checkRecipeArguments,
+  checks,
+  copiedDataRule,
+  namePrefixRule,
+  rules,
+  SERVER_CALL_SIGNATURE,
+  WAIT_OPTIONS,
+} from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath, isContainer, listDirectory, nameOf, pinContainer } from '../nodes/directory.ts'
 import { createPersistent } from '../nodes/persistent.ts'
@@ -55,14 +64,14 @@ export class UniqueIds {
       'UniqueIds.',
       {
         nextNumber: SERVER_CALL_SIGNATURE,
-        nextName: { rejects: { prefix: namePrefix, data: rules.optional(copiedDataRule), options: WAIT } },
+        nextName: { rejects: { prefix: namePrefixRule, data: rules.optional(copiedDataRule), options: WAIT_OPTIONS } },
       },
       (self) => self.#zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
-    ;[options = {}] = checkRecipe('UniqueIds', { options: ACCESS }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments('UniqueIds', { options: ACL_OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
     this.#zk = zk
     this.#acl = aclOf(options)

@@ -1,5 +1,14 @@
 import { encodeText, isZooKeeperError, makeUuid, whenAborted, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ACCESS_TABLE, checkRecipe, checks, childName, layouts, loggerOf, rules, WAIT } from '../arguments.ts'
+import {
+  ACL_OPTION_RULES,
+  checkRecipeArguments,
+  checks,
+  childNameRule,
+  layouts,
+  loggerOf,
+  rules,
+  WAIT_OPTIONS,
+} from '../arguments.ts'
 import { Group } from '../group/group.ts'
 import type { MaintainedNode } from '../group/maintained-node.ts'
 import type { Lease } from '../lock/lease.ts'
@@ -42,9 +51,9 @@ const DISPLAYED_SHARDS_MAX = 10
 
 const SHARDS = rules.list("an array of names such as ['inbox-1', 'inbox-2']", rules.text)
 const OPTIONS = rules.options<PartitionerOptions>({
-  id: childName,
+  id: childNameRule,
   onError: rules.lenient('onError', rules.oneOf('stop', 'restart')),
-  ...ACCESS_TABLE,
+  ...ACL_OPTION_RULES,
 })
 
 /**
@@ -86,13 +95,18 @@ export class Partitioner {
     checks.checkMethods(
       Partitioner.prototype,
       'Partitioner.',
-      { run: { rejects: { work: rules.callback, options: WAIT } } },
+      { run: { rejects: { work: rules.callback, options: WAIT_OPTIONS } } },
       (self) => self.#zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string, shards: readonly string[], options: PartitionerOptions = {}) {
-    ;[shards, options = {}] = checkRecipe('Partitioner', { shards: SHARDS, options: OPTIONS }, [zk, path, shards, options])
+    ;[shards, options = {}] = checkRecipeArguments('Partitioner', { shards: SHARDS, options: OPTIONS }, [
+      zk,
+      path,
+      shards,
+      options,
+    ])
     this.path = checkDirectory(path)
     this.id = options.id ?? makeUuid(zk.runtime.random)
     this.shards = shards.map((shard) => checkShard(shard, path))

@@ -1,7 +1,17 @@
 import { decodeJson, encodeJson, type NodeValue, type ZooKeeper } from '@tskeeper/client'
-import { ACCESS, CLOSES, checkRecipe, checks, childName, printable, rules, SERVER_CALL_SIGNATURE, WAITS } from '../arguments.ts'
+import {
+  ACL_OPTIONS,
+  CLEANUP_SIGNATURE,
+  checkRecipeArguments,
+  checks,
+  childNameRule,
+  printableRule,
+  rules,
+  SERVER_CALL_SIGNATURE,
+  WAIT_SIGNATURE,
+} from '../arguments.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
-import { FOLLOWS, type FollowOptions } from '../cache/follower.ts'
+import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/follower.ts'
 import { MaintainedNode, startUpdate, type UpdateOutcome } from '../group/maintained-node.ts'
 import type { AccessOptions } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath } from '../nodes/directory.ts'
@@ -28,7 +38,7 @@ const PROGRESS = rules.options<Progress>(
   {
     done: rules.lenient('done', rules.numeric(rules.rule('a finite number', Number.isFinite))),
     total: rules.lenient('total', rules.numeric(rules.rule('a number or null', (value) => typeof value === 'number'))),
-    message: rules.lenient('message', printable),
+    message: rules.lenient('message', printableRule),
   },
   { instead: { current: 'done', completed: 'done', acl: 'the options of the reporter come after the progress' } },
 )
@@ -61,15 +71,15 @@ export class ProgressReporter implements AsyncDisposable {
     checks.checkMethods(
       ProgressReporter.prototype,
       'ProgressReporter.',
-      { report: { throws: { progress: PROGRESS } }, flush: SERVER_CALL_SIGNATURE, close: CLOSES },
+      { report: { throws: { progress: PROGRESS } }, flush: SERVER_CALL_SIGNATURE, close: CLEANUP_SIGNATURE },
       (self) => self.#zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string, worker: string, progress: Partial<Progress> = {}, options: AccessOptions = {}) {
-    ;[worker, progress = {}, options = {}] = checkRecipe(
+    ;[worker, progress = {}, options = {}] = checkRecipeArguments(
       'ProgressReporter',
-      { worker: childName, progress: PROGRESS, options: ACCESS },
+      { worker: childNameRule, progress: PROGRESS, options: ACL_OPTIONS },
       [zk, path, worker, progress, options],
     )
     this.node = new MaintainedNode(zk, childPath(checkDirectory(path), worker), encode(progress), options)
@@ -118,13 +128,13 @@ export class ProgressBoard implements AsyncDisposable {
     checks.checkMethods(
       ProgressBoard.prototype,
       'ProgressBoard.',
-      { ready: WAITS, changes: FOLLOWS, close: CLOSES },
+      { ready: WAIT_SIGNATURE, changes: CACHE_ITERATOR_SIGNATURE, close: CLEANUP_SIGNATURE },
       (self) => self.#zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string) {
-    checkRecipe('ProgressBoard', {}, [zk, path])
+    checkRecipeArguments('ProgressBoard', {}, [zk, path])
     this.#zk = zk
     this.#cache = new ChildrenCache(zk, path)
   }

@@ -1,14 +1,14 @@
 // The loop behind `process`: takes entries while a slot is free, runs the handler, and acknowledges, retries or fails each entry.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, loggerOf, type Rule, reasonOf, rules } from '../arguments.ts'
+import { checks, failureReasonText, loggerOf, type Rule, rules } from '../arguments.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { nameOf } from '../nodes/directory.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
 import { backoffMs, keepRunning } from '../session/keep-running.ts'
 import { isQuotaOrMemoryError, isSessionOver } from '../session/retry.ts'
 import { withinSession } from '../session/session-monitor.ts'
-import { runLimited, TIME_LIMIT } from '../session/time-limit.ts'
+import { runLimited, TIME_LIMIT_RULE } from '../session/time-limit.ts'
 import { settlesWithin } from './client-wait-queue.ts'
 import { RANK_MAX } from './entry-name.ts'
 import { Isolation, type QueueSettings } from './isolation.ts'
@@ -90,7 +90,7 @@ export const PROCESS_OPTIONS: Rule = rules.options<ProcessOptions>(
       'a number of milliseconds, or a function such as (attempt) => 1000 * attempt',
       (value) => isDelay(value) || typeof value === 'function',
     ),
-    timeoutMs: TIME_LIMIT,
+    timeoutMs: TIME_LIMIT_RULE,
     signal: checks.signal,
   },
   {
@@ -235,7 +235,7 @@ export class Consumer<T> implements Slots {
       job = this.#source.decode(entry.data)
     } catch (error) {
       loggerOf(this.#zk).error(`the job ${path} cannot be decoded, and moves to ${this.#source.path}/failed`, { path, error })
-      return this.#withinSession(this.#putBack(entry, `the job cannot be decoded: ${reasonOf(error)}`, null))
+      return this.#withinSession(this.#putBack(entry, `the job cannot be decoded: ${failureReasonText(error)}`, null))
     }
     try {
       await runLimited(this.#zk, entry, this.#options.timeoutMs, (signalOf) => this.#handler(job, contextOf(entry, signalOf)))
@@ -292,7 +292,7 @@ export class Consumer<T> implements Slots {
   }
 
   async #putBack(entry: TakenEntry, cause: unknown, delayMs: number | null): Promise<void> {
-    const reason = reasonOf(cause)
+    const reason = failureReasonText(cause)
     try {
       await (delayMs === null ? entry.fail({ reason }) : entry.retry({ delayMs, reason }))
     } catch (error) {

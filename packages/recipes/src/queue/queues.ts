@@ -1,15 +1,15 @@
 import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import {
-  ACCESS_TABLE,
-  BLOCKING,
-  checkRecipe,
+  ACL_OPTION_RULES,
+  BLOCKING_OPTION_HINTS,
+  checkRecipeArguments,
   checks,
-  count,
-  ITERATES_WITH_OPTIONS,
+  countRule,
+  OPTIONS_ITERATOR_SIGNATURE,
   type Rule,
   rules,
   SERVER_CALL_SIGNATURE,
-  waitingWith,
+  waitOptionsRule,
 } from '../arguments.ts'
 import { type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { coalesce } from '../session/coalesce.ts'
@@ -53,7 +53,7 @@ const OPTIONS = rules.options<QueueOptions>(
       (value) =>
         ['encode', 'decode'].every((name) => typeof Object(value)[name] === 'function') && !('~standard' in Object(value)),
     ),
-    ...ACCESS_TABLE,
+    ...ACL_OPTION_RULES,
   },
   { instead: rules.each(ATTEMPTS, 'attemptsMax') },
 )
@@ -77,12 +77,12 @@ const JOBS: Rule = {
 }
 const TAKE_METHODS = {
   cancel: { rejects: { jobs: JOBS, ...SERVER_CALL_SIGNATURE.rejects } },
-  take: { rejects: { options: waitingWith({}, { ...NO_ATTEMPTS, ...BLOCKING }) } },
-  poll: { rejects: { options: waitingWith({}, NO_ATTEMPTS) } },
+  take: { rejects: { options: waitOptionsRule({}, { ...NO_ATTEMPTS, ...BLOCKING_OPTION_HINTS }) } },
+  poll: { rejects: { options: waitOptionsRule({}, NO_ATTEMPTS) } },
   size: SERVER_CALL_SIGNATURE,
   process: { rejects: { handler: rules.callback, options: PROCESS_OPTIONS } },
   failures: SERVER_CALL_SIGNATURE,
-  allFailures: ITERATES_WITH_OPTIONS,
+  allFailures: OPTIONS_ITERATOR_SIGNATURE,
   jobCounts: SERVER_CALL_SIGNATURE,
 }
 
@@ -102,10 +102,13 @@ const PUT_ADVICE = {
   ...NO_ATTEMPTS,
   ...rules.each('key jobId dedupKey dedupeKey deduplicationId idempotencyKey', 'deduplicationKey'),
 }
-const PUT = waitingWith({ ...KEY, ...DELAY }, { ...NO_PRIORITY, ...NO_DUE_TIME, ...PUT_ADVICE })
-const PUT_WITH_PRIORITY = waitingWith({ priority: rules.required(count), ...KEY, ...DELAY }, { ...NO_DUE_TIME, ...PUT_ADVICE })
-const PUT_WITH_DELAY = waitingWith({ delayMs: rules.required(TIME), ...KEY }, { ...NO_PRIORITY, ...PUT_ADVICE })
-const PUT_AT = waitingWith({ dueMs: rules.required(DUE), ...KEY }, { ...NO_PRIORITY, ...PUT_ADVICE })
+const PUT = waitOptionsRule({ ...KEY, ...DELAY }, { ...NO_PRIORITY, ...NO_DUE_TIME, ...PUT_ADVICE })
+const PUT_WITH_PRIORITY = waitOptionsRule(
+  { priority: rules.required(countRule), ...KEY, ...DELAY },
+  { ...NO_DUE_TIME, ...PUT_ADVICE },
+)
+const PUT_WITH_DELAY = waitOptionsRule({ delayMs: rules.required(TIME), ...KEY }, { ...NO_PRIORITY, ...PUT_ADVICE })
+const PUT_AT = waitOptionsRule({ dueMs: rules.required(DUE), ...KEY }, { ...NO_PRIORITY, ...PUT_ADVICE })
 
 /** Returns the entries of a queue. A protected member would collide with the names in programs' subclasses. */
 let entriesOf: <T>(queue: Queue<T>) => EntryQueue<T>
@@ -124,7 +127,7 @@ abstract class Queue<T> implements TakeSide {
   /** @internal */
   constructor(name: string, given: readonly [zk: ZooKeeper, path: string, options?: QueueOptions<T>], isRankTime = false) {
     const [zk, path] = given
-    const [options = {}] = checkRecipe(name, { options: OPTIONS }, given)
+    const [options = {}] = checkRecipeArguments(name, { options: OPTIONS }, given)
     this.#entries = new EntryQueue(zk, path, options, isRankTime)
     this.path = path
   }

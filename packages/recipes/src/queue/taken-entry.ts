@@ -1,5 +1,14 @@
 import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { CLOSES, checks, layouts, type Rule, reasonOf, rules, SERVER_CALL_SIGNATURE, waitingWith } from '../arguments.ts'
+import {
+  CLEANUP_SIGNATURE,
+  checks,
+  failureReasonText,
+  layouts,
+  type Rule,
+  rules,
+  SERVER_CALL_SIGNATURE,
+  waitOptionsRule,
+} from '../arguments.ts'
 import { leaseAsJson, type NodeLease } from '../lock/lease.ts'
 import { childPath, ensureDirectory, parentOf } from '../nodes/directory.ts'
 import { GuardedWrite } from '../nodes/guarded-write.ts'
@@ -29,13 +38,13 @@ interface Successor {
 
 type EndReason = 'acknowledging' | 'retrying' | 'failing' | 'requeuing'
 
-const FAIL_OPTIONS = waitingWith({ reason: rules.anything }, { error: 'reason' })
+const FAIL_OPTIONS = waitOptionsRule({ reason: rules.anything }, { error: 'reason' })
 /** `fail(error)` means `fail({ reason: error })`. */
 const FAIL: Rule = {
   check: (value, warn) =>
     FAIL_OPTIONS.check(value instanceof Error || typeof value === 'string' ? { reason: value } : value, warn),
 }
-const RETRY = waitingWith({
+const RETRY = waitOptionsRule({
   reason: rules.anything,
   delayMs: rules.required(rules.number('a number of milliseconds, 0 or more', 0, RANK_MAX)),
 })
@@ -54,7 +63,7 @@ const NO_DELAY: Rule = rules.lenient(
 )
 const RELEASE: Rule = {
   ...NO_DELAY,
-  check: (value, warn) => CLOSES.rejects['options']?.check(NO_DELAY.check(value, warn), warn),
+  check: (value, warn) => CLEANUP_SIGNATURE.rejects['options']?.check(NO_DELAY.check(value, warn), warn),
 }
 
 /**
@@ -372,7 +381,7 @@ export class TakenEntry implements AsyncDisposable {
     return {
       path: `${failed}/${layouts.ENTRIES}/${firstName}-${entryKind(0)}`,
       mode: 'persistent-sequential',
-      ...(reason !== undefined && { reason: { path: `${failed}/reasons/${firstName}`, text: reasonOf(reason) } }),
+      ...(reason !== undefined && { reason: { path: `${failed}/reasons/${firstName}`, text: failureReasonText(reason) } }),
     }
   }
 

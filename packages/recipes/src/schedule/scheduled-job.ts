@@ -1,5 +1,5 @@
 import { type Acl, decodeText, encodeJson, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ACCESS_TABLE, checkRecipe, checks, loggerOf, ONLY_SIGNAL, rules } from '../arguments.ts'
+import { ACL_OPTION_RULES, checkRecipeArguments, checks, loggerOf, rules, SIGNAL_ONLY_HINTS } from '../arguments.ts'
 import type { Lease } from '../lock/lease.ts'
 import { Lock } from '../lock/lock.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
@@ -8,7 +8,7 @@ import { checkDirectory, readNode } from '../nodes/directory.ts'
 import { Cancellation, pause, unlessAborted } from '../session/cancellation.ts'
 import { backoffMs, keepRunning, logEnd } from '../session/keep-running.ts'
 import { retryInSession } from '../session/retry.ts'
-import { runLimited, TIME_LIMIT } from '../session/time-limit.ts'
+import { runLimited, TIME_LIMIT_RULE } from '../session/time-limit.ts'
 
 /** Options of a scheduled job. */
 export interface ScheduledJobOptions extends AccessOptions {
@@ -75,14 +75,14 @@ const OPTIONS = rules.options<ScheduledJobOptions>(
       ),
     ),
     missed: rules.vital(rules.oneOf('skip', 'make-up')),
-    timeoutMs: rules.lenient('timeoutMs', TIME_LIMIT),
-    ...ACCESS_TABLE,
+    timeoutMs: rules.lenient('timeoutMs', TIME_LIMIT_RULE),
+    ...ACL_OPTION_RULES,
   },
   { example: '{ schedule: 60_000 }', instead: rules.each('makeUp catchUp', "missed: 'make-up'") },
 )
 const RUN = rules.options(
   { signal: checks.signal },
-  { instead: { ...ONLY_SIGNAL.instead, timeoutMs: "pass { timeoutMs } to the job's constructor" } },
+  { instead: { ...SIGNAL_ONLY_HINTS.instead, timeoutMs: "pass { timeoutMs } to the job's constructor" } },
 )
 
 /**
@@ -121,7 +121,7 @@ export class ScheduledJob {
   }
 
   constructor(zk: ZooKeeper, path: string, options: ScheduledJobOptions) {
-    ;[options] = checkRecipe('ScheduledJob', { options: OPTIONS }, [zk, path, options])
+    ;[options] = checkRecipeArguments('ScheduledJob', { options: OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
     this.#zk = zk
     this.#schedule = options.schedule

@@ -8,7 +8,7 @@ import { cancellationOf, jobSignals, unlessAborted } from './cancellation.ts'
 /** The time that a handler gets to clean up after its time limit. */
 const GRACE_MS = 2_000
 
-export const TIME_LIMIT: Rule = rules.numeric(rules.number('a number of milliseconds above 0', 1))
+export const TIME_LIMIT_RULE: Rule = rules.numeric(rules.number('a number of milliseconds above 0', 1))
 
 /**
  * Runs a handler, whose signal is aborted with the lease's, or when the time is up. Rejects unless the handler has returned before

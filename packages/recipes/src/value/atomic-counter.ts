@@ -1,14 +1,14 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import {
-  ACCESS_TABLE,
-  CLOSES,
-  checkRecipe,
+  ACL_OPTION_RULES,
+  CLEANUP_SIGNATURE,
+  checkRecipeArguments,
   checks,
-  type Instead,
+  type OptionHints,
   rules,
   SERVER_CALL_SIGNATURE,
-  WAIT,
-  waitingWith,
+  WAIT_OPTIONS,
+  waitOptionsRule,
 } from '../arguments.ts'
 import type { AccessOptions } from '../nodes/acl-options.ts'
 import { type CleanupOptions, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
@@ -16,14 +16,14 @@ import { AtomicValue } from './atomic-value.ts'
 import { integerCodec, integerOrDigitsRule, integerRule } from './codec.ts'
 
 const OPTIONS = rules.options(
-  { initial: rules.byDefault(0n, integerOrDigitsRule), ...ACCESS_TABLE },
+  { initial: rules.byDefault(0n, integerOrDigitsRule), ...ACL_OPTION_RULES },
   { instead: { initialValue: 'initial', default: 'initial', start: 'initial' } },
 )
 /** To ignore another step would lose counts. */
 const isOtherStep = (value: unknown): boolean => rules.isNumeric(value) && Number(value) !== 1
-const BY_ONE = waitingWith(
+const BY_ONE = waitOptionsRule(
   {},
-  rules.each<Instead[string]>('by amount delta step', (_, value, key) => {
+  rules.each<OptionHints[string]>('by amount delta step', (_, value, key) => {
     if (isOtherStep(value)) throw rules.refusal(key, 'use add(difference)')
     return null
   }),
@@ -54,18 +54,18 @@ export class AtomicCounter implements AsyncDisposable {
       'AtomicCounter.',
       {
         get: SERVER_CALL_SIGNATURE,
-        add: { rejects: { difference: integerRule, options: WAIT } },
+        add: { rejects: { difference: integerRule, options: WAIT_OPTIONS } },
         increment: { rejects: { options: BY_ONE } },
         decrement: { rejects: { options: BY_ONE } },
-        compareAndSet: { rejects: { expected: integerRule, value: integerOrDigitsRule, options: WAIT } },
-        close: CLOSES,
+        compareAndSet: { rejects: { expected: integerRule, value: integerOrDigitsRule, options: WAIT_OPTIONS } },
+        close: CLEANUP_SIGNATURE,
       },
       (self) => self.#zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string, options: AccessOptions & { readonly initial?: bigint } = {}) {
-    ;[options = {}] = checkRecipe('AtomicCounter', { options: OPTIONS }, [zk, path, options])
+    ;[options = {}] = checkRecipeArguments('AtomicCounter', { options: OPTIONS }, [zk, path, options])
     this.#value = new AtomicValue(zk, path, { ...options, codec: integerCodec, initial: options.initial ?? 0n })
     this.path = path
     this.#zk = zk

@@ -10,15 +10,15 @@ import {
   ZooKeeperError,
 } from '@tskeeper/client'
 import {
-  ACCESS_TABLE,
-  CLOSES,
-  checkRecipe,
+  ACL_OPTION_RULES,
+  CLEANUP_SIGNATURE,
+  checkRecipeArguments,
   checks,
   codecRule,
+  notPromiseRule,
   rules,
   SERVER_CALL_SIGNATURE,
-  settled,
-  WAIT,
+  WAIT_OPTIONS,
 } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath, isContainer, pinContainer, readNode, rootClientOf } from '../nodes/directory.ts'
@@ -112,7 +112,7 @@ export interface AtomicValueOptions<T> extends AccessOptions {
 }
 
 const OPTIONS = rules.options<AtomicValueOptions<unknown>>(
-  { codec: rules.required(codecRule), initial: settled, ...ACCESS_TABLE },
+  { codec: rules.required(codecRule), initial: notPromiseRule, ...ACL_OPTION_RULES },
   { example: "{ codec: textCodec, initial: '' }", instead: { initialValue: 'initial', default: 'initial' } },
 )
 
@@ -163,16 +163,16 @@ export class AtomicValue<T> implements AsyncDisposable {
       'AtomicValue.',
       {
         get: SERVER_CALL_SIGNATURE,
-        compareAndSet: { rejects: { version: checks.version, value: settled, options: WAIT } },
-        update: { rejects: { change: rules.callback, options: WAIT } },
-        close: CLOSES,
+        compareAndSet: { rejects: { version: checks.version, value: notPromiseRule, options: WAIT_OPTIONS } },
+        update: { rejects: { change: rules.callback, options: WAIT_OPTIONS } },
+        close: CLEANUP_SIGNATURE,
       },
       (self) => self.#zk,
     )
   }
 
   constructor(zk: ZooKeeper, path: string, options: AtomicValueOptions<T>) {
-    ;[options] = checkRecipe('AtomicValue', { options: OPTIONS }, [zk, path, options])
+    ;[options] = checkRecipeArguments('AtomicValue', { options: OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
     this.#zk = zk
     this.#codec = options.codec

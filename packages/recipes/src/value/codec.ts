@@ -1,5 +1,5 @@
 import { decodeJson, decodeText, encodeJson, encodeText, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, loggerOf, printable, type Rule, reasonOf, rules } from '../arguments.ts'
+import { checks, failureReasonText, loggerOf, printableRule, type Rule, rules } from '../arguments.ts'
 
 /** Converts between a value and a node's data. */
 export interface Codec<T> {
@@ -40,7 +40,7 @@ export const integerCodec: Codec<bigint> = {
 }
 
 // Validate values before encoding, because undecodable data would break all other clients of the node.
-checks.checkMethods(textCodec, 'textCodec.', { encode: { throws: { value: printable } }, decode: null })
+checks.checkMethods(textCodec, 'textCodec.', { encode: { throws: { value: printableRule } }, decode: null })
 checks.checkMethods(integerCodec, 'integerCodec.', { encode: { throws: { value: integerOrDigitsRule } }, decode: null })
 
 /** The codecs of `jsonCodec`, which encode values that they cannot decode. */
@@ -117,7 +117,7 @@ export function schemaCodec<T>(schema: StandardSchema<T>): Codec<T> {
       throw refusal('schemaCodec does not support asynchronous schemas')
     }
     if (result.issues === undefined) return result.value
-    throw refusal(reasonOf(`the value does not match its schema: ${result.issues.map(describeIssue).join('; ')}`))
+    throw refusal(failureReasonText(`the value does not match its schema: ${result.issues.map(describeIssue).join('; ')}`))
   }
   return {
     encode(value) {
