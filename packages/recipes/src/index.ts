@@ -3,9 +3,9 @@
 export { Barrier } from './barrier/barrier.ts'
 export { type BarrierRound, DoubleBarrier, type DoubleBarrierOptions } from './barrier/double-barrier.ts'
 export { ChildrenCache, type ChildrenView } from './cache/children-cache.ts'
-export type { FollowOptions } from './cache/follower.ts'
 export { NodeCache } from './cache/node-cache.ts'
 export { TreeCache } from './cache/tree-cache.ts'
+export type { FollowOptions } from './cache/watched-cache.ts'
 export {
   Configuration,
   type ConfigurationState,

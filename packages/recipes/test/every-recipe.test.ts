@@ -5,7 +5,7 @@ import { decodeText, type ZooKeeper } from '@tskeeper/client'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import * as recipes from '../src/index.ts'
 import { Opcode, until, World } from './support/test-world.ts'
-import { excludes, RECIPE_TABLE } from './table/recipe-table.ts'
+import { expectMutualExclusion, RECIPE_TABLE } from './table/recipe-table.ts'
 import { PATH } from './table/roles.ts'
 
 /** The opcodes that each old release does not support. Both support the authentication and session opcodes. */
@@ -45,7 +45,7 @@ test('the call suggested in the error for a missing chroot creates the chroot', 
   const lock = new recipes.Lock(zk.at('/orders'), '/lock')
   await expect(lock.acquire()).rejects.toThrow("zk.create('/', '', { withParents: true })")
   await zk.create('/', '', { withParents: true })
-  await excludes(lock, lock)
+  await expectMutualExclusion(lock, lock)
 })
 
 const iterators = rows.flatMap(([name, { iterate }]) => (iterate === undefined ? [] : [[name, iterate] as const]))

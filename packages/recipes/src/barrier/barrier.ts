@@ -13,8 +13,8 @@ import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, isContainer, pinContainer } from '../nodes/directory.ts'
 import { writeToCurrentNode } from '../nodes/guarded-write.ts'
 import { createPersistent, hasNeverHadData } from '../nodes/persistent.ts'
+import { AppliedWrites } from '../session/applied-writes.ts'
 import { Cancellation, unlessAborted, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
-import { Changes } from '../session/changes.ts'
 import { isSessionOver, retryAcrossSessions, untilConnected } from '../session/retry.ts'
 import { watchNode } from '../session/shared-watch.ts'
 
@@ -70,11 +70,11 @@ export class Barrier {
   /** Closes the gate, unless it is already closed. `data` is only informational. */
   shut(data: DataInput = '', options?: WaitOptions): Promise<void> {
     return withServerDeadline(this.#zk, `shutting ${this.path}`, options, (signal) =>
-      Changes.reported(this.path, (changes) => this.#shut(data, changes, signal)),
+      AppliedWrites.reported(this.path, (changes) => this.#shut(data, changes, signal)),
     )
   }
 
-  async #shut(data: DataInput, changes: Changes, signal: AbortSignal): Promise<void> {
+  async #shut(data: DataInput, changes: AppliedWrites, signal: AbortSignal): Promise<void> {
     const zk = this.#zk
     while (!(await createPersistent(zk, { path: this.path, data, acl: this.#acl, changes }, signal))) {
       try {
@@ -93,11 +93,11 @@ export class Barrier {
   /** Opens the gate, unless it is already open. */
   open(options?: WaitOptions): Promise<void> {
     return withServerDeadline(this.#zk, `opening ${this.path}`, options, (signal) =>
-      Changes.reported(this.path, (changes) => this.#open(changes, signal)),
+      AppliedWrites.reported(this.path, (changes) => this.#open(changes, signal)),
     )
   }
 
-  async #open(changes: Changes, signal: AbortSignal): Promise<void> {
+  async #open(changes: AppliedWrites, signal: AbortSignal): Promise<void> {
     const zk = this.#zk
     const { path } = this
     try {

@@ -2,8 +2,8 @@ import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
 import { CLEANUP_SIGNATURE, checkRecipeArguments, checks, printableRule, rules, WAIT_SIGNATURE } from '../arguments.ts'
 import { checkDirectory } from '../nodes/directory.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
-import { CACHE_ITERATOR_SIGNATURE, Follower, type FollowOptions } from './follower.ts'
 import { treeSource } from './sources.ts'
+import { CACHE_ITERATOR_SIGNATURE, type FollowOptions, WatchedCache } from './watched-cache.ts'
 
 /** The children of a node at one moment. */
 export interface ChildrenView {
@@ -28,7 +28,7 @@ const NOBODY: ReadonlyMap<string, NodeValue> = new Map()
  */
 export class ChildrenCache implements AsyncDisposable {
   readonly path: string
-  readonly #follower: Follower<TreeObservation, ChildrenView>
+  readonly #follower: WatchedCache<TreeObservation, ChildrenView>
 
   static {
     checks.checkMethods(
@@ -47,7 +47,7 @@ export class ChildrenCache implements AsyncDisposable {
   constructor(zk: ZooKeeper, path: string) {
     checkRecipeArguments('ChildrenCache', {}, [zk, path])
     this.path = checkDirectory(path)
-    this.#follower = new Follower(zk, path, treeSource(), (tree) => viewOf(path, tree))
+    this.#follower = new WatchedCache(zk, path, treeSource(), (tree) => viewOf(path, tree))
   }
 
   get children(): ReadonlyMap<string, NodeValue> {

@@ -1,8 +1,8 @@
 import type { NodeValue, Observation, ZooKeeper } from '@tskeeper/client'
 import { CLEANUP_SIGNATURE, checkRecipeArguments, checks, WAIT_SIGNATURE } from '../arguments.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
-import { CACHE_ITERATOR_SIGNATURE, Follower, type FollowOptions } from './follower.ts'
-import { NODE } from './sources.ts'
+import { NODE_SOURCE } from './sources.ts'
+import { CACHE_ITERATOR_SIGNATURE, type FollowOptions, WatchedCache } from './watched-cache.ts'
 
 /**
  * One node's newest value, kept in memory.
@@ -23,7 +23,7 @@ import { NODE } from './sources.ts'
  */
 export class NodeCache implements AsyncDisposable {
   readonly path: string
-  readonly #follower: Follower<Observation<NodeValue>>
+  readonly #follower: WatchedCache<Observation<NodeValue>>
 
   static {
     checks.checkMethods(
@@ -37,7 +37,7 @@ export class NodeCache implements AsyncDisposable {
   constructor(zk: ZooKeeper, path: string) {
     checkRecipeArguments('NodeCache', {}, [zk, path])
     this.path = path
-    this.#follower = new Follower(zk, path, NODE, (observation) => observation)
+    this.#follower = new WatchedCache(zk, path, NODE_SOURCE, (observation) => observation)
   }
 
   /** The newest value. Null while the node does not exist, and before the first read. */

@@ -1,10 +1,10 @@
-// The two kinds of observation that a `Follower` can keep in memory.
+// The two kinds of observation that a `WatchedCache` can keep in memory.
 
 import type { NodeValue, Observation, Stat, TreeObservation, ZooKeeper } from '@tskeeper/client'
 import { parentOf } from '../nodes/directory.ts'
 
 /** Observes a path, and compares observations. */
-export interface Source<O> {
+export interface CacheSource<O> {
   observe(zk: ZooKeeper, path: string, signal: AbortSignal): AsyncIterable<O>
   /** The Stat of the node at `path` in an observation. */
   statOf(observation: O, path: string): Stat | undefined
@@ -18,7 +18,7 @@ export interface Source<O> {
   resume(last: O, first: O): O
 }
 
-export const NODE: Source<Observation<NodeValue>> = {
+export const NODE_SOURCE: CacheSource<Observation<NodeValue>> = {
   observe: (zk, path, signal) => zk.observe(path, { signal, resume: false }),
   statOf: ({ value }) => value?.stat,
   mayHideRefusal: () => false,
@@ -27,7 +27,7 @@ export const NODE: Source<Observation<NodeValue>> = {
 }
 
 /** Each follower needs its own. */
-export function treeSource(): Source<TreeObservation> {
+export function treeSource(): CacheSource<TreeObservation> {
   // An observer updates its map in place, so the last observation may already show changes that were never published.
   const mzxids = new Map<string, bigint>()
   return {

@@ -1,8 +1,8 @@
 import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
 import { CLEANUP_SIGNATURE, checkRecipeArguments, checks, rules, WAIT_SIGNATURE } from '../arguments.ts'
 import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
-import { CACHE_ITERATOR_SIGNATURE, Follower, type FollowOptions } from './follower.ts'
 import { treeSource } from './sources.ts'
+import { CACHE_ITERATOR_SIGNATURE, type FollowOptions, WatchedCache } from './watched-cache.ts'
 
 const NOTHING: ReadonlyMap<string, NodeValue> = new Map()
 
@@ -24,7 +24,7 @@ const NOTHING: ReadonlyMap<string, NodeValue> = new Map()
  */
 export class TreeCache implements AsyncDisposable {
   readonly path: string
-  readonly #follower: Follower<TreeObservation>
+  readonly #follower: WatchedCache<TreeObservation>
 
   static {
     checks.checkMethods(
@@ -43,7 +43,7 @@ export class TreeCache implements AsyncDisposable {
   constructor(zk: ZooKeeper, path: string) {
     checkRecipeArguments('TreeCache', {}, [zk, path])
     this.path = path
-    this.#follower = new Follower(zk, path, treeSource(), (observation) => observation)
+    this.#follower = new WatchedCache(zk, path, treeSource(), (observation) => observation)
   }
 
   /** All nodes by path. Empty while the top node does not exist, and before the first read. */

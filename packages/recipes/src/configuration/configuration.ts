@@ -25,12 +25,13 @@ import {
   WAIT_SIGNATURE,
   waitOptionsRule,
 } from '../arguments.ts'
-import { CACHE_ITERATOR_SIGNATURE, Follower, type FollowOptions } from '../cache/follower.ts'
-import { NODE } from '../cache/sources.ts'
+import { NODE_SOURCE } from '../cache/sources.ts'
+import { CACHE_ITERATOR_SIGNATURE, type FollowOptions, WatchedCache } from '../cache/watched-cache.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, isContainer, pinContainer, readNode } from '../nodes/directory.ts'
 import { writeToCurrentNode } from '../nodes/guarded-write.ts'
 import { ContainerPinner, createPersistent, hasNeverHadData } from '../nodes/persistent.ts'
+import { AppliedWrites } from '../session/applied-writes.ts'
 import {
   Cancellation,
   type CleanupOptions,
@@ -39,10 +40,9 @@ import {
   withDefaultDeadline,
   withServerDeadline,
 } from '../session/cancellation.ts'
-import { Changes } from '../session/changes.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import { type Versioned, versioned } from '../value/atomic-value.ts'
-import { type Codec, encodeFor } from '../value/codec.ts'
+import { type Codec, encodeChecked } from '../value/codec.ts'
 
 /** A configuration as a subscriber sees it. */
 export interface ConfigurationState<T> {
@@ -163,11 +163,11 @@ export class Configuration<T> {
    */
   async publish(value: T, options: WaitOptions & { readonly version?: number } = {}): Promise<number> {
     const { version = -1 } = options
-    const data = encodeFor(this.#zk, this.path, this.#codec, value)
+    const data = encodeChecked(this.#zk, this.path, this.#codec, value)
     using cancellation = new Cancellation(this.#zk, `publishing ${this.path}`, withDefaultDeadline(this.#zk, options))
     const { signal } = cancellation
     const call = ++this.#callCount
-    return await Changes.reported(this.path, async (changes) => {
+    return await AppliedWrites.reported(this.path, async (changes) => {
       for (;;) {
         try {
           return await this.#replace(call, data, version, changes, signal)
@@ -192,11 +192,11 @@ export class Configuration<T> {
   async publishIfAbsent(value: T, options?: WaitOptions): Promise<boolean> {
     const zk = this.#zk
     const { path } = this
-    const data = encodeFor(zk, path, this.#codec, value)
+    const data = encodeChecked(zk, path, this.#codec, value)
     using cancellation = new Cancellation(zk, `publishing ${path}`, withDefaultDeadline(zk, options))
     const { signal } = cancellation
     const call = ++this.#callCount
-    return await Changes.reported(path, async (changes) => {
+    return await AppliedWrites.reported(path, async (changes) => {
       for (;;) {
         const node = await readNode(zk, path, signal)
         if (node === null) {
@@ -229,7 +229,7 @@ export class Configuration<T> {
     call: number,
     data: Uint8Array,
     version: number,
-    changes: Changes,
+    changes: AppliedWrites,
     signal: AbortSignal,
     readCzxid?: bigint,
   ): Promise<number> {
@@ -319,7 +319,7 @@ export class Configuration<T> {
 class Subscription<T> implements ConfigurationSubscription<T> {
   readonly #zk: ZooKeeper
   readonly #path: string
-  readonly #follower: Follower<Observation<NodeValue>, ConfigurationState<T>>
+  readonly #follower: WatchedCache<Observation<NodeValue>, ConfigurationState<T>>
   #deletion: ZooKeeperError | null = null
 
   static {
@@ -334,7 +334,7 @@ class Subscription<T> implements ConfigurationSubscription<T> {
   constructor(zk: ZooKeeper, path: string, codec: Codec<T>) {
     this.#zk = zk
     this.#path = path
-    this.#follower = new Follower(zk, path, NODE, (observation) => this.#decode(observation, codec))
+    this.#follower = new WatchedCache(zk, path, NODE_SOURCE, (observation) => this.#decode(observation, codec))
   }
 
   get failure(): unknown {

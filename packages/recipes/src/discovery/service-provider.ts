@@ -1,7 +1,7 @@
 import { type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { CLEANUP_SIGNATURE, checkRecipeArguments, checks, type Rule, rules, WAIT_OPTIONS, WAIT_SIGNATURE } from '../arguments.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
-import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/follower.ts'
+import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
 import { Cancellation, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
 import { balancerRule, balancers, type LoadBalancer } from './load-balancing.ts'
 import { decodeInstance, type ServiceInstance } from './service-instance.ts'

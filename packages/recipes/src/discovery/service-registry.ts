@@ -10,7 +10,7 @@ import {
   SERVER_CALL_SIGNATURE,
   WAIT_OPTIONS,
 } from '../arguments.ts'
-import { inputOf, MaintainedNode, maintain } from '../group/maintained-node.ts'
+import { latestUpdateInput, MaintainedNode, untilNodeCreated } from '../group/maintained-node.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath, listDirectory } from '../nodes/directory.ts'
 import { type CleanupOptions, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
@@ -112,7 +112,7 @@ export class ServiceRegistry {
     const registeredMs = this.#zk.runtime.clock.nowMs()
     const instance: ServiceInstance<P> = { name, id, address, port, payload, registeredMs, isEnabled: true }
     const node = new MaintainedNode(this.#zk, childPath(`${this.path}/${name}`, id), encodeInstance(instance), this.#access)
-    return new NodeRegistration(this.#zk, await maintain(node, options), instance)
+    return new NodeRegistration(this.#zk, await untilNodeCreated(node, options), instance)
   }
 
   /** Creates a provider that finds the instances of a service. Close it when done. */
@@ -149,7 +149,7 @@ class NodeRegistration<P> implements Registration<P> {
   }
 
   get instance(): ServiceInstance<P> {
-    return this.#updates.get(Object(inputOf(this.node))) ?? this.#first
+    return this.#updates.get(Object(latestUpdateInput(this.node))) ?? this.#first
   }
 
   async update(change: { readonly payload?: P; readonly isEnabled?: boolean }, options?: WaitOptions): Promise<void> {

@@ -11,10 +11,10 @@ import { acquireLease } from '../lock/acquire-lease.ts'
 import type { Lease } from '../lock/lease.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory } from '../nodes/directory.ts'
+import { logLoopFailure } from '../session/background-loop.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, untilAborted, type WaitOptions } from '../session/cancellation.ts'
-import { logEnd } from '../session/keep-running.ts'
 import { backOffUntilConnected } from '../session/retry.ts'
-import { Latest } from '../state/latest.ts'
+import { LatestValue } from '../state/latest-value.ts'
 import { blockedByPredecessor, contenderData, type WaitQueueOptions } from '../wait-queue/contender-node.ts'
 import { exclusiveLockMarkers, type LayoutOptions } from '../wait-queue/layout.ts'
 import { CANDIDATE_OPTIONS } from './leadership.ts'
@@ -64,7 +64,7 @@ export class LeaderLatch implements AsyncDisposable {
   readonly #zk: ZooKeeper
   readonly #waitQueue: WaitQueueOptions
   readonly #closeController = new AbortController()
-  readonly #state = new Latest<LatchState>(WAITING)
+  readonly #state = new LatestValue<LatchState>(WAITING)
   readonly #loop: Promise<void>
 
   static {
@@ -142,7 +142,7 @@ export class LeaderLatch implements AsyncDisposable {
     } catch (cause) {
       this.#state.set({ type: 'ended', cause: signal.aborted ? signal.reason : cause })
       this.#state.end()
-      if (!signal.aborted) logEnd(this.#zk, `the candidate for ${this.path}`, cause)
+      if (!signal.aborted) logLoopFailure(this.#zk, `the candidate for ${this.path}`, cause)
     }
   }
 

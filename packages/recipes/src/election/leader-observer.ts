@@ -1,13 +1,13 @@
 import { type Acl, decodeText, isZooKeeperError, type NodeValue, type ZooKeeper } from '@tskeeper/client'
 import { ACL_OPTIONS, checkRecipeArguments, checks, layouts, SERVER_CALL_SIGNATURE } from '../arguments.ts'
-import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/follower.ts'
-import { eitherSignal } from '../lock/loss-signal.ts'
+import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
+import { eitherSignal } from '../lock/lease-loss-signal.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath, ensureDirectory, listDirectory, markContainerUsed, readNode } from '../nodes/directory.ts'
-import { firstOf, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
-import { logEnd, untilRecheck } from '../session/keep-running.ts'
+import { logLoopFailure, untilRecheck } from '../session/background-loop.ts'
+import { raceWithSignal, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { isSessionOver, untilConnected } from '../session/retry.ts'
-import { type Watched, watchChildren, watchExistence, watchNode } from '../session/shared-watch.ts'
+import { type WatchedValue, watchChildren, watchExistence, watchNode } from '../session/shared-watch.ts'
 import { sortWaitQueue } from '../wait-queue/contender-node.ts'
 import { WAIT_QUEUE_MARKERS } from '../wait-queue/layout.ts'
 import type { SequentialName } from '../wait-queue/sequence.ts'
@@ -88,7 +88,7 @@ export class LeaderObserver {
         last = leader
         const checking = new AbortController()
         try {
-          await firstOf(signal, [changed, this.#untilOutdated(leader, checking.signal)])
+          await raceWithSignal(signal, [changed, this.#untilOutdated(leader, checking.signal)])
         } catch (error) {
           if (!waitForPermission || !isZooKeeperError(error, 'NO_AUTH')) throw error
         } finally {
@@ -97,7 +97,7 @@ export class LeaderObserver {
       }
     } catch (error) {
       if (signal.aborted || isZooKeeperError(error, 'CLOSED')) return
-      logEnd(this.#zk, `following the leader of ${this.path}`, error)
+      logLoopFailure(this.#zk, `following the leader of ${this.path}`, error)
       throw error
     } finally {
       ended.abort()
@@ -111,7 +111,7 @@ export class LeaderObserver {
     while (isSame(await this.#leader(signal), leader))
   }
 
-  async #watchAcrossSessions(signal: AbortSignal, waitForPermission: boolean): Promise<Watched<LeaderInfo | null>> {
+  async #watchAcrossSessions(signal: AbortSignal, waitForPermission: boolean): Promise<WatchedValue<LeaderInfo | null>> {
     for (let refusals = 0; ; ) {
       await untilConnected(this.#zk, signal)
       try {
@@ -120,7 +120,7 @@ export class LeaderObserver {
       } catch (error) {
         if (isSessionOver(error)) continue
         if (!waitForPermission || !isZooKeeperError(error, 'NO_AUTH')) throw error
-        if (++refusals === 1) logEnd(this.#zk, `following the leader of ${this.path}`, error)
+        if (++refusals === 1) logLoopFailure(this.#zk, `following the leader of ${this.path}`, error)
         await untilRecheck(this.#zk, signal)
       }
     }
@@ -129,7 +129,7 @@ export class LeaderObserver {
   /**
    * Reads and watches the leader, or the list of candidates if there is no leader. Returns null if they changed during the reads.
    */
-  async #watch(signal: AbortSignal | null): Promise<Watched<LeaderInfo | null> | null> {
+  async #watch(signal: AbortSignal | null): Promise<WatchedValue<LeaderInfo | null> | null> {
     const names = await listDirectory(this.#zk, this.path, signal)
     const first = await this.#first(names, signal)
     if (first === null) return this.#watchList(signal)
@@ -140,14 +140,14 @@ export class LeaderObserver {
     return { value: leaderOf(path, watched.value), changed: watched.changed }
   }
 
-  async #watchList(signal: AbortSignal | null): Promise<Watched<null> | null> {
+  async #watchList(signal: AbortSignal | null): Promise<WatchedValue<null> | null> {
     const watched = await watchChildren(this.#zk, this.path, signal)
     if (watched === null) return this.#watchMissingDirectory(signal)
     const first = await this.#first(watched.value, signal)
     return first === null ? { value: null, changed: watched.changed } : null
   }
 
-  async #watchMissingDirectory(signal: AbortSignal | null): Promise<Watched<null> | null> {
+  async #watchMissingDirectory(signal: AbortSignal | null): Promise<WatchedValue<null> | null> {
     this.#hasMadeDirectory = this.#acl !== null
     try {
       if (this.#acl !== null) await ensureDirectory(this.#zk, this.path, this.#acl, signal)

@@ -2,11 +2,11 @@ import { type ZooKeeper } from '@tskeeper/client'
 import { checkRecipeArguments, checks, layouts, loggerOf, rules, SIGNAL_ONLY_HINTS, waitOptionsRule } from '../arguments.ts'
 import { acquireLease } from '../lock/acquire-lease.ts'
 import type { Lease } from '../lock/lease.ts'
-import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
+import { eitherSignal, isCausedByAbort } from '../lock/lease-loss-signal.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory } from '../nodes/directory.ts'
+import { logLoopFailure } from '../session/background-loop.ts'
 import { Cancellation, untilAborted } from '../session/cancellation.ts'
-import { logEnd } from '../session/keep-running.ts'
 import { backOffUntilConnected } from '../session/retry.ts'
 import { blockedByPredecessor, contenderData, type WaitQueueOptions } from '../wait-queue/contender-node.ts'
 import { exclusiveLockMarkers, type LayoutOptions } from '../wait-queue/layout.ts'
@@ -93,7 +93,7 @@ export class LeaderSelector {
       for (let terms = 0; terms < termsMax && !signal.aborted; terms += 1) await this.#serve(lead, signal)
     } catch (error) {
       if (signal.aborted && error === signal.reason) return
-      logEnd(this.#zk, `the candidate for ${this.path}`, error)
+      logLoopFailure(this.#zk, `the candidate for ${this.path}`, error)
       throw error
     }
   }
@@ -124,7 +124,7 @@ export class LeaderSelector {
           await lead(ending.signal, term)
           if (!ending.signal.aborted) stopping.abort()
         } catch (error) {
-          if (!isConsequence(error, ending.signal)) throw error
+          if (!isCausedByAbort(error, ending.signal)) throw error
         }
       },
       { signal: outer.signal },
@@ -139,7 +139,7 @@ export class LeaderSelector {
       await lead(term)
     } catch (error) {
       if (!term.signal.aborted) throw error
-      if (!isConsequence(error, term.signal))
+      if (!isCausedByAbort(error, term.signal))
         loggerOf(this.#zk).error(`leading ${this.path} failed after the term was lost`, { error })
       await backOffUntilConnected(this.#zk, signal, 1)
     }

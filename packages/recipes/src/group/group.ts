@@ -9,11 +9,11 @@ import {
   WAIT_OPTIONS,
 } from '../arguments.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
-import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/follower.ts'
+import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath, listDirectory } from '../nodes/directory.ts'
 import { type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
-import { MaintainedNode, maintain } from './maintained-node.ts'
+import { MaintainedNode, untilNodeCreated } from './maintained-node.ts'
 
 /** The members of a group, and the changes since the previous view. */
 export interface GroupView {
@@ -73,7 +73,7 @@ export class Group {
 
   /** Joins the group. Resolves when other clients can see the member. To leave, close the returned node. */
   async join(id: string, data: DataInput = '', options?: WaitOptions): Promise<MaintainedNode> {
-    return maintain(new MaintainedNode(this.#zk, childPath(this.path, id), data, this.#access), options)
+    return untilNodeCreated(new MaintainedNode(this.#zk, childPath(this.path, id), data, this.#access), options)
   }
 
   /** The ids of the members now. */

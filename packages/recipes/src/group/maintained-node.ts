@@ -22,13 +22,13 @@ import { checkDirectory, rootClientOf } from '../nodes/directory.ts'
 import { createEphemeral } from '../nodes/ephemeral.ts'
 import { GuardedWrite } from '../nodes/guarded-write.ts'
 import { deleteOwnEphemeral } from '../nodes/protected-create.ts'
+import { markMaybeApplied } from '../session/applied-writes.ts'
+import { logLoopFailure, sleepWhileOpen } from '../session/background-loop.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
-import { asUncertain } from '../session/changes.ts'
-import { idle, logEnd } from '../session/keep-running.ts'
 import { exponentialDelayMs, isSessionOver, retryInSession, untilConnected } from '../session/retry.ts'
-import { withinSession } from '../session/session-monitor.ts'
+import { untilDoneOrExpired } from '../session/session-monitor.ts'
 import { watchNode } from '../session/shared-watch.ts'
-import { Latest } from '../state/latest.ts'
+import { LatestValue } from '../state/latest-value.ts'
 
 /**
  * The maintained nodes of each client, by path on the server. Two objects for one path in one session would overwrite each
@@ -51,7 +51,7 @@ interface Content {
 }
 
 /** Returns the argument of a node's latest update that has not been refused. */
-export let inputOf: (node: MaintainedNode) => DataInput
+export let latestUpdateInput: (node: MaintainedNode) => DataInput
 
 /** Waits for the outcome of an update. */
 export type UpdateOutcome = (options: WaitOptions | undefined) => Promise<void>
@@ -96,7 +96,7 @@ export class MaintainedNode implements AsyncDisposable {
   readonly #serverPath: string
   readonly #acl: readonly Acl[]
   readonly #closeController = new AbortController()
-  readonly #state = new Latest<MaintainedState>({ type: 'absent' })
+  readonly #state = new LatestValue<MaintainedState>({ type: 'absent' })
   readonly #loop: Promise<void>
   /** Resolves when the node has been deleted after `close`. */
   #deleted: Promise<void> = Promise.resolve()
@@ -113,7 +113,7 @@ export class MaintainedNode implements AsyncDisposable {
   #wasPresent = false
 
   static {
-    inputOf = (node) => node.#content.input
+    latestUpdateInput = (node) => node.#content.input
     startUpdate = (node, data) => node.#startUpdate(data)
     checks.checkMethods(
       MaintainedNode.prototype,
@@ -203,7 +203,7 @@ export class MaintainedNode implements AsyncDisposable {
       try {
         await this.#untilRevision(content.revision, options)
       } catch (error) {
-        throw content.refusal ?? (isMaintained ? asUncertain(error, this.path) : error)
+        throw content.refusal ?? (isMaintained ? markMaybeApplied(error, this.path) : error)
       }
       if (content.refusal !== null) throw content.refusal
       // This update was skipped in favour of a later one, which was then refused.
@@ -234,11 +234,11 @@ export class MaintainedNode implements AsyncDisposable {
     } catch (error) {
       cause = error
     }
-    if (!signal.aborted) logEnd(this.#zk, `maintaining ${this.path}`, cause)
+    if (!signal.aborted) logLoopFailure(this.#zk, `maintaining ${this.path}`, cause)
     this.#closeController.abort(cause)
     // A refused delete is logged and retried. Otherwise it fails only without a session, and the node disappears with that.
     this.#deleted = this.#deleteOwnNode(predecessor).catch(() => undefined)
-    await withinSession(this.#zk, this.#zk.sessionId, this.#deleted)
+    await untilDoneOrExpired(this.#zk, this.#zk.sessionId, this.#deleted)
     void this.#deleted.then(() => {
       if (nodesOf(this.#zk).get(this.#serverPath) === this) nodesOf(this.#zk).delete(this.#serverPath)
     })
@@ -272,7 +272,7 @@ export class MaintainedNode implements AsyncDisposable {
 
   #backOff(): Promise<void> {
     this.#waking = new AbortController()
-    return idle(this.#zk, exponentialDelayMs(RETRY_MS, RETRY_MS_MAX, ++this.#failures), this.#waking.signal)
+    return sleepWhileOpen(this.#zk, exponentialDelayMs(RETRY_MS, RETRY_MS_MAX, ++this.#failures), this.#waking.signal)
   }
 
   /** Creates the node and keeps its data up to date. Returns when the node is gone. */
@@ -366,7 +366,7 @@ export class MaintainedNode implements AsyncDisposable {
 }
 
 /** Waits until a new maintained node exists, and returns it. On failure, closes the node in the background. */
-export async function maintain(node: MaintainedNode, options: WaitOptions | undefined): Promise<MaintainedNode> {
+export async function untilNodeCreated(node: MaintainedNode, options: WaitOptions | undefined): Promise<MaintainedNode> {
   try {
     await node.ready(options)
     return node

@@ -2,7 +2,7 @@ import type { ZooKeeper } from '@tskeeper/client'
 import { checks, LEASE_METHODS } from '../arguments.ts'
 import { awaitCleanup, type CleanupOptions } from '../session/cancellation.ts'
 import { type Lease, leaseAsJson } from './lease.ts'
-import { LossSignal } from './loss-signal.ts'
+import { LeaseLossSignal } from './lease-loss-signal.ts'
 
 /** Combines several leases. It is lost when any of them is lost, and releases them in reverse order. */
 export class JointLease implements Lease {
@@ -10,7 +10,7 @@ export class JointLease implements Lease {
   readonly leases: readonly Lease[]
   readonly #zk: ZooKeeper
   /** Reading a lease's `aborted` checks its session. If the lease is lost, its abort listener aborts this signal, too. */
-  readonly #loss = new LossSignal(() => void this.leases.some((lease) => lease.signal.aborted))
+  readonly #loss = new LeaseLossSignal(() => void this.leases.some((lease) => lease.signal.aborted))
   readonly #stops: (() => void)[] = []
   #released: Promise<void> | null = null
 

@@ -5,9 +5,9 @@ import { checks, LEASE_METHODS } from '../arguments.ts'
 import { childPath } from '../nodes/directory.ts'
 import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { retryInSession } from '../session/retry.ts'
-import { monitorSession, type SessionMonitor, withinSession } from '../session/session-monitor.ts'
+import { monitorSession, type SessionMonitor, untilDoneOrExpired } from '../session/session-monitor.ts'
 import { type ContenderNode, deleteContender, forgetContender, isContenderLost } from '../wait-queue/contender-node.ts'
-import { LossSignal } from './loss-signal.ts'
+import { LeaseLossSignal } from './lease-loss-signal.ts'
 
 /**
  * A granted lock, permit or leadership. It is valid until `signal` is aborted.
@@ -66,7 +66,7 @@ export async function withLease<T, L extends Lease>(acquiring: Promise<L>, task:
 }
 
 /** Waits for a cleanup such as a release, but returns without an error when the signal is aborted. */
-export async function untilGivenBack(signal: AbortSignal, work: Promise<unknown>): Promise<void> {
+export async function untilReleased(signal: AbortSignal, work: Promise<unknown>): Promise<void> {
   try {
     await unlessAborted(signal, work)
   } catch (error) {
@@ -75,16 +75,16 @@ export async function untilGivenBack(signal: AbortSignal, work: Promise<unknown>
 }
 
 /** Wraps a lease for `await using`. Disposal releases it, but stops waiting for that when the signal is aborted. */
-export function forThisBlock(lease: Lease, signal: AbortSignal): AsyncDisposable {
+export function scopedLease(lease: Lease, signal: AbortSignal): AsyncDisposable {
   // A refused release is logged and repeated. To reject here would lose the claim or permit that the block returns.
-  return { [Symbol.asyncDispose]: () => untilGivenBack(signal, lease.release()).catch(() => undefined) }
+  return { [Symbol.asyncDispose]: () => untilReleased(signal, lease.release()).catch(() => undefined) }
 }
 
 /** A lease that is backed by one ephemeral node. */
 export class NodeLease implements Lease {
   readonly #contender: ContenderNode
   readonly #fencingToken: bigint
-  readonly #loss = new LossSignal(() => this.#session?.check())
+  readonly #loss = new LeaseLossSignal(() => this.#session?.check())
   #session: SessionMonitor | null = null
   #released: Promise<void> | null = null
   #exchanging: Promise<unknown> | null = null
@@ -160,7 +160,7 @@ export class NodeLease implements Lease {
       () => forgetContender(contender),
       () => deleteContender(contender),
     )
-    return leaving === undefined ? deleteContender(contender) : withinSession(contender.zk, contender.sessionId, leaving)
+    return leaving === undefined ? deleteContender(contender) : untilDoneOrExpired(contender.zk, contender.sessionId, leaving)
   }
 
   /** Records that the node is gone, so that `release` does not delete a successor at its path. */

@@ -2,7 +2,7 @@ import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks, LOCK_METHODS, rules } from '../arguments.ts'
 import { Cancellation, type WaitOptions, withDefaultDeadline } from '../session/cancellation.ts'
 import { JointLease, releaseAll } from './joint-lease.ts'
-import { type Acquirable, type Lease, untilGivenBack, withLease } from './lease.ts'
+import { type Acquirable, type Lease, untilReleased, withLease } from './lease.ts'
 import { LOCK_OPTIONS, Lock, type LockOptions } from './lock.ts'
 
 const LOCKS = rules.list('an array of locks', rules.implementing('a lock; MultiLock.of(zk, paths) takes paths', 'acquire'))
@@ -78,7 +78,7 @@ export class MultiLock implements Acquirable {
       for (const lease of leases) lease.signal.throwIfAborted()
       return new JointLease(this.path, leases, this.#zk)
     } catch (error) {
-      await untilGivenBack(signal, releaseAll(leases))
+      await untilReleased(signal, releaseAll(leases))
       signal.throwIfAborted()
       throw error
     }
@@ -97,11 +97,11 @@ export class MultiLock implements Acquirable {
       }
       if (leases.length === this.#locks.length) return new JointLease(this.path, leases, this.#zk)
     } catch (error) {
-      await untilGivenBack(signal, releaseAll(leases))
+      await untilReleased(signal, releaseAll(leases))
       signal.throwIfAborted()
       throw error
     }
-    await untilGivenBack(signal, releaseAll(leases))
+    await untilReleased(signal, releaseAll(leases))
     return null
   }
 

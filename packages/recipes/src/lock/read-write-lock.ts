@@ -11,7 +11,7 @@ import {
 } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, nameOf, parentOf } from '../nodes/directory.ts'
-import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { unlessAborted, type WaitOptions, withCancellation } from '../session/cancellation.ts'
 import { type BlockingRule, blockedByPredecessor, contenderData, type WaitQueueOptions } from '../wait-queue/contender-node.ts'
 import { exclusiveLockMarkers, isKazoo, type LayoutOptions } from '../wait-queue/layout.ts'
 import { parseSequentialName } from '../wait-queue/sequence.ts'
@@ -114,7 +114,9 @@ export class ReadWriteLock {
     const end = name.lastIndexOf(kind)
     const exchanging = writing.exchange(`${name.slice(0, end)}${this.#readKind}${name.slice(end + kind.length)}`)
     try {
-      return await within(this.#zk, `downgrading ${writing.path}`, options, (signal) => unlessAborted(signal, exchanging))
+      return await withCancellation(this.#zk, `downgrading ${writing.path}`, options, (signal) =>
+        unlessAborted(signal, exchanging),
+      )
     } catch (error) {
       // If the server refuses the deletion, too, the node disappears with its session.
       exchanging

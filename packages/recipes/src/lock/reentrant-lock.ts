@@ -1,7 +1,7 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { ACQUIRE_OPTIONS, checkRecipeArguments, checks, LEASE_METHODS, type Rule, rules, TRY_OPTIONS } from '../arguments.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
-import { type Lease, leaseAsJson, untilGivenBack, withLease } from './lease.ts'
+import { type Lease, leaseAsJson, untilReleased, withLease } from './lease.ts'
 import { LOCK_OPTIONS, Lock, type LockOptions } from './lock.ts'
 
 interface Hold {
@@ -82,7 +82,7 @@ export class ReentrantLock {
       if (lease.signal.aborted) throw lost(this.path, lease)
       return new Entry(this.#zk, lease, () => this.#leave(owner, hold))
     } catch (error) {
-      await untilGivenBack(cancellation.signal, this.#leave(owner, hold))
+      await untilReleased(cancellation.signal, this.#leave(owner, hold))
       throw error
     }
   }

@@ -15,7 +15,7 @@ import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath, listDirectory } from '../nodes/directory.ts'
 import {
   Cancellation,
-  firstOf,
+  raceWithSignal,
   unlessAborted,
   untilAborted,
   type WaitOptions,
@@ -36,7 +36,7 @@ import {
 import { isKazoo, type LayoutOptions, WAIT_QUEUE_MARKERS } from '../wait-queue/layout.ts'
 import { parseSequence } from '../wait-queue/sequence.ts'
 import { JointLease, releaseAll } from './joint-lease.ts'
-import { forThisBlock, type Lease, NodeLease, untilGivenBack, withLease } from './lease.ts'
+import { type Lease, NodeLease, scopedLease, untilReleased, withLease } from './lease.ts'
 import { Lock } from './lock.ts'
 
 /** Options of a semaphore. */
@@ -138,7 +138,7 @@ export class Semaphore {
     return withServerDeadline(this.#zk, `asking for ${this.path}`, options, async (signal) => {
       const turn = await this.#lock.tryAcquire({ signal })
       if (turn === null) return null
-      await using _ = forThisBlock(turn, signal)
+      await using _ = scopedLease(turn, signal)
       if ((await this.#countTaken(signal)) + permits > this.permitsMax) return null
       return await this.#takeAll(permits, turn.signal, signal).catch((error: unknown) => {
         if (error instanceof PlaceLostError) return null
@@ -175,7 +175,7 @@ export class Semaphore {
     cancellation.sighting = null
     cancellation.isHeadWaiting = true
     const turn = await this.#lock.acquire({ signal })
-    await using _ = forThisBlock(turn, signal)
+    await using _ = scopedLease(turn, signal)
     await this.#untilPermitsFree(permits, turn.signal, cancellation)
     return await this.#takeAll(permits, turn.signal, signal)
   }
@@ -185,11 +185,11 @@ export class Semaphore {
     const leases: Lease[] = []
     try {
       while (leases.length < permits) leases.push(await this.#takeOne(signal))
-      await this.#warnOfRivals(signal)
+      await this.#warnOfMixedRecipes(signal)
       turnSignal.throwIfAborted()
       return permits === 1 && leases[0] !== undefined ? leases[0] : new JointLease(this.path, leases, this.#zk)
     } catch (error) {
-      await untilGivenBack(signal, releaseAll(leases))
+      await untilReleased(signal, releaseAll(leases))
       if (turnSignal.aborted && !signal.aborted)
         throw new PlaceLostError(`the internal lock of ${this.path} was lost`, { cause: error })
       throw error
@@ -200,7 +200,7 @@ export class Semaphore {
    * Warns if another recipe on this path would break the limit. That is a semaphore with the other layout, whose permits are not
    * counted here, or a lock or election if this semaphore has a single permit.
    */
-  async #warnOfRivals(signal: AbortSignal): Promise<void> {
+  async #warnOfMixedRecipes(signal: AbortSignal): Promise<void> {
     const kinds = [...(this.permitsMax === 1 ? WAIT_QUEUE_MARKERS : []), ...(this.#isKazoo ? [] : [layouts.LEASE])]
     const names = await childrenIfReadable(this.#zk, this.path, signal)
     warnOfMixedRecipes(this.#zk, this.path, names, kinds)
@@ -220,7 +220,7 @@ export class Semaphore {
       if (leases === null || this.#count(leases.value) + permits <= this.permitsMax) return
       const oldest = layouts.parseWaitQueue(leases.value, [layouts.LEASE])[0]?.name ?? leases.value[0] ?? ''
       cancellation.sighting = { head: childPath(this.#waitQueue.directory, oldest), waiterCount }
-      await firstOf(signal, [leases.changed, lost])
+      await raceWithSignal(signal, [leases.changed, lost])
     }
   }
 

@@ -1,6 +1,6 @@
 import { decodeText, type ZooKeeper } from '@tskeeper/client'
 import { ACL_OPTIONS, checkRecipeArguments, checks, printableRule, SERVER_CALL_SIGNATURE, WAIT_OPTIONS } from '../arguments.ts'
-import { MaintainedNode, maintain } from '../group/maintained-node.ts'
+import { MaintainedNode, untilNodeCreated } from '../group/maintained-node.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath, listDirectory, readNode } from '../nodes/directory.ts'
 import { type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
@@ -49,7 +49,7 @@ export class NameRegistry {
 
   /** Binds a name, waiting while another session holds it. Close the returned node to release the name. */
   async bind(name: string, target: string, options?: WaitOptions): Promise<MaintainedNode> {
-    return maintain(new MaintainedNode(this.#zk, childPath(this.path, name), target, this.#access), options)
+    return untilNodeCreated(new MaintainedNode(this.#zk, childPath(this.path, name), target, this.#access), options)
   }
 
   /** Returns the text bound to a name, or null if the name is not bound. */

@@ -13,6 +13,7 @@ import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath, isContainer, listDirectory, nameOf, pinContainer } from '../nodes/directory.ts'
 import { createPersistent } from '../nodes/persistent.ts'
 import { createProtected, deleteGuaranteed } from '../nodes/protected-create.ts'
+import { AppliedWrites } from '../session/applied-writes.ts'
 import {
   Cancellation,
   unlessAborted,
@@ -20,7 +21,6 @@ import {
   withDefaultDeadline,
   withServerDeadline,
 } from '../session/cancellation.ts'
-import { Changes } from '../session/changes.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 
 /** A child that exists only within one transaction. */
@@ -133,7 +133,7 @@ export class UniqueIds {
   async nextName(prefix: string, data = '', options?: WaitOptions): Promise<{ readonly name: string; readonly path: string }> {
     const create = { directory: this.path, kind: prefix, data, acl: this.#acl, mode: 'persistent-sequential' } as const
     const { path } = await withServerDeadline(this.#zk, `asking ${this.path} for a name`, options, (signal) =>
-      Changes.reported(this.path, async (changes) => {
+      AppliedWrites.reported(this.path, async (changes) => {
         signal.throwIfAborted()
         this.#directory ??= this.#keepDirectory()
         await unlessAborted(signal, this.#directory)

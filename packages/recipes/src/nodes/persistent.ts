@@ -5,8 +5,8 @@
 // persistent child, the pin (see `directory.ts`). Where the server cannot tell the type, each recipe guesses it from the node's Stat.
 
 import { type Acl, type DataInput, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
+import type { AppliedWrites } from '../session/applied-writes.ts'
 import { unlessAborted } from '../session/cancellation.ts'
-import type { Changes } from '../session/changes.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import { createInDirectory, isContainer, parentOf, pinContainer } from './directory.ts'
 
@@ -16,7 +16,7 @@ export interface PersistentCreate {
   readonly data: DataInput
   readonly acl: readonly Acl[]
   /** Records the create, if the caller's error must report it. */
-  readonly changes?: Changes
+  readonly changes?: AppliedWrites
 }
 
 /**

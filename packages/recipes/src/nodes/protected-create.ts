@@ -7,8 +7,8 @@
 
 import { type Acl, type CreatedNode, type DataInput, isZooKeeperError, retries, type ZooKeeper } from '@tskeeper/client'
 import { loggerOf } from '../arguments.ts'
+import type { AppliedWrites } from '../session/applied-writes.ts'
 import { pause } from '../session/cancellation.ts'
-import type { Changes } from '../session/changes.ts'
 import {
   backOffUntilConnected,
   exponentialDelayMs,
@@ -18,7 +18,7 @@ import {
   retryInSession,
   untilConnected,
 } from '../session/retry.ts'
-import { monitorSession, withinSession } from '../session/session-monitor.ts'
+import { monitorSession, untilDoneOrExpired } from '../session/session-monitor.ts'
 import { childPath, createInDirectory, createInWaitQueueDirectory } from './directory.ts'
 import { GuardedWrite } from './guarded-write.ts'
 
@@ -34,7 +34,7 @@ export interface ProtectedCreate {
   readonly acl: readonly Acl[]
   readonly mode: ProtectedMode
   /** Records the create, if the caller's error must report it. */
-  readonly changes?: Changes
+  readonly changes?: AppliedWrites
   /** Called directly after each attempt, so that a request of the caller shares its round trip. */
   readonly onSent?: (() => void) | undefined
 }
@@ -91,7 +91,7 @@ export async function deleteGuaranteed(zk: ZooKeeper, path: string, signal: Abor
  * Like `deleteOwnEphemeral`, but also resolves when the session may have expired. The deletion then continues in the background.
  */
 export function deleteOwnEphemeralOrExpire(zk: ZooKeeper, path: string, sessionId: bigint, czxid?: bigint): Promise<void> {
-  return withinSession(zk, sessionId, deleteOwnEphemeral(zk, path, sessionId, czxid))
+  return untilDoneOrExpired(zk, sessionId, deleteOwnEphemeral(zk, path, sessionId, czxid))
 }
 
 /**

@@ -12,14 +12,14 @@ import {
 import { Group } from '../group/group.ts'
 import type { MaintainedNode } from '../group/maintained-node.ts'
 import type { Lease } from '../lock/lease.ts'
+import { eitherSignal, isCausedByAbort } from '../lock/lease-loss-signal.ts'
 import { Lock } from '../lock/lock.ts'
-import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath, listDirectory } from '../nodes/directory.ts'
+import { backoffMs, logLoopFailure, sleepWhileOpen } from '../session/background-loop.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
-import { backoffMs, idle, logEnd } from '../session/keep-running.ts'
 import { isClientTerminated } from '../session/retry.ts'
-import { formatList, parseLists, shareByLists, shareOf } from './shares.ts'
+import { assignedShards, assignShardsByLists, formatShardList, parseShardLists } from './shard-assignment.ts'
 
 /** Options of a member. */
 export interface PartitionerOptions extends AccessOptions {
@@ -126,7 +126,7 @@ export class Partitioner {
     using stopController = eitherSignal(stopping.signal, failing.signal)
     const failures: unknown[] = []
     const fail = (error: unknown): void => {
-      if (!isConsequence(error, stopController.signal)) logEnd(this.#zk, `taking part in ${this.path}`, error)
+      if (!isCausedByAbort(error, stopController.signal)) logLoopFailure(this.#zk, `taking part in ${this.path}`, error)
       if (!stopController.signal.aborted) failures.push(error)
       failing.abort(error)
     }
@@ -150,8 +150,9 @@ export class Partitioner {
     let checking = new AbortController()
     try {
       for await (const { members } of this.#group.changes({ signal })) {
-        const lists = parseLists(members)
-        const share = lists === null ? shareOf(this.id, members.keys(), this.shards) : shareByLists(this.id, lists, this.shards)
+        const lists = parseShardLists(members)
+        const share =
+          lists === null ? assignedShards(this.id, members.keys(), this.shards) : assignShardsByLists(this.id, lists, this.shards)
         checking.abort()
         checking = new AbortController()
         // The check is only advice, so neither its end nor a refused read concerns the run.
@@ -172,7 +173,7 @@ export class Partitioner {
   }
 
   async #join(signal: AbortSignal): Promise<MaintainedNode> {
-    const list = encodeText(formatList(this.shards))
+    const list = encodeText(formatShardList(this.shards))
     const reading = checks
       .hooksOf(this.#zk)
       ?.quotaRoom(this.path, 'bytes')
@@ -233,7 +234,7 @@ export class Partitioner {
     using stopController = eitherSignal(lease.signal, signal)
     await using _ = lease
     // The member waits with the lock, so that the others do not report a shard without an owner.
-    if (failures > 0) await idle(this.#zk, backoffMs(this.#zk, failures), stopController.signal)
+    if (failures > 0) await sleepWhileOpen(this.#zk, backoffMs(this.#zk, failures), stopController.signal)
     // The shard may have moved during the grant. Work that waits for the abort event would then never end.
     if (stopController.signal.aborted) return failures
     const startMs = clock.monotonicMs()
@@ -243,7 +244,7 @@ export class Partitioner {
       await untilAborted(stopController.signal)
       return 0
     } catch (error) {
-      if (isConsequence(error, stopController.signal)) return 0
+      if (isCausedByAbort(error, stopController.signal)) return 0
       if (!this.#restarts) throw error
       loggerOf(this.#zk).error(`the work on the shard ${shard} of ${this.path} failed${signal.aborted ? '' : ', and restarts'}`, {
         error,
@@ -256,7 +257,7 @@ export class Partitioner {
   #warnIfSlow(shard: string, signal: AbortSignal): Disposable {
     const settled = new AbortController()
     const warnLater = async (): Promise<void> => {
-      await idle(this.#zk, HANDOVER_MS, settled.signal)
+      await sleepWhileOpen(this.#zk, HANDOVER_MS, settled.signal)
       if (settled.signal.aborted || isClientTerminated(this.#zk)) return
       checks.warn(
         `the work on the shard ${shard} of ${this.path} still runs ${HANDOVER_MS / 1000} s after its signal was aborted; the shard may have no owner until it settles`,

@@ -11,7 +11,7 @@ import {
   WAIT_SIGNATURE,
 } from '../arguments.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
-import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/follower.ts'
+import { CACHE_ITERATOR_SIGNATURE, type FollowOptions } from '../cache/watched-cache.ts'
 import { MaintainedNode, startUpdate, type UpdateOutcome } from '../group/maintained-node.ts'
 import type { AccessOptions } from '../nodes/acl-options.ts'
 import { checkDirectory, childPath } from '../nodes/directory.ts'

@@ -12,7 +12,7 @@ import { rootClientOf } from '../nodes/directory.ts'
 import { retryInSession } from '../session/retry.ts'
 
 /** The name of the temporary child that counts a claim. */
-export const ATTEMPT = '_tskeeper_attempt'
+export const ATTEMPT_NODE_NAME = '_tskeeper_attempt'
 
 /** The most entries that a client counts in memory. Beyond that, it forgets the least recently claimed. */
 const REMEMBERED_MAX = 1_000
@@ -28,7 +28,7 @@ export interface Attempt {
 }
 
 /** The claims that the servers have counted under an entry's present name. */
-export function claimsOf(stat: Stat): number {
+export function claimCountOf(stat: Stat): number {
   return (stat.cversion >> 1) - stat.aversion
 }
 
@@ -40,7 +40,7 @@ export function countAttempt(zk: ZooKeeper, path: string, stat: Stat, isCounted:
   const before = counts.get(key) ?? 0
   // An administrator's change of the ACL also raises `aversion` and so looks like an undone claim. Keep the difference from going
   // negative.
-  const count = before + 1 + Math.max(0, claimsOf(stat) - (isCounted ? 1 : 0))
+  const count = before + 1 + Math.max(0, claimCountOf(stat) - (isCounted ? 1 : 0))
   if (isCounted) return { count, undo: () => rewriteAcl(zk, path, stat.aversion) }
   counts.delete(key)
   counts.set(key, before + 1)

@@ -4,8 +4,8 @@
 import { type Acl, isZooKeeperError, retries, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { layouts } from '../arguments.ts'
 import { ensureDirectory, nameOf, parentOf } from '../nodes/directory.ts'
+import { AppliedWrites } from '../session/applied-writes.ts'
 import { unlessAborted } from '../session/cancellation.ts'
-import { Changes } from '../session/changes.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import { type Backlog } from './backlog.ts'
 import { keyMark, parseEntryName } from './entry-name.ts'
@@ -43,7 +43,7 @@ export async function cancelJobs(queue: Queue, jobs: JobSelector, signal: AbortS
   const firstNames = wanted.flatMap((name) => parseEntryName(name)?.firstName ?? [])
   const findAgain = (): Promise<string[]> =>
     read().then((backlog) => firstNames.flatMap((name) => backlog.currentName(name) ?? []))
-  return await Changes.reported(entries, async (changes) => {
+  return await AppliedWrites.reported(entries, async (changes) => {
     for (let names = wanted; ; names = await findAgain()) {
       const outcomes = []
       for (const name of names) outcomes.push(await remove(queue, name, changes, signal))
@@ -56,7 +56,7 @@ export async function cancelJobs(queue: Queue, jobs: JobSelector, signal: AbortS
 async function remove(
   { zk, path, acl }: Queue,
   name: string,
-  changes: Changes,
+  changes: AppliedWrites,
   signal: AbortSignal,
 ): Promise<'deleted' | 'claimed' | 'missing'> {
   const claim = `${path}/${layouts.CLAIMS}/${name}`

@@ -7,7 +7,7 @@
 import type { Acl, TimerHandle, ZooKeeper } from '@tskeeper/client'
 import { layouts } from '../arguments.ts'
 import { childPath, ensureDirectory, listDirectory } from '../nodes/directory.ts'
-import { firstOf } from '../session/cancellation.ts'
+import { raceWithSignal } from '../session/cancellation.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { type ContenderNode, createContender, deleteContender, sortWaitQueue } from '../wait-queue/contender-node.ts'
 import type { SequentialName } from '../wait-queue/sequence.ts'
@@ -146,7 +146,7 @@ export class Waiter implements Disposable {
   async #isOverdue(left: Promise<void>, expectedMs: number, signal: AbortSignal | null): Promise<boolean> {
     let graceMs = this.#crowdedSinceMs === null ? null : Math.min(POLL_MS, expectedMs)
     while (!(await settlesWithin(this.#contender.zk, graceMs ?? POLL_MS, [left], signal))) {
-      const hasWork = await firstOf<unknown>(signal, [left, this.#errand.hasWork()])
+      const hasWork = await raceWithSignal<unknown>(signal, [left, this.#errand.hasWork()])
       if (hasWork === undefined) break
       if (hasWork && graceMs !== null) return true
       graceMs = hasWork ? GRACE_MS : null
@@ -167,7 +167,7 @@ export async function settlesWithin(
   const expired = new Promise<'expired'>((resolve) => (expire = () => resolve('expired')))
   const timer = Number.isFinite(delayMs) ? zk.runtime.timers.after(delayMs, expire) : null
   try {
-    return (await firstOf<unknown>(signal, [...promises, expired])) !== 'expired'
+    return (await raceWithSignal<unknown>(signal, [...promises, expired])) !== 'expired'
   } finally {
     timer?.cancel()
   }

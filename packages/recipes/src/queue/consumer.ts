@@ -2,16 +2,16 @@
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks, failureReasonText, loggerOf, type Rule, rules } from '../arguments.ts'
-import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
+import { eitherSignal, isCausedByAbort } from '../lock/lease-loss-signal.ts'
 import { nameOf } from '../nodes/directory.ts'
+import { backoffMs, keepRunning } from '../session/background-loop.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
-import { backoffMs, keepRunning } from '../session/keep-running.ts'
 import { isQuotaOrMemoryError, isSessionOver } from '../session/retry.ts'
-import { withinSession } from '../session/session-monitor.ts'
-import { runLimited, TIME_LIMIT_RULE } from '../session/time-limit.ts'
+import { untilDoneOrExpired } from '../session/session-monitor.ts'
+import { runWithTimeLimit, TIME_LIMIT_RULE } from '../session/time-limit.ts'
 import { settlesWithin } from './client-wait-queue.ts'
+import { CrashIsolation, type QueueSettings } from './crash-isolation.ts'
 import { RANK_MAX } from './entry-name.ts'
-import { Isolation, type QueueSettings } from './isolation.ts'
 import { mayExceedCountQuota } from './quota-reserve.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
@@ -58,9 +58,9 @@ export interface ProcessOptions {
 }
 
 /** What a consumer can take at this moment. */
-export interface Slots {
+export interface ConsumerSlots {
   readonly free: number
-  readonly isolation: Isolation | null
+  readonly isolation: CrashIsolation | null
   /** Resolves when a slot is free. A consumer looks at the queue before that, directly behind its acknowledgements. */
   untilFree?(signal: AbortSignal): Promise<void>
 }
@@ -68,7 +68,7 @@ export interface Slots {
 /** The queue of a consumer. */
 interface Source<T> extends QueueSettings {
   /** Waits for entries. Returns none if isolation makes them wait for running jobs. */
-  take(slots: Slots, signal: AbortSignal): Promise<readonly TakenEntry[]>
+  take(slots: ConsumerSlots, signal: AbortSignal): Promise<readonly TakenEntry[]>
   /** Releases an entry without counting the attempt. Never rejects. */
   giveBack(entry: TakenEntry): Promise<void>
   /** Releases an entry, and takes only others for a while. */
@@ -120,9 +120,9 @@ function contextOf({ path, attempt, fencingToken }: TakenEntry, signalOf: () => 
 type Tasks = Set<Promise<void>>
 
 /** One call of `process`. */
-export class Consumer<T> implements Slots {
+export class Consumer<T> implements ConsumerSlots {
   /** Null if a crash costs the other jobs nothing, or if no job runs twice. */
-  readonly isolation: Isolation | null
+  readonly isolation: CrashIsolation | null
   readonly #zk: ZooKeeper
   readonly #source: Source<T>
   readonly #handler: JobHandler<T>
@@ -145,7 +145,7 @@ export class Consumer<T> implements Slots {
     this.#handler = handler
     this.#options = options
     const isolates = Number.isFinite(source.attemptsMax) && source.attemptsMax > 1
-    this.isolation = isolates ? new Isolation(zk, source, Number.isFinite(options.timeoutMs)) : null
+    this.isolation = isolates ? new CrashIsolation(zk, source, Number.isFinite(options.timeoutMs)) : null
   }
 
   get free(): number {
@@ -225,7 +225,7 @@ export class Consumer<T> implements Slots {
 
   /** Without servers, the work continues in the background, so that a shutdown does not wait for them forever. */
   #withinSession(work: Promise<void>): Promise<void> {
-    return withinSession(this.#zk, this.#zk.sessionId, work)
+    return untilDoneOrExpired(this.#zk, this.#zk.sessionId, work)
   }
 
   async #work(entry: TakenEntry): Promise<void> {
@@ -238,7 +238,9 @@ export class Consumer<T> implements Slots {
       return this.#withinSession(this.#putBack(entry, `the job cannot be decoded: ${failureReasonText(error)}`, null))
     }
     try {
-      await runLimited(this.#zk, entry, this.#options.timeoutMs, (signalOf) => this.#handler(job, contextOf(entry, signalOf)))
+      await runWithTimeLimit(this.#zk, entry, this.#options.timeoutMs, (signalOf) =>
+        this.#handler(job, contextOf(entry, signalOf)),
+      )
     } catch (error) {
       return this.#afterFailure(entry, error)
     }
@@ -253,7 +255,7 @@ export class Consumer<T> implements Slots {
         error,
       })
     if (signal.aborted) {
-      if (!isConsequence(error, signal)) report('has lost its claim, and returns to the queue')
+      if (!isCausedByAbort(error, signal)) report('has lost its claim, and returns to the queue')
       return entry.release()
     }
     const { delayMs, reportFault } = this.#backoff(entry, error)

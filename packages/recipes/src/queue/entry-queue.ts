@@ -4,9 +4,9 @@ import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper } 
 import { checks, copiedDataRule, layouts } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, ensureDirectory, markContainerUsed } from '../nodes/directory.ts'
-import { unlessAborted, type WaitOptions, within, withServerDeadline } from '../session/cancellation.ts'
+import { recheckMs } from '../session/background-loop.ts'
+import { unlessAborted, type WaitOptions, withCancellation, withServerDeadline } from '../session/cancellation.ts'
 import { coalesce } from '../session/coalesce.ts'
-import { recheckMs } from '../session/keep-running.ts'
 import {
   backOffUntilConnected,
   isQuotaOrMemoryError,
@@ -16,15 +16,15 @@ import {
   untilConnected,
 } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
-import { type Codec, encodeFor } from '../value/codec.ts'
+import { type Codec, encodeChecked } from '../value/codec.ts'
 import { cancelJobs, type JobSelector } from './cancel.ts'
-import { Claimer } from './claimer.ts'
 import { ClientWaitQueue, settlesWithin, type Waiter } from './client-wait-queue.ts'
-import { Consumer, type JobHandler, type ProcessOptions, type Slots } from './consumer.ts'
+import { Consumer, type ConsumerSlots, type JobHandler, type ProcessOptions } from './consumer.ts'
+import { EntryClaimer } from './entry-claimer.ts'
 import { type EntryName, entryKind, keyMark } from './entry-name.ts'
+import { type Choice, EntryPicker, type QueueListing } from './entry-picker.ts'
 import { EntryWriter } from './entry-writer.ts'
-import { type Choice, Picker, type QueueListing } from './picker.ts'
-import { keepView, readBacklog, watchBacklog } from './queue-view.ts'
+import { readBacklog, retainQueueView, watchBacklog } from './queue-view.ts'
 import { claimsSharingQuota, isNearlyFull } from './quota-reserve.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
@@ -37,7 +37,7 @@ const BATCH_MAX = 64
 /** Keeps the pause of a consumer that has no room for a place in line below a second. */
 const REFUSALS_COUNTED_MAX = 6
 
-const ONE_SLOT: Slots = { free: 1, isolation: null }
+const ONE_SLOT: ConsumerSlots = { free: 1, isolation: null }
 
 /** Claimed entries. There are none if isolation makes the consumer wait, which it must not do in line. */
 type Batch = readonly TakenEntry[]
@@ -74,14 +74,14 @@ export type Job<T, Plain> = [T] extends [never] ? Plain : T
 export class EntryQueue<T = never> {
   readonly path: string
   readonly zk: ZooKeeper
-  readonly #picker: Picker
+  readonly #picker: EntryPicker
   readonly #attemptsMax: number
   readonly #entries: string
   readonly #claims: string
   readonly #waitQueue: ClientWaitQueue
   readonly #acl: readonly Acl[]
   readonly #codec: Codec<T> | undefined
-  readonly #claimer: Claimer
+  readonly #claimer: EntryClaimer
   /** The directories that this object may have created since its last claim. */
   readonly #unused = new Set<string>()
   /** How many entries the next batch may have. It is small while claims fail, because of other consumers or a quota. */
@@ -93,14 +93,14 @@ export class EntryQueue<T = never> {
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
     this.path = checkDirectory(path)
     this.zk = zk
-    this.#picker = new Picker(zk, isRankTime)
+    this.#picker = new EntryPicker(zk, isRankTime)
     this.#attemptsMax = options.attemptsMax ?? Number.POSITIVE_INFINITY
     this.#entries = `${path}/${layouts.ENTRIES}`
     this.#claims = `${path}/${layouts.CLAIMS}`
     this.#acl = aclOf(options)
     this.#codec = options.codec
     this.#waitQueue = new ClientWaitQueue(zk, `${path}/${layouts.WAITING}`)
-    this.#claimer = new Claimer(zk, { path, acl: this.#acl, attemptsMax: this.#attemptsMax, picker: this.#picker })
+    this.#claimer = new EntryClaimer(zk, { path, acl: this.#acl, attemptsMax: this.#attemptsMax, picker: this.#picker })
   }
 
   /** The constructor arguments for the dead-letter queue `<path>/failed`. */
@@ -111,7 +111,7 @@ export class EntryQueue<T = never> {
   /** Adds an entry: see `EntryWriter`. The job is checked here, because its type depends on the codec. `call` is for that error. */
   async put(call: string, job: unknown, rank: number, dueMs: number, options: PutOptions | undefined): Promise<string | null> {
     const key = options?.deduplicationKey
-    const encoded = this.#codec === undefined ? job : encodeFor(this.zk, this.path, this.#codec, job as T)
+    const encoded = this.#codec === undefined ? job : encodeChecked(this.zk, this.path, this.#codec, job as T)
     const [data] = checks.checkArguments(call, { data: copiedDataRule }, [encoded as DataInput])
     const entry = { dueMs, kind: entryKind(rank), key: key === undefined ? null : keyMark(key), data, acl: this.#acl }
     return await withServerDeadline(this.zk, `putting into ${this.path}`, options, (signal) =>
@@ -134,9 +134,9 @@ export class EntryQueue<T = never> {
       path: this.path,
       acl: this.#acl,
       attemptsMax: this.#attemptsMax,
-      take: (slots: Slots, signal: AbortSignal) => this.#take(slots, signal),
+      take: (slots: ConsumerSlots, signal: AbortSignal) => this.#take(slots, signal),
       giveBack: (entry: TakenEntry) => this.#claimer.giveBack(entry.path, entry),
-      passOver: (entry: TakenEntry, delayMs: number) => this.#claimer.passOver(entry, delayMs),
+      passOver: (entry: TakenEntry, delayMs: number) => this.#claimer.skip(entry, delayMs),
       decode: (data: Uint8Array) => this.decode(data),
     }
     await new Consumer(this.zk, source, handler, options).run()
@@ -155,7 +155,7 @@ export class EntryQueue<T = never> {
 
   take(options: WaitOptions | undefined): Promise<TakenEntry> {
     const what = `waiting for an entry of ${this.path}`
-    return within(this.zk, what, options, async (signal) => (await this.#take(ONE_SLOT, signal))[0] as TakenEntry)
+    return withCancellation(this.zk, what, options, async (signal) => (await this.#take(ONE_SLOT, signal))[0] as TakenEntry)
   }
 
   /** Takes one particular entry. Returns null if another client has it, or it is gone. */
@@ -186,7 +186,7 @@ export class EntryQueue<T = never> {
   }
 
   /** Waits for entries. Idle clients wait in line, so that a new entry wakes only one. So do the losers of a race for an entry. */
-  async #take(slots: Slots, signal: AbortSignal): Promise<Batch> {
+  async #take(slots: ConsumerSlots, signal: AbortSignal): Promise<Batch> {
     for (let refusals = 0, standstills = 0, zxids = ''; ; ) {
       const { isCrowded } = this.#waitQueue
       let hasPolled = false
@@ -231,7 +231,7 @@ export class EntryQueue<T = never> {
     this.#unused.clear()
   }
 
-  async #tryNow(slots: Slots, signal: AbortSignal): Promise<Outcome> {
+  async #tryNow(slots: ConsumerSlots, signal: AbortSignal): Promise<Outcome> {
     await untilConnected(this.zk, signal)
     if (slots.untilFree !== undefined) {
       const listing = await this.readListing(signal)
@@ -244,7 +244,7 @@ export class EntryQueue<T = never> {
     return await this.#claim(names.slice(position, position + 1), null, null, signal).catch(unlessSessionOver)
   }
 
-  async #tryInWaitQueue(slots: Slots, signal: AbortSignal): Promise<Batch | null> {
+  async #tryInWaitQueue(slots: ConsumerSlots, signal: AbortSignal): Promise<Batch | null> {
     await slots.untilFree?.(signal)
     // The claim follows after one round trip, or after two with isolation.
     const errand = { acl: this.#acl, stayRoundTrips: slots.isolation === null ? 0.15 : 1.15, hasWork: this.#workProbe(signal) }
@@ -273,7 +273,7 @@ export class EntryQueue<T = never> {
         dueMs = 0
         return false
       }
-      keepView(this.zk, this.#entries)
+      retainQueueView(this.zk, this.#entries)
       const taken = await statOf(this.#claims)
       const unclaimedCount = entries.numChildren - taken.numChildren
       const balances = `${unclaimedCount} ${entries.cversion - taken.cversion}`
@@ -290,7 +290,7 @@ export class EntryQueue<T = never> {
   }
 
   /** The turn of the first waiter. If no entry is due, it resolves when that may have changed. */
-  async #claimOrWatch(slots: Slots, waiter: Waiter, signal: AbortSignal): Promise<Outcome> {
+  async #claimOrWatch(slots: ConsumerSlots, waiter: Waiter, signal: AbortSignal): Promise<Outcome> {
     const [claims, entries] = await Promise.all([
       watchChildren(this.zk, this.#claims, signal),
       watchBacklog(this.zk, this.#entries, signal),
@@ -311,7 +311,7 @@ export class EntryQueue<T = never> {
   /** Tries once to claim the first entries that are due. */
   async #claimDue(
     listing: QueueListing,
-    { free, isolation }: Slots,
+    { free, isolation }: ConsumerSlots,
     waiter: Waiter | null,
     signal: AbortSignal,
   ): Promise<Outcome> {
@@ -320,7 +320,12 @@ export class EntryQueue<T = never> {
     return await this.#claim(names, isolation, waiter, signal)
   }
 
-  async #choose(listing: QueueListing, count: number, isolation: Slots['isolation'], signal: AbortSignal): Promise<Choice> {
+  async #choose(
+    listing: QueueListing,
+    count: number,
+    isolation: ConsumerSlots['isolation'],
+    signal: AbortSignal,
+  ): Promise<Choice> {
     const choice = this.#picker.pick(listing, count, isolation)
     // This saves each entry of the batch a failed transaction. The claim deals with a refusal.
     if (choice.names.length > 0 && listing[1] === null)
@@ -330,7 +335,7 @@ export class EntryQueue<T = never> {
 
   async #claim(
     due: readonly EntryName[],
-    isolation: Slots['isolation'],
+    isolation: ConsumerSlots['isolation'],
     waiter: Waiter | null,
     signal: AbortSignal,
   ): Promise<Batch | null> {

@@ -25,8 +25,8 @@ import { layouts } from '../arguments.ts'
 import { childPath, ensureDirectory, rootClientOf } from '../nodes/directory.ts'
 import { createEphemeral } from '../nodes/ephemeral.ts'
 import { childrenOrNone, deleteOwnEphemeralOrExpire } from '../nodes/protected-create.ts'
+import { markMaybeApplied } from '../session/applied-writes.ts'
 import { pause, unlessAborted } from '../session/cancellation.ts'
-import { asUncertain } from '../session/changes.ts'
 import { backOffUntilConnected, isSessionOver, isTransient, retryAcrossSessions, untilConnected } from '../session/retry.ts'
 import { ClientWaitQueue, type Waiter } from './client-wait-queue.ts'
 import { readBacklog, warnIfTooLong } from './queue-view.ts'
@@ -154,7 +154,7 @@ export class EntryWriter {
       return await unlessAborted(signal, adding)
     } catch (error) {
       if (!signal.aborted) throw error
-      if (!this.#pending.delete(pending)) throw asUncertain(error, this.#entries)
+      if (!this.#pending.delete(pending)) throw markMaybeApplied(error, this.#entries)
       pending.resolve(null)
       throw error
     }

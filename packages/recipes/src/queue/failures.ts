@@ -18,7 +18,7 @@ export interface Failure {
 const FAILURES_PER_SWEEP = 16
 
 /** The node with the reason of an entry. Null unless the entry has failed and `queuePath` is a dead-letter queue. */
-export function reasonPathOf(queuePath: string, entry: EntryName): string | null {
+export function failureReasonPath(queuePath: string, entry: EntryName): string | null {
   const name = queuePath.endsWith('/failed') ? nameBeforeFailure(entry) : null
   return name === null ? null : `${queuePath}/reasons/${name}`
 }
@@ -38,16 +38,16 @@ function unlessForbidden(error: unknown): null {
  * Sweeps now and then, if there are more reasons than entries. Only failures add reasons, so calling this after each of them bounds
  * the leftovers.
  */
-export async function sweepSometimes(zk: ZooKeeper, failedPath: string): Promise<void> {
+export async function maybeSweepFailureReasons(zk: ZooKeeper, failedPath: string): Promise<void> {
   if (zk.runtime.random.next() * FAILURES_PER_SWEEP >= 1) return
   const count = async (name: string): Promise<number> =>
     (await zk.exists(`${failedPath}/${name}`).catch(() => null))?.numChildren ?? 0
   const [reasons, entries] = await Promise.all([count('reasons'), count('entries')])
-  if (reasons > entries) await sweepReasons(zk, failedPath)
+  if (reasons > entries) await sweepFailureReasons(zk, failedPath)
 }
 
 /** Deletes the reasons whose entries are gone: earlier releases and kazoo leave them behind. Never rejects. */
-export async function sweepReasons(zk: ZooKeeper, failedPath: string): Promise<void> {
+export async function sweepFailureReasons(zk: ZooKeeper, failedPath: string): Promise<void> {
   try {
     // A reason is created together with its entry. So the entries must be listed second.
     const reasons = await listDirectory(zk, `${failedPath}/reasons`, null)

@@ -2,13 +2,13 @@
 
 import { isZooKeeperError } from '@tskeeper/client'
 import { layouts } from '../arguments.ts'
-import { forThisBlock } from '../lock/lease.ts'
+import { scopedLease } from '../lock/lease.ts'
 import { childPath, readNode } from '../nodes/directory.ts'
 import { unlessAborted, type WaitOptions, withServerDeadline } from '../session/cancellation.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
 import { compareEntries, type EntryName, isDelayed } from './entry-name.ts'
 import { EntryQueue, type Job } from './entry-queue.ts'
-import { type Failure, readFailure, reasonPathOf, sweepReasons } from './failures.ts'
+import { type Failure, failureReasonPath, readFailure, sweepFailureReasons } from './failures.ts'
 import { readBacklog } from './queue-view.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
@@ -100,7 +100,7 @@ export async function* allFailures<T>(queue: EntryQueue<T>, signal: AbortSignal 
 }
 
 async function failedNames({ zk, path }: EntryQueue, signal: AbortSignal): Promise<EntryName[]> {
-  await unlessAborted(signal, sweepReasons(zk, path))
+  await unlessAborted(signal, sweepFailureReasons(zk, path))
   return [...(await readBacklog(zk, `${path}/${layouts.ENTRIES}`, signal)).all()].sort(compareEntries)
 }
 
@@ -127,11 +127,11 @@ async function readJob(failed: EntryQueue, name: EntryName): Promise<FailedJob |
       withServerDeadline(zk, `${what} ${path}`, options, async (signal) => {
         const entry = await failed.takeNamed(name, signal)
         if (entry === null) return false
-        await using _ = forThisBlock(entry, signal)
+        await using _ = scopedLease(entry, signal)
         await end(entry, signal)
         return true
       })
-  const failure = await readFailure(zk, reasonPathOf(failed.path, name), node.stat)
+  const failure = await readFailure(zk, failureReasonPath(failed.path, name), node.stat)
   const job = { path, data: node.data, ...failure, requeue: ending('requeuing', (entry, signal) => entry.requeue({ signal })) }
   // Not enumerable, so that test snapshots written with earlier releases still match.
   const discard = { value: ending('discarding', (entry, signal) => entry.acknowledge({ signal })) }

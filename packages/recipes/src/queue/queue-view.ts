@@ -11,8 +11,8 @@
 import { isZooKeeperError, retries, type Stat, type WatchEvent, type WatchHandle, type ZooKeeper } from '@tskeeper/client'
 import { checks } from '../arguments.ts'
 import { listDirectory, nameOf, parentOf, rootClientOf } from '../nodes/directory.ts'
+import { sleepWhileOpen } from '../session/background-loop.ts'
 import { unlessAborted } from '../session/cancellation.ts'
-import { idle } from '../session/keep-running.ts'
 import { isSessionOver, isTransient, retryAcrossSessions } from '../session/retry.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import { Backlog } from './backlog.ts'
@@ -82,7 +82,7 @@ export async function watchBacklog(
 }
 
 /** Keeps the view of an idle consumer. Otherwise the next change would make all of them list the queue at once. */
-export function keepView(zk: ZooKeeper, directory: string): void {
+export function retainQueueView(zk: ZooKeeper, directory: string): void {
   const view = viewOf(zk, directory)
   if (view !== undefined) view.isUsed = true
 }
@@ -162,7 +162,7 @@ class QueueView {
   async #untilUnused(): Promise<void> {
     while (this.isUsed && !this.#end.signal.aborted) {
       this.isUsed = false
-      await idle(this.#zk, UNUSED_MS, this.#end.signal)
+      await sleepWhileOpen(this.#zk, UNUSED_MS, this.#end.signal)
     }
   }
 

@@ -12,20 +12,20 @@ import {
 import { leaseAsJson, type NodeLease } from '../lock/lease.ts'
 import { childPath, ensureDirectory, parentOf } from '../nodes/directory.ts'
 import { GuardedWrite } from '../nodes/guarded-write.ts'
-import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
-import { asUncertain, Changes } from '../session/changes.ts'
+import { AppliedWrites, markMaybeApplied } from '../session/applied-writes.ts'
+import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions, withCancellation } from '../session/cancellation.ts'
 import { backOffUntilConnected, isSessionOver, isTransient, retryInSession } from '../session/retry.ts'
-import { withinSession } from '../session/session-monitor.ts'
+import { untilDoneOrExpired } from '../session/session-monitor.ts'
 import type { Attempt } from './attempts.ts'
+import type { QueueSettings } from './crash-isolation.ts'
 import { type EntryName, entryKind, isRepeater, nameBeforeFailure, RANK_MAX, retryName } from './entry-name.ts'
-import { type Failure, reasonPathOf, sweepSometimes } from './failures.ts'
-import type { QueueSettings } from './isolation.ts'
-import type { Picker } from './picker.ts'
+import type { EntryPicker } from './entry-picker.ts'
+import { type Failure, failureReasonPath, maybeSweepFailureReasons } from './failures.ts'
 import { hasQuotaForFailureReason, mayExceedCountQuota, reclaimQuota, withQuotaAdvice } from './quota-reserve.ts'
 
 /** The queue of an entry. */
-export interface Origin extends QueueSettings {
-  readonly picker: Picker
+export interface SourceQueue extends QueueSettings {
+  readonly picker: EntryPicker
 }
 
 /** The node that replaces an entry after `retry`, `fail` or `requeue`. */
@@ -88,7 +88,7 @@ export class TakenEntry implements AsyncDisposable {
   declare readonly failure: Failure | null
   readonly #zk: ZooKeeper
   readonly #claim: NodeLease
-  readonly #queue: Origin
+  readonly #queue: SourceQueue
   readonly #name: EntryName
   readonly #undoAttempt: Attempt['undo']
   readonly #takenMs: number
@@ -114,7 +114,7 @@ export class TakenEntry implements AsyncDisposable {
   /** @internal */
   constructor(
     zk: ZooKeeper,
-    queue: Origin,
+    queue: SourceQueue,
     entry: Pick<TakenEntry, 'path' | 'data' | 'attempt' | 'failure'> & Pick<Attempt, 'undo'> & { readonly name: EntryName },
     claim: NodeLease,
   ) {
@@ -228,7 +228,7 @@ export class TakenEntry implements AsyncDisposable {
    * The attempt counts.
    */
   release(options?: CleanupOptions): Promise<void> {
-    const releasing = withinSession(this.#zk, this.#claim.sessionId, this.#release())
+    const releasing = untilDoneOrExpired(this.#zk, this.#claim.sessionId, this.#release())
     return awaitCleanup(this.#zk, `the release of ${this.path}`, options, releasing)
   }
 
@@ -253,25 +253,25 @@ export class TakenEntry implements AsyncDisposable {
     const earlier = [...this.#endings.values()]
     const ended =
       this.#endings.get(endReason) ??
-      Changes.reported(this.path, async (changes) => {
+      AppliedWrites.reported(this.path, async (changes) => {
         if (earlier.length > 0 && (await Promise.allSettled(earlier)).some(({ status }) => status === 'fulfilled')) {
           const message = `${this.path} is finished already: call only one of acknowledge, retry and fail`
           throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
         }
         await this.#replace(successor, changes)
-        if (successor?.reason !== undefined) void sweepSometimes(this.#zk, `${this.#queue.path}/${layouts.FAILED}`)
+        if (successor?.reason !== undefined) void maybeSweepFailureReasons(this.#zk, `${this.#queue.path}/${layouts.FAILED}`)
       })
     this.#endings.set(endReason, ended)
     if (options === undefined) return await ended
-    await within(this.#zk, `${endReason} ${this.path}`, options, (signal) =>
+    await withCancellation(this.#zk, `${endReason} ${this.path}`, options, (signal) =>
       unlessAborted(signal, ended).catch((error: unknown) => {
-        throw signal.aborted ? asUncertain(error, this.path) : error
+        throw signal.aborted ? markMaybeApplied(error, this.path) : error
       }),
     )
   }
 
   /** Deletes the claim and the entry, and creates the entry's successor, all in one transaction. */
-  async #replace(successor: Successor | null, changes: Changes): Promise<void> {
+  async #replace(successor: Successor | null, changes: AppliedWrites): Promise<void> {
     let hasReasons =
       (successor?.reason !== undefined && (await hasQuotaForFailureReason(this.#zk, this.#queue.path))) ||
       typeof this.failure?.reason === 'string'
@@ -310,7 +310,7 @@ export class TakenEntry implements AsyncDisposable {
     return (await mayExceedCountQuota(this.#zk, this.#queue.path)) && (await reclaimQuota(this.#zk, this.#queue.path, 1))
   }
 
-  async #commit(claim: GuardedWrite, successor: Successor | null, hasReasons: boolean, changes: Changes): Promise<void> {
+  async #commit(claim: GuardedWrite, successor: Successor | null, hasReasons: boolean, changes: AppliedWrites): Promise<void> {
     const reason = hasReasons ? successor?.reason : undefined
     const transaction = this.#zk.transaction().delete(this.#claim.path).delete(this.path)
     this.#checkClaim()
@@ -325,7 +325,7 @@ export class TakenEntry implements AsyncDisposable {
       if (reason !== undefined) transaction.create(reason.path, reason.text, { acl: options.acl })
       this.#checkClaim()
     }
-    const ownReason = hasReasons ? reasonPathOf(this.#queue.path, this.#name) : null
+    const ownReason = hasReasons ? failureReasonPath(this.#queue.path, this.#name) : null
     const staysInQueue = successor !== null && parentOf(successor.path) === parentOf(this.path)
     if (ownReason !== null && !staysInQueue) transaction.delete(ownReason)
     if (await claim.attempt((once) => changes.track(this.#claim.deletedBy(transaction.commit(once))))) return

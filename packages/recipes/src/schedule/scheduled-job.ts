@@ -1,14 +1,14 @@
 import { type Acl, decodeText, encodeJson, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { ACL_OPTION_RULES, checkRecipeArguments, checks, loggerOf, rules, SIGNAL_ONLY_HINTS } from '../arguments.ts'
 import type { Lease } from '../lock/lease.ts'
+import { eitherSignal, isCausedByAbort } from '../lock/lease-loss-signal.ts'
 import { Lock } from '../lock/lock.ts'
-import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { type AccessOptions, aclOf } from '../nodes/acl-options.ts'
 import { checkDirectory, readNode } from '../nodes/directory.ts'
+import { backoffMs, keepRunning, logLoopFailure } from '../session/background-loop.ts'
 import { Cancellation, pause, unlessAborted } from '../session/cancellation.ts'
-import { backoffMs, keepRunning, logEnd } from '../session/keep-running.ts'
 import { retryInSession } from '../session/retry.ts'
-import { runLimited, TIME_LIMIT_RULE } from '../session/time-limit.ts'
+import { runWithTimeLimit, TIME_LIMIT_RULE } from '../session/time-limit.ts'
 
 /** Options of a scheduled job. */
 export interface ScheduledJobOptions extends AccessOptions {
@@ -143,7 +143,7 @@ export class ScheduledJob {
       await using lease = await lock.acquire({ signal: shutdown.signal })
       return await this.#lead(handler, lease, shutdown.signal)
     }).catch((error: unknown) => {
-      logEnd(this.#zk, `running ${this.path}`, error)
+      logLoopFailure(this.#zk, `running ${this.path}`, error)
       throw error
     })
   }
@@ -190,7 +190,7 @@ export class ScheduledJob {
       await pause(this.#zk, backoffMs(this.#zk, this.#failures), ending.signal)
     } catch (error) {
       const isFencedOff = error instanceof TransactionError && error.failedIndex === 0 && error.code === 'NO_NODE'
-      if (!isFencedOff && !isConsequence(error, ending.signal)) throw error
+      if (!isFencedOff && !isCausedByAbort(error, ending.signal)) throw error
     }
     return true
   }
@@ -201,12 +201,12 @@ export class ScheduledJob {
     try {
       await (this.#timeoutMs === undefined
         ? run(signal)
-        : runLimited(this.#zk, { signal }, this.#timeoutMs, (signalOf) => run(signalOf())))
+        : runWithTimeLimit(this.#zk, { signal }, this.#timeoutMs, (signalOf) => run(signalOf())))
       this.#failures = 0
       if (!signal.aborted) return true
     } catch (error) {
       this.#failures += 1
-      if (!isConsequence(error, signal)) {
+      if (!isCausedByAbort(error, signal)) {
         loggerOf(this.#zk).error(`the period ${dateOf(timeMs).toISOString()} of ${this.path} failed`, { error })
         return false
       }

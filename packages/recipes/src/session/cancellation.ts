@@ -136,13 +136,13 @@ function waitersOf(promise: Promise<unknown>): Set<Waiter> {
   return waiters
 }
 
-/** How many calls of `firstOf` and `unlessAborted` wait for a pending promise. Null if none ever has. */
+/** How many calls of `raceWithSignal` and `unlessAborted` wait for a pending promise. Null if none ever has. */
 export function waiterCount(promise: Promise<unknown>): number | null {
   return waitersByPromise.get(promise)?.size ?? null
 }
 
 /** As `Promise.race`, but rejects with the signal's reason as soon as that is aborted, and leaves nothing on pending promises. */
-export function firstOf<T>(signal: AbortSignal | null, promises: readonly Promise<T>[]): Promise<T> {
+export function raceWithSignal<T>(signal: AbortSignal | null, promises: readonly Promise<T>[]): Promise<T> {
   return new Promise((resolve, reject) => {
     const leaving =
       <Outcome>(settle: (outcome: Outcome) => void) =>
@@ -161,7 +161,7 @@ export function firstOf<T>(signal: AbortSignal | null, promises: readonly Promis
 
 /** As `promise`, but rejects with the signal's reason as soon as that is aborted. */
 export function unlessAborted<T>(signal: AbortSignal | null, promise: Promise<T>): Promise<T> {
-  return signal === null ? promise : firstOf(signal, [promise])
+  return signal === null ? promise : raceWithSignal(signal, [promise])
 }
 
 /** Settles after `delayMs`, or rejects with the signal's reason. */
@@ -193,7 +193,7 @@ export function untilAborted(...signals: readonly AbortSignal[]): Promise<void> 
 }
 
 /** Runs `task` with the caller's signal and deadline as one signal. `what` names the operation in error messages. */
-export async function within<T>(
+export async function withCancellation<T>(
   zk: ZooKeeper,
   what: string,
   options: WaitOptions | undefined,
@@ -216,9 +216,9 @@ export function withDefaultDeadline(zk: ZooKeeper, options: WaitOptions | undefi
     : { ...(signal && { signal }), deadlineMs: recipeTimeoutMs }
 }
 
-/** Like `within`, for a call that waits only for servers. */
-export const withServerDeadline: typeof within = (zk, what, options, task) =>
-  within(zk, what, withDefaultDeadline(zk, options), task)
+/** Like `withCancellation`, for a call that waits only for servers. */
+export const withServerDeadline: typeof withCancellation = (zk, what, options, task) =>
+  withCancellation(zk, what, withDefaultDeadline(zk, options), task)
 
 /**
  * Waits for a `release`, `unregister` or `close` that has already started. `options` must have passed the rule `CLOSES`. If they end
@@ -226,5 +226,5 @@ export const withServerDeadline: typeof within = (zk, what, options, task) =>
  */
 export function awaitCleanup(zk: ZooKeeper, what: string, options: CleanupOptions, cleanup: Promise<void>): Promise<void> {
   if (!isLimited(options)) return cleanup
-  return within(zk, `waiting for ${what}`, options, (signal) => unlessAborted(signal, cleanup))
+  return withCancellation(zk, `waiting for ${what}`, options, (signal) => unlessAborted(signal, cleanup))
 }

@@ -32,24 +32,28 @@ const ABANDONED_MAX = 8
 const watchesOfClient = new WeakMap<ZooKeeper, ClientWatches>()
 
 /** A value that was read, and a promise of its next change. */
-export interface Watched<T> {
+export interface WatchedValue<T> {
   readonly value: T
   /** Settles at the first change after the read, or when the session is over. May settle early. Never rejects. */
   readonly changed: Promise<void>
 }
 
 /** Reads a node, and watches its data and its existence; null if it does not exist (and is not watched then). */
-export function watchNode(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<Watched<NodeValue> | null> {
+export function watchNode(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<WatchedValue<NodeValue> | null> {
   return readShared(zk, 'node', path, signal, (watch) => zk.get(path, { watch }))
 }
 
 /** Reads a node's children and watches the list; null if the node does not exist (and is not watched then). */
-export function watchChildren(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<Watched<string[]> | null> {
+export function watchChildren(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<WatchedValue<string[]> | null> {
   return readShared(zk, 'children', path, signal, (watch) => zk.children(path, { watch }))
 }
 
 /** Whether a node exists, and a watch for its creation, change or deletion. */
-export async function watchExistence(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<Watched<Stat | null>> {
+export async function watchExistence(
+  zk: ZooKeeper,
+  path: string,
+  signal: AbortSignal | null,
+): Promise<WatchedValue<Stat | null>> {
   const watched = await readShared(zk, 'existence', path, signal, (watch) => zk.exists(path, { watch }))
   // `watched` is never null here, because `exists` does not fail with NO_NODE. The fallback only satisfies the type.
   return watched ?? watchExistence(zk, path, signal)
@@ -61,8 +65,8 @@ async function readShared<T>(
   path: string,
   signal: AbortSignal | null,
   read: (watch: () => void) => Promise<T>,
-): Promise<Watched<T> | null> {
-  const attempt = async (): Promise<Watched<T> | null> => {
+): Promise<WatchedValue<T> | null> {
+  const attempt = async (): Promise<WatchedValue<T> | null> => {
     const shared = sharedWatch(zk, `${kind} ${path}`, path)
     try {
       const value = await read(shared.fire)

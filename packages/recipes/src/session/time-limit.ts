@@ -2,7 +2,7 @@
 
 import { afterDeadline, type TimerHandle, whenAborted, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { type Rule, rules } from '../arguments.ts'
-import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
+import { eitherSignal, isCausedByAbort } from '../lock/lease-loss-signal.ts'
 import { cancellationOf, jobSignals, unlessAborted } from './cancellation.ts'
 
 /** The time that a handler gets to clean up after its time limit. */
@@ -16,7 +16,7 @@ export const TIME_LIMIT_RULE: Rule = rules.numeric(rules.number('a number of mil
  *
  * The signal is created on demand, because it costs more than a request and many handlers never read it.
  */
-export async function runLimited(
+export async function runWithTimeLimit(
   zk: ZooKeeper,
   lease: { readonly signal: AbortSignal; readonly isOver?: boolean },
   timeoutMs: number | undefined,
@@ -41,7 +41,7 @@ export async function runLimited(
   try {
     await unlessAborted(patience?.signal ?? null, Promise.resolve(handler(signalOf)))
   } catch (error) {
-    if (!isConsequence(error, signalOf()) || error === patience?.signal.reason) throw error
+    if (!isCausedByAbort(error, signalOf()) || error === patience?.signal.reason) throw error
   } finally {
     isRunning = false
     ending?.[Symbol.dispose]()

@@ -25,6 +25,7 @@ import { checkDirectory, childPath, isContainer, pinContainer, readNode, rootCli
 import { createEphemeral } from '../nodes/ephemeral.ts'
 import { ContainerPinner, createPersistent, hasNeverHadData } from '../nodes/persistent.ts'
 import { deleteOwnEphemeral } from '../nodes/protected-create.ts'
+import { AppliedWrites } from '../session/applied-writes.ts'
 import {
   awaitCleanup,
   Cancellation,
@@ -34,10 +35,9 @@ import {
   withDefaultDeadline,
   withServerDeadline,
 } from '../session/cancellation.ts'
-import { Changes } from '../session/changes.ts'
 import { backOffUntilConnected, isSessionOver, isTransient, retryAcrossSessions, untilConnected } from '../session/retry.ts'
-import { withinSession } from '../session/session-monitor.ts'
-import { type Codec, encodeFor, textCodec } from './codec.ts'
+import { untilDoneOrExpired } from '../session/session-monitor.ts'
+import { type Codec, encodeChecked, textCodec } from './codec.ts'
 
 const MARKER_PREFIX = '_u_'
 /** How many markers a client keeps at one path, for programs that make an object for each update and never close it. */
@@ -200,7 +200,7 @@ export class AtomicValue<T> implements AsyncDisposable {
 
   /** Writes the value if the node has this version. Returns the new value and version, or null if the version differs. */
   async compareAndSet(version: number, value: T, options?: WaitOptions): Promise<Versioned<T> | null> {
-    const data = encodeFor(this.#zk, this.path, this.#codec, value)
+    const data = encodeChecked(this.#zk, this.path, this.#codec, value)
     return await this.#enqueue(options, (signal, changes) => this.#write(version, value, data, signal, changes))
   }
 
@@ -218,7 +218,7 @@ export class AtomicValue<T> implements AsyncDisposable {
           changed = change(value)
         }
         if (rules.isPromise(changed)) throw asynchronousChange(this.path, changed)
-        const data = encodeFor(this.#zk, this.path, this.#codec, changed)
+        const data = encodeChecked(this.#zk, this.path, this.#codec, changed)
         const written = await this.#write(version, changed, data, signal, changes)
         if (written !== null) return written
         await backOffUntilConnected(this.#zk, signal, Math.min(failures, 3))
@@ -231,7 +231,7 @@ export class AtomicValue<T> implements AsyncDisposable {
    * expired.
    */
   close(options?: CleanupOptions): Promise<void> {
-    const deleting = withinSession(this.#zk, this.#zk.sessionId, this.#deleteMarker())
+    const deleting = untilDoneOrExpired(this.#zk, this.#zk.sessionId, this.#deleteMarker())
     return awaitCleanup(this.#zk, `the deletion of ${this.#marker}`, options, deleting)
   }
 
@@ -258,10 +258,10 @@ export class AtomicValue<T> implements AsyncDisposable {
   }
 
   /** Runs writes one at a time, because the marker records only the last one. */
-  #enqueue<R>(options: WaitOptions | undefined, task: (signal: AbortSignal, changes: Changes) => Promise<R>): Promise<R> {
+  #enqueue<R>(options: WaitOptions | undefined, task: (signal: AbortSignal, changes: AppliedWrites) => Promise<R>): Promise<R> {
     const cancellation = new Cancellation(this.#zk, `changing ${this.path}`, withDefaultDeadline(this.#zk, options))
     const { signal } = cancellation
-    return Changes.reported(this.path, (changes) => {
+    return AppliedWrites.reported(this.path, (changes) => {
       const run = this.#queue.then(() => {
         signal.throwIfAborted()
         return task(signal, changes)
@@ -276,7 +276,13 @@ export class AtomicValue<T> implements AsyncDisposable {
    * Writes the value. Returns null if the version does not match. If the server cannot report the node's type, pins the node if
    * it looks like a container.
    */
-  async #write(version: number, value: T, data: Uint8Array, signal: AbortSignal, changes: Changes): Promise<Versioned<T> | null> {
+  async #write(
+    version: number,
+    value: T,
+    data: Uint8Array,
+    signal: AbortSignal,
+    changes: AppliedWrites,
+  ): Promise<Versioned<T> | null> {
     const isFirstValue = version === 0 && hasNeverHadData(await this.#stat(signal))
     try {
       return (await this.#commit(version, data, signal, changes)) ? versioned(value, (version + 1) | 0) : null
@@ -291,7 +297,7 @@ export class AtomicValue<T> implements AsyncDisposable {
    * Returns false if the version does not match. After a lost reply the same transaction is sent again. The marker is read only
    * after that retry is refused, because until then the first transaction may still be in flight.
    */
-  async #commit(version: number, data: Uint8Array, signal: AbortSignal, changes: Changes): Promise<boolean> {
+  async #commit(version: number, data: Uint8Array, signal: AbortSignal, changes: AppliedWrites): Promise<boolean> {
     this.#writes += 1
     const number = String(this.#writes)
     for (let failures = 1, doubtful = 0n, czxid = 0n; ; failures += 1) {
@@ -380,7 +386,7 @@ export class AtomicValue<T> implements AsyncDisposable {
 
   async #createNode(signal: AbortSignal | null): Promise<void> {
     // Encode in any case, because that reports a value which the codec cannot write or read.
-    const encoded = encodeFor(this.#zk, this.path, this.#codec, this.#initial)
+    const encoded = encodeChecked(this.#zk, this.path, this.#codec, this.#initial)
     const data = this.#initialData ?? encoded
     await createPersistent(this.#zk, { path: this.path, data, acl: this.#acl }, signal)
   }

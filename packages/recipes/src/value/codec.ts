@@ -58,7 +58,7 @@ export function jsonCodec<T>(check: (value: unknown) => T): Codec<T> {
 }
 
 /** Encodes a value that a recipe is about to write to `path`, and logs an error if a `jsonCodec` will not read it back. */
-export function encodeFor<T>(zk: ZooKeeper, path: string, codec: Codec<T>, value: T): Uint8Array {
+export function encodeChecked<T>(zk: ZooKeeper, path: string, codec: Codec<T>, value: T): Uint8Array {
   const encoded = codec.encode(value)
   // The write may leave much later, and a codec may reuse its buffer.
   const data = rules.isBytes(encoded) ? new Uint8Array(encoded) : encoded

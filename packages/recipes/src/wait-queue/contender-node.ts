@@ -7,7 +7,7 @@ import { type Acl, type DataInput, isZooKeeperError, retries, ZooKeeper } from '
 import { checks, layouts } from '../arguments.ts'
 import { childPath, listDirectory, nameOf } from '../nodes/directory.ts'
 import { childrenOrNone, createProtected, deleteOwnEphemeralOrExpire } from '../nodes/protected-create.ts'
-import { firstOf, unlessAborted, type WaitQueueSummary } from '../session/cancellation.ts'
+import { raceWithSignal, unlessAborted, type WaitQueueSummary } from '../session/cancellation.ts'
 import { isSessionOver, retryInSession } from '../session/retry.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { WAIT_QUEUE_MARKERS } from './layout.ts'
@@ -130,8 +130,8 @@ export async function untilTurn(contender: ContenderNode, blocker: BlockingRule,
     // session.
     if (contender.zk.sessionId !== contender.sessionId)
       throw new PlaceLostError(`${contender.path} was deleted when its session ended`)
-    // Unlike a plain `await`, `firstOf` counts as a waiter, which keeps the shared watch from being swept.
-    if (watched !== null) await firstOf(signal, [watched.changed])
+    // Unlike a plain `await`, `raceWithSignal` counts as a waiter, which keeps the shared watch from being swept.
+    if (watched !== null) await raceWithSignal(signal, [watched.changed])
   }
 }
 

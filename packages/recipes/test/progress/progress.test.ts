@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ProgressBoard, ProgressReporter } from '../../src/index.ts'
-import { Latest } from '../../src/state/latest.ts'
+import { LatestValue } from '../../src/state/latest-value.ts'
 import { until, World } from '../support/test-world.ts'
 
 const PATH = '/import'
@@ -49,7 +49,7 @@ test('reports during an outage leave no waiting calls in memory, and the last on
   const zk = await world.proxied()
   await using reporter = new ProgressReporter(zk, PATH, 'a')
   await reporter.flush()
-  const waits = vi.spyOn(Latest.prototype, 'values')
+  const waits = vi.spyOn(LatestValue.prototype, 'values')
   onTestFinished(() => waits.mockRestore())
   world.proxy.block()
   world.proxy.cut()

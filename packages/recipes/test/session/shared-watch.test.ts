@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { firstOf, unlessAborted, waiterCount } from '../../src/session/cancellation.ts'
+import { raceWithSignal, unlessAborted, waiterCount } from '../../src/session/cancellation.ts'
 import { watchExistence, watchNode } from '../../src/session/shared-watch.ts'
 import { latch, World } from '../support/test-world.ts'
 
@@ -7,9 +7,9 @@ test('waits that end early leave one callback on a pending promise', async () =>
   const { opened, open } = latch()
   const then = vi.spyOn(opened, 'then')
   await expect(unlessAborted(AbortSignal.abort('stop'), opened)).rejects.toBe('stop')
-  await firstOf(null, [opened, Promise.resolve()])
+  await raceWithSignal(null, [opened, Promise.resolve()])
   expect(waiterCount(opened)).toBe(0)
-  const waiting = firstOf(null, [opened])
+  const waiting = raceWithSignal(null, [opened])
   expect([waiterCount(opened), then.mock.calls.length]).toEqual([1, 1])
   open()
   await waiting
@@ -36,11 +36,11 @@ test('abandoned watches are removed from the server, but not those of the progra
   const zk = root.at('/view')
   const own = latch()
   await zk.exists('/0', { watch: own.open })
-  const waiting = firstOf(null, [(await watchExistence(zk, '/1', null)).changed])
+  const waiting = raceWithSignal(null, [(await watchExistence(zk, '/1', null)).changed])
   for (let index = 0; index < 40; index += 1) {
     const stop = new AbortController()
     const { changed } = await watchExistence(zk, `/${index}`, stop.signal)
-    if (index % 2 === 0) await firstOf(null, [changed, Promise.resolve()])
+    if (index % 2 === 0) await raceWithSignal(null, [changed, Promise.resolve()])
     else stop.abort()
   }
   for (const path of ['/2', '/3']) await expect(zk.removeWatches(path)).rejects.toMatchObject({ code: 'NO_WATCHER' })

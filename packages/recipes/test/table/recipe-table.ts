@@ -7,12 +7,12 @@ import * as recipes from '@tskeeper/recipes'
 import { expect } from 'vitest'
 import {
   adder,
-  cached,
+  barrierRole,
+  cachedReader,
   caller,
   candidate,
-  gatekeeper,
   holder,
-  iterated,
+  iteratingReader,
   leader,
   maintainer,
   PATH,
@@ -24,7 +24,7 @@ import {
   until,
 } from './roles.ts'
 
-export interface Row {
+export interface RecipeRow {
   /** Uses the main calls once, and checks their results. */
   readonly use: (zk: ZooKeeper) => Promise<unknown>
   readonly iterate?: (zk: ZooKeeper) => AsyncIterable<unknown>
@@ -41,7 +41,7 @@ const subscribe = (zk: ZooKeeper) => new recipes.Configuration(zk, PATH, recipes
 const provide = (zk: ZooKeeper) => new recipes.ServiceProvider(zk, PATH, { payload: (payload) => payload })
 const queueRow = (queue: Queue) => ({ queue, roles: queueRoles(queue) })
 
-export async function excludes(first: recipes.Acquirable, second: Required<recipes.Acquirable>): Promise<void> {
+export async function expectMutualExclusion(first: recipes.Acquirable, second: Required<recipes.Acquirable>): Promise<void> {
   const lease = await first.acquire()
   expect(await second.tryAcquire()).toBe(null)
   const waiting = second.acquire()
@@ -67,7 +67,7 @@ function write(zk: ZooKeeper, path: string, text: string): Promise<number> {
   return new recipes.Configuration(zk, path, recipes.textCodec).publish(text)
 }
 
-export const RECIPE_TABLE: Readonly<Record<string, Row>> = {
+export const RECIPE_TABLE: Readonly<Record<string, RecipeRow>> = {
   AtomicCounter: {
     use: async (zk) => expect(await new recipes.AtomicCounter(zk, PATH, { initial: 4n }).increment()).toBe(5n),
     roles: {
@@ -98,7 +98,7 @@ export const RECIPE_TABLE: Readonly<Record<string, Row>> = {
       await expect(barrier.wait({ deadlineMs: 20 })).rejects.toMatchObject({ code: 'TIMEOUT' })
       await Promise.all([barrier.wait(), barrier.open()])
     },
-    roles: { gatekeeper },
+    roles: { gatekeeper: barrierRole },
   },
   ChildrenCache: {
     use: async (zk) => {
@@ -109,7 +109,7 @@ export const RECIPE_TABLE: Readonly<Record<string, Row>> = {
     },
     iterate: (zk) => new recipes.ChildrenCache(zk, PATH).changes(),
     roles: {
-      reader: cached(
+      reader: cachedReader(
         CHILD,
         (zk) => new recipes.ChildrenCache(zk, PATH),
         (cache) => textOf(cache.get('a')?.data),
@@ -135,7 +135,7 @@ export const RECIPE_TABLE: Readonly<Record<string, Row>> = {
         }
       }),
       reader: {
-        ...cached(PATH, subscribe, ({ value }) => value),
+        ...cachedReader(PATH, subscribe, ({ value }) => value),
         async waitInVain({ zk, wait }) {
           await using subscription = subscribe(zk)
           await subscription.ready(wait)
@@ -190,7 +190,7 @@ export const RECIPE_TABLE: Readonly<Record<string, Row>> = {
     iterate: (zk) => new recipes.Group(zk, PATH).changes(),
     roles: {
       member: maintainer(async ({ zk, wait }) => ({ node: await new recipes.Group(zk, PATH).join('a', '', wait) })),
-      reader: iterated(
+      reader: iteratingReader(
         CHILD,
         (zk, signal) => new recipes.Group(zk, PATH).changes({ signal }),
         ({ members }) => textOf(members.get('a')),
@@ -211,7 +211,7 @@ export const RECIPE_TABLE: Readonly<Record<string, Row>> = {
     },
     iterate: (zk) => new recipes.LeaderObserver(zk, PATH).changes(),
     roles: {
-      reader: iterated(
+      reader: iteratingReader(
         `${PATH}/latch-#`,
         (zk, signal) => new recipes.LeaderObserver(zk, PATH).changes({ signal }),
         (info) => info?.id,
@@ -237,7 +237,7 @@ export const RECIPE_TABLE: Readonly<Record<string, Row>> = {
     },
   },
   Lock: {
-    use: (zk) => excludes(new recipes.Lock(zk, '/lock'), new recipes.Lock(zk, '/lock')),
+    use: (zk) => expectMutualExclusion(new recipes.Lock(zk, '/lock'), new recipes.Lock(zk, '/lock')),
     roles: { holder: holder(({ zk, wait }) => new recipes.Lock(zk, PATH).acquire(wait)) },
   },
   MaintainedNode: {
@@ -250,7 +250,7 @@ export const RECIPE_TABLE: Readonly<Record<string, Row>> = {
     roles: { owner: maintainer(({ zk }) => ({ node: new recipes.MaintainedNode(zk, PATH) })) },
   },
   MultiLock: {
-    use: (zk) => excludes(recipes.MultiLock.of(zk, ['/a', '/b']), recipes.MultiLock.of(zk, ['/b', '/c'])),
+    use: (zk) => expectMutualExclusion(recipes.MultiLock.of(zk, ['/a', '/b']), recipes.MultiLock.of(zk, ['/b', '/c'])),
     roles: {
       holder: holder(
         ({ zk, wait }) => recipes.MultiLock.of(zk, [CHILD, `${PATH}/b`]).acquire(wait),
@@ -280,7 +280,7 @@ export const RECIPE_TABLE: Readonly<Record<string, Row>> = {
     },
     iterate: (zk) => new recipes.NodeCache(zk, PATH).changes(),
     roles: {
-      reader: cached(
+      reader: cachedReader(
         PATH,
         (zk) => new recipes.NodeCache(zk, PATH),
         ({ current }) => textOf(current?.data),
@@ -320,7 +320,7 @@ export const RECIPE_TABLE: Readonly<Record<string, Row>> = {
     },
     iterate: (zk) => new recipes.ProgressBoard(zk, PATH).changes(),
     roles: {
-      reader: cached(
+      reader: cachedReader(
         CHILD,
         (zk) => new recipes.ProgressBoard(zk, PATH),
         ({ workers }) => workers.get('a')?.done,
@@ -350,7 +350,7 @@ export const RECIPE_TABLE: Readonly<Record<string, Row>> = {
     use: async (zk) => {
       const lock = new recipes.ReadWriteLock(zk, PATH)
       await (await lock.downgrade(await lock.write.acquire())).release()
-      await excludes(lock.read, lock.write)
+      await expectMutualExclusion(lock.read, lock.write)
     },
     roles: {
       writer: holder(({ zk, wait }) => new recipes.ReadWriteLock(zk, PATH).write.acquire(wait)),
@@ -388,7 +388,11 @@ export const RECIPE_TABLE: Readonly<Record<string, Row>> = {
     },
   },
   Semaphore: {
-    use: (zk) => excludes(new recipes.Semaphore(zk, PATH, { permitsMax: 1 }), new recipes.Semaphore(zk, PATH, { permitsMax: 1 })),
+    use: (zk) =>
+      expectMutualExclusion(
+        new recipes.Semaphore(zk, PATH, { permitsMax: 1 }),
+        new recipes.Semaphore(zk, PATH, { permitsMax: 1 }),
+      ),
     roles: { holder: holder(({ zk, wait }) => new recipes.Semaphore(zk, PATH, { permitsMax: 1 }).acquire(wait)) },
   },
   ServiceProvider: {
@@ -401,7 +405,7 @@ export const RECIPE_TABLE: Readonly<Record<string, Row>> = {
     iterate: (zk) => new recipes.ServiceProvider(zk, PATH, { payload: () => null }).changes(),
     roles: {
       reader: {
-        ...cached(
+        ...cachedReader(
           CHILD,
           provide,
           (provider) => provider.choose()?.payload,
@@ -436,7 +440,7 @@ export const RECIPE_TABLE: Readonly<Record<string, Row>> = {
     },
     iterate: (zk) => new recipes.TreeCache(zk, PATH).changes(),
     roles: {
-      reader: cached(
+      reader: cachedReader(
         CHILD,
         (zk) => new recipes.TreeCache(zk, PATH),
         (cache) => textOf(cache.get(CHILD)?.data),

@@ -8,7 +8,7 @@ import * as recipes from '@tskeeper/recipes'
 export const TOP = '/top'
 export const PATH = `${TOP}/recipe`
 
-export interface Stage {
+export interface RoleContext {
   readonly zk: ZooKeeper
   /** A client with all rights and a good connection. It feeds the recipe, and reads the true state. */
   readonly other: ZooKeeper
@@ -32,9 +32,9 @@ export interface RunningRecipe {
 
 export interface Role {
   prepare?(other: ZooKeeper): Promise<unknown>
-  open(stage: Stage): Promise<RunningRecipe>
+  open(stage: RoleContext): Promise<RunningRecipe>
   /** A call that waits until its deadline. For exclusive roles, that is a second `open`. */
-  waitInVain?(stage: Stage): Promise<unknown>
+  waitInVain?(stage: RoleContext): Promise<unknown>
   /** A second `open` waits until the first part is closed. */
   readonly isExclusive?: boolean
   /** The part outlives a session if the client renews it. */
@@ -59,7 +59,7 @@ export async function until(zk: ZooKeeper, isTrue: () => boolean | Promise<boole
   }
 }
 
-async function owns({ zk, other }: Stage, path: string): Promise<boolean> {
+async function owns({ zk, other }: RoleContext, path: string): Promise<boolean> {
   return (await other.exists(path))?.ephemeralOwner === zk.sessionId
 }
 
@@ -90,7 +90,7 @@ function running(run: (signal: AbortSignal) => Promise<unknown>): Required<Pick<
 
 /** Holds a lease. */
 export function holder<L extends recipes.Lease>(
-  acquire: (stage: Stage) => Promise<L>,
+  acquire: (stage: RoleContext) => Promise<L>,
   nodesOf = (lease: L): string[] => [lease.path],
 ): Role {
   return {
@@ -126,7 +126,7 @@ export const candidate: Role = {
 type Term = Pick<recipes.Lease, 'signal' | 'fencingToken'>
 
 /** Runs a loop that calls the program while it leads. */
-export function leader(run: (stage: Stage, signal: AbortSignal, onTerm: (term: Term) => void) => Promise<unknown>): Role {
+export function leader(run: (stage: RoleContext, signal: AbortSignal, onTerm: (term: Term) => void) => Promise<unknown>): Role {
   return {
     isExclusive: true,
     isLasting: true,
@@ -151,7 +151,7 @@ interface Maintained {
 }
 
 /** Keeps an ephemeral node with a fixed name. */
-export function maintainer(start: (stage: Stage) => Maintained | Promise<Maintained>): Role {
+export function maintainer(start: (stage: RoleContext) => Maintained | Promise<Maintained>): Role {
   return {
     isExclusive: true,
     isLasting: true,
@@ -215,7 +215,7 @@ export function reader(
 }
 
 /** A reader that programs ask for its last value. */
-export function cached<T extends { close(): Promise<void> }>(
+export function cachedReader<T extends { close(): Promise<void> }>(
   path: string,
   make: (zk: ZooKeeper) => T,
   shown: (cache: T) => unknown,
@@ -233,7 +233,7 @@ export function cached<T extends { close(): Promise<void> }>(
 }
 
 /** A reader that programs iterate over. */
-export function iterated<T>(
+export function iteratingReader<T>(
   path: string,
   iterate: (zk: ZooKeeper, signal: AbortSignal) => AsyncIterable<T>,
   shown: (item: T) => unknown,
@@ -252,12 +252,12 @@ export function textOf(data: Uint8Array | undefined): string | undefined {
 }
 
 /** Makes calls, and holds nothing between them. */
-export function caller(make: (stage: Stage) => Pick<RunningRecipe, 'work' | 'isRight'>): Role {
+export function caller(make: (stage: RoleContext) => Pick<RunningRecipe, 'work' | 'isRight'>): Role {
   return { open: async (stage) => ({ ...make(stage), close: async () => {} }) }
 }
 
 /** Adds 1 with each call. A call counts once, or not at all if it has failed and does not say that it may have been applied. */
-export function adder(make: (stage: Stage) => () => Promise<unknown>): Role {
+export function adder(make: (stage: RoleContext) => () => Promise<unknown>): Role {
   return {
     async open(stage) {
       const read = async (): Promise<number> => Number((await stage.other.getOrNull(PATH))?.text() ?? 0)
@@ -323,7 +323,7 @@ export function queueRoles(queue: Queue): Record<string, Role> {
   }
 }
 
-export const gatekeeper: Role = {
+export const barrierRole: Role = {
   isExclusive: true,
   async open({ zk, other, wait }) {
     const barrier = new recipes.Barrier(zk, PATH)

@@ -14,7 +14,7 @@ import {
   type Timers,
   ZooKeeper,
 } from '@tskeeper/client'
-import { type Stage, sleep, TOP } from '../../../recipes/test/table/roles.ts'
+import { type RoleContext, sleep, TOP } from '../../../recipes/test/table/roles.ts'
 import { memoryMeter } from '../../src/run/ensemble.ts'
 import { Machine } from '../../src/world/machine.ts'
 import { machineClientRuntime } from '../../src/world/machine-client-runtime.ts'
@@ -178,7 +178,7 @@ function oddValue(index: number): unknown {
 export class Program {
   readonly zk: ZooKeeper
   readonly link: Link
-  readonly stage: Stage
+  readonly stage: RoleContext
   /** The warnings and errors. */
   readonly log: string[] = []
   private readonly timers = new Set<unknown>()

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { schemaCodec } from '@tskeeper/recipes'
-import type { Row } from '../../../recipes/test/table/recipe-table.ts'
+import type { RecipeRow } from '../../../recipes/test/table/recipe-table.ts'
 import type { Queue } from '../../../recipes/test/table/roles.ts'
 import { Lab } from './lab.ts'
 
@@ -33,7 +33,7 @@ export function fillAndDrain(queue: Queue, limit: (lab: Lab) => Promise<void>): 
 }
 
 /** Stores values that JSON turns into null, with a schema that reads null as 0. Returns those that were accepted. */
-export function acceptedValues(store: NonNullable<Row['store']>): Promise<unknown[]> {
+export function acceptedValues(store: NonNullable<RecipeRow['store']>): Promise<unknown[]> {
   const lab = new Lab()
   const codec = schemaCodec<unknown>({ '~standard': { validate: (value) => ({ value: Number(value) }) } })
   return lab.run(async () => {

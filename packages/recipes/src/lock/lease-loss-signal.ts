@@ -37,7 +37,7 @@ const LOOKING: PropertyDescriptorMap = {
  * runs. So `aborted`, `reason` and `throwIfAborted` check for a loss themselves. Listeners, and signals derived with
  * `AbortSignal.any`, are otherwise notified when the timers run.
  */
-export class LossSignal {
+export class LeaseLossSignal {
   readonly #checkLoss: () => void
   /** Created when the signal is first read. A signal and its reason cost more than a request, and many holders read neither. */
   #controller: AbortController | null = null
@@ -100,7 +100,7 @@ export function eitherSignal(one: AbortSignal, other: AbortSignal): Disposable &
     const aborted = both.find((signal) => signal.aborted)
     if (aborted !== undefined) loss.abort(aborted.reason)
   }
-  const loss = new LossSignal(checkLoss)
+  const loss = new LeaseLossSignal(checkLoss)
   const stops = both.map((signal) => whenAborted(signal, checkLoss))
   checkLoss()
   return {
@@ -112,7 +112,7 @@ export function eitherSignal(one: AbortSignal, other: AbortSignal): Disposable &
 }
 
 /** Whether an error was probably caused by the aborted signal, and not by a bug. */
-export function isConsequence(error: unknown, signal: AbortSignal): boolean {
+export function isCausedByAbort(error: unknown, signal: AbortSignal): boolean {
   if (!signal.aborted) return false
   if (error === signal.reason || isZooKeeperError(error)) return true
   return checks.inspected(() => error instanceof Error && (error.name === 'AbortError' || error.cause === signal.reason), false)

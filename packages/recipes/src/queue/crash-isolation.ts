@@ -42,7 +42,7 @@ function conflict(one: Risk, other: Risk): boolean {
 }
 
 /** Decides which jobs one call of `process` may start. */
-export class Isolation {
+export class CrashIsolation {
   readonly #clock: ZooKeeper['runtime']['clock']
   readonly #attemptsMax: number
   readonly #blockingMsMax: number

@@ -29,12 +29,12 @@ export async function keepRunning(zk: ZooKeeper, signal: AbortSignal, step: () =
 }
 
 /** Logs the error that ended a loop, unless the program closed the client. `what` is for example "following /workers". */
-export function logEnd(zk: ZooKeeper, what: string, error: unknown): void {
+export function logLoopFailure(zk: ZooKeeper, what: string, error: unknown): void {
   if (zk.state !== 'closed' && !isZooKeeperError(error, 'CLOSED')) loggerOf(zk).error(`${what} has stopped`, { error })
 }
 
 /** Unlike `pause`, never rejects, and also ends with the client's last session, so that no long timer outlives the client. */
-export function idle(zk: ZooKeeper, delayMs: number, signal: AbortSignal): Promise<void> {
+export function sleepWhileOpen(zk: ZooKeeper, delayMs: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const check = (): void => {
       if (signal.aborted || isClientTerminated(zk)) finish()
@@ -55,7 +55,7 @@ export function idle(zk: ZooKeeper, delayMs: number, signal: AbortSignal): Promi
  * ACL fires none, and servers drop the events of nodes that the client may not read.
  */
 export async function untilRecheck(zk: ZooKeeper, signal: AbortSignal): Promise<void> {
-  await idle(zk, recheckMs(zk), signal)
+  await sleepWhileOpen(zk, recheckMs(zk), signal)
   signal.throwIfAborted()
 }
 

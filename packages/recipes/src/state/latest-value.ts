@@ -1,7 +1,7 @@
 import { whenAborted } from '@tskeeper/client'
 
 /** Holds the latest of a series of values. A slow reader skips values but always gets the last, so no queue builds up. */
-export class Latest<T> {
+export class LatestValue<T> {
   #value: T
   #revision = 0
   #isEnded = false

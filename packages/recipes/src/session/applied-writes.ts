@@ -1,7 +1,7 @@
 import { afterChange, isZooKeeperError } from '@tskeeper/client'
 
 /** The writes of one call. If the call fails after one of them may have taken effect, its error says so. */
-export class Changes {
+export class AppliedWrites {
   #count = 0
 
   /** How many writes are under way, have succeeded, or have an unknown outcome. */
@@ -10,12 +10,12 @@ export class Changes {
   }
 
   /** Runs a call that passes its writes to `track`. */
-  static async reported<T>(path: string, call: (changes: Changes) => Promise<T>): Promise<T> {
-    const changes = new Changes()
+  static async reported<T>(path: string, call: (changes: AppliedWrites) => Promise<T>): Promise<T> {
+    const changes = new AppliedWrites()
     try {
       return await call(changes)
     } catch (error) {
-      throw changes.#count > 0 ? asUncertain(error, path) : error
+      throw changes.#count > 0 ? markMaybeApplied(error, path) : error
     }
   }
 
@@ -29,7 +29,7 @@ export class Changes {
 }
 
 /** Marks an error with `mayHaveBeenApplied`, for a call whose write may have taken effect or still may. */
-export function asUncertain(error: unknown, path: string): unknown {
+export function markMaybeApplied(error: unknown, path: string): unknown {
   if (isZooKeeperError(error) && error.mayHaveBeenApplied) return error
   return afterChange(error, `the change of ${path} may still take effect`)
 }

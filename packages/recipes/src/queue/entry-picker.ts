@@ -6,8 +6,8 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import { layouts } from '../arguments.ts'
 import type { Backlog } from './backlog.ts'
+import type { CrashIsolation } from './crash-isolation.ts'
 import { compareEntries, type EntryName } from './entry-name.ts'
-import type { Isolation } from './isolation.ts'
 
 /** The most priorities whose turns are remembered. A program may give each job another one. */
 const TURNS_MAX = 1_000
@@ -23,7 +23,7 @@ export interface Choice {
   readonly hasDeferred: boolean
 }
 
-export class Picker {
+export class EntryPicker {
   readonly #zk: ZooKeeper
   readonly #isRankTime: boolean
   /** The names of the entries that had no room to move, each with the time until which this object does not take it. */
@@ -44,7 +44,7 @@ export class Picker {
   }
 
   /** Up to `count` entries that are due and unclaimed. */
-  pick([backlog, claims]: QueueListing, count: number, isolation: Isolation | null): Choice {
+  pick([backlog, claims]: QueueListing, count: number, isolation: CrashIsolation | null): Choice {
     const [nowMs, claimed] = [this.#zk.runtime.clock.nowMs(), new Set(claims)]
     let nextMs = Number.POSITIVE_INFINITY
     let hasDeferred = false
@@ -86,7 +86,7 @@ export class Picker {
   }
 
   /** Picks only other entries for a while. */
-  passOver(name: string, delayMs: number): void {
+  skip(name: string, delayMs: number): void {
     const nowMs = this.#zk.runtime.clock.nowMs()
     for (const [other, untilMs] of this.#passedOver) if (untilMs <= nowMs) this.#passedOver.delete(other)
     this.#passedOver.set(name, nowMs + delayMs)

@@ -2,12 +2,12 @@ import { expect, test } from 'vitest'
 import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
 import { JointLease } from '../../src/lock/joint-lease.ts'
 import { NodeLease } from '../../src/lock/lease.ts'
-import { LossSignal } from '../../src/lock/loss-signal.ts'
+import { LeaseLossSignal } from '../../src/lock/lease-loss-signal.ts'
 import { manualClient } from '../support/manual-client.ts'
 
 test('reading the signal checks for a loss and notifies its listeners', () => {
   let isLost = false
-  const loss = new LossSignal(() => isLost && loss.abort(new RangeError('lost')))
+  const loss = new LeaseLossSignal(() => isLost && loss.abort(new RangeError('lost')))
   const { signal } = loss
   const heard: unknown[] = []
   signal.addEventListener('abort', () => heard.push(signal.reason))
@@ -40,7 +40,7 @@ test('a lease is lost immediately after a process pause longer than the session 
 })
 
 test('a signal that is first read after the end has the first reason', () => {
-  const loss = new LossSignal(() => undefined)
+  const loss = new LeaseLossSignal(() => undefined)
   loss.release('/lock/a')
   loss.abort(new RangeError('later'))
   expect([loss.signal.aborted, loss.signal.reason]).toMatchObject([true, { code: 'ABORTED', path: '/lock/a' }])

@@ -1,19 +1,23 @@
 import { encodeText } from '@tskeeper/client'
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
-import { formatList, parseLists, shareByLists, shareOf } from '../../src/partition/shares.ts'
+import { assignedShards, assignShardsByLists, formatShardList, parseShardLists } from '../../src/partition/shard-assignment.ts'
 
 const SHARDS = Array.from({ length: 30 }, (_, index) => `shard-${index}`)
 
 function ownersOf(members: readonly string[]): Map<string, string> {
-  return new Map(members.flatMap((member) => [...shareOf(member, members, SHARDS)].map((shard) => [shard, member] as const)))
+  return new Map(
+    members.flatMap((member) => [...assignedShards(member, members, SHARDS)].map((shard) => [shard, member] as const)),
+  )
 }
 
 test('each shard has one owner, and all members have the same number of shards, or one more', () => {
   for (let count = 1; count <= 40; count++) {
     const members = Array.from({ length: count }, (_, index) => `host-${index}`)
     // The members may know each other in different orders.
-    const shares = members.map((member, index) => [...shareOf(member, index % 2 === 0 ? members.toReversed() : members, SHARDS)])
+    const shares = members.map((member, index) => [
+      ...assignedShards(member, index % 2 === 0 ? members.toReversed() : members, SHARDS),
+    ])
     expect(shares.flat().toSorted()).toEqual(SHARDS.toSorted())
     const sizes = shares.map((share) => share.length)
     expect(Math.max(...sizes) - Math.min(...sizes)).toBeLessThanOrEqual(1)
@@ -30,13 +34,13 @@ test('when a member leaves, few shards move besides its own', () => {
 })
 
 test('an id that is not a member gets no shards', () => {
-  expect([shareOf('x', ['a'], SHARDS).size, shareOf('x', [], SHARDS).size]).toEqual([0, 0])
+  expect([assignedShards('x', ['a'], SHARDS).size, assignedShards('x', [], SHARDS).size]).toEqual([0, 0])
 })
 
 test('each pair of a shard and a member is hashed once, because the computation blocks the event loop', () => {
   const members = Array.from({ length: 20 }, (_, index) => `host-${index}`.padEnd(10, 'x'))
   const steps = vi.spyOn(Math, 'imul')
-  shareOf('a', members, SHARDS)
+  assignedShards('a', members, SHARDS)
   const count = steps.mock.calls.length
   steps.mockRestore()
   expect(count).toBeLessThanOrEqual(SHARDS.length * members.length * 20)
@@ -44,8 +48,9 @@ test('each pair of a shard and a member is hashed once, because the computation 
 
 /** The shares of members that name these shards. */
 function sharesOf(named: readonly string[][]): string[][] {
-  const lists = parseLists(new Map(named.map((shards, index) => [`host-${index}`, encodeText(formatList(shards))]))) ?? []
-  return named.map((shards, index) => [...shareByLists(`host-${index}`, lists, shards)])
+  const lists =
+    parseShardLists(new Map(named.map((shards, index) => [`host-${index}`, encodeText(formatShardList(shards))]))) ?? []
+  return named.map((shards, index) => [...assignShardsByLists(`host-${index}`, lists, shards)])
 }
 
 test('with any lists, each shard goes to exactly one member, which names it', () => {
@@ -60,11 +65,11 @@ test('with any lists, each shard goes to exactly one member, which names it', ()
 
 test('equal lists give the assignment without lists, and a member that adds shards moves no others', () => {
   const members = ['host-0', 'host-1', 'host-2']
-  const [first, second, third = []] = members.map((member) => [...shareOf(member, members, SHARDS)])
+  const [first, second, third = []] = members.map((member) => [...assignedShards(member, members, SHARDS)])
   expect(sharesOf([SHARDS, SHARDS.toReversed(), SHARDS])).toEqual([first, second, third])
   expect(sharesOf([SHARDS, SHARDS, [...SHARDS, 'new']])).toEqual([first, second, [...third, 'new']])
 })
 
 test.each(['', 'null', '[]', '{"shards":"a"}', 'text'])('the data `%s` is no list', (text) => {
-  expect(parseLists(new Map([['a', encodeText(text)]]))).toBeNull()
+  expect(parseShardLists(new Map([['a', encodeText(text)]]))).toBeNull()
 })

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { Latest } from '../../src/state/latest.ts'
+import { LatestValue } from '../../src/state/latest-value.ts'
 
 test('a reader gets the current value, and then each newer one', async () => {
-  const latest = new Latest(1)
+  const latest = new LatestValue(1)
   const values = latest.values()
   expect((await values.next()).value).toBe(1)
   const next = values.next()
@@ -11,7 +11,7 @@ test('a reader gets the current value, and then each newer one', async () => {
 })
 
 test('a slow reader misses values, never the last one', async () => {
-  const latest = new Latest(0)
+  const latest = new LatestValue(0)
   const seen: number[] = []
   for await (const value of latest.values()) {
     seen.push(value)
@@ -22,7 +22,7 @@ test('a slow reader misses values, never the last one', async () => {
 })
 
 test('a reader gets the last value before the series ends or fails', async () => {
-  const latest = new Latest('a')
+  const latest = new LatestValue('a')
   latest.set('b')
   latest.fail(new RangeError('over'))
   latest.set('c')
@@ -33,7 +33,7 @@ test('a reader gets the last value before the series ends or fails', async () =>
 })
 
 test('an aborted signal ends only its own reader', async () => {
-  const latest = new Latest(1)
+  const latest = new LatestValue(1)
   const controller = new AbortController()
   const [ended, going] = [latest.values(controller.signal), latest.values()]
   await ended.next()

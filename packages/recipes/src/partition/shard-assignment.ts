@@ -18,12 +18,12 @@ export interface ShardList {
 }
 
 /** The data of a member's node. */
-export function formatList(shards: readonly string[]): string {
+export function formatShardList(shards: readonly string[]): string {
   return JSON.stringify({ shards: [...shards].sort() })
 }
 
 /** The distinct lists in the members' nodes, or null if a member has stored none. */
-export function parseLists(members: ReadonlyMap<string, Uint8Array>): readonly ShardList[] | null {
+export function parseShardLists(members: ReadonlyMap<string, Uint8Array>): readonly ShardList[] | null {
   const lists = new Map<string, ShardList>()
   for (const [id, data] of members) {
     const text = decodeText(data)
@@ -45,7 +45,7 @@ function parseList(text: string): ShardList | null {
 }
 
 /** The share of a member that names `shards`, if each shard goes to one of the members that name it. */
-export function shareByLists(member: string, lists: readonly ShardList[], shards: readonly string[]): ReadonlySet<string> {
+export function assignShardsByLists(member: string, lists: readonly ShardList[], shards: readonly string[]): ReadonlySet<string> {
   const classes = new Map<string, { readonly members: string[]; readonly shards: string[] }>()
   for (const shard of shards) {
     const isNamed = lists.map((list) => list.shards.has(shard))
@@ -57,11 +57,11 @@ export function shareByLists(member: string, lists: readonly ShardList[], shards
     found.shards.push(shard)
     classes.set(key, found)
   }
-  return new Set([...classes.values()].flatMap((each) => [...shareOf(member, each.members, each.shards)]))
+  return new Set([...classes.values()].flatMap((each) => [...assignedShards(member, each.members, each.shards)]))
 }
 
 /** The shards of one member; none if it is not among the members. */
-export function shareOf(member: string, members: Iterable<string>, shards: readonly string[]): ReadonlySet<string> {
+export function assignedShards(member: string, members: Iterable<string>, shards: readonly string[]): ReadonlySet<string> {
   const counts = new Map([...new Set(members)].sort().map((id) => [id, 0]))
   const share = new Set<string>()
   if (counts.size === 0) return share

@@ -2,18 +2,18 @@
 
 import { decodeText, isZooKeeperError, makeUuid, retries, TransactionError, type ZooKeeper } from '@tskeeper/client'
 import { layouts, loggerOf } from '../arguments.ts'
-import { NodeLease, untilGivenBack } from '../lock/lease.ts'
+import { NodeLease, untilReleased } from '../lock/lease.ts'
 import { childPath, ensureDirectory, nameOf, readNode, rootClientOf } from '../nodes/directory.ts'
+import { backoffMs } from '../session/background-loop.ts'
 import { Cancellation, unlessAborted } from '../session/cancellation.ts'
-import { backoffMs } from '../session/keep-running.ts'
 import { backOffUntilConnected, isQuotaOrMemoryError, isSessionOver, isTransient, retryAcrossSessions } from '../session/retry.ts'
-import { withinSession } from '../session/session-monitor.ts'
+import { untilDoneOrExpired } from '../session/session-monitor.ts'
 import { watchNode } from '../session/shared-watch.ts'
-import { ATTEMPT, claimsOf, countAttempt } from './attempts.ts'
+import { ATTEMPT_NODE_NAME, claimCountOf, countAttempt } from './attempts.ts'
 import type { EntryName } from './entry-name.ts'
-import { readFailure, reasonPathOf } from './failures.ts'
+import { failureReasonPath, readFailure } from './failures.ts'
 import { reclaimQuota, withQuotaAdvice } from './quota-reserve.ts'
-import { type Origin, TakenEntry } from './taken-entry.ts'
+import { type SourceQueue, TakenEntry } from './taken-entry.ts'
 
 /** How long a cancelled call waits for its claim to be released. The limit covers a hung server. */
 const GIVE_BACK_MS_MAX = 1_000
@@ -29,16 +29,16 @@ const PIPELINED_FROM = 2
  */
 const unmarkedClaims = new WeakMap<ZooKeeper, Set<string>>()
 
-export class Claimer {
+export class EntryClaimer {
   readonly #zk: ZooKeeper
-  readonly #queue: Origin
+  readonly #queue: SourceQueue
   readonly #entries: string
   readonly #claims: string
   #hasWarned = false
   /** The claims that have succeeded since one has failed. */
   #winCount = 0
 
-  constructor(zk: ZooKeeper, queue: Origin) {
+  constructor(zk: ZooKeeper, queue: SourceQueue) {
     this.#zk = zk
     this.#queue = queue
     this.#entries = `${queue.path}/${layouts.ENTRIES}`
@@ -63,7 +63,7 @@ export class Claimer {
       // Wait briefly until the claims are released. If the caller closed the client before that, these undelivered claims would
       // count toward their entries' `attemptsMax`.
       using timeout = new Cancellation(this.#zk, 'giving a claim back', { deadlineMs: GIVE_BACK_MS_MAX })
-      if (this.#zk.state === 'connected') await untilGivenBack(timeout.signal, givingBack)
+      if (this.#zk.state === 'connected') await untilReleased(timeout.signal, givingBack)
       throw error
     })
     const entries: TakenEntry[] = []
@@ -83,7 +83,7 @@ export class Claimer {
     const lost = entries.filter((entry) => entry.isOver)
     if (lost.length === 0) return [...entries]
     const givingBack = Promise.all(lost.map((entry) => this.giveBack(entry.path, entry)))
-    await untilGivenBack(signal, withinSession(this.#zk, this.#zk.sessionId, givingBack))
+    await untilReleased(signal, untilDoneOrExpired(this.#zk, this.#zk.sessionId, givingBack))
     const others = entries.filter((entry) => !lost.includes(entry))
     return await this.stillHeld(others, signal)
   }
@@ -96,15 +96,15 @@ export class Claimer {
         isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
       )
     const stat = await statOf(this.#entries)
-    if (stat === null || claimsOf(stat) <= 0) return 0
+    if (stat === null || claimCountOf(stat) <= 0) return 0
     // Another consumer may have made that attempt just now.
     const [claim, entry] = await Promise.all([statOf(this.#claims), statOf(this.#entries)])
-    return claim === null && entry !== null ? claimsOf(entry) : 0
+    return claim === null && entry !== null ? claimCountOf(entry) : 0
   }
 
   /** Releases an entry, and takes only others for a while. */
-  passOver(entry: TakenEntry, delayMs: number): Promise<void> {
-    this.#queue.picker.passOver(nameOf(entry.path), delayMs)
+  skip(entry: TakenEntry, delayMs: number): Promise<void> {
+    this.#queue.picker.skip(nameOf(entry.path), delayMs)
     return entry.release()
   }
 
@@ -139,7 +139,7 @@ export class Claimer {
       if (entry.signal.aborted) await entry.release()
       else loggerOf(this.#zk).error(`the job ${path} keeps failing but could not be moved, and is skipped`, { path, error })
       // After other errors the claim stays until the session ends, so that the entry does not block the others.
-      if (isQuotaOrMemoryError(error)) await this.passOver(entry, backoffMs(this.#zk, entry.attempt))
+      if (isQuotaOrMemoryError(error)) await this.skip(entry, backoffMs(this.#zk, entry.attempt))
     }
     return null
   }
@@ -157,7 +157,7 @@ export class Claimer {
       mark: makeUuid(this.#zk.runtime.random),
     }
     try {
-      return await this.#claimSurely(claim)
+      return await this.#claimWithRetries(claim)
     } catch (error) {
       if (!isQuotaOrMemoryError(error)) throw error
       return isFirst ? await this.#claimAtLimit({ ...claim, mark: '' }) : null
@@ -175,7 +175,7 @@ export class Claimer {
       if ((await readNode(this.#zk, claim.claimPath, null)) !== null) return null
       for (let refusals = 1; ; refusals += 1) {
         try {
-          return await this.#claimSurely(claim)
+          return await this.#claimWithRetries(claim)
         } catch (error) {
           if (!isQuotaOrMemoryError(error)) throw error
           const isWorthRetrying = refusals < LAST_RESORT_FROM || (await reclaimQuota(this.#zk, this.#queue.path, 0))
@@ -187,7 +187,7 @@ export class Claimer {
     }
   }
 
-  async #claimSurely(claim: Claim): Promise<TakenEntry | null> {
+  async #claimWithRetries(claim: Claim): Promise<TakenEntry | null> {
     for (let failures = 1, isAmbiguous = false; ; failures += 1) {
       try {
         return await this.#claimOnce(claim, isAmbiguous)
@@ -204,7 +204,7 @@ export class Claimer {
     for (;;) {
       try {
         const transaction = this.#zk.transaction().create(claimPath, mark, { mode: 'ephemeral', acl: this.#queue.acl })
-        if (claim.isCounted) transaction.create(childPath(path, ATTEMPT)).delete(childPath(path, ATTEMPT))
+        if (claim.isCounted) transaction.create(childPath(path, ATTEMPT_NODE_NAME)).delete(childPath(path, ATTEMPT_NODE_NAME))
         else transaction.check(path, -1)
         const committing = transaction.commit({ retry: retries.none })
         // The reads leave a turn later. So all claims of a batch share one sync, and the servers work while the reads are encoded.
@@ -268,7 +268,7 @@ export class Claimer {
     })
     if (entry !== null) {
       const { count, undo } = countAttempt(this.#zk, path, entry.stat, isCounted)
-      const reasonPath = reasonPathOf(this.#queue.path, name)
+      const reasonPath = failureReasonPath(this.#queue.path, name)
       const failure = reasonPath === null ? null : await readFailure(this.#zk, reasonPath, entry.stat)
       const attempt = name.attempts + count
       return new TakenEntry(this.#zk, this.#queue, { name, path, data: entry.data, attempt, failure, undo }, lease)

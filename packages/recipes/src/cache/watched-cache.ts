@@ -1,13 +1,13 @@
 import { isZooKeeperError, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks, type Rule, rules, SIGNAL_ONLY_HINTS } from '../arguments.ts'
-import { eitherSignal } from '../lock/loss-signal.ts'
+import { eitherSignal } from '../lock/lease-loss-signal.ts'
 import { childPath, readNode } from '../nodes/directory.ts'
 import { childrenOrNone } from '../nodes/protected-create.ts'
+import { logLoopFailure, untilRecheck } from '../session/background-loop.ts'
 import { awaitCleanup, Cancellation, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
-import { logEnd, untilRecheck } from '../session/keep-running.ts'
 import { retryAcrossSessions } from '../session/retry.ts'
-import { Latest } from '../state/latest.ts'
-import type { Source } from './sources.ts'
+import { LatestValue } from '../state/latest-value.ts'
+import type { CacheSource } from './sources.ts'
 
 /** Options of a view's iterator. */
 export interface FollowOptions {
@@ -32,21 +32,21 @@ function isSignal(value: unknown): value is AbortSignal {
 }
 
 /** Keeps the newest state of a source in memory, for readers at any time. */
-export class Follower<O extends { readonly gap: boolean }, T extends { readonly gap: boolean } = O> {
+export class WatchedCache<O extends { readonly gap: boolean }, T extends { readonly gap: boolean } = O> {
   readonly zk: ZooKeeper
   readonly #path: string
-  readonly #source: Source<O>
+  readonly #source: CacheSource<O>
   readonly #stateOf: (observation: O) => T
   readonly #closeController = new AbortController()
   readonly #loop: Promise<void>
   /** A failure ends this series, and a recovery begins a new one. */
-  #latest = new Latest<{ readonly observation: O; readonly state: T; readonly number: number } | null>(null)
+  #latest = new LatestValue<{ readonly observation: O; readonly state: T; readonly number: number } | null>(null)
   /** The states that were read with permission. This series outlasts a missing one. */
-  readonly #permitted = new Latest(this.#latest.value)
+  readonly #permitted = new LatestValue(this.#latest.value)
   #failure: unknown = null
 
   /** Starts following immediately. */
-  constructor(zk: ZooKeeper, path: string, source: Source<O>, stateOf: (observation: O) => T) {
+  constructor(zk: ZooKeeper, path: string, source: CacheSource<O>, stateOf: (observation: O) => T) {
     this.zk = zk
     this.#path = path
     this.#source = source
@@ -107,7 +107,7 @@ export class Follower<O extends { readonly gap: boolean }, T extends { readonly 
         const isNew = this.#failure === null || !mayRecover
         this.#failure = error
         this.#latest.fail(error)
-        if (isNew) logEnd(this.zk, `following ${this.#path}`, error)
+        if (isNew) logLoopFailure(this.zk, `following ${this.#path}`, error)
         if (mayRecover) continue
         this.#permitted.fail(error)
         break
@@ -154,7 +154,7 @@ export class Follower<O extends { readonly gap: boolean }, T extends { readonly 
     const last = this.#latest.value
     const next = last === null ? first : this.#source.resume(last.observation, first)
     const isUnchanged = last !== null && !next.gap && this.#failure === null
-    if (this.#failure !== null) this.#latest = new Latest(last)
+    if (this.#failure !== null) this.#latest = new LatestValue(last)
     this.#failure = null
     if (!isUnchanged) this.#publish(next)
   }
