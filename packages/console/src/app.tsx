@@ -1,8 +1,8 @@
 import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { type Live, useLive } from './api/live.ts'
-import { change, read, RequestError, whenSignedOut } from './api/request.ts'
+import { type LiveMetrics, useLiveMetrics } from './api/use-live-metrics.ts'
+import { apiPost, apiGet, RequestError, whenSignedOut } from './api/request.ts'
 import { ConfigurationPage } from './configuration/configuration-page.tsx'
 import { Header } from './layout/header.tsx'
 import { LogPage } from './log/log-page.tsx'
@@ -13,7 +13,7 @@ import { SessionsPage } from './sessions/sessions-page.tsx'
 import { TimelinePage } from './timeline/timeline-page.tsx'
 import { TopPage } from './top/top-page.tsx'
 import { TreePage } from './tree/tree-page.tsx'
-import { signIn, SignInPage } from './visit/sign-in-page.tsx'
+import { signIn, SignInPage } from './auth/sign-in-page.tsx'
 
 type Access =
   | { readonly state: 'asking' }
@@ -44,7 +44,7 @@ export function App(): JSX.Element | null {
           onVisitChanged={(visit) => setAccess({ state: 'in', visit })}
           onSignOut={() => {
             const leave = (): void => setAccess({ state: 'out', problem: null })
-            change('sign-out').then(leave, leave)
+            apiPost('sign-out').then(leave, leave)
           }}
         />
       )
@@ -54,7 +54,7 @@ export function App(): JSX.Element | null {
 /** The URL in the server's log has the token in its fragment. Signs in with the token, and removes it from the address bar. */
 function enter(): Promise<VisitReply> {
   const token = /^#token=(.+)$/.exec(location.hash)?.[1]
-  if (token === undefined) return read<VisitReply>('visit')
+  if (token === undefined) return apiGet<VisitReply>('visit')
   history.replaceState(null, '', '#/')
   return signIn(decodeURIComponent(token))
 }
@@ -67,7 +67,7 @@ interface ConsoleProps {
 
 function Console({ visit, onVisitChanged, onSignOut }: ConsoleProps): JSX.Element {
   const route = useRoute()
-  const live = useLive()
+  const live = useLiveMetrics()
   useEffect(() => {
     document.title = titleOf(route, visit)
   }, [route, visit])
@@ -81,7 +81,7 @@ function Console({ visit, onVisitChanged, onSignOut }: ConsoleProps): JSX.Elemen
   )
 }
 
-function Page({ route, live, visit }: { readonly route: Route; readonly live: Live; readonly visit: VisitReply }): JSX.Element {
+function Page({ route, live, visit }: { readonly route: Route; readonly live: LiveMetrics; readonly visit: VisitReply }): JSX.Element {
   switch (route.page) {
     case 'overview':
       return <OverviewPage live={live} editing={visit.editing} />

@@ -19,7 +19,7 @@ export function whenSignedOut(callback: () => void): void {
   onSignedOut = callback
 }
 
-export function read<Reply>(
+export function apiGet<Reply>(
   name: string,
   query: Readonly<Record<string, string | number>> = {},
   signal: AbortSignal | null = null,
@@ -28,7 +28,7 @@ export function read<Reply>(
   return send(`api/${name}?${new URLSearchParams(entries)}`, { signal })
 }
 
-export function change<Reply>(name: string, body: object = {}): Promise<Reply> {
+export function apiPost<Reply>(name: string, body: object = {}): Promise<Reply> {
   return send(`api/${name}`, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) })
 }
 

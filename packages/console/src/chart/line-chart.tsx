@@ -1,7 +1,7 @@
 import { HistoryField, type Sample } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX, TargetedPointerEvent } from 'preact'
 import { clockText, durationText } from '../text/quantities.ts'
-import { areaPath, CHART_SIZE, countFrame, gridValues, latencyFrame, linePath, sampleAt, valuesOf, y } from './chart-shape.ts'
+import { areaPath, CHART_SIZE, countAxes, gridValues, latencyAxes, linePath, sampleAt, valuesOf, scaleY } from './chart-geometry.ts'
 
 export interface ChartLine {
   readonly name: string
@@ -39,7 +39,7 @@ export function LineChart({ subject, lines, fromMs, toMs, pointed, onPoint }: Li
   const { title, meaning, kind, format } = subject
   const fields = [...new Set(lines.map(({ field }) => field))]
   const samples = lines.flatMap((line) => line.samples)
-  const frame = (kind === 'count' ? countFrame : latencyFrame)(samples, fields, fromMs, toMs)
+  const frame = (kind === 'count' ? countAxes : latencyAxes)(samples, fields, fromMs, toMs)
   const pointedMs = fromMs + (pointed ?? 1) * (toMs - fromMs)
   const valueText = (line: ChartLine): string => {
     const sample = sampleAt(line.samples, pointed ?? 1, frame)
@@ -79,7 +79,7 @@ export function LineChart({ subject, lines, fromMs, toMs, pointed, onPoint }: Li
           onPointerMove={point}
           onPointerLeave={() => onPoint(null)}
         >
-          <path class="chart-grid" d={grid.map((value) => `M0 ${y(value, frame)}H${CHART_SIZE}`).join('')} />
+          <path class="chart-grid" d={grid.map((value) => `M0 ${scaleY(value, frame)}H${CHART_SIZE}`).join('')} />
           {hasArea && <path class="chart-area" d={areaPath(first.samples, first.field, frame)} />}
           {lines.map((line) => (
             <path key={line.name} class={`chart-line ${seriesOf(line)}`} d={linePath(line.samples, line.field, frame)} />
@@ -87,7 +87,7 @@ export function LineChart({ subject, lines, fromMs, toMs, pointed, onPoint }: Li
           {pointed !== null && <path class="chart-pointer" d={`M${pointed * CHART_SIZE} 0V${CHART_SIZE}`} />}
         </svg>
         {grid.map((value) => (
-          <span key={value} class="chart-scale" style={{ top: `${y(value, frame) / (CHART_SIZE / 100)}%` }} aria-hidden="true">
+          <span key={value} class="chart-scale" style={{ top: `${scaleY(value, frame) / (CHART_SIZE / 100)}%` }} aria-hidden="true">
             {format(value)}
           </span>
         ))}

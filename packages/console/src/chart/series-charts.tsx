@@ -1,7 +1,7 @@
 import { HistoryField, type Sample } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { latencyText, shortText } from '../text/quantities.ts'
+import { latencyText, compactNumberText } from '../text/quantities.ts'
 import { type ChartLine, type ChartSubject, LineChart } from './line-chart.tsx'
 
 /** The minimum length of the time axis, so that the few samples of a new server are not stretched over the chart. */
@@ -23,7 +23,7 @@ const SUBJECTS: readonly Subject[] = [
       { field: HistoryField.WRITES, name: 'writes' },
     ],
     kind: 'count',
-    format: shortText,
+    format: compactNumberText,
   },
   {
     title: 'Write latency',
@@ -60,14 +60,14 @@ const SUBJECTS: readonly Subject[] = [
     meaning: 'Requests that have been received but not yet answered.',
     lines: [{ field: HistoryField.OUTSTANDING, name: 'waiting' }],
     kind: 'count',
-    format: shortText,
+    format: compactNumberText,
   },
   {
     title: 'Connections',
     meaning: 'Clients that are connected to a server.',
     lines: [{ field: HistoryField.CONNECTIONS, name: 'open' }],
     kind: 'count',
-    format: shortText,
+    format: compactNumberText,
   },
 ]
 

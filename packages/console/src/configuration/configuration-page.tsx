@@ -1,15 +1,15 @@
 import type { ConfigurationReply, SettingView } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { useReply } from '../api/use-reply.ts'
-import { Problem } from '../layout/problem.tsx'
+import { useQuery } from '../api/use-query.ts'
+import { ErrorMessage } from '../layout/error-message.tsx'
 
 const REFRESH_MS = 10_000
 
 export function ConfigurationPage(): JSX.Element {
-  const { reply, error } = useReply<ConfigurationReply>('configuration', {}, REFRESH_MS)
+  const { reply, error } = useQuery<ConfigurationReply>('configuration', {}, REFRESH_MS)
   const [filter, setFilter] = useState('')
-  if (error !== null) return <Problem error={error} />
+  if (error !== null) return <ErrorMessage error={error} />
   if (reply === null) return <p class="waiting">Loading…</p>
   const { file, settings, membership, facts } = reply
   const wanted = filter.toLowerCase()

@@ -1,5 +1,5 @@
 // Decoders describe the data that well-known applications store in nodes. A decoder returns null for a node that it does not
-// recognize. To add one, put it in its own file and list it in `meaning.ts`.
+// recognize. To add one, put it in its own file and list it in `decode-node.ts`.
 
 import { timeText } from '../text/quantities.ts'
 
@@ -14,7 +14,7 @@ export interface NodeContent {
 
 export type JsonObject = Readonly<Record<string, unknown>>
 
-export interface Meaning {
+export interface DecodedNode {
   /** A heading, such as `Kafka broker 1`. */
   readonly what: string
   readonly details: readonly DecodedField[]
@@ -22,7 +22,7 @@ export interface Meaning {
 
 export type DecodedField = readonly [name: string, value: string]
 
-export type Decoder = (node: NodeContent) => Meaning | null
+export type Decoder = (node: NodeContent) => DecodedNode | null
 
 /** Returns a fact for each non-empty property in `names`, which maps property names to labels. */
 export function decodedFieldsOf(object: JsonObject, names: Readonly<Record<string, string>>): DecodedField[] {

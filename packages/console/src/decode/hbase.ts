@@ -3,7 +3,7 @@
 
 import { timeText } from '../text/quantities.ts'
 import type { DecodedField, Decoder } from './decoder.ts'
-import { type Message, numberAt, readMessage, textAt } from './protobuf.ts'
+import { numberAt, type ProtobufMessage, readMessage, textAt } from './protobuf.ts'
 
 const MAGIC = 0xff
 const SALT_BYTES = 8
@@ -21,7 +21,7 @@ export const hbase: Decoder = ({ path, bytes }) => {
   return { what, details: [...details, sender] }
 }
 
-function meaningOf(name: string, message: Message): [what: string, facts: DecodedField[]] {
+function meaningOf(name: string, message: ProtobufMessage): [what: string, facts: DecodedField[]] {
   switch (name) {
     case 'master':
       return ['HBase master', [...serverFields(message), ...numberField('web UI port', numberAt(message, 3))]]
@@ -37,7 +37,7 @@ function meaningOf(name: string, message: Message): [what: string, facts: Decode
 }
 
 /** Field 1 identifies a server by host, port and start time. */
-function serverFields(message: Message): DecodedField[] {
+function serverFields(message: ProtobufMessage): DecodedField[] {
   const bytes = message.get(1)
   const server = bytes instanceof Uint8Array ? readMessage(bytes) : null
   if (server === null) return []

@@ -1,9 +1,9 @@
 import type { AclEntryRequest, AclEntryView, SetAclRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { useChange } from '../api/use-change.ts'
+import { useMutation } from '../api/use-mutation.ts'
 import { UserForm } from '../layout/user-form.tsx'
-import { PERMISSIONS, personText } from '../text/acl-words.ts'
+import { PERMISSIONS, identityText } from '../text/acl-text.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 
 interface AclFormProps {
@@ -23,7 +23,7 @@ export function AclForm({ path, acl, version, czxid, onSaved, onClose }: AclForm
   const [entries, setEntries] = useState<readonly AclEntryRequest[]>(() => acl.map((entry) => ({ ...entry, password: null })))
   // Polling continues while the dialog is open, so remember the node that the user started from.
   const [seen] = useState({ version, czxid })
-  const { isSending, problem, send } = useChange<unknown>()
+  const { isSending, problem, send } = useMutation<unknown>()
   const replace = (index: number, entry: AclEntryRequest): void => setEntries(entries.map((each, at) => (at === index ? entry : each)))
   const save = (event: Event): void => {
     event.preventDefault()
@@ -39,7 +39,7 @@ export function AclForm({ path, acl, version, czxid, onSaved, onClose }: AclForm
         {entries.map((entry, index) => (
           <fieldset key={index} class="acl-entry">
             <legend>
-              <EscapedText text={`${personText(entry)} may`} />
+              <EscapedText text={`${identityText(entry)} may`} />
             </legend>
             {PERMISSIONS.map(([letter, words]) => (
               <label key={letter} class="beside">

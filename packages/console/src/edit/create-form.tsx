@@ -1,7 +1,7 @@
 import type { CreateNodeReply, CreateNodeRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { useChange } from '../api/use-change.ts'
+import { useMutation } from '../api/use-mutation.ts'
 import { routeHash } from '../route.ts'
 import { base64OfText } from '../text/node-data.ts'
 import { childPath } from '../tree/branches.ts'
@@ -10,7 +10,7 @@ export function CreateForm({ parent, onClose }: { readonly parent: string; reado
   const [name, setName] = useState('')
   const [data, setData] = useState('')
   const [isSequential, setSequential] = useState(false)
-  const { isSending, problem, send } = useChange<CreateNodeReply>()
+  const { isSending, problem, send } = useMutation<CreateNodeReply>()
   const create = (event: Event): void => {
     event.preventDefault()
     const request: CreateNodeRequest = { path: childPath(parent, name), data: base64OfText(data), isSequential }

@@ -1,12 +1,12 @@
 import type { SetDataRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
-import { useChange } from '../api/use-change.ts'
-import { Difference } from '../text/difference.tsx'
+import { useMutation } from '../api/use-mutation.ts'
+import { DiffView } from '../text/diff-view.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { diffLines } from '../text/line-diff.ts'
 import { base64OfText } from '../text/node-data.ts'
-import { brokenJson, draftOf, textOfDraft } from './draft.ts'
+import { newJsonError, draftOf, textOfDraft } from './draft.ts'
 
 interface DataEditorProps {
   readonly path: string
@@ -23,12 +23,12 @@ export function DataEditor({ path, text, version, czxid, onSaved, onClose }: Dat
   const [base, setBase] = useState({ text, version, czxid })
   const [draft, setDraft] = useState(() => draftOf(text))
   const [isReviewing, setReviewing] = useState(false)
-  const { isSending, problem, send } = useChange<unknown>()
+  const { isSending, problem, send } = useMutation<unknown>()
   // A node that was deleted and created again can have the same version.
   const hasChangedMeanwhile = version !== base.version || czxid !== base.czxid || text !== base.text
   const edited = useMemo(() => (isReviewing ? textOfDraft(draft, base.text) : base.text), [isReviewing, draft, base])
   const lines = useMemo(() => diffLines(base.text, edited), [base, edited])
-  const jsonProblem = useMemo(() => brokenJson(base.text, edited), [base, edited])
+  const jsonProblem = useMemo(() => newJsonError(base.text, edited), [base, edited])
   const save = (): void => {
     const request: SetDataRequest = { path, data: base64OfText(edited), version: base.version, czxid: base.czxid }
     send('set-data', request, () => {
@@ -39,7 +39,7 @@ export function DataEditor({ path, text, version, czxid, onSaved, onClose }: Dat
   return (
     <div class="data-editor">
       {isReviewing ? (
-        <Difference lines={lines} />
+        <DiffView lines={lines} />
       ) : (
         <textarea
           aria-label="New data"

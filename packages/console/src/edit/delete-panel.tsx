@@ -1,10 +1,10 @@
 import type { DeleteNodeRequest, DeletionReply, StatView } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { RequestError, read } from '../api/request.ts'
-import { useChange } from '../api/use-change.ts'
+import { RequestError, apiGet } from '../api/request.ts'
+import { useMutation } from '../api/use-mutation.ts'
 import { routeHash } from '../route.ts'
-import { countOf } from '../text/quantities.ts'
+import { pluralize } from '../text/quantities.ts'
 import { parentPath } from '../tree/branches.ts'
 
 interface DeletePanelProps {
@@ -20,9 +20,9 @@ export function DeletePanel({ path, stat, onClose }: DeletePanelProps): JSX.Elem
   const [{ version, czxid }] = useState(stat)
   const [forecast, setForecast] = useState<DeletionReply | null>(null)
   const [refusal, setRefusal] = useState<string | null>(null)
-  const { isSending, problem, send } = useChange<unknown>()
+  const { isSending, problem, send } = useMutation<unknown>()
   useEffect(() => {
-    read<DeletionReply>('deletion', { path }).then(setForecast, (error: unknown) =>
+    apiGet<DeletionReply>('deletion', { path }).then(setForecast, (error: unknown) =>
       setRefusal(error instanceof RequestError ? error.message : String(error)),
     )
     // Count again after a failure, which may mean that the number of nodes has changed.
@@ -49,7 +49,7 @@ export function DeletePanel({ path, stat, onClose }: DeletePanelProps): JSX.Elem
           Cancel
         </button>
         <button type="button" class="danger" disabled={forecast === null || refusal !== null || isSending} onClick={remove}>
-          {forecast === null || forecast.count === 1 ? 'Delete' : `Delete ${countOf(forecast.count, 'node')}`}
+          {forecast === null || forecast.count === 1 ? 'Delete' : `Delete ${pluralize(forecast.count, 'node')}`}
         </button>
       </footer>
     </>
@@ -57,8 +57,8 @@ export function DeletePanel({ path, stat, onClose }: DeletePanelProps): JSX.Elem
 }
 
 function consequence({ count, ephemeralCount }: DeletionReply): string {
-  const what = count === 1 ? 'This node has no children.' : `This also deletes ${countOf(count - 1, 'descendant')}.`
+  const what = count === 1 ? 'This node has no children.' : `This also deletes ${pluralize(count - 1, 'descendant')}.`
   if (ephemeralCount === 0) return what
   if (count === 1) return `${what} It is ephemeral, and its owner may still need it.`
-  return `${what} That includes ${countOf(ephemeralCount, 'ephemeral node')}, which clients may still need.`
+  return `${what} That includes ${pluralize(ephemeralCount, 'ephemeral node')}, which clients may still need.`
 }

@@ -27,7 +27,7 @@ export function textOfDraft(draft: string, original: string): string {
 }
 
 /** Returns the parser's error message if `original` is valid JSON and `text` is not. */
-export function brokenJson(original: string, text: string): string | null {
+export function newJsonError(original: string, text: string): string | null {
   return jsonProblem(original) === null ? jsonProblem(text) : null
 }
 

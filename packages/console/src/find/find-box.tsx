@@ -1,7 +1,7 @@
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { routeHash } from '../route.ts'
-import { targetOf } from './target.ts'
+import { searchRouteOf } from './search-route.ts'
 
 /** A field that opens a path, or searches the whole tree for any other text. The / key focuses it. */
 export function FindBox({ text: given }: { readonly text: string }): JSX.Element {
@@ -19,7 +19,7 @@ export function FindBox({ text: given }: { readonly text: string }): JSX.Element
   }, [])
   const go = (event: Event): void => {
     event.preventDefault()
-    const target = targetOf(text)
+    const target = searchRouteOf(text)
     if (target === null) return
     location.hash = routeHash(target)
     if (target.page === 'tree') setText('')

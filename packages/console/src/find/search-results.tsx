@@ -1,11 +1,11 @@
 import type { FoundNode, SearchReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { RequestError, read } from '../api/request.ts'
-import { Problem } from '../layout/problem.tsx'
+import { RequestError, apiGet } from '../api/request.ts'
+import { ErrorMessage } from '../layout/error-message.tsx'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { countOf, countText } from '../text/quantities.ts'
+import { pluralize, countText } from '../text/quantities.ts'
 
 /** Searches the whole tree for a text. Leaving the page cancels the search on the server. */
 export function SearchResults({ text }: { readonly text: string }): JSX.Element {
@@ -13,7 +13,7 @@ export function SearchResults({ text }: { readonly text: string }): JSX.Element 
   const [error, setError] = useState<RequestError | null>(null)
   useEffect(() => {
     const search = new AbortController()
-    read<SearchReply>('search', { text }, search.signal).then(setReply, (failure: unknown) => {
+    apiGet<SearchReply>('search', { text }, search.signal).then(setReply, (failure: unknown) => {
       if (!search.signal.aborted && failure instanceof RequestError) setError(failure)
     })
     return () => search.abort()
@@ -23,7 +23,7 @@ export function SearchResults({ text }: { readonly text: string }): JSX.Element 
       <h1>
         Nodes with “<EscapedText text={text} />”
       </h1>
-      {error !== null && <Problem error={error} />}
+      {error !== null && <ErrorMessage error={error} />}
       {error === null && (reply === null ? <p class="waiting">Searching…</p> : <Found reply={reply} />)}
     </section>
   )
@@ -35,10 +35,10 @@ function Found({ reply }: { readonly reply: SearchReply }): JSX.Element {
     <>
       <p class="hint">
         {isComplete
-          ? `Found in the name or data of ${countText(found.length)} of ${countOf(nodeCount, 'node')}.`
+          ? `Found in the name or data of ${countText(found.length)} of ${pluralize(nodeCount, 'node')}.`
           : `Showing the first ${countText(found.length)} matches. Enter a longer text to narrow the search.`}
         {lockedCount > 0 &&
-          ` ACLs hide ${countOf(lockedCount, 'subtree')} from you. You can add a user under “Reading as”.`}
+          ` ACLs hide ${pluralize(lockedCount, 'subtree')} from you. You can add a user under “Reading as”.`}
       </p>
       {found.length > 0 && (
         <ul class="panel found">

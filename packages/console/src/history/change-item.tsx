@@ -1,7 +1,7 @@
 import type { PastChange, PastDeed } from '@tskeeper/server/internal/admin/console/api'
 import type { ComponentChildren, JSX } from 'preact'
 import { routeHash } from '../route.ts'
-import { aclText } from '../text/acl-words.ts'
+import { aclText } from '../text/acl-text.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { bytesOfBase64, textOfBytes } from '../text/node-data.ts'
 import { bytesText, exactTimeText, zxidText } from '../text/quantities.ts'

@@ -3,14 +3,14 @@ import { readTime, TimeError } from '@tskeeper/server/internal/time-text'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { DialogButton } from '../layout/dialog-button.tsx'
-import { countOf, timeText, durationText, exactTimeText } from '../text/quantities.ts'
+import { pluralize, timeText, durationText, exactTimeText } from '../text/quantities.ts'
 import { ChangeItem } from './change-item.tsx'
-import { Comparison } from './comparison.tsx'
-import { HistoryEnd } from './history-end.tsx'
+import { VersionDiff } from './version-diff.tsx'
+import { HistoryFooter } from './history-footer.tsx'
 import { RestorePanel } from './restore-panel.tsx'
 import { useHistory } from './use-history.ts'
 import { isEphemeral, isVersion, keyOf, type Version, versionName } from './versions.ts'
-import { useReply } from '../api/use-reply.ts'
+import { useQuery } from '../api/use-query.ts'
 
 /** Most pages show times in whole seconds, so a time without a fraction includes its whole second. */
 const SECOND_END_MS = 999
@@ -60,7 +60,7 @@ export function NodeHistory({ path, editing, onRestored }: NodeHistoryProps): JS
       {history.reply !== null && <Explanation key={changes[0]?.zxid} query={queryOf(path, until)} />}
       <section class="panel versions">
         <header class="panel-head">
-          <h2>{history.reply === null ? 'Changes' : `${countOf(changes.length, 'change')}${history.reply.next === null ? '' : ', and older ones'}`}</h2>
+          <h2>{history.reply === null ? 'Changes' : `${pluralize(changes.length, 'change')}${history.reply.next === null ? '' : ', and older ones'}`}</h2>
           <form class="filters" onSubmit={show}>
             <label>
               <span>Up to</span>
@@ -95,10 +95,10 @@ export function NodeHistory({ path, editing, onRestored }: NodeHistoryProps): JS
             </ChangeItem>
           ))}
         </ol>
-        <HistoryEnd {...history} />
+        <HistoryFooter {...history} />
         {editing === 'unknown' && versions.length > 0 && <p class="hint">To restore a version, add a user under “Reading as”.</p>}
       </section>
-      {from !== undefined && to !== undefined && <Comparison from={from} to={to} />}
+      {from !== undefined && to !== undefined && <VersionDiff from={from} to={to} />}
     </>
   )
 }
@@ -146,7 +146,7 @@ function VersionActions({ version, compared, onPick, onRestored }: VersionAction
 
 /** Shows the output of `tskeeper why`, in the browser's time zone. */
 function Explanation({ query }: { readonly query: Readonly<Record<string, string | number>> }): JSX.Element {
-  const { reply, error } = useReply<StoryReply>('story', query, null)
+  const { reply, error } = useQuery<StoryReply>('story', query, null)
   const sentences = reply?.pieces.map(pieceText).join('').trimEnd().split('\n') ?? []
   return (
     <section class="story" aria-label="Why">

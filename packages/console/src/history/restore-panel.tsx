@@ -1,11 +1,11 @@
 import type { RestorationReply, RestoreRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useMemo } from 'preact/hooks'
-import { useChange } from '../api/use-change.ts'
-import { useReply } from '../api/use-reply.ts'
-import { Problem } from '../layout/problem.tsx'
-import { aclText } from '../text/acl-words.ts'
-import { Difference } from '../text/difference.tsx'
+import { useMutation } from '../api/use-mutation.ts'
+import { useQuery } from '../api/use-query.ts'
+import { ErrorMessage } from '../layout/error-message.tsx'
+import { aclText } from '../text/acl-text.ts'
+import { DiffView } from '../text/diff-view.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { diffData, type Version } from './versions.ts'
 
@@ -17,8 +17,8 @@ interface RestorePanelProps {
 
 /** Previews a restore and asks for confirmation. The restore fails if the node has changed since the preview. */
 export function RestorePanel({ version: { path, zxid, part }, onRestored, onClose }: RestorePanelProps): JSX.Element {
-  const { reply, error, refresh } = useReply<RestorationReply>('restoration', { path, zxid, part }, null)
-  const { isSending, problem, send, forget } = useChange<unknown>()
+  const { reply, error, refresh } = useQuery<RestorationReply>('restoration', { path, zxid, part }, null)
+  const { isSending, problem, send, forget } = useMutation<unknown>()
   const lines = useMemo(() => (reply === null ? [] : diffData(reply.present?.data ?? null, reply.data)), [reply])
   const isSame = reply !== null && reply.present?.data === reply.data
   const hasNewReaders = reply?.hasNewReaders === true && !isSame
@@ -35,7 +35,7 @@ export function RestorePanel({ version: { path, zxid, part }, onRestored, onClos
   }
   return (
     <>
-      {error !== null && <Problem error={error} />}
+      {error !== null && <ErrorMessage error={error} />}
       {reply === null && error === null && <p class="waiting">Reading the logs…</p>}
       {reply !== null && error === null && (
         <>
@@ -47,7 +47,7 @@ export function RestorePanel({ version: { path, zxid, part }, onRestored, onClos
               {reply.warning}
             </p>
           )}
-          {lines.length > 0 && <Difference lines={lines} />}
+          {lines.length > 0 && <DiffView lines={lines} />}
         </>
       )}
       {problem !== null && (

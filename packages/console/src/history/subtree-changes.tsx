@@ -2,7 +2,7 @@ import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { type FeedState, useSubtreeFeed } from '../api/use-subtree-feed.ts'
 import { ChangeItem } from './change-item.tsx'
-import { HistoryEnd } from './history-end.tsx'
+import { HistoryFooter } from './history-footer.tsx'
 import { useHistory } from './use-history.ts'
 import { keyOf } from './versions.ts'
 
@@ -53,7 +53,7 @@ export function SubtreeChanges({ path }: { readonly path: string }): JSX.Element
       <ol class="events">
         {history.reply?.changes.map((change) => <ChangeItem key={keyOf(change)} change={change} hasPath />)}
       </ol>
-      <HistoryEnd {...history} readOlder={readOlder} />
+      <HistoryFooter {...history} readOlder={readOlder} />
     </section>
   )
 }

@@ -1,6 +1,6 @@
 import type { ChangePlace, HistoryReply } from '@tskeeper/server/internal/admin/console/api'
 import { useEffect, useState } from 'preact/hooks'
-import { RequestError, read } from '../api/request.ts'
+import { apiGet, RequestError } from '../api/request.ts'
 
 export interface HistoryState {
   /** All pages loaded so far, joined. */
@@ -30,7 +30,7 @@ export function useHistory(query: Readonly<Record<string, string | number>>): Hi
       if (!leaving.signal.aborted)
         setState(({ reply }) => ({ reply: change(reply), error, isReading: false, durationMs: performance.now() - beganMs }))
     }
-    read<HistoryReply>('history', { ...query, ...wanted.start }, leaving.signal).then(
+    apiGet<HistoryReply>('history', { ...query, ...wanted.start }, leaving.signal).then(
       (page) => settle((before) => (wanted.start === null || before === null ? page : joined(before, page)), null),
       (error: unknown) => settle((before) => before, error instanceof RequestError ? error : null),
     )

@@ -1,13 +1,13 @@
 import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
-import type { Live } from '../api/live.ts'
+import type { LiveMetrics } from '../api/use-live-metrics.ts'
 import { type Route, routeHash } from '../route.ts'
-import { ReadersDialog } from '../visit/readers-dialog.tsx'
+import { IdentitiesDialog } from '../auth/identities-dialog.tsx'
 
 interface HeaderProps {
   readonly route: Route
   readonly visit: VisitReply
-  readonly live: Live
+  readonly live: LiveMetrics
   readonly onVisitChanged: (visit: VisitReply) => void
   readonly onSignOut: () => void
 }
@@ -42,7 +42,7 @@ export function Header({ route, visit, live, onVisitChanged, onSignOut }: Header
         ))}
       </nav>
       <div class="visit">
-        <ReadersDialog visit={visit} onChanged={onVisitChanged} />
+        <IdentitiesDialog visit={visit} onChanged={onVisitChanged} />
         <button type="button" onClick={onSignOut}>
           Sign out
         </button>
@@ -56,7 +56,7 @@ export function Header({ route, visit, live, onVisitChanged, onSignOut }: Header
   )
 }
 
-function modeText({ overview }: Live): string {
+function modeText({ overview }: LiveMetrics): string {
   const server = overview?.server
   return server === undefined || server.state !== 'serving' ? (server?.state ?? '') : server.mode
 }

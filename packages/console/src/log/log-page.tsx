@@ -1,6 +1,6 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { Problem } from '../layout/problem.tsx'
+import { ErrorMessage } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useMembers } from '../members/use-members.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
@@ -15,7 +15,7 @@ export function LogPage(): JSX.Element {
   const [isShort, setShort] = useState(false)
   const [filter, setFilter] = useState('')
   const { reply, error, chosen, choice } = useMembers('log', {}, REFRESH_MS)
-  if (error !== null) return <Problem error={error} />
+  if (error !== null) return <ErrorMessage error={error} />
   if (reply === null) return <p class="waiting">Loading…</p>
   const lines = chosen
     .flatMap(({ server, reply: log }) => log.lines.map((line) => ({ ...line, server })))

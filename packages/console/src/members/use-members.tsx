@@ -1,11 +1,11 @@
 import type { Gathered, MemberAnswer, MemberReplies } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { type ReplyState, useReply } from '../api/use-reply.ts'
-import { Choice } from '../layout/choice.tsx'
+import { type QueryState, useQuery } from '../api/use-query.ts'
+import { RadioGroup } from '../layout/radio-group.tsx'
 import { serverName } from './server-names.ts'
 
-interface MembersState<Reply> extends ReplyState<Gathered<Reply>> {
+interface MembersState<Reply> extends QueryState<Gathered<Reply>> {
   /** The ids of all members, including absent ones. */
   readonly servers: readonly (number | null)[]
   /** The answers of the selected member, or of all members. */
@@ -22,7 +22,7 @@ export function useMembers<Name extends keyof MemberReplies>(
   intervalMs: number,
 ): MembersState<MemberReplies[Name]> {
   const [wanted, setWanted] = useState<number | null>(null)
-  const state = useReply<Gathered<MemberReplies[Name]>>(`members/${name}`, query, intervalMs)
+  const state = useQuery<Gathered<MemberReplies[Name]>>(`members/${name}`, query, intervalMs)
   const { answers = [], absent = [] } = state.reply ?? {}
   const servers = [...answers, ...absent].map(({ server }) => server).sort((left, right) => (left ?? 0) - (right ?? 0))
   const value = servers.includes(wanted) ? wanted : null
@@ -32,6 +32,6 @@ export function useMembers<Name extends keyof MemberReplies>(
     servers,
     chosen: answers.filter(({ server }) => value === null || server === value),
     isOneChosen: value !== null,
-    choice: servers.length > 1 ? <Choice label="Members" options={options} value={value} onChoose={setWanted} /> : null,
+    choice: servers.length > 1 ? <RadioGroup label="Members" options={options} value={value} onChoose={setWanted} /> : null,
   }
 }

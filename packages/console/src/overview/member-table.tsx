@@ -1,9 +1,9 @@
 import type { MemberStatus, PassReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX, ComponentChildren, TargetedMouseEvent } from 'preact'
 import { consoleAddress } from './console-address.ts'
-import { MakeLeader } from './make-leader.tsx'
+import { LeaderTransferButton } from './leader-transfer-button.tsx'
 import { countText, latencyText, zxidText } from '../text/quantities.ts'
-import { read } from '../api/request.ts'
+import { apiGet } from '../api/request.ts'
 
 interface MemberTableProps {
   readonly members: readonly MemberStatus[]
@@ -63,7 +63,7 @@ function MemberRow({ member, mayEdit, consoleAddress: place }: MemberRowProps): 
       </th>
       <td class="role" data-label="Role">
         <span>{roleText(member)}</span>
-        {mayEdit && isVoter && id !== null && <MakeLeader id={id} isOffered={report?.mode === 'follower'} />}
+        {mayEdit && isVoter && id !== null && <LeaderTransferButton id={id} isOffered={report?.mode === 'follower'} />}
       </td>
       {report === null ? (
         <td class="problem" colSpan={4}>
@@ -130,7 +130,7 @@ function ConsoleLink({ address, children }: ConsoleLinkProps): JSX.Element {
     // The user is opening a new tab, which will ask for the password.
     if (event.ctrlKey || event.metaKey || event.shiftKey) return
     event.preventDefault()
-    read<PassReply>('pass', { host: address }).then(
+    apiGet<PassReply>('pass', { host: address }).then(
       ({ pass }) => location.assign(pass === null ? url : `${url}#token=${encodeURIComponent(pass)}`),
       () => location.assign(url),
     )

@@ -1,18 +1,18 @@
 import { RestorablePanel } from './restorable-panel.tsx'
 import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
-import type { Live } from '../api/live.ts'
+import type { LiveMetrics } from '../api/use-live-metrics.ts'
 import { SeriesCharts } from '../chart/series-charts.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useMembers } from '../members/use-members.tsx'
-import { bytesText, countOf, countText, durationText } from '../text/quantities.ts'
-import { ensembleSentence } from './ensemble-sentence.ts'
+import { bytesText, pluralize, countText, durationText } from '../text/quantities.ts'
+import { healthSummary } from './health-summary.ts'
 import { MemberTable } from './member-table.tsx'
 
 const REFRESH_MS = 2000
 
 interface OverviewPageProps {
-  readonly live: Live
+  readonly live: LiveMetrics
   readonly editing: VisitReply['editing']
 }
 
@@ -20,7 +20,7 @@ export function OverviewPage({ live, editing }: OverviewPageProps): JSX.Element 
   const { overview, samples } = live
   const { reply, servers, chosen, choice } = useMembers('samples', {}, REFRESH_MS)
   if (overview === null) return <p class="waiting">Querying the servers…</p>
-  const { tone, headline, consequence } = ensembleSentence(overview)
+  const { tone, headline, consequence } = healthSummary(overview)
   const { server, members } = overview
   const charted = chosen.map(({ server: id, reply: gathered }) => ({
     name: `server ${id}`,
@@ -42,8 +42,8 @@ export function OverviewPage({ live, editing }: OverviewPageProps): JSX.Element 
           <div>
             <h2 id="lately">Recent activity</h2>
             <p>
-              {countOf(server.nodeCount, 'node')}, {bytesText(server.dataBytes)} · {countOf(server.sessionCount, 'session')} ·{' '}
-              {countText(server.ephemeralCount)} ephemeral · this server: {countOf(server.watchCount, 'watch', 'watches')}, up for{' '}
+              {pluralize(server.nodeCount, 'node')}, {bytesText(server.dataBytes)} · {pluralize(server.sessionCount, 'session')} ·{' '}
+              {countText(server.ephemeralCount)} ephemeral · this server: {pluralize(server.watchCount, 'watch', 'watches')}, up for{' '}
               {durationText(server.uptimeMs)}
             </p>
           </div>

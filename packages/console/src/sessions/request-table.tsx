@@ -2,7 +2,7 @@ import type { RequestView } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { countOf, durationText } from '../text/quantities.ts'
+import { pluralize, durationText } from '../text/quantities.ts'
 import { operationText } from './operation-text.ts'
 
 interface RequestTableProps {
@@ -17,7 +17,7 @@ export function RequestTable({ requests, count }: RequestTableProps): JSX.Elemen
   return (
     <details class="panel requests">
       <summary>
-        {count === 0 ? 'No outstanding requests' : countOf(count, 'outstanding request')}
+        {count === 0 ? 'No outstanding requests' : pluralize(count, 'outstanding request')}
         {oldestMs !== undefined && <small>the oldest write has waited {durationText(oldestMs)}</small>}
       </summary>
       {requests.length === 0 ? (

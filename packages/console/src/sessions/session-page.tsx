@@ -1,11 +1,11 @@
 import type { MemberAnswer, PathsView, SessionReply } from '@tskeeper/server/internal/admin/console/api'
 import type { ComponentChildren, JSX } from 'preact'
-import { Problem } from '../layout/problem.tsx'
+import { ErrorMessage } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useMembers } from '../members/use-members.tsx'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { agoText, countOf, countText, durationText, latencyText, timeText } from '../text/quantities.ts'
+import { agoText, pluralize, countText, durationText, latencyText, timeText } from '../text/quantities.ts'
 import { connectedMs } from './merged-sessions.ts'
 import { operationText } from './operation-text.ts'
 
@@ -28,7 +28,7 @@ export function SessionPage({ id }: { readonly id: string }): JSX.Element {
           Session <code>{id}</code>
         </h1>
       </header>
-      {error !== null && <Problem error={error} />}
+      {error !== null && <ErrorMessage error={error} />}
       {!best?.reply.session.connection && <AbsentMembers absent={reply?.absent ?? []} missing="connections and watches" />}
       {best === undefined && answers.length > 0 && (
         <p class="problem-box" role="alert">
@@ -72,8 +72,8 @@ function SessionSummary({ server, reply }: MemberAnswer<SessionReply>): JSX.Elem
         </dl>
       </section>
       <div>
-        <Paths title={countOf(ephemerals.total, 'ephemeral node')} paths={ephemerals} nothing="This session owns no nodes." />
-        <Paths title={countOf(watches.total, 'watched path')} paths={watches} nothing="No watches were found for this session." />
+        <Paths title={pluralize(ephemerals.total, 'ephemeral node')} paths={ephemerals} nothing="This session owns no nodes." />
+        <Paths title={pluralize(watches.total, 'watched path')} paths={watches} nothing="No watches were found for this session." />
       </div>
     </div>
   )
@@ -97,7 +97,7 @@ function Paths({ title, paths, nothing }: { readonly title: string; readonly pat
         ))}
       </ul>
       {unshown > 0 && <p class="nothing">and {countText(unshown)} more</p>}
-      {paths.hiddenCount > 0 && <p class="nothing">{countOf(paths.hiddenCount, 'path')} that ACLs hide from you</p>}
+      {paths.hiddenCount > 0 && <p class="nothing">{pluralize(paths.hiddenCount, 'path')} that ACLs hide from you</p>}
     </section>
   )
 }

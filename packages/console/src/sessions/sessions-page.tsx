@@ -1,11 +1,11 @@
 import type { SessionOrder } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { Problem } from '../layout/problem.tsx'
+import { ErrorMessage } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useMembers } from '../members/use-members.tsx'
 import { routeHash } from '../route.ts'
-import { agoText, countOf, countText, durationText, latencyText } from '../text/quantities.ts'
+import { agoText, pluralize, countText, durationText, latencyText } from '../text/quantities.ts'
 import { countSessions, mergeSessions, type SessionWithServer } from './merged-sessions.ts'
 import { operationText } from './operation-text.ts'
 import { RequestTable } from './request-table.tsx'
@@ -24,7 +24,7 @@ export function SessionsPage(): JSX.Element {
   const [filter, setFilter] = useState('')
   const [order, setOrder] = useState<SessionOrder>('latency')
   const { reply, error, chosen, isOneChosen, choice } = useMembers('sessions', { filter, order }, REFRESH_MS)
-  if (error !== null) return <Problem error={error} />
+  if (error !== null) return <ErrorMessage error={error} />
   if (reply === null) return <p class="waiting">Loading…</p>
   const merged = mergeSessions(chosen, order)
   const sessions = merged.sessions.filter(({ connection }) => !isOneChosen || connection !== null)
@@ -32,12 +32,12 @@ export function SessionsPage(): JSX.Element {
   return (
     <>
       <header class="page-head">
-        <h1>{reply.answers.length === 0 ? 'Sessions' : countOf(countSessions(reply.answers), 'session')}</h1>
+        <h1>{reply.answers.length === 0 ? 'Sessions' : pluralize(countSessions(reply.answers), 'session')}</h1>
         <p class="shares">
           {reply.answers.map(({ server, reply: { hereCount, watchCount } }) => (
             <span key={server}>
               {server !== null && <b class="tag">server {server}</b>} {countText(hereCount)} connected,{' '}
-              {countOf(watchCount, 'watch', 'watches')}
+              {pluralize(watchCount, 'watch', 'watches')}
             </span>
           ))}
         </p>

@@ -12,12 +12,12 @@ export function countText(value: number): string {
 }
 
 /** `1 node`, `2 nodes`. */
-export function countOf(value: number, one: string, many: string = `${one}s`): string {
+export function pluralize(value: number, one: string, many: string = `${one}s`): string {
   return `${countText(value)} ${value === 1 ? one : many}`
 }
 
 /** Three digits: `0.042`, `1.2`, `340`, `12.3k`. */
-export function shortText(value: number): string {
+export function compactNumberText(value: number): string {
   if (value >= 999_500) return `${digits(value / 1e6)}M`
   if (value >= 9_995) return `${digits(value / 1e3)}k`
   return value >= 999.5 ? countText(value) : digits(value)

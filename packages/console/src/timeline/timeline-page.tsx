@@ -1,15 +1,15 @@
 import type { EnsembleEvent, TimelineReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import type { Live } from '../api/live.ts'
-import { useReply } from '../api/use-reply.ts'
+import type { LiveMetrics } from '../api/use-live-metrics.ts'
+import { useQuery } from '../api/use-query.ts'
 import { ClientName } from '../history/client-name.tsx'
-import { Choice } from '../layout/choice.tsx'
-import { Problem } from '../layout/problem.tsx'
+import { RadioGroup } from '../layout/radio-group.tsx'
+import { ErrorMessage } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { clockText, countOf, timeText } from '../text/quantities.ts'
-import { eventWords } from './event-words.ts'
+import { clockText, pluralize, timeText } from '../text/quantities.ts'
+import { describeEvent } from './event-description.ts'
 
 /** Refresh rarely, because each request reads the logs of the whole time span. */
 const REFRESH_MS = 60_000
@@ -24,11 +24,11 @@ const SPANS = [
 const OPEN_SESSIONS_MAX = 3
 
 /** Lists the events of the ensemble, newest first, with the sessions that expired because of them. */
-export function TimelinePage({ live }: { readonly live: Live }): JSX.Element {
+export function TimelinePage({ live }: { readonly live: LiveMetrics }): JSX.Element {
   const [spanMs, setSpanMs] = useState(24 * HOUR_MS)
   // The server ignores `roles`. It is part of the query so that a change of role triggers an immediate refresh.
   const roles = live.overview?.members.map(({ state, report }) => report?.mode ?? state).join() ?? ''
-  const { reply, error, refresh } = useReply<TimelineReply>('timeline', { spanMs, roles }, REFRESH_MS)
+  const { reply, error, refresh } = useQuery<TimelineReply>('timeline', { spanMs, roles }, REFRESH_MS)
   return (
     <>
       <header class="page-head">
@@ -39,12 +39,12 @@ export function TimelinePage({ live }: { readonly live: Live }): JSX.Element {
       <section class="panel timeline">
         <header class="panel-head">
           <h2>{reply === null ? 'Events' : summaryText(reply.events)}</h2>
-          <Choice label="Time span" options={SPANS} value={spanMs} onChoose={setSpanMs} />
+          <RadioGroup label="Time span" options={SPANS} value={spanMs} onChoose={setSpanMs} />
           <button type="button" onClick={refresh}>
             Refresh
           </button>
         </header>
-        {error !== null && <Problem error={error} />}
+        {error !== null && <ErrorMessage error={error} />}
         {reply === null && error === null && <p class="waiting">Querying the servers…</p>}
         {reply?.events.length === 0 && <p class="nothing">No events in this time span.</p>}
         <ol class="events">
@@ -59,11 +59,11 @@ export function TimelinePage({ live }: { readonly live: Live }): JSX.Element {
 function summaryText(events: readonly EnsembleEvent[]): string {
   const count = (wanted: EnsembleEvent['type']): number => events.filter(({ type }) => type === wanted).length
   const lostCount = events.reduce((sum, { sessions }) => sum + sessions.length, 0)
-  return [countOf(count('elected'), 'election'), countOf(count('started'), 'start'), countOf(lostCount, 'lost session')].join(' · ')
+  return [pluralize(count('elected'), 'election'), pluralize(count('started'), 'start'), pluralize(lostCount, 'lost session')].join(' · ')
 }
 
 function EventItem({ event }: { readonly event: EnsembleEvent }): JSX.Element {
-  const { tone, headline, detail } = eventWords(event)
+  const { tone, headline, detail } = describeEvent(event)
   const { timeMs, sessions } = event
   return (
     <li class={tone}>
@@ -77,7 +77,7 @@ function EventItem({ event }: { readonly event: EnsembleEvent }): JSX.Element {
         )}
         {sessions.length > 0 && (
           <details open={sessions.length <= OPEN_SESSIONS_MAX}>
-            <summary>{'toMs' in event ? `${countOf(sessions.length, 'session')} expired as a result` : 'Sessions'}</summary>
+            <summary>{'toMs' in event ? `${pluralize(sessions.length, 'session')} expired as a result` : 'Sessions'}</summary>
             {sessions.map((session) => (
               <p key={session.session} class="hint">
                 <ClientName client={session} isAlive={false} />, ended at {clockText(session.timeMs)}

@@ -1,12 +1,12 @@
 import { type ClientLoad, type Gathered, type SubtreeSize, type TopReport, TopViewer } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
-import { useReply } from '../api/use-reply.ts'
-import { Problem } from '../layout/problem.tsx'
+import { useQuery } from '../api/use-query.ts'
+import { ErrorMessage } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { bytesText, countText, durationText, shortText } from '../text/quantities.ts'
+import { bytesText, countText, durationText, compactNumberText } from '../text/quantities.ts'
 
 /** The members answer after measuring for two seconds. A pause after that would miss changes. */
 const PERIOD_MS = 2000
@@ -16,14 +16,14 @@ type Cell = JSX.Element | string
 /** The view of `tskeeper top`: the busiest clients, and the busiest, fastest growing and largest subtrees. */
 export function TopPage(): JSX.Element {
   const [viewer] = useState(() => new TopViewer())
-  const { reply, error } = useReply<Gathered<TopReport>>('members/top', {}, PERIOD_MS, 'request')
+  const { reply, error } = useQuery<Gathered<TopReport>>('members/top', {}, PERIOD_MS, 'request')
   const view = useMemo(() => (reply?.answers.length ? viewer.next(reply.answers.map((answer) => answer.reply)) : null), [reply])
-  if (error !== null) return <Problem error={error} />
+  if (error !== null) return <ErrorMessage error={error} />
   if (reply === null) return <p class="waiting">Measuring…</p>
   return (
     <>
       <header class="page-head">
-        <h1>{view === null ? 'Top' : `${shortText(view.requests)} requests per second`}</h1>
+        <h1>{view === null ? 'Top' : `${compactNumberText(view.requests)} requests per second`}</h1>
         <p>Measured every two seconds while this page is open. A subtree's figures leave out the listed subtrees below it.</p>
       </header>
       <AbsentMembers absent={reply.absent} missing="clients" />
@@ -38,13 +38,13 @@ export function TopPage(): JSX.Element {
           <Table
             title="Busiest subtrees"
             head={['Subtree', 'Reads/s', 'Writes/s']}
-            rows={view.busiest.map(({ path, reads, writes }) => [pathCell(path), shortText(reads), shortText(writes)])}
+            rows={view.busiest.map(({ path, reads, writes }) => [pathCell(path), compactNumberText(reads), compactNumberText(writes)])}
             ifEmpty="No requests for nodes."
           />
           <Table
             title={`Growing in the last ${durationText(view.growth_seconds * 1000)}`}
             head={['Subtree', 'Nodes/s', 'Data/s']}
-            rows={view.growing.map((row) => sizeRow(row, shortText))}
+            rows={view.growing.map((row) => sizeRow(row, compactNumberText))}
             ifEmpty="Nothing grows."
           />
           <Table
@@ -65,10 +65,10 @@ function clientRow(client: ClientLoad): Cell[] {
     <>
       <code>{address}</code> {user === null ? hidden('user') : <EscapedText text={user} />}
     </>,
-    shortText(requests),
+    compactNumberText(requests),
     ...[client.bytes_in, client.bytes_out].map(signedBytesText),
     ...[client.watches, client.connections].map(countText),
-    shortText(client.new_connections),
+    compactNumberText(client.new_connections),
     session === null ? (
       ''
     ) : (

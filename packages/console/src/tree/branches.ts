@@ -41,7 +41,7 @@ export function pathsTo(path: string): string[] {
 }
 
 /** The name of the child of `path` that is `selected` or an ancestor of it. Empty if there is none. */
-export function nameOnWay(path: string, selected: string): string {
+export function childNameTowards(path: string, selected: string): string {
   const start = path === '/' ? path : `${path}/`
   return selected.startsWith(start) ? (selected.slice(start.length).split('/')[0] ?? '') : ''
 }
@@ -74,7 +74,7 @@ export function rowsOf(branches: Branches): TreeRow[] {
 }
 
 /** The indentation of a row, in steps. Deep levels add less and less, to leave room for the names. */
-export function stepsOf(level: number): number {
+export function indentOf(level: number): number {
   const steps = level - 1
   return steps <= FULL_STEPS ? steps : FULL_STEPS + FURTHER_STEPS_MAX * (1 - FULL_STEPS / steps)
 }
@@ -83,13 +83,13 @@ const FULL_STEPS = 6
 const FURTHER_STEPS_MAX = 4
 
 /** Adds a page of children. The first page replaces the loaded children; later pages are appended. */
-export function withPage(branches: Branches, reply: ChildrenReply, filter: string, isFirst: boolean): Branches {
+export function withChildrenPage(branches: Branches, reply: ChildrenReply, filter: string, isFirst: boolean): Branches {
   const { path, total, children, hasMore, wanted: onWay } = reply
   const before = isFirst ? [] : (branches.get(path)?.children ?? [])
   return new Map(branches).set(path, { total, children: [...before, ...children], hasMore, filter, onWay })
 }
 
 /** Collapses a node and its descendants. */
-export function without(branches: Branches, path: string): Branches {
+export function collapseBranch(branches: Branches, path: string): Branches {
   return new Map([...branches].filter(([open]) => open !== path && !open.startsWith(path === '/' ? '/' : `${path}/`)))
 }

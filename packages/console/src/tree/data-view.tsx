@@ -2,13 +2,13 @@ import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { DataEditor } from '../edit/data-editor.tsx'
-import { Choice } from '../layout/choice.tsx'
+import { RadioGroup } from '../layout/radio-group.tsx'
 import { CopyButton } from '../layout/copy-button.tsx'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { type JsonToken, layOutJson } from '../text/json-layout.ts'
 import { bytesOfBase64, hexDump, textOfBytes } from '../text/node-data.ts'
 import { bytesText } from '../text/quantities.ts'
-import { meaningOf } from '../decode/meaning.ts'
+import { decodeNode } from '../decode/decode-node.ts'
 
 type Form = 'json' | 'text' | 'hex'
 
@@ -58,7 +58,7 @@ export function DataView({ path, data, length, version, czxid, editing, onWantAl
           </button>
         )}
         {forms.length > 1 && length > 0 && !isEditing && (
-          <Choice label="Format" options={forms.map((each) => [each, FORM_NAMES[each]])} value={form} onChoose={setChosen} />
+          <RadioGroup label="Format" options={forms.map((each) => [each, FORM_NAMES[each]])} value={form} onChoose={setChosen} />
         )}
       </header>
       {isComplete && length > 0 && !isEditing && <MeaningPanel path={path} bytes={bytes} text={text} />}
@@ -135,7 +135,7 @@ interface MeaningPanelProps {
 
 /** Shows the decoded data of a well-known application. */
 function MeaningPanel({ path, bytes, text }: MeaningPanelProps): JSX.Element | null {
-  const meaning = meaningOf(path, bytes, text)
+  const meaning = decodeNode(path, bytes, text)
   if (meaning === null) return null
   return (
     <div class="data-meaning">

@@ -12,7 +12,7 @@ const SHAPES: Readonly<Record<IconKind, string>> = {
   locked: 'M4 7.5h8v6H4zM5.5 7.5V5a2.5 2.5 0 0 1 5 0v2.5',
 }
 
-export const KIND_MEANINGS: Readonly<Record<IconKind, string>> = {
+export const NODE_KIND_DESCRIPTIONS: Readonly<Record<IconKind, string>> = {
   persistent: 'exists until it is deleted',
   ephemeral: 'is deleted when its session ends',
   ttl: 'is deleted if it has no children and stays unchanged for its TTL',

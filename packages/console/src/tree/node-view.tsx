@@ -1,16 +1,16 @@
 import type { NodeReply, QuotaLimitView, QuotaView, StatView, VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { useReply } from '../api/use-reply.ts'
+import { useQuery } from '../api/use-query.ts'
 import { NodeActions } from '../edit/node-actions.tsx'
-import { Problem } from '../layout/problem.tsx'
+import { ErrorMessage } from '../layout/error-message.tsx'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { bytesText, countText, durationText } from '../text/quantities.ts'
-import { AccessPanel } from './access-panel.tsx'
+import { AclPanel } from './acl-panel.tsx'
 import { ChangesPanel } from './changes-panel.tsx'
 import { DataView } from './data-view.tsx'
-import { KIND_MEANINGS, NodeIcon } from './node-icon.tsx'
+import { NODE_KIND_DESCRIPTIONS, NodeIcon } from './node-icon.tsx'
 import { RecipeView } from './recipe-view.tsx'
 import { StatTable } from './stat-table.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
@@ -31,7 +31,7 @@ interface NodeViewProps {
 export function NodeView({ path, editing, onChildren }: NodeViewProps): JSX.Element {
   const [isWatched, setWatched] = useState(false)
   const [dataBytes, setDataBytes] = useState(DATA_BYTES)
-  const { reply, error, refresh } = useReply<NodeReply>('node', { path, bytes: dataBytes }, REFRESH_MS)
+  const { reply, error, refresh } = useQuery<NodeReply>('node', { path, bytes: dataBytes }, REFRESH_MS)
   const cversion = reply?.stat.cversion ?? null
   useEffect(() => {
     if (reply !== null) onChildren(reply.stat)
@@ -43,14 +43,14 @@ export function NodeView({ path, editing, onChildren }: NodeViewProps): JSX.Elem
       </p>
     )
   }
-  if (error !== null) return <Problem error={error} hint={error.code === 'not allowed' ? 'Add a user with read permission under “Reading as”.' : ''} />
+  if (error !== null) return <ErrorMessage error={error} hint={error.code === 'not allowed' ? 'Add a user with read permission under “Reading as”.' : ''} />
   if (reply === null) return <p class="waiting">Loading…</p>
   const { kind, ttlMs, stat, data, acl, quota } = reply
   return (
     <>
       <p class="node-kind">
         <NodeIcon kind={kind} /> {kind}
-        {ttlMs !== null && `, ${durationText(ttlMs)}`}: {KIND_MEANINGS[kind]}
+        {ttlMs !== null && `, ${durationText(ttlMs)}`}: {NODE_KIND_DESCRIPTIONS[kind]}
       </p>
       <RecipeView key={path} path={path} childCount={stat.childCount} />
       <NodeActions path={path} stat={stat} isEphemeral={kind === 'ephemeral'} editing={editing} isWatched={isWatched} onWatch={() => setWatched(!isWatched)} />
@@ -66,7 +66,7 @@ export function NodeView({ path, editing, onChildren }: NodeViewProps): JSX.Elem
         onChanged={refresh}
       />
       <div class="node-columns">
-        <AccessPanel path={path} acl={acl} version={stat.aversion} czxid={stat.czxid} canEdit={editing === 'on'} onChanged={refresh} />
+        <AclPanel path={path} acl={acl} version={stat.aversion} czxid={stat.czxid} canEdit={editing === 'on'} onChanged={refresh} />
         <WatchesPanel path={path} />
         {quota !== null && <QuotaPanel quota={quota} />}
       </div>

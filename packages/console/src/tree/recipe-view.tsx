@@ -3,13 +3,13 @@
 import type { Contender, Gathered, LineState, PartitionerState, QueueState, RecipeReply, SessionAddresses } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { useReply } from '../api/use-reply.ts'
+import { useQuery } from '../api/use-query.ts'
 import { CopyButton } from '../layout/copy-button.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useMembers } from '../members/use-members.tsx'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
-import { agoText, countOf, countText, durationText, timeText } from '../text/quantities.ts'
+import { agoText, pluralize, countText, durationText, timeText } from '../text/quantities.ts'
 
 const REFRESH_MS = 2000
 /** A node with more children is examined again only if it is a recipe, because each request lists them all. */
@@ -20,7 +20,7 @@ const TITLES = { lock: 'Lock', election: 'Election', semaphore: 'Semaphore', sha
 
 export function RecipeView({ path, childCount }: { readonly path: string; readonly childCount: number }): JSX.Element | null {
   const [wasRecipe, setWasRecipe] = useState(false)
-  const { reply, error } = useReply<RecipeReply>('recipe', { path }, wasRecipe || childCount <= POLLED_CHILDREN_MAX ? REFRESH_MS : null)
+  const { reply, error } = useQuery<RecipeReply>('recipe', { path }, wasRecipe || childCount <= POLLED_CHILDREN_MAX ? REFRESH_MS : null)
   const recipe = error === null ? (reply?.recipe ?? null) : null
   useEffect(() => setWasRecipe((before) => before || recipe !== null), [recipe])
   if (reply === null) return null
@@ -49,7 +49,7 @@ function Line({ line, nowMs }: { readonly line: LineState; readonly nowMs: numbe
   return (
     <>
       <p>
-        {holderCount === null ? 'Unknown holders' : countOf(holderCount, holder)}, {waitingCount === null ? 'an unknown number' : countText(waitingCount)} waiting
+        {holderCount === null ? 'Unknown holders' : pluralize(holderCount, holder)}, {waitingCount === null ? 'an unknown number' : countText(waitingCount)} waiting
         {schedule && ` to take over, ${periodText(schedule.nextMs, nowMs)}`}
       </p>
       <table class="cards">
@@ -94,8 +94,8 @@ function Shards({ partitioner }: { readonly partitioner: PartitionerState }): JS
   return (
     <>
       <p>
-        {countOf(shardCount, 'shard')}
-        {memberCount !== null && `, ${countOf(memberCount, 'member')}`}
+        {pluralize(shardCount, 'shard')}
+        {memberCount !== null && `, ${pluralize(memberCount, 'member')}`}
       </p>
       <table class="cards">
         <Head columns={['Owner', 'Session', 'Shards']} />
@@ -121,7 +121,7 @@ function Shards({ partitioner }: { readonly partitioner: PartitionerState }): JS
           })}
         </tbody>
       </table>
-      {shardCount > shards.length && <p class="nothing">and {countOf(shardCount - shards.length, 'more shard')}</p>}
+      {shardCount > shards.length && <p class="nothing">and {pluralize(shardCount - shards.length, 'more shard')}</p>}
       <AbsentMembers absent={addresses?.absent ?? []} missing="connections" />
     </>
   )

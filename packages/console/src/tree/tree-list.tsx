@@ -3,12 +3,12 @@ import { useRef } from 'preact/hooks'
 import { routeHash } from '../route.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 import { countText } from '../text/quantities.ts'
-import { parentPath, rowsOf, stepsOf, type TreeRow } from './branches.ts'
-import { KIND_MEANINGS, NodeIcon } from './node-icon.tsx'
-import type { OpenTree } from './use-branches.ts'
+import { parentPath, rowsOf, indentOf, type TreeRow } from './branches.ts'
+import { NODE_KIND_DESCRIPTIONS, NodeIcon } from './node-icon.tsx'
+import type { TreeViewState } from './use-branches.ts'
 
 interface TreeListProps {
-  readonly tree: OpenTree
+  readonly tree: TreeViewState
   readonly selected: string
 }
 
@@ -40,7 +40,7 @@ export function TreeList({ tree, selected }: TreeListProps): JSX.Element {
               role="treeitem"
               aria-level={row.level}
               class="tree-more"
-              style={{ '--steps': stepsOf(row.level) }}
+              style={{ '--steps': indentOf(row.level) }}
               onClick={() => tree.extend(row.path)}
               onKeyDown={(event) => handleKey(event, row, index)}
             >
@@ -55,7 +55,7 @@ export function TreeList({ tree, selected }: TreeListProps): JSX.Element {
 
 interface NodeRowProps {
   readonly row: TreeRow & { readonly kind: 'node' }
-  readonly tree: OpenTree
+  readonly tree: TreeViewState
   readonly isSelected: boolean
   readonly onKey: (event: TargetedKeyboardEvent<HTMLElement>) => void
 }
@@ -71,8 +71,8 @@ function NodeRow({ row, tree, isSelected, onKey }: NodeRowProps): JSX.Element {
       role="treeitem"
       href={routeHash({ page: 'tree', path })}
       class="tree-row"
-      title={`${kind}: ${KIND_MEANINGS[kind]}`}
-      style={{ '--steps': stepsOf(level) }}
+      title={`${kind}: ${NODE_KIND_DESCRIPTIONS[kind]}`}
+      style={{ '--steps': indentOf(level) }}
       aria-level={level}
       aria-selected={isSelected}
       {...(canOpen ? { 'aria-expanded': isOpen } : {})}
@@ -104,7 +104,7 @@ function keyAction(
   row: TreeRow,
   index: number,
   rows: readonly TreeRow[],
-  tree: OpenTree,
+  tree: TreeViewState,
 ): number | (() => void) | null {
   const isOpen = row.kind === 'node' && row.isOpen
   const parent = rows.findIndex(({ kind, path }) => kind === 'node' && path === (row.kind === 'more' ? row.path : parentPath(row.path)))

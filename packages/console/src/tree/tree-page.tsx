@@ -9,7 +9,7 @@ import { EscapedText } from '../text/escaped-text.tsx'
 import { pathsTo, parentPath } from './branches.ts'
 import { NodeView } from './node-view.tsx'
 import { TreeList } from './tree-list.tsx'
-import { useBranches, type OpenTree } from './use-branches.ts'
+import { useBranches, type TreeViewState } from './use-branches.ts'
 import { useEffect, useState } from 'preact/hooks'
 import { countText } from '../text/quantities.ts'
 
@@ -89,7 +89,7 @@ function Crumbs({ page, path }: { readonly page: NodePage; readonly path: string
 const TYPING_PAUSE_MS = 200
 
 /** Filters by name the children of the selected node, or else its siblings. Shown only if they fill more than one page. */
-function ChildFilter({ path, tree }: { readonly path: string; readonly tree: OpenTree }): JSX.Element | null {
+function ChildFilter({ path, tree }: { readonly path: string; readonly tree: TreeViewState }): JSX.Element | null {
   const place = [path, parentPath(path)].find((candidate) => isLong(tree, candidate))
   const known = place === undefined ? '' : (tree.branches.get(place)?.filter ?? '')
   const [text, setText] = useState(known)
@@ -110,7 +110,7 @@ function ChildFilter({ path, tree }: { readonly path: string; readonly tree: Ope
   )
 }
 
-function isLong({ branches }: OpenTree, path: string): boolean {
+function isLong({ branches }: TreeViewState, path: string): boolean {
   const branch = branches.get(path)
   return branch !== undefined && (branch.hasMore || branch.filter !== '')
 }

@@ -1,11 +1,11 @@
 import type { ChildrenReply, StatView } from '@tskeeper/server/internal/admin/console/api'
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
-import { read } from '../api/request.ts'
-import { type Branches, hasChild, nameOnWay, pathsTo, without, withPage } from './branches.ts'
+import { apiGet } from '../api/request.ts'
+import { type Branches, childNameTowards, collapseBranch, hasChild, pathsTo, withChildrenPage } from './branches.ts'
 
-export const PAGE_CHILDREN = 100
+export const CHILDREN_PER_PAGE = 100
 
-export interface OpenTree {
+export interface TreeViewState {
   readonly branches: Branches
   readonly open: (path: string) => void
   readonly close: (path: string) => void
@@ -17,7 +17,7 @@ export interface OpenTree {
 }
 
 /** Holds the state of the tree view. The selected node and its ancestors are expanded automatically. */
-export function useBranches(selected: string): OpenTree {
+export function useBranches(selected: string): TreeViewState {
   const [branches, setBranches] = useState<Branches>(new Map())
   const latest = useRef(branches)
   latest.current = branches
@@ -25,24 +25,24 @@ export function useBranches(selected: string): OpenTree {
   const target = useRef(selected)
   target.current = selected
   const load = useCallback((path: string, filter: string, after: string): void => {
-    const wanted = nameOnWay(path, target.current)
-    read<ChildrenReply>('children', { path, filter, after, limit: PAGE_CHILDREN, wanted }).then(
-      (reply) => setBranches((before) => withPage(before, reply, filter, after === '')),
+    const wanted = childNameTowards(path, target.current)
+    apiGet<ChildrenReply>('children', { path, filter, after, limit: CHILDREN_PER_PAGE, wanted }).then(
+      (reply) => setBranches((before) => withChildrenPage(before, reply, filter, after === '')),
       // The node stays collapsed. Selecting it shows the error.
-      () => setBranches((before) => without(before, path)),
+      () => setBranches((before) => collapseBranch(before, path)),
     )
   }, [])
   useEffect(() => {
     for (const path of pathsTo(selected)) {
       const branch = latest.current.get(path)
-      const name = nameOnWay(path, selected)
+      const name = childNameTowards(path, selected)
       if (branch === undefined || (name !== '' && !hasChild(branch, name))) load(path, branch?.filter ?? '', '')
     }
   }, [selected, load])
   return {
     branches,
     open: (path) => load(path, '', ''),
-    close: (path) => setBranches((before) => without(before, path)),
+    close: (path) => setBranches((before) => collapseBranch(before, path)),
     extend: (path) => {
       const branch = latest.current.get(path)
       load(path, branch?.filter ?? '', branch?.children.at(-1)?.name ?? '')

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { brokenJson, draftOf, textOfDraft } from '../../src/edit/draft.ts'
+import { draftOf, newJsonError, textOfDraft } from '../../src/edit/draft.ts'
 
 test.each(['', 'a', 'a\r\n', '\uFEFFa\r\nb\nc\rd', '\n\r\n\r'])(
   'saving an unedited draft of %j does not change the text',
@@ -19,8 +19,8 @@ test.each([
 })
 
 test('an error is reported only if valid JSON becomes invalid', () => {
-  expect(brokenJson('\uFEFF{"a":1}', '\uFEFF{"a":1,}')).toMatch(/JSON/)
-  expect(brokenJson('{"a":1}', '')).toMatch(/JSON/)
-  expect(brokenJson('{"a":1}', '[2]')).toBeNull()
-  expect(brokenJson('a=1', '{')).toBeNull()
+  expect(newJsonError('\uFEFF{"a":1}', '\uFEFF{"a":1,}')).toMatch(/JSON/)
+  expect(newJsonError('{"a":1}', '')).toMatch(/JSON/)
+  expect(newJsonError('{"a":1}', '[2]')).toBeNull()
+  expect(newJsonError('a=1', '{')).toBeNull()
 })

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { agoText, bytesText, countOf, durationText, latencyText, shortText } from '../../src/text/quantities.ts'
+import { agoText, bytesText, compactNumberText, durationText, latencyText, pluralize } from '../../src/text/quantities.ts'
 
 test('numbers are shortened to at most three significant digits', () => {
-  expect([0, 0.25, 1.234, 12.34, 340.4, 999.4, 999.6, 4321, 9_995, 12_345, 999_400, 999_600].map(shortText)).toEqual([
+  expect([0, 0.25, 1.234, 12.34, 340.4, 999.4, 999.6, 4321, 9_995, 12_345, 999_400, 999_600].map(compactNumberText)).toEqual([
     '0',
     '0.25',
     '1.2',
@@ -48,5 +48,5 @@ test('durations name their two largest units', () => {
 
 test('sizes get binary units, and counts get singular or plural nouns', () => {
   expect([0, 1023, 1536, 5 * 1024 ** 2, 3 * 1024 ** 4].map(bytesText)).toEqual(['0 B', '1023 B', '1.5 KiB', '5 MiB', '3 TiB'])
-  expect([countOf(1, 'watch', 'watches'), countOf(2000, 'watch', 'watches')]).toEqual(['1 watch', '2,000 watches'])
+  expect([pluralize(1, 'watch', 'watches'), pluralize(2000, 'watch', 'watches')]).toEqual(['1 watch', '2,000 watches'])
 })

@@ -1,6 +1,15 @@
 import type { ChildrenReply, ChildView } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
-import { type Branches, hasChild, nameOnWay, pathsTo, rowsOf, stepsOf, without, withPage } from '../../src/tree/branches.ts'
+import {
+  type Branches,
+  childNameTowards,
+  collapseBranch,
+  hasChild,
+  indentOf,
+  pathsTo,
+  rowsOf,
+  withChildrenPage,
+} from '../../src/tree/branches.ts'
 
 function child(name: string): ChildView {
   return { name, facts: { kind: 'persistent', childCount: 0, dataLength: 0 } }
@@ -16,38 +25,38 @@ function shown(branches: Branches): string[] {
 }
 
 test('expanded nodes are flattened into rows', () => {
-  let branches = withPage(new Map(), reply('/', ['a', 'b']), '', true)
-  branches = withPage(branches, reply('/a', ['x'], true), '', true)
+  let branches = withChildrenPage(new Map(), reply('/', ['a', 'b']), '', true)
+  branches = withChildrenPage(branches, reply('/a', ['x'], true), '', true)
   expect(shown(branches)).toEqual(['/', ' a', '  x', '  more of /a', ' b'])
-  branches = withPage(branches, reply('/a', ['y']), '', false)
+  branches = withChildrenPage(branches, reply('/a', ['y']), '', false)
   expect(shown(branches)).toEqual(['/', ' a', '  x', '  y', ' b'])
-  branches = withPage(branches, reply('/a', ['z']), '', true)
+  branches = withChildrenPage(branches, reply('/a', ['z']), '', true)
   expect(shown(branches)).toEqual(['/', ' a', '  z', ' b'])
 })
 
 test('the path to the selected node is shown even if it is on a later page', () => {
-  let branches = withPage(new Map(), reply('/', ['a', 'b'], true, 'y'), '', true)
+  let branches = withChildrenPage(new Map(), reply('/', ['a', 'b'], true, 'y'), '', true)
   expect(shown(branches)).toEqual(['/', ' a', ' b', ' more of /', ' y'])
   expect(['b', 'y', 'z'].map((name) => hasChild(branches.get('/'), name))).toEqual([true, true, false])
-  branches = withPage(branches, reply('/', ['y', 'z'], false, 'y'), '', false)
+  branches = withChildrenPage(branches, reply('/', ['y', 'z'], false, 'y'), '', false)
   expect(shown(branches)).toEqual(['/', ' a', ' b', ' y', ' z'])
-  expect([nameOnWay('/', '/a/b'), nameOnWay('/a', '/a/b/c'), nameOnWay('/a/b', '/a/b'), nameOnWay('/a', '/ab')]).toEqual([
-    'a',
-    'b',
-    '',
-    '',
-  ])
+  expect([
+    childNameTowards('/', '/a/b'),
+    childNameTowards('/a', '/a/b/c'),
+    childNameTowards('/a/b', '/a/b'),
+    childNameTowards('/a', '/ab'),
+  ]).toEqual(['a', 'b', '', ''])
 })
 
 test('collapsing a node collapses its descendants, but not its siblings', () => {
   let branches: Branches = new Map()
-  for (const path of ['/', '/a', '/a/b', '/ab']) branches = withPage(branches, reply(path, []), '', true)
-  expect([...without(branches, '/a').keys()]).toEqual(['/', '/ab'])
-  expect([...without(branches, '/').keys()]).toEqual([])
+  for (const path of ['/', '/a', '/a/b', '/ab']) branches = withChildrenPage(branches, reply(path, []), '', true)
+  expect([...collapseBranch(branches, '/a').keys()]).toEqual(['/', '/ab'])
+  expect([...collapseBranch(branches, '/').keys()]).toEqual([])
 })
 
 test('indentation grows with each level, but is bounded', () => {
-  const steps = Array.from({ length: 200 }, (_, index) => stepsOf(index + 1))
+  const steps = Array.from({ length: 200 }, (_, index) => indentOf(index + 1))
   expect(steps.slice(0, 4)).toEqual([0, 1, 2, 3])
   expect(steps.every((each, index) => index === 0 || each > (steps[index - 1] ?? 0))).toBe(true)
   expect(Math.max(...steps)).toBeLessThan(12)

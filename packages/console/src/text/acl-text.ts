@@ -20,7 +20,7 @@ export function permissionText(letters: string): string {
 }
 
 /** Describes the identity of an ACL entry. */
-export function personText({ scheme, id }: Pick<AclEntryView, 'scheme' | 'id'>): string {
+export function identityText({ scheme, id }: Pick<AclEntryView, 'scheme' | 'id'>): string {
   switch (scheme) {
     case 'world':
       return 'everybody'
@@ -39,5 +39,5 @@ export function personText({ scheme, id }: Pick<AclEntryView, 'scheme' | 'id'>):
 
 /** Describes a whole ACL in one line. */
 export function aclText(acl: readonly AclEntryView[]): string {
-  return acl.map((entry) => `${personText(entry)} may ${permissionText(entry.permissions)}`).join('; ')
+  return acl.map((entry) => `${identityText(entry)} may ${permissionText(entry.permissions)}`).join('; ')
 }

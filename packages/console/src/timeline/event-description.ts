@@ -1,16 +1,16 @@
 import type { EnsembleEvent } from '@tskeeper/server/internal/admin/console/api'
 import { serverName, serverNames } from '../members/server-names.ts'
-import { countOf, durationText, timeText } from '../text/quantities.ts'
+import { durationText, pluralize, timeText } from '../text/quantities.ts'
 
-export interface EventWords {
+export interface EventDescription {
   readonly tone: 'good' | 'neutral' | 'warning' | 'bad'
   readonly headline: string
   readonly detail: string | null
 }
 
-export function eventWords(event: EnsembleEvent): EventWords {
+export function describeEvent(event: EnsembleEvent): EventDescription {
   const who = serverNames(event.servers)
-  const words = (tone: EventWords['tone'], headline: string, detail: string | null = null): EventWords => ({
+  const words = (tone: EventDescription['tone'], headline: string, detail: string | null = null): EventDescription => ({
     tone,
     headline,
     detail,
@@ -42,8 +42,8 @@ export function eventWords(event: EnsembleEvent): EventWords {
     case 'members':
       return words('neutral', 'The membership changed', event.text)
     case 'expired':
-      return words('neutral', `${countOf(event.sessions.length, 'session')} expired`, 'No known server problem explains this.')
+      return words('neutral', `${pluralize(event.sessions.length, 'session')} expired`, 'No known server problem explains this.')
     case 'ended by operator':
-      return words('neutral', `An operator ended ${countOf(event.sessions.length, 'session')}`)
+      return words('neutral', `An operator ended ${pluralize(event.sessions.length, 'session')}`)
   }
 }

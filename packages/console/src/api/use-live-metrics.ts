@@ -3,9 +3,9 @@
 
 import type { LiveEvents, Overview, Sample } from '@tskeeper/server/internal/admin/console/api'
 import { useEffect, useState } from 'preact/hooks'
-import { read } from './request.ts'
+import { apiGet } from './request.ts'
 
-export interface Live {
+export interface LiveMetrics {
   readonly samples: readonly Sample[]
   readonly overview: Overview | null
   /** False while the connection to the server is lost. */
@@ -16,8 +16,8 @@ const SAMPLES_MAX = 300
 /** The delay before reconnecting to the server. */
 const RETRY_MS = 2000
 
-export function useLive(): Live {
-  const [live, setLive] = useState<Live>({ samples: [], overview: null, isConnected: true })
+export function useLiveMetrics(): LiveMetrics {
+  const [live, setLive] = useState<LiveMetrics>({ samples: [], overview: null, isConnected: true })
   useEffect(() => {
     const feed = new Feed((change) => setLive((before) => ({ ...before, ...change(before) })))
     const follow = (): void => (document.visibilityState === 'visible' ? feed.open() : feed.close())
@@ -31,7 +31,7 @@ export function useLive(): Live {
   return live
 }
 
-type Update = (change: (before: Live) => Partial<Live>) => void
+type Update = (change: (before: LiveMetrics) => Partial<LiveMetrics>) => void
 
 class Feed {
   private readonly update: Update
@@ -50,7 +50,7 @@ class Feed {
     this.source = source
     const on = <Name extends keyof LiveEvents>(
       name: Name,
-      take: (event: LiveEvents[Name], before: Live) => Partial<Live>,
+      take: (event: LiveEvents[Name], before: LiveMetrics) => Partial<LiveMetrics>,
     ): void =>
       source.addEventListener(name, ({ data }: MessageEvent<string>) => {
         const event = JSON.parse(data) as LiveEvents[Name]
@@ -79,7 +79,7 @@ class Feed {
     if (!this.isWanted) return
     this.update(() => ({ isConnected: false }))
     this.retry = setTimeout(() => {
-      read('visit').then(
+      apiGet('visit').then(
         () => (this.isWanted ? this.open() : undefined),
         () => this.lose(),
       )

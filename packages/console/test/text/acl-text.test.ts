@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { permissionText, personText } from '../../src/text/acl-words.ts'
+import { identityText, permissionText } from '../../src/text/acl-text.ts'
 
 test('permission letters are described in English', () => {
   expect(['cdrwa', 'r', 'rw', 'cdr', ''].map(permissionText)).toEqual([
@@ -19,7 +19,7 @@ test('identities are described without their password hashes', () => {
     ['sasl', 'bob'],
     ['own', 'x'],
   ]
-  expect(persons.map(([scheme = '', id = '']) => personText({ scheme, id }))).toEqual([
+  expect(persons.map(([scheme = '', id = '']) => identityText({ scheme, id }))).toEqual([
     'everybody',
     'the user ops',
     'clients in the network 10.0.0.0/8',

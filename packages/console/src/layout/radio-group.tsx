@@ -10,7 +10,7 @@ interface ChoiceProps<Value> {
 }
 
 /** A row of radio buttons. */
-export function Choice<Value>({ label, options, value, onChoose }: ChoiceProps<Value>): JSX.Element {
+export function RadioGroup<Value>({ label, options, value, onChoose }: ChoiceProps<Value>): JSX.Element {
   const group = useId()
   return (
     <fieldset class="choice">

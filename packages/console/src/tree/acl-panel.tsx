@@ -2,10 +2,10 @@ import type { AclEntryView } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { AclForm } from '../edit/acl-form.tsx'
 import { DialogButton } from '../layout/dialog-button.tsx'
-import { permissionText, personText } from '../text/acl-words.ts'
+import { permissionText, identityText } from '../text/acl-text.ts'
 import { EscapedText } from '../text/escaped-text.tsx'
 
-interface AccessPanelProps {
+interface AclPanelProps {
   readonly path: string
   readonly acl: readonly AclEntryView[]
   /** The `aversion` of `acl`. */
@@ -15,7 +15,7 @@ interface AccessPanelProps {
   readonly onChanged: () => void
 }
 
-export function AccessPanel({ path, acl, version, czxid, canEdit, onChanged }: AccessPanelProps): JSX.Element {
+export function AclPanel({ path, acl, version, czxid, canEdit, onChanged }: AclPanelProps): JSX.Element {
   return (
     <section class="panel">
       <header class="panel-head">
@@ -41,6 +41,6 @@ export function AccessPanel({ path, acl, version, czxid, canEdit, onChanged }: A
 }
 
 function sentence(entry: AclEntryView): string {
-  const text = `${personText(entry)} may ${permissionText(entry.permissions)}.`
+  const text = `${identityText(entry)} may ${permissionText(entry.permissions)}.`
   return text[0]?.toUpperCase() + text.slice(1)
 }

@@ -1,6 +1,6 @@
 import type { Overview, QuorumStatus } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
-import { ensembleSentence } from '../../src/overview/ensemble-sentence.ts'
+import { healthSummary } from '../../src/overview/health-summary.ts'
 
 const SERVER: Overview['server'] = {
   id: 1,
@@ -16,7 +16,7 @@ const SERVER: Overview['server'] = {
 
 function sentence(quorum: Partial<QuorumStatus> | null, state: Overview['server']['state'] = 'serving'): string[] {
   const all = { voterCount: 3, upCount: 3, unknownCount: 0, hasQuorum: true, spareCount: 1 }
-  const { tone, headline, consequence } = ensembleSentence({
+  const { tone, headline, consequence } = healthSummary({
     server: { ...SERVER, state },
     members: [],
     quorum: quorum === null ? null : { ...all, ...quorum },

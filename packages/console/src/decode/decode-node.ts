@@ -1,7 +1,7 @@
 import { layOutJson } from '../text/json-layout.ts'
 import { clickHouseQuery, clickHouseReplica } from './clickhouse.ts'
 import { curatorInstance } from './curator.ts'
-import { type Decoder, type Meaning, objectOf } from './decoder.ts'
+import { type DecodedNode, type Decoder, objectOf } from './decoder.ts'
 import { hbase } from './hbase.ts'
 import { kafkaBroker, kafkaController, kafkaPartition, kafkaTopic, kafkaTopicSettings } from './kafka.ts'
 import { patroniMember, patroniSettings, patroniStatus, patroniSync } from './patroni.ts'
@@ -26,7 +26,7 @@ const DECODERS: readonly Decoder[] = [
 ]
 
 /** Describes a node of a well-known application. Returns null if no decoder recognizes it. */
-export function meaningOf(path: string, bytes: Uint8Array, text: string | null): Meaning | null {
+export function decodeNode(path: string, bytes: Uint8Array, text: string | null): DecodedNode | null {
   const content = { path, bytes, text, json: jsonObjectOf(text) }
   for (const decode of DECODERS) {
     const meaning = decode(content)

@@ -1,7 +1,7 @@
 import type { Route } from '../route.ts'
 
 /** The route for the text in the search field: the node for a path, and a search otherwise. Null for empty text. */
-export function targetOf(typed: string): Route | null {
+export function searchRouteOf(typed: string): Route | null {
   const text = typed.trim()
   if (text === '') return null
   if (!text.startsWith('/')) return { page: 'search', text }

@@ -1,17 +1,17 @@
 import type { JSX } from 'preact'
-import { Problem } from '../layout/problem.tsx'
+import { ErrorMessage } from '../layout/error-message.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
-import { countOf, timeText } from '../text/quantities.ts'
+import { pluralize, timeText } from '../text/quantities.ts'
 import type { HistoryState } from './use-history.ts'
 
 /** The footer of a list of changes: the button for older changes, and notes on missing ones. */
-export function HistoryEnd({ reply, error, isReading, readOlder }: HistoryState): JSX.Element {
-  if (reply === null) return error === null ? <p class="waiting">Reading the logs…</p> : <Problem error={error} />
+export function HistoryFooter({ reply, error, isReading, readOlder }: HistoryState): JSX.Element {
+  if (reply === null) return error === null ? <p class="waiting">Reading the logs…</p> : <ErrorMessage error={error} />
   const { changes, next, hiddenCount, hasGaps, reachMs, absent } = reply
   const hasNameless = changes.some(({ author }) => typeof author !== 'string' && author.address === null)
   return (
     <div class="history-end">
-      {error !== null && <Problem error={error} />}
+      {error !== null && <ErrorMessage error={error} />}
       {next !== null && (
         <button type="button" aria-busy={isReading} onClick={readOlder}>
           Show older changes
@@ -19,7 +19,7 @@ export function HistoryEnd({ reply, error, isReading, readOlder }: HistoryState)
       )}
       <p class="hint">
         {changes.length === 0 && hiddenCount === 0 && 'No changes found. '}
-        {hiddenCount > 0 && `Earlier ACLs hide ${countOf(hiddenCount, 'change')} from you. You can add a user under “Reading as”. `}
+        {hiddenCount > 0 && `Earlier ACLs hide ${pluralize(hiddenCount, 'change')} from you. You can add a user under “Reading as”. `}
         {reachMs === null ? 'The logs are empty.' : `The logs go back to ${timeText(reachMs)}.`}
         {hasGaps && ' They have gaps, so changes may be missing.'}
       </p>

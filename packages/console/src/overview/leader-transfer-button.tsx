@@ -1,10 +1,10 @@
 import type { MoveLeaderRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
-import { useChange } from '../api/use-change.ts'
+import { useMutation } from '../api/use-mutation.ts'
 import { DialogButton } from '../layout/dialog-button.tsx'
 
 /** The button that makes a follower the leader, after a confirmation. */
-export function MakeLeader({ id, isOffered }: { readonly id: number; readonly isOffered: boolean }): JSX.Element {
+export function LeaderTransferButton({ id, isOffered }: { readonly id: number; readonly isOffered: boolean }): JSX.Element {
   return (
     <DialogButton label="Make leader" fullLabel={`Make leader: server ${id}`} title={`Make server ${id} the leader?`} isOffered={isOffered}>
       {(close) => <Confirmation id={id} onClose={close} />}
@@ -13,7 +13,7 @@ export function MakeLeader({ id, isOffered }: { readonly id: number; readonly is
 }
 
 function Confirmation({ id, onClose }: { readonly id: number; readonly onClose: () => void }): JSX.Element {
-  const { isSending, problem, send } = useChange<unknown>()
+  const { isSending, problem, send } = useMutation<unknown>()
   const request: MoveLeaderRequest = { id }
   return (
     <>

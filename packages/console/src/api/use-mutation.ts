@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
-import { change, RequestError } from './request.ts'
+import { apiPost, RequestError } from './request.ts'
 
-export interface ChangeState<Reply> {
+export interface MutationState<Reply> {
   readonly isSending: boolean
   /** The error message of the last attempt, shown to the user. */
   readonly problem: string | null
@@ -11,7 +11,7 @@ export interface ChangeState<Reply> {
   readonly send: (name: string, body: object, done: (reply: Reply) => void) => void
 }
 
-export function useChange<Reply>(): ChangeState<Reply> {
+export function useMutation<Reply>(): MutationState<Reply> {
   const [isSending, setSending] = useState(false)
   const [problem, setProblem] = useState<string | null>(null)
   return {
@@ -21,7 +21,7 @@ export function useChange<Reply>(): ChangeState<Reply> {
     send: (name, body, done) => {
       setSending(true)
       setProblem(null)
-      change<Reply>(name, body)
+      apiPost<Reply>(name, body)
         .then(done, (error: unknown) => setProblem(error instanceof RequestError ? error.message : String(error)))
         .finally(() => setSending(false))
     },

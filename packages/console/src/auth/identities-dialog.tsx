@@ -1,7 +1,7 @@
 import type { AddIdentityRequest, VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useRef } from 'preact/hooks'
-import { useChange } from '../api/use-change.ts'
+import { useMutation } from '../api/use-mutation.ts'
 import { UserForm } from '../layout/user-form.tsx'
 
 interface ReadersDialogProps {
@@ -10,9 +10,9 @@ interface ReadersDialogProps {
 }
 
 /** A button and a dialog to manage the identities that ACLs are checked against. */
-export function ReadersDialog({ visit, onChanged }: ReadersDialogProps): JSX.Element {
+export function IdentitiesDialog({ visit, onChanged }: ReadersDialogProps): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null)
-  const { problem, send } = useChange<VisitReply>()
+  const { problem, send } = useMutation<VisitReply>()
   const add = (request: AddIdentityRequest, clear: () => void): void =>
     send('identity', request, (changed) => {
       clear()

@@ -1,17 +1,17 @@
 // Summarizes the state of the ensemble in a headline and a consequence.
 
 import type { Overview, QuorumStatus } from '@tskeeper/server/internal/admin/console/api'
-import { countOf } from '../text/quantities.ts'
+import { pluralize } from '../text/quantities.ts'
 
-export type Tone = 'good' | 'warning' | 'bad'
+export type HealthLevel = 'good' | 'warning' | 'bad'
 
-export interface EnsembleSentence {
-  readonly tone: Tone
+export interface HealthSummary {
+  readonly tone: HealthLevel
   readonly headline: string
   readonly consequence: string
 }
 
-export function ensembleSentence({ server, quorum }: Overview): EnsembleSentence {
+export function healthSummary({ server, quorum }: Overview): HealthSummary {
   if (quorum !== null) return quorumSentence(quorum, server.state === 'serving')
   if (server.state !== 'serving')
     return { tone: 'bad', headline: 'This server is not serving', consequence: 'It is starting or stopping.' }
@@ -25,7 +25,7 @@ export function ensembleSentence({ server, quorum }: Overview): EnsembleSentence
 function quorumSentence(
   { voterCount, upCount, unknownCount, hasQuorum, spareCount }: QuorumStatus,
   isServing: boolean,
-): EnsembleSentence {
+): HealthSummary {
   const up =
     upCount === voterCount
       ? `All ${voterCount} voters are up`
@@ -43,7 +43,7 @@ function quorumSentence(
   }
   // A serving member has a leader, and a leader has a quorum. So enough of the unknown voters must be up.
   if (isServing && unknownCount > 0) {
-    const consequence = `${countOf(unknownCount, 'voter')} cannot be queried from here. This server is serving, so there is a quorum.`
+    const consequence = `${pluralize(unknownCount, 'voter')} cannot be queried from here. This server is serving, so there is a quorum.`
     return { tone: 'good', headline: 'Writes are available', consequence }
   }
   return {

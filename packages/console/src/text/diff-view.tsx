@@ -1,7 +1,7 @@
 import type { JSX } from 'preact'
 import { EscapedText } from './escaped-text.tsx'
 import type { DiffLine } from './line-diff.ts'
-import { countOf } from './quantities.ts'
+import { pluralize } from './quantities.ts'
 
 /** Rendering more lines would freeze the page for seconds. */
 const LINES_MAX = 5000
@@ -9,7 +9,7 @@ const LINES_MAX = 5000
 const SIGNS: Readonly<Record<DiffLine['kind'], string>> = { same: ' ', old: '−', new: '+' }
 
 /** Shows a diff. Carriage returns are made visible in changed lines, since they may be the only difference. */
-export function Difference({ lines }: { readonly lines: readonly DiffLine[] }): JSX.Element {
+export function DiffView({ lines }: { readonly lines: readonly DiffLine[] }): JSX.Element {
   if (lines.length === 0) return <p class="nothing">No changes.</p>
   return (
     <pre class="difference" tabIndex={0} aria-label="Difference">
@@ -19,7 +19,7 @@ export function Difference({ lines }: { readonly lines: readonly DiffLine[] }): 
           {'\n'}
         </span>
       ))}
-      {lines.length > LINES_MAX && <span>… and {countOf(lines.length - LINES_MAX, 'more line')}</span>}
+      {lines.length > LINES_MAX && <span>… and {pluralize(lines.length - LINES_MAX, 'more line')}</span>}
     </pre>
   )
 }

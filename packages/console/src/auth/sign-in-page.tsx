@@ -1,7 +1,7 @@
 import type { SignInRequest, VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { change, RequestError } from '../api/request.ts'
+import { apiPost, RequestError } from '../api/request.ts'
 
 interface SignInPageProps {
   /** The error from signing in with the token in the URL. */
@@ -54,5 +54,5 @@ export function SignInPage({ problem, onSignedIn }: SignInPageProps): JSX.Elemen
 
 export function signIn(password: string): Promise<VisitReply> {
   const request: SignInRequest = { password }
-  return change<VisitReply>('sign-in', request)
+  return apiPost<VisitReply>('sign-in', request)
 }

@@ -5,7 +5,7 @@ import { HistoryField, type Sample } from '@tskeeper/server/internal/admin/conso
 export const CHART_SIZE = 1000
 
 /** The ranges of a chart's axes. */
-export interface ChartFrame {
+export interface ChartAxes {
   readonly fromMs: number
   readonly toMs: number
   readonly minimum: number
@@ -21,13 +21,13 @@ const LATENCY_MS_LOW = 0.1
 const LATENCY_MS_HIGH = 10
 
 /** A linear axis from 0 to a round number, for counts and rates. */
-export function countFrame(samples: readonly Sample[], fields: readonly number[], fromMs: number, toMs: number): ChartFrame {
+export function countAxes(samples: readonly Sample[], fields: readonly number[], fromMs: number, toMs: number): ChartAxes {
   const maximum = roundMaximum(Math.max(...valuesOf(samples, fields), 0) * HEADROOM)
   return { fromMs, toMs, minimum: 0, maximum, isLogarithmic: false }
 }
 
 /** A logarithmic axis for latencies, because the slowest requests can take a thousand times as long as the median. */
-export function latencyFrame(samples: readonly Sample[], fields: readonly number[], fromMs: number, toMs: number): ChartFrame {
+export function latencyAxes(samples: readonly Sample[], fields: readonly number[], fromMs: number, toMs: number): ChartAxes {
   const values = valuesOf(samples, fields).filter((value) => value > 0)
   const lowest = 10 ** Math.floor(Math.log10(Math.min(...values, LATENCY_MS_LOW)))
   const highest = 10 ** Math.ceil(Math.log10(Math.max(...values, LATENCY_MS_HIGH)))
@@ -43,7 +43,7 @@ function roundMaximum(value: number): number {
 }
 
 /** The values of the horizontal grid lines, in ascending order. */
-export function gridValues({ minimum, maximum, isLogarithmic }: ChartFrame): number[] {
+export function gridValues({ minimum, maximum, isLogarithmic }: ChartAxes): number[] {
   if (!isLogarithmic) return [minimum, maximum / 2, maximum]
   const decadeCount = Math.round(Math.log10(maximum / minimum))
   return Array.from({ length: decadeCount + 1 }, (_, index) => minimum * 10 ** index)
@@ -54,7 +54,7 @@ export function valuesOf(samples: readonly Sample[], fields: readonly number[]):
 }
 
 /** The SVG path of a line, with gaps for missing values. A value between two gaps is drawn as a dot. */
-export function linePath(samples: readonly Sample[], field: number, frame: ChartFrame): string {
+export function linePath(samples: readonly Sample[], field: number, frame: ChartAxes): string {
   let path = ''
   let isDrawing = false
   for (const sample of samples) {
@@ -63,7 +63,7 @@ export function linePath(samples: readonly Sample[], field: number, frame: Chart
       isDrawing = false
       continue
     }
-    const point = `${round(x(sample, frame))} ${round(y(value, frame))}`
+    const point = `${round(scaleX(sample, frame))} ${round(scaleY(value, frame))}`
     path += isDrawing ? `L${point}` : `M${point}h0`
     isDrawing = true
   }
@@ -71,16 +71,16 @@ export function linePath(samples: readonly Sample[], field: number, frame: Chart
 }
 
 /** The SVG path of the area between a line and the time axis. */
-export function areaPath(samples: readonly Sample[], field: number, frame: ChartFrame): string {
+export function areaPath(samples: readonly Sample[], field: number, frame: ChartAxes): string {
   const [first] = samples
   const last = samples.at(-1)
   if (first === undefined || last === undefined) return ''
-  const line = samples.map((sample) => `L${round(x(sample, frame))} ${round(y(sample[field] ?? 0, frame))}`).join('')
-  return `M${round(x(first, frame))} ${CHART_SIZE}${line}L${round(x(last, frame))} ${CHART_SIZE}Z`
+  const line = samples.map((sample) => `L${round(scaleX(sample, frame))} ${round(scaleY(sample[field] ?? 0, frame))}`).join('')
+  return `M${round(scaleX(first, frame))} ${CHART_SIZE}${line}L${round(scaleX(last, frame))} ${CHART_SIZE}Z`
 }
 
 /** The sample nearest to `position`, a position from 0 to 1 on the time axis. Null if there are no samples. */
-export function sampleAt(samples: readonly Sample[], position: number, { fromMs, toMs }: ChartFrame): Sample | null {
+export function sampleAt(samples: readonly Sample[], position: number, { fromMs, toMs }: ChartAxes): Sample | null {
   const timeMs = fromMs + position * (toMs - fromMs)
   let nearest: Sample | null = null
   let distance = Number.POSITIVE_INFINITY
@@ -93,11 +93,11 @@ export function sampleAt(samples: readonly Sample[], position: number, { fromMs,
   return nearest
 }
 
-export function x(sample: Sample, { fromMs, toMs }: ChartFrame): number {
+export function scaleX(sample: Sample, { fromMs, toMs }: ChartAxes): number {
   return (((sample[HistoryField.TIME_MS] ?? 0) - fromMs) / (toMs - fromMs)) * CHART_SIZE
 }
 
-export function y(value: number, { minimum, maximum, isLogarithmic }: ChartFrame): number {
+export function scaleY(value: number, { minimum, maximum, isLogarithmic }: ChartAxes): number {
   const share = isLogarithmic
     ? Math.log(Math.max(value, minimum) / minimum) / Math.log(maximum / minimum)
     : (value - minimum) / (maximum - minimum)

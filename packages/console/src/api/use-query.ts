@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks'
-import { RequestError, read } from './request.ts'
+import { apiGet, RequestError } from './request.ts'
 
-export interface ReplyState<Reply> {
+export interface QueryState<Reply> {
   /** The last successful reply. It is kept while the next request is pending, and if that request fails. */
   readonly reply: Reply | null
   readonly error: RequestError | null
@@ -13,12 +13,12 @@ export interface ReplyState<Reply> {
  * changes, the old reply is kept until the new one arrives; give the component a key to prevent that. With `since: 'request'` the
  * interval includes the time that the server takes.
  */
-export function useReply<Reply>(
+export function useQuery<Reply>(
   name: string,
   query: Readonly<Record<string, string | number>>,
   intervalMs: number | null,
   since: 'reply' | 'request' = 'reply',
-): ReplyState<Reply> {
+): QueryState<Reply> {
   const [reply, setReply] = useState<Reply | null>(null)
   const [error, setError] = useState<RequestError | null>(null)
   const key = `${name} ${JSON.stringify(query)}`
@@ -35,7 +35,7 @@ export function useReply<Reply>(
     }
     const poll = (): void => {
       const sentMs = performance.now()
-      read<Reply>(name, query, signal)
+      apiGet<Reply>(name, query, signal)
         .then(
           (value) => {
             if (signal.aborted) return

@@ -1,16 +1,16 @@
 import type { VersionReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { RequestError, read } from '../api/request.ts'
-import { Problem } from '../layout/problem.tsx'
-import { Difference } from '../text/difference.tsx'
+import { RequestError, apiGet } from '../api/request.ts'
+import { ErrorMessage } from '../layout/error-message.tsx'
+import { DiffView } from '../text/diff-view.tsx'
 import type { DiffLine } from '../text/line-diff.ts'
 import { bytesOfBase64 } from '../text/node-data.ts'
 import { timeText } from '../text/quantities.ts'
 import { diffData, keyOf, type Version, versionName } from './versions.ts'
 
 /** Shows the diff between two versions, or the whole data if both are the same version. */
-export function Comparison({ from, to }: { readonly from: Version; readonly to: Version }): JSX.Element {
+export function VersionDiff({ from, to }: { readonly from: Version; readonly to: Version }): JSX.Element {
   const [outcome, setOutcome] = useState<readonly DiffLine[] | RequestError | null>(null)
   const isOne = keyOf(from) === keyOf(to)
   useEffect(() => {
@@ -32,11 +32,11 @@ export function Comparison({ from, to }: { readonly from: Version; readonly to: 
       {outcome === null ? (
         <p class="waiting">Reading the logs…</p>
       ) : outcome instanceof RequestError ? (
-        <Problem error={outcome} />
+        <ErrorMessage error={outcome} />
       ) : isOne && outcome.length === 0 ? (
         <p class="nothing">This version has no data.</p>
       ) : (
-        <Difference lines={outcome} />
+        <DiffView lines={outcome} />
       )}
     </section>
   )
@@ -54,5 +54,5 @@ function diffVersions(before: string | null, after: string | null): DiffLine[] {
 
 async function completeData({ path, zxid, part, deed }: Version, signal: AbortSignal): Promise<string | null> {
   if (bytesOfBase64(deed.data ?? '').length === deed.dataLength) return deed.data
-  return (await read<VersionReply>('version', { path, zxid, part }, signal)).data
+  return (await apiGet<VersionReply>('version', { path, zxid, part }, signal)).data
 }
