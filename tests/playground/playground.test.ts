@@ -8,7 +8,7 @@ import { gzipSync } from 'node:zlib'
 import { scenarioOfSeed, simulate } from '@tskeeper/simulator'
 import type { Locator, Page } from 'playwright-core'
 import { afterEach, aroundAll, expect, test } from 'vitest'
-import { LESSONS } from '../../packages/playground/src/link.ts'
+import { LESSONS } from '../../packages/playground/src/permalink.ts'
 import { failingScenario, playLesson } from '../../packages/playground/test/play.ts'
 import { openPlayground } from './browser.ts'
 

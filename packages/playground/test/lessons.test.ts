@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { LESSONS } from '../src/link.ts'
+import { LESSONS } from '../src/permalink.ts'
 import type { Action } from '../src/run/sandbox.ts'
 import { open, playLesson } from './play.ts'
 

@@ -1,6 +1,6 @@
 import { scenarioOfSeed, simulate } from '@tskeeper/simulator'
 import { expect, test } from 'vitest'
-import { LINK_LENGTH_MAX, parseLink } from '../src/link.ts'
+import { LINK_LENGTH_MAX, parseLink } from '../src/permalink.ts'
 import type { Action } from '../src/run/sandbox.ts'
 import type { SimulatorRun } from '../src/run/simulator-run.ts'
 import { failingScenario, open } from './play.ts'

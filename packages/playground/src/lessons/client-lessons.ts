@@ -1,9 +1,9 @@
 // The lessons about clients: sessions, watches, and an application.
 
 import { SESSION_TIMEOUT_MS } from '../run/client.ts'
+import { durationText, shortPath, zxidText } from '../run/format.ts'
 import type { Sandbox } from '../run/sandbox.ts'
-import { durationText, shortPath, zxidText } from '../run/words.ts'
-import { childrenOf, holders, type Lesson, proposed, sent } from './lesson.ts'
+import { childrenOf, type Lesson, messagesSentSince, proposalZxid, serversWithNodeText } from './lesson.ts'
 
 const LAG_MS = 150
 
@@ -12,7 +12,7 @@ function are(run: Sandbox, a: string, b: string): boolean {
   return run.client('A').part === a && run.client('B').part === b
 }
 
-export const sessions: Lesson = {
+export const sessionsLesson: Lesson = {
   id: 'sessions',
   name: 'Sessions and locks',
   title: 'Sessions, ephemeral nodes, and a lock whose holder pauses',
@@ -23,7 +23,9 @@ export const sessions: Lesson = {
       button: 'Let A create the ephemeral /alive',
       script: [['type', 'A', 'create -e /alive A']],
       check: (run, { call }) =>
-        Boolean(call?.result) && holders(run, '/alive', 'A') === '1, 2 and 3' && 'All servers stored the ephemeral node /alive.',
+        Boolean(call?.result) &&
+        serversWithNodeText(run, '/alive', 'A') === '1, 2 and 3' &&
+        'All servers stored the ephemeral node /alive.',
     },
     {
       text: 'A *lock* is a queue of numbered ephemeral nodes. The client with the lowest number holds the lock, and the others wait. A’s first try fails because /lock does not exist yet. The log keeps a note of that, which changes no data.',
@@ -41,9 +43,13 @@ export const sessions: Lesson = {
     {
       text: 'Client A now freezes, as a program does during a long garbage collection. It sends no heartbeats, and the servers cannot tell it from a dead client.',
       button: 'Pause client A',
-      script: [(run) => are(run, 'holds lock', 'wants lock'), ['pause', 'A'], (run) => holders(run, '/alive', 'A') === ''],
+      script: [
+        (run) => are(run, 'holds lock', 'wants lock'),
+        ['pause', 'A'],
+        (run) => serversWithNodeText(run, '/alive', 'A') === '',
+      ],
       check: (run, { beganMs }) => {
-        if (!are(run, 'holds lock', 'holds lock') || proposed(run, 'close session', beganMs) === 0) return false
+        if (!are(run, 'holds lock', 'holds lock') || proposalZxid(run, 'close session', beganMs) === 0) return false
         return `A’s session expired, and its ephemeral nodes vanished. After ${durationText(run.nowMs - beganMs)}, B got the lock. But the frozen A was not told!`
       },
     },
@@ -70,7 +76,7 @@ function slowDown(run: Sandbox): boolean {
   return true
 }
 
-export const watches: Lesson = {
+export const watchesLesson: Lesson = {
   id: 'watches',
   name: 'Watches and sync',
   title: 'A watch that misses a change, and a stale read',
@@ -95,7 +101,7 @@ export const watches: Lesson = {
       ],
       check: (run, { beganMs, call }) =>
         call?.result === '"12"' &&
-        sent(run, 'watch event', beganMs).length === 1 &&
+        messagesSentSince(run, 'watch event', beganMs).length === 1 &&
         'Two changes, but one event: a watch fires only once. When B read again, it got "12". It never saw 11.',
     },
     {
@@ -104,7 +110,7 @@ export const watches: Lesson = {
       script: [['type', 'B', 'get /price'], slowDown, ['type', 'A', 'set /price 13'], ['type', 'B', 'get /price']],
       check: (run, { call }) =>
         call?.result === '"12"' &&
-        holders(run, '/price', '13') === '1 and 3' &&
+        serversWithNodeText(run, '/price', '13') === '1 and 3' &&
         'A stale read: B got "12", although servers 1 and 3 already had 13.',
     },
     {
@@ -124,11 +130,11 @@ export const watches: Lesson = {
 
 /** Reports on a task that a worker has moved to /done since that time. */
 function finished(run: Sandbox, task: string, sinceMs?: number): string | false {
-  const isDone = childrenOf(run, '/done').includes(task) && proposed(run, `create /done/${task}`, sinceMs) > 0
+  const isDone = childrenOf(run, '/done').includes(task) && proposalZxid(run, `create /done/${task}`, sinceMs) > 0
   return isDone && `Worker ${run.leader?.dataOf(`/done/${task}`)} finished "${task}".`
 }
 
-export const masterWorker: Lesson = {
+export const masterWorkerLesson: Lesson = {
   id: 'master',
   name: 'Master and workers',
   title: 'A master with workers and tasks, in which the master dies',

@@ -1,14 +1,14 @@
 // What a lesson is, and the questions that its checks ask about a run.
 
-import type { Sandbox, Setup, Step } from '../run/sandbox.ts'
+import type { LessonStep, Sandbox, SandboxSetup } from '../run/sandbox.ts'
 import type { Message } from '../run/traffic.ts'
 
 export interface Lesson {
   readonly id: string
   readonly name: string
   readonly title: string
-  readonly setup: Setup
-  readonly steps: readonly Step[]
+  readonly setup: SandboxSetup
+  readonly steps: readonly LessonStep[]
   readonly summary: string
 }
 
@@ -19,7 +19,7 @@ export function hasNewLeader({ leader, members }: Sandbox, epoch: number): boole
 }
 
 /** The servers whose trees have the node with these data, as in `1 and 2`. */
-export function holders(run: Sandbox, path: string, data: string): string {
+export function serversWithNodeText(run: Sandbox, path: string, data: string): string {
   const ids = run.members.filter((member) => member.dataOf(path) === data).map(({ id }) => String(id))
   return new Intl.ListFormat('en-GB').format(ids)
 }
@@ -30,11 +30,14 @@ export function childrenOf(run: Sandbox, parent: string): string[] {
   return nodes.flatMap(({ path }) => (path.startsWith(`${parent}/`) ? path.slice(parent.length + 1) : []))
 }
 
-export function sent(run: Sandbox, kind: string, sinceMs: number): Message[] {
+export function messagesSentSince(run: Sandbox, kind: string, sinceMs: number): Message[] {
   return run.traffic.history.filter((message) => message.kind === kind && message.sentMs >= sinceMs)
 }
 
 /** The zxid of the first proposal since that time that makes the change, such as `create /a`; 0 if there is none. */
-export function proposed(run: Sandbox, change: string, sinceMs: number = Number.POSITIVE_INFINITY): number {
-  return sent(run, 'proposal', sinceMs).find(({ fields }) => String(fields['change']).split(', ').includes(change))?.zxid ?? 0
+export function proposalZxid(run: Sandbox, change: string, sinceMs: number = Number.POSITIVE_INFINITY): number {
+  return (
+    messagesSentSince(run, 'proposal', sinceMs).find(({ fields }) => String(fields['change']).split(', ').includes(change))
+      ?.zxid ?? 0
+  )
 }

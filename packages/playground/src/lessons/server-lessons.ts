@@ -1,12 +1,12 @@
 // The lessons about the servers: elections, writes, quorums, changes of leader and observers.
 
+import { durationText, zxidText } from '../run/format.ts'
 import type { Member } from '../run/member.ts'
-import type { Progress, Sandbox } from '../run/sandbox.ts'
+import type { LessonProgress, Sandbox } from '../run/sandbox.ts'
 import type { Message } from '../run/traffic.ts'
-import { durationText, zxidText } from '../run/words.ts'
-import { hasNewLeader, holders, type Lesson, proposed, sent } from './lesson.ts'
+import { hasNewLeader, type Lesson, messagesSentSince, proposalZxid, serversWithNodeText } from './lesson.ts'
 
-export const election: Lesson = {
+export const electionLesson: Lesson = {
   id: 'election',
   name: 'Election',
   title: 'An election: why the newest history wins',
@@ -34,8 +34,8 @@ export const election: Lesson = {
         ['type', 'A', 'create /news hello'],
       ],
       check: (run, { beganMs, call }) => {
-        if (!call?.result || holders(run, '/news', 'hello') !== '1 and 2') return false
-        return `Servers 1 and 2 stored /news, with zxid ${zxidText(proposed(run, 'create /news', beganMs))}. Server 3 missed it.`
+        if (!call?.result || serversWithNodeText(run, '/news', 'hello') !== '1 and 2') return false
+        return `Servers 1 and 2 stored /news, with zxid ${zxidText(proposalZxid(run, 'create /news', beganMs))}. Server 3 missed it.`
       },
     },
     {
@@ -47,9 +47,9 @@ export const election: Lesson = {
       ],
       check: (run, { beganMs, epoch }) => {
         if (!hasNewLeader(run, epoch) || run.leader?.id !== 1 || run.member(3).dataOf('/news') === null) return false
-        const votes = [1, 3].map((id) => sent(run, 'vote', beganMs).find(({ fields }) => fields['candidate'] === id))
+        const votes = [1, 3].map((id) => messagesSentSince(run, 'vote', beganMs).find(({ fields }) => fields['candidate'] === id))
         const [winner, loser] = votes.map((vote) => Number(vote?.fields["candidate's epoch"]))
-        if (!(Number(winner) > Number(loser)) || sent(run, 'snap', beganMs).length === 0) return false
+        if (!(Number(winner) > Number(loser)) || messagesSentSince(run, 'snap', beganMs).length === 0) return false
         return `Server 1 won, because its epoch (${winner}) was higher than server 3’s (${loser}). Server 3 got /news in a snapshot, a copy of the whole tree, so its log stayed empty.`
       },
     },
@@ -60,14 +60,16 @@ export const election: Lesson = {
 
 /** The request with which server 1 has passed on the write of the first step, once it has reached the leader. */
 function configRequest(run: Sandbox): Message | undefined {
-  const requests = sent(run, 'request', Number(run.progress[0]?.beganMs)).filter(({ endedMs, isLost }) => endedMs && !isLost)
+  const requests = messagesSentSince(run, 'request', Number(run.progress[0]?.beganMs)).filter(
+    ({ endedMs, isLost }) => endedMs && !isLost,
+  )
   return requests.find(({ from, fields }) => from === run.member(1).machine && fields['path'] === '/config')
 }
 
-const configZxid = (run: Sandbox): number => proposed(run, 'create /config', configRequest(run)?.endedMs ?? undefined)
+const configZxid = (run: Sandbox): number => proposalZxid(run, 'create /config', configRequest(run)?.endedMs ?? undefined)
 const hasLostEntry = (member: Member): boolean => member.log(20).some(({ text }) => text === 'create /lost')
 
-export const write: Lesson = {
+export const writeLesson: Lesson = {
   id: 'write',
   name: 'A write',
   title: 'The way of a write through a follower',
@@ -85,13 +87,13 @@ export const write: Lesson = {
       button: 'Let the leader propose it',
       check: (run) =>
         run.members.every((member) => member.log(20).some(({ zxid }) => zxid === configZxid(run))) &&
-        `Entry ${zxidText(configZxid(run))} reached all three logs. It was ${holders(run, '/config', 'v1') ? 'already committed' : 'not committed yet, so no tree had /config'}.`,
+        `Entry ${zxidText(configZxid(run))} reached all three logs. It was ${serversWithNodeText(run, '/config', 'v1') ? 'already committed' : 'not committed yet, so no tree had /config'}.`,
     },
     {
       text: 'Each follower answers with an acknowledgement, an *ack*. When a majority has the entry on disk, it can no longer be lost, and the leader *commits* it. The leader counts itself, too.',
       button: 'Deliver the acks',
       check: (run) => {
-        const about = (kind: string): Message[] => sent(run, kind, 0).filter(({ zxid }) => zxid === configZxid(run))
+        const about = (kind: string): Message[] => messagesSentSince(run, kind, 0).filter(({ zxid }) => zxid === configZxid(run))
         const commitMs = about('commit')[0]?.sentMs ?? 0
         const count = about('ack').filter(({ endedMs, isLost }) => endedMs && !isLost && endedMs <= commitMs).length
         return count > 0 && `The leader committed after ${count} of 2 acks. With its own copy, that made ${count + 1} of 3.`
@@ -102,7 +104,7 @@ export const write: Lesson = {
       button: 'Deliver the commits',
       check: (run) => {
         const call = run.progress[0]?.call
-        if (!call?.result || holders(run, '/config', 'v1') !== '1, 2 and 3') return false
+        if (!call?.result || serversWithNodeText(run, '/config', 'v1') !== '1, 2 and 3') return false
         return `Client A had its reply after ${durationText(Number(call.endedMs) - call.beganMs)}. Servers 1, 2 and 3 applied the change.`
       },
     },
@@ -119,7 +121,7 @@ export const write: Lesson = {
     'Every write goes through the leader, and is on the disks of a majority before any client sees it. A read needs only one server, so it is faster.',
 }
 
-export const quorum: Lesson = {
+export const quorumLesson: Lesson = {
   id: 'quorum',
   name: 'Quorum',
   title: 'A quorum: nothing works without a majority',
@@ -133,7 +135,7 @@ export const quorum: Lesson = {
         ['type', 'B', 'create /lost 1'],
       ],
       check: (run, { beganMs, call }) => {
-        const zxid = proposed(run, 'create /lost', beganMs)
+        const zxid = proposalZxid(run, 'create /lost', beganMs)
         if (call?.endedMs !== null || !hasLostEntry(run.member(4)) || zxid <= run.member(4).committedZxid) return false
         return `Server 4 logged entry ${zxidText(zxid)}, but its proposals could not get out. The entry was not committed, and client B had to wait.`
       },
@@ -144,7 +146,7 @@ export const quorum: Lesson = {
       script: [(run) => (run.leader?.id ?? 4) < 4 && run.member(1).isServing, ['type', 'A', 'create /kept 2']],
       check: (run, { call }) => {
         if (run.progress[0]?.call?.error !== 'CONNECTION_LOSS' || run.member(4).role !== 'looking') return false
-        if (!call?.result || holders(run, '/kept', '2') !== '1, 2 and 3') return false
+        if (!call?.result || serversWithNodeText(run, '/kept', '2') !== '1, 2 and 3') return false
         return `Server ${run.leader?.id} took over, and servers 1, 2 and 3 stored /kept. Server 4 stepped down. B’s write ended with CONNECTION_LOSS: its connection closed without an answer, so B could not know the outcome.`
       },
     },
@@ -176,7 +178,7 @@ export const quorum: Lesson = {
 }
 
 /** Reports on a change of leader during the step, if `lostCount` clients have lost their connections and all are back. */
-function afterChange(run: Sandbox, { beganMs, epoch }: Progress, lostCount: number): string | false {
+function afterChange(run: Sandbox, { beganMs, epoch }: LessonProgress, lostCount: number): string | false {
   if (!hasNewLeader(run, epoch) || run.isBusy || !run.clients.every(({ zk }) => zk?.state === 'connected')) return false
   const changes = run.clients.map((client) => client.changes.filter(({ atMs }) => atMs >= beganMs))
   const hasExpiry = changes.flat().some(({ state }) => state === 'expired')
@@ -187,7 +189,7 @@ function afterChange(run: Sandbox, { beganMs, epoch }: Progress, lostCount: numb
   return lostCount === 0 ? `${facts}.` : `${facts}, and all were back after ${gap}, with the same sessions.`
 }
 
-export const leaderChange: Lesson = {
+export const failoverLesson: Lesson = {
   id: 'leader-change',
   name: 'New leader',
   title: 'A change of leader, with and without kept connections',
@@ -219,7 +221,7 @@ export const leaderChange: Lesson = {
     'The sessions survived the change of leader either way. With kept connections, the clients stayed on their servers. Without them, every client lost its connection, and had to find a server again.',
 }
 
-export const observing: Lesson = {
+export const observersLesson: Lesson = {
   id: 'observers',
   name: 'Observers',
   title: 'An observer: a copy without a vote',
@@ -230,10 +232,10 @@ export const observing: Lesson = {
       button: 'Let client B create /stock',
       script: [['type', 'B', 'create /stock 5']],
       check: (run, { beganMs, call }) => {
-        const zxid = proposed(run, 'create /stock', beganMs)
-        if (!call?.result || holders(run, '/stock', '5') !== '1, 2, 3 and 4') return false
+        const zxid = proposalZxid(run, 'create /stock', beganMs)
+        if (!call?.result || serversWithNodeText(run, '/stock', '5') !== '1, 2, 3 and 4') return false
         const receivers = (kind: string): string =>
-          sent(run, kind, beganMs)
+          messagesSentSince(run, kind, beganMs)
             .flatMap((message) => (message.zxid === zxid ? message.to.name : []))
             .sort()
             .join(' and ')
@@ -257,7 +259,7 @@ export const observing: Lesson = {
       ],
       check: (run, { call }) =>
         Boolean(call?.result) &&
-        holders(run, '/stock', '4') === '1 and 3' &&
+        serversWithNodeText(run, '/stock', '4') === '1 and 3' &&
         'Servers 1 and 3 committed the write, although half of the servers were down.',
     },
     {

@@ -1,10 +1,10 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import { LESSONS } from '../link.ts'
-import { Clients, Server } from './cards.tsx'
+import { LESSONS } from '../permalink.ts'
+import { ClientCards, ServerCard } from './cards.tsx'
 import { Guide } from './guide.tsx'
-import { MessageDetails, Records } from './lists.tsx'
-import { Picture, TimeBar } from './picture.tsx'
+import { MessageDetails, EventLists } from './event-lists.tsx'
+import { EnsembleDiagram, TimeBar } from './ensemble-diagram.tsx'
 import type { Player } from './player.ts'
 import { EscapedText } from './controls.tsx'
 
@@ -25,7 +25,7 @@ export function App({ player }: { readonly player: Player }): JSX.Element {
   }
   const isFree = link.view === 'free'
   const guide = <Guide player={player} />
-  const clients = sandbox && <Clients key={link.view} player={player} run={sandbox} />
+  const clients = sandbox && <ClientCards key={link.view} player={player} run={sandbox} />
   return (
     <>
       <header>
@@ -44,14 +44,14 @@ export function App({ player }: { readonly player: Player }): JSX.Element {
           <>
             {isFree ? clients : guide}
             <section class="panel stage" aria-label="The servers, their clients, and the messages between them">
-              <Picture run={run} hasHeartbeats={hasHeartbeats} selectedId={selected?.id} onSelect={onSelect} />
+              <EnsembleDiagram run={run} hasHeartbeats={hasHeartbeats} selectedId={selected?.id} onSelect={onSelect} />
               {selected && <MessageDetails message={selected} onClose={() => select(null)} />}
               <TimeBar player={player} run={run} hasHeartbeats={hasHeartbeats} showHeartbeats={showHeartbeats} />
             </section>
-            <div class="wide servers">{run.members.map((one) => <Server key={one.id} player={player} run={run} member={one} />)}</div>
+            <div class="wide servers">{run.members.map((one) => <ServerCard key={one.id} player={player} run={run} member={one} />)}</div>
             <div class="wide lower">
               {isFree ? guide : clients}
-              <Records run={run} onSelect={onSelect} />
+              <EventLists run={run} onSelect={onSelect} />
             </div>
           </>
         )}

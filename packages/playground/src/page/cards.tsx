@@ -8,8 +8,8 @@ import { parseCommand } from '../run/commands.ts'
 import type { Member } from '../run/member.ts'
 import type { Run } from '../run/run.ts'
 import type { Action, Sandbox } from '../run/sandbox.ts'
-import { shortPath, zxidText } from '../run/words.ts'
-import { stateOf } from './picture.tsx'
+import { shortPath, zxidText } from '../run/format.ts'
+import { stateOf } from './ensemble-diagram.tsx'
 import type { Player } from './player.ts'
 import { Button, EscapedText, Prose, Select } from './controls.tsx'
 
@@ -19,7 +19,7 @@ const PLAIN_TEXT = { autocapitalize: 'off', autocomplete: 'off', spellcheck: fal
 
 type Props<R = Run> = { readonly player: Player; readonly run: R }
 
-export function Server({ player, run, member }: Props & { readonly member: Member }): JSX.Element {
+export function ServerCard({ player, run, member }: Props & { readonly member: Member }): JSX.Element {
   const log = member.log(ENTRIES_SHOWN)
   const tree = member.tree(NODES_SHOWN)
   const state = stateOf(member)
@@ -77,7 +77,7 @@ function Controls({ player, run, machine, canLead }: Props & { readonly machine:
   )
 }
 
-export function Clients({ player, run }: Props<Sandbox>): JSX.Element {
+export function ClientCards({ player, run }: Props<Sandbox>): JSX.Element {
   const [letter, choose] = useState('A')
   const [problem, setProblem] = useState('')
   const client = run.client(letter)

@@ -2,10 +2,10 @@
 
 import type { JSX } from 'preact'
 import type { Lesson } from '../lessons/lesson.ts'
-import { LESSONS, type Link, linkText, SEED_MAX } from '../link.ts'
+import { LESSONS, type Permalink, linkText, SEED_MAX } from '../permalink.ts'
 import type { Sandbox } from '../run/sandbox.ts'
 import { SimulatorRun } from '../run/simulator-run.ts'
-import { secondsText } from '../run/words.ts'
+import { secondsText } from '../run/format.ts'
 import type { Player } from './player.ts'
 import { Button, EscapedText, Prose, Select } from './controls.tsx'
 
@@ -61,7 +61,7 @@ function LessonGuide({ player, lesson, run }: Props & { readonly lesson: Lesson;
   )
 }
 
-function restart(player: Player, changes: Partial<Link>): Promise<void> {
+function restart(player: Player, changes: Partial<Permalink>): Promise<void> {
   return player.open(linkText({ ...player.link, actions: [], atMs: 0, ...changes }))
 }
 

@@ -2,7 +2,7 @@
 
 import { asError } from '@tskeeper/protocol/basics'
 import { type Scenario, scenarioOfSeed } from '@tskeeper/simulator'
-import { ACTIONS_MAX, LINK_LENGTH_MAX, type Link, lessonOf, linkText, parseLink, START } from '../link.ts'
+import { ACTIONS_MAX, DEFAULT_PERMALINK, LINK_LENGTH_MAX, lessonOf, linkText, type Permalink, parseLink } from '../permalink.ts'
 import { type Run, TIME_MAX_MS } from '../run/run.ts'
 import { type Action, Sandbox } from '../run/sandbox.ts'
 import { SimulatorRun } from '../run/simulator-run.ts'
@@ -17,7 +17,7 @@ const QUIET_MS = 10_000
 const SCENARIO_BYTES_MAX = 2_000_000
 
 export class Player {
-  link: Link = START
+  link: Permalink = DEFAULT_PERMALINK
   run: Run | null = null
   /** The scenario from a file. A link cannot hold it. */
   file: { readonly name: string; readonly scenario: Scenario } | null = null
@@ -42,11 +42,11 @@ export class Player {
   }
 
   open(text: string): Promise<void> {
-    return this.begin(START, 'This link cannot be played.', async () => parseLink(text))
+    return this.begin(DEFAULT_PERMALINK, 'This link cannot be played.', async () => parseLink(text))
   }
 
   openFile(file: File): Promise<void> {
-    const link = { ...START, view: 'simulator' }
+    const link = { ...DEFAULT_PERMALINK, view: 'simulator' }
     return this.begin(link, `${file.name} is not a scenario from "npm run sim -- --output":`, async () => {
       if (file.size > SCENARIO_BYTES_MAX) throw new Error(`it has ${file.size} bytes, and the limit is ${SCENARIO_BYTES_MAX}`)
       this.file = { name: file.name, scenario: checkScenario(JSON.parse(await file.text())) }
@@ -54,7 +54,7 @@ export class Player {
     })
   }
 
-  private begin(fallback: Link, complaint: string, read: () => Promise<Link>): Promise<void> {
+  private begin(fallback: Permalink, complaint: string, read: () => Promise<Permalink>): Promise<void> {
     return this.operate(async () => {
       Object.assign(this, { file: null, furthestMs: 0 })
       try {
@@ -147,7 +147,7 @@ export class Player {
     await (this.run !== null && atMs >= this.run.nowMs ? this.run.advance(atMs) : this.load({ ...this.link, atMs }))
   }
 
-  private async load(link: Link): Promise<void> {
+  private async load(link: Permalink): Promise<void> {
     if (this.run instanceof SimulatorRun) await this.run.close()
     const { setup, steps } = lessonOf(link)
     const scenario = link.view === 'simulator' ? (structuredClone(this.file?.scenario) ?? scenarioOfSeed(link.seed)) : null

@@ -5,7 +5,7 @@ import { isEpochStart } from '@tskeeper/protocol/basics'
 import { ByteReader, ByteWriter, readStat } from '@tskeeper/protocol/server'
 import type { ObservedReplica } from '@tskeeper/server/internals'
 import { DATA_DIRECTORY, databaseOf, durableEntries, type Machine, type ServerNode } from '@tskeeper/simulator'
-import { type Entry, entryOf } from './words.ts'
+import { summarizeTxn, type TxnSummary } from './format.ts'
 
 const EPOCH_FILE = `${DATA_DIRECTORY}/version-2/currentEpoch`
 
@@ -57,8 +57,8 @@ export class Member {
   }
 
   /** The last entries that are safely on the disk. */
-  log(count: number): Entry[] {
-    return durableEntries(this.node.disk.disk, count).map(entryOf)
+  log(count: number): TxnSummary[] {
+    return durableEntries(this.node.disk.disk, count).map(summarizeTxn)
   }
 
   /** The data of a node in this server's tree; null if it has no such node. */

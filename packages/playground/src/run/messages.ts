@@ -3,9 +3,9 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import * as wire from '@tskeeper/protocol/server'
 import { ByteReader, Xid } from '@tskeeper/protocol/server'
-import { entryOf, zxidText } from './words.ts'
+import { summarizeTxn, zxidText } from './format.ts'
 
-export interface Content {
+export interface MessageContent {
   readonly kind: string
   readonly family: 'election' | 'replication' | 'client' | 'heartbeat'
   readonly label: string
@@ -15,7 +15,7 @@ export interface Content {
 }
 
 /** Consumes one message. Returns null if it is incomplete, and `skipped` for bytes that are no message. */
-export type Decoder = (input: ByteReader) => Content | 'skipped' | null
+export type Decoder = (input: ByteReader) => MessageContent | 'skipped' | null
 
 const MEANINGS: Readonly<Record<string, string>> = {
   vote: 'The sender names the best candidate that it knows: highest epoch, then newest zxid, then highest number.',
@@ -98,7 +98,7 @@ export function quorumDecoder(): Decoder {
     const name = type === 'revalidate' && new ByteReader(data).readLong() === 0n ? 'lease' : type
     isInSnapshot = name === 'snap'
     if (span.zxid > 0 && type !== 'ping') fields['zxid'] = zxidField(span.zxid)
-    if (name === 'proposal' || name === 'inform') fields['change'] = entryOf(data).text
+    if (name === 'proposal' || name === 'inform') fields['change'] = summarizeTxn(data).text
     const request = new ByteReader(data)
     if (name === 'request')
       Object.assign(fields, { session: hexText(request.readLong()), xid: request.readInt() }, operationOf(request))
@@ -130,18 +130,18 @@ export function clientDecoder(isFromClient: boolean): Decoder {
   }
 }
 
-function clientContent(kind: string, meaning: string, fields: Content['fields']): Content {
+function clientContent(kind: string, meaning: string, fields: MessageContent['fields']): MessageContent {
   return { kind, family: kind === 'ping' ? 'heartbeat' : 'client', label: kind, meaning, fields }
 }
 
-function requestOf(frame: ByteReader): Content {
+function requestOf(frame: ByteReader): MessageContent {
   const xid = frame.readInt()
   const fields = { xid, ...operationOf(frame) }
   if (xid === Xid.ping) return clientContent('ping', 'A heartbeat, which keeps the session alive.', fields)
   return clientContent(fields.operation, "A client's request. The reply repeats its number, the xid.", fields)
 }
 
-function replyOf(frame: ByteReader): Content {
+function replyOf(frame: ByteReader): MessageContent {
   const { xid, zxid, err } = wire.readReplyHeader(frame)
   if (xid === Xid.ping) return clientContent('ping', 'The answer to a heartbeat.', { xid })
   if (xid !== Xid.notification) {

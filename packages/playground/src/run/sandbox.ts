@@ -23,7 +23,7 @@ export type Action =
 
 export type TimedAction = readonly [atMs: number, ...Action]
 
-export interface Setup {
+export interface SandboxSetup {
   readonly voters: number
   readonly observers: number
   /** The first server of each client. */
@@ -32,17 +32,17 @@ export interface Setup {
   readonly isCold?: boolean
 }
 
-export interface Step {
+export interface LessonStep {
   /** The explanation before the step. Code stands between backticks, and new terms between asterisks. */
   readonly text: string
   readonly button: string
   /** Each item needs the success of the command before it. A function holds the script up until it returns true. */
   readonly script?: readonly (Action | ((run: Sandbox) => boolean))[]
   /** Runs after each event that follows the script. Describes what has happened, as soon as the step has reached its goal. */
-  readonly check: (run: Sandbox, progress: Progress) => string | false
+  readonly check: (run: Sandbox, progress: LessonProgress) => string | false
 }
 
-export interface Progress {
+export interface LessonProgress {
   readonly beganMs: number
   /** The highest epoch at the step's beginning. */
   readonly epoch: number
@@ -56,14 +56,14 @@ const VERB_TEXTS: Record<string, string> = { isolate: 'cut off', rejoin: 'reconn
 const ROLE_TEXTS: Partial<Record<Role, string>> = { leader: 'leads', follower: 'follows', observer: 'observes' }
 
 export class Sandbox extends Run {
-  readonly steps: readonly Step[]
+  readonly steps: readonly LessonStep[]
   override readonly beginMs: number
   readonly clients: readonly Client[]
   readonly clientMachines: readonly Machine[]
   /** The lines of zoo.cfg, which a server reads when it starts. */
   readonly properties: Map<string, string>
   /** One for each step that has begun. */
-  readonly progress: Progress[] = []
+  readonly progress: LessonProgress[] = []
   /** All actions, including those that lie ahead after going back. */
   plan: readonly TimedAction[]
   private performedCount = 0
@@ -71,7 +71,7 @@ export class Sandbox extends Run {
   private playing: Iterator<void, string | false> | null = null
   private readonly roles = new Map<Member, Role>()
 
-  constructor(setup: Setup, steps: readonly Step[], seed: number, actions: readonly TimedAction[]) {
+  constructor(setup: SandboxSetup, steps: readonly LessonStep[], seed: number, actions: readonly TimedAction[]) {
     const network = new VirtualNetwork(new World(seed))
     Object.assign(network.weather, { latencyMinMs: LATENCY_MS - 2, latencyMaxMs: LATENCY_MS + 2, splitRate: 0 })
     const ids = Array.from({ length: setup.voters + setup.observers }, (_, index) => index + 1)
@@ -169,13 +169,13 @@ export class Sandbox extends Run {
     const step = this.steps[this.progress.length]
     if (step === undefined || (this.progress.at(-1)?.status ?? 'passed') !== 'passed') return
     const epoch = Math.max(...this.members.map((member) => member.epoch))
-    const progress: Progress = { beganMs: this.nowMs, epoch, status: 'running', finding: '' }
+    const progress: LessonProgress = { beganMs: this.nowMs, epoch, status: 'running', finding: '' }
     this.progress.push(progress)
     this.playing = this.play(step, progress)
   }
 
   /** Yields to wait for the next event, and returns the step's finding, or false if the script cannot do what it says. */
-  private *play({ script = [], check }: Step, progress: Progress): Iterator<void, string | false> {
+  private *play({ script = [], check }: LessonStep, progress: LessonProgress): Iterator<void, string | false> {
     for (const item of script) {
       while (progress.call?.endedMs === null || (typeof item === 'function' && !item(this))) yield
       if (typeof item === 'function') continue

@@ -2,12 +2,12 @@
 
 import { ByteReader } from '@tskeeper/protocol/server'
 import { CLIENT_PORT, type ConnectionTap, ELECTION_PORT, type Machine, type VirtualNetwork } from '@tskeeper/simulator'
-import { type Content, clientDecoder, type Decoder, electionDecoder, quorumDecoder } from './messages.ts'
+import { clientDecoder, type Decoder, electionDecoder, type MessageContent, quorumDecoder } from './messages.ts'
 
 /** The number of messages that stay in the history, without heartbeats. */
 const HISTORY_MAX = 2000
 
-export interface Message extends Content {
+export interface Message extends MessageContent {
   readonly id: number
   readonly from: Machine
   readonly to: Machine
@@ -87,7 +87,7 @@ export class Traffic {
     if (message.family !== 'heartbeat') this.arrivalsMs.push(this.network.world.nowMs)
   }
 
-  private add({ from, to }: Direction, content: Content): Message {
+  private add({ from, to }: Direction, content: MessageContent): Message {
     const message = { ...content, id: this.count++, from, to, sentMs: this.network.world.nowMs, endedMs: null, isLost: false }
     this.underWay.add(message)
     if (content.family !== 'heartbeat' && this.history.push(message) > 2 * HISTORY_MAX) this.history.splice(0, HISTORY_MAX)

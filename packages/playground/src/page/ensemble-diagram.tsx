@@ -7,7 +7,7 @@ import type { Member } from '../run/member.ts'
 import type { Run } from '../run/run.ts'
 import { Sandbox } from '../run/sandbox.ts'
 import type { Message } from '../run/traffic.ts'
-import { secondsText } from '../run/words.ts'
+import { secondsText } from '../run/format.ts'
 import type { Player } from './player.ts'
 import { Button, EscapedText, Select } from './controls.tsx'
 
@@ -79,14 +79,14 @@ class Labels {
   }
 }
 
-interface PictureProps {
+interface EnsembleDiagramProps {
   readonly run: Run
   readonly hasHeartbeats: boolean
   readonly selectedId: number | undefined
   readonly onSelect: (id: number) => void
 }
 
-export function Picture({ run, hasHeartbeats, selectedId, onSelect }: PictureProps): JSX.Element {
+export function EnsembleDiagram({ run, hasHeartbeats, selectedId, onSelect }: EnsembleDiagramProps): JSX.Element {
   const frame = useRef<HTMLDivElement>(null)
   const [[width, height], setSize] = useState<Point>([700, 380])
   useLayoutEffect(() => {
@@ -180,7 +180,7 @@ export function Picture({ run, hasHeartbeats, selectedId, onSelect }: PicturePro
   )
 }
 
-interface TimeBarProps extends Pick<PictureProps, 'run' | 'hasHeartbeats'> {
+interface TimeBarProps extends Pick<EnsembleDiagramProps, 'run' | 'hasHeartbeats'> {
   readonly player: Player
   readonly showHeartbeats: (isShown: boolean) => void
 }

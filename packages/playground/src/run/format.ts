@@ -4,7 +4,7 @@ import { counterOf, epochOf } from '@tskeeper/protocol/basics'
 import { Op, opName, RESUMPTION_CXID, txnZxid } from '@tskeeper/protocol/server'
 import { readTransaction } from '@tskeeper/simulator'
 
-export type Entry = { readonly zxid: number; readonly text: string }
+export type TxnSummary = { readonly zxid: number; readonly text: string }
 
 /** A zxid as `epoch:counter`, which is easier to compare than hexadecimal. */
 export function zxidText(zxid: number): string {
@@ -25,7 +25,7 @@ export function shortPath(path: string): string {
 }
 
 /** Describes a transaction of a log or a proposal. */
-export function entryOf(bytes: Uint8Array): Entry {
+export function summarizeTxn(bytes: Uint8Array): TxnSummary {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   const zxid = txnZxid(view, 0)
   const { type, cxid, changes } = readTransaction({ zxid, bytes, view, start: 0, end: bytes.length }, 0, '')

@@ -4,7 +4,7 @@ import type { JSX } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import type { Run } from '../run/run.ts'
 import type { Message } from '../run/traffic.ts'
-import { durationText, secondsText } from '../run/words.ts'
+import { durationText, secondsText } from '../run/format.ts'
 import { Button, EscapedText } from './controls.tsx'
 
 const LINES_SHOWN = 60
@@ -22,7 +22,7 @@ function Record({ title, hint, lines }: { readonly title: string; readonly hint:
   )
 }
 
-export function Records({ run, onSelect }: { readonly run: Run; readonly onSelect: (id: number) => void }): JSX.Element {
+export function EventLists({ run, onSelect }: { readonly run: Run; readonly onSelect: (id: number) => void }): JSX.Element {
   const recentEvents = run.recentEvents(LINES_SHOWN).map(({ atMs, who, text }, at): Line => [at, atMs, <p><b>{who}</b> <EscapedText text={text} /></p>])
   const messages = run.traffic.history.slice(-LINES_SHOWN).map(({ id, sentMs, family, label, from, to, isLost }): Line => {
     const button = <Button class={`envelope ${family}`} run={() => onSelect(id)}><EscapedText text={label} /></Button>

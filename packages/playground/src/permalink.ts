@@ -1,18 +1,27 @@
 // The part of the address after `#`. It holds all that a replay needs. Anybody can write a link, so each value is checked.
 
-import { masterWorker, sessions, watches } from './lessons/client-lessons.ts'
+import { masterWorkerLesson, sessionsLesson, watchesLesson } from './lessons/client-lessons.ts'
 import type { Lesson } from './lessons/lesson.ts'
-import { election, leaderChange, observing, quorum, write } from './lessons/server-lessons.ts'
+import { electionLesson, failoverLesson, observersLesson, quorumLesson, writeLesson } from './lessons/server-lessons.ts'
 import { parseCommand } from './run/commands.ts'
 import { TIME_MAX_MS } from './run/run.ts'
-import type { Setup, TimedAction } from './run/sandbox.ts'
+import type { SandboxSetup, TimedAction } from './run/sandbox.ts'
 
-export const LESSONS: readonly Lesson[] = [election, write, quorum, sessions, watches, masterWorker, leaderChange, observing]
+export const LESSONS: readonly Lesson[] = [
+  electionLesson,
+  writeLesson,
+  quorumLesson,
+  sessionsLesson,
+  watchesLesson,
+  masterWorkerLesson,
+  failoverLesson,
+  observersLesson,
+]
 export const LINK_LENGTH_MAX = 8000
 export const ACTIONS_MAX = 200
 export const SEED_MAX: number = 2 ** 48
 
-export interface Link {
+export interface Permalink {
   /** A lesson's id, `free` or `simulator`. */
   readonly view: string
   readonly seed: number
@@ -23,13 +32,13 @@ export interface Link {
   readonly atMs: number
 }
 
-export const START: Link = { view: 'election', seed: 1, voters: 3, observers: 0, actions: [], atMs: 0 }
+export const DEFAULT_PERMALINK: Permalink = { view: 'election', seed: 1, voters: 3, observers: 0, actions: [], atMs: 0 }
 
-export function lessonOf({ view, voters, observers }: Link): Pick<Lesson, 'setup' | 'steps'> {
+export function lessonOf({ view, voters, observers }: Permalink): Pick<Lesson, 'setup' | 'steps'> {
   return LESSONS.find(({ id }) => id === view) ?? { setup: { voters, observers, homes: [1, voters + observers, 2] }, steps: [] }
 }
 
-export function linkText({ view, seed, voters, observers, actions, atMs }: Link): string {
+export function linkText({ view, seed, voters, observers, actions, atMs }: Permalink): string {
   const values = new URLSearchParams({ view, seed: String(seed) })
   if (view === 'free') for (const [name, value] of Object.entries({ voters, observers })) values.set(name, String(value))
   if (atMs > 0) values.set('at', String(atMs))
@@ -38,10 +47,10 @@ export function linkText({ view, seed, voters, observers, actions, atMs }: Link)
 }
 
 /** Throws an error for the visitor if the link is not valid. */
-export function parseLink(text: string): Link {
+export function parseLink(text: string): Permalink {
   if (text.length > LINK_LENGTH_MAX) throw new Error(`A link may have ${LINK_LENGTH_MAX} characters, not ${text.length}.`)
   const values = new URLSearchParams(text.replace(/^#/, ''))
-  const view = values.get('view') ?? START.view
+  const view = values.get('view') ?? DEFAULT_PERMALINK.view
   const views = [...LESSONS.map(({ id }) => id), 'free', 'simulator']
   if (!views.includes(view)) throw new Error(`There is no view "${view.slice(0, 60)}". Use ${views.join(', ')}.`)
   const numberOf = (name: string, min: number, max: number, fallback: number): number => {
@@ -53,16 +62,16 @@ export function parseLink(text: string): Link {
   }
   const link = {
     view,
-    seed: numberOf('seed', 0, SEED_MAX, START.seed),
-    voters: numberOf('voters', 3, 5, START.voters),
-    observers: numberOf('observers', 0, 1, START.observers),
+    seed: numberOf('seed', 0, SEED_MAX, DEFAULT_PERMALINK.seed),
+    voters: numberOf('voters', 3, 5, DEFAULT_PERMALINK.voters),
+    observers: numberOf('observers', 0, 1, DEFAULT_PERMALINK.observers),
     atMs: numberOf('at', 0, TIME_MAX_MS, 0),
     actions: [],
   }
   return { ...link, actions: parseActions(values.get('do') ?? '[]', lessonOf(link).setup) }
 }
 
-function parseActions(text: string, setup: Setup): TimedAction[] {
+function parseActions(text: string, setup: SandboxSetup): TimedAction[] {
   let actions: unknown[]
   try {
     actions = [...JSON.parse(text)]
@@ -81,7 +90,7 @@ function parseActions(text: string, setup: Setup): TimedAction[] {
   return actions as TimedAction[]
 }
 
-function isAction(words: readonly unknown[], { voters, observers, homes }: Setup): boolean {
+function isAction(words: readonly unknown[], { voters, observers, homes }: SandboxSetup): boolean {
   if (!words.every((word) => typeof word === 'string')) return false
   const [verb = '', first = '', second = ''] = words
   const servers = ['1', '2', '3', '4', '5', '6'].slice(0, voters + observers)
