@@ -1,7 +1,7 @@
 import { nodeRuntime, type Runtime } from '@tskeeper/server'
 import { nodeThreads } from '../../packages/server/src/runtime/node/node-threads.ts'
 import type { Threads } from '../../packages/server/src/runtime/threads.ts'
-import type { ServerWorld } from '../../packages/testing/src/server-world.ts'
+import type { TestServerEnvironment } from '../../packages/testing/src/server-environment.ts'
 import { withBundledThreads } from '../support/io-threads.ts'
 
 /** Each history query starts a thread, and the bundle loads much faster than the separate modules. */
@@ -12,7 +12,7 @@ const bundledHistory: Threads = {
 }
 
 /** Gives the server Node's real sockets, files and timers, as in production. As a result, a test cannot pause or kill it. */
-export class DirectWorld implements ServerWorld {
+export class DirectWorld implements TestServerEnvironment {
   readonly disk: Runtime['disk']
   readonly workingDirectory: string
   readonly #runtime: Runtime

@@ -1,24 +1,24 @@
 import type { ConnectionHandler, NetworkConnection } from '@tskeeper/server'
-import type { Resource, ServerLife } from './server-life.ts'
+import type { Resource, ServerLifecycle } from './server-lifecycle.ts'
 
 /** Wraps a server's real connection, so that it is suspended when the server is paused and closed when the server is killed. */
 export class ClientSocket implements NetworkConnection, ConnectionHandler, Resource {
   readonly remoteAddress: string
   readonly remotePort: number
   handler: ConnectionHandler
-  readonly #life: ServerLife
+  readonly #life: ServerLifecycle
   readonly #socket: NetworkConnection
   /** The server has paused the connection. */
   #isPaused = false
 
-  constructor(life: ServerLife, socket: NetworkConnection, handler: ConnectionHandler) {
+  constructor(life: ServerLifecycle, socket: NetworkConnection, handler: ConnectionHandler) {
     this.remoteAddress = socket.remoteAddress
     this.remotePort = socket.remotePort
     this.handler = handler
     this.#life = life
     this.#socket = socket
     socket.handler = this
-    life.own(this)
+    life.addResource(this)
     if (life.isPaused) socket.pause()
   }
 
@@ -43,7 +43,7 @@ export class ClientSocket implements NetworkConnection, ConnectionHandler, Resou
   }
 
   onClose(error: Error | null): void {
-    this.#life.disown(this)
+    this.#life.removeResource(this)
     this.#life.dispatch(() => this.handler.onClose(error))
   }
 

@@ -1,7 +1,7 @@
 // Servers and ensembles of tskeeper inside a test's own process.
 
 export type { ServerMode } from '@tskeeper/server'
-export type { TestTime } from './held-runtime.ts'
+export type { TestTime } from './pausable-runtime.ts'
 export { startEnsemble, type TestEnsembleOptions } from './start-ensemble.ts'
 export { startServer, type TestServerOptions } from './start-server.ts'
 export type { StorageOptions } from './storage.ts'

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers'
 import type { ConnectionHandler, NetworkConnection } from '@tskeeper/server'
-import type { Resource, ServerLife } from './server-life.ts'
+import type { Resource, ServerLifecycle } from './server-lifecycle.ts'
 
 /** Backpressure: `write` returns false when more bytes than this are queued for the peer. */
 const WAITING_BYTES_MAX = 1024 * 1024
@@ -8,7 +8,7 @@ const WAITING_BYTES_MAX = 1024 * 1024
 /** A member's host name and its current run. */
 export interface MemberEndpoint {
   readonly host: string
-  readonly life: ServerLife
+  readonly life: ServerLifecycle
 }
 
 /** The part of the network that a link uses. */
@@ -68,7 +68,7 @@ export class LinkEnd implements NetworkConnection, Resource {
     this.#endpoint = endpoint
     this.#peerHost = peerHost
     this.remotePort = port
-    endpoint.life.own(this)
+    endpoint.life.addResource(this)
   }
 
   // ---- calls from the server
@@ -169,7 +169,7 @@ export class LinkEnd implements NetworkConnection, Resource {
     this.#isOpen = false
     this.#inbox = []
     this.#inboxBytes = 0
-    life.disown(this)
+    life.removeResource(this)
     this.#network.ended(this)
     setImmediate(() => life.dispatch(() => this.handler.onClose(null)))
   }

@@ -7,7 +7,7 @@
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
 import type { ConnectionAttempt, ConnectionHandler, ConnectOptions, NetworkConnection } from '@tskeeper/server'
 import { LinkEnd, type LinkNetwork, linkPair, type MemberEndpoint } from './member-link.ts'
-import type { Resource } from './server-life.ts'
+import type { Resource } from './server-lifecycle.ts'
 
 interface MemberListener extends MemberEndpoint {
   readonly accept: (connection: NetworkConnection) => void
@@ -121,7 +121,7 @@ class Dial implements ConnectionAttempt, Resource {
       () => this.#conclude(new Error(`no connection to ${host}:${port} within ${timeoutMs} ms`)),
       timeoutMs,
     )
-    endpoint.life.own(this)
+    endpoint.life.addResource(this)
   }
 
   tryNow(): void {
@@ -155,7 +155,7 @@ class Dial implements ConnectionAttempt, Resource {
   #finish(): void {
     this.#isOver = true
     clearTimeout(this.#timer)
-    this.#place.life.disown(this)
+    this.#place.life.removeResource(this)
     this.#network.concluded(this)
   }
 }

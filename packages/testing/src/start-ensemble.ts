@@ -1,9 +1,9 @@
 import { type Logger, type Network, nodeRuntime } from '@tskeeper/server'
 import { rules } from '@tskeeper/server/internal/config/index'
+import { COMMON_OPTION_HINTS, checkArguments, commonOptionRules, propertyAdvice } from './argument-rules.ts'
 import { ClientPort, HOST } from './client-port.ts'
-import { HeldWorld } from './held-world.ts'
 import { MemberNetwork } from './member-network.ts'
-import { COMMON_ADVICE, checkArguments, common, propertyAdvice } from './signatures.ts'
+import { PausableEnvironment } from './pausable-environment.ts'
 import { COMMON_PROPERTIES } from './start-server.ts'
 import { openStorage, type ServerStorage, type Storage, type StorageOptions } from './storage.ts'
 import { TestEnsemble } from './test-ensemble.ts'
@@ -45,13 +45,13 @@ const START_ENSEMBLE: rules.Signature = {
   options: options<TestEnsembleOptions>(
     {
       observers: rules.byDefault(0, numeric(integer(0))),
-      ...common,
+      ...commonOptionRules,
       logger: rule('a function from the id of a member to its logger', (value) => typeof value === 'function'),
     },
     {
       instead: {
         ...propertyAdvice(),
-        ...COMMON_ADVICE,
+        ...COMMON_OPTION_HINTS,
         ...each('port clientPort', 'members use free ports: read ensemble.connectString'),
         time: 'only startServer takes it',
       },
@@ -76,7 +76,7 @@ export async function startEnsemble(...given: [number, TestEnsembleOptions?]): P
     const clientPort = ports[id - 1] as ClientPort
     const { port } = clientPort
     const data = storageOf(id, storage)
-    const world = new HeldWorld({ host: hostOf(id), clientPort, members: network, storage: data })
+    const world = new PausableEnvironment({ host: hostOf(id), clientPort, members: network, storage: data })
     const peerType = id <= voters ? 'participant' : 'observer'
     const ownProperties = { ...members, clientPort: port, peerType, dataDir: data.dataDirectory }
     return new TestServer({ id, port, world, properties, ownProperties, logger: options.logger?.(id) })

@@ -1,10 +1,10 @@
 import { type Logger, type Network, nodeRuntime } from '@tskeeper/server'
 import { rules } from '@tskeeper/server/internal/config/index'
+import { COMMON_OPTION_HINTS, checkArguments, commonOptionRules, propertyAdvice } from './argument-rules.ts'
 import { ClientPort, HOST } from './client-port.ts'
-import type { TestTime } from './held-runtime.ts'
-import { HeldWorld } from './held-world.ts'
 import { MemberNetwork } from './member-network.ts'
-import { COMMON_ADVICE, checkArguments, common, propertyAdvice } from './signatures.ts'
+import { PausableEnvironment } from './pausable-environment.ts'
+import type { TestTime } from './pausable-runtime.ts'
 import { openStorage, type StorageOptions } from './storage.ts'
 import { type Properties, TestServer } from './test-server.ts'
 
@@ -41,12 +41,12 @@ const START_SERVER: rules.Signature = {
   options: options<TestServerOptions>(
     {
       port: rules.byDefault(0, numeric(integer(0, 65_535))),
-      ...common,
+      ...commonOptionRules,
       logger: rules.logger,
       time: rule('an object { clock, timers }', (value) => 'clock' in Object(value) && 'timers' in Object(value)),
     },
     {
-      instead: { ...propertyAdvice(), ...COMMON_ADVICE, clientPort: 'port', ...each('clock timers', 'time') },
+      instead: { ...propertyAdvice(), ...COMMON_OPTION_HINTS, clientPort: 'port', ...each('clock timers', 'time') },
     },
   ),
 }
@@ -64,7 +64,7 @@ export async function startServer(...given: [TestServerOptions?]): Promise<TestS
   const server = new TestServer({
     id: 1,
     port: clientPort.port,
-    world: new HeldWorld({ host: HOST, clientPort, members, storage: data, time: options.time, onDisposed }),
+    world: new PausableEnvironment({ host: HOST, clientPort, members, storage: data, time: options.time, onDisposed }),
     properties: { ...COMMON_PROPERTIES, ...options.properties },
     ownProperties: { clientPort: clientPort.port, dataDir: data.dataDirectory },
     logger: options.logger,

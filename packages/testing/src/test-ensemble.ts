@@ -1,7 +1,7 @@
 import { rules } from '@tskeeper/server/internal/config/index'
+import { ARGUMENT_REPORTER, checkArguments, isNumber, noArguments, sessionId } from './argument-rules.ts'
 import { eventually } from './eventually.ts'
 import type { MemberNetwork } from './member-network.ts'
-import { checkArguments, isNumber, REPORTER, sessionId, without } from './signatures.ts'
 import type { Storage } from './storage.ts'
 import type { TestServer } from './test-server.ts'
 
@@ -30,9 +30,9 @@ const ENSEMBLE_METHODS: rules.Methods<TestEnsemble> = {
   whenReady: { rejects: { servers: optional(members) } },
   // `partition` is variadic and checks its own arguments.
   partition: null,
-  heal: { throws: without('heal() restores all links; to keep some cut, call partition(...) afterwards', namesMembers) },
+  heal: { throws: noArguments('heal() restores all links; to keep some cut, call partition(...) afterwards', namesMembers) },
   expireSession: { rejects: { sessionId } },
-  stop: { rejects: without('server(id).stop() stops one member', namesMembers) },
+  stop: { rejects: noArguments('server(id).stop() stops one member', namesMembers) },
 }
 
 /** An ensemble inside the test's process. */
@@ -44,7 +44,7 @@ export class TestEnsemble implements AsyncDisposable {
   readonly #storage: Storage
 
   static {
-    rules.checkMethods(TestEnsemble.prototype, 'ensemble.', ENSEMBLE_METHODS, REPORTER)
+    rules.checkMethods(TestEnsemble.prototype, 'ensemble.', ENSEMBLE_METHODS, ARGUMENT_REPORTER)
   }
 
   /** @internal */

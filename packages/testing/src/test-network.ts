@@ -14,19 +14,19 @@ import type { ClientPort } from './client-port.ts'
 import { ClientSocket } from './client-socket.ts'
 import { idleHandler } from './member-link.ts'
 import type { MemberNetwork } from './member-network.ts'
-import type { ServerLife } from './server-life.ts'
+import type { ServerLifecycle } from './server-lifecycle.ts'
 
 type Accept = (connection: NetworkConnection) => void
 type Ready = (error: Error | null, port: number) => void
 
 export class TestNetwork implements Network {
-  readonly #life: ServerLife
+  readonly #life: ServerLifecycle
   readonly #host: string
   readonly #clientPort: ClientPort
   readonly #members: MemberNetwork
 
   /** `host` is the server's name among the members. */
-  constructor(life: ServerLife, host: string, clientPort: ClientPort, members: MemberNetwork) {
+  constructor(life: ServerLifecycle, host: string, clientPort: ClientPort, members: MemberNetwork) {
     this.#life = life
     this.#host = host
     this.#clientPort = clientPort
@@ -55,15 +55,15 @@ export class TestNetwork implements Network {
   #listenForClients(accept: Accept, ready: Ready): Listener {
     const { port } = this.#clientPort
     const life = this.#life
-    this.#clientPort.give((connection) => this.#welcome(connection, accept))
+    this.#clientPort.give((connection) => this.#acceptClient(connection, accept))
     const close = (): void => this.#clientPort.give(null)
     const resource = { held: () => {}, lost: close }
-    life.own(resource)
+    life.addResource(resource)
     setImmediate(() => life.dispatch(() => ready(null, port)))
     return {
       port,
       close: (done) => {
-        life.disown(resource)
+        life.removeResource(resource)
         close()
         setImmediate(() => life.dispatch(done))
       },
@@ -90,23 +90,23 @@ export class TestNetwork implements Network {
     const life = this.#life
     const listener = this.#clientPort.network.listen(
       options,
-      (connection) => this.#welcome(connection, accept),
+      (connection) => this.#acceptClient(connection, accept),
       (error, port) => life.dispatch(() => ready(error, port)),
     )
     const resource = { held: () => {}, lost: () => listener.close(() => {}) }
-    life.own(resource)
+    life.addResource(resource)
     return {
       get port(): number {
         return listener.port
       },
       close: (done) => {
-        life.disown(resource)
+        life.removeResource(resource)
         listener.close(() => life.dispatch(done))
       },
     }
   }
 
-  #welcome(connection: NetworkConnection, accept: Accept): void {
+  #acceptClient(connection: NetworkConnection, accept: Accept): void {
     const socket = new ClientSocket(this.#life, connection, idleHandler)
     this.#life.dispatch(() => accept(socket))
   }

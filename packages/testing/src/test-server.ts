@@ -8,11 +8,11 @@ import {
   startServer,
 } from '@tskeeper/server'
 import { rules } from '@tskeeper/server/internal/config/index'
+import { ARGUMENT_REPORTER, isNumber, noArguments, properties, sessionId } from './argument-rules.ts'
 import { HOST } from './client-port.ts'
 import { eventually } from './eventually.ts'
-import { ServerLife } from './server-life.ts'
-import type { ServerWorld } from './server-world.ts'
-import { isNumber, properties, REPORTER, sessionId, without } from './signatures.ts'
+import type { TestServerEnvironment } from './server-environment.ts'
+import { ServerLifecycle } from './server-lifecycle.ts'
 
 /** Keys and values of zoo.cfg. */
 export type Properties = Readonly<Record<string, string | number | boolean>>
@@ -22,7 +22,7 @@ export interface TestServerDeps {
   readonly id: number
   /** The port for clients; 0 if the server binds any free port at each start. */
   readonly port: number
-  readonly world: ServerWorld
+  readonly world: TestServerEnvironment
   /** Lines of zoo.cfg that `start` and `restart` may replace. */
   readonly properties: Properties
   /** Lines that no caller can replace, such as the port and the directory. */
@@ -39,9 +39,9 @@ const isJobControl = (value: unknown): boolean => typeof value === 'string' && /
 const SERVER_METHODS: rules.Methods<TestServer> = {
   start: { rejects: { properties: optional(properties) } },
   stop: { rejects: {} },
-  kill: { throws: without('use pause() and resume()', isJobControl) },
+  kill: { throws: noArguments('use pause() and resume()', isJobControl) },
   restart: { rejects: { properties: optional(properties) } },
-  pause: { throws: without('the pause lasts until resume()', isNumber) },
+  pause: { throws: noArguments('the pause lasts until resume()', isNumber) },
   resume: { throws: {} },
   whenReady: { rejects: {} },
   expireSession: { rejects: { sessionId } },
@@ -53,12 +53,12 @@ export class TestServer implements AsyncDisposable {
   /** The server's id in its ensemble; 1 for a standalone server. */
   readonly id: number
   readonly #deps: TestServerDeps
-  #life: ServerLife | null = null
+  #life: ServerLifecycle | null = null
   #running: RunningServer | null = null
   #failure: Error | null = null
 
   static {
-    rules.checkMethods(TestServer.prototype, 'server.', SERVER_METHODS, REPORTER)
+    rules.checkMethods(TestServer.prototype, 'server.', SERVER_METHODS, ARGUMENT_REPORTER)
   }
 
   /** @internal */
@@ -110,12 +110,12 @@ export class TestServer implements AsyncDisposable {
    */
   async start(properties: Properties = {}): Promise<void> {
     if (this.#life !== null) throw new Error(`server ${this.id} runs already`)
-    const life = new ServerLife()
+    const life = new ServerLifecycle()
     this.#life = life
     this.#failure = null
     const { world, logger = silentLogger } = this.#deps
     const runtime = world.runtimeOf(life)
-    const killed = new Promise<null>((resolve) => life.own({ held: () => {}, lost: () => resolve(null) }))
+    const killed = new Promise<null>((resolve) => life.addResource({ held: () => {}, lost: () => resolve(null) }))
     try {
       const running = await Promise.race([startServer(this.#configure(properties, logger), { runtime, logger }), killed])
       // The server was killed during startup, which is not an error.
@@ -213,14 +213,14 @@ export class TestServer implements AsyncDisposable {
     }
   }
 
-  #closed(life: ServerLife, error: Error | null): void {
+  #closed(life: ServerLifecycle, error: Error | null): void {
     if (this.#life !== life) return
     this.#failure = error
     // After a normal stop, `stop` does the rest.
     if (error !== null) this.#over(life)
   }
 
-  #over(life: ServerLife): void {
+  #over(life: ServerLifecycle): void {
     life.end()
     if (this.#life !== life) return
     this.#life = null

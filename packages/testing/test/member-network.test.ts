@@ -1,9 +1,9 @@
-// Tests the members' network with `ServerLife` objects only, without real servers.
+// Tests the members' network with `ServerLifecycle` objects only, without real servers.
 
 import type { ConnectionHandler, NetworkConnection } from '@tskeeper/server'
 import { expect, test } from 'vitest'
 import { MemberNetwork } from '../src/member-network.ts'
-import { ServerLife } from '../src/server-life.ts'
+import { ServerLifecycle } from '../src/server-lifecycle.ts'
 
 const PORT = 2888
 
@@ -35,8 +35,8 @@ class Recorder implements ConnectionHandler {
 
 class Stage {
   readonly network = new MemberNetwork(['one', 'two'])
-  readonly one = { host: 'one', life: new ServerLife() }
-  readonly two = { host: 'two', life: new ServerLife() }
+  readonly one = { host: 'one', life: new ServerLifecycle() }
+  readonly two = { host: 'two', life: new ServerLifecycle() }
   readonly near = new Recorder()
   readonly far = new Recorder()
   accepted: NetworkConnection | null = null
@@ -86,7 +86,7 @@ test('a connection to a host that does not listen is refused', async () => {
 
 test('a used port cannot be bound again until its server is dead', () => {
   const { network, two } = new Stage()
-  const again = { host: 'two', life: new ServerLife() }
+  const again = { host: 'two', life: new ServerLifecycle() }
   expect(network.listen(two, PORT, () => {})).toBe(true)
   expect(network.listen(again, PORT, () => {})).toBe(false)
   two.life.end()

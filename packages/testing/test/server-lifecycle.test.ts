@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ServerLife } from '../src/server-life.ts'
+import { ServerLifecycle } from '../src/server-lifecycle.ts'
 
 function turns(count: number): Promise<void> {
   return new Promise((resolve) => {
@@ -12,7 +12,7 @@ function turns(count: number): Promise<void> {
 }
 
 test('events during a pause arrive after it, in order and before later events', async () => {
-  const life = new ServerLife()
+  const life = new ServerLifecycle()
   const told: string[] = []
   life.pause()
   for (const name of ['a', 'b', 'c']) life.dispatch(() => told.push(name))
@@ -27,7 +27,7 @@ test('events during a pause arrive after it, in order and before later events', 
 })
 
 test('a second pause during the delivery of queued events delays the remaining ones', async () => {
-  const life = new ServerLife()
+  const life = new ServerLifecycle()
   const told: string[] = []
   life.pause()
   life.dispatch(() => {
@@ -44,9 +44,9 @@ test('a second pause during the delivery of queued events delays the remaining o
 })
 
 test('a dead server gets no events and loses its resources', async () => {
-  const life = new ServerLife()
+  const life = new ServerLifecycle()
   const told: string[] = []
-  life.own({ held: (isHeld) => told.push(`held ${isHeld}`), lost: () => told.push('lost') })
+  life.addResource({ held: (isHeld) => told.push(`held ${isHeld}`), lost: () => told.push('lost') })
   life.pause()
   life.dispatch(() => told.push('waiting'))
   life.end()
@@ -58,10 +58,10 @@ test('a dead server gets no events and loses its resources', async () => {
 })
 
 test('a resource of a dead server is released at once', () => {
-  const life = new ServerLife()
+  const life = new ServerLifecycle()
   life.end()
   let isLost = false
-  life.own({
+  life.addResource({
     held: () => {},
     lost: () => {
       isLost = true

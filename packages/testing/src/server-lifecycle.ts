@@ -11,7 +11,7 @@ export interface Resource {
   lost(): void
 }
 
-export class ServerLife {
+export class ServerLifecycle {
   #isAlive = true
   #isPaused = false
   /** Events that wait for the end of a pause, oldest first. */
@@ -44,12 +44,12 @@ export class ServerLife {
     if (!this.#isAlive) throw new Error('this server was killed')
   }
 
-  own(resource: Resource): void {
+  addResource(resource: Resource): void {
     if (this.#isAlive) this.#resources.add(resource)
     else resource.lost()
   }
 
-  disown(resource: Resource): void {
+  removeResource(resource: Resource): void {
     this.#resources.delete(resource)
   }
 

@@ -1,9 +1,9 @@
 import type { Disk, Runtime } from '@tskeeper/server'
 import type { ClientPort } from './client-port.ts'
-import { heldRuntime, type TestTime } from './held-runtime.ts'
 import type { MemberNetwork } from './member-network.ts'
-import type { ServerLife } from './server-life.ts'
-import type { ServerWorld } from './server-world.ts'
+import { pausableRuntime, type TestTime } from './pausable-runtime.ts'
+import type { TestServerEnvironment } from './server-environment.ts'
+import type { ServerLifecycle } from './server-lifecycle.ts'
 import type { ServerStorage } from './storage.ts'
 import { TestNetwork } from './test-network.ts'
 
@@ -19,7 +19,7 @@ export interface PausableEnvironmentDeps {
 }
 
 /** The environment of the servers that `startServer` and `startEnsemble` create, which tests can pause and kill. */
-export class HeldWorld implements ServerWorld {
+export class PausableEnvironment implements TestServerEnvironment {
   readonly disk: Disk
   readonly workingDirectory: string
   readonly #deps: PausableEnvironmentDeps
@@ -30,9 +30,9 @@ export class HeldWorld implements ServerWorld {
     this.#deps = deps
   }
 
-  runtimeOf(life: ServerLife): Runtime {
+  runtimeOf(life: ServerLifecycle): Runtime {
     const { host, clientPort, members, storage, time } = this.#deps
-    return heldRuntime(life, { network: new TestNetwork(life, host, clientPort, members), storage, time })
+    return pausableRuntime(life, { network: new TestNetwork(life, host, clientPort, members), storage, time })
   }
 
   async dispose(): Promise<void> {

@@ -1,13 +1,13 @@
 import type { Disk, Runtime } from '@tskeeper/server'
-import type { ServerLife } from './server-life.ts'
+import type { ServerLifecycle } from './server-lifecycle.ts'
 
 /** The environment of a test server: its clock, network and disk. They persist across restarts of the server. */
-export interface ServerWorld {
+export interface TestServerEnvironment {
   readonly disk: Disk
   /** Relative paths in the configuration start here. */
   readonly workingDirectory: string
   /** Creates the runtime for one run of the server. */
-  runtimeOf(life: ServerLife): Runtime
+  runtimeOf(life: ServerLifecycle): Runtime
   /** Frees the port and removes the data, if they belong to this server alone. */
   dispose(): Promise<void>
 }

@@ -1,5 +1,5 @@
 // The runtime of a test server, based on the real clock, timers and disk or on those that the test passes. All callbacks go
-// through `ServerLife`, so that a test can pause and kill the server.
+// through `ServerLifecycle`, so that a test can pause and kill the server.
 
 import {
   type Clock,
@@ -11,7 +11,7 @@ import {
   type TimerHandle,
   type Timers,
 } from '@tskeeper/server'
-import type { Resource, ServerLife } from './server-life.ts'
+import type { Resource, ServerLifecycle } from './server-lifecycle.ts'
 import type { ServerStorage } from './storage.ts'
 import type { TestNetwork } from './test-network.ts'
 
@@ -30,8 +30,8 @@ export interface PausableRuntimeDeps {
   readonly time: TestTime | undefined
 }
 
-export function heldRuntime(
-  life: ServerLife,
+export function pausableRuntime(
+  life: ServerLifecycle,
   { network, storage: { disk, isSynced }, time = real }: PausableRuntimeDeps,
 ): Runtime {
   const timers = new HeldTimers(life, time.timers)
@@ -39,15 +39,15 @@ export function heldRuntime(
 }
 
 class HeldTimers implements Timers, Resource {
-  readonly #life: ServerLife
+  readonly #life: ServerLifecycle
   readonly #timers: Timers
   /** Pending timers. They are cancelled when the server ends, so that they do not keep the test process alive. */
   readonly #running = new Set<TimerHandle>()
 
-  constructor(life: ServerLife, timers: Timers) {
+  constructor(life: ServerLifecycle, timers: Timers) {
     this.#life = life
     this.#timers = timers
-    life.own(this)
+    life.addResource(this)
   }
 
   after(delayMs: number, callback: () => void): TimerHandle {
@@ -83,11 +83,11 @@ class HeldTimers implements Timers, Resource {
 
 /** It has no `later`, and writes at once, because a call in Node's pool could change a file after the kill. */
 class HeldDisk implements Disk {
-  readonly #life: ServerLife
+  readonly #life: ServerLifecycle
   readonly #disk: Disk
   readonly #isSynced: boolean
 
-  constructor(life: ServerLife, disk: Disk, isSynced: boolean) {
+  constructor(life: ServerLifecycle, disk: Disk, isSynced: boolean) {
     this.#life = life
     this.#disk = disk
     this.#isSynced = isSynced
@@ -164,24 +164,24 @@ class HeldDisk implements Disk {
   lock(paths: readonly string[], about: string): LockAttempt {
     const attempt = this.#living.lock?.(paths, about) ?? { isHeld: true, doubt: null, release: () => {} }
     // Release the lock when the server dies, as the operating system would.
-    if (attempt.isHeld) this.#life.own({ held: () => {}, lost: () => attempt.release() })
+    if (attempt.isHeld) this.#life.addResource({ held: () => {}, lost: () => attempt.release() })
     return attempt
   }
 }
 
 class HeldFile implements DiskFile, Resource {
-  readonly #life: ServerLife
+  readonly #life: ServerLifecycle
   readonly #file: DiskFile
   readonly #isSynced: boolean
   #isClosed = false
   /** The number of syncs that the system has not finished. */
   #underWay = 0
 
-  constructor(life: ServerLife, file: DiskFile, isSynced: boolean) {
+  constructor(life: ServerLifecycle, file: DiskFile, isSynced: boolean) {
     this.#life = life
     this.#file = file
     this.#isSynced = isSynced
-    life.own(this)
+    life.addResource(this)
   }
 
   /** The file; throws if the server is dead. */
@@ -239,7 +239,7 @@ class HeldFile implements DiskFile, Resource {
 
   close(): void {
     this.#life.checkAlive()
-    this.#life.disown(this)
+    this.#life.removeResource(this)
     this.#closeOnce()
   }
 

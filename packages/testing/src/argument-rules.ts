@@ -6,16 +6,16 @@ import type { StorageOptions } from './storage.ts'
 
 const { each, implementing, rule } = rules
 
-export const REPORTER: rules.Reporter<unknown> = {
+export const ARGUMENT_REPORTER: rules.Reporter<unknown> = {
   error: (message) => new TypeError(message),
   warn(message) {
-    if (rules.isNewWarning(REPORTER, message)) process.emitWarning(`testing: ${message}`, { type: 'TskeeperWarning' })
+    if (rules.isNewWarning(ARGUMENT_REPORTER, message)) process.emitWarning(`testing: ${message}`, { type: 'TskeeperWarning' })
   },
 }
 
 /** Checks the arguments of a function, and converts them in place. */
 export function checkArguments(call: string, signature: rules.Signature, values: unknown[]): void {
-  rules.checker(call, signature, REPORTER)(values, null)
+  rules.checker(call, signature, ARGUMENT_REPORTER)(values, null)
 }
 
 /** The zoo.cfg keys that this package sets itself, and the options that control them. */
@@ -51,7 +51,7 @@ export const properties: rules.Rule = {
 
 const diskOfCaller = implementing("'memory', 'files' or a Disk", 'makeDirectory')
 
-export const common: rules.Table<StorageOptions & Record<'properties' | 'network', unknown>> = {
+export const commonOptionRules: rules.Table<StorageOptions & Record<'properties' | 'network', unknown>> = {
   properties,
   disk: {
     usual: 'memory',
@@ -61,7 +61,7 @@ export const common: rules.Table<StorageOptions & Record<'properties' | 'network
   network: implementing('a Network', 'listen', 'connect'),
 }
 
-export const COMMON_ADVICE: Readonly<Record<string, string>> = {
+export const COMMON_OPTION_HINTS: Readonly<Record<string, string>> = {
   ...each('config settings', 'properties'),
   ...each('dataDir dataDirectory dir tempDirectory', 'directory'),
   storage: 'disk',
@@ -82,7 +82,7 @@ export const sessionId: rules.Rule = {
 /**
  * For parameterless methods. Warns of arguments that suggest a misunderstanding, and ignores others, which test hooks may pass.
  */
-export function without(advice: string, isMistake: (value: unknown) => boolean): rules.Signature {
+export function noArguments(advice: string, isMistake: (value: unknown) => boolean): rules.Signature {
   return {
     argument: rules.lenient(
       'the argument',
