@@ -3,7 +3,7 @@
 
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
-import { ORDINARY_ROWS } from '../../packages/bench/src/compare/rows.ts'
+import { ORDINARY_ROWS } from '../../packages/bench/src/compare/load-rows.ts'
 import { compile } from '../support/compile.ts'
 import { checkoutOf, RELEASES, REPOSITORY, setup } from './releases.ts'
 

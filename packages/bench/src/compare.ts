@@ -4,15 +4,15 @@ import { join } from 'node:path'
 import { runProgram, shellWords, UsageError } from './command-line.ts'
 import { COMPARE_USAGE, type CompareOptions, parseCompareOptions } from './compare/compare-options.ts'
 import { type Comparison, comparisonTables, failures } from './compare/comparison-report.ts'
-import { compareEnsembleLife, ensembleLifeRowNames } from './compare/ensemble-life.ts'
-import { compareLifeCycle, type LifeRow, lifeRowNames } from './compare/life-cycle.ts'
+import { compareEnsembleLifeCycle, ensembleLifeCycleRowNames } from './compare/ensemble-life-cycle.ts'
+import { compareLifeCycle, type LifeCycleRow, lifeCycleRowNames } from './compare/life-cycle.ts'
 import { compareLoads, type LoadPair } from './compare/load-comparison.ts'
+import { ensembleRows, type LoadRow, loadRows, withoutGoals } from './compare/load-rows.ts'
 import { checkLosses } from './compare/loss-check.ts'
 import { fileSystemOf, readMachineInfo } from './compare/machine-info.ts'
 import { ENSEMBLE_BLOCK, replaceBlock, SERVER_BLOCK } from './compare/markdown-block.ts'
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
 import { discard, MeasuredServer } from './compare/measured-server.ts'
-import { ensembleRows, type LoadRow, loadRows, withoutGoals } from './compare/rows.ts'
 import { checkTarget, parseTarget, type Target, withHeap } from './compare/target.ts'
 import { killProcessesOnExit } from './harness/logged-process.ts'
 
@@ -30,7 +30,7 @@ async function main(): Promise<void> {
   if (process.platform !== 'linux') throw new UsageError('the comparison reads /proc: it runs on Linux only')
   const options = parseCompareOptions(argv)
   const allRows = options.ensembleSize === null ? loadRows(options.isQuick) : ensembleRows()
-  const lifeNames = options.ensembleSize === null ? lifeRowNames(options.nodes) : ensembleLifeRowNames(options.nodes)
+  const lifeNames = options.ensembleSize === null ? lifeCycleRowNames(options.nodes) : ensembleLifeCycleRowNames(options.nodes)
   if (options.isList) {
     console.log([...allRows.map((row) => row.name), ...lifeNames].join('\n'))
     return
@@ -74,7 +74,7 @@ async function compare(
   // Comparing a target with itself shows the measurement noise. The two sides then need different names.
   const names = a.name === b.name ? { a: `${a.name} (A)`, b: `${b.name} (B)` } : { a: a.name, b: b.name }
   const machine = readMachineInfo(options.directory)
-  const made = (pairs: readonly LoadPair[], life: readonly LifeRow[]): Comparison => ({
+  const made = (pairs: readonly LoadPair[], life: readonly LifeCycleRow[]): Comparison => ({
     machine,
     command,
     ...names,
@@ -109,14 +109,14 @@ async function compare(
     }
   }
   const { ensembleSize } = options
-  let life: readonly LifeRow[]
+  let life: readonly LifeCycleRow[]
   if (ensembleSize === null) {
     if (rows.length > 0) await load(await both((target, directory) => MeasuredServer.create(target, directory)))
     life = await compareLifeCycle(...named, { ...options, repeats: options.lifeRepeats, log })
   } else {
     const ensembles = await both((target, directory) => MeasuredEnsemble.create(target, directory, ensembleSize))
     if (rows.length > 0) await load(ensembles)
-    life = await compareEnsembleLife(ensembles, { ...options, log })
+    life = await compareEnsembleLifeCycle(ensembles, { ...options, log })
   }
   const result = made(pairs, life)
   save(result)

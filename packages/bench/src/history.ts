@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { integerAtLeast, numberOption, readCommandLine } from './command-line.ts'
-import { inTurn } from './compare/in-turn.ts'
+import { measureAlternately } from './compare/alternating-runs.ts'
 import { MeasuredServer } from './compare/measured-server.ts'
 import { ratioOf, spreadOf, spreadText } from './compare/statistics.ts'
 import { parseTarget } from './compare/target.ts'
@@ -99,7 +99,7 @@ async function measureCommands(): Promise<void> {
 async function compareWithStart(): Promise<void> {
   const args = ['get', path, '--at', `0x${transactions.toString(16)}`, '--data', directory]
   const get = async (): Promise<number> => (await measure(args)).totalMs
-  const { a, b } = await inTurn([get, startServer], repeats, (run) => run())
+  const { a, b } = await measureAlternately([get, startServer], repeats, (run) => run())
   const ratio = ratioOf(a.map((ms, index) => [ms, b[index] ?? null]))
   console.log(`\nget --at, ms | start of a server, ms | ratio\n${[spreadOf(a), spreadOf(b), ratio].map(spreadText).join(' | ')}`)
 }

@@ -10,16 +10,16 @@ import {
   textOption,
   UsageError,
 } from './command-line.ts'
+import { measureAlternately } from './compare/alternating-runs.ts'
 import { table } from './compare/comparison-report.ts'
-import { inTurn } from './compare/in-turn.ts'
+import { flushPageCache } from './compare/idle-machine.ts'
 import { runLoadProcess } from './compare/load-process.ts'
 import { sleep } from './compare/loopback.ts'
 import { machineText, readMachineInfo } from './compare/machine-info.ts'
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
 import { MeasuredServer } from './compare/measured-server.ts'
-import { writeCachesBack } from './compare/resting-machine.ts'
 import { scratchDirectory } from './compare/scratch-directory.ts'
-import { ratioOf, type Spread, short, spreadOf } from './compare/statistics.ts'
+import { compactNumberText, ratioOf, type Spread, spreadOf } from './compare/statistics.ts'
 import { checkTarget, parseTarget, type Target } from './compare/target.ts'
 import { ControlSession } from './load/control-session.ts'
 import { monotonicMs } from './load/generator-usage.ts'
@@ -107,7 +107,7 @@ function withSession(address: string, task: (session: ControlSession) => Promise
 
 /** The figures of `COLUMNS`. Only requests that overlap the noise's measured interval count. */
 async function measure(quietAddress: string, noiseAddress: string, load: string): Promise<(number | null)[]> {
-  await writeCachesBack()
+  await flushPageCache()
   const ended = new AbortController()
   const noise = runNoise(noiseAddress, load).finally(() => ended.abort())
   const sample = async (request: (session: ControlSession) => Promise<void>): Promise<[number, number][]> => {
@@ -140,7 +140,7 @@ async function measure(quietAddress: string, noiseAddress: string, load: string)
 }
 
 function cell(pairs: readonly (readonly [b: number | null, a: number | null])[]): string {
-  const median = (spread: Spread | null): string => (spread === null ? '-' : short(spread.median))
+  const median = (spread: Spread | null): string => (spread === null ? '-' : compactNumberText(spread.median))
   const [b, a] = [0, 1].map((side) => median(spreadOf(pairs.flatMap((pair) => pair[side] ?? []))))
   return `${b} / ${a} (${median(ratioOf(pairs))})`
 }
@@ -154,7 +154,7 @@ for (const rows of [plan.alone, plan.ensemble].filter(({ length }) => length > 0
     await runNoise(servers.address, `mix --read-share 0.5 --connections 64 --window 4 --warmup 0 --duration ${plan.primeS}`)
   }
   for (const { name, place, load } of rows) {
-    const { a, b } = await inTurn(systems, plan.repeats, ({ servers, near, far }) =>
+    const { a, b } = await measureAlternately(systems, plan.repeats, ({ servers, near, far }) =>
       measure(near, place === 'other member' ? far : near, load).catch((error: unknown) => {
         console.error(`FAILED: ${name}, ${servers.name}: ${String(error)}`)
         process.exitCode = 2

@@ -1,9 +1,9 @@
-import type { LifeRow } from './life-cycle.ts'
+import type { LifeCycleRow } from './life-cycle.ts'
 import type { LoadPair } from './load-comparison.ts'
+import type { LoadRow } from './load-rows.ts'
 import { type MachineInfo, machineText } from './machine-info.ts'
-import { figure, type LoadResult, type MeasuredLoad } from './measured-load.ts'
-import type { LoadRow } from './rows.ts'
-import { ratioOf, type Spread, short, spreadOf, spreadText } from './statistics.ts'
+import { type LoadResult, loadMetric, type MeasuredLoad } from './measured-load.ts'
+import { compactNumberText, ratioOf, type Spread, spreadOf, spreadText } from './statistics.ts'
 
 /** All results of a comparison, as `--out` writes them. */
 export interface Comparison {
@@ -17,7 +17,7 @@ export interface Comparison {
   /** Members of the ensembles; null when single servers were compared. */
   readonly ensembleSize: number | null
   readonly pairs: readonly LoadPair[]
-  readonly life: readonly LifeRow[]
+  readonly life: readonly LifeCycleRow[]
 }
 
 /** If the load generator uses more than this share of a core, it is the bottleneck, and the server could have done more. */
@@ -146,7 +146,7 @@ function rooflineTable(comparison: Comparison, rows: readonly LoadRow[]): string
   const lines: string[][] = []
   for (const row of rows) {
     const pairs = pairsOf(comparison, row)
-    const share = ratioOf(pairs.map((pair) => [figure(pair.b, throughput), figure(pair.echo, throughput)]))
+    const share = ratioOf(pairs.map((pair) => [loadMetric(pair.b, throughput), loadMetric(pair.echo, throughput)]))
     const verdictCells = [atLeast(row.goals.echoShare), reaches(share, row.goals.echoShare, 'least')]
     lines.push([
       `${row.name}, op/s; echo`,
@@ -164,7 +164,7 @@ function rooflineTable(comparison: Comparison, rows: readonly LoadRow[]): string
 /** The throughput divided by that of the disk, when each sync stores all writes that are in flight. */
 function batchLine(row: LoadRow, pairs: readonly LoadPair[]): string[] {
   const limits = pairs.map((pair) => (pair.batchDisk === undefined ? null : (row.batchWrites * 1e6) / pair.batchDisk.p50))
-  const share = ratioOf(pairs.map((pair, index) => [figure(pair.b, throughput), limits[index] ?? null]))
+  const share = ratioOf(pairs.map((pair, index) => [loadMetric(pair.b, throughput), limits[index] ?? null]))
   return [
     `${row.name}, op/s; disk`,
     side(pairs, 'b', throughput),
@@ -181,10 +181,10 @@ function batchLine(row: LoadRow, pairs: readonly LoadPair[]): string[] {
 function floorLines(row: LoadRow, pairs: readonly LoadPair[]): string[][] {
   return (['append', 'preallocated'] as const).map((mode) => {
     const floors = pairs.map((pair) => {
-      const echoUs = figure(pair.echo, p50)
+      const echoUs = loadMetric(pair.echo, p50)
       return echoUs === null || pair.disk === null ? null : echoUs + pair.disk[mode].p50
     })
-    const ratio = ratioOf(pairs.map((pair, index) => [figure(pair.b, p50), floors[index] ?? null]))
+    const ratio = ratioOf(pairs.map((pair, index) => [loadMetric(pair.b, p50), floors[index] ?? null]))
     const isJudged = mode === 'append'
     return [
       `${row.name}, p50 us; echo + disk (${mode})`,
@@ -206,7 +206,10 @@ function quorumDiskTable(comparison: Comparison, rows: readonly LoadRow[]): stri
       const share = (side: 'a' | 'b'): string =>
         spreadText(
           ratioOf(
-            pairs.map((pair, index) => [disk[index] ?? null, figure(pair[side], (load) => load.report.outcome.latencyUs[key])]),
+            pairs.map((pair, index) => [
+              disk[index] ?? null,
+              loadMetric(pair[side], (load) => load.report.outcome.latencyUs[key]),
+            ]),
           ),
         )
       return [`${row.name}, ${key} us`, spreadText(spreadOf(numbers(disk))), share('b'), share('a')]
@@ -242,21 +245,21 @@ function pairsOf(comparison: Comparison, row: LoadRow): LoadPair[] {
 }
 
 function ratios(pairs: readonly LoadPair[], pick: (load: MeasuredLoad) => number | null): Spread | null {
-  return ratioOf(pairs.map((pair) => [figure(pair.b, pick), figure(pair.a, pick)]))
+  return ratioOf(pairs.map((pair) => [loadMetric(pair.b, pick), loadMetric(pair.a, pick)]))
 }
 
 function side(pairs: readonly LoadPair[], which: 'a' | 'b' | 'echo', pick: (load: MeasuredLoad) => number | null): string {
   const results = pairs.map((pair) => pair[which])
-  return spreadText(spreadOf(numbers(results.map((result) => figure(result, pick))))) + limitMark(results)
+  return spreadText(spreadOf(numbers(results.map((result) => loadMetric(result, pick))))) + limitMark(results)
 }
 
 function middle(pairs: readonly LoadPair[], which: 'a' | 'b', pick: (load: MeasuredLoad) => number | null): string {
-  const spread = spreadOf(numbers(pairs.map((pair) => figure(pair[which], pick))))
-  return spread === null ? '-' : short(spread.median)
+  const spread = spreadOf(numbers(pairs.map((pair) => loadMetric(pair[which], pick))))
+  return spread === null ? '-' : compactNumberText(spread.median)
 }
 
 function limitMark(results: readonly (LoadResult | null)[]): string {
-  const spread = spreadOf(numbers(results.map((result) => figure(result, utilisation))))
+  const spread = spreadOf(numbers(results.map((result) => loadMetric(result, utilisation))))
   return spread !== null && spread.median > GENERATOR_LIMIT ? LIMIT_MARK : ''
 }
 

@@ -1,30 +1,30 @@
 import { join } from 'node:path'
-import { inTurn, pick } from './in-turn.ts'
+import { measureAlternately, pickMetric } from './alternating-runs.ts'
+import { flushPageCache } from './idle-machine.ts'
 import { sleep } from './loopback.ts'
 import { measureLoad } from './measured-load.ts'
 import { discard, type ExtraConfig, type LoadedServer, MeasuredServer } from './measured-server.ts'
-import { writeCachesBack } from './resting-machine.ts'
 import type { Target } from './target.ts'
 
 /** The goal of a figure of the life cycle. */
-export interface LifeGoal {
+export interface LifeCycleGoal {
   /** `ratio`: ours divided by the other server's, within pairs. `absolute`: ours alone, in the row's unit. */
   readonly kind: 'ratio' | 'absolute'
   readonly most: number
 }
 
 /** One figure about start, memory or snapshots, for both servers. */
-export interface LifeRow {
+export interface LifeCycleRow {
   readonly name: string
   readonly unit: 's' | 'MB' | 'ms' | '/s'
   /** The values with the same index were measured one directly after the other. Null is a measurement that failed. */
   readonly a: readonly (number | null)[]
   readonly b: readonly (number | null)[]
-  readonly goal: LifeGoal | null
+  readonly goal: LifeCycleGoal | null
 }
 
 /** The size of the measurement. */
-export interface LifePlan {
+export interface LifeCyclePlan {
   readonly repeats: number
   readonly nodes: number
   readonly snapshotLoadS: number
@@ -50,41 +50,43 @@ const COMPLETE_SHARE = 0.9
 type Pair = readonly [MeasuredServer, MeasuredServer]
 
 /** Measures the rows of the life cycle. Each server has its own data. */
-export async function compareLifeCycle(a: Target, b: Target, plan: LifePlan): Promise<LifeRow[]> {
+export async function compareLifeCycle(a: Target, b: Target, plan: LifeCyclePlan): Promise<LifeCycleRow[]> {
   const servers: Pair = [
     await MeasuredServer.create(a, join(plan.directory, 'life-a')),
     await MeasuredServer.create(b, join(plan.directory, 'life-b')),
   ]
   const names = rowNames(plan.nodes)
   const isWanted = (...wanted: readonly string[]): boolean => wanted.some((name) => plan.only === null || plan.only.test(name))
-  const rows: LifeRow[] = []
+  const rows: LifeCycleRow[] = []
   try {
     if (isWanted(names.start, names.idle)) {
-      const empty = await inTurn(servers, plan.repeats, (server) => measureEmpty(server, plan))
-      rows.push({ name: names.start, unit: 's', ...pick(empty, 'startS'), goal: { kind: 'ratio', most: 0.5 } })
-      rows.push({ name: names.idle, unit: 'MB', ...pick(empty, 'rssMb'), goal: { kind: 'ratio', most: 0.8 } })
+      const empty = await measureAlternately(servers, plan.repeats, (server) => measureEmpty(server, plan))
+      rows.push({ name: names.start, unit: 's', ...pickMetric(empty, 'startS'), goal: { kind: 'ratio', most: 0.5 } })
+      rows.push({ name: names.idle, unit: 'MB', ...pickMetric(empty, 'rssMb'), goal: { kind: 'ratio', most: 0.8 } })
     }
     if (isWanted(names.load, names.loaded, names.restart, names.restarted, names.rate, names.busy, names.quiet, names.snapshot)) {
-      const loaded = await inTurn(servers, 1, (server) => loadNodes(server, plan))
-      rows.push({ name: names.load, unit: '/s', ...pick(loaded, 'perS'), goal: null })
-      rows.push({ name: names.loaded, unit: 'MB', ...pick(loaded, 'rssMb'), goal: { kind: 'ratio', most: 0.4 } })
+      const loaded = await measureAlternately(servers, 1, (server) => loadNodes(server, plan))
+      rows.push({ name: names.load, unit: '/s', ...pickMetric(loaded, 'perS'), goal: null })
+      rows.push({ name: names.loaded, unit: 'MB', ...pickMetric(loaded, 'rssMb'), goal: { kind: 'ratio', most: 0.4 } })
     }
     if (isWanted(names.restart, names.restarted)) {
-      const restarted = await inTurn(servers, plan.repeats, (server) => measureRestart(server, plan))
-      rows.push({ name: names.restart, unit: 's', ...pick(restarted, 'startS'), goal: { kind: 'ratio', most: 0.4 } })
-      rows.push({ name: names.restarted, unit: 'MB', ...pick(restarted, 'rssMb'), goal: { kind: 'ratio', most: 0.4 } })
+      const restarted = await measureAlternately(servers, plan.repeats, (server) => measureRestart(server, plan))
+      rows.push({ name: names.restart, unit: 's', ...pickMetric(restarted, 'startS'), goal: { kind: 'ratio', most: 0.4 } })
+      rows.push({ name: names.restarted, unit: 'MB', ...pickMetric(restarted, 'rssMb'), goal: { kind: 'ratio', most: 0.4 } })
     }
     if (isWanted(names.rate, names.busy)) {
-      const busy = await inTurn(servers, plan.repeats, (server) => measureUnderLoad(server, plan, SNAP_COUNT, 1))
-      rows.push({ name: names.rate, unit: '/s', ...pick(busy, 'perS'), goal: null })
-      rows.push({ name: names.busy, unit: 'MB', ...pick(busy, 'rssMb'), goal: null })
+      const busy = await measureAlternately(servers, plan.repeats, (server) => measureUnderLoad(server, plan, SNAP_COUNT, 1))
+      rows.push({ name: names.rate, unit: '/s', ...pickMetric(busy, 'perS'), goal: null })
+      rows.push({ name: names.busy, unit: 'MB', ...pickMetric(busy, 'rssMb'), goal: null })
     }
     if (isWanted(names.quiet)) {
-      const quiet = await inTurn(servers, plan.repeats, (server) => measureUnderLoad(server, plan, SNAP_COUNT_NEVER, 1))
-      rows.push({ name: names.quiet, unit: 'ms', ...pick(quiet, 'gapMs'), goal: null })
+      const quiet = await measureAlternately(servers, plan.repeats, (server) =>
+        measureUnderLoad(server, plan, SNAP_COUNT_NEVER, 1),
+      )
+      rows.push({ name: names.quiet, unit: 'ms', ...pickMetric(quiet, 'gapMs'), goal: null })
     }
     if (isWanted(names.snapshot)) {
-      const gapMs = await inTurn(servers, plan.repeats, (server) => snapshotGapMs(server, plan))
+      const gapMs = await measureAlternately(servers, plan.repeats, (server) => snapshotGapMs(server, plan))
       rows.push({ name: names.snapshot, unit: 'ms', ...gapMs, goal: { kind: 'absolute', most: 50 } })
     }
   } finally {
@@ -94,7 +96,7 @@ export async function compareLifeCycle(a: Target, b: Target, plan: LifePlan): Pr
 }
 
 /** The names that `--only` accepts. */
-export function lifeRowNames(nodes: number): string[] {
+export function lifeCycleRowNames(nodes: number): string[] {
   return Object.values(rowNames(nodes))
 }
 
@@ -120,7 +122,7 @@ interface StartFigures {
   readonly rssMb: number
 }
 
-async function measureEmpty(server: MeasuredServer, plan: LifePlan): Promise<StartFigures> {
+async function measureEmpty(server: MeasuredServer, plan: LifeCyclePlan): Promise<StartFigures> {
   const startMs = await server.startEmpty()
   const rssMb = await settledMb(server)
   await server.stop()
@@ -129,7 +131,10 @@ async function measureEmpty(server: MeasuredServer, plan: LifePlan): Promise<Sta
 }
 
 /** Creates the nodes and stops the server, keeping its data. */
-async function loadNodes(server: MeasuredServer, plan: LifePlan): Promise<{ readonly perS: number; readonly rssMb: number }> {
+async function loadNodes(
+  server: MeasuredServer,
+  plan: LifeCyclePlan,
+): Promise<{ readonly perS: number; readonly rssMb: number }> {
   await server.startEmpty()
   const perS = await createNodes(server, plan.nodes, ['--root', LOADED_ROOT])
   const rssMb = await settledMb(server)
@@ -146,7 +151,7 @@ export async function createNodes(server: LoadedServer, count: number, more: rea
   return result.report.throughputPerS
 }
 
-async function measureRestart(server: MeasuredServer, plan: LifePlan): Promise<StartFigures> {
+async function measureRestart(server: MeasuredServer, plan: LifeCyclePlan): Promise<StartFigures> {
   const startMs = await server.start({}, LOADED_NODE)
   const rssMb = await settledMb(server)
   await server.stop()
@@ -163,7 +168,7 @@ async function settledMb(server: MeasuredServer): Promise<number> {
  * Measures the longest gap between replies during a snapshot. If the server did not finish a snapshot during the run, the
  * measurement is repeated with a longer run.
  */
-async function snapshotGapMs(server: MeasuredServer, plan: LifePlan): Promise<number | null> {
+async function snapshotGapMs(server: MeasuredServer, plan: LifeCyclePlan): Promise<number | null> {
   for (const durationFactor of [1, 3]) {
     const { gapMs, snapshots } = await measureUnderLoad(server, plan, SNAP_COUNT, durationFactor)
     if (snapshots > 0) return gapMs
@@ -173,7 +178,7 @@ async function snapshotGapMs(server: MeasuredServer, plan: LifePlan): Promise<nu
 
 async function measureUnderLoad(
   server: MeasuredServer,
-  plan: LifePlan,
+  plan: LifeCyclePlan,
   snapCount: number,
   durationFactor: number,
 ): Promise<{ gapMs: number; snapshots: number; perS: number; rssMb: number }> {
@@ -183,7 +188,7 @@ async function measureUnderLoad(
   await server.start(config, LOADED_NODE)
   // A server may write a snapshot right after loading its data. Wait for it, so that it is not measured.
   await sleep(SETTLE_MS)
-  await writeCachesBack()
+  await flushPageCache()
   const before = server.snapshots()
   const result = await measureLoad(server, [...argv, '--duration', `${durationS}`, '--warmup', '0'])
   const snapshots = newSnapshots(before, server.snapshots())

@@ -1,11 +1,11 @@
 import type { LatencySummary } from '../load/histogram.ts'
-import { type DiskFloorMode, measureDiskFloor } from './disk-floor.ts'
+import { type DiskBaselineMode, measureDiskBaseline } from './disk-baseline.ts'
 import { EchoServers } from './echo-servers.ts'
-import { figure, type LoadResult, measureLoad } from './measured-load.ts'
+import { flushPageCache, untilMachineIdle } from './idle-machine.ts'
+import type { LoadRow } from './load-rows.ts'
+import { type LoadResult, loadMetric, measureLoad } from './measured-load.ts'
 import type { LoadedServer } from './measured-server.ts'
-import { measureQuorumFloor } from './quorum-floor.ts'
-import { untilMachineRests, writeCachesBack } from './resting-machine.ts'
-import type { LoadRow } from './rows.ts'
+import { measureQuorumBaseline } from './quorum-baseline.ts'
 
 /** One measurement of a row, all taken within a minute: both servers and, if the row needs them, the echo server and the disk. */
 export interface LoadPair {
@@ -13,7 +13,7 @@ export interface LoadPair {
   readonly a: LoadResult
   readonly b: LoadResult
   readonly echo: LoadResult | null
-  readonly disk: Readonly<Record<DiskFloorMode, LatencySummary>> | null
+  readonly disk: Readonly<Record<DiskBaselineMode, LatencySummary>> | null
   /** The latency of the disk alone, with one log per member. Measured only for single writes to ensembles. */
   readonly quorumDisk: LatencySummary | null
   /** The latency of the disk for one batch with all writes in flight, of all members. Measured only for batched writes. */
@@ -64,7 +64,7 @@ export async function compareLoads(
       if (!row.hasEcho || echoes.has(row.payloadBytes)) continue
       echoes.set(row.payloadBytes, await EchoServers.start(plan.directory, plan.ensembleSize ?? 1, row.payloadBytes, ECHO_SEED))
     }
-    for (const server of [a, b]) await prime(server, plan)
+    for (const server of [a, b]) await warmUp(server, plan)
     for (let repeat = 0; repeat < plan.repeats; repeat++) {
       for (const row of rows) {
         pairs.push(await comparePair(a, b, row.hasEcho ? (echoes.get(row.payloadBytes) ?? null) : null, row, repeat, plan))
@@ -90,8 +90,8 @@ async function comparePair(
   const results = new Map<LoadedServer, LoadResult>()
   const measureOnce = async (server: LoadedServer, load: readonly string[]): Promise<LoadResult> => {
     if (!plan.isQuick) {
-      await writeCachesBack()
-      await untilMachineRests()
+      await flushPageCache()
+      await untilMachineIdle()
     }
     const result = await measureLoad(server, load)
     plan.log(`  ${row.name.padEnd(28)} ${server.name.padEnd(10)} ${resultLine(result)}`)
@@ -114,12 +114,12 @@ async function comparePair(
       `  ${row.name.padEnd(28)} disk       append p50 ${disk.append.p50.toFixed(0)} us, preallocated p50 ${disk.preallocated.p50.toFixed(0)} us`,
     )
   const members = row.hasQuorumFloor ? plan.ensembleSize : null
-  const quorumDisk = members === null ? null : await measureQuorumFloor(plan.directory, members, plan.durationS * 1000)
+  const quorumDisk = members === null ? null : await measureQuorumBaseline(plan.directory, members, plan.durationS * 1000)
   if (quorumDisk !== null)
     plan.log(`  ${row.name.padEnd(28)} disk       p50 ${quorumDisk.p50.toFixed(0)} us  p99 ${quorumDisk.p99.toFixed(0)} us`)
   const batchBytes = row.batchWrites * row.payloadBytes * (plan.ensembleSize ?? 1)
   return {
-    ...(batchBytes > 0 && { batchDisk: measureDiskFloor(plan.directory, 'preallocated', plan.durationS * 500, batchBytes) }),
+    ...(batchBytes > 0 && { batchDisk: measureDiskBaseline(plan.directory, 'preallocated', plan.durationS * 500, batchBytes) }),
     name: row.name,
     a: results.get(a) as LoadResult,
     b: results.get(b) as LoadResult,
@@ -131,19 +131,19 @@ async function comparePair(
 
 /** The cores that other programs used. A failed load counts as undisturbed, so that it is not repeated. */
 function foreignCores(result: LoadResult): number {
-  return figure(result, (load) => load.foreignCores) ?? 0
+  return loadMetric(result, (load) => load.foreignCores) ?? 0
 }
 
-function measureDisk(plan: ComparisonPlan): Record<DiskFloorMode, LatencySummary> {
+function measureDisk(plan: ComparisonPlan): Record<DiskBaselineMode, LatencySummary> {
   const halfMs = plan.durationS * 500
   return {
-    append: measureDiskFloor(plan.directory, 'append', halfMs),
-    preallocated: measureDiskFloor(plan.directory, 'preallocated', halfMs),
+    append: measureDiskBaseline(plan.directory, 'append', halfMs),
+    preallocated: measureDiskBaseline(plan.directory, 'preallocated', halfMs),
   }
 }
 
 /** Lets the servers compile their paths for reads and writes before the first measurement. */
-export async function prime(server: LoadedServer, plan: Pick<ComparisonPlan, 'primeS' | 'log'>): Promise<void> {
+export async function warmUp(server: LoadedServer, plan: Pick<ComparisonPlan, 'primeS' | 'log'>): Promise<void> {
   if (plan.primeS === 0) return
   plan.log(`priming ${server.name}`)
   const third = intervalArguments(plan.primeS / 3, 0)
@@ -168,7 +168,7 @@ export async function untilSteady(server: LoadedServer, roundS: number): Promise
     ...intervalArguments(roundS, 0),
   ]
   for (let round = 0, bestPerS = 0; round < WARMUP_ROUNDS_MAX; round++) {
-    const perS = figure(await measureLoad(server, mix), ({ report }) => report.throughputPerS) ?? 0
+    const perS = loadMetric(await measureLoad(server, mix), ({ report }) => report.throughputPerS) ?? 0
     if (round >= 2 && perS < bestPerS * STEADY_GAIN) return
     bestPerS = Math.max(bestPerS, perS)
   }

@@ -1,14 +1,14 @@
 // `--max-loss`: decides whether B is clearly worse than A.
 
 import { type Comparison, comparisonHeader, failures, table } from './comparison-report.ts'
-import type { LifeRow } from './life-cycle.ts'
-import { figure, type LoadResult } from './measured-load.ts'
+import type { LifeCycleRow } from './life-cycle.ts'
+import { type LoadResult, loadMetric } from './measured-load.ts'
 import { ratioOf, spreadOf, spreadText } from './statistics.ts'
 
 /** On a noisy machine the median alone can pass the limit by chance, so this share of the pairs must agree with it. */
 const WORSE_SHARE_MIN = 0.75
 
-type Series = Omit<LifeRow, 'goal'>
+type Series = Omit<LifeCycleRow, 'goal'>
 
 /** Returns a table with a verdict for each row, and one line for each reason to fail. */
 export function checkLosses(comparison: Comparison, maxLossPercent: number): { text: string; failed: string[] } {
@@ -34,7 +34,7 @@ export function checkLosses(comparison: Comparison, maxLossPercent: number): { t
 }
 
 function throughputs({ pairs }: Comparison): Series[] {
-  const rate = (result: LoadResult): number | null => figure(result, ({ report }) => report.throughputPerS)
+  const rate = (result: LoadResult): number | null => loadMetric(result, ({ report }) => report.throughputPerS)
   return [...new Set(pairs.map(({ name }) => name))].map((name) => {
     const ofRow = pairs.filter((pair) => pair.name === name)
     return { name, unit: '/s', a: ofRow.map(({ a }) => rate(a)), b: ofRow.map(({ b }) => rate(b)) }

@@ -39,6 +39,6 @@ export async function measureLoad(server: LoadedServer, argv: readonly string[])
 }
 
 /** One figure of a load, null when there is none. */
-export function figure(result: LoadResult | null, pick: (load: MeasuredLoad) => number | null): number | null {
+export function loadMetric(result: LoadResult | null, pick: (load: MeasuredLoad) => number | null): number | null {
   return result === null || 'failed' in result ? null : pick(result)
 }

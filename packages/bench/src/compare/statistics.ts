@@ -29,7 +29,7 @@ export function ratioOf(pairs: readonly (readonly [number | null, number | null]
 }
 
 /** A number with about three significant digits. */
-export function short(value: number): string {
+export function compactNumberText(value: number): string {
   if (Math.abs(value) >= 100) return value.toFixed(0)
   return Math.abs(value) >= 10 ? value.toFixed(1) : value.toFixed(2)
 }
@@ -37,5 +37,7 @@ export function short(value: number): string {
 /** `median [min..max]`, or a dash. */
 export function spreadText(spread: Spread | null): string {
   if (spread === null) return '-'
-  return spread.count === 1 ? short(spread.median) : `${short(spread.median)} [${short(spread.min)}..${short(spread.max)}]`
+  return spread.count === 1
+    ? compactNumberText(spread.median)
+    : `${compactNumberText(spread.median)} [${compactNumberText(spread.min)}..${compactNumberText(spread.max)}]`
 }

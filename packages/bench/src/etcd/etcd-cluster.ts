@@ -17,7 +17,7 @@ export interface ReadLoad {
 }
 
 /** The result of a `ReadLoad`. */
-export interface ReadFigures {
+export interface ReadLoadResult {
   readonly perS: number
   readonly latencyUs: LatencySummary
   readonly generatorCores: number
@@ -42,7 +42,7 @@ export class EtcdCluster {
   private readonly launchers: (() => ProcessGroup)[] = []
   private readonly entries = Array.from({ length: KEY_COUNT }, (_, index) => ({
     /** A `RangeRequest` that has only a key is a linearizable read of that key. */
-    key: field(1, Buffer.from(`/load/k${index}`)),
+    key: protobufField(1, Buffer.from(`/load/k${index}`)),
     value: randomBytes(VALUE_BYTES),
   }))
 
@@ -82,7 +82,7 @@ export class EtcdCluster {
   }
 
   /** Reads random keys through all members. Rejects if a reply lacks the key's value. */
-  async read({ connections, window, warmupS, durationS }: ReadLoad): Promise<ReadFigures> {
+  async read({ connections, window, warmupS, durationS }: ReadLoad): Promise<ReadLoadResult> {
     const links: GrpcConnection[] = []
     for (let index = 0; index < connections; index++) {
       links.push(await GrpcConnection.open(this.ports[index % this.ports.length] as number, '/etcdserverpb.KV/Range'))
@@ -120,7 +120,7 @@ export class EtcdCluster {
     if (link === null) return false
     try {
       for (const { key, value } of this.entries) {
-        const request = Buffer.concat([key, field(2, value)])
+        const request = Buffer.concat([key, protobufField(2, value)])
         if (!(await new Promise((resolve) => link.call(request, (reply) => resolve(reply !== null))))) return false
       }
       return true
@@ -131,7 +131,7 @@ export class EtcdCluster {
 }
 
 /** A Protocol Buffers field with fewer than 16,384 bytes. */
-export function field(number: number, bytes: Buffer): Buffer {
+export function protobufField(number: number, bytes: Buffer): Buffer {
   const length = bytes.length < 128 ? [bytes.length] : [(bytes.length & 127) | 128, bytes.length >> 7]
   return Buffer.concat([Buffer.from([(number << 3) | 2, ...length]), bytes])
 }

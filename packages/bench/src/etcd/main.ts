@@ -1,14 +1,14 @@
 /** `npm run bench:etcd`: linearizable reads from three members of tskeeper and of etcd. See packages/bench/README.md. */
 import { integerAtLeast, numberAtLeast, numberOption, parseCommandLine, runProgram, UsageError } from '../command-line.ts'
 import { table } from '../compare/comparison-report.ts'
+import { untilMachineIdle } from '../compare/idle-machine.ts'
 import { machineText, readMachineInfo } from '../compare/machine-info.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import { measureLoad } from '../compare/measured-load.ts'
-import { untilMachineRests } from '../compare/resting-machine.ts'
 import { scratchDirectory } from '../compare/scratch-directory.ts'
-import { ratioOf, short, spreadOf, spreadText } from '../compare/statistics.ts'
+import { compactNumberText, ratioOf, spreadOf, spreadText } from '../compare/statistics.ts'
 import { parseTarget } from '../compare/target.ts'
-import { EtcdCluster, etcdVersion, type ReadFigures, type ReadLoad, VALUE_BYTES } from './etcd-cluster.ts'
+import { EtcdCluster, etcdVersion, type ReadLoad, type ReadLoadResult, VALUE_BYTES } from './etcd-cluster.ts'
 
 const USAGE = `usage: bench:etcd [options]
 
@@ -27,8 +27,8 @@ const SHAPES = [
 ] as const
 
 interface Pair {
-  readonly ours: ReadFigures
-  readonly etcd: ReadFigures
+  readonly ours: ReadLoadResult
+  readonly etcd: ReadLoadResult
 }
 
 async function main(): Promise<void> {
@@ -54,7 +54,7 @@ async function main(): Promise<void> {
     await readOurs(ours, { ...SHAPES[1], warmupS: 0, durationS })
     for (let repeat = 0; repeat < repeats; repeat++) {
       for (const { load, pairs } of rows) {
-        const readEtcd = (): Promise<ReadFigures> => untilMachineRests().then(() => etcd.read(load))
+        const readEtcd = (): Promise<ReadLoadResult> => untilMachineIdle().then(() => etcd.read(load))
         if (repeat % 2 === 0) pairs.push({ ours: await readOurs(ours, load), etcd: await readEtcd() })
         else pairs.push({ etcd: await readEtcd(), ours: await readOurs(ours, load) })
       }
@@ -75,9 +75,9 @@ async function main(): Promise<void> {
   )
 }
 
-async function readOurs(ours: MeasuredEnsemble, { connections, window, warmupS, durationS }: ReadLoad): Promise<ReadFigures> {
+async function readOurs(ours: MeasuredEnsemble, { connections, window, warmupS, durationS }: ReadLoad): Promise<ReadLoadResult> {
   const options = { workload: 'sync-get', connections, window, payload: VALUE_BYTES, warmup: warmupS, duration: durationS }
-  await untilMachineRests()
+  await untilMachineIdle()
   const result = await measureLoad(
     ours,
     Object.entries(options).flatMap(([name, value]) => [`--${name}`, `${value}`]),
@@ -90,8 +90,8 @@ async function readOurs(ours: MeasuredEnsemble, { connections, window, warmupS, 
 /** One row of the table. A cell with two figures has tskeeper's first. */
 function cells({ connections, window }: ReadLoad, pairs: readonly Pair[]): string[] {
   const sides = ['ours', 'etcd'] as const
-  const medians = (pick: (figures: ReadFigures) => number): string =>
-    sides.map((side) => short(spreadOf(pairs.map((pair) => pick(pair[side])))?.median ?? 0)).join(', ')
+  const medians = (pick: (figures: ReadLoadResult) => number): string =>
+    sides.map((side) => compactNumberText(spreadOf(pairs.map((pair) => pick(pair[side])))?.median ?? 0)).join(', ')
   return [
     `linearizable read ${connections}x${window}`,
     ...sides.map((side) => spreadText(spreadOf(pairs.map((pair) => pair[side].perS)))),

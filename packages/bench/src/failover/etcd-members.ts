@@ -1,5 +1,5 @@
 import { HOST, sleep } from '../compare/loopback.ts'
-import { EtcdCluster, field, PUT } from '../etcd/etcd-cluster.ts'
+import { EtcdCluster, PUT, protobufField } from '../etcd/etcd-cluster.ts'
 import { GrpcConnection } from '../etcd/grpc-connection.ts'
 import type { ProcessGroup } from '../harness/logged-process.ts'
 import { type Cluster, MEMBERS, PAYLOAD_BYTES, type WriteClient } from './cluster.ts'
@@ -66,7 +66,7 @@ export class EtcdMembers implements Cluster {
   }
 
   client(index: number): WriteClient {
-    const request = Buffer.concat([field(1, Buffer.from(`/k${index}`)), field(2, Buffer.alloc(PAYLOAD_BYTES))])
+    const request = Buffer.concat([protobufField(1, Buffer.from(`/k${index}`)), protobufField(2, Buffer.alloc(PAYLOAD_BYTES))])
     let link: GrpcConnection | null = null
     return {
       get isConnected(): boolean {

@@ -11,7 +11,7 @@ import { checkTarget, parseTarget } from '../compare/target.ts'
 import { etcdVersion } from '../etcd/etcd-cluster.ts'
 import { type Cluster, MEMBERS } from './cluster.ts'
 import { EtcdMembers } from './etcd-members.ts'
-import { type ChangeFigures, EVENTS, type LeaderEvent, measureChange } from './leader-change.ts'
+import { type FailoverMetrics, LEADER_EVENTS, type LeaderEvent, measureFailover } from './measure-failover.ts'
 import { ZooKeeperCluster } from './zookeeper-cluster.ts'
 
 const USAGE = `usage: bench:failover [options]
@@ -19,7 +19,7 @@ const USAGE = `usage: bench:failover [options]
 Changes the leader of three members while 64 clients write, and measures what the clients of running members notice.
 
   --systems A,B,...   ours, apache, apache:DIRECTORY, etcd or etcd:PROGRAM (ours,apache,etcd)
-  --events A,B,...    ${EVENTS.join(', ')} (all)
+  --events A,B,...    ${LEADER_EVENTS.join(', ')} (all)
   --count N           changes for each system and event (10)
   --etcd-deadline S   etcd's clients then give up on a write, and send it again (3)`
 
@@ -37,7 +37,7 @@ const { systems, events, count } = readCommandLine(USAGE, { options }, ({ values
     systems: textOption(values, 'systems', 'ours,apache,etcd')
       .split(',')
       .map((name) => parseSystem(name, deadlineMs)),
-    events: textOption(values, 'events', EVENTS.join()).split(',').map(parseEvent),
+    events: textOption(values, 'events', LEADER_EVENTS.join()).split(',').map(parseEvent),
     count: numberOption(values, 'count', 10, integerAtLeast(1)),
   }
 })
@@ -55,8 +55,8 @@ function parseSystem(name: string, deadlineMs: number): MakeCluster {
 }
 
 function parseEvent(name: string): LeaderEvent {
-  const event = EVENTS.find((each) => each === name)
-  if (event === undefined) throw new UsageError(`--events ${name}: one of ${EVENTS.join(', ')} is expected`)
+  const event = LEADER_EVENTS.find((each) => each === name)
+  if (event === undefined) throw new UsageError(`--events ${name}: one of ${LEADER_EVENTS.join(', ')} is expected`)
   return event
 }
 
@@ -71,11 +71,11 @@ const rows = new Map(events.map((event): [LeaderEvent, string[][]] => [event, []
 for (const makeCluster of systems) {
   const cluster = await makeCluster(mkdtempSync(join(directory, 'system-')))
   await cluster.start()
-  await measureChange(cluster, null, WARMUP_MS)
+  await measureFailover(cluster, null, WARMUP_MS)
   for (const event of events) {
     if (event === 'move-leader' && cluster.moveLeader === null) continue
-    const changes: ChangeFigures[] = []
-    while (changes.length < count) changes.push(await measureChange(cluster, event))
+    const changes: FailoverMetrics[] = []
+    while (changes.length < count) changes.push(await measureFailover(cluster, event))
     const row = [event, cluster.name, ...COLUMNS.map((column) => cell(spreadOf(changes.map((change) => change[column]))))]
     rows.get(event)?.push(row)
     console.error(row.join(' | '))

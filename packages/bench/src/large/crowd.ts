@@ -6,7 +6,7 @@ import { RequestType, readFrame, setWatchFrame } from '../load/request-frames.ts
 import { Session, type SessionHandler } from '../load/session.ts'
 import { type ServerAddress, SocketTransport } from '../load/socket-transport.ts'
 
-export interface CrowdPlan {
+export interface ClientProcessPlan {
   /** The clients begin at the first server, and move to the others. */
   readonly servers: readonly ServerAddress[]
   readonly count: number
@@ -16,7 +16,7 @@ export interface CrowdPlan {
 }
 
 /** `open` and `watch` send requests. `event` and `reconnect` only wait, and are answered twice: when they begin, and when they end. */
-export type CrowdStep = 'open' | 'watch' | 'event' | 'reconnect'
+export type ClientProcessStep = 'open' | 'watch' | 'event' | 'reconnect'
 
 const SESSION_TIMEOUT_MS = 30_000
 const PING_ROUND_MS = SESSION_TIMEOUT_MS / 3
@@ -29,16 +29,16 @@ const PORT_MIN = 32_768
 const PORT_COUNT = 32_768
 
 class Crowd implements SessionHandler {
-  private readonly plan: CrowdPlan
+  private readonly plan: ClientProcessPlan
   private readonly transport: SocketTransport
   private readonly sessions: Session[] = []
   /** The credentials of the sessions that have lost their connection. */
   private readonly tickets = new Map<number, Session['ticket']>()
-  private step: CrowdStep = 'open'
+  private step: ClientProcessStep = 'open'
   private waiting = 0
   private pinged = 0
 
-  constructor(plan: CrowdPlan) {
+  constructor(plan: ClientProcessPlan) {
     this.plan = plan
     const { localAddress } = plan
     let count = 0
@@ -46,7 +46,7 @@ class Crowd implements SessionHandler {
     setInterval(() => this.pingSome(), PING_TICK_MS)
   }
 
-  begin(step: CrowdStep): void {
+  begin(step: ClientProcessStep): void {
     this.step = step
     this.waiting = this.plan.count
     if (step === 'open') for (let count = 0; count < OPENING_MAX; count++) this.openNext()
@@ -96,7 +96,7 @@ class Crowd implements SessionHandler {
       sessions.push(new Session(this.transport, sessions.length, SESSION_TIMEOUT_MS, this, 0))
   }
 
-  private finishOne(step: CrowdStep): void {
+  private finishOne(step: ClientProcessStep): void {
     if (step !== this.step) throw new Error(`a client finished the step "${step}" during "${this.step}"`)
     if (--this.waiting === 0) replyToParent()
   }
@@ -120,6 +120,6 @@ function replyToParent(): void {
   process.send?.('done')
 }
 
-const crowd = new Crowd(JSON.parse(process.argv[2] as string) as CrowdPlan)
-process.on('message', (step: CrowdStep) => crowd.begin(step))
+const crowd = new Crowd(JSON.parse(process.argv[2] as string) as ClientProcessPlan)
+process.on('message', (step: ClientProcessStep) => crowd.begin(step))
 process.on('disconnect', () => process.exit())

@@ -8,9 +8,9 @@ import type { ExtraConfig } from '../compare/measured-server.ts'
 import { scratchDirectory } from '../compare/scratch-directory.ts'
 import { ratioOf, spreadOf, spreadText } from '../compare/statistics.ts'
 import { checkTarget, parseTarget, type Target, withHeap } from '../compare/target.ts'
-import { measureCrowd } from './crowd-figures.ts'
+import { measureLatency, measureSize, type NamedMetrics } from './measure-large-tree.ts'
+import { measureManyClients } from './measure-many-clients.ts'
 import { seedFiles } from './seed-data.ts'
-import { type Figures, measureLatency, measureSize } from './tree-figures.ts'
 
 const PARTS = ['latency', 'small', 'large', 'crowd'] as const
 type Part = (typeof PARTS)[number]
@@ -73,7 +73,7 @@ function parsePart(name: string): Part {
   return part
 }
 
-async function measure(target: Target, part: Part): Promise<Figures> {
+async function measure(target: Target, part: Part): Promise<NamedMetrics> {
   const nodes = { latency: plan.nodes, small: plan.nodes, large: 10 * plan.nodes, crowd: 0 }[part]
   const files = nodes === 0 ? [] : await seedFiles(plan.seeds ?? directory, nodes)
   const heapMb = Math.max(HEAP_MB_MIN, Math.ceil(nodes * HEAP_MB_PER_NODE))
@@ -89,7 +89,7 @@ async function measure(target: Target, part: Part): Promise<Figures> {
     await ensemble.start(ensemble.members.map(() => config))
     const startS = (performance.now() - startedMs) / 1000
     if (part === 'latency') return await measureLatency(ensemble, plan.durationS)
-    if (part === 'crowd') return await measureCrowd(ensemble, plan.clients)
+    if (part === 'crowd') return await measureManyClients(ensemble, plan.clients)
     return { [`${nodes} nodes: all members start, s`]: startS, ...(await measureSize(ensemble, `${nodes} nodes`)) }
   } finally {
     await ensemble.kill()

@@ -11,7 +11,7 @@ export interface ServerAddress {
 }
 
 /** A client's own end of a connection. What is missing is chosen by the system. */
-export interface Source {
+export interface LocalAddress {
   readonly localAddress?: string
   readonly localPort?: number
 }
@@ -22,10 +22,10 @@ export interface Source {
  */
 export class SocketTransport implements Transport {
   private readonly addresses: readonly ServerAddress[]
-  private readonly nextSource: () => Source
+  private readonly nextSource: () => LocalAddress
   private readonly input = new ViewedBuffer(INPUT_BYTES)
 
-  constructor(addresses: readonly ServerAddress[], nextSource: () => Source = () => ({})) {
+  constructor(addresses: readonly ServerAddress[], nextSource: () => LocalAddress = () => ({})) {
     this.nextSource = nextSource
     this.addresses = addresses
   }
@@ -43,7 +43,7 @@ export class SocketTransport implements Transport {
 class SocketChannel implements Channel {
   private readonly socket: Socket
 
-  constructor(address: ServerAddress & Source, input: ViewedBuffer, receiver: ChannelReceiver) {
+  constructor(address: ServerAddress & LocalAddress, input: ViewedBuffer, receiver: ChannelReceiver) {
     let failure: Error | null = null
     this.socket = connect({
       ...address,

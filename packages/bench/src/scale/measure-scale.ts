@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import { type MeasuredLoad, measureLoad } from '../compare/measured-load.ts'
 import type { Target } from '../compare/target.ts'
-import { ProcessorShare } from './processor-share.ts'
+import { CpuQuota } from './cpu-quota.ts'
 
 export interface ScaleOptions {
   readonly target: Target
@@ -48,11 +48,11 @@ export async function measureScale(options: ScaleOptions): Promise<ScaleRow[]> {
 
 async function measureSize(size: number, options: ScaleOptions): Promise<ScaleRow> {
   const ensemble = await MeasuredEnsemble.create(options.target, join(options.directory, `of-${size}`), size)
-  const shares: ProcessorShare[] = []
+  const shares: CpuQuota[] = []
   try {
     await ensemble.startEmpty()
     for (const groupId of ensemble.groupIds) {
-      const share = new ProcessorShare(`tskeeper-bench-${groupId}`)
+      const share = new CpuQuota(`tskeeper-bench-${groupId}`)
       shares.push(share)
       share.add(groupId)
     }

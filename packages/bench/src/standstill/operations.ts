@@ -16,7 +16,7 @@ import {
 import { fourLetterReply, HOST, sleep } from '../compare/loopback.ts'
 import { BulkClient } from './bulk-client.ts'
 
-export interface Stage {
+export interface BenchmarkContext {
   readonly port: number
   readonly adminPort: number
   readonly ephemerals: number
@@ -44,7 +44,7 @@ const SILENT_TIMEOUT_MS = 20_000
 const member = (index: number): string => `/services/member-${index}`
 const missing = (index: number): string => `/services/missing-${index}`
 
-export async function runOperations(stage: Stage): Promise<void> {
+export async function runOperations(stage: BenchmarkContext): Promise<void> {
   const { port, ephemerals, watches, measure } = stage
   const owner = await BulkClient.open(port)
   const watcher = await BulkClient.open(port)
@@ -65,7 +65,7 @@ export async function runOperations(stage: Stage): Promise<void> {
   await runCrowd(stage)
 }
 
-async function runReads({ ephemerals, measure }: Stage, owner: BulkClient): Promise<void> {
+async function runReads({ ephemerals, measure }: BenchmarkContext, owner: BulkClient): Promise<void> {
   const counted = async (op: number, write: Write): Promise<void> => {
     const count = await owner.request(op, write)
     if (count !== ephemerals) throw new Error(`got ${count} nodes, expected ${ephemerals}`)
@@ -101,7 +101,7 @@ async function runReads({ ephemerals, measure }: Stage, owner: BulkClient): Prom
 }
 
 /** Sends thousands of cheap requests without a pause. */
-async function runFloods({ port, measure }: Stage, client: BulkClient): Promise<void> {
+async function runFloods({ port, measure }: BenchmarkContext, client: BulkClient): Promise<void> {
   await create(client, () => '/group')
   await create(client, (index) => `/group/${index}`, GROUP_COUNT)
   await measure(`500 times getAllChildrenNumber of ${GROUP_COUNT} nodes`, () =>
@@ -128,7 +128,7 @@ async function runFloods({ port, measure }: Stage, client: BulkClient): Promise<
 }
 
 /** The longest multis that `jute.maxbuffer` allows by default. */
-async function runLongMultis({ measure }: Stage, client: BulkClient): Promise<void> {
+async function runLongMultis({ measure }: BenchmarkContext, client: BulkClient): Promise<void> {
   const creates = (from: number): MultiPart[] =>
     Array.from({ length: CREATES_PER_REQUEST }, (_, index) => ({
       op: Op.create,
@@ -153,7 +153,7 @@ async function multi(client: BulkClient, ops: readonly MultiPart[], count = 1, f
   if (type !== firstType) throw new Error(`the first result has the type ${type}, not ${firstType}`)
 }
 
-async function runListings({ port, adminPort, measure }: Stage): Promise<void> {
+async function runListings({ port, adminPort, measure }: BenchmarkContext): Promise<void> {
   for (const word of WORDS) {
     await measure(word, () => {
       const socket = connect({ host: HOST, port }).resume()
@@ -173,7 +173,7 @@ async function runListings({ port, adminPort, measure }: Stage): Promise<void> {
 }
 
 /** Ends a session whose nodes each have two watches. */
-async function runWatchedEnd({ port, ephemerals, parents, measure }: Stage): Promise<void> {
+async function runWatchedEnd({ port, ephemerals, parents, measure }: BenchmarkContext): Promise<void> {
   const owner = await BulkClient.open(port)
   const each = await BulkClient.open(port)
   const above = await BulkClient.open(port)
@@ -203,7 +203,7 @@ async function runWatchedEnd({ port, ephemerals, parents, measure }: Stage): Pro
 }
 
 /** Very many sessions, each with a connection, an ephemeral node and a watch on the same node. */
-async function runCrowd(stage: Stage): Promise<void> {
+async function runCrowd(stage: BenchmarkContext): Promise<void> {
   const { port, sessions, ephemerals, measure } = stage
   const writer = await BulkClient.open(port)
   let crowd: BulkClient[] = []
@@ -235,7 +235,7 @@ async function runCrowd(stage: Stage): Promise<void> {
   await writer.close()
 }
 
-async function gather({ port, sessions }: Stage, parent: string, timeoutMs?: number): Promise<BulkClient[]> {
+async function gather({ port, sessions }: BenchmarkContext, parent: string, timeoutMs?: number): Promise<BulkClient[]> {
   const crowd: BulkClient[] = []
   const join = async (index: number): Promise<void> => {
     const client = await BulkClient.open(port, timeoutMs)

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { UsageError } from '../../src/command-line.ts'
 import { COMPARE_USAGE, parseCompareOptions } from '../../src/compare/compare-options.ts'
-import { ensembleLifeRowNames } from '../../src/compare/ensemble-life.ts'
-import { lifeRowNames } from '../../src/compare/life-cycle.ts'
-import { ensembleRows, loadRows, ORDINARY_ROWS } from '../../src/compare/rows.ts'
+import { ensembleLifeCycleRowNames } from '../../src/compare/ensemble-life-cycle.ts'
+import { lifeCycleRowNames } from '../../src/compare/life-cycle.ts'
+import { ensembleRows, loadRows, ORDINARY_ROWS } from '../../src/compare/load-rows.ts'
 import { commandFor, parseTarget } from '../../src/compare/target.ts'
 import { parseLoadOptions } from '../../src/load/load-options.ts'
 
@@ -52,7 +52,7 @@ test('ensembles need at least three members, and their loads use all members wit
     expect(parseLoadOptions(row.argv).payloadBytes).toBe(row.payloadBytes)
     expect(row.goals).toMatchObject({ p99: 0.5, throughput: expect.any(Number) })
   }
-  const names = [...rows.map((row) => row.name), ...ensembleLifeRowNames(1000)]
+  const names = [...rows.map((row) => row.name), ...ensembleLifeCycleRowNames(1000)]
   expect(new Set(names).size).toBe(names.length)
 })
 
@@ -82,8 +82,8 @@ test('the nightly comparison selects waiting writers, readers and idle memory, o
   const selected = (names: string[]): string[] => names.filter((name) => ORDINARY_ROWS.test(name))
   expect(selected(loadRows(false).map(({ name }) => name))).toEqual(['get 1x1', 'get 128x1', 'set 1x1', 'set 128x1'])
   expect(selected(ensembleRows().map(({ name }) => name))).toEqual(['set 128x1', 'set 1x1', 'get 128x1'])
-  expect(selected(lifeRowNames(1000))).toEqual(['resident memory, idle'])
-  expect(selected(ensembleLifeRowNames(1000))).toEqual(['resident memory of all servers, idle'])
+  expect(selected(lifeCycleRowNames(1000))).toEqual(['resident memory, idle'])
+  expect(selected(ensembleLifeCycleRowNames(1000))).toEqual(['resident memory of all servers, idle'])
 })
 
 test('a directory of jars is a target with the version of its server', () => {
@@ -106,7 +106,7 @@ test.each([true, false])('every row has a unique name and options that the gener
     expect(options.operations !== null).toBe(row.isCounted)
     if (row.hasEcho) expect(parseLoadOptions([...row.argv, '--raw']).isRaw).toBe(true)
   }
-  const names = [...rows.map((row) => row.name), ...lifeRowNames(1000)]
+  const names = [...rows.map((row) => row.name), ...lifeCycleRowNames(1000)]
   expect(new Set(names).size).toBe(names.length)
 })
 

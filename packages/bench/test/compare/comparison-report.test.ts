@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { type Comparison, comparisonTables, failures } from '../../src/compare/comparison-report.ts'
 import type { LoadPair } from '../../src/compare/load-comparison.ts'
+import { ensembleRows, loadRows } from '../../src/compare/load-rows.ts'
 import { checkLosses } from '../../src/compare/loss-check.ts'
 import type { LoadResult } from '../../src/compare/measured-load.ts'
-import { ensembleRows, loadRows } from '../../src/compare/rows.ts'
 import type { LatencySummary } from '../../src/load/histogram.ts'
 
 const ROWS = loadRows(false)

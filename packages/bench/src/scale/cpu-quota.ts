@@ -8,19 +8,19 @@ import { join } from 'node:path'
 const PERIOD_US = 50_000
 
 /** The directory of the cgroup hierarchy that controls the CPU, and its cgroup version. */
-export interface GroupHierarchy {
+export interface CgroupHierarchy {
   readonly directory: string
   readonly version: 1 | 2
 }
 
 /** A share of one processor for some processes and all their children. */
-export class ProcessorShare {
+export class CpuQuota {
   private readonly directory: string
   private readonly version: 1 | 2
 
   /** The group is unlimited until `limit` is called. */
   constructor(name: string) {
-    const hierarchy = findHierarchy(readFileSync('/proc/self/mounts', 'utf8'), readControllers)
+    const hierarchy = findCgroupHierarchy(readFileSync('/proc/self/mounts', 'utf8'), readControllers)
     if (hierarchy === null) throw new Error('no cgroup with a CPU controller is mounted: see "mount | grep cgroup"')
     this.directory = join(hierarchy.directory, name)
     try {
@@ -54,7 +54,10 @@ export class ProcessorShare {
 }
 
 /** Finds the hierarchy in the text of /proc/self/mounts. `controllersOf` returns the controllers of a cgroup v2 directory. */
-export function findHierarchy(mounts: string, controllersOf: (directory: string) => readonly string[]): GroupHierarchy | null {
+export function findCgroupHierarchy(
+  mounts: string,
+  controllersOf: (directory: string) => readonly string[],
+): CgroupHierarchy | null {
   for (const line of mounts.split('\n')) {
     const [, directory = '', kind, options = ''] = line.split(' ')
     if (kind === 'cgroup' && options.split(',').includes('cpu')) return { directory, version: 1 }

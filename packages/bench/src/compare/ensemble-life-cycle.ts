@@ -1,15 +1,15 @@
 import { ControlSession } from '../load/control-session.ts'
 import { FailoverLoad, type FailoverOutcome } from '../load/failover-load.ts'
 import { SocketTransport } from '../load/socket-transport.ts'
-import { inTurn, pick, type Turns } from './in-turn.ts'
-import { createNodes, type LifeRow, NODE_BYTES, SETTLE_MS } from './life-cycle.ts'
-import { prime } from './load-comparison.ts'
+import { measureAlternately, type PairedResults, pickMetric } from './alternating-runs.ts'
+import { createNodes, type LifeCycleRow, NODE_BYTES, SETTLE_MS } from './life-cycle.ts'
+import { warmUp } from './load-comparison.ts'
 import { HOST, sleep, tryRequest } from './loopback.ts'
 import type { MeasuredEnsemble } from './measured-ensemble.ts'
 import { discard, type MeasuredServer } from './measured-server.ts'
 
 /** The size of the measurement. */
-export interface EnsembleLifePlan {
+export interface EnsembleLifeCyclePlan {
   readonly lifeRepeats: number
   readonly idleKills: number
   readonly loadedKills: number
@@ -44,33 +44,33 @@ function rowNames(nodes: number) {
 }
 
 /** The names that `--only` accepts. */
-export function ensembleLifeRowNames(nodes: number): string[] {
+export function ensembleLifeCycleRowNames(nodes: number): string[] {
   return Object.values(rowNames(nodes))
 }
 
 /** Kills members of ensembles and measures their memory. Both ensembles are stopped before and afterwards. */
-export async function compareEnsembleLife(ensembles: Pair, plan: EnsembleLifePlan): Promise<LifeRow[]> {
+export async function compareEnsembleLifeCycle(ensembles: Pair, plan: EnsembleLifeCyclePlan): Promise<LifeCycleRow[]> {
   const names = rowNames(plan.nodes)
   const isWanted = (...wanted: readonly string[]): boolean => wanted.some((name) => plan.only === null || plan.only.test(name))
-  const rows: LifeRow[] = []
+  const rows: LifeCycleRow[] = []
   try {
     if (isWanted(names.idle, names.idleOnce, names.loaded)) {
-      const memory = await inTurn(ensembles, plan.lifeRepeats, (ensemble) => measureMemory(ensemble, plan))
-      rows.push({ name: names.idle, unit: 'MB', ...pick(memory, 'idleMb'), goal: { kind: 'ratio', most: 0.6 } })
-      rows.push({ name: names.idleOnce, unit: 'MB', ...pick(memory, 'idleOnceMb'), goal: null })
-      rows.push({ name: names.loaded, unit: 'MB', ...pick(memory, 'loadedMb'), goal: { kind: 'ratio', most: 0.6 } })
+      const memory = await measureAlternately(ensembles, plan.lifeRepeats, (ensemble) => measureMemory(ensemble, plan))
+      rows.push({ name: names.idle, unit: 'MB', ...pickMetric(memory, 'idleMb'), goal: { kind: 'ratio', most: 0.6 } })
+      rows.push({ name: names.idleOnce, unit: 'MB', ...pickMetric(memory, 'idleOnceMb'), goal: null })
+      rows.push({ name: names.loaded, unit: 'MB', ...pickMetric(memory, 'loadedMb'), goal: { kind: 'ratio', most: 0.6 } })
     }
     if (isWanted(names.leader, names.loadedLeader, names.loadedFollower)) {
       for (const ensemble of ensembles) {
         await ensemble.startEmpty()
-        await prime(ensemble, plan)
+        await warmUp(ensemble, plan)
       }
-      const leaderMs = await inTurn(ensembles, isWanted(names.leader) ? plan.idleKills : 0, (ensemble) =>
+      const leaderMs = await measureAlternately(ensembles, isWanted(names.leader) ? plan.idleKills : 0, (ensemble) =>
         killIdleLeader(ensemble, plan),
       )
       rows.push({ name: names.leader, unit: 'ms', ...leaderMs, goal: { kind: 'ratio', most: 0.5 } })
-      const under = (name: string, role: 'leader' | 'follower'): Promise<Turns<number | null>> =>
-        inTurn(ensembles, isWanted(name) ? plan.loadedKills : 0, (ensemble) => killUnderLoad(ensemble, role, plan))
+      const under = (name: string, role: 'leader' | 'follower'): Promise<PairedResults<number | null>> =>
+        measureAlternately(ensembles, isWanted(name) ? plan.loadedKills : 0, (ensemble) => killUnderLoad(ensemble, role, plan))
       const loadedLeaderMs = await under(names.loadedLeader, 'leader')
       rows.push({ name: names.loadedLeader, unit: 'ms', ...loadedLeaderMs, goal: { kind: 'ratio', most: 0.5 } })
       const loadedFollowerMs = await under(names.loadedFollower, 'follower')
@@ -89,7 +89,7 @@ interface MemoryFigures {
   readonly loadedMb: number
 }
 
-async function measureMemory(ensemble: MeasuredEnsemble, plan: EnsembleLifePlan): Promise<MemoryFigures> {
+async function measureMemory(ensemble: MeasuredEnsemble, plan: EnsembleLifeCyclePlan): Promise<MemoryFigures> {
   await ensemble.startEmpty()
   await sleep(SETTLE_MS)
   const idleMb = ensemble.residentMb()
@@ -102,7 +102,7 @@ async function measureMemory(ensemble: MeasuredEnsemble, plan: EnsembleLifePlan)
   return { idleMb, idleOnceMb, loadedMb }
 }
 
-async function killIdleLeader(ensemble: MeasuredEnsemble, plan: EnsembleLifePlan): Promise<number> {
+async function killIdleLeader(ensemble: MeasuredEnsemble, plan: EnsembleLifeCyclePlan): Promise<number> {
   const victim = await ensemble.leader()
   const { writtenMs: elapsedMs } = await firstWriteAfterKill(ensemble, victim)
   plan.log(`  leader killed: ${ensemble.name}, first write after ${elapsedMs.toFixed(0)} ms`)
@@ -119,7 +119,7 @@ export async function firstWriteAfterKill(
   victim: MeasuredServer,
 ): Promise<Record<'writtenMs' | 'goneMs', number>> {
   const survivors = ensemble.members.filter((member) => member !== victim)
-  await withControl(survivors[0] as MeasuredServer, async (control) => {
+  await withControlSession(survivors[0] as MeasuredServer, async (control) => {
     const names = await control.children('/')
     if (!names.includes(PROBE_PATH.slice(1))) await control.create(PROBE_PATH, Buffer.alloc(0))
   })
@@ -147,7 +147,11 @@ async function firstWriteMs(member: MeasuredServer, deadlineMs: number, race: { 
  * Returns the longest gap between writes when a member is killed. The follower that is killed has no clients, so its death should
  * cause no gap.
  */
-async function killUnderLoad(ensemble: MeasuredEnsemble, role: 'leader' | 'follower', plan: EnsembleLifePlan): Promise<number> {
+async function killUnderLoad(
+  ensemble: MeasuredEnsemble,
+  role: 'leader' | 'follower',
+  plan: EnsembleLifeCyclePlan,
+): Promise<number> {
   const leader = await ensemble.leader()
   const victim = role === 'leader' ? leader : (ensemble.members.find((member) => member !== leader) as MeasuredServer)
   const survivors = ensemble.members.filter((member) => member !== victim)
@@ -179,7 +183,7 @@ function outcomeText(outcome: FailoverOutcome): string {
   )
 }
 
-export function withControl(member: MeasuredServer, task: (control: ControlSession) => Promise<void>): Promise<void> {
+export function withControlSession(member: MeasuredServer, task: (control: ControlSession) => Promise<void>): Promise<void> {
   const transport = new SocketTransport([{ host: HOST, port: member.port }])
   return ControlSession.use(transport, { sessionTimeoutMs: SESSION_TIMEOUT_MS }, task)
 }

@@ -1,11 +1,11 @@
 import { sleep } from '../compare/loopback.ts'
 import { CLIENTS, type Cluster, MEMBERS, type WriteClient } from './cluster.ts'
 
-export const EVENTS = ['move-leader', 'SIGTERM', 'SIGKILL', 'pause'] as const
-export type LeaderEvent = (typeof EVENTS)[number]
+export const LEADER_EVENTS = ['move-leader', 'SIGTERM', 'SIGKILL', 'pause'] as const
+export type LeaderEvent = (typeof LEADER_EVENTS)[number]
 
 /** What the clients of the members that keep running have noticed. */
-export interface ChangeFigures {
+export interface FailoverMetrics {
   lostConnections: number
   writesWithoutResult: number
   /** From the first attempt of a write until its acknowledgement. The clients of a paused leader do not count. */
@@ -22,14 +22,14 @@ const RETRY_MS = 20
 const TIMEOUT_MS = 60000
 
 /** Causes one event under load, and then restores the cluster. With a null event, it only warms the servers up. */
-export async function measureChange(
+export async function measureFailover(
   cluster: Cluster,
   event: LeaderEvent | null,
   leadInMs: number = LEAD_IN_MS,
-): Promise<ChangeFigures> {
+): Promise<FailoverMetrics> {
   const leader = await cluster.leader()
   const isLeaderEnding = event === 'SIGTERM' || event === 'SIGKILL'
-  const figures: ChangeFigures = { lostConnections: 0, writesWithoutResult: 0, longestDelayMs: 0 }
+  const figures: FailoverMetrics = { lostConnections: 0, writesWithoutResult: 0, longestDelayMs: 0 }
   let stage: 'before' | 'measuring' | 'ending' = 'before'
 
   const keepWriting = async (client: WriteClient, home: number): Promise<void> => {

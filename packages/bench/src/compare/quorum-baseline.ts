@@ -1,13 +1,13 @@
 import { closeSync, fdatasync, fsyncSync, openSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { LatencyHistogram, type LatencySummary } from '../load/histogram.ts'
-import { BLOCK_BYTES, fillWithZeros, PREALLOCATED_BYTES } from './disk-floor.ts'
+import { BLOCK_BYTES, fillWithZeros, PREALLOCATED_BYTES } from './disk-baseline.ts'
 
 /**
  * The time of one durable write to an ensemble whose members share this disk: 1 KiB goes to the log of each member, all logs sync
  * at once, and the next write starts when a majority is done. No ensemble that syncs before it acknowledges can answer sooner.
  */
-export async function measureQuorumFloor(directory: string, members: number, durationMs: number): Promise<LatencySummary> {
+export async function measureQuorumBaseline(directory: string, members: number, durationMs: number): Promise<LatencySummary> {
   const logs = Array.from({ length: members }, (_, index) => new FloorLog(join(directory, `quorum-floor-${index}`)))
   const histogram = new LatencyHistogram()
   try {

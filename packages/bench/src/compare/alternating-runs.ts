@@ -1,15 +1,15 @@
 /** The values with the same index were measured one directly after the other. */
-export interface Turns<Value> {
+export interface PairedResults<Value> {
   readonly a: readonly Value[]
   readonly b: readonly Value[]
 }
 
 /** Measures both `repeats` times in alternating order: A B, B A, A B, ... */
-export async function inTurn<Subject, Value>(
+export async function measureAlternately<Subject, Value>(
   pair: readonly [Subject, Subject],
   repeats: number,
   measure: (subject: Subject) => Promise<Value>,
-): Promise<Turns<Value>> {
+): Promise<PairedResults<Value>> {
   const a: Value[] = []
   const b: Value[] = []
   for (let repeat = 0; repeat < repeats; repeat++) {
@@ -20,6 +20,9 @@ export async function inTurn<Subject, Value>(
 }
 
 /** Selects one figure of each measurement. */
-export function pick<Figures, Key extends keyof Figures>(turns: Turns<Figures>, key: Key): Turns<Figures[Key]> {
+export function pickMetric<Figures, Key extends keyof Figures>(
+  turns: PairedResults<Figures>,
+  key: Key,
+): PairedResults<Figures[Key]> {
   return { a: turns.a.map((figures) => figures[key]), b: turns.b.map((figures) => figures[key]) }
 }

@@ -1,11 +1,11 @@
 import { type ChildProcess, fork } from 'node:child_process'
-import { withControl } from '../compare/ensemble-life.ts'
+import { withControlSession } from '../compare/ensemble-life-cycle.ts'
 import { programPath } from '../compare/load-process.ts'
 import { HOST, sleep } from '../compare/loopback.ts'
 import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import { spreadOf } from '../compare/statistics.ts'
-import type { CrowdPlan, CrowdStep } from './crowd.ts'
-import { type Figures, followerOf } from './tree-figures.ts'
+import type { ClientProcessPlan, ClientProcessStep } from './crowd.ts'
+import { followerOf, type NamedMetrics } from './measure-large-tree.ts'
 
 const PATH = '/watched'
 const WARMUP_EVENTS = 3
@@ -13,14 +13,14 @@ const EVENTS = 5
 const QUIET_MS = 500
 
 /** Measures how soon an event reaches all clients, and how soon those of a stopped member are back. An expired session throws. */
-export async function measureCrowd(ensemble: MeasuredEnsemble, clients: number): Promise<Figures> {
+export async function measureManyClients(ensemble: MeasuredEnsemble, clients: number): Promise<NamedMetrics> {
   const leader = await ensemble.leader()
   const follower = await followerOf(ensemble)
   const { members } = ensemble
-  await withControl(leader, (control) => control.create(PATH, Buffer.alloc(0)))
+  await withControlSession(leader, (control) => control.create(PATH, Buffer.alloc(0)))
   const crowds = members.map((own, index) => {
     const servers = [own, ...members.filter((member) => member !== own)].map(({ port }) => ({ host: HOST, port }))
-    const plan: CrowdPlan = {
+    const plan: ClientProcessPlan = {
       servers,
       count: Math.ceil(clients / members.length),
       path: PATH,
@@ -30,7 +30,7 @@ export async function measureCrowd(ensemble: MeasuredEnsemble, clients: number):
   })
   const eventMs = async (): Promise<number> => {
     let elapsedMs = 0
-    await withControl(leader, async (control) => {
+    await withControlSession(leader, async (control) => {
       elapsedMs = await timed(crowds, 'event', () => control.set(PATH, Buffer.alloc(0)))
     })
     await requestStep(crowds, 'watch')
@@ -55,7 +55,7 @@ export async function measureCrowd(ensemble: MeasuredEnsemble, clients: number):
 }
 
 /** Returns the milliseconds from the start of `cause` until all clients have finished the step. */
-async function timed(crowds: readonly ChildProcess[], step: CrowdStep, cause: () => Promise<void>): Promise<number> {
+async function timed(crowds: readonly ChildProcess[], step: ClientProcessStep, cause: () => Promise<void>): Promise<number> {
   await requestStep(crowds, step)
   await sleep(QUIET_MS)
   const startedMs = performance.now()
@@ -63,7 +63,7 @@ async function timed(crowds: readonly ChildProcess[], step: CrowdStep, cause: ()
   return endedMs - startedMs
 }
 
-async function requestStep(crowds: readonly ChildProcess[], step: CrowdStep): Promise<void> {
+async function requestStep(crowds: readonly ChildProcess[], step: ClientProcessStep): Promise<void> {
   for (const crowd of crowds) crowd.send(step)
   await Promise.all(crowds.map(replyOf))
 }

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { LatencyHistogram, type LatencySummary } from '../load/histogram.ts'
 
 /** `append`: the file grows with each write. `preallocated`: the file is filled with zeros in advance, like a transaction log. */
-export type DiskFloorMode = 'append' | 'preallocated'
+export type DiskBaselineMode = 'append' | 'preallocated'
 
 export const BLOCK_BYTES: number = 1024
 export const PREALLOCATED_BYTES: number = 32 * 1024 * 1024
@@ -13,9 +13,9 @@ const FILL_BYTES = 1024 * 1024
  * The time of one durable write on this disk: it writes and syncs `bytes`, again and again. No server that syncs before it
  * acknowledges can store that much sooner.
  */
-export function measureDiskFloor(
+export function measureDiskBaseline(
   directory: string,
-  mode: DiskFloorMode,
+  mode: DiskBaselineMode,
   durationMs: number,
   bytes: number = BLOCK_BYTES,
 ): LatencySummary {

@@ -12,7 +12,7 @@ const TIMEOUT_MS = 15_000
  * Waits until the machine is idle. A server stays busy for seconds after a load, for example because Java compiles. That must not
  * disturb the measurement of the other server.
  */
-export async function untilMachineRests(timeoutMs: number = TIMEOUT_MS): Promise<void> {
+export async function untilMachineIdle(timeoutMs: number = TIMEOUT_MS): Promise<void> {
   for (let waitedMs = 0; waitedMs < timeoutMs; waitedMs += INTERVAL_MS) {
     const before = machineCpuS()
     await sleep(INTERVAL_MS)
@@ -24,6 +24,6 @@ export async function untilMachineRests(timeoutMs: number = TIMEOUT_MS): Promise
  * Flushes the data that a server wrote without a sync. Otherwise the system would write them half a minute later, while the other
  * server is measured.
  */
-export function writeCachesBack(): Promise<void> {
+export function flushPageCache(): Promise<void> {
   return new Promise((resolve) => execFile('sync', () => resolve()))
 }

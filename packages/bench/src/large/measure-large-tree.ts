@@ -1,15 +1,15 @@
 // The measurements on an ensemble that holds a large tree.
 
-import { firstWriteAfterKill } from '../compare/ensemble-life.ts'
+import { firstWriteAfterKill } from '../compare/ensemble-life-cycle.ts'
+import { flushPageCache, untilMachineIdle } from '../compare/idle-machine.ts'
 import { untilSteady } from '../compare/load-comparison.ts'
 import { sleep } from '../compare/loopback.ts'
 import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import type { LoadedServer, MeasuredServer } from '../compare/measured-server.ts'
-import { untilMachineRests, writeCachesBack } from '../compare/resting-machine.ts'
 import { load } from './seed-data.ts'
 
 /** Each value with the name of its row. */
-export type Figures = Record<string, number>
+export type NamedMetrics = Record<string, number>
 
 /** 5,000 reads and 500 writes a second. The window is so large that no request is diverted from a member that stalls. */
 const STEADY = 'mix --read-share 0.909 --rate 5500 --connections 500 --window 128'
@@ -18,7 +18,7 @@ const SNAPSHOT_TIMEOUT_MS = 120_000
 const WARMUP_S = 4
 
 /** Measures the latencies under the steady load, and again while an empty member catches up. */
-export async function measureLatency(ensemble: MeasuredEnsemble, durationS: number): Promise<Figures> {
+export async function measureLatency(ensemble: MeasuredEnsemble, durationS: number): Promise<NamedMetrics> {
   await untilSteady(ensemble, WARMUP_S)
   await load(ensemble, `${STEADY} --warmup 0 --duration ${2 * WARMUP_S}`)
   await settle()
@@ -43,9 +43,9 @@ export async function measureLatency(ensemble: MeasuredEnsemble, durationS: numb
   return { ...steady, "steady load: the leader's snapshots": snapshotCount, ...catchingUp }
 }
 
-async function percentiles(server: LoadedServer, interval: string, title: string): Promise<Figures> {
+async function percentiles(server: LoadedServer, interval: string, title: string): Promise<NamedMetrics> {
   const { mixedUs } = (await load(server, `${STEADY} ${interval}`)).outcome
-  const figures: Figures = {}
+  const figures: NamedMetrics = {}
   for (const [kind, { p50, p99, p999 }] of Object.entries(mixedUs ?? {})) {
     figures[`${title}: ${kind}, median, ms`] = p50 / 1000
     figures[`${title}: ${kind}, 99th percentile, ms`] = p99 / 1000
@@ -55,7 +55,7 @@ async function percentiles(server: LoadedServer, interval: string, title: string
 }
 
 /** Measures memory, and the return of a member with and without its data. The ensemble ends without its leader. */
-export async function measureSize(ensemble: MeasuredEnsemble, title: string): Promise<Figures> {
+export async function measureSize(ensemble: MeasuredEnsemble, title: string): Promise<NamedMetrics> {
   const follower = await followerOf(ensemble)
   const returnS = async (isEmpty: boolean): Promise<number> => {
     await follower.stop()
@@ -87,6 +87,6 @@ export async function followerOf(ensemble: MeasuredEnsemble): Promise<MeasuredSe
 
 /** Waits for the snapshots that members write after they have started. */
 async function settle(): Promise<void> {
-  await untilMachineRests(SNAPSHOT_TIMEOUT_MS)
-  await writeCachesBack()
+  await untilMachineIdle(SNAPSHOT_TIMEOUT_MS)
+  await flushPageCache()
 }
