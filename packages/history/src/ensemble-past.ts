@@ -4,7 +4,7 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { LogBuffer } from '@tskeeper/storage/log/log-cursor'
-import { historyParts } from './history-parts.ts'
+import { historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
 import { type LogFileFindings, searchLogFile } from './log-file-search.ts'
 import { NodeHistory } from './node-history.ts'
@@ -54,7 +54,7 @@ export function readEnsemblePast(source: HistorySource, sinceMs: number): Ensemb
 function* logsSince(source: HistorySource, sinceMs: number): Generator<LogFileFindings> {
   const buffer = new LogBuffer()
   try {
-    for (const { logs, lastZxid } of historyParts(source).reverse()) {
+    for (const { logs, lastZxid } of historySegments(source).reverse()) {
       for (const { path } of logs.toReversed()) {
         const findings = searchLogFile(source.disk, path, null, buffer, -1, lastZxid)
         if (findings.corruption !== null) throw findings.corruption

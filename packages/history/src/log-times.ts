@@ -11,7 +11,7 @@ import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { EpochGaps } from '@tskeeper/storage/log/epoch-gaps'
 import { LogBuffer } from '@tskeeper/storage/log/log-cursor'
 import { firstEntry, readLogNow } from '@tskeeper/storage/log/read-log'
-import { type HistoryPart, historyParts } from './history-parts.ts'
+import { type HistorySegment, historySegments } from './history-segments.ts'
 import { HistoryError, type HistorySource } from './history-source.ts'
 import { type HistoryPoint, isAfter, type Moment, type ResolvedMoment } from './moment.ts'
 
@@ -25,7 +25,7 @@ const POLL_MS = 50
 
 /** The first transaction of the logs; null if there is none. */
 export function logsBegin(source: HistorySource): HistoryPoint | null {
-  for (const { path } of historyParts(source).flatMap(({ logs }) => logs)) {
+  for (const { path } of historySegments(source).flatMap(({ logs }) => logs)) {
     const first = runNow(firstInLog(source.disk, path))
     if (first !== null) return first
   }
@@ -39,13 +39,13 @@ export function* firstInLog(disk: Disk, path: string): DiskJob<HistoryPoint | nu
 }
 
 /** Returns a function that tells whether transactions are missing between two adjacent log entries. */
-export function* gapFinder(parts: readonly HistoryPart[]): DiskJob<(previous: number, next: number) => DiskJob<boolean>> {
+export function* gapFinder(segments: readonly HistorySegment[]): DiskJob<(previous: number, next: number) => DiskJob<boolean>> {
   const epochGaps: EpochGaps[] = []
-  for (const { disk, snapshotDirectory } of parts)
+  for (const { disk, snapshotDirectory } of segments)
     epochGaps.push(new EpochGaps(disk, snapshotDirectory, [], yield* storedFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX)))
   return function* (previous, next) {
     if (next <= previous + 1) return false
-    if (parts.some(({ lastZxid, resumedZxid }) => previous <= lastZxid && lastZxid < resumedZxid && resumedZxid < next))
+    if (segments.some(({ lastZxid, resumedZxid }) => previous <= lastZxid && lastZxid < resumedZxid && resumedZxid < next))
       return true
     if (next !== ZXID_MAX && !isSuccessor(previous, next)) return true
     for (const each of epochGaps) if ((yield* each.between(previous, next)) === 'gap') return true
@@ -95,23 +95,23 @@ export function resolveMoment(source: HistorySource, moment: Moment | null): Res
   const heartbeat = readHeartbeat(source)
   // A standalone server commits all that it logs, and misses nothing while it is down.
   const isOutdated = isSilent(source) && source.disk.exists(`${source.snapshotDirectory}/${CURRENT_EPOCH_FILE}`)
-  const parts = historyParts(source)
-  const isGap = runNow(gapFinder(parts))
+  const segments = historySegments(source)
+  const isGap = runNow(gapFinder(segments))
   const nowMs = source.clock?.nowMs() ?? Number.POSITIVE_INFINITY
   const search = new MomentSearch(moment ?? { zxid: ZXID_MAX }, nowMs + SKEW_MAX_MS)
-  search.run(source.disk, parts)
+  search.run(source.disk, segments)
   const { before, after, corruption } = search
   if (moment !== null && !('zxid' in moment)) refuseAmbiguous(moment.timeMs, search)
   const found = { zxid: before?.zxid ?? 0, timeMs: before?.timeMs ?? null }
   // A leader makes no proposal until all transactions from earlier epochs are committed.
-  const newestZxid = Math.max(after?.zxid ?? found.zxid, parts.at(-1)?.logs.at(-1)?.zxid ?? 0)
+  const newestZxid = Math.max(after?.zxid ?? found.zxid, segments.at(-1)?.logs.at(-1)?.zxid ?? 0)
   const committedZxid = isOutdated ? Math.max(heartbeat?.committedZxid ?? 0, epochStart(epochOf(newestZxid))) : ZXID_MAX
   const unconfirmed = { ...found, missing: 'end', committedZxid } as const
   const reached = found.zxid > committedZxid ? unconfirmed : { ...found, missing: null }
   if (moment !== null && 'zxid' in moment && moment.zxid === found.zxid) return reached
   if (corruption !== null && after?.zxid !== found.zxid + 1) throw corruption
   if (moment === null) {
-    const isCut = (heartbeat?.committedZxid ?? 0) > Math.max(found.zxid, parts.at(-1)?.snapshots.at(-1)?.zxid ?? 0)
+    const isCut = (heartbeat?.committedZxid ?? 0) > Math.max(found.zxid, segments.at(-1)?.snapshots.at(-1)?.zxid ?? 0)
     return { ...reached, missing: isOutdated || isCut ? 'end' : null }
   }
   if (before === null) return { ...found, missing: 'start' }
@@ -160,8 +160,8 @@ class MomentSearch {
    * reveal a clock step: the adjacent logs, the last log of each epoch, logs whose successor starts at an earlier time, and short
    * logs. Of all other logs it reads only the first entry.
    */
-  run(disk: Disk, parts: readonly HistoryPart[]): void {
-    const files = parts.flatMap(({ logs, lastZxid }) =>
+  run(disk: Disk, segments: readonly HistorySegment[]): void {
+    const files = segments.flatMap(({ logs, lastZxid }) =>
       logs.map(({ path }) => ({ path, lastZxid, first: runNow(firstInLog(disk, path)) })),
     )
     const isLater = files.map(({ first }) => (first === null ? null : isAfter(first, this.moment)))

@@ -6,7 +6,7 @@ import { DiskError } from '@tskeeper/storage/disk/disk'
 import { runNow } from '@tskeeper/storage/disk/disk-job'
 import { ANY_ENTRY_LENGTH, LogBuffer, LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { type Change, changesOf } from './change.ts'
-import { historyParts } from './history-parts.ts'
+import { historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
 import { type LogFileFindings, searchLogFile } from './log-file-search.ts'
 import { gapFinder } from './log-times.ts'
@@ -82,9 +82,9 @@ export class NodeHistory {
 
   private *search(): Generator<Change, void, undefined> {
     const { source } = this.options
-    const parts = historyParts(source)
-    const isGap = runNow(gapFinder(parts))
-    for (const { logs, lastZxid: zxidMax, resumedZxid } of parts.toReversed()) {
+    const segments = historySegments(source)
+    const isGap = runNow(gapFinder(segments))
+    for (const { logs, lastZxid: zxidMax, resumedZxid } of segments.toReversed()) {
       for (const { path } of logs.toReversed()) {
         const { isEnough } = this
         if (isEnough && !this.lives.isIncomplete) return

@@ -7,7 +7,7 @@ import type { StoredFile } from '@tskeeper/storage/disk/file-names'
 import { isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
 import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { lastTransactionOf } from '@tskeeper/storage/snapshot/snapshot-tail'
-import { historyParts } from './history-parts.ts'
+import { historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
 import type { HistoryPoint } from './moment.ts'
 
@@ -38,7 +38,7 @@ export interface EndedSnapshot extends StoredFile {
 /** The snapshots of all parts of the history, oldest first. */
 export function endedSnapshots(source: HistorySource): EndedSnapshot[] {
   const { disk } = source
-  return historyParts(source).flatMap(({ snapshots, lastZxid }) =>
+  return historySegments(source).flatMap(({ snapshots, lastZxid }) =>
     snapshots
       .filter((file) => isPlausibleSnapshot(disk, file))
       .map((file, index, files) => {

@@ -18,7 +18,7 @@ import type { SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser
 import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { lastTransactionOf } from '@tskeeper/storage/snapshot/snapshot-tail'
 import type { CreatedKind } from './change.ts'
-import { type HistoryPart, historyParts } from './history-parts.ts'
+import { type HistorySegment, historySegments } from './history-segments.ts'
 import { HistoryError, type HistorySource } from './history-source.ts'
 import { logRangeOf, replayLogRange } from './log-replay.ts'
 import { logsBegin, resolveMoment, settleMoment } from './log-times.ts'
@@ -59,16 +59,16 @@ export interface PastStat {
 export class PastTree {
   readonly database: Database
   private readonly source: HistorySource
-  private readonly part: HistoryPart
+  private readonly segment: HistorySegment
   /** The number of transactions replayed onto the snapshot. */
   replayedCount = 0
   private lastZxid: number
   private readonly isSnapshotExact: boolean
   private hasOtherDigest = false
 
-  private constructor(source: HistorySource, { part, file, database, isExact }: LoadedSnapshot) {
+  private constructor(source: HistorySource, { segment, file, database, isExact }: LoadedSnapshot) {
     this.source = source
-    this.part = part
+    this.segment = segment
     this.database = database
     this.isSnapshotExact = isExact
     this.lastZxid = file.zxid
@@ -123,16 +123,16 @@ export class PastTree {
    * epoch.
    */
   static async endsEarly(source: HistorySource, zxid: number): Promise<boolean> {
-    const next = historyParts(source)
+    const next = historySegments(source)
       .flatMap(({ logs }) => logs)
       .find((log) => log.zxid > zxid)
     if (next === undefined || epochOf(next.zxid) === epochOf(zxid)) return false
     if (resolveMoment(source, { zxid: next.zxid - 1 }).zxid !== zxid) return false
     const tree = await PastTree.open(source, { zxid })
     // An inexact tree cannot be checked, and is reported as inexact anyway. The end of a part is recorded.
-    if (!tree.isExact || next.zxid > tree.part.lastZxid) return false
+    if (!tree.isExact || next.zxid > tree.segment.lastZxid) return false
     tree.replay(next.zxid)
-    if (tree.database.code !== 0) tree.replay(Math.min(next.zxid + LOOK_AHEAD_COUNT, tree.part.lastZxid))
+    if (tree.database.code !== 0) tree.replay(Math.min(next.zxid + LOOK_AHEAD_COUNT, tree.segment.lastZxid))
     return tree.hasOtherDigest
   }
 
@@ -209,8 +209,8 @@ export class PastTree {
 
   private replay(untilZxid: number): void {
     const { database } = this
-    if (untilZxid > this.part.lastZxid) throw gapAfter(this.part.lastZxid)
-    const { lastZxid, entryCount } = replayLogRange(logRangeOf(this.part, this.lastZxid, untilZxid), database)
+    if (untilZxid > this.segment.lastZxid) throw gapAfter(this.segment.lastZxid)
+    const { lastZxid, entryCount } = replayLogRange(logRangeOf(this.segment, this.lastZxid, untilZxid), database)
     database.tree.quotas.finishCounts()
     this.lastZxid = lastZxid
     this.replayedCount += entryCount
@@ -258,7 +258,7 @@ function gapAfter(zxid: number): HistoryError {
 }
 
 interface LoadedSnapshot {
-  readonly part: HistoryPart
+  readonly segment: HistorySegment
   readonly file: StoredFile
   readonly database: Database
   readonly isExact: boolean
@@ -267,10 +267,10 @@ interface LoadedSnapshot {
 /** Loads the newest snapshot that contains no change after `wanted`. */
 async function loadBefore(source: HistorySource, wanted: number, hasDigest: boolean): Promise<LoadedSnapshot> {
   const { disk } = source
-  const part = historyParts(source).findLast(({ snapshots }) => snapshots.some(({ zxid }) => zxid <= wanted))
-  if (part === undefined) throw withoutSnapshot(source, wanted)
-  if (wanted > part.lastZxid) throw gapAfter(part.lastZxid)
-  const files = part.snapshots.filter((file) => isPlausibleSnapshot(disk, file))
+  const segment = historySegments(source).findLast(({ snapshots }) => snapshots.some(({ zxid }) => zxid <= wanted))
+  if (segment === undefined) throw withoutSnapshot(source, wanted)
+  if (wanted > segment.lastZxid) throw gapAfter(segment.lastZxid)
+  const files = segment.snapshots.filter((file) => isPlausibleSnapshot(disk, file))
   const candidates = files.filter(({ zxid }) => zxid <= wanted).reverse()
   let doubtful: LoadedSnapshot | null = null
   let failure: CorruptSnapshotError | null = null
@@ -280,10 +280,10 @@ async function loadBefore(source: HistorySource, wanted: number, hasDigest: bool
     const statedEnd = formatOfName(file.name) === 'plain' ? lastTransactionOf(disk, file) : null
     if (!isFinished && statedEnd !== null && statedEnd > wanted) continue
     try {
-      const needsDigest = hasDigest || epochOf(part.logs.at(-1)?.zxid ?? 0) > epochOf(file.zxid)
+      const needsDigest = hasDigest || epochOf(segment.logs.at(-1)?.zxid ?? 0) > epochOf(file.zxid)
       const { database, digest, lastProcessedZxid } = await loadIntoNewDatabase(disk, file, needsDigest)
       const end = Math.max(digest?.zxid ?? 0, lastProcessedZxid ?? 0)
-      const loaded = { part, file, database, isExact: isFinished || file.zxid === 0 || (end > 0 && end <= wanted) }
+      const loaded = { segment, file, database, isExact: isFinished || file.zxid === 0 || (end > 0 && end <= wanted) }
       if (loaded.isExact) return loaded
       if (end === 0) doubtful = loaded
     } catch (error) {
@@ -299,7 +299,7 @@ async function loadBefore(source: HistorySource, wanted: number, hasDigest: bool
 function withoutSnapshot(source: HistorySource, wanted: number): OutOfReachError {
   const begin = logsBegin(source)
   if (begin === null || wanted < begin.zxid) return new OutOfReachError(begin)
-  const oldest = historyParts(source)
+  const oldest = historySegments(source)
     .flatMap(({ snapshots }) => snapshots)
     .find((file) => isPlausibleSnapshot(source.disk, file))
   const from =

@@ -6,7 +6,7 @@ import { maskAcl } from '@tskeeper/core'
 import { type Acl, parentPath } from '@tskeeper/protocol/server'
 import type { Change } from './change.ts'
 import { gapsWithin } from './gaps.ts'
-import { historyParts } from './history-parts.ts'
+import { historySegments } from './history-segments.ts'
 import { HistoryError, type HistorySource } from './history-source.ts'
 import { NodeHistory } from './node-history.ts'
 import { endedSnapshots, type NodeOrigin } from './node-origin.ts'
@@ -192,7 +192,7 @@ export class ReadableChanges {
 
 /** The oldest tree after the gap that follows `afterZxid`, or of the whole history for -1. */
 export async function earliestTree(source: HistorySource, afterZxid: number): Promise<PastTree | null> {
-  if (afterZxid < 0 && historyParts(source).length === 1) return PastTree.earliest(source)
+  if (afterZxid < 0 && historySegments(source).length === 1) return PastTree.earliest(source)
   const zxid = firstTreeAfter(source, afterZxid)
   try {
     return await PastTree.open(source, Number.isFinite(zxid) ? { zxid } : null)

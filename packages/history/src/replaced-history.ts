@@ -3,7 +3,7 @@
 import { nearestExistingPath } from '@tskeeper/core'
 import { parentPath } from '@tskeeper/protocol/server'
 import { listQuarantineFolders } from '@tskeeper/storage/directory/quarantine-folder'
-import { directoriesOf } from './history-parts.ts'
+import { directoriesOf } from './history-segments.ts'
 import { type HistorySource, openHistory } from './history-source.ts'
 import { PastTree } from './past-tree.ts'
 import type { Reader } from './readable-changes.ts'

@@ -15,7 +15,7 @@ import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapsho
 import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
 import { IGNORING_TARGET } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
-import { type HistoryPart, historyParts } from './history-parts.ts'
+import { type HistorySegment, historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
 import { type LogRange, logRangeOf, readLogRange, replayLogRange } from './log-replay.ts'
 import { loadIntoNewDatabase, newDatabase } from './past-tree.ts'
@@ -72,12 +72,12 @@ export interface ReplayHooks {
 export async function checkReplay(source: HistorySource, hooks: ReplayHooks): Promise<ReplayReport> {
   const report = new ReplayReport()
   let period: Period | null = null
-  for (const part of historyParts(source)) {
-    period = await new PartCheck(part, report, hooks).run(period)
-    if (part.lastZxid === Number.POSITIVE_INFINITY) report.truncatedLogs = findTruncatedLogs(part.disk, part.logs)
-    if (part.lastZxid >= part.resumedZxid) continue
+  for (const segment of historySegments(source)) {
+    period = await new SegmentCheck(segment, report, hooks).run(period)
+    if (segment.lastZxid === Number.POSITIVE_INFINITY) report.truncatedLogs = findTruncatedLogs(segment.disk, segment.logs)
+    if (segment.lastZxid >= segment.resumedZxid) continue
     period = null
-    report.skipped.push(gapText(part.lastZxid, part.resumedZxid))
+    report.skipped.push(gapText(segment.lastZxid, segment.resumedZxid))
   }
   const replaced = lastReplaced(source)
   if (replaced !== null) report.skipped.push(`the history before the last restore, which is in ${replaced.path}`)
@@ -94,8 +94,8 @@ interface Tree {
   agreedZxid: number
 }
 
-class PartCheck {
-  private readonly part: HistoryPart
+class SegmentCheck {
+  private readonly segment: HistorySegment
   private readonly report: ReplayReport
   private readonly hooks: ReplayHooks
   private readonly readPaths = new Set<string>()
@@ -104,8 +104,8 @@ class PartCheck {
   private entryTimeMs = 0
   private period: Period | null = null
 
-  constructor(part: HistoryPart, report: ReplayReport, hooks: ReplayHooks) {
-    this.part = part
+  constructor(segment: HistorySegment, report: ReplayReport, hooks: ReplayHooks) {
+    this.segment = segment
     this.report = report
     this.hooks = hooks
   }
@@ -113,7 +113,7 @@ class PartCheck {
   /** Takes and returns the restorable period that is still open. */
   async run(period: Period | null): Promise<Period | null> {
     this.period = period
-    const { disk, snapshots, logs } = this.part
+    const { disk, snapshots, logs } = this.segment
     this.tree = await this.load(snapshots)
     if (this.tree === null && [1, epochStart(1) + 1].includes(logs[0]?.zxid ?? 0)) {
       this.tree = { database: newDatabase(true), file: null, heldZxid: 0, agreedZxid: 0 }
@@ -130,12 +130,12 @@ class PartCheck {
     const { database } = tree
     let cause = 'the logs lack them'
     try {
-      const mismatch = this.replay(tree, this.part.lastZxid, true)
+      const mismatch = this.replay(tree, this.segment.lastZxid, true)
       const next = mismatch && ((await this.restartBefore(tree)) ?? (await this.judge(tree, mismatch)))
       if (next !== null) return next
-      if (mismatch !== null) this.replay(tree, this.part.lastZxid)
+      if (mismatch !== null) this.replay(tree, this.segment.lastZxid)
       // A running server has written its newer snapshots after the logs were listed.
-      if (!this.part.snapshots.some(({ zxid }) => zxid > database.lastZxid && !isEpochStart(zxid))) return this.finish(tree)
+      if (!this.segment.snapshots.some(({ zxid }) => zxid > database.lastZxid && !isEpochStart(zxid))) return this.finish(tree)
     } catch (error) {
       cause = this.causeOf(error)
     }
@@ -247,7 +247,7 @@ class PartCheck {
   }
 
   private rangeOf(afterZxid: number, untilZxid: number): LogRange {
-    return { ...logRangeOf(this.part, afterZxid, untilZxid), onFile: (path) => this.readPaths.add(path) }
+    return { ...logRangeOf(this.segment, afterZxid, untilZxid), onFile: (path) => this.readPaths.add(path) }
   }
 
   private apply({ database }: Tree, untilZxid: number, beforeApply?: OnLogEntry, afterApply?: OnLogEntry): void {
@@ -279,7 +279,7 @@ class PartCheck {
       restorable.push(this.period)
     }
     if (++replayed.count % PROGRESS_INTERVAL > 0) return
-    const { logs } = this.part
+    const { logs } = this.segment
     const number = logs.findLastIndex(({ zxid }) => zxid <= lastZxid) + 1
     this.hooks.progress(`Replaying log ${number} of ${logs.length}: ${replayed.count} transactions`)
   }
@@ -298,7 +298,7 @@ class PartCheck {
    * the padding, but a file that ends within a missing entry was cut.
    */
   private checkLog(path: string, isEntryMissing: boolean): boolean {
-    const { disk, logs } = this.part
+    const { disk, logs } = this.segment
     let cursor: LogCursor | undefined
     this.readPaths.add(path)
     try {
@@ -329,7 +329,7 @@ class PartCheck {
 
   /** Those that were not tried yet. They are listed again, because a purge may have taken all earlier ones. */
   private snapshotsFrom(firstZxid: number): StoredFile[] {
-    const { disk, snapshotDirectory, lastZxid } = this.part
+    const { disk, snapshotDirectory, lastZxid } = this.segment
     const fromZxid = Math.max(firstZxid, this.tree?.file?.zxid ?? 0)
     return listStoredFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX).filter(
       ({ zxid, path }) => zxid >= fromZxid && zxid <= lastZxid && !this.readPaths.has(path),
@@ -340,7 +340,7 @@ class PartCheck {
   private async load(files: readonly StoredFile[]): Promise<Tree | null> {
     for (const file of files) {
       this.hooks.collect()
-      const summary = await this.readSnapshot(file, () => loadIntoNewDatabase(this.part.disk, file, true))
+      const summary = await this.readSnapshot(file, () => loadIntoNewDatabase(this.segment.disk, file, true))
       if (summary === null) continue
       const { database } = summary
       // A learner's copy of its leader's fuzzy snapshot holds more than its sections say.
@@ -352,7 +352,7 @@ class PartCheck {
   }
 
   private async readSnapshot<T>(file: StoredFile, load: () => Promise<T>): Promise<(T & { bytes: number }) | null> {
-    const { disk } = this.part
+    const { disk } = this.segment
     if (this.readPaths.has(file.path)) return null
     this.readPaths.add(file.path)
     this.hooks.progress(`Reading ${file.name}`)

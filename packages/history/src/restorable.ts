@@ -14,7 +14,7 @@ import { formatOfName, isPlausibleSnapshotJob } from '@tskeeper/storage/snapshot
 import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-intake'
 import { IGNORING_TARGET, SnapshotParser, type SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { recordedEndOf } from '@tskeeper/storage/snapshot/snapshot-tail'
-import { historyPartsJob } from './history-parts.ts'
+import { historyPartsJob } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
 import { gapFinder } from './log-times.ts'
 import type { HistoryPoint } from './moment.ts'
@@ -68,29 +68,29 @@ export class RestorableSearch {
   *run(findsGaps: boolean, loggedZxids: readonly number[] = []): DiskJob<Restorable | null> {
     const { disk } = this.source
     // A gap may follow each earlier part.
-    const parts = (yield* asOneCall(historyPartsJob(this.source))).slice(findsGaps ? 0 : -1)
+    const segments = (yield* asOneCall(historyPartsJob(this.source))).slice(findsGaps ? 0 : -1)
     function* isGap(previous: number, next: number): DiskJob<boolean> {
       if (next <= previous + 1) return false
       if ((next !== ZXID_MAX && !isSuccessor(previous, next)) || loggedZxids.some((zxid) => previous < zxid && zxid < next))
         return true
-      const isGapInFiles = yield* gapFinder(parts)
+      const isGapInFiles = yield* gapFinder(segments)
       return yield* isGapInFiles(previous, next)
     }
     const gaps: HistoryGap[] = []
     let oldestMs: number | null = null
     /** The last restorable transaction so far. */
     let end: { readonly zxid: number; readonly timeMs: number | null } | null = null
-    for (const part of parts) {
+    for (const segment of segments) {
       let previousZxid: number | null = null
       /** The end of the first snapshot that the present run of consecutive logs can be replayed onto. */
       let baseZxid = ZXID_MAX
-      for (const [index, log] of part.logs.entries()) {
+      for (const [index, log] of segment.logs.entries()) {
         if (oldestMs !== null && !findsGaps) break
         const first = yield* this.readUpTo(log, 0)
         if (first === null) continue
         if (previousZxid === null || (findsGaps && (yield* isGap(previousZxid, first.zxid)))) {
           baseZxid = ZXID_MAX
-          for (const file of part.snapshots) {
+          for (const file of segment.snapshots) {
             if ((yield* isGap(file.zxid, first.zxid)) || !(yield* isPlausibleSnapshotJob(disk, file))) continue
             const endZxid = findsGaps ? yield* this.verifiedEndOf(file) : ((yield* recordedEndOf(disk, file)) ?? 0)
             if (endZxid === 'pending') return null
@@ -99,9 +99,9 @@ export class RestorableSearch {
             break
           }
         }
-        const isRead = findsGaps && log !== parts.at(-1)?.logs.at(-1)
-        const unread = { zxid: (part.logs[index + 1]?.zxid ?? ZXID_MAX) - 1, timeMs: null }
-        const last = isRead ? ((yield* this.readUpTo(log, part.lastZxid)) ?? first) : unread
+        const isRead = findsGaps && log !== segments.at(-1)?.logs.at(-1)
+        const unread = { zxid: (segment.logs[index + 1]?.zxid ?? ZXID_MAX) - 1, timeMs: null }
+        const last = isRead ? ((yield* this.readUpTo(log, segment.lastZxid)) ?? first) : unread
         previousZxid = last.zxid
         // A snapshot at the end of a log counts from the next log on, which saves reading this one.
         if (baseZxid > first.zxid && baseZxid >= last.zxid && !isRead) continue
@@ -110,17 +110,17 @@ export class RestorableSearch {
             ? first
             : baseZxid > last.zxid
               ? null
-              : yield* this.readUpTo(log, baseZxid, log === parts.at(-1)?.logs.at(-1))
+              : yield* this.readUpTo(log, baseZxid, log === segments.at(-1)?.logs.at(-1))
         if (start === null || start.zxid < baseZxid) continue
         oldestMs ??= start.timeMs
         if (end !== null && (yield* isGap(end.zxid, start.zxid)))
           gaps.push({ afterZxid: end.zxid, lastZxid: start.zxid - 1, fromMs: end.timeMs, untilMs: start.timeMs })
         end = last
       }
-      if (part.lastZxid < part.resumedZxid) end ??= { zxid: part.lastZxid, timeMs: null }
+      if (segment.lastZxid < segment.resumedZxid) end ??= { zxid: segment.lastZxid, timeMs: null }
     }
-    const newestZxid = parts.at(-1)?.snapshots.at(-1)?.zxid ?? 0
-    const newestLog = parts.at(-1)?.logs.at(-1)
+    const newestZxid = segments.at(-1)?.snapshots.at(-1)?.zxid ?? 0
+    const newestLog = segments.at(-1)?.logs.at(-1)
     // The newest log was taken for the open one. If it ends before the newest snapshot, that one may have been deleted.
     if (findsGaps && newestLog !== undefined && end?.zxid === ZXID_MAX - 1)
       end = yield* this.readUpTo(newestLog, newestZxid, true)

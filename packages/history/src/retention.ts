@@ -10,7 +10,7 @@ import { directoryOf, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { isPlausibleSnapshotJob } from '@tskeeper/storage/snapshot/snapshot-format'
 import { recordedEndOf } from '@tskeeper/storage/snapshot/snapshot-tail'
-import { historyPartsJob } from './history-parts.ts'
+import { historyPartsJob } from './history-segments.ts'
 import { firstInLog } from './log-times.ts'
 import type { HistoryPoint } from './moment.ts'
 
@@ -134,20 +134,23 @@ function* logAt(disk: Disk, logs: readonly StoredFile[], timeMs: number): DiskJo
  * The age up to which earlier parts must stay, in hours. It exceeds `retainHours` while the last write before the period is in such
  * a part, because a time is resolved to that write.
  */
-export function earlierPartHours(store: Omit<HistoryStore, 'logger'>, retainHours: number): number {
-  return runNow(findPartHours(store, retainHours))
+export function segmentRetentionHours(store: Omit<HistoryStore, 'logger'>, retainHours: number): number {
+  return runNow(findSegmentRetentionHours(store, retainHours))
 }
 
-export function* findPartHours({ disk, directories, clock }: Omit<HistoryStore, 'logger'>, retainHours: number): DiskJob<number> {
-  const parts = retainHours > 0 ? yield* asOneCall(historyPartsJob({ disk, ...directories, journalDirectories: [] })) : []
-  if (parts.length < 2) return retainHours
+export function* findSegmentRetentionHours(
+  { disk, directories, clock }: Omit<HistoryStore, 'logger'>,
+  retainHours: number,
+): DiskJob<number> {
+  const segments = retainHours > 0 ? yield* asOneCall(historyPartsJob({ disk, ...directories, journalDirectories: [] })) : []
+  if (segments.length < 2) return retainHours
   const nowMs = clock.nowMs()
   const first = yield* logAt(
     disk,
-    parts.flatMap(({ logs }) => logs),
+    segments.flatMap(({ logs }) => logs),
     nowMs - retainHours * HOUR_MS,
   )
-  const isInEarlierPart = first !== null && first.zxid <= (parts.at(-2)?.lastZxid ?? 0)
+  const isInEarlierSegment = first !== null && first.zxid <= (segments.at(-2)?.lastZxid ?? 0)
   // The name of a folder has whole seconds.
-  return isInEarlierPart ? (nowMs - first.timeMs + 1000) / HOUR_MS : retainHours
+  return isInEarlierSegment ? (nowMs - first.timeMs + 1000) / HOUR_MS : retainHours
 }

@@ -2,7 +2,7 @@
 // leader's snapshot left a gap in between, all nodes of the subtree are compared.
 
 import { type Acl, childPath, parentPath } from '@tskeeper/protocol/server'
-import { historyParts } from './history-parts.ts'
+import { historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
 import type { Moment } from './moment.ts'
 import { NodeHistory } from './node-history.ts'
@@ -46,7 +46,7 @@ export async function compareMoments(
   let tree = await PastTree.open(source, from)
   const until = to && { zxid: zxidOf(source, to) }
   const untilZxid = until?.zxid ?? Number.POSITIVE_INFINITY
-  const isAcrossGap = historyParts(source).some(({ lastZxid }) => tree.zxid <= lastZxid && lastZxid < untilZxid)
+  const isAcrossGap = historySegments(source).some(({ lastZxid }) => tree.zxid <= lastZxid && lastZxid < untilZxid)
   const paths = isAcrossGap ? pathsBelow(tree, path) : touchedPaths(source, path, tree, until)
   const before = new Map([...paths].map((each) => [each, tree.node(each)]))
   const first = isAcrossGap

@@ -83,13 +83,13 @@ export class LongTransaction {
   private *applyMulti(timeMs: number): Steps<number> {
     const { multi, appliedZxid } = this.database
     const count = multi.begin(true)
-    if (!multi.hasFailed) yield* this.collectPartPaths(count)
+    if (!multi.hasFailed) yield* this.collectOpPaths(count)
     do yield
     while (multi.advance(changesPerStep(this.tree), appliedZxid, timeMs))
     return multi.code
   }
 
-  private *collectPartPaths(count: number): Steps {
+  private *collectOpPaths(count: number): Steps {
     const { reader, tree } = this
     const begin = reader.position
     const step = changesPerStep(tree)

@@ -8,7 +8,7 @@ import type { ChangeApplier } from './change-applier.ts'
  * A part of a multi that the log records with another type than the client's `op`, which decides the form of its result. A create2
  * is logged as create, and a `KeeperOp` as create, delete or check.
  */
-export interface AskedPart {
+export interface RequestedOp {
   readonly index: number
   readonly op: number
 }
@@ -17,7 +17,7 @@ export class MultiApplier {
   /** The buffer for the results, or null if no client needs them. */
   results: ByteWriter | null = null
   /** In ascending order; null if there are none. */
-  askedParts: readonly AskedPart[] | null = null
+  requestedOps: readonly RequestedOp[] | null = null
   /** The first error of the parts so far. */
   code: number = ErrorCode.OK
   private readonly changes: ChangeApplier
@@ -25,8 +25,8 @@ export class MultiApplier {
   private readonly nodes: NodeTable
   private count = 0
   private next = 0
-  private failedPart = -1
-  private askedCount = 0
+  private failedOp = -1
+  private requestedCount = 0
 
   constructor(changes: ChangeApplier, nodes: NodeTable) {
     this.changes = changes
@@ -38,18 +38,18 @@ export class MultiApplier {
   begin(mayHaveFailed: boolean): number {
     this.count = Math.max(this.reader.readCount(8), 0)
     this.next = 0
-    this.askedCount = 0
+    this.requestedCount = 0
     this.code = ErrorCode.OK
-    this.failedPart = mayHaveFailed ? this.findFailedPart() : -1
+    this.failedOp = mayHaveFailed ? this.findFailedOp() : -1
     return this.count
   }
 
   get hasFailed(): boolean {
-    return this.failedPart >= 0
+    return this.failedOp >= 0
   }
 
   /** The index of the first error part, or -1. */
-  private findFailedPart(): number {
+  private findFailedOp(): number {
     const { reader, count } = this
     const begin = reader.position
     let index = 0
@@ -61,38 +61,38 @@ export class MultiApplier {
   /** Applies at most `countMax` parts. Returns true if parts are left. */
   advance(countMax: number, zxid: number, timeMs: number): boolean {
     const to = Math.min(this.next + countMax, this.count)
-    if (this.hasFailed) this.skipParts(to)
-    else this.applyParts(to, zxid, timeMs)
+    if (this.hasFailed) this.skipOps(to)
+    else this.applyOps(to, zxid, timeMs)
     this.next = to
     return to < this.count
   }
 
-  private applyParts(to: number, zxid: number, timeMs: number): void {
-    const { reader, changes, results, askedParts } = this
+  private applyOps(to: number, zxid: number, timeMs: number): void {
+    const { reader, changes, results, requestedOps } = this
     const outerEnd = reader.end
     for (let i = this.next; i < to; i++) {
       const type = reader.readInt()
       reader.readSlice()
-      const partEnd = reader.sliceStart + Math.max(reader.sliceLength, 0)
+      const opEnd = reader.sliceStart + Math.max(reader.sliceLength, 0)
       reader.position = reader.sliceStart
-      reader.end = partEnd
-      const code = changes.apply(type, zxid, timeMs, partEnd)
+      reader.end = opEnd
+      const code = changes.apply(type, zxid, timeMs, opEnd)
       if (this.code === ErrorCode.OK) this.code = code
-      reader.position = partEnd
+      reader.position = opEnd
       reader.end = outerEnd
-      const asked = askedParts?.[this.askedCount]
-      if (asked?.index === i) this.askedCount++
+      const asked = requestedOps?.[this.requestedCount]
+      if (asked?.index === i) this.requestedCount++
       if (results !== null) this.writeResult(results, asked?.index === i ? asked.op : type, code)
     }
   }
 
-  private skipParts(to: number): void {
+  private skipOps(to: number): void {
     const { reader, results } = this
     for (let i = this.next; i < to; i++) {
       reader.readInt()
       reader.readSlice()
       let code: number = ErrorCode.OK
-      if (i >= this.failedPart) {
+      if (i >= this.failedOp) {
         if (reader.sliceLength < 4) throw new DecodeError('a failed part of a multi has no error code', reader.sliceStart)
         code = reader.view.getInt32(reader.sliceStart)
       }

@@ -9,13 +9,13 @@ import {
   Op,
 } from '@tskeeper/protocol/server'
 import { ACL_BYTES_MIN } from '../acl/acl-bytes.ts'
-import type { AskedPart } from '../database/multi-applier.ts'
+import type { RequestedOp } from '../database/multi-applier.ts'
 import { STAT_BYTES } from '../nodes/node-fields.ts'
 
 /** Up to this size, the number of parts is estimated from the length alone. */
 const ESTIMATED_BYTES_MAX = 4096
 /** The size of a delete part with a short path. */
-const SHORT_PART_BYTES = 32
+const SHORT_OP_BYTES = 32
 const ALWAYS = (): boolean => true
 
 /**
@@ -23,29 +23,29 @@ const ALWAYS = (): boolean => true
  * operation that a multi cannot contain, a null in place of a required value, or invalid create flags. Throws `DecodeError` if
  * the input ends early. `mayUseKeeper` is asked at each part with a `KeeperOp` other than `checkStat`.
  */
-export function countMultiParts(input: ByteReader, mayUseKeeper: () => boolean = ALWAYS): number {
+export function countMultiOps(input: ByteReader, mayUseKeeper: () => boolean = ALWAYS): number {
   for (let count = 0; ; count++) {
     const type = input.readInt()
     const isDone = input.readBoolean()
     input.readInt()
     if (isDone) return count
-    if (!skipPart(type, input) || (isKeeperWrite(type) && type !== KeeperOp.checkStat && !mayUseKeeper())) return -1
+    if (!skipMultiOp(type, input) || (isKeeperWrite(type) && type !== KeeperOp.checkStat && !mayUseKeeper())) return -1
   }
 }
 
 /** Estimates the number of a multi's parts. Returns 0 for a long multi that is malformed. Does not move `input`. */
-export function estimateMultiParts(input: ByteReader): number {
+export function estimateMultiOps(input: ByteReader): number {
   const length = input.remaining()
-  if (length <= ESTIMATED_BYTES_MAX) return Math.ceil(length / SHORT_PART_BYTES)
-  return Math.max(peek(input, countMultiParts) ?? 0, 0)
+  if (length <= ESTIMATED_BYTES_MAX) return Math.ceil(length / SHORT_OP_BYTES)
+  return Math.max(peek(input, countMultiOps) ?? 0, 0)
 }
 
 /** The parts of a multi that the log records with another type. Null if there are none, or if the multi is malformed. Does not move `input`. */
-export function askedPartsOf(input: ByteReader): readonly AskedPart[] | null {
-  return peek(input, findAskedParts)
+export function requestedOpsOf(input: ByteReader): readonly RequestedOp[] | null {
+  return peek(input, findRequestedOps)
 }
 
-export function isLoggedAsOther(type: number): boolean {
+export function isLoggedAsOtherType(type: number): boolean {
   return type === Op.create2 || isKeeperWrite(type)
 }
 
@@ -53,8 +53,8 @@ export function isLoggedAsOther(type: number): boolean {
  * The index of the first part that creates an ephemeral node; -1 if none does, or if the multi is malformed. Does not move
  * `input`.
  */
-export function firstEphemeralPartOf(input: ByteReader): number {
-  return peek(input, () => findParts(input, isEphemeralCreate))?.[0]?.index ?? -1
+export function firstEphemeralOpIndex(input: ByteReader): number {
+  return peek(input, () => findOps(input, isEphemeralCreate))?.[0]?.index ?? -1
 }
 
 /** The reader is just past the part. A create record ends with its flags. */
@@ -77,18 +77,18 @@ function peek<Result>(input: ByteReader, read: (input: ByteReader) => Result): R
   }
 }
 
-function findAskedParts(input: ByteReader): readonly AskedPart[] | null {
-  return findParts(input, isLoggedAsOther)
+function findRequestedOps(input: ByteReader): readonly RequestedOp[] | null {
+  return findOps(input, isLoggedAsOtherType)
 }
 
-function findParts(input: ByteReader, isWanted: (type: number, input: ByteReader) => boolean): readonly AskedPart[] | null {
-  let found: AskedPart[] | null = null
+function findOps(input: ByteReader, isWanted: (type: number, input: ByteReader) => boolean): readonly RequestedOp[] | null {
+  let found: RequestedOp[] | null = null
   for (let index = 0; ; index++) {
     const type = input.readInt()
     const isDone = input.readBoolean()
     input.readInt()
     if (isDone) return found
-    if (!skipPart(type, input)) return null
+    if (!skipMultiOp(type, input)) return null
     if (!isWanted(type, input)) continue
     found ??= []
     found.push({ index, op: type })
@@ -96,7 +96,7 @@ function findParts(input: ByteReader, isWanted: (type: number, input: ByteReader
 }
 
 /** Moves past the record of one part. Returns false if it is malformed. */
-export function skipPart(type: number, input: ByteReader): boolean {
+export function skipMultiOp(type: number, input: ByteReader): boolean {
   if (input.readSlice() < 0) return false
   switch (type) {
     case Op.create:

@@ -13,21 +13,21 @@ import {
 } from '@tskeeper/protocol/server'
 import { readAclList, skipOpenAcl } from '../acl/acl-bytes.ts'
 import { hasScheme } from '../acl/auth-id.ts'
-import type { AskedPart } from '../database/multi-applier.ts'
+import type { RequestedOp } from '../database/multi-applier.ts'
 import type { Steps } from '../lib/steps.ts'
 import type { ChangePreparer } from './change-preparer.ts'
 import { KEEPER_CLIENT, type KeeperPreparer } from './keeper/keeper-preparer.ts'
-import { countMultiParts, isLoggedAsOther } from './multi-layout.ts'
+import { countMultiOps, isLoggedAsOtherType } from './multi-layout.ts'
 
 export class MultiPreparer {
   private readonly changes: ChangePreparer
   private readonly keeper: KeeperPreparer
   /** The parts of the last multi that are logged with another type, or null. */
-  askedParts: AskedPart[] | null = null
+  requestedOps: RequestedOp[] | null = null
 
   // The following fields describe the multi that is being prepared.
-  private partCount = 0
-  private partsStart = 0
+  private opCount = 0
+  private opsStart = 0
   private goodCount = 0
   /** The error code of the part that was prepared last. */
   private code: number = ErrorCode.OK
@@ -43,7 +43,7 @@ export class MultiPreparer {
   /** Reads a multi request and writes its transaction record. A failed part and all parts after it are written as errors. */
   write(input: ByteReader, out: ByteWriter): number {
     if (!this.begin(input, out)) return ErrorCode.MARSHALLING_ERROR
-    this.advance(this.partCount, input, out)
+    this.advance(this.opCount, input, out)
     if (this.code !== ErrorCode.OK) this.changes.view.undoMulti()
     return this.end(out)
   }
@@ -65,26 +65,26 @@ export class MultiPreparer {
   /** Returns false if the multi is malformed. */
   private begin(input: ByteReader, out: ByteWriter): boolean {
     const begin = input.position
-    this.partCount = countMultiParts(input, this.mayUseKeeper)
-    if (this.partCount < 0) return false
+    this.opCount = countMultiOps(input, this.mayUseKeeper)
+    if (this.opCount < 0) return false
     input.position = begin
-    this.askedParts = null
+    this.requestedOps = null
     this.goodCount = 0
     this.code = ErrorCode.OK
-    out.writeInt(this.partCount)
-    this.partsStart = out.position
+    out.writeInt(this.opCount)
+    this.opsStart = out.position
     this.changes.view.beginMulti()
     return true
   }
 
   /** Prepares at most `countMax` parts. Returns false after the last part or a failed one. */
   private advance(countMax: number, input: ByteReader, out: ByteWriter): boolean {
-    const to = Math.min(this.goodCount + countMax, this.partCount)
+    const to = Math.min(this.goodCount + countMax, this.opCount)
     for (; this.goodCount < to; this.goodCount++) {
-      this.code = this.preparePart(this.goodCount, input, out)
+      this.code = this.prepareOp(this.goodCount, input, out)
       if (this.code !== ErrorCode.OK) return false
     }
-    return to < this.partCount
+    return to < this.opCount
   }
 
   private end(out: ByteWriter): number {
@@ -95,21 +95,21 @@ export class MultiPreparer {
 
   /** Appends errors for the failed part and for the parts after it. */
   private writeFailure(out: ByteWriter): number {
-    const { partsStart, goodCount: failedPart, code, partCount } = this
+    const { opsStart, goodCount: failedOp, code, opCount } = this
     this.changes.hints.clear()
-    if (!this.changes.hasCapacity(out, ERROR_PART_BYTES * (partCount - failedPart))) {
+    if (!this.changes.hasCapacity(out, ERROR_OP_BYTES * (opCount - failedOp))) {
       // Only readers of the log would see the successful parts. Replace them with error parts, which are shorter and give the
       // client the same results.
-      out.position = partsStart
-      for (let i = 0; i < failedPart; i++) writeErrorPart(out, ErrorCode.OK)
+      out.position = opsStart
+      for (let i = 0; i < failedOp; i++) writeErrorOp(out, ErrorCode.OK)
     }
-    writeErrorPart(out, code)
-    for (let i = failedPart + 1; i < partCount; i++) writeErrorPart(out, ErrorCode.RUNTIME_INCONSISTENCY)
+    writeErrorOp(out, code)
+    for (let i = failedOp + 1; i < opCount; i++) writeErrorOp(out, ErrorCode.RUNTIME_INCONSISTENCY)
     return this.changes.fits(out) ? ErrorCode.OK : ErrorCode.MARSHALLING_ERROR
   }
 
   /** Writes one part: its type, then its record as a buffer. Writes nothing if the part fails. Returns the error code. */
-  private preparePart(index: number, input: ByteReader, out: ByteWriter): number {
+  private prepareOp(index: number, input: ByteReader, out: ByteWriter): number {
     const { changes } = this
     const op = input.readInt()
     input.readBoolean()
@@ -127,22 +127,22 @@ export class MultiPreparer {
       code = this.keeper.write(op, input, out)
       type = this.keeper.type
     } else {
-      type = typeOfCreatePart(op, input)
+      type = typeOfCreateOp(op, input)
       code = changes.writeCreate(op, type, input, out)
     }
     if (code !== ErrorCode.OK) {
       out.position = start
       return code
     }
-    if (isLoggedAsOther(op)) this.noteAsked({ index, op })
+    if (isLoggedAsOtherType(op)) this.recordRequestedOp({ index, op })
     out.view.setInt32(start, type)
     out.view.setInt32(start + 4, out.position - recordStart)
     return ErrorCode.OK
   }
 
-  private noteAsked(part: AskedPart): void {
-    this.askedParts ??= []
-    this.askedParts.push(part)
+  private recordRequestedOp(part: RequestedOp): void {
+    this.requestedOps ??= []
+    this.requestedOps.push(part)
   }
 }
 
@@ -151,7 +151,7 @@ export class MultiPreparer {
  * without TTL flags is a plain create. A create2 is logged as create, because Apache's 3.8 cannot replay a multi with a create2
  * part.
  */
-function typeOfCreatePart(op: number, input: ByteReader): number {
+function typeOfCreateOp(op: number, input: ByteReader): number {
   const begin = input.position
   input.readSlice()
   input.readSlice()
@@ -163,10 +163,10 @@ function typeOfCreatePart(op: number, input: ByteReader): number {
   return op === Op.createTTL && isCreateMode(flags) && !isTtlMode(flags) ? Op.create : op
 }
 
-/** The size of the part that `writeErrorPart` writes. */
-const ERROR_PART_BYTES = 12
+/** The size of the part that `writeErrorOp` writes. */
+const ERROR_OP_BYTES = 12
 
-function writeErrorPart(out: ByteWriter, code: number): void {
+function writeErrorOp(out: ByteWriter, code: number): void {
   out.writeInt(Op.error)
   out.writeInt(4)
   out.writeInt(code)

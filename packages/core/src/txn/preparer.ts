@@ -21,7 +21,7 @@ import {
 } from '@tskeeper/protocol/server'
 import { CONFIG_NODE_VERSION, type Database } from '../database/database.ts'
 import { changesPerStep } from '../database/long-transaction.ts'
-import type { AskedPart } from '../database/multi-applier.ts'
+import type { RequestedOp } from '../database/multi-applier.ts'
 import { byteAreaOf } from '../lib/byte-area.ts'
 import { type Steps } from '../lib/steps.ts'
 import { formatMembership } from '../membership/membership.ts'
@@ -64,8 +64,8 @@ export class Preparer {
   }
 
   /** The parts of the last multi that are logged with another type, or null. */
-  get askedParts(): readonly AskedPart[] | null {
-    return this.multis.askedParts
+  get requestedOps(): readonly RequestedOp[] | null {
+    return this.multis.requestedOps
   }
 
   /** The number of ACL entries that `auth` and inheritance have added to requests since the last call. */

@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter, DecodeError, type MultiPart, Op, writeMultiRequest } from '@tskeeper/protocol/server'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { askedPartsOf, countMultiParts } from '../../src/txn/multi-layout.ts'
+import { countMultiOps, requestedOpsOf } from '../../src/txn/multi-layout.ts'
 import { openAcl } from './workbench.ts'
 
 const path = fc.string({ maxLength: 12 })
@@ -31,7 +31,7 @@ test('the parts of any multi are counted, up to its end header', () => {
     fc.property(fc.array(part, { maxLength: 8 }), (parts) => {
       const bytes = encoded(parts)
       const input = new ByteReader(Uint8Array.of(...bytes, 1, 2, 3))
-      expect(countMultiParts(input)).toBe(parts.length)
+      expect(countMultiOps(input)).toBe(parts.length)
       expect(input.position).toBe(bytes.length)
     }),
   )
@@ -41,7 +41,7 @@ test('a multi that is truncated at any point is detected', () => {
   fc.assert(
     fc.property(fc.array(part, { maxLength: 4 }), fc.nat(), (parts, cut) => {
       const bytes = encoded(parts)
-      expect(() => countMultiParts(new ByteReader(bytes.subarray(0, cut % bytes.length)))).toThrow(DecodeError)
+      expect(() => countMultiOps(new ByteReader(bytes.subarray(0, cut % bytes.length)))).toThrow(DecodeError)
     }),
   )
 })
@@ -51,7 +51,7 @@ test('the create2 parts of any multi are found, and the reader stays where it wa
     fc.property(fc.array(part, { maxLength: 8 }), (parts) => {
       const input = new ByteReader(encoded(parts))
       const indexes = parts.flatMap(({ op }, index) => (op === Op.create2 ? [{ index, op }] : []))
-      expect(askedPartsOf(input)).toEqual(indexes.length === 0 ? null : indexes)
+      expect(requestedOpsOf(input)).toEqual(indexes.length === 0 ? null : indexes)
       expect(input.position).toBe(0)
     }),
   )
@@ -60,7 +60,7 @@ test('the create2 parts of any multi are found, and the reader stays where it wa
 test('a malformed multi has no create2 parts', () => {
   const create2 = encoded([{ op: Op.create2, request: { path: '/a', data: null, acl: openAcl, flags: 0 } }])
   const withoutEnd = new ByteReader(create2.subarray(0, create2.length - 9))
-  expect(askedPartsOf(withoutEnd)).toBeNull()
+  expect(requestedOpsOf(withoutEnd)).toBeNull()
   expect(withoutEnd.position).toBe(0)
 })
 
@@ -68,7 +68,7 @@ test('arbitrary bytes give a count, -1 or a decode error', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => {
       try {
-        expect(countMultiParts(new ByteReader(bytes))).toBeGreaterThanOrEqual(-1)
+        expect(countMultiOps(new ByteReader(bytes))).toBeGreaterThanOrEqual(-1)
       } catch (error) {
         expect(error).toBeInstanceOf(DecodeError)
       }

@@ -11,7 +11,7 @@ import {
   writeMultiHeader,
 } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import type { AskedPart } from '../../src/database/multi-applier.ts'
+import type { RequestedOp } from '../../src/database/multi-applier.ts'
 import { describeDatabase, expectSound } from '../tree/tree-description.ts'
 import { bytesOf, codesOf, openAcl, type Prepared, transactionOf, Workbench } from './workbench.ts'
 
@@ -34,11 +34,11 @@ const check = (path: string, version = -1): MultiPart => ({ op: Op.check, reques
 function resultsOf(
   bench: Workbench,
   prepared: Prepared,
-  askedParts: readonly AskedPart[] | null = null,
+  askedParts: readonly RequestedOp[] | null = null,
 ): ReturnType<typeof readMultiResponse> {
   const out = new ByteWriter()
   bench.database.multi.results = out
-  bench.database.multi.askedParts = askedParts
+  bench.database.multi.requestedOps = askedParts
   bench.apply(prepared)
   bench.database.multi.results = null
   writeMultiHeader(out, { type: -1, done: true, err: -1 })
@@ -122,8 +122,8 @@ test('a create2 part returns the Stat as it was right after that part, although 
     create('/box', CreateMode.container, Op.create2),
     create('/last', CreateMode.persistent, Op.create2),
   )
-  expect(bench.preparer.askedParts).toEqual([1, 2, 4, 5].map((index) => ({ index, op: Op.create2 })))
-  const results = resultsOf(bench, multi, bench.preparer.askedParts)
+  expect(bench.preparer.requestedOps).toEqual([1, 2, 4, 5].map((index) => ({ index, op: Op.create2 })))
+  const results = resultsOf(bench, multi, bench.preparer.requestedOps)
   const { create: plain, create2, setData } = Op
   expect(results.map(({ op }) => op)).toEqual([plain, create2, create2, setData, create2, create2])
   // The Stat is from before the later parts that add a child and set the data.
@@ -135,9 +135,9 @@ test('a create2 part returns the Stat as it was right after that part, although 
 test('the create2 parts of one multi do not carry over to the next', () => {
   const bench = new Workbench()
   bench.multi(create('/a', CreateMode.persistent, Op.create2), create('/b'))
-  expect(bench.preparer.askedParts).toEqual([{ index: 0, op: Op.create2 }])
+  expect(bench.preparer.requestedOps).toEqual([{ index: 0, op: Op.create2 }])
   bench.multi(create('/c'))
-  expect(bench.preparer.askedParts).toBeNull()
+  expect(bench.preparer.requestedOps).toBeNull()
 })
 
 test('an empty multi succeeds, takes a zxid and has no results', () => {

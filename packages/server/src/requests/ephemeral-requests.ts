@@ -1,6 +1,6 @@
 // Detects and refuses requests that would create ephemeral nodes, which local sessions cannot own.
 
-import { countMultiParts, firstEphemeralPartOf } from '@tskeeper/core'
+import { countMultiOps, firstEphemeralOpIndex } from '@tskeeper/core'
 import {
   type ByteReader,
   type ByteWriter,
@@ -19,7 +19,7 @@ import {
 export function makesEphemeral(op: number, input: ByteReader): boolean {
   if (standsFor(op) !== Op.create && op !== Op.create2 && op !== Op.multi) return false
   try {
-    if (op === Op.multi) return firstEphemeralPartOf(input) >= 0
+    if (op === Op.multi) return firstEphemeralOpIndex(input) >= 0
     return isEphemeral(readCreateRequest(input).flags)
   } catch (error) {
     if (error instanceof DecodeError) return false
@@ -30,8 +30,8 @@ export function makesEphemeral(op: number, input: ByteReader): boolean {
 /** Writes the reply body that refuses such a request, and returns the error code for the reply header. */
 export function refuseEphemeral(op: number, input: ByteReader, out: ByteWriter): number {
   if (op !== Op.multi) return ErrorCode.EPHEMERAL_ON_LOCAL_SESSION
-  const refused = firstEphemeralPartOf(input)
-  const results = Array.from({ length: countMultiParts(input) }, (_, index): MultiResult => {
+  const refused = firstEphemeralOpIndex(input)
+  const results = Array.from({ length: countMultiOps(input) }, (_, index): MultiResult => {
     if (index < refused) return { op: Op.error, response: { err: ErrorCode.OK } }
     return {
       op: Op.error,

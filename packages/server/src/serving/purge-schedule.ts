@@ -1,7 +1,7 @@
 // Deletes old files at the start and then periodically, if autopurge is enabled. A purge chooses its files first and removes them one
 // by one, so it must end as soon as the history changes: its choice may then include files that a start needs.
 
-import { findPartHours, findRetained } from '@tskeeper/history/retention'
+import { findRetained, findSegmentRetentionHours } from '@tskeeper/history/retention'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findSurplus, removeSurplus } from '@tskeeper/storage/directory/purge'
@@ -86,7 +86,7 @@ export class PurgeSchedule {
       const surplus = yield* findSurplus({ ...store, ...directories, retainCount: config.autopurgeSnapRetainCount })
       const spared = config.historyRetainHours > 0 ? yield* findRetained(retention, surplus) : undefined
       const { failed } = yield* removeSurplus(store, surplus, spared)
-      const historyRetainHours = yield* findPartHours(store, config.historyRetainHours)
+      const historyRetainHours = yield* findSegmentRetentionHours(store, config.historyRetainHours)
       yield* removeExpiredFolders({ ...store, retainDays: config.setAsideRetainDays, historyRetainHours })
       if (failed[0] !== undefined) throw failed[0].error
       metrics.backgroundTasks.succeeded('purge', logger)

@@ -5,13 +5,13 @@
 // A pipeline calls it after each batch, and an extra call is harmless.
 
 import {
-  type AskedPart,
   byteAreaOf,
   type ChangeHints,
   changeCountOf,
   changesPerStep,
   type Database,
   isLong,
+  type RequestedOp,
   type Steps,
 } from '@tskeeper/core'
 import { assert } from '@tskeeper/protocol/basics'
@@ -41,7 +41,7 @@ export class CommittedTransaction implements ReplyContext {
   xid = 0
   arrivedMs = 0
   /** The parts of a multi that are logged with another type; null if there are none. */
-  requestedOps: readonly AskedPart[] | null = null
+  requestedOps: readonly RequestedOp[] | null = null
 }
 
 export interface CommitStageDeps {
@@ -134,12 +134,12 @@ export class CommitStage {
   }
 
   /** Tells the database whether to keep the results of a multi for its reply. */
-  private expectResults(isAnswered: boolean, requestedOps: readonly AskedPart[] | null): void {
+  private expectResults(isAnswered: boolean, requestedOps: readonly RequestedOp[] | null): void {
     const { multi } = this.deps.database
     const { multiResults } = this.replies
     if (isAnswered) multiResults.reset()
     multi.results = isAnswered ? multiResults : null
-    multi.askedParts = requestedOps
+    multi.requestedOps = requestedOps
   }
 
   private applyAtOnce({ bytes, view, start, end, hints, firstHint, hintEnd }: CommittedTransaction): void {

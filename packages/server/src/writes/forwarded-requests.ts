@@ -2,9 +2,9 @@
 // roles, which supply only the `RequestSender`. `UnansweredRequests` decides which transaction answers a write, and when it is sent again.
 
 import {
-  type AskedPart,
-  askedPartsOf,
   type Identity,
+  type RequestedOp,
+  requestedOpsOf,
   type Session,
   type UnansweredRequest,
   UnansweredRequests,
@@ -53,7 +53,7 @@ export interface ForwardedRequest extends SentRequest, UnansweredRequest {
   /** The body of the reply to a sync, or to a refused write, which is queued with the syncs. Null for other writes. */
   echo: Uint8Array | null
   /** The parts of an answered multi that the leader has logged with another type, or null. */
-  requestedOps: readonly AskedPart[] | null
+  requestedOps: readonly RequestedOp[] | null
 }
 
 type RequestFacts = Pick<RequestCursor, 'sessionId' | 'xid' | 'op' | 'arrivedMs'>
@@ -213,7 +213,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
   takeAnswered(view: DataView, start: number): ForwardedRequest | null {
     const write = this.unanswered.applyWrite(view, start)
     if (write === null) return null
-    if (write.op === Op.multi) write.requestedOps = askedPartsOf(this.cursorAt(write).record)
+    if (write.op === Op.multi) write.requestedOps = requestedOpsOf(this.cursorAt(write).record)
     return this.unanswered.takeOldest()
   }
 

@@ -4,7 +4,7 @@
 import {
   changeCountOf,
   type DataTree,
-  estimateMultiParts,
+  estimateMultiOps,
   finishSteps,
   isLong,
   ownedCountOf,
@@ -72,7 +72,7 @@ export class PrepareStage {
   }
 
   private hasManyOps({ record }: RequestCursor): boolean {
-    return isLong(this.tree, record.remaining() / OP_BYTES_MIN) && isLong(this.tree, estimateMultiParts(record))
+    return isLong(this.tree, record.remaining() / OP_BYTES_MIN) && isLong(this.tree, estimateMultiOps(record))
   }
 
   private requestLater(connection: ClientConnection | null, request: RequestCursor, isLongMulti: boolean): void {
@@ -172,7 +172,7 @@ export class PrepareStage {
   }
 
   private recordRequestedOps(): void {
-    const ops = this.preparer.askedParts
+    const ops = this.preparer.requestedOps
     if (ops !== null) this.gathering.recordRequestedOps(ops)
   }
 

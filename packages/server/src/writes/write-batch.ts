@@ -1,4 +1,4 @@
-import { type AskedPart, ChangeHints, type QuorumVerifier } from '@tskeeper/core'
+import { ChangeHints, type QuorumVerifier, type RequestedOp } from '@tskeeper/core'
 import { assert } from '@tskeeper/protocol/basics'
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { pathOf } from '@tskeeper/storage/log/transaction-fields'
@@ -28,8 +28,8 @@ export class WriteBatch {
   /** The nodes that the preparer has looked up for all writes. `hintEnds` tells where the hints of each write end. */
   readonly hints: ChangeHints = new ChangeHints()
   readonly hintEnds: number[] = []
-  /** The `AskedPart`s of each multi, by its index in the batch. Has entries only for multis from local clients that have any. */
-  private readonly requestedOps = new Map<number, readonly AskedPart[]>()
+  /** The `RequestedOp`s of each multi, by its index in the batch. Has entries only for multis from local clients that have any. */
+  private readonly requestedOps = new Map<number, readonly RequestedOp[]>()
   firstZxid = 0
   lastZxid = 0
   /** The monotonic time at which the batch was proposed. */
@@ -70,7 +70,7 @@ export class WriteBatch {
   }
 
   /** Records these parts for the multi that was added last. */
-  recordRequestedOps(requested: readonly AskedPart[]): void {
+  recordRequestedOps(requested: readonly RequestedOp[]): void {
     this.requestedOps.set(this.count - 1, requested)
   }
 

@@ -12,7 +12,7 @@ const WRITES = "Keeper's writes equal the model"
 const TRANSACTION_HEADER_BYTES = 32
 
 /** A request, or a part of one. It has the fields of all operations, and each operation uses some of them. */
-export interface Part {
+export interface KeeperOperation {
   readonly type: number
   readonly path: string
   readonly data: string
@@ -29,7 +29,7 @@ export interface Part {
 /** The operation `op` with its only part, or a multi or multiRead. */
 export interface KeeperRequest {
   readonly op: number
-  readonly parts: readonly Part[]
+  readonly parts: readonly KeeperOperation[]
 }
 
 /** The answer to a part. Children are sorted by name. */
@@ -77,7 +77,7 @@ export class KeeperModel {
     const { op, parts } = request
     const write = this.writes.get(`${sessionId} ${xid}`)
     if (!write?.due && REFUSALS.has(results[0]?.code ?? ErrorCode.OK)) return
-    const read = (part: Part): Result => ({
+    const read = (part: KeeperOperation): Result => ({
       ...(op === Op.multiRead && { type: part.type === KeeperOp.filteredList ? Op.getChildren2 : part.type }),
       ...readPart(this.model, part, zxid),
     })
@@ -93,13 +93,13 @@ export function isRead(op: number): boolean {
   return op === Op.multiRead || op === KeeperOp.filteredList || op === KeeperOp.listWithData
 }
 
-export function hasParts(op: number): boolean {
+export function isMultiOp(op: number): boolean {
   return op === Op.multi || op === Op.multiRead
 }
 
 export function nameOf({ op, parts }: KeeperRequest): string {
   const list = parts.map(({ type, path }) => `${type} ${path}`).join(', ')
-  return hasParts(op) ? `${op} (${list})` : list
+  return isMultiOp(op) ? `${op} (${list})` : list
 }
 
 /** The results and changes of a write, and a copy of the model after it. */
@@ -133,7 +133,7 @@ export function tryWrite(
 }
 
 /** The change that a part makes, or its code if it makes none. */
-function effectOf(model: TreeModel, part: Part): Change | number {
+function effectOf(model: TreeModel, part: KeeperOperation): Change | number {
   const { type, path, data, version } = part
   if (type === Op.create || type === KeeperOp.createIfNotExists) return creationOf(model, part)
   const stat = model.at(path)?.stat
@@ -147,7 +147,7 @@ function effectOf(model: TreeModel, part: Part): Change | number {
   return type === KeeperOp.checkStat && Object.entries(part.stat).some(differs) ? ErrorCode.BAD_VERSION : ErrorCode.OK
 }
 
-function creationOf(model: TreeModel, { type, path, data, mode }: Part): Change | number {
+function creationOf(model: TreeModel, { type, path, data, mode }: KeeperOperation): Change | number {
   // Only 502 is sent with this mode.
   if (mode === CreateMode.persistentSequential) return ErrorCode.BAD_ARGUMENTS
   if (model.at(path) !== null) return type === Op.create ? ErrorCode.NODE_EXISTS : ErrorCode.OK
@@ -158,7 +158,7 @@ function creationOf(model: TreeModel, { type, path, data, mode }: Part): Change 
   return { ...deletion(path), kind: 'create', data, isEphemeral: mode === CreateMode.ephemeral, ttlMs }
 }
 
-function readPart(model: TreeModel, { type, path, filter, wantsStats, wantsData }: Part, zxid: number): Result {
+function readPart(model: TreeModel, { type, path, filter, wantsStats, wantsData }: KeeperOperation, zxid: number): Result {
   const node = model.at(path, zxid)
   if (node === null) return { code: ErrorCode.NO_NODE }
   const found = { code: ErrorCode.OK, stat: node.stat }

@@ -6,7 +6,7 @@ import { Violation } from './violation.ts'
 
 const EVERYWHERE = [Op.create, Op.create2, Op.createContainer, Op.createTTL, Op.delete, Op.setData, Op.error]
 /** The types that Apache's server can read: as the part of a multi, and as a transaction. */
-const PART_TYPES: readonly number[] = [...EVERYWHERE, Op.check]
+const MULTI_OP_TYPES: readonly number[] = [...EVERYWHERE, Op.check]
 const TYPES: readonly number[] = [
   ...EVERYWHERE,
   ...[Op.deleteContainer, Op.setACL, Op.multi, Op.reconfig, Op.createSession, Op.closeSession],
@@ -84,7 +84,7 @@ function readType(reader: ByteReader, allowed: readonly number[]): number {
 function readParts(reader: ByteReader, changes: Change[]): void {
   const count = reader.readInt()
   for (let i = 0; i < count; i++) {
-    const type = readType(reader, PART_TYPES)
+    const type = readType(reader, MULTI_OP_TYPES)
     if (type === Op.error) {
       changes.length = 0
       return

@@ -29,7 +29,7 @@ export const KEEPER: readonly Mutant[] = [
         return code
       },
   ),
-  mutant('reply-of-logged-types', "a multi's reply has the types of its transaction", Preparer, 'askedParts', () => () => null),
+  mutant('reply-of-logged-types', "a multi's reply has the types of its transaction", Preparer, 'requestedOps', () => () => null),
   mutant('list-shows-later-child', 'a sliced list shows later changes of a child', ContentWalk, 'nodeChanging', () => () => {}),
   mutant(
     'parts-ignore-children',

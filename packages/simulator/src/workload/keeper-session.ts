@@ -15,7 +15,7 @@ import {
   writeMultiHeader,
   writeStat,
 } from '@tskeeper/protocol/server'
-import { hasParts, type KeeperRequest, nameOf, type Part, type Result } from '../invariants/keeper-model.ts'
+import { isMultiOp, type KeeperOperation, type KeeperRequest, nameOf, type Result } from '../invariants/keeper-model.ts'
 import { text } from '../invariants/transaction.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 import { NO_SESSION, RawConnection, type RawReply } from './raw-connection.ts'
@@ -61,10 +61,10 @@ export class KeeperSession {
     this.deps.keeper.requested(this.id, xid, request)
     const writeRecord = (out: ByteWriter): void => {
       for (const part of parts) {
-        if (hasParts(op)) writeMultiHeader(out, { type: part.type, done: false, err: -1 })
-        writePart(out, part, !hasParts(op))
+        if (isMultiOp(op)) writeMultiHeader(out, { type: part.type, done: false, err: -1 })
+        writePart(out, part, !isMultiOp(op))
       }
-      if (hasParts(op)) writeMultiHeader(out, { type: -1, done: true, err: -1 })
+      if (isMultiOp(op)) writeMultiHeader(out, { type: -1, done: true, err: -1 })
     }
     return this.connection.sendRequest(op, writeRecord, (reply) => this.check(xid, request, reply))
   }
@@ -89,7 +89,7 @@ function writeFlagsRequest(out: ByteWriter): void {
   out.writeBoolean(false)
 }
 
-function writePart(out: ByteWriter, part: Part, mayWatch: boolean): void {
+function writePart(out: ByteWriter, part: KeeperOperation, mayWatch: boolean): void {
   const { type, path, data, version } = part
   if (type === Op.create || type === KeeperOp.createIfNotExists)
     return writeCreateRequest(out, { path, data: Buffer.from(data), acl: OPEN_ACL, flags: part.mode })
@@ -113,7 +113,7 @@ export const READ_OPTION_COUNTS: ReadonlyMap<number, number> = new Map([
 ])
 
 function readResults(reply: ByteReader, { op, parts }: KeeperRequest): Result[] {
-  if (!hasParts(op)) return [{ code: ErrorCode.OK, ...readBody(reply, op) }]
+  if (!isMultiOp(op)) return [{ code: ErrorCode.OK, ...readBody(reply, op) }]
   const results = parts.map((part): Result => {
     const { type, err } = readMultiHeader(reply)
     if (type === Op.error) return { type, code: reply.readInt() }

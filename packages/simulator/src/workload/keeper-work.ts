@@ -3,7 +3,7 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import { SeededRandom } from '@tskeeper/core'
 import { CreateMode, KeeperOp, Op, Perm, type Stat } from '@tskeeper/protocol/server'
-import { hasParts, isRead, type KeeperRequest, type Part, tryWrite } from '../invariants/keeper-model.ts'
+import { isMultiOp, isRead, type KeeperOperation, type KeeperRequest, tryWrite } from '../invariants/keeper-model.ts'
 import { deletion } from '../invariants/transaction.ts'
 import { parentOf, type Stamp, type TreeModel } from '../invariants/tree-model.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
@@ -14,8 +14,8 @@ const PARENTS = [ROOT, ROOT, `${ROOT}/a`, `${ROOT}/b`]
 const PATHS = ['a', 'b', 'c', 'd', 'a/a', 'a/b', 'b/a', 'b/b'].map((name) => `${ROOT}/${name}`)
 const { checkNotExists, createIfNotExists, checkStat, tryRemove, filteredList, listWithData } = KeeperOp
 const WRITES = [checkNotExists, createIfNotExists, createIfNotExists, checkStat, checkStat, tryRemove, Op.setData]
-const MULTI_PARTS = [...WRITES, ...WRITES, Op.create, Op.delete, Op.check]
-const READ_PARTS = [...READ_OPTION_COUNTS.keys(), listWithData, listWithData]
+const MULTI_OPS = [...WRITES, ...WRITES, Op.create, Op.delete, Op.check]
+const MULTI_READ_OPS = [...READ_OPTION_COUNTS.keys(), listWithData, listWithData]
 const OPS = [...WRITES, Op.multi, Op.multi, Op.multi, filteredList, listWithData, listWithData, Op.multiRead, Op.multiRead]
 const MODES = [CreateMode.persistent, CreateMode.ephemeral]
 const RARE_MODES = [CreateMode.container, CreateMode.container, CreateMode.persistentSequential]
@@ -87,16 +87,16 @@ export class KeeperWork {
       return { op: createIfNotExists, parts: [part] }
     }
     const op = random.pick(OPS)
-    if (!hasParts(op)) return { op, parts: [this.part(random, op, model)] }
-    const parts: Part[] = []
+    if (!isMultiOp(op)) return { op, parts: [this.part(random, op, model)] }
+    const parts: KeeperOperation[] = []
     for (let left = 1 + random.below(5); left > 0; left--) {
-      if (op === Op.multiRead) parts.push(this.part(random, random.pick(READ_PARTS), model))
-      else parts.push(this.part(random, random.pick(MULTI_PARTS), tryWrite(model, stamp, { op, parts }).after))
+      if (op === Op.multiRead) parts.push(this.part(random, random.pick(MULTI_READ_OPS), model))
+      else parts.push(this.part(random, random.pick(MULTI_OPS), tryWrite(model, stamp, { op, parts }).after))
     }
     return { op, parts }
   }
 
-  private part(random: SeededRandom, type: number, model: TreeModel): Part {
+  private part(random: SeededRandom, type: number, model: TreeModel): KeeperOperation {
     const chance = (share: number): boolean => random.next() < share
     const isOnParent = READ_OPTION_COUNTS.has(type) ? chance(0.8) : type === checkStat && chance(0.3)
     const paths = isOnParent ? PARENTS : PATHS

@@ -32,7 +32,7 @@ export interface Continuation {
   readonly historyId: number
 }
 
-export interface EarlierPart extends Continuation {
+export interface EarlierSegment extends Continuation {
   /** The name of the set-aside folder. */
   readonly name: string
   /** The zxid of the snapshot that replaced this part. */
@@ -41,7 +41,7 @@ export interface EarlierPart extends Continuation {
 
 export interface EarlierLineage {
   /** Oldest first. */
-  readonly parts: readonly EarlierPart[]
+  readonly parts: readonly EarlierSegment[]
   /**
    * All set-aside folders that existed when the file was written. Any other folder comes from an older release that replaced the
    * data without updating the file.
@@ -50,7 +50,7 @@ export interface EarlierLineage {
 }
 
 /** The folders that belong to the current lineage, oldest first. Some may have been deleted since. */
-export function* readEarlierParts(disk: Disk, directories: DataDirectories): DiskJob<EarlierPart[]> {
+export function* readEarlierSegments(disk: Disk, directories: DataDirectories): DiskJob<EarlierSegment[]> {
   const text = yield* readTextIfExists(disk, `${directories.snapshotDirectory}/${EARLIER_LINEAGE_FILE}`)
   const earlier = text === null ? null : parse(text)
   if (earlier === null) return []
@@ -64,8 +64,8 @@ export function* readEarlierParts(disk: Disk, directories: DataDirectories): Dis
 function parse(text: string): EarlierLineage | null {
   try {
     const earlier = JSON.parse(text) as EarlierLineage
-    const isPart = ({ lastZxid, resumedZxid }: EarlierPart): boolean => [lastZxid, resumedZxid].every(Number.isSafeInteger)
-    return Array.isArray(earlier.folders) && earlier.parts.every(isPart) ? earlier : null
+    const isSegment = ({ lastZxid, resumedZxid }: EarlierSegment): boolean => [lastZxid, resumedZxid].every(Number.isSafeInteger)
+    return Array.isArray(earlier.folders) && earlier.parts.every(isSegment) ? earlier : null
   } catch {
     // A damaged file only limits how far back queries reach.
     return null

@@ -24,7 +24,7 @@ import { readTextIfExists } from '../disk/read-file.ts'
 import { StartupError } from '../disk/startup-error.ts'
 import type { DataDirectories } from './data-directories.ts'
 import { changeRecords } from './disk-record.ts'
-import { type Continuation, type EarlierLineage, readEarlierParts, writeEarlierLineage } from './earlier-lineage.ts'
+import { type Continuation, type EarlierLineage, readEarlierSegments, writeEarlierLineage } from './earlier-lineage.ts'
 import { isEmptyLineage } from './empty-lineage.ts'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE } from './epoch-files.ts'
 import { LINEAGE_ID_FILE } from './lineage-id.ts'
@@ -95,7 +95,7 @@ export function changeLineage(store: HistoryStore, change: LineageChange): void 
   assert(change.successor === undefined || change.isEmptied !== true, 'a lineage must not be both replaced and emptied')
   const { continuation = null } = change
   // Read the earlier parts before creating the new folder. A folder that is missing from the stored list makes that list invalid.
-  const parts = runNow(readEarlierParts(disk, directories))
+  const parts = runNow(readEarlierSegments(disk, directories))
   // Even an empty tree links the earlier parts to the next one.
   const isLink = continuation !== null && parts.length > 0
   const isEmpty = !isLink && change.cut === undefined && isEmptyLineage(disk, change.snapshots, change.logs)

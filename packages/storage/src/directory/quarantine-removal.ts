@@ -5,7 +5,7 @@ import { DiskError } from '../disk/disk.ts'
 import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
 import { asOneCall } from '../disk/disk-queue.ts'
 import { allocatedBytesOf } from '../disk/free-bytes.ts'
-import { readEarlierParts } from './earlier-lineage.ts'
+import { readEarlierSegments } from './earlier-lineage.ts'
 import { type HistoryStore, pendingQuarantineFolder } from './lineage-change.ts'
 import type { PurgeResult } from './purge.ts'
 import { listLineages, type QuarantinedHistory, quarantineContentsOf } from './quarantine-folder.ts'
@@ -32,7 +32,7 @@ export function removeExpiredHistory(options: ExpiryOptions): PurgeResult {
 
 export function* removeExpiredFolders(options: ExpiryOptions): DiskJob<PurgeResult> {
   const { disk, directories, clock, logger, retainDays, historyRetainHours = 0, onRemove } = options
-  const earlier = new Set((yield* asOneCall(readEarlierParts(disk, directories))).map(({ name }) => name))
+  const earlier = new Set((yield* asOneCall(readEarlierSegments(disk, directories))).map(({ name }) => name))
   const removed: string[] = []
   const failed: { path: string; error: DiskError }[] = []
   for (const history of yield* asOneCall(removable(options))) {

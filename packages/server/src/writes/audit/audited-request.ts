@@ -1,4 +1,4 @@
-import { skipPart } from '@tskeeper/core'
+import { skipMultiOp } from '@tskeeper/core'
 import {
   type Acl,
   ByteReader,
@@ -76,7 +76,7 @@ function* opsOf(input: ByteReader): Generator<AuditedChange | null> {
       const start = input.position
       yield changeOf(standsFor(header.type), input)
       input.position = start
-      if (!skipPart(header.type, input)) return
+      if (!skipMultiOp(header.type, input)) return
     }
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error
