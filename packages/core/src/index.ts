@@ -149,6 +149,16 @@ export { Broadcast } from './zab/broadcast.ts'
 export { COMMITTED_ENTRIES_MIN, CommittedWindow } from './zab/committed-window.ts'
 export { ConfirmationRounds } from './zab/confirmation-rounds.ts'
 export { DiskFence, EMPTY_DISK_WAIT_MS } from './zab/disk-fence.ts'
+export {
+  fingerprintOf,
+  hasRefusedTruncation,
+  type Joining,
+  type LearnerHistory,
+  type LocalFingerprint,
+  type LocalHistoryView,
+  lastHeldUpTo,
+  mayDifferInRoot,
+} from './zab/history-comparison.ts'
 export { JoinedServers } from './zab/joined-servers.ts'
 export { Leader } from './zab/leader.ts'
 export type { LeaderConfigs, LeaderEffects } from './zab/leader-effects.ts'
@@ -158,16 +168,6 @@ export { Learner } from './zab/learner.ts'
 export type { ConfigEffects, LearnerEffects, Revalidation } from './zab/learner-effects.ts'
 export { LearnerSync, type SyncKind, type SyncSink } from './zab/learner-sync.ts'
 export { LifeSigns } from './zab/life-signs.ts'
-export {
-  fingerprintOf,
-  hasRefusedTruncation,
-  type Joining,
-  type LearnerLineage,
-  type LocalFingerprint,
-  type LocalHistoryView,
-  lastHeldUpTo,
-  mayDifferInRoot,
-} from './zab/lineage-marks.ts'
 export { ObserverMaster, type ObserverMasterEffects } from './zab/observer-master.ts'
 export { processReconfig, type ReconfigOutcome } from './zab/process-reconfig.ts'
 export { PromisedDisks } from './zab/promised-disks.ts'

@@ -1,7 +1,7 @@
 // Lists the files that hold a server's history. Each time a member receives a leader's snapshot, a new part begins after a gap.
 
 import { type DataDirectories, locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
-import { readEarlierSegments } from '@tskeeper/storage/directory/earlier-lineage'
+import { readEarlierSegments } from '@tskeeper/storage/directory/earlier-history'
 import { listSetAsideJob } from '@tskeeper/storage/directory/quarantine-folder'
 import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf, LOG_PREFIX, SNAPSHOT_PREFIX, type StoredFile, storedFiles } from '@tskeeper/storage/disk/file-names'

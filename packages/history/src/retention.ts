@@ -1,7 +1,7 @@
 // Selects old files that a purge keeps, so that history queries reach further back than recovery needs.
 
 import { epochOf, isEpochStart, ZXID_MAX } from '@tskeeper/protocol/basics'
-import type { HistoryStore } from '@tskeeper/storage/directory/lineage-change'
+import type { HistoryStore } from '@tskeeper/storage/directory/history-switch'
 import type { SurplusFiles } from '@tskeeper/storage/directory/purge'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'

@@ -154,7 +154,7 @@ test.each([
   expect(client.replies.map(({ err }) => err)).toEqual([ErrorCode.OK])
 })
 
-function historyIdOf(trio: Trio, id: number): string {
+function clusterIdOf(trio: Trio, id: number): string {
   return Buffer.from(trio.node(id).disk.disk.readFile(`${DATA}/historyId`)).toString()
 }
 
@@ -162,7 +162,7 @@ test('a new disk that leads before it has got the id of the history takes it fro
   const trio = await Trio.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
   await trio.openSession(2, 40_000)
   await trio.pass(500)
-  const historyId = historyIdOf(trio, 3)
+  const historyId = clusterIdOf(trio, 3)
   trio.network.cut(serverAddress(3), serverAddress(1))
   await trio.openSession(2, 40_000)
   empty(trio, 2)
@@ -177,7 +177,7 @@ test('a new disk that leads before it has got the id of the history takes it fro
   expect(disk.exists(`${DATA}/historyId`)).toBe(false)
 
   await trio.until(() => trio.node(2).server?.mode === 'leader')
-  expect(historyIdOf(trio, 2)).toBe(historyId)
+  expect(clusterIdOf(trio, 2)).toBe(historyId)
 })
 
 test.each(['a commit without it', 'an approval'])(

@@ -18,7 +18,7 @@ export interface DiskRecord {
   readonly acceptedEpoch: number
   readonly currentEpoch: number
   /** The id that the file of the history id must hold; 0 if any will do. */
-  readonly historyId: number
+  readonly clusterId: number
   /** The server observes without a log, so the disk lacks the history of `currentEpoch`. */
   readonly isUnlogged: boolean
 }
@@ -30,7 +30,7 @@ export const EMPTY_RECORD: DiskRecord = {
   logBegunMs: 0,
   acceptedEpoch: 0,
   currentEpoch: 0,
-  historyId: 0,
+  clusterId: 0,
   isUnlogged: false,
 }
 
@@ -74,7 +74,7 @@ export function recordInForce(copies: readonly DiskRecord[], traces: DiskTraces)
     logBegunMs: Math.max(highest('logBegunMs'), newestLog?.timeMs ?? 0),
     acceptedEpoch: highest('acceptedEpoch'),
     currentEpoch: highest('currentEpoch'),
-    historyId: valid.every(({ historyId }) => historyId === newest.historyId) ? newest.historyId : 0,
+    clusterId: valid.every(({ clusterId }) => clusterId === newest.clusterId) ? newest.clusterId : 0,
     isUnlogged: valid.some(({ isUnlogged }) => isUnlogged),
   }
 }
@@ -130,7 +130,7 @@ export function changedRecord(record: DiskRecord, { kind, floor }: RecordChange)
     isSettled: false,
     logEnds: kind === 'cut' ? record.logEnds.filter((end) => end <= floor) : [],
     currentEpoch: kind === 'emptied' ? 0 : record.currentEpoch,
-    historyId: kind === 'emptied' ? 0 : record.historyId,
+    clusterId: kind === 'emptied' ? 0 : record.clusterId,
   }
 }
 

@@ -13,7 +13,7 @@
 import { EPOCH_ALREADY_ACKED } from '@tskeeper/protocol/server'
 import { PromisedZxid } from '../election/disk-status.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
-import type { PromisedLineage } from './lineage-marks.ts'
+import type { AckEpochHistory } from './history-comparison.ts'
 
 /**
  * How long a winner delays its epoch for an empty disk that has voted, so that the first promises of the others count as answers.
@@ -46,15 +46,15 @@ export class DiskFence {
   }
 
   /** Call with each ACKEPOCH. `now` is null for an observer, and in an ensemble without transactions, which is still being set up. */
-  promised(sid: number, currentEpoch: number, lineage: PromisedLineage, now: Checkpoint | null): void {
-    const { zxid, claim, relation } = lineage
+  promised(sid: number, currentEpoch: number, history: AckEpochHistory, now: Checkpoint | null): void {
+    const { zxid, claim, relation } = history
     // An incomplete disk with a claim has kept its accepted epoch.
     const isEmpty = currentEpoch <= 0 && (zxid === 0 || zxid === PromisedZxid.uncounted) && claim === undefined
     const hasPassed = currentEpoch === EPOCH_ALREADY_ACKED && this.empty.has(sid)
-    const isForeign = lineage.isFromElsewhere || relation === 'other'
+    const isForeign = history.isFromElsewhere || relation === 'other'
     const isReplaced = (isEmpty && !hasPassed) || isForeign
     if (currentEpoch === 0 || isForeign || claim !== undefined) this.lost.add(sid)
-    if (isReplaced && !lineage.isNewDiskApproved && now !== null) this.waiting.set(sid, now)
+    if (isReplaced && !history.isNewDiskApproved && now !== null) this.waiting.set(sid, now)
     else this.waiting.delete(sid)
   }
 

@@ -2,8 +2,8 @@ import type { RestoreMark } from '../database/stored-restore-mark.ts'
 import type { DiskStatus } from '../election/disk-status.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import type { Replacements } from '../membership/replacements.ts'
+import type { LearnerHistory, LocalHistoryView } from './history-comparison.ts'
 import type { SyncKind } from './learner-sync.ts'
-import type { LearnerLineage, LocalHistoryView } from './lineage-marks.ts'
 
 /**
  * What a leader asks of its shell, in the order of the calls. During these calls, the shell must not call the leader, except for
@@ -14,7 +14,7 @@ import type { LearnerLineage, LocalHistoryView } from './lineage-marks.ts'
  * - After `closeLink` the leader ignores the link, and after `resign` it ignores all inputs.
  */
 export interface LeaderEffects<Link extends object> {
-  readonly lineage: LocalHistoryView
+  readonly localHistory: LocalHistoryView
   /** The new epoch is decided. The shell calls `epochStored` when it is durable: at once, or in a later turn. */
   persistAcceptedEpoch(epoch: number): void
   /** A quorum has promised to follow. `epochStored` must follow in the same way. */
@@ -31,7 +31,7 @@ export interface LeaderEffects<Link extends object> {
    * missing transactions. Then it calls `LearnerSync.startForwarding` and `leader.syncQueued` in one turn. `learner` is the history at the time
    * when the learner connected.
    */
-  synchronise(link: Link, learner: LearnerLineage): void
+  synchronise(link: Link, learner: LearnerHistory): void
   /** Proposes a transaction that changes nothing, in a later turn. */
   proposeNoOp(): void
   /** The epoch on a voter's disk when it last looked for a leader, from its vote; -1 if it is unknown. */
@@ -53,7 +53,7 @@ export interface LeaderEffects<Link extends object> {
   /** Sends NEWLEADER, with the text of `config` as data. */
   sendNewLeader(link: Link, zxid: number, config: QuorumVerifier): void
   /** Sends UPTODATE with the zxid -1. */
-  sendUpToDate(link: Link, learner: LearnerLineage): void
+  sendUpToDate(link: Link, learner: LearnerHistory): void
   /** PING with the number of the latest confirmation round in the place of the zxid. */
   sendPing(link: Link, round: number): void
   /** The shell must call `beginRound` at the end of this turn, so that all requests of the turn share the round. */

@@ -18,11 +18,11 @@ import { serverNames } from '../membership/server-names.ts'
 import { Broadcast } from './broadcast.ts'
 import { designateLeader } from './designated-leader.ts'
 import { type Checkpoint, DiskFence, isFenceWaived } from './disk-fence.ts'
+import { type AckEpochHistory, type LearnerHistory, readLearnerHistory } from './history-comparison.ts'
 import type { LeaderConfigs, LeaderEffects, LeaderOptions } from './leader-effects.ts'
 import { LearnerLinks } from './learner-links.ts'
 import type { LearnerPhase, LearnerState } from './learner-state.ts'
 import type { SyncKind } from './learner-sync.ts'
-import { type LearnerLineage, type PromisedLineage, readLearnerLineage } from './lineage-marks.ts'
 import { noEffects } from './no-effects.ts'
 import { readerOf } from './packet-data.ts'
 import { PromisedDisks } from './promised-disks.ts'
@@ -56,7 +56,7 @@ export class Leader<Link extends object> {
    * The history id of a learner that may share this history, or 0. A leader has no id yet if its own leader failed before UPTODATE.
    * With a new id, it would take the absent members for those of another installation.
    */
-  learnersHistoryId = 0
+  learnersClusterId = 0
   private readonly options: LeaderOptions
   private effects: LeaderEffects<Link>
   private readonly learners: LearnerLinks<Link>
@@ -264,7 +264,7 @@ export class Leader<Link extends object> {
 
   /** The role has ended. No effect follows, not even of the current input, except that links are still closed and counted. */
   stop(): void {
-    this.effects = noEffects({ queryOracle: () => false, adoptedEpochOf: () => -1, lineage: this.effects.lineage })
+    this.effects = noEffects({ queryOracle: () => false, adoptedEpochOf: () => -1, localHistory: this.effects.localHistory })
     this.broadcast?.redirect(this.effects)
   }
 
@@ -542,8 +542,8 @@ export class Leader<Link extends object> {
   }
 
   /** Rule replaced-disk-stays-out. Returns true if it has closed the link. */
-  private refusesFormerDisk(link: Link, sid: number, lineage: PromisedLineage): boolean {
-    const reason = whyFormerDisk(sid, { ...lineage, zxid: lineage.claim?.zxid ?? lineage.zxid }, this.diskZxidOf(sid))
+  private refusesFormerDisk(link: Link, sid: number, history: AckEpochHistory): boolean {
+    const reason = whyFormerDisk(sid, { ...history, zxid: history.claim?.zxid ?? history.zxid }, this.diskZxidOf(sid))
     if (reason === null) this.closeOlderLinkOf(sid, link)
     else this.close(link, reason)
     return reason !== null
@@ -600,24 +600,24 @@ export class Leader<Link extends object> {
 
   private promised(link: Link, learner: LearnerState, data: ByteReader, reportedZxid: number): void {
     const currentEpoch = data.readInt()
-    const lineage = readLearnerLineage(reportedZxid, data, this.effects.lineage)
+    const history = readLearnerHistory(reportedZxid, data, this.effects.localHistory)
     const { sid } = learner
     assert(sid !== null, 'a learner must have an id before it promises')
-    if (this.refusesFormerDisk(link, sid, lineage)) return
-    const lastZxid = lineage.zxid
-    learner.lineage = this.isBeyondEpoch(lastZxid) ? { ...lineage, relation: 'other' } : lineage
-    if (this.state !== 'leading' && lineage.relation === 'other') {
+    if (this.refusesFormerDisk(link, sid, history)) return
+    const lastZxid = history.zxid
+    learner.history = this.isBeyondEpoch(lastZxid) ? { ...history, relation: 'other' } : history
+    if (this.state !== 'leading' && history.relation === 'other') {
       this.refuseStranger(link, learner)
       return
     }
-    this.disks.ackEpochReceived(sid, currentEpoch, lineage, this.state !== 'promises')
+    this.disks.ackEpochReceived(sid, currentEpoch, history, this.state !== 'promises')
     const lastProposed = Math.max(this.lastProposed, epochStart(this.proposedEpoch))
     const hasTransactions = this.options.hasTransactions || !isEpochStart(lastProposed)
     const mayWait = hasTransactions && (!learner.isObserver || this.configs.committed.voters.has(sid))
     this.fence.promised(
       sid,
       currentEpoch,
-      { ...lineage, ...learner.lineage },
+      { ...history, ...learner.history },
       mayWait ? { round: this.round, zxid: lastProposed } : null,
     )
     learner.phase = 'quorum'
@@ -628,7 +628,7 @@ export class Leader<Link extends object> {
     if (this.state !== 'promises') this.admitLearners()
     else if (currentEpoch === EPOCH_ALREADY_ACKED) this.disks.record(sid, 'repeated')
     else if (lastZxid !== PromisedZxid.uncounted) {
-      this.disks.promised(sid, currentEpoch, lineage)
+      this.disks.promised(sid, currentEpoch, history)
       this.countPromise(sid)
     }
   }
@@ -653,8 +653,8 @@ export class Leader<Link extends object> {
   }
 
   private refuseAhead(link: Link, learner: LearnerState, currentEpoch: number): void {
-    const { sid, lineage } = learner
-    this.close(link, `it is ahead of this leader: epoch ${currentEpoch}, last zxid ${hexText(lineage.zxid)}`)
+    const { sid, history } = learner
+    this.close(link, `it is ahead of this leader: epoch ${currentEpoch}, last zxid ${hexText(history.zxid)}`)
     if (sid !== null && this.configs.committed.voters.has(sid)) this.disks.record(sid, 'ahead')
   }
 
@@ -695,7 +695,7 @@ export class Leader<Link extends object> {
     if (!this.isEpochStored || !this.quorum.hasAllQuorums() || !this.disks.isCovered(verifiers, acks)) return
     assert(this.state === 'promises', 'a leader must adopt its epoch only in the phase "promises"')
     // Before its first epoch, no client has seen this server's tree, so the safer root can still win.
-    if (!this.disks.hasHistory && [...this.learners].some(([, { lineage }]) => lineage.firstRoot === 'closed'))
+    if (!this.disks.hasHistory && [...this.learners].some(([, { history }]) => history.firstRoot === 'closed'))
       this.effects.closeRoot()
     this.enter('newLeader')
     this.effects.persistCurrentEpoch(this.proposedEpoch)
@@ -773,17 +773,17 @@ export class Leader<Link extends object> {
     learner.silentBeats = 0
     // The learner may now truncate transactions that it has acknowledged. They count when it acknowledges them again.
     if (learner.sid !== null) this.broadcast?.retract(learner.sid)
-    this.fence.passed(learner.sid ?? -1, learner.lineage.zxid)
-    this.noteHistoryId(learner.lineage)
-    this.effects.synchronise(link, learner.lineage)
+    this.fence.passed(learner.sid ?? -1, learner.history.zxid)
+    this.recordClusterId(learner.history)
+    this.effects.synchronise(link, learner.history)
   }
 
-  private noteHistoryId({ relation, zxid, historyId = 0 }: LearnerLineage): void {
+  private recordClusterId({ relation, zxid, clusterId = 0 }: LearnerHistory): void {
     const { lastZxid } = this.options
-    if (relation === 'other' || historyId === 0) return
-    if (relation === 'same' || zxid === lastZxid) this.learnersHistoryId = historyId
+    if (relation === 'other' || clusterId === 0) return
+    if (relation === 'same' || zxid === lastZxid) this.learnersClusterId = clusterId
     // After a snapshot, this leader has no transaction to compare with a learner that is behind.
-    else if (zxid >= 0 && zxid < lastZxid) this.learnersHistoryId ||= historyId
+    else if (zxid >= 0 && zxid < lastZxid) this.learnersClusterId ||= clusterId
   }
 
   private newLeaderAcknowledged(link: Link, learner: LearnerState, zxid: number): void {
@@ -829,7 +829,7 @@ export class Leader<Link extends object> {
     learner.phase = 'broadcast'
     learner.silentBeats = 0
     learner.deadlineTick = this.voters.tick + this.options.syncLimitTicks
-    this.effects.sendUpToDate(link, learner.lineage)
+    this.effects.sendUpToDate(link, learner.history)
     // A round in flight may need this learner.
     if (this.round > 0) this.effects.sendPing(link, this.round)
   }

@@ -80,7 +80,7 @@ export interface LearnerEffects {
   applyUnobserved(zxid: number): void
 
   /** The id of this server's lineage, as sent by a tskeeper leader. */
-  adoptHistoryId(historyId: number): void
+  adoptClusterId(clusterId: number): void
   /** Synchronised: start the request path, serve clients, advance the vote's epoch. */
   serve(): void
   /** PING reply with the same zxid and the sessions touched since the last one. */

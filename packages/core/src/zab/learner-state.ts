@@ -1,5 +1,5 @@
+import type { LearnerHistory } from './history-comparison.ts'
 import type { SyncKind } from './learner-sync.ts'
-import type { LearnerLineage } from './lineage-marks.ts'
 
 /**
  * The phases of a learner, as the leader sees them, in order:
@@ -47,7 +47,7 @@ export class LearnerState {
   /** The learner has all transactions up to this zxid on its disk. */
   ackedZxid = 0
   /** From ACKEPOCH. */
-  lineage: LearnerLineage = { zxid: 0, relation: 'unknown', knowsFingerprints: false }
+  history: LearnerHistory = { zxid: 0, relation: 'unknown', knowsFingerprints: false }
   /** The kind of synchronisation for which the learner has a slot, or null. */
   slot: SyncKind | null = null
   /** The unacknowledged proposal whose age is measured (0 for none), and that age in heartbeats. */

@@ -427,8 +427,8 @@ export class Learner {
       this.leave('the synchronisation of an observer ended with proposals that are not committed')
       return
     }
-    const historyId = readSid(bytes, start, end)
-    if (historyId !== null) this.effects.adoptHistoryId(historyId)
+    const clusterId = readSid(bytes, start, end)
+    if (clusterId !== null) this.effects.adoptClusterId(clusterId)
     this.state = 'broadcast'
     this.effects.sendAck(epochStart(this.epoch))
     this.effects.serve()

@@ -1,20 +1,20 @@
 import { bareHexText, epochStart, isEpochStart } from '@tskeeper/protocol/basics'
 import { DecodeError, QuorumPacketType, quorumPacketName, readLearnerInfoData } from '@tskeeper/protocol/server'
+import { type LearnerHistory, readLearnerHistory } from './history-comparison.ts'
 import type { LeaderConfigs, LeaderEffects, LeaderOptions } from './leader-effects.ts'
 import { LearnerLinks } from './learner-links.ts'
 import type { LearnerState } from './learner-state.ts'
 import type { SyncKind } from './learner-sync.ts'
-import { type LearnerLineage, readLearnerLineage } from './lineage-marks.ts'
 import { readerOf } from './packet-data.ts'
 
 /** What an observer master asks of its shell, in order. The methods are those of `LeaderEffects` with the same names. */
 export interface ObserverMasterEffects<Link extends object>
   extends Pick<
     LeaderEffects<Link>,
-    'lineage' | 'sendLeaderInfo' | 'synchronising' | 'sendNewLeader' | 'sendUpToDate' | 'closeLink'
+    'localHistory' | 'sendLeaderInfo' | 'synchronising' | 'sendNewLeader' | 'sendUpToDate' | 'closeLink'
   > {
   /** As for a leader: the shell uses `LearnerSync` with this server's own window. An observer gets only committed transactions. */
-  synchronise(link: Link, learner: LearnerLineage): void
+  synchronise(link: Link, learner: LearnerHistory): void
   sendPing(link: Link, zxid: number): void
 }
 
@@ -137,8 +137,8 @@ export class ObserverMaster<Link extends object> {
       observer.phase = 'syncing'
       const data = readerOf(bytes, start, end)
       data.readInt()
-      observer.lineage = readLearnerLineage(zxid, data, this.effects.lineage)
-      this.effects.synchronise(link, observer.lineage)
+      observer.history = readLearnerHistory(zxid, data, this.effects.localHistory)
+      this.effects.synchronise(link, observer.history)
     } else if (observer.phase === 'newLeader' && type === QuorumPacketType.ack) this.acknowledged(link, observer, zxid)
     else this.close(link, `it sent an unexpected ${quorumPacketName(type)} in the phase ${observer.phase}`)
   }
@@ -170,7 +170,7 @@ export class ObserverMaster<Link extends object> {
     }
     this.observers.releaseSlot(observer)
     observer.phase = 'broadcast'
-    this.effects.sendUpToDate(link, observer.lineage)
+    this.effects.sendUpToDate(link, observer.history)
   }
 
   private livePacket(link: Link, type: number, zxid: number): boolean {

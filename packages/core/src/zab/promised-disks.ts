@@ -2,8 +2,8 @@ import { isBorrowed } from '../election/disk-status.ts'
 import { meetsClaim } from '../election/disk-verdict.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import { serverNames } from '../membership/server-names.ts'
+import type { AckEpochHistory } from './history-comparison.ts'
 import type { LeaderOptions } from './leader-effects.ts'
-import type { PromisedLineage } from './lineage-marks.ts'
 
 /** What a leader has learnt about a server's disk. A finding outlives the connection. */
 type Finding =
@@ -67,24 +67,24 @@ export class PromisedDisks {
   }
 
   /** Call with each ACKEPOCH. It `isLate` if the leader has its promises already. */
-  ackEpochReceived(sid: number, currentEpoch: number, lineage: PromisedLineage, isLate: boolean): void {
+  ackEpochReceived(sid: number, currentEpoch: number, history: AckEpochHistory, isLate: boolean): void {
     // Rule late-disk-is-doubtful. A new disk that was not there for the promises is as doubtful as a copy.
-    const isLateNewDisk = isLate && currentEpoch <= 0 && lineage.zxid <= 0 && lineage.knowsFingerprints
-    if ((isLateNewDisk || lineage.isFromElsewhere) && !lineage.isNewDiskApproved && this.hasHistory) this.record(sid, 'unbound')
+    const isLateNewDisk = isLate && currentEpoch <= 0 && history.zxid <= 0 && history.knowsFingerprints
+    if ((isLateNewDisk || history.isFromElsewhere) && !history.isNewDiskApproved && this.hasHistory) this.record(sid, 'unbound')
   }
 
   /** Call with each promise that counts. */
-  promised(sid: number, currentEpoch: number, lineage: PromisedLineage): void {
+  promised(sid: number, currentEpoch: number, history: AckEpochHistory): void {
     const { local } = this
     // An ensemble without any transaction is probably still being set up, so an Apache server that starts late counts. Our own
     // servers wait for the other voters in any case, because an absent one may have the first writes.
-    const isNewDisk = currentEpoch === 0 && lineage.zxid === 0 && (local.hasTransactions || lineage.knowsFingerprints)
+    const isNewDisk = currentEpoch === 0 && history.zxid === 0 && (local.hasTransactions || history.knowsFingerprints)
     // Rule copied-disk-is-new.
-    if ((isNewDisk || lineage.isFromElsewhere) && !lineage.isNewDiskApproved && this.hasHistory) this.record(sid, 'new')
-    if (lineage.claim === undefined) return
+    if ((isNewDisk || history.isFromElsewhere) && !history.isNewDiskApproved && this.hasHistory) this.record(sid, 'new')
+    if (history.claim === undefined) return
     // Rule claim-is-met.
-    const isMet = meetsClaim(local.currentEpoch, local.lastZxid, lineage.claim)
-    if (!isMet || !lineage.claim.isExact) this.record(sid, 'new')
+    const isMet = meetsClaim(local.currentEpoch, local.lastZxid, history.claim)
+    if (!isMet || !history.claim.isExact) this.record(sid, 'new')
     if (!isMet) this.record(sid, 'lacking')
   }
 

@@ -1213,7 +1213,7 @@ test('a winner stays if its voter connects just after a server that is ahead', (
 
 test('a disk with the history id of another ensemble does not count towards a quorum', () => {
   const numbered = new Bench()
-  numbered.effects.ownHistoryId = 5
+  numbered.effects.localClusterId = 5
   numbered.send(numbered.greet(2), Packet.ackEpoch, zxidOf(1, 5), ackEpochBytes(1, [], false, 6))
   expect(numbered.leader.phase).toBe('promises')
   numbered.send(numbered.greet(3), Packet.ackEpoch, zxidOf(1, 5), ackEpochBytes(1, [], false, 5))
@@ -1253,12 +1253,12 @@ test('a disk that has run standalone does not form a quorum with a member that m
 test('a disk with neither the history id nor any transaction of the ensemble is treated as new', () => {
   const stranger = ackEpochBytes(0, [{ zxid: zxidOf(0, 70), fingerprint: 9 }])
   const bench = new Bench()
-  bench.effects.ownHistoryId = 5
+  bench.effects.localClusterId = 5
   bench.send(bench.greet(3), Packet.ackEpoch, zxidOf(0, 70), stranger)
   expect(bench.leader.phase).toBe('promises')
 
   const approved = new Bench()
-  approved.effects.ownHistoryId = 5
+  approved.effects.localClusterId = 5
   approved.send(approved.greet(3), Packet.ackEpoch, zxidOf(0, 70), ackEpochBytes(0, [], true))
   expect(approved.leader.phase).toBe('newLeader')
 })

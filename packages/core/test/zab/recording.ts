@@ -1,10 +1,10 @@
 // Implementations of the effect interfaces that record each effect as one line, in order.
 
 import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
+import type { LearnerHistory, LocalFingerprint, LocalHistoryView } from '../../src/zab/history-comparison.ts'
 import type { LeaderEffects } from '../../src/zab/leader-effects.ts'
 import type { ConfigEffects, LearnerEffects, Revalidation } from '../../src/zab/learner-effects.ts'
 import type { SyncSink } from '../../src/zab/learner-sync.ts'
-import type { LearnerLineage, LocalFingerprint, LocalHistoryView } from '../../src/zab/lineage-marks.ts'
 
 /** A link for tests of the leader. Its name appears in the recorded lines. */
 export interface NamedLink {
@@ -63,7 +63,7 @@ export class LearnerRecorder implements LearnerEffects {
   reportOutsider(leaderEpoch: number): void {
     this.lines.push(`outsider, the leader serves in epoch ${leaderEpoch}`)
   }
-  adoptHistoryId(historyId: number): void {
+  adoptClusterId(historyId: number): void {
     this.lines.push(`adopt history id ${historyId}`)
   }
   writeSnapshot(): void {
@@ -143,8 +143,8 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
   /** The leader's own history, and the epochs in the votes of other servers. */
   readonly fingerprints: Map<number, number> = new Map()
   readonly adoptedEpochs: Map<number, number> = new Map()
-  readonly lineage: LocalHistoryView = this
-  ownHistoryId = 0
+  readonly localHistory: LocalHistoryView = this
+  localClusterId = 0
   /** Each reported change in the number of running synchronisations. */
   readonly syncCounts: string[] = []
   /** The oracle's answer to whether the leader may continue without its partner. */
@@ -173,7 +173,7 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
   sendLeaderInfo(link: NamedLink, zxid: number): void {
     this.lines.push(`${link.name} leaderInfo ${zxidText(zxid)}`)
   }
-  synchronise(link: NamedLink, learner: LearnerLineage): void {
+  synchronise(link: NamedLink, learner: LearnerHistory): void {
     this.lines.push(
       `${link.name} synchronise from ${zxidText(learner.zxid)}${learner.relation === 'other' ? ' of another history' : ''}`,
     )
@@ -201,7 +201,7 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
     this.lines.push(`${link.name} newLeader ${zxidText(zxid)} version ${zxidText(config.version)}`)
   }
   get id(): number {
-    return this.ownHistoryId
+    return this.localClusterId
   }
   sendUpToDate(link: NamedLink): void {
     this.lines.push(`${link.name} upToDate`)

@@ -1,6 +1,6 @@
 // The configuration of `--quickstart`: a trial server that needs no file, listens on loopback, and allows all four-letter words.
 
-import { LINEAGE_ID_FILE } from '@tskeeper/storage/directory/lineage-id'
+import { CLUSTER_ID_FILE } from '@tskeeper/storage/directory/cluster-id'
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
 import { type ConfigSources, configFromProperties } from './load-config.ts'
@@ -62,7 +62,7 @@ function ownDirectory(port: number, { disk, workingDirectory, logger }: ConfigSo
   const hasPortFile = disk.exists(portFile)
   if (hasPortFile && Number(Buffer.from(disk.readFile(portFile)).toString()) === port) return DATA_DIRECTORY
   // The first release wrote no lineage id, so a directory that has one is from a later release.
-  if (hasPortFile || disk.exists(`${shared}/version-2/${LINEAGE_ID_FILE}`)) return directory
+  if (hasPortFile || disk.exists(`${shared}/version-2/${CLUSTER_ID_FILE}`)) return directory
   writeFileAtomically(disk, portFile, Buffer.from(String(port)))
   logger.info(`The data in ${DATA_DIRECTORY} were written by the first release: they belong to port ${port} from now on`)
   return DATA_DIRECTORY

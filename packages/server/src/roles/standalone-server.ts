@@ -2,9 +2,9 @@
 
 import { type Database, endRestoredSessions, finishSteps, markRestored, planRestore, type RestoreRequest } from '@tskeeper/core'
 import { epochEnd, isEpochStart } from '@tskeeper/protocol/basics'
+import { newClusterId, readClusterId, writeClusterId } from '@tskeeper/storage/directory/cluster-id'
 import { EXIT_DATA_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { recordStandaloneUse } from '@tskeeper/storage/directory/disk-owner'
-import { newLineageId, readLineageId, writeLineageId } from '@tskeeper/storage/directory/lineage-id'
 import type { Recovery } from '@tskeeper/storage/directory/recovery'
 import { savedText } from '@tskeeper/storage/directory/swapped-directory'
 import { DiskError } from '@tskeeper/storage/disk/disk'
@@ -36,7 +36,7 @@ export async function startStandaloneServer(config: ServerConfig, options: Serve
   metrics.backgroundTasks.monitor('session journal', options.journal)
   const onFailure = (error: Error): void => server?.fail(error)
   const { replica, recovery } = await loadReplica({ config, ...options, metrics, onFailure })
-  numberHistory(options.runtime, replica.directories.snapshotDirectory)
+  ensureClusterId(options.runtime, replica.directories.snapshotDirectory)
   recordStandaloneUse(options.runtime.disk, replica.directories.snapshotDirectory)
   const server: StandaloneServer = new StandaloneServer(config, options, metrics, replica, recovery)
   await server.start()
@@ -47,8 +47,8 @@ export async function startStandaloneServer(config: ServerConfig, options: Serve
  * Gives the data a lineage id. If the data is later moved into an ensemble, the members use the id to tell it from their own
  * data.
  */
-function numberHistory({ disk, random }: Runtime, directory: string): void {
-  if (readLineageId(disk, directory) === 0) writeLineageId(disk, directory, newLineageId(random))
+function ensureClusterId({ disk, random }: Runtime, directory: string): void {
+  if (readClusterId(disk, directory) === 0) writeClusterId(disk, directory, newClusterId(random))
 }
 
 /** The objects that serve clients. A restore replaces them along with the database. */

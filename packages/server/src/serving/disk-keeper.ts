@@ -14,12 +14,12 @@ import {
   type RecordChange,
 } from '@tskeeper/core'
 import { isEpochStart } from '@tskeeper/protocol/basics'
+import { readClusterId, repairClusterId } from '@tskeeper/storage/directory/cluster-id'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findingsOf, type InspectedDisk, loadRecord, lossText, newestLogOf } from '@tskeeper/storage/directory/disk-inspection'
 import { claimDisk, disownDisk, recordOwner, useOf } from '@tskeeper/storage/directory/disk-owner'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile, repairEpochs } from '@tskeeper/storage/directory/epoch-files'
-import { type HistoryStore, quarantineFiles, storedLineage } from '@tskeeper/storage/directory/lineage-change'
-import { readLineageId, repairLineageId } from '@tskeeper/storage/directory/lineage-id'
+import { type HistoryStore, listHistoryFiles, quarantineFiles } from '@tskeeper/storage/directory/history-switch'
 import type { LogLocation } from '@tskeeper/storage/directory/log-location'
 import { joinOlderLogs } from '@tskeeper/storage/directory/older-logs'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
@@ -188,7 +188,7 @@ export class DiskKeeper implements TxnLogListener {
     }
     for (const name of [
       ...repairEpochs(disk, snapshotDirectory, record, lastZxid, onLost),
-      ...repairLineageId(disk, snapshotDirectory, record?.historyId ?? 0),
+      ...repairClusterId(disk, snapshotDirectory, record?.clusterId ?? 0),
     ])
       this.report(`${snapshotDirectory}/${name} was damaged or missing, and has been written again`)
   }
@@ -205,7 +205,7 @@ export class DiskKeeper implements TxnLogListener {
       logBegunMs: Math.max(known?.logBegunMs ?? 0, newestLogOf(this.inspected)?.timeMs ?? 0),
       acceptedEpoch: peekEpochFile(disk, snapshotDirectory, ACCEPTED_EPOCH_FILE) ?? known?.acceptedEpoch ?? 0,
       currentEpoch: peekEpochFile(disk, snapshotDirectory, CURRENT_EPOCH_FILE) ?? known?.currentEpoch ?? 0,
-      historyId: member === null ? 0 : known?.historyId || readLineageId(disk, snapshotDirectory),
+      clusterId: member === null ? 0 : known?.clusterId || readClusterId(disk, snapshotDirectory),
     })
     this.logLocation?.confirm()
     this.logLocation = null
@@ -215,7 +215,7 @@ export class DiskKeeper implements TxnLogListener {
     this.record.changed(change)
     this.forgetFiles()
     if (change.kind !== 'cut') return this.markIntact(change.floor)
-    const { snapshots, logs } = storedLineage(this.store)
+    const { snapshots, logs } = listHistoryFiles(this.store)
     const newest = snapshots.at(-1)
     if (newest !== undefined) this.check.snapshotStored(newest.path, newest.zxid)
     const needed = selectLogFiles(logs, (newest?.zxid ?? 0) + 1)
@@ -309,8 +309,8 @@ export class DiskKeeper implements TxnLogListener {
     quarantineFiles(this.store, { reason, lastZxid: (snapshots[0] ?? logs[0])?.zxid ?? 0, snapshots, logs })
   }
 
-  private storedAmong(paths: readonly string[]): ReturnType<typeof storedLineage> {
-    const { snapshots, logs } = storedLineage(this.store)
+  private storedAmong(paths: readonly string[]): ReturnType<typeof listHistoryFiles> {
+    const { snapshots, logs } = listHistoryFiles(this.store)
     const isAmong = ({ path }: StoredFile): boolean => paths.includes(path)
     return { snapshots: snapshots.filter(isAmong), logs: logs.filter(isAmong) }
   }
@@ -410,7 +410,7 @@ export class DiskKeeper implements TxnLogListener {
         if (!this.makeDirectories() || !disk.isWritable(snapshotDirectory)) return
         this.record.writeNow()
         repairEpochs(disk, snapshotDirectory, record, 0, () => {})
-        repairLineageId(disk, snapshotDirectory, record.historyId)
+        repairClusterId(disk, snapshotDirectory, record.clusterId)
         if (this.verdict.kind !== 'whole') disownDisk(disk, snapshotDirectory)
         else claimDisk(disk, snapshotDirectory, member.id)
       })

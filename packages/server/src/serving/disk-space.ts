@@ -1,6 +1,6 @@
 // Frees space on a full disk. The history that `history.retain` has kept goes first, and then the set-aside folders.
 
-import { type HistoryStore, storedLineage } from '@tskeeper/storage/directory/lineage-change'
+import { type HistoryStore, listHistoryFiles } from '@tskeeper/storage/directory/history-switch'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { purge, type SurplusFiles } from '@tskeeper/storage/directory/purge'
 import { freeSpace, removableBytes } from '@tskeeper/storage/directory/quarantine-removal'
@@ -60,7 +60,7 @@ export function freeSpaceForSnapshot(
 
 /** Frees `bytes`, or nothing if they are too many. */
 function removeOlderSnapshots({ disk, directories, logger }: HistoryStore, retainedZxid: number, bytes: number): void {
-  const older = storedLineage({ disk, directories }).snapshots.filter(({ zxid }) => zxid < retainedZxid)
+  const older = listHistoryFiles({ disk, directories }).snapshots.filter(({ zxid }) => zxid < retainedZxid)
   if (bytes > older.reduce((sum, { path }) => sum + disk.size(path), 0)) return
   let left = bytes
   for (const { path } of older) {

@@ -143,14 +143,14 @@ export class RecordKeeper {
   }
 
   /** `writeFile` stores the id in its own file. A record that lags must name no id, or a start would bring the old one back. */
-  changeHistoryId(historyId: number, writeFile: () => void): void {
+  changeClusterId(clusterId: number, writeFile: () => void): void {
     if (this.record === null) return writeFile()
-    if (this.record.historyId !== 0) {
-      this.change({ historyId: 0 })
+    if (this.record.clusterId !== 0) {
+      this.change({ clusterId: 0 })
       this.writeNow()
     }
     writeFile()
-    this.change({ historyId })
+    this.change({ clusterId })
   }
 
   setUnlogged(isUnlogged: boolean): void {

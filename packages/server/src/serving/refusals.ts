@@ -3,7 +3,7 @@
 import type { Database, DiskLoss } from '@tskeeper/core'
 import { EXIT_DATA_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { acceptanceOf, lossText } from '@tskeeper/storage/directory/disk-inspection'
-import type { HistoryStore } from '@tskeeper/storage/directory/lineage-change'
+import type { HistoryStore } from '@tskeeper/storage/directory/history-switch'
 import type { Recovery } from '@tskeeper/storage/directory/recovery'
 import { savedSnapshotAt } from '@tskeeper/storage/directory/swapped-directory'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'

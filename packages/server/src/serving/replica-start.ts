@@ -4,7 +4,7 @@ import { assert, COMMITTED_ENTRIES_MIN, CommittedWindow, Database, markRestored 
 import { epochOf, epochStart } from '@tskeeper/protocol/basics'
 import { locateDirectories, openDirectories } from '@tskeeper/storage/directory/data-directories'
 import { lossName, lossText } from '@tskeeper/storage/directory/disk-inspection'
-import { finishLineageChange, type HistoryStore } from '@tskeeper/storage/directory/lineage-change'
+import { finishHistorySwitch, type HistoryStore } from '@tskeeper/storage/directory/history-switch'
 import { checkLogLocation } from '@tskeeper/storage/directory/log-location'
 import { type Recovery } from '@tskeeper/storage/directory/recovery'
 import type { ServerConfig } from '../config/server-config.ts'
@@ -37,7 +37,7 @@ export async function loadReplica(
   })
   const store: HistoryStore = { disk: runtime.disk, directories, clock: runtime.clock, logger }
   freeSpaceWhenFull(config, store, deps.ownFiles)
-  finishLineageChange(store)
+  finishHistorySwitch(store)
   const beganMs = runtime.clock.monotonicMs()
   const window = new CommittedWindow(Math.max(config.quorum.committedLogCount, COMMITTED_ENTRIES_MIN))
   const { memory: meter, clock } = runtime

@@ -15,14 +15,14 @@ import {
 import type { Journal } from '@tskeeper/history/journal'
 import { asError, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import { type DataDirectories } from '@tskeeper/storage/directory/data-directories'
-import { archiveContinuationOf, type Continuation, continuationOf } from '@tskeeper/storage/directory/earlier-lineage'
+import { archiveContinuationOf, type Continuation, continuationOf } from '@tskeeper/storage/directory/earlier-history'
 import {
-  changeLineage,
   endAwaitingLeader,
-  finishLineageChange,
+  finishHistorySwitch,
+  listHistoryFiles,
   setHistoryAside,
-  storedLineage,
-} from '@tskeeper/storage/directory/lineage-change'
+  switchHistory,
+} from '@tskeeper/storage/directory/history-switch'
 import { CORRUPT_FOLDER_SUFFIX, type QuarantineReason } from '@tskeeper/storage/directory/quarantine-text'
 import { isDamage, type Recovery } from '@tskeeper/storage/directory/recovery'
 import { saveTree } from '@tskeeper/storage/directory/swapped-directory'
@@ -390,7 +390,7 @@ export class Replica {
   private repairFiles(cause: DiskError): boolean {
     if (!isFullDisk(cause) || this.log.failure !== null) return false
     try {
-      finishLineageChange(this.disk.store)
+      finishHistorySwitch(this.disk.store)
     } catch (error) {
       if (error instanceof DiskError) return false
       throw error
@@ -437,7 +437,7 @@ export class Replica {
       this.disk.forgetFiles()
       const record =
         replaced.isSameHistory === true ? {} : { record: { kind: 'replaced', floor: isEpochStart(zxid) ? 0 : zxid } as const }
-      changeLineage(this.disk.store, { ...replaced, ...storedLineage(this.disk.store), ...record, successor: name })
+      switchHistory(this.disk.store, { ...replaced, ...listHistoryFiles(this.disk.store), ...record, successor: name })
       this.replaced = null
     }
     this.disk.snapshotStored(`${snapshotDirectory}/${name}`, zxid)

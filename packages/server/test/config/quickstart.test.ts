@@ -1,4 +1,4 @@
-import { writeLineageId } from '@tskeeper/storage/directory/lineage-id'
+import { writeClusterId } from '@tskeeper/storage/directory/cluster-id'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test } from 'vitest'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
@@ -26,7 +26,7 @@ test('data written by the first release are assigned to the first port that is s
   const disk = new MemoryDisk()
   disk.makeDirectory('/home/data/version-2')
   expect(read(['--quickstart', '--port', '2182'], disk)).toBe('/home/data')
-  writeLineageId(disk, '/home/data/version-2', 7)
+  writeClusterId(disk, '/home/data/version-2', 7)
   expect(read(['--quickstart', '--port', '2182'], disk)).toBe('/home/data')
   expect(read(['--quickstart', '--port', '2183'], disk)).toBe('/home/data-2183')
   expect(read(['--quickstart'], disk)).toBe('/home/data')
@@ -35,6 +35,6 @@ test('data written by the first release are assigned to the first port that is s
 test('another port does not use the data of the default port', () => {
   const disk = new MemoryDisk()
   disk.makeDirectory('/home/data/version-2')
-  writeLineageId(disk, '/home/data/version-2', 7)
+  writeClusterId(disk, '/home/data/version-2', 7)
   expect(read(['--quickstart', '--port', '2182'], disk)).toBe('/home/data-2182')
 })

@@ -1,6 +1,6 @@
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
-import { isAwaitingLeader } from '@tskeeper/storage/directory/lineage-change'
+import { isAwaitingLeader } from '@tskeeper/storage/directory/history-switch'
 import { listQuarantineFolders } from '@tskeeper/storage/directory/quarantine-folder'
 import type { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { beginEntry, endEntry } from '@tskeeper/storage/log/txn-log-entry'

@@ -150,7 +150,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: Strike) => Undo>> = {
     const disk = new Disk()
     disk.currentEpoch = random.between(1, strike.server.disk.acceptedEpoch + 3)
     disk.acceptedEpoch = disk.currentEpoch + random.pick([0, 0, 3])
-    disk.historyId = 1 + random.next32()
+    disk.clusterId = 1 + random.next32()
     disk.ownerId = settings.features.has('disaster') ? strike.server.id : strike.other.id
     // An exclusion: with its own id on the disk, a server does not know that it has lost promises, and may join a replaced leader.
     ledger.isVoid ||= disk.ownerId === strike.server.id

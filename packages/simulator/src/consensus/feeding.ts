@@ -1,4 +1,4 @@
-import { type Leader, type LearnerLineage, LearnerSync, type SyncKind, type SyncSink } from '@tskeeper/core'
+import { type Leader, type LearnerHistory, LearnerSync, type SyncKind, type SyncSink } from '@tskeeper/core'
 import { QuorumPacketType } from '@tskeeper/protocol/server'
 import { EMPTY, encode, type Transaction } from './history.ts'
 import type { RoleHost } from './shared-context.ts'
@@ -9,13 +9,13 @@ export class Feeding implements SyncSink {
   private readonly host: RoleHost
   private readonly leader: Leader<Wire>
   private readonly wire: Wire
-  private readonly learner: LearnerLineage
+  private readonly learner: LearnerHistory
   private readonly sync: LearnerSync
   private openingZxid = 0
   /** Entries of the log for each step. It doubles, so that a long log takes no longer than a few pieces. */
   private sliceCount = 1
 
-  constructor(host: RoleHost, leader: Leader<Wire>, wire: Wire, learner: LearnerLineage) {
+  constructor(host: RoleHost, leader: Leader<Wire>, wire: Wire, learner: LearnerHistory) {
     this.host = host
     this.leader = leader
     this.wire = wire

@@ -188,7 +188,7 @@ export class Following implements LearnerEffects, WireHost {
       mayKeepOtherRoot: false,
       wantsReplacement: hasRefusedTruncation(this.joining, refusedTruncation),
     })
-    const info = { historyId: disk.historyId, isNewDiskApproved: disk.isApproved, marks: replica.latestMarks() }
+    const info = { historyId: disk.clusterId, isNewDiskApproved: disk.isApproved, marks: replica.latestMarks() }
     const bytes = encode((out) => {
       out.writeInt(promise.currentEpoch)
       writeHistoryFacts(out, { ...promise, ...info, agreement })
@@ -300,8 +300,8 @@ export class Following implements LearnerEffects, WireHost {
     this.hasClients = false
   }
 
-  adoptHistoryId(historyId: number): void {
-    this.host.disk.historyId = historyId
+  adoptClusterId(historyId: number): void {
+    this.host.disk.clusterId = historyId
   }
 
   serve(): void {

@@ -181,8 +181,8 @@ function keepOneHistory(ensemble: Ensemble): void {
   if (candidates.length === 0 && !ledger.isVoid) return
   const kept = ensemble.leader?.disk ?? (candidates.length > 0 ? random.pick(candidates).disk : new Disk())
   for (const server of suspects) {
-    const { historyId, currentEpoch, last } = server.disk
-    const isSame = [0, kept.historyId].includes(historyId) && currentEpoch <= kept.currentEpoch && contains(kept.last, last)
+    const { clusterId, currentEpoch, last } = server.disk
+    const isSame = [0, kept.clusterId].includes(clusterId) && currentEpoch <= kept.currentEpoch && contains(kept.last, last)
     const isBound = ensemble.leader !== null && server.disk.acceptedEpoch > kept.acceptedEpoch
     if (!isSame || isBound || server.member?.isOutvoted === true) {
       ensemble.trace?.(`OPERATOR empties the disk of ${server.id}`)

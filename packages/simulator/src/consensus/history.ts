@@ -62,7 +62,7 @@ export function contains(history: Transaction, transaction: Transaction): boolea
 export class Disk {
   acceptedEpoch = 0
   currentEpoch = 0
-  historyId = 0
+  clusterId = 0
   /** The file `memberId`. */
   ownerId: number | null = null
   /** The file `initialize`. */
@@ -104,7 +104,7 @@ export class Disk {
   quarantineData(): void {
     this.replace(EMPTY)
     this.currentEpoch = 0
-    this.historyId = 0
+    this.clusterId = 0
     this.isEmptied = true
   }
 

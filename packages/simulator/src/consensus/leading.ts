@@ -6,7 +6,7 @@ import {
   Leader,
   type LeaderEffects,
   LeaderTransfer,
-  type LearnerLineage,
+  type LearnerHistory,
   LifeSigns,
   type LocalHistoryView,
   type QuorumVerifier,
@@ -26,7 +26,7 @@ const ABILITIES = { isAnnounced: true, hasLeases: true }
 
 export class Leading implements LeaderEffects<Wire>, WireHost {
   readonly isWaiting = false
-  readonly lineage: LocalHistoryView
+  readonly localHistory: LocalHistoryView
   readonly leader: Leader<Wire>
   readonly leaderTransfer: LeaderTransfer<Wire, null>
   readonly heartbeats: Heartbeats
@@ -43,7 +43,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   constructor(host: RoleHost) {
     const { id, disk, replica, membership, config, runtime } = host
     this.host = host
-    this.lineage = replica
+    this.localHistory = replica
     this.leader = new Leader<Wire>(
       {
         sid: id,
@@ -242,7 +242,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     wire.send(QuorumPacketType.leaderInfo, zxid, EMPTY.bytes, { lastMark: this.host.replica.latestMarks()[0] })
   }
 
-  synchronise(wire: Wire, learner: LearnerLineage): void {
+  synchronise(wire: Wire, learner: LearnerHistory): void {
     new Feeding(this.host, this.leader, wire, learner).start()
   }
 
@@ -275,7 +275,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     wire.send(
       QuorumPacketType.upToDate,
       -1,
-      encode((out) => out.writeNumber(this.lineage.id)),
+      encode((out) => out.writeNumber(this.localHistory.id)),
     )
     this.signs.learnerJoins()
   }
@@ -297,8 +297,8 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     shared.ledger.established(this.leader.epoch, disk.last)
     for (const transaction of replica.unapplied) replica.apply(transaction)
     replica.epochZxid = zxid
-    disk.historyId ||= this.leader.learnersHistoryId || 1 + shared.random.next32()
-    shared.ledger.historyIds.add(disk.historyId)
+    disk.clusterId ||= this.leader.learnersClusterId || 1 + shared.random.next32()
+    shared.ledger.clusterIds.add(disk.clusterId)
     this.acceptsWrites = true
     this.host.lifecycle.synchronised(this.leader.epoch, false)
     this.signs.start()

@@ -23,7 +23,7 @@ export class Ledger {
   /** The history with which each established epoch began. */
   readonly epochs: Map<number, Transaction> = new Map()
   /** The ids under which leaders have served. */
-  readonly historyIds: Set<number> = new Set()
+  readonly clusterIds: Set<number> = new Set()
   /** The disks that each server has had, because an acknowledgement may outlive its disk. */
   private readonly disks: [number, Disk][] = []
   private readonly promisedEpochs = new Set<number>()
@@ -33,7 +33,7 @@ export class Ledger {
    * one, the next invents another id. With no transaction in common, the two then form no quorum together.
    */
   get hasRivalIds(): boolean {
-    return this.historyIds.size > 1
+    return this.clusterIds.size > 1
   }
 
   mounted(id: number, disk: Disk): void {

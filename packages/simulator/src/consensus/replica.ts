@@ -24,7 +24,7 @@ export class Replica implements LocalHistoryView {
   }
 
   get id(): number {
-    return this.disk.historyId
+    return this.disk.clusterId
   }
 
   get lastZxid(): number {

@@ -2,7 +2,7 @@
 
 import { beginSnapshot, type Database, DiskPolicy, EphemeralMarks, Leader } from '@tskeeper/core'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
-import { MemberLimits, NewDiskPermission, OwnLineage, Replica, SnapshotService, WriteQueue } from '@tskeeper/server/internals'
+import { LocalHistory, MemberLimits, NewDiskPermission, Replica, SnapshotService, WriteQueue } from '@tskeeper/server/internals'
 import { insteadOf } from '../probe/instead-of.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
@@ -46,8 +46,8 @@ export const OPERATORS: readonly Mutant[] = [
     name: 'histories-not-compared',
     description: 'members have no lineage id, and assume that equal zxids mean equal transactions',
     plant: () => {
-      const undoNumbers = insteadOf(OwnLineage, 'adoptId', () => () => {})
-      const undoComparison = insteadOf(OwnLineage, 'transactionAt', () => () => 'unknown')
+      const undoNumbers = insteadOf(LocalHistory, 'adoptClusterId', () => () => {})
+      const undoComparison = insteadOf(LocalHistory, 'transactionAt', () => () => 'unknown')
       return () => {
         undoComparison()
         undoNumbers()

@@ -1,6 +1,6 @@
 // Bugs in the synchronisation of a learner with its leader.
 
-import { type LearnerLineage, LearnerSync } from '@tskeeper/core'
+import { type LearnerHistory, LearnerSync } from '@tskeeper/core'
 import { LeaderRole, LearnerRole, MemoryGuard, Replica, SnapshotService, SyncSender } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
@@ -127,7 +127,7 @@ export const SYNCHRONISATION: readonly Mutant[] = [
     LeaderRole,
     'synchronise',
     (original) =>
-      function (this: object, link: object, learner: LearnerLineage): void {
+      function (this: object, link: object, learner: LearnerHistory): void {
         original.call(this, link, { ...learner, firstRoot: 'open' })
       },
   ),

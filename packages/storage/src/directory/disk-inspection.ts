@@ -12,7 +12,7 @@ import { useOf } from './disk-owner.ts'
 import { readRecord, recordPaths } from './disk-record.ts'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile } from './epoch-files.ts'
 import { readHeartbeat } from './heartbeat.ts'
-import { isAwaitingLeader, storedLineage } from './lineage-change.ts'
+import { isAwaitingLeader, listHistoryFiles } from './history-switch.ts'
 import { isDamage, type Recovery } from './recovery.ts'
 
 export interface InspectedDisk {
@@ -26,7 +26,7 @@ export interface InspectedDisk {
 export function loadRecord(inspected: InspectedDisk): DiskRecord | null {
   const { disk, directories, member } = inspected
   const isInitialized = member === null && directories.initializeFiles.some((path) => disk.exists(path))
-  if (isInitialized && Object.values(storedLineage(inspected)).every((files) => files.length === 0)) return null
+  if (isInitialized && Object.values(listHistoryFiles(inspected)).every((files) => files.length === 0)) return null
   const copies = recordPaths(directories).flatMap((path) => readRecord(disk, path) ?? [])
   const acceptedEpoch = peekEpochFile(disk, directories.snapshotDirectory, ACCEPTED_EPOCH_FILE)
   const record = recordInForce(copies, { isMember: member !== null, acceptedEpoch, newestLog: newestLogOf(inspected) })
@@ -50,7 +50,7 @@ export function newestLogOf({ disk, directories }: InspectedDisk): DiskTraces['n
 export function findingsOf(inspected: InspectedDisk, recovery: Recovery<unknown>, doubt: string | null): DiskFindings {
   const { disk, directories, member } = inspected
   const { snapshotDirectory, logDirectory } = directories
-  const { snapshots, logs } = storedLineage(inspected)
+  const { snapshots, logs } = listHistoryFiles(inspected)
   const isCommitExpected = newestLogOf(inspected) === null && snapshots.length > 0 && member?.isWithoutLog !== true
   const commit = isCommitExpected ? (readHeartbeat({ disk, logDirectory })?.committedZxid ?? 0) : 0
   const epochIn = (name: string): number => (member === null ? 0 : (peekEpochFile(disk, snapshotDirectory, name) ?? 0))

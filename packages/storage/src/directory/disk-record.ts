@@ -30,7 +30,7 @@ function recordBytes(record: DiskRecord): Uint8Array {
   out.writeInt(0)
   out.writeInt(MAGIC)
   out.writeInt((record.isSettled ? FLAG_SETTLED : 0) | (record.isUnlogged ? FLAG_UNLOGGED : 0))
-  for (const field of [record.floor, record.logBegunMs, record.acceptedEpoch, record.currentEpoch, record.historyId])
+  for (const field of [record.floor, record.logBegunMs, record.acceptedEpoch, record.currentEpoch, record.clusterId])
     out.writeNumber(field)
   // A log that has been begun may still wait for the sync of the one before.
   const logEnds = record.logEnds.filter((end) => end <= record.floor).slice(-LOG_ENDS_MAX)
@@ -57,7 +57,7 @@ export function readRecord(disk: Disk, path: string): DiskRecord | null {
     logBegunMs: input.readNumber(),
     acceptedEpoch: input.readNumber(),
     currentEpoch: input.readNumber(),
-    historyId: input.readNumber(),
+    clusterId: input.readNumber(),
     logEnds: Array.from({ length: Math.min(input.readInt(), LOG_ENDS_MAX) }, () => input.readNumber()),
   }
 }

@@ -13,7 +13,7 @@ import { CorruptLogError } from '../log/corrupt-log-error.ts'
 import { ANY_ENTRY_LENGTH } from '../log/log-cursor.ts'
 import { EXIT_DATA_DIRECTORY } from './data-directories.ts'
 import { recordPaths } from './disk-record.ts'
-import type { HistoryStore } from './lineage-change.ts'
+import type { HistoryStore } from './history-switch.ts'
 import { lastLoggedZxid } from './txn-log-truncate.ts'
 
 /** The note in the snapshot directory that points to the logs. */

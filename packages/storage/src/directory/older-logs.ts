@@ -10,7 +10,7 @@ import { ByteReader, Op, readTransaction } from '@tskeeper/protocol/server'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
 import type { LogCursor } from '../log/log-cursor.ts'
 import { orThrow, readLogNow } from '../log/read-log.ts'
-import { changeLineage, type HistoryStore } from './lineage-change.ts'
+import { type HistoryStore, switchHistory } from './history-switch.ts'
 import { isDamage } from './recovery.ts'
 
 export interface OlderLogsOptions extends HistoryStore {
@@ -32,7 +32,7 @@ export function joinOlderLogs(options: OlderLogsOptions, database: Database, sna
   const isJoined = followsOn(database, snapshotZxid, last)
   if (isJoined === true) database.lastTransactionZxid = last.zxid
   if (isJoined !== false) return
-  changeLineage(options, {
+  switchHistory(options, {
     reason: {
       word: 'older',
       text: `the snapshot of ${hexText(snapshotZxid)} holds transactions that the logs, which end at ${hexText(last.zxid)}, lack`,

@@ -178,7 +178,7 @@ function* fileNamesIn(disk: Disk, folder: string): DiskJob<string[] | null> {
 }
 
 /** Like `listQuarantineFolders`, without the folders that hold no data. */
-export function* listLineages(disk: Disk, directories: DataDirectories): DiskJob<QuarantinedHistory[]> {
+export function* listQuarantinedHistories(disk: Disk, directories: DataDirectories): DiskJob<QuarantinedHistory[]> {
   return (yield* listSetAsideJob(disk, directories)).filter(({ hasData }) => hasData)
 }
 

@@ -5,10 +5,10 @@ import { DiskError } from '../disk/disk.ts'
 import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
 import { asOneCall } from '../disk/disk-queue.ts'
 import { allocatedBytesOf } from '../disk/free-bytes.ts'
-import { readEarlierSegments } from './earlier-lineage.ts'
-import { type HistoryStore, pendingQuarantineFolder } from './lineage-change.ts'
+import { readEarlierSegments } from './earlier-history.ts'
+import { type HistoryStore, pendingQuarantineFolder } from './history-switch.ts'
 import type { PurgeResult } from './purge.ts'
-import { listLineages, type QuarantinedHistory, quarantineContentsOf } from './quarantine-folder.ts'
+import { listQuarantinedHistories, type QuarantinedHistory, quarantineContentsOf } from './quarantine-folder.ts'
 import { SAVED_FOLDER_SUFFIX, SWAPPED_FOLDER_SUFFIX } from './quarantine-text.ts'
 
 /** The default retention period. */
@@ -102,5 +102,5 @@ function expendable(store: HistoryStore): QuarantinedHistory[] {
 /** The folders that may be removed, oldest first. Excludes the target of a change in progress. */
 function* removable({ disk, directories }: HistoryStore): DiskJob<QuarantinedHistory[]> {
   const open = yield* pendingQuarantineFolder(disk, directories)
-  return (yield* listLineages(disk, directories)).filter(({ name }) => name !== open)
+  return (yield* listQuarantinedHistories(disk, directories)).filter(({ name }) => name !== open)
 }

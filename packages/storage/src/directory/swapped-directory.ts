@@ -9,7 +9,7 @@ import { directoryOf, filesIn, LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, typ
 import { ANY_ENTRY_LENGTH } from '../log/log-cursor.ts'
 import { formatSpaceShortage, noSpaceError } from '../snapshot/snapshot-space.ts'
 import { VERSION_DIRECTORY } from './data-directories.ts'
-import { type HistoryStore, quarantineFiles, removeEmptyQuarantineFolders } from './lineage-change.ts'
+import { type HistoryStore, quarantineFiles, removeEmptyQuarantineFolders } from './history-switch.ts'
 import {
   listQuarantineFolders,
   newQuarantineFolderName,

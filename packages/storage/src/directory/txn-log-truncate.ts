@@ -12,7 +12,7 @@ import { orThrow, readLogNow } from '../log/read-log.ts'
 import { selectLogFiles } from '../log/txn-log-reader.ts'
 import { isPlausibleSnapshot } from '../snapshot/snapshot-format.ts'
 import { recordedEndOf } from '../snapshot/snapshot-tail.ts'
-import { changeLineage, type HistoryStore, type LineageChange } from './lineage-change.ts'
+import { type HistoryStore, type HistorySwitch, switchHistory } from './history-switch.ts'
 
 /** The size of the copy buffer. */
 const COPY_BYTES = 1 << 20
@@ -51,7 +51,7 @@ export function truncateLogs(options: TruncateOptions, zxid: number): boolean {
   const givenUp = laterSnapshots.at(-1)
   if (givenUp !== undefined && !areLogsIntact(options, logs, baseZxid, zxid, givenUp)) return false
   if (laterSnapshots.length > 0 || laterLogs.length > 0 || end !== null) {
-    const change: LineageChange = {
+    const change: HistorySwitch = {
       reason: {
         word: 'truncated',
         text: `the leader has nothing after ${hexText(zxid)}, and told this server to truncate its log`,
@@ -61,8 +61,8 @@ export function truncateLogs(options: TruncateOptions, zxid: number): boolean {
       logs: laterLogs,
       record: { kind: 'cut', floor: Math.max(retainedZxid, options.retainedZxid ?? 0) },
     }
-    if (log === undefined || end === null) changeLineage(options, change)
-    else changeLineage(options, { ...change, cut: { log, length: end.from, rest: stageRest(options, log, end) } })
+    if (log === undefined || end === null) switchHistory(options, change)
+    else switchHistory(options, { ...change, cut: { log, length: end.from, rest: stageRest(options, log, end) } })
   }
   logger.info(`Truncated the transaction log after ${hexText(zxid)}`)
   return true

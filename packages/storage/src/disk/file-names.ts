@@ -17,7 +17,7 @@ export const SNAPSHOT_PREFIX = 'snapshot'
 /** Marks a file that is still being written. No server, including Apache's, mistakes it for a log or a snapshot. */
 const UNFINISHED_PREFIX = 'tskeeper-unfinished-'
 
-/** Marks a complete file that is waiting to be installed by a lineage change (see lineage-change.ts). */
+/** Marks a complete file that is waiting to be installed by a lineage change (see history-switch.ts). */
 const STAGED_PREFIX = 'tskeeper-staged-'
 
 /** A log or a snapshot in its directory. */

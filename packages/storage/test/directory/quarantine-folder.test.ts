@@ -2,7 +2,7 @@ import { silentLogger } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
 import { type DataDirectories, locateDirectories } from '../../src/directory/data-directories.ts'
-import { finishLineageChange, type HistoryStore, setHistoryAside } from '../../src/directory/lineage-change.ts'
+import { finishHistorySwitch, type HistoryStore, setHistoryAside } from '../../src/directory/history-switch.ts'
 import { listQuarantineFolders } from '../../src/directory/quarantine-folder.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { emptyDisk, putFile, sampleLogFile, upTo } from '../log/sample-log.ts'
@@ -37,7 +37,7 @@ test('the folder is created inside version-2 if that is a mount point or its par
     const store = storeOf(disk)
     setHistoryAside(store, 'the test says so')
     disk.crash()
-    finishLineageChange(store)
+    finishHistorySwitch(store)
     const [history, ...more] = listQuarantineFolders(disk, store.directories)
     expect([history?.paths, more]).toEqual([['/data/version-2/set-aside/20231114-221320-refused'], []])
     expect(disk.list(`${history?.paths[0]}/version-2`)).toEqual(['log.1'])
@@ -62,7 +62,7 @@ test('nothing changes if the folder cannot be created', () => {
   disk.failNext({ operation: 'rename', code: 'EIO', pathPart: 'staged-probe' })
   const store = storeOf(disk)
   expect(() => setHistoryAside(store, 'the test says so')).toThrow(/EIO/)
-  finishLineageChange(store)
+  finishHistorySwitch(store)
   expect(disk.list('/data/version-2')).toEqual(['log.1'])
   expect(listQuarantineFolders(disk, store.directories)).toEqual([])
 })
@@ -72,7 +72,7 @@ test('an archive of a folder is left alone, and does not prevent a start', () =>
   const store = storeOf(disk)
   disk.makeDirectory('/data/set-aside')
   putFile(disk, '/data/set-aside/20231114-221320-refused.tar.gz', new Uint8Array(20))
-  finishLineageChange(store)
+  finishHistorySwitch(store)
   expect(listQuarantineFolders(disk, store.directories)).toEqual([])
   expect(disk.list('/data/set-aside')).toEqual(['20231114-221320-refused.tar.gz'])
 })

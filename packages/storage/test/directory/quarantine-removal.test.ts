@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
-import { changeLineage, type HistoryStore } from '../../src/directory/lineage-change.ts'
+import { type HistoryStore, switchHistory } from '../../src/directory/history-switch.ts'
 import { listQuarantineFolders } from '../../src/directory/quarantine-folder.ts'
 import { freeSpace, removeExpiredHistory } from '../../src/directory/quarantine-removal.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
@@ -25,7 +25,7 @@ function makeBench(disk: MemoryDisk = emptyDisk()): Bench {
 function quarantineLog(bench: Bench, count: number): void {
   const path = `${DIRECTORY}/log.1`
   putFile(bench.disk, path, sampleLogFile(upTo(count)))
-  changeLineage(bench, {
+  switchHistory(bench, {
     reason: { word: 'refused', text: 'the test says so' },
     lastZxid: count,
     snapshots: [],
@@ -107,7 +107,7 @@ test('when the log disk is full, set-aside folders whose data are on the snapsho
   const bench = { ...makeBench(disk), directories: locateDirectories('/data', '/logs') }
   putFile(disk, '/data/version-2/snapshot.5', new Uint8Array(100))
   const snapshot = { name: 'snapshot.5', path: '/data/version-2/snapshot.5', zxid: 5 }
-  changeLineage(bench, { reason: { word: 'restore', text: 'the test says so' }, lastZxid: 5, snapshots: [snapshot], logs: [] })
+  switchHistory(bench, { reason: { word: 'restore', text: 'the test says so' }, lastZxid: 5, snapshots: [snapshot], logs: [] })
   // Only the README is on the other disk.
   for (const { paths } of listQuarantineFolders(disk, bench.directories))
     disk.remove(`${paths.find((path) => path.startsWith('/logs'))}/README.txt`)

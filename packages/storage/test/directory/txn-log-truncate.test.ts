@@ -2,7 +2,7 @@ import { epochStart, SeededRandom, silentLogger } from '@tskeeper/protocol/basic
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
-import { finishLineageChange, type HistoryStore } from '../../src/directory/lineage-change.ts'
+import { finishHistorySwitch, type HistoryStore } from '../../src/directory/history-switch.ts'
 import { listQuarantineFolders } from '../../src/directory/quarantine-folder.ts'
 import { lastLoggedZxid, truncateLogs } from '../../src/directory/txn-log-truncate.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
@@ -197,7 +197,7 @@ test('a power failure at any step leaves either the full or the truncated log', 
     for (let survivingNameChanges = 0; survivingNameChanges <= 4; survivingNameChanges++) {
       const crashed = moment.clone()
       crashed.crash({ survivingNameChanges, survivingBytes: 0 })
-      finishLineageChange(store(crashed))
+      finishHistorySwitch(store(crashed))
       const { zxids } = readAll(crashed)
       const isWhole = zxids.length === 10
       expect(zxids).toEqual(upTo(isWhole ? 10 : 3))

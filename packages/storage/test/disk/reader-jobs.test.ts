@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
-import { listLineages } from '../../src/directory/quarantine-folder.ts'
+import { listQuarantinedHistories } from '../../src/directory/quarantine-folder.ts'
 import type { Disk } from '../../src/disk/disk.ts'
 import type { DiskJob } from '../../src/disk/disk-job.ts'
 import { DiskQueue } from '../../src/disk/disk-queue.ts'
@@ -52,6 +52,6 @@ test.each([1, 200])('a list of %i set-aside folders takes a bounded number of ca
     disk.writeFile(`${folder}/snapshot.1`, new Uint8Array(1))
   }
   const later = vi.spyOn(disk, 'later')
-  expect(await new DiskQueue().promise(listLineages(disk, locateDirectories('/data', '/data')))).toHaveLength(count)
+  expect(await new DiskQueue().promise(listQuarantinedHistories(disk, locateDirectories('/data', '/data')))).toHaveLength(count)
   expect(later.mock.calls.length).toBeLessThanOrEqual(3 + 3 * count)
 })

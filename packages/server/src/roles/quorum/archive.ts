@@ -4,10 +4,10 @@
 import { type Database, judgeLeader, judgeSnapshot, type LeaderVerdict, originOf, type TreeOrigin } from '@tskeeper/core'
 import { asError, COUNTER_EXHAUSTED, counterOf, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
-import { continuationOf } from '@tskeeper/storage/directory/earlier-lineage'
+import { continuationOf } from '@tskeeper/storage/directory/earlier-history'
 import { writeArchiveReport } from './link/archive-packets.ts'
+import type { LocalHistory } from './local-history.ts'
 import type { MemberDeps } from './member-deps.ts'
-import type { OwnLineage } from './own-lineage.ts'
 
 /** The backoff after a refusal grows long, because each attempt may cost the leader a snapshot. */
 const FIRST_PAUSE_MS = 500
@@ -39,16 +39,16 @@ export class Archive {
   /** The last transaction on this server's disk, while it follows a leader. */
   private syncedZxid = 0
   private readonly deps: Omit<MemberDeps, 'endpoints'>
-  private readonly lineage: OwnLineage
+  private readonly localHistory: LocalHistory
   private verdict: LeaderVerdict = 'wait'
   /** Undefined for a leader that does not know archives. */
   private leadersId: number | undefined
   /** The tree that a snapshot is about to replace. It may be unloaded by the time that the snapshot has arrived. */
   private origin: TreeOrigin | null = null
 
-  constructor(deps: Omit<MemberDeps, 'endpoints'>, lineage: OwnLineage) {
+  constructor(deps: Omit<MemberDeps, 'endpoints'>, localHistory: LocalHistory) {
     this.deps = deps
-    this.lineage = lineage
+    this.localHistory = localHistory
   }
 
   get needsSnapshot(): boolean {
@@ -70,7 +70,7 @@ export class Archive {
     if (membership.committed.voters.has(serverId))
       return this.refuse('the list of members gives it a vote', `Make the line server.${serverId} that of an archive again`)
     const lastZxid = replica.disk.loss?.missingZxid ?? replica.lastTransactionZxid
-    this.verdict = judgeLeader({ id: this.lineage.id, lastZxid }, leadersId)
+    this.verdict = judgeLeader({ id: this.localHistory.id, lastZxid }, leadersId)
     this.leadersId = leadersId
     if (this.verdict === 'wait') return 'the leader does not serve yet'
     return this.verdict === 'refuse' ? this.refuse('the leader has another history') : null
@@ -89,7 +89,7 @@ export class Archive {
     const refusal = this.judge(database)
     try {
       // The leader may give up before UPTODATE brings the id. Without it, each further attempt would need another snapshot.
-      if (refusal === null) this.lineage.adoptId(this.leadersId ?? this.lineage.id)
+      if (refusal === null) this.localHistory.adoptClusterId(this.leadersId ?? this.localHistory.id)
     } catch (error) {
       this.deps.onFailure(asError(error))
     }

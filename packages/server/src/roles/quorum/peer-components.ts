@@ -13,7 +13,7 @@ import {
   Replacements,
   restoreMarkOf,
 } from '@tskeeper/core'
-import { isAwaitingLeader } from '@tskeeper/storage/directory/lineage-change'
+import { isAwaitingLeader } from '@tskeeper/storage/directory/history-switch'
 import type { Recovery } from '@tskeeper/storage/directory/recovery'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import { localMember } from '../../config/local-member.ts'
@@ -38,9 +38,9 @@ import { LeadingPort } from './leader/leading-port.ts'
 import { type LeaderTransferHost, LeaderTransferTracker } from './leader-transfer-tracker.ts'
 import { AuthenticatedNetwork } from './link/authenticated-network.ts'
 import { MemberAddresses } from './link/member-addresses.ts'
+import { LocalHistory } from './local-history.ts'
 import type { MemberDeps } from './member-deps.ts'
 import { NewDiskPermission } from './new-disk-permission.ts'
-import { OwnLineage } from './own-lineage.ts'
 import { DataReplacement } from './restore/data-replacement.ts'
 import type { Role, RoleDeps } from './role.ts'
 
@@ -81,7 +81,7 @@ export class PeerComponents implements MemberShellInfo {
   readonly membership: EnsembleMembership
   readonly membershipStore: MembershipStore | null
   readonly epochs: EpochStore
-  readonly lineage: OwnLineage
+  readonly localHistory: LocalHistory
   readonly policy: MemberPolicy
   readonly joinState: JoinState
   readonly leadingPort: LeadingPort
@@ -120,7 +120,7 @@ export class PeerComponents implements MemberShellInfo {
     this.diskProbe = new DiskProbe(runtime, directories.snapshotDirectory, configDirectory)
     this.membership = this.makeMembership(member.role)
     this.followMembers()
-    this.lineage = new OwnLineage({
+    this.localHistory = new LocalHistory({
       window: replica.window,
       record: replica.disk.record,
       heldZxids: () => replica.heldZxids,
@@ -131,7 +131,7 @@ export class PeerComponents implements MemberShellInfo {
       entryLengthMax: config.juteMaxBuffer + config.juteMaxBufferExtraSize,
       logger,
     })
-    this.policy = config.quorum.isArchive ? new Archive(this.makeMemberDeps(), this.lineage) : ORDINARY_MEMBER
+    this.policy = config.quorum.isArchive ? new Archive(this.makeMemberDeps(), this.localHistory) : ORDINARY_MEMBER
     const isApproved = start.isNewDiskApproved || isLossAccepted(replica, config)
     this.newDiskPermission = new NewDiskPermission(runtime.disk, directories, logger, isApproved)
     this.leadingPort = new LeadingPort({
@@ -231,7 +231,7 @@ export class PeerComponents implements MemberShellInfo {
       limits: this.limits,
       epochs: this.epochs,
       diskProbe: this.diskProbe,
-      lineage: this.lineage,
+      localHistory: this.localHistory,
       admission: election.machine.admission,
       newDiskPermission: this.newDiskPermission,
       joinLimitMs: member.pause.joinLimitMs(member.leaderId ?? this.serverId),

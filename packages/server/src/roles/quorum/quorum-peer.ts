@@ -177,7 +177,7 @@ class QuorumPeer implements RunningServer, PeerHost {
   quarantine(reason: string): void {
     this.afterLoading(this.replica.quarantineHistory(reason), () => {
       this.components.epochs.forgetHistory()
-      this.components.lineage.adoptId(0)
+      this.components.localHistory.adoptClusterId(0)
     })
   }
 

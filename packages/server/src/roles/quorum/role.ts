@@ -11,9 +11,9 @@ import type { EpochStore } from './epoch-store.ts'
 import type { MemberLimits } from './feeding/member-limits.ts'
 import type { ObserverLink } from './feeding/observer-link.ts'
 import { LinkQueue } from './link/link-metrics.ts'
+import type { LocalHistory } from './local-history.ts'
 import type { MemberDeps } from './member-deps.ts'
 import type { NewDiskPermission } from './new-disk-permission.ts'
-import type { OwnLineage } from './own-lineage.ts'
 
 /** The dependencies of a role. */
 export interface RoleDeps extends MemberDeps {
@@ -27,7 +27,7 @@ export interface RoleDeps extends MemberDeps {
   readonly epochs: EpochStore
   readonly diskProbe: DiskProbe
   /** The transactions of this server, for comparisons with those of others. */
-  readonly lineage: OwnLineage
+  readonly localHistory: LocalHistory
   readonly admission: Admission
   readonly newDiskPermission: NewDiskPermission
   /** How long followers wait for an elected server that makes no progress. With 0, only `initLimit` applies. */

@@ -1,7 +1,7 @@
 // `GET /commands/diagnosis`: the facts that `tskeeper doctor` compares across members. It also works without a quorum.
 
 import { formatMembership } from '@tskeeper/core'
-import { listLineages } from '@tskeeper/storage/directory/quarantine-folder'
+import { listQuarantinedHistories } from '@tskeeper/storage/directory/quarantine-folder'
 import { type Disk, DiskError, HUNG_MS } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, orNull } from '@tskeeper/storage/disk/disk-job'
 import { asOneCall } from '@tskeeper/storage/disk/disk-queue'
@@ -167,7 +167,7 @@ function* freeSpaceOf(disk: Disk, path: string): DiskJob<JsonValue> {
 function* quarantinedIn({ dataDir, dataLogDir }: ServerConfig, disk: Disk): DiskJob<readonly string[] | null> {
   const directories = { dataDir, dataLogDir, snapshotDirectory: '', logDirectory: '', initializeFiles: [] }
   try {
-    return (yield* listLineages(disk, directories)).flatMap(({ paths }) => paths)
+    return (yield* listQuarantinedHistories(disk, directories)).flatMap(({ paths }) => paths)
   } catch (error) {
     if (error instanceof DiskError) return null
     throw error

@@ -2,7 +2,7 @@
 // the leader's commits, and forwards their requests and revalidations to the leader.
 
 import {
-  type LearnerLineage,
+  type LearnerHistory,
   type LocalHistoryView,
   ObserverMaster,
   type ObserverMasterEffects,
@@ -68,7 +68,7 @@ export interface ObserverUpstream {
 }
 
 export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLink> {
-  readonly lineage: LocalHistoryView
+  readonly localHistory: LocalHistoryView
   private readonly deps: RoleDeps
   private readonly upstream: ObserverUpstream
   private readonly master: ObserverMaster<QuorumLink>
@@ -79,7 +79,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
 
   constructor(deps: RoleDeps, upstream: ObserverUpstream, epoch: number, port: number) {
     this.deps = deps
-    this.lineage = deps.lineage
+    this.localHistory = deps.localHistory
     this.upstream = upstream
     const { config, membership, runtime, logger, serverId } = deps
     this.master = new ObserverMaster<QuorumLink>(
@@ -174,7 +174,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
     const dataEnd = dataStart + Math.max(dataLength, 0)
     if (type === QuorumPacketType.ackEpoch) {
       const deliver = (data: Uint8Array): unknown => this.master.packet(link, type, zxid, data, 0, data.length)
-      return this.deps.lineage.lookUpMarks(link, bytes.subarray(dataStart, dataEnd), deliver)
+      return this.deps.localHistory.lookUpMarks(link, bytes.subarray(dataStart, dataEnd), deliver)
     }
     const isForShell = this.master.packet(link, type, zxid, bytes, dataStart, dataEnd)
     if (isIntroduction(type) && link.isOpen) this.deps.limits.greeted(link, bytes.subarray(dataStart, dataEnd), true)
@@ -261,7 +261,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
 
   sendLeaderInfo(link: QuorumLink, zxid: number): void {
     const { upstream, deps } = this
-    deps.lineage.runFor(link, deps.lineage.lastMark(), (lastTransaction) => {
+    deps.localHistory.runFor(link, deps.localHistory.lastMark(), (lastTransaction) => {
       writeLeaderInfo(link.out, zxid, {
         readableBytes: upstream.requestBytesMax,
         lastTransaction,
@@ -274,7 +274,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
     })
   }
 
-  synchronise(link: QuorumLink, learner: LearnerLineage): void {
+  synchronise(link: QuorumLink, learner: LearnerHistory): void {
     beginSynchronisation(this.deps, this.master, link, learner, false)
   }
 
@@ -288,8 +288,8 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
     link.flushLater()
   }
 
-  sendUpToDate(link: QuorumLink, { knowsFingerprints }: LearnerLineage): void {
-    writeUpToDate(link.out, knowsFingerprints ? this.deps.lineage.id : null)
+  sendUpToDate(link: QuorumLink, { knowsFingerprints }: LearnerHistory): void {
+    writeUpToDate(link.out, knowsFingerprints ? this.deps.localHistory.id : null)
     link.flushLater()
   }
 

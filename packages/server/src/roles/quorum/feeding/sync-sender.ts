@@ -7,7 +7,7 @@ import {
   firstRootOf,
   isArchive,
   type Leader,
-  type LearnerLineage,
+  type LearnerHistory,
   LearnerSync,
   type LocalFingerprint,
   mayDifferInRoot,
@@ -66,10 +66,10 @@ export interface SyncSenderDeps {
 
 /** Starts to synchronise a learner from this member's data. A participant also gets the uncommitted proposals. */
 export function beginSynchronisation(
-  { config, replica, runtime, logger, metrics, limits, lineage, membership }: RoleDeps,
+  { config, replica, runtime, logger, metrics, limits, localHistory, membership }: RoleDeps,
   leader: SyncMaster,
   link: QuorumLink,
-  learner: LearnerLineage,
+  learner: LearnerHistory,
   isParticipant: boolean,
 ): void {
   const localRoot = firstRootOf(replica.database)
@@ -93,7 +93,7 @@ export function beginSynchronisation(
     snapshotSizeFactor: isForArchive ? 0 : config.quorum.snapshotSizeFactor,
     isSnapshotForced: config.quorum.isSnapshotSyncForced || isOtherTree,
     handOverMs: (Math.min(config.initLimit, config.syncLimit) * config.tickTimeMs) / 2,
-    transactionAt: (zxid, known) => (learner.knowsFingerprints ? (known ?? lineage.transactionAt(zxid)) : 'unknown'),
+    transactionAt: (zxid, known) => (learner.knowsFingerprints ? (known ?? localHistory.transactionAt(zxid)) : 'unknown'),
   }
   link.window = replica.window
   new SyncSender(deps, link, learner.zxid, isParticipant).start()

@@ -12,7 +12,7 @@ import {
   Leader,
   type LeaderEffects,
   type LeaderTerm,
-  type LearnerLineage,
+  type LearnerHistory,
   type LifeSigns,
   type LocalHistoryView,
   type QuorumVerifier,
@@ -22,7 +22,7 @@ import {
 } from '@tskeeper/core'
 import { counterOf, epochOf } from '@tskeeper/protocol/basics'
 import { type TransactionMark } from '@tskeeper/protocol/server'
-import { newLineageId } from '@tskeeper/storage/directory/lineage-id'
+import { newClusterId } from '@tskeeper/storage/directory/cluster-id'
 import { OPEN_ROOT_ADVICE } from '../../../serving/replica.ts'
 import type { LeaderReadings } from '../../../telemetry/metrics/metric-readings.ts'
 import type { Contact } from '../../../telemetry/server-view.ts'
@@ -50,7 +50,7 @@ type Phase =
   | { readonly name: 'over'; readonly serving: LeaderServing | null }
 
 export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
-  readonly lineage: LocalHistoryView
+  readonly localHistory: LocalHistoryView
   private readonly deps: RoleDeps
   private readonly leader: Leader<QuorumLink>
   private readonly links: LearnerConnections
@@ -64,7 +64,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   constructor(deps: RoleDeps) {
     this.deps = deps
-    this.lineage = deps.lineage
+    this.localHistory = deps.localHistory
     const { config, membership, epochs, replica } = deps
     this.unloggedEpoch = deps.clients.retained.unloggedEpochAfter(epochs.current)
     this.leader = new Leader<QuorumLink>(
@@ -329,8 +329,8 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       epochOf(zxid) <= this.deps.epochs.accepted,
       'an epoch is durable before it is announced',
     )
-    const { lineage } = this.deps
-    lineage.runFor(link, lineage.lastMark(), (lastTransaction) => this.greet(link, zxid, lastTransaction))
+    const { localHistory } = this.deps
+    localHistory.runFor(link, localHistory.lastMark(), (lastTransaction) => this.greet(link, zxid, lastTransaction))
   }
 
   private greet(link: QuorumLink, zxid: number, lastTransaction: TransactionMark | null): void {
@@ -339,12 +339,18 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const aclInherit = this.deps.config.inheritingPaths.join()
     // An archive must wait until this server serves. A voter needs the id before, to store it with the history that it adopts.
     const isVoter = this.leader.committed.voters.has(this.leader.sidOf(link) ?? -1)
-    const historyId = isVoter || this.phase.name === 'serving' ? this.lineage.id : 0
-    writeLeaderInfo(link.out, zxid, { readableBytes: TRUSTED_LENGTH_MAX, lastTransaction, aclInherit, historyId, ...features })
+    const clusterId = isVoter || this.phase.name === 'serving' ? this.localHistory.id : 0
+    writeLeaderInfo(link.out, zxid, {
+      readableBytes: TRUSTED_LENGTH_MAX,
+      lastTransaction,
+      aclInherit,
+      historyId: clusterId,
+      ...features,
+    })
     link.flushLater()
   }
 
-  synchronise(link: QuorumLink, learner: LearnerLineage): void {
+  synchronise(link: QuorumLink, learner: LearnerHistory): void {
     if (!this.holds(this.deps.epochs.current === this.leader.epoch, 'only a leader with a quorum changes the data of others'))
       return
     if (!this.holds(learner.relation !== 'other' || this.serving !== null, 'only a serving leader replaces a diverged log'))
@@ -394,12 +400,12 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     link.flushLater()
   }
 
-  sendUpToDate(link: QuorumLink, { knowsFingerprints }: LearnerLineage): void {
+  sendUpToDate(link: QuorumLink, { knowsFingerprints }: LearnerHistory): void {
     this.deps.metrics.stateObserver?.assume(
-      this.phase.name === 'serving' && this.lineage.id !== 0,
+      this.phase.name === 'serving' && this.localHistory.id !== 0,
       'a leader serves, and has a history id, before its learners do',
     )
-    writeUpToDate(link.out, knowsFingerprints ? this.deps.lineage.id : null)
+    writeUpToDate(link.out, knowsFingerprints ? this.deps.localHistory.id : null)
     this.lifeSigns.learnerJoins()
     this.links.probeLimit(link)
     link.flushLater()
@@ -423,14 +429,14 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   established(zxid: number): void {
-    const { config, replica, clients, runtime, logger, lineage } = this.deps
+    const { config, replica, clients, runtime, logger, localHistory } = this.deps
     this.deps.metrics.stateObserver?.established(replica, this.leader.epoch)
     if (this.deps.member.skip.begins(this.leader.epoch)) {
       this.end('a quorum has the restored data, and the ensemble now skips the epochs that their clients may have seen')
       return
     }
     clients.applyUnapplied()
-    // That step, `adoptId` and `synchronised` can each fail, which ends the role.
+    // That step, `adoptClusterId` and `synchronised` can each fail, which ends the role.
     if (this.phase.name === 'over') return
     if (replica.lastTransactionZxid === 0 && firstRootOf(replica.database) === 'open') logger.info(OPEN_ROOT_ADVICE)
     replica.database.endOverlap(replica.lastTransactionZxid)
@@ -441,8 +447,8 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     replica.database.lastZxid = zxid
     const sinceMs = runtime.clock.monotonicMs()
     if (
-      lineage.id === 0 &&
-      !store(this.deps, () => lineage.adoptId(this.leader.learnersHistoryId || newLineageId(runtime.random)))
+      localHistory.id === 0 &&
+      !store(this.deps, () => localHistory.adoptClusterId(this.leader.learnersClusterId || newClusterId(runtime.random)))
     )
       return
     const serving = new LeaderServing(

@@ -47,16 +47,16 @@ export class LearnerIntroduction {
   leaderGreeted(link: QuorumLink, extension: Extension | null): void {
     this.leadersLast = extension?.lastTransaction ?? null
     this.comparesHistories = extension !== null
-    this.deps.lineage.runFor(link, this.compare(), (comparison) => {
+    this.deps.localHistory.runFor(link, this.compare(), (comparison) => {
       this.comparison = comparison
       this.onCompared?.()
     })
   }
 
   private *compare(): DiskJob<Comparison> {
-    const { lineage } = this.deps
-    const agreement = this.leadersLast === null ? 'unknown' : yield* lineage.agreementWith(this.leadersLast)
-    return { agreement, marks: yield* lineage.latestMarks(this.leadersLast?.zxid) }
+    const { localHistory } = this.deps
+    const agreement = this.leadersLast === null ? 'unknown' : yield* localHistory.agreementWith(this.leadersLast)
+    return { agreement, marks: yield* localHistory.latestMarks(this.leadersLast?.zxid) }
   }
 
   /** Whether ACKEPOCH waits for this server's disk. */
@@ -72,7 +72,7 @@ export class LearnerIntroduction {
   sendAckEpoch(link: QuorumLink, lastZxid: number, epoch: number): void {
     this.onCompared = this.comparison === null ? () => this.sendAckEpoch(link, lastZxid, epoch) : null
     if (this.comparison === null) return
-    const { newDiskPermission, lineage, member, admission, policy } = this.deps
+    const { newDiskPermission, localHistory, member, admission, policy } = this.deps
     const { agreement, marks } = this.comparison
     if (agreement === 'other') member.foreignData({ kind: 'contradicted' })
     this.wasApproved = newDiskPermission.isGranted()
@@ -84,13 +84,13 @@ export class LearnerIntroduction {
       comparesHistories: this.comparesHistories,
       // Apache's leader does so with either root, and releases before 0.5.0 with the open one.
       mayKeepOtherRoot: this.leadersLast === null && (this.firstRoot === 'closed' || !this.comparesHistories),
-      wantsReplacement: policy.needsSnapshot || hasRefusedTruncation(this.joining, lineage.refusedTruncation),
+      wantsReplacement: policy.needsSnapshot || hasRefusedTruncation(this.joining, localHistory.refusedTruncation),
     })
     writeAckEpoch(link.out, promise.lastZxid, promise.currentEpoch, {
       ...promise,
       firstRoot: this.firstRoot,
       agreement,
-      historyId: lineage.id,
+      historyId: localHistory.id,
       isNewDiskApproved: this.wasApproved,
       marks,
     })

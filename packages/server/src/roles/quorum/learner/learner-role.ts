@@ -351,9 +351,14 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     if (!this.holds(isOnDisk, 'a learner adopts an epoch only with its tree on disk')) return
     this.deps.metrics.stateObserver?.adopted(epoch, this.historyEnd)
     this.deps.policy.synced(this.historyEnd)
-    const { lineage, clients } = this.deps
+    const { localHistory, clients } = this.deps
     // UPTODATE brings the id, but may never come. The id of a replaced history must not stay with the leader's data.
-    if (lineage.id !== 0 && this.leadersHistoryId !== 0 && !store(this.deps, () => lineage.adoptId(this.leadersHistoryId))) return
+    if (
+      localHistory.id !== 0 &&
+      this.leadersHistoryId !== 0 &&
+      !store(this.deps, () => localHistory.adoptClusterId(this.leadersHistoryId))
+    )
+      return
     storeEpoch(this.deps, 'currentEpoch', epoch, () => {
       clients.retained.adopt(this.upstream.termOf(epoch))
       this.epochStored()
@@ -393,7 +398,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   // --- LearnerEffects: what takes time ---------------------------------------------------------
 
   loadSnapshot(zxid: number): void {
-    this.deps.lineage.refusedTruncation = null
+    this.deps.localHistory.refusedTruncation = null
     this.deps.policy.snapshotBegins()
     this.deps.replica.freeMemoryForTree()
     const { database, target } = this.deps.replica.newDatabaseToRestore()
@@ -409,7 +414,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     )
     if (this.isRefused(this.deps.policy.truncationRequested(zxid))) return
     this.link?.hold()
-    const local = fingerprint === null ? 'unknown' : this.deps.lineage.transactionAt(zxid)
+    const local = fingerprint === null ? 'unknown' : this.deps.localHistory.transactionAt(zxid)
     if (local !== 'unknown' && local !== fingerprint) {
       const reason = `the leader has a different transaction with the zxid 0x${zxid.toString(16)}`
       this.deps.member.foreignData({ kind: 'replaced', reason })
@@ -428,7 +433,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     const { lastTransactionZxid } = this.deps.replica
     this.enter({ name: 'greeted', serving: null })
     this.isDatabaseBroken = false
-    if (!isCut) this.deps.lineage.refusedTruncation = this.introduction.joining
+    if (!isCut) this.deps.localHistory.refusedTruncation = this.introduction.joining
     if (this.phase.name === 'over') settleData(this.deps, null, false)
     else if (!isCut) {
       this.leaveForSnapshot(
@@ -448,8 +453,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.leave(`the data of this server must be replaced: ${reason}`, false, null)
   }
 
-  adoptHistoryId(historyId: number): void {
-    store(this.deps, () => this.deps.lineage.adoptId(historyId))
+  adoptClusterId(clusterId: number): void {
+    store(this.deps, () => this.deps.localHistory.adoptClusterId(clusterId))
   }
 
   reportOutsider(leaderEpoch: number): void {

@@ -42,13 +42,13 @@ export function writeNewLeader(out: ByteWriter, zxid: number, config: QuorumVeri
 }
 
 /** Writes UPTODATE, which allows the learner to serve. `historyId` is null for learners that are not tskeeper servers. */
-export function writeUpToDate(out: ByteWriter, historyId: number | null): void {
-  if (historyId === null) {
+export function writeUpToDate(out: ByteWriter, clusterId: number | null): void {
+  if (clusterId === null) {
     writeBarePacket(out, QuorumPacketType.upToDate, -1)
     return
   }
   const start = beginDataPacket(out, QuorumPacketType.upToDate, -1)
-  out.writeNumber(historyId)
+  out.writeNumber(clusterId)
   endDataPacket(out, start)
 }
 

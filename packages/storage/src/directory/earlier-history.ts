@@ -14,12 +14,12 @@ import { LOG_PREFIX, listStoredFiles } from '../disk/file-names.ts'
 import { readTextIfExists } from '../disk/read-file.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
 import { readLogNow } from '../log/read-log.ts'
+import { readClusterId, readLineageIdJob } from './cluster-id.ts'
 import type { DataDirectories } from './data-directories.ts'
 import { readHeartbeat } from './heartbeat.ts'
-import { readLineageId, readLineageIdJob } from './lineage-id.ts'
 import { listSetAsideJob } from './quarantine-folder.ts'
 
-const EARLIER_LINEAGE_FILE = 'earlierHistory'
+const EARLIER_HISTORY_FILE = 'earlierHistory'
 
 /** Describes how a set-aside lineage connects to the snapshot that replaces it. */
 export interface Continuation {
@@ -39,7 +39,7 @@ export interface EarlierSegment extends Continuation {
   readonly resumedZxid: number
 }
 
-export interface EarlierLineage {
+export interface EarlierHistory {
   /** Oldest first. */
   readonly parts: readonly EarlierSegment[]
   /**
@@ -51,7 +51,7 @@ export interface EarlierLineage {
 
 /** The folders that belong to the current lineage, oldest first. Some may have been deleted since. */
 export function* readEarlierSegments(disk: Disk, directories: DataDirectories): DiskJob<EarlierSegment[]> {
-  const text = yield* readTextIfExists(disk, `${directories.snapshotDirectory}/${EARLIER_LINEAGE_FILE}`)
+  const text = yield* readTextIfExists(disk, `${directories.snapshotDirectory}/${EARLIER_HISTORY_FILE}`)
   const earlier = text === null ? null : parse(text)
   if (earlier === null) return []
   const isKnown = (name: string): boolean =>
@@ -61,9 +61,9 @@ export function* readEarlierSegments(disk: Disk, directories: DataDirectories): 
   return earlier.parts.slice(earlier.parts.findLastIndex(({ historyId }) => historyId !== 0 && historyId !== id) + 1)
 }
 
-function parse(text: string): EarlierLineage | null {
+function parse(text: string): EarlierHistory | null {
   try {
-    const earlier = JSON.parse(text) as EarlierLineage
+    const earlier = JSON.parse(text) as EarlierHistory
     const isSegment = ({ lastZxid, resumedZxid }: EarlierSegment): boolean => [lastZxid, resumedZxid].every(Number.isSafeInteger)
     return Array.isArray(earlier.folders) && earlier.parts.every(isSegment) ? earlier : null
   } catch {
@@ -73,8 +73,8 @@ function parse(text: string): EarlierLineage | null {
 }
 
 /** Writes the file, or removes it if `earlier` is null. The caller syncs the directory. */
-export function writeEarlierLineage(disk: Disk, { snapshotDirectory }: DataDirectories, earlier: EarlierLineage | null): void {
-  const path = `${snapshotDirectory}/${EARLIER_LINEAGE_FILE}`
+export function writeEarlierHistory(disk: Disk, { snapshotDirectory }: DataDirectories, earlier: EarlierHistory | null): void {
+  const path = `${snapshotDirectory}/${EARLIER_HISTORY_FILE}`
   if (earlier !== null) writeFileAtomically(disk, path, utf8Bytes(JSON.stringify(earlier)))
   else if (disk.exists(path)) disk.remove(path)
 }
@@ -88,7 +88,7 @@ export function continuationOf(disk: Disk, directories: DataDirectories, localZx
   if (isEpochStart(localZxid) || counterOf(localZxid) === COUNTER_EXHAUSTED || tree.restoredAt > localZxid) return null
   const { shared, newestInEpoch } = evidenceIn(tree, localZxid)
   const isShared = shared === null ? null : isLogged(disk, directories.logDirectory, shared)
-  const historyId = isShared === true ? 0 : readLineageId(disk, directories.snapshotDirectory)
+  const historyId = isShared === true ? 0 : readClusterId(disk, directories.snapshotDirectory)
   if (!(isShared ?? historyId !== 0)) return null
   const seenZxid = readHeartbeat({ disk, ...directories })?.committedZxid ?? 0
   // An epoch has one leader. It commits its transactions in order, after those that it inherited from earlier epochs.

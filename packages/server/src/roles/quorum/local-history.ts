@@ -5,7 +5,7 @@ import { type CommittedWindow, fingerprintOf, type Joining, type LocalFingerprin
 import { epochOf, type Logger } from '@tskeeper/protocol/basics'
 import type { Agreement, TransactionMark } from '@tskeeper/protocol/server'
 import { ByteReader, readHistoryFacts } from '@tskeeper/protocol/server'
-import { readLineageId, writeLineageId } from '@tskeeper/storage/directory/lineage-id'
+import { readClusterId, writeClusterId } from '@tskeeper/storage/directory/cluster-id'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
@@ -35,12 +35,12 @@ export interface LocalHistoryDeps {
   readonly logger: Logger
   /** See `Replica.heldZxids`. */
   readonly heldZxids: () => readonly number[]
-  readonly record?: Pick<RecordKeeper, 'changeHistoryId'>
+  readonly record?: Pick<RecordKeeper, 'changeClusterId'>
   /** See `Replica.learnerReads`. */
   readonly queue: DiskQueue
 }
 
-export class OwnLineage {
+export class LocalHistory {
   /** Set from a truncation that the files do not allow until the snapshot that replaces them. */
   refusedTruncation: Joining | null = null
   /** The lineage id; 0 if the ensemble has none. */
@@ -53,16 +53,16 @@ export class OwnLineage {
 
   constructor(deps: LocalHistoryDeps) {
     this.deps = deps
-    this.id = readLineageId(deps.disk, deps.snapshotDirectory)
+    this.id = readClusterId(deps.disk, deps.snapshotDirectory)
   }
 
   /** Durably sets the lineage id; 0 removes it. */
-  adoptId(id: number): void {
+  adoptClusterId(id: number): void {
     const { disk, snapshotDirectory, record } = this.deps
     if (id === this.id) return
-    const write = (): void => writeLineageId(disk, snapshotDirectory, id)
+    const write = (): void => writeClusterId(disk, snapshotDirectory, id)
     if (record === undefined) write()
-    else record.changeHistoryId(id, write)
+    else record.changeClusterId(id, write)
     this.id = id
   }
 

@@ -4,9 +4,9 @@ import { runNow } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test, vi } from 'vitest'
-import { compareLineages } from '../../../../core/src/zab/lineage-marks.ts'
+import { compareHistories } from '../../../../core/src/zab/history-comparison.ts'
 import { emptyDisk, putFile, sampleLogFile, upTo } from '../../../../storage/test/log/sample-log.ts'
-import { OwnLineage } from '../../../src/roles/quorum/own-lineage.ts'
+import { LocalHistory } from '../../../src/roles/quorum/local-history.ts'
 
 const DIRECTORY = '/data/version-2'
 
@@ -19,7 +19,7 @@ function transaction(zxid: number, session = 1): Uint8Array {
   return bytes
 }
 
-function historyOf(zxids: readonly number[], disk = new MemoryDisk(), held = zxids): OwnLineage {
+function historyOf(zxids: readonly number[], disk = new MemoryDisk(), held = zxids): LocalHistory {
   if (!disk.exists(DIRECTORY)) disk.makeDirectory(DIRECTORY)
   const window = new CommittedWindow()
   for (const zxid of zxids) window.append(zxid, transaction(zxid), 0, 32)
@@ -33,7 +33,7 @@ function historyOf(zxids: readonly number[], disk = new MemoryDisk(), held = zxi
     logger: silentLogger,
     heldZxids: () => held,
   }
-  return new OwnLineage(deps)
+  return new LocalHistory(deps)
 }
 
 test('the marks start with the last transaction, followed by earlier ones at growing distances', () => {
@@ -72,9 +72,9 @@ test('wherever a log is cut, only transactions that the server never had are abs
 
 test('the lineage id survives a restart, and an invalid file counts as no id', () => {
   const disk = new MemoryDisk()
-  historyOf([], disk).adoptId(4711)
+  historyOf([], disk).adoptClusterId(4711)
   expect(historyOf([], disk).id).toBe(4711)
-  historyOf([], disk).adoptId(0)
+  historyOf([], disk).adoptClusterId(0)
   expect(historyOf([], disk).id).toBe(0)
 
   const file = disk.open(`${DIRECTORY}/historyId`, 'create')
@@ -94,6 +94,6 @@ test.each([
   const history = historyOf([], disk)
   using open = vi.spyOn(disk, 'open')
 
-  expect(compareLineages({ agreement: 'unknown', historyId: 0, marks }, history)).toBe(relation)
+  expect(compareHistories({ agreement: 'unknown', historyId: 0, marks }, history)).toBe(relation)
   expect(open).toHaveBeenCalledOnce()
 })

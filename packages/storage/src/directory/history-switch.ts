@@ -22,12 +22,12 @@ import { type DiskJob, runNow } from '../disk/disk-job.ts'
 import { LOG_PREFIX, listStoredFiles, parseFileZxid, removeStagedFiles, SNAPSHOT_PREFIX, stagedName } from '../disk/file-names.ts'
 import { readTextIfExists } from '../disk/read-file.ts'
 import { StartupError } from '../disk/startup-error.ts'
+import { CLUSTER_ID_FILE } from './cluster-id.ts'
 import type { DataDirectories } from './data-directories.ts'
 import { changeRecords } from './disk-record.ts'
-import { type Continuation, type EarlierLineage, readEarlierSegments, writeEarlierLineage } from './earlier-lineage.ts'
-import { isEmptyLineage } from './empty-lineage.ts'
+import { type Continuation, type EarlierHistory, readEarlierSegments, writeEarlierHistory } from './earlier-history.ts'
+import { isEmptyHistory } from './empty-history.ts'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE } from './epoch-files.ts'
-import { LINEAGE_ID_FILE } from './lineage-id.ts'
 import {
   createQuarantineFolder,
   listQuarantineFolders,
@@ -46,7 +46,7 @@ const PLAN_FILE = 'history-change'
 const AWAITING_LEADER_FILE = 'awaiting-leader'
 
 /** The files that identify a lineage. */
-const IDENTITY_FILES = [CURRENT_EPOCH_FILE, LINEAGE_ID_FILE]
+const IDENTITY_FILES = [CURRENT_EPOCH_FILE, CLUSTER_ID_FILE]
 
 export interface HistoryStore {
   readonly disk: Disk
@@ -57,7 +57,7 @@ export interface HistoryStore {
   readonly onRecordChanged?: (change: RecordChange) => void
 }
 
-export interface LineageChange extends QuarantinedFiles {
+export interface HistorySwitch extends QuarantinedFiles {
   /** The name of the replacement snapshot. The caller has already written it under its staged name. */
   readonly successor?: string
   /** True if there is no replacement: the server has no data until a leader sends them. */
@@ -85,12 +85,12 @@ interface Plan {
   readonly cut: { readonly name: string; readonly length: number } | null
   readonly isEmptied: boolean
   /** The new list of earlier parts. If omitted, the list is unchanged. */
-  readonly earlier?: EarlierLineage | null
+  readonly earlier?: EarlierHistory | null
   readonly record?: RecordChange | undefined
 }
 
-/** Applies the change durably. No log may be open. After a failure `finishLineageChange` must run. */
-export function changeLineage(store: HistoryStore, change: LineageChange): void {
+/** Applies the change durably. No log may be open. After a failure `finishHistorySwitch` must run. */
+export function switchHistory(store: HistoryStore, change: HistorySwitch): void {
   const { disk, directories, logger } = store
   assert(change.successor === undefined || change.isEmptied !== true, 'a lineage must not be both replaced and emptied')
   const { continuation = null } = change
@@ -98,7 +98,7 @@ export function changeLineage(store: HistoryStore, change: LineageChange): void 
   const parts = runNow(readEarlierSegments(disk, directories))
   // Even an empty tree links the earlier parts to the next one.
   const isLink = continuation !== null && parts.length > 0
-  const isEmpty = !isLink && change.cut === undefined && isEmptyLineage(disk, change.snapshots, change.logs)
+  const isEmpty = !isLink && change.cut === undefined && isEmptyHistory(disk, change.snapshots, change.logs)
   const folder = isEmpty ? null : makeFolder(store, change)
   const earlier = folder &&
     continuation && {
@@ -135,10 +135,10 @@ export function quarantineFiles(store: HistoryStore, files: QuarantinedFiles): Q
 }
 
 /** Lists all snapshots and logs. */
-export function storedLineage({
+export function listHistoryFiles({
   disk,
   directories,
-}: Pick<HistoryStore, 'disk' | 'directories'>): Pick<LineageChange, 'snapshots' | 'logs'> {
+}: Pick<HistoryStore, 'disk' | 'directories'>): Pick<HistorySwitch, 'snapshots' | 'logs'> {
   return {
     snapshots: listStoredFiles(disk, directories.snapshotDirectory, SNAPSHOT_PREFIX),
     logs: listStoredFiles(disk, directories.logDirectory, LOG_PREFIX),
@@ -149,16 +149,16 @@ export function storedLineage({
  * Sets all data aside. The server cannot vote until a leader sends it new data. In messages, `reason` follows the word "because".
  */
 export function setHistoryAside(store: HistoryStore, reason: string, lastZxid?: number): void {
-  const stored = storedLineage(store)
+  const stored = listHistoryFiles(store)
   const lastKnown = lastZxid ?? Math.max(stored.snapshots.at(-1)?.zxid ?? 0, stored.logs.at(-1)?.zxid ?? 0)
-  changeLineage(store, { ...stored, reason: { word: 'refused', text: reason }, lastZxid: lastKnown, isEmptied: true })
+  switchHistory(store, { ...stored, reason: { word: 'refused', text: reason }, lastZxid: lastKnown, isEmptied: true })
 }
 
 /**
  * Completes an interrupted change that has a plan, and cleans up after one that has none. Call it at startup, before reading
  * data.
  */
-export function finishLineageChange(store: HistoryStore): void {
+export function finishHistorySwitch(store: HistoryStore): void {
   const { disk, directories, logger } = store
   const plan = runNow(readPlan(disk, planPath(directories)))
   if (plan !== null) {
@@ -206,7 +206,7 @@ function liveDirectories({ snapshotDirectory, logDirectory }: DataDirectories): 
  * Lists the files in the order to move them: snapshots before logs, newest first. After a crash, a server that ignores the plan
  * never finds a snapshot without its logs. If only logs remain, it refuses to start.
  */
-function movesOf({ snapshots, logs, cut, isEmptied }: LineageChange): FileMove[] {
+function movesOf({ snapshots, logs, cut, isEmptied }: HistorySwitch): FileMove[] {
   const departures: FileMove[] = []
   for (const { name } of [...snapshots].reverse()) departures.push({ side: 'snapshots', name, as: name })
   for (const { name } of [...logs].reverse()) departures.push({ side: 'logs', name, as: name })
@@ -216,7 +216,7 @@ function movesOf({ snapshots, logs, cut, isEmptied }: LineageChange): FileMove[]
   return departures
 }
 
-function makeFolder(store: HistoryStore, change: LineageChange): QuarantineFolder {
+function makeFolder(store: HistoryStore, change: HistorySwitch): QuarantineFolder {
   const { disk, directories, clock } = store
   const atMs = clock.nowMs()
   const folder = createQuarantineFolder(disk, directories, atMs, change.reason.word, (paths) =>
@@ -253,7 +253,7 @@ function executePlan(store: HistoryStore, plan: Plan): void {
   }
   if (plan.isEmptied) beginAwaitingLeader(disk, directories)
   for (const move of plan.departures) if (!hasSuccessorName(move)) moveToQuarantine(store, folder, move)
-  if (plan.earlier !== undefined) writeEarlierLineage(disk, directories, plan.earlier)
+  if (plan.earlier !== undefined) writeEarlierHistory(disk, directories, plan.earlier)
   if (cut !== null) cutLog(disk, `${logDirectory}/${cut.name}`, cut.length)
   if (folder !== null) syncFolder(store, folder)
   if (plan.record !== undefined) {

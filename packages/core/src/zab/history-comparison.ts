@@ -18,7 +18,7 @@ import { PromisedZxid } from '../election/disk-status.ts'
  * - `other`: they have different transactions with the same zxid, or no transaction in common and different history ids;
  * - `unknown`: there is no transaction to compare.
  */
-export type LineageRelation = 'same' | 'other' | 'unknown'
+export type HistoryRelation = 'same' | 'other' | 'unknown'
 
 /**
  * A server's own transaction with a zxid: its fingerprint, `absent` if there is none, or `unknown` if the server no longer has that part of
@@ -44,14 +44,14 @@ export interface LocalHistoryView {
 }
 
 /** What a leader or observer master must know about a learner's history in order to synchronise it. */
-export interface LearnerLineage {
+export interface LearnerHistory {
   /** The learner's last transaction; -1 if its data do not count. */
   readonly zxid: number
-  readonly relation: LineageRelation
+  readonly relation: HistoryRelation
   /** The learner understands the fingerprint in TRUNC, and checks its own transaction against it before truncating. */
   readonly knowsFingerprints: boolean
   /** The id of the learner's history. Absent or 0 if it has none. */
-  readonly historyId?: number
+  readonly clusterId?: number
   /** See `HistoryFacts`. */
   readonly firstRoot?: FirstRoot | undefined
 }
@@ -71,7 +71,7 @@ export function hasRefusedTruncation(now: Joining, refused: Joining | null): boo
 }
 
 /** Whether transactions alone may leave a learner with another root than that of this server, whose history ends at `lastZxid`. */
-export function mayDifferInRoot(learner: LearnerLineage, localRoot: FirstRoot | undefined, lastZxid: number): boolean {
+export function mayDifferInRoot(learner: LearnerHistory, localRoot: FirstRoot | undefined, lastZxid: number): boolean {
   if (localRoot === undefined) return false
   if (learner.firstRoot === undefined) return lastZxid === 0
   // The tree of `tskeeper init` and one that a leader has closed differ in the Stat of `/zookeeper/config`.
@@ -89,10 +89,10 @@ export function fingerprintOf(bytes: Uint8Array, start: number): number {
 }
 
 /** Compares a peer's marks with this server's own history. */
-export function compareLineages(
-  { agreement, historyId, marks }: Pick<HistoryFacts, 'agreement' | 'historyId' | 'marks'>,
+export function compareHistories(
+  { agreement, historyId: clusterId, marks }: Pick<HistoryFacts, 'agreement' | 'historyId' | 'marks'>,
   local: LocalHistoryView,
-): LineageRelation {
+): HistoryRelation {
   // Two histories that share a transaction also share all earlier ones. So one history must contain the other's last transaction.
   // The learner has looked for this server's last transaction (`agreement`); this server looks for the learner's (the first
   // mark).
@@ -106,11 +106,11 @@ export function compareLineages(
   }
   if (agreement === 'same') return 'same'
   const localId = local.id
-  return historyId !== 0 && localId !== 0 && historyId !== localId ? 'other' : 'unknown'
+  return clusterId !== 0 && localId !== 0 && clusterId !== localId ? 'other' : 'unknown'
 }
 
 /** A learner's history when the learner promises to follow. */
-export interface PromisedLineage extends LearnerLineage {
+export interface AckEpochHistory extends LearnerHistory {
   /** The disk may lack transactions that its server has acknowledged, so a quorum must not depend on it. */
   readonly isFromElsewhere: boolean
   /** An operator has allowed this disk to count towards a quorum despite `isFromElsewhere`. */
@@ -120,13 +120,13 @@ export interface PromisedLineage extends LearnerLineage {
 }
 
 /** Reads a learner's facts about its history, which follow the epoch in ACKEPOCH, and compares them with this server's own history. */
-export function readLearnerLineage(reportedZxid: number, data: ByteReader, local: LocalHistoryView): PromisedLineage {
+export function readLearnerHistory(reportedZxid: number, data: ByteReader, local: LocalHistoryView): AckEpochHistory {
   const info = readHistoryFacts(data)
   const zxid = reportedZxid === PromisedZxid.wantsRoot ? 0 : reportedZxid
   if (info === null) {
     return { zxid, relation: 'unknown', knowsFingerprints: false, isFromElsewhere: false, isNewDiskApproved: false }
   }
-  const relation = compareLineages(info, local)
+  const relation = compareHistories(info, local)
   const hasTransactions = zxid > 0 || zxid === PromisedZxid.wantsReplacement
   // The ensemble has a history id, but this disk has neither that id nor any of the ensemble's transactions.
   const hasNothingInCommon = relation === 'unknown' && hasTransactions && info.historyId === 0 && local.id !== 0
@@ -134,7 +134,7 @@ export function readLearnerLineage(reportedZxid: number, data: ByteReader, local
     zxid,
     relation,
     knowsFingerprints: true,
-    historyId: info.historyId,
+    clusterId: info.historyId,
     firstRoot: info.firstRoot,
     claim: info.claim,
     // With a request for a snapshot or a claim, this flag only tells earlier releases that the disk is new.

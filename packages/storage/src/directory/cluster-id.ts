@@ -8,35 +8,35 @@ import type { Disk } from '../disk/disk.ts'
 import { type DiskJob, runNow } from '../disk/disk-job.ts'
 import { readTextIfExists } from '../disk/read-file.ts'
 
-export const LINEAGE_ID_FILE = 'historyId'
+export const CLUSTER_ID_FILE = 'historyId'
 
 /** The number of possible ids. */
-const LINEAGE_IDS = 2 ** 32
+const CLUSTER_IDS = 2 ** 32
 
-export function newLineageId(random: Random): number {
-  return 1 + random.below(LINEAGE_IDS)
+export function newClusterId(random: Random): number {
+  return 1 + random.below(CLUSTER_IDS)
 }
 
 /** Returns 0 if the file is missing or invalid. */
-export function readLineageId(disk: Disk, directory: string): number {
+export function readClusterId(disk: Disk, directory: string): number {
   return runNow(readLineageIdJob(disk, directory))
 }
 
 export function* readLineageIdJob(disk: Disk, directory: string): DiskJob<number> {
-  const id = Number(yield* readTextIfExists(disk, `${directory}/${LINEAGE_ID_FILE}`))
+  const id = Number(yield* readTextIfExists(disk, `${directory}/${CLUSTER_ID_FILE}`))
   return Number.isSafeInteger(id) && id > 0 ? id : 0
 }
 
 /** Rewrites the file if it contradicts the id in the disk's record, and returns its name then. */
-export function repairLineageId(disk: Disk, directory: string, recordedId: number): string[] {
-  if (recordedId === 0 || readLineageId(disk, directory) === recordedId) return []
-  writeLineageId(disk, directory, recordedId)
-  return [LINEAGE_ID_FILE]
+export function repairClusterId(disk: Disk, directory: string, recordedId: number): string[] {
+  if (recordedId === 0 || readClusterId(disk, directory) === recordedId) return []
+  writeClusterId(disk, directory, recordedId)
+  return [CLUSTER_ID_FILE]
 }
 
 /** Writes the id durably. An id of 0 removes the file. */
-export function writeLineageId(disk: Disk, directory: string, id: number): void {
-  const path = `${directory}/${LINEAGE_ID_FILE}`
+export function writeClusterId(disk: Disk, directory: string, id: number): void {
+  const path = `${directory}/${CLUSTER_ID_FILE}`
   if (id > 0) writeFileAtomically(disk, path, utf8Bytes(String(id)))
   else if (disk.exists(path)) disk.remove(path)
 }
