@@ -42,7 +42,7 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     learner: [PEERS, INPUT, LATE, 'the last epoch'],
     'learner-links': [LATE],
     'learner-sync': [PEERS, SETTINGS, SIZES],
-    'life-signs': [PEERS],
+    'fast-heartbeats': [PEERS],
     'history-comparison': [PEERS, TYPES],
     'observer-master': [INPUT, LATE, 'observers that are silent, too many, or know newer members'],
     'packet-data': [PEERS, TYPES],

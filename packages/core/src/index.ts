@@ -149,6 +149,7 @@ export { Broadcast } from './zab/broadcast.ts'
 export { COMMITTED_ENTRIES_MIN, CommittedWindow } from './zab/committed-window.ts'
 export { ConfirmationRounds } from './zab/confirmation-rounds.ts'
 export { DiskFence, EMPTY_DISK_WAIT_MS } from './zab/disk-fence.ts'
+export { FastHeartbeats } from './zab/fast-heartbeats.ts'
 export {
   fingerprintOf,
   hasRefusedTruncation,
@@ -162,12 +163,11 @@ export {
 export { JoinedServers } from './zab/joined-servers.ts'
 export { Leader } from './zab/leader.ts'
 export type { LeaderConfigs, LeaderEffects } from './zab/leader-effects.ts'
-export { LeaderLiveness, LIFE_SIGN_INTERVAL_MS } from './zab/leader-liveness.ts'
+export { FAST_HEARTBEAT_INTERVAL_MS, LeaderLiveness } from './zab/leader-liveness.ts'
 export { LeaderTransfer } from './zab/leader-transfer.ts'
 export { Learner } from './zab/learner.ts'
 export type { ConfigEffects, LearnerEffects, Revalidation } from './zab/learner-effects.ts'
 export { LearnerSync, type SyncKind, type SyncSink } from './zab/learner-sync.ts'
-export { LifeSigns } from './zab/life-signs.ts'
 export { ObserverMaster, type ObserverMasterEffects } from './zab/observer-master.ts'
 export { processReconfig, type ReconfigOutcome } from './zab/process-reconfig.ts'
 export { PromisedDisks } from './zab/promised-disks.ts'

@@ -1,7 +1,7 @@
 // Leader transfers and reconfigurations that meet a hung disk or a crash, with default timeouts.
 
 import { ZooKeeper } from '@tskeeper/client'
-import type { LifeSigns } from '@tskeeper/core'
+import type { FastHeartbeats } from '@tskeeper/core'
 import { ErrorCode, Xid } from '@tskeeper/protocol/server'
 import { type Runtime, silentLogger } from '@tskeeper/server'
 import { ClientSide, LeaderRole } from '@tskeeper/server/internals'
@@ -137,8 +137,8 @@ test('planted bug: a move forbids failover, and blocks on the disk', async () =>
     LeaderRole,
     'moveLeader',
     (original) =>
-      function (this: { lifeSigns: LifeSigns<object>; deps: { runtime: Runtime } }, ...call: unknown[]) {
-        this.lifeSigns.forbidFailover()
+      function (this: { fastHeartbeats: FastHeartbeats<object>; deps: { runtime: Runtime } }, ...call: unknown[]) {
+        this.fastHeartbeats.forbidFailover()
         this.deps.runtime.disk.syncDirectory(DATA_DIRECTORY)
         original.apply(this, call)
       },

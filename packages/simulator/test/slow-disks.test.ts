@@ -1,7 +1,7 @@
 // Ensembles with default timeouts on slow disks, where a blocking file call pauses its server. Each seed draws the members, the
 // disks' speed and an ordinary mishap. `TSKEEPER_DISK_SEEDS` sets the number of seeds, and `TSKEEPER_SEED` the first.
 
-import { LifeSigns, SeededRandom } from '@tskeeper/core'
+import { FastHeartbeats, SeededRandom } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/server'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { expect, onTestFinished, test } from 'vitest'
@@ -191,7 +191,7 @@ test.each(SEEDS.slice(0, 2).flatMap((seed) => Object.entries(LEADER_ENDS).map(([
 )
 
 test('planted bug: a winner is silent while it stores its epochs', async () => {
-  onTestFinished(insteadOf(LifeSigns, 'diskWorks', () => () => {}))
+  onTestFinished(insteadOf(FastHeartbeats, 'diskWorks', () => () => {}))
   expect((await run({ ...SLOWEST, failure: 'links break' })).electionCount).toBeGreaterThan(1)
 })
 

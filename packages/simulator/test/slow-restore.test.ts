@@ -1,6 +1,6 @@
 // Restores on slow disks and with a paused leader, in virtual time. Elsewhere in the simulator a blocking sync takes no time.
 
-import { LifeSigns } from '@tskeeper/core'
+import { FastHeartbeats } from '@tskeeper/core'
 import { expect, onTestFinished, test } from 'vitest'
 import { insteadOf } from '../src/probe/instead-of.ts'
 import { dataCommandsOf } from '../src/run/backups.ts'
@@ -107,7 +107,7 @@ test('a slow leader keeps its followers while it loads pieces that have all arri
 })
 
 test('planted bug: the followers may give up a leader that puts a backup in place', async () => {
-  onTestFinished(insteadOf(LifeSigns, 'forbidFailover', () => () => {}))
+  onTestFinished(insteadOf(FastHeartbeats, 'forbidFailover', () => () => {}))
   const { leader, restore, settle } = await startSite()
   blockInSyncs(leader, 50)
   expect(await settle(restore('leader'))).toMatchObject({ data: 'previous' })

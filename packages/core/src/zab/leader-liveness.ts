@@ -1,7 +1,7 @@
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 
 /** How often a tskeeper leader sends a keepalive to each of its learners, in milliseconds. */
-export const LIFE_SIGN_INTERVAL_MS = 100
+export const FAST_HEARTBEAT_INTERVAL_MS = 100
 
 /** A voter's report is valid for this many intervals. Voters repeat their reports in each interval. */
 const REPORT_INTERVALS = 3
@@ -10,7 +10,7 @@ const REPORT_INTERVALS = 3
  * Each sign of life from the leader says whether the leader hears this server. This many consecutive negative ones are tolerated,
  * because this server's reply may still be in flight. After more, the leader counts as unreachable.
  */
-const UNHEARD_SIGNS_MAX = 2
+const UNHEARD_HEARTBEATS_MAX = 2
 
 /**
  * Detects early that a leader has stopped or is cut off. A follower that gets no keepalives reports this to the other voters.
@@ -25,7 +25,7 @@ export class LeaderLiveness {
   private silentIntervals = 0
   /** The number of consecutive signs of life in which the leader reported that it does not hear this server. */
   private unheardCount = 0
-  private intervalsSinceSign = 0
+  private intervalsSinceHeartbeat = 0
   /** The voters that report the leader as silent, each with the local interval number at which its last report arrived. */
   private readonly reports = new Map<number, number>()
 
@@ -45,12 +45,13 @@ export class LeaderLiveness {
   heard(): void {
     // Data from the leader counts as contact, unless the leader keeps reporting that it does not hear this server. An old report
     // is ignored, because on a slow link newer signs of life may be queued behind large proposals.
-    if (this.unheardCount <= UNHEARD_SIGNS_MAX || this.intervalsSinceSign > UNHEARD_SIGNS_MAX) this.silentIntervals = 0
+    if (this.unheardCount <= UNHEARD_HEARTBEATS_MAX || this.intervalsSinceHeartbeat > UNHEARD_HEARTBEATS_MAX)
+      this.silentIntervals = 0
   }
 
   /** A sign of life has arrived. `isUnheard` is true if it says that the leader does not hear this server. */
-  signed(isUnheard: boolean): void {
-    this.intervalsSinceSign = 0
+  fastHeartbeatReceived(isUnheard: boolean): void {
+    this.intervalsSinceHeartbeat = 0
     this.unheardCount = isUnheard ? this.unheardCount + 1 : 0
   }
 
@@ -65,13 +66,13 @@ export class LeaderLiveness {
    */
   intervalPassed(): void {
     this.intervals++
-    this.intervalsSinceSign++
+    this.intervalsSinceHeartbeat++
     this.silentIntervals++
   }
 
   /** Whether the leader has been silent for too long. This server must then report that in each interval. */
   get isMissed(): boolean {
-    return this.silentIntervals * LIFE_SIGN_INTERVAL_MS >= this.limitMs
+    return this.silentIntervals * FAST_HEARTBEAT_INTERVAL_MS >= this.limitMs
   }
 
   /** Whether a quorum reports the leader as silent. */

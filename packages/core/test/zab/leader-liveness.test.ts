@@ -53,27 +53,30 @@ test('servers without a vote do not count', () => {
 })
 
 test.each([
-  { signs: [], intervals: 0, isContact: true },
-  { signs: ['unheard', 'unheard'], intervals: 0, isContact: true },
-  { signs: ['unheard', 'unheard', 'unheard'], intervals: 0, isContact: false },
-  { signs: ['unheard', 'unheard', 'unheard'], intervals: 2, isContact: false },
-  { signs: ['unheard', 'unheard', 'unheard'], intervals: 3, isContact: true },
-  { signs: ['unheard', 'unheard', 'unheard', 'heard'], intervals: 0, isContact: true },
-  { signs: ['unheard', 'unheard', 'heard', 'unheard'], intervals: 0, isContact: true },
-])('data $intervals intervals after the signs $signs counts as contact: $isContact', ({ signs, intervals, isContact }) => {
-  const liveness = new LeaderLiveness(2, 500)
-  silentFor(liveness, 5)
-  for (const sign of signs) liveness.signed(sign === 'unheard')
-  silentFor(liveness, intervals)
-  liveness.heard()
-  expect(liveness.isMissed).toBe(!isContact)
-})
+  { fastHeartbeats: [], intervals: 0, isContact: true },
+  { fastHeartbeats: ['unheard', 'unheard'], intervals: 0, isContact: true },
+  { fastHeartbeats: ['unheard', 'unheard', 'unheard'], intervals: 0, isContact: false },
+  { fastHeartbeats: ['unheard', 'unheard', 'unheard'], intervals: 2, isContact: false },
+  { fastHeartbeats: ['unheard', 'unheard', 'unheard'], intervals: 3, isContact: true },
+  { fastHeartbeats: ['unheard', 'unheard', 'unheard', 'heard'], intervals: 0, isContact: true },
+  { fastHeartbeats: ['unheard', 'unheard', 'heard', 'unheard'], intervals: 0, isContact: true },
+])(
+  'data $intervals intervals after the signs $signs counts as contact: $isContact',
+  ({ fastHeartbeats, intervals, isContact }) => {
+    const liveness = new LeaderLiveness(2, 500)
+    silentFor(liveness, 5)
+    for (const sign of fastHeartbeats) liveness.fastHeartbeatReceived(sign === 'unheard')
+    silentFor(liveness, intervals)
+    liveness.heard()
+    expect(liveness.isMissed).toBe(!isContact)
+  },
+)
 
 test('a restart forgets the silence and the reports, but not the signs of life', () => {
   const liveness = new LeaderLiveness(2, 500)
   silentFor(liveness, 5)
   liveness.reported(3)
-  for (let count = 0; count < 3; count++) liveness.signed(true)
+  for (let count = 0; count < 3; count++) liveness.fastHeartbeatReceived(true)
   liveness.restart(150)
   silentFor(liveness, 1)
   expect(liveness.isMissed).toBe(false)

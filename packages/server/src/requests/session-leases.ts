@@ -28,7 +28,7 @@ type ClientSession = Session<ClientConnection>
 const CLOCK_DRIFT_MAX = 1 / 16
 
 /** The delay of the first `onCurrent` call. The journal opens just after the server has begun to serve. */
-const FIRST_SIGN_MS = 20
+const FIRST_HEARTBEAT_MS = 20
 
 /** The leader's interface for confirming leases. */
 export interface LeaseGrantor {
@@ -87,14 +87,14 @@ export class SessionLeases {
   /** Oldest first. */
   private unconfirmed: Renewal[] = []
   private timer: TimerHandle | null = null
-  private signTimer: TimerHandle | null = null
+  private heartbeatTimer: TimerHandle | null = null
   private isStopped = false
 
   constructor(deps: SessionLeasesDeps) {
     this.deps = deps
     this.grantor = deps.grantor
     if (deps.grantor !== null) this.scheduleInterval()
-    else this.scheduleSign(FIRST_SIGN_MS)
+    else this.scheduleHeartbeat(FIRST_HEARTBEAT_MS)
   }
 
   get hasGrantor(): boolean {
@@ -110,14 +110,14 @@ export class SessionLeases {
   detach(): void {
     this.grantor = NO_LEADER
     this.deps.silent.detach()
-    this.signTimer?.cancel()
+    this.heartbeatTimer?.cancel()
   }
 
   /** The member has a leader again. One new renewal replaces the unconfirmed ones, which that leader has not seen. */
   attach(grantor: LeaseGrantor): void {
     this.grantor = grantor
     this.deps.silent.attach(this.deps.loggedTimeouts, this.deps.clock.monotonicMs())
-    this.scheduleSign(FIRST_SIGN_MS)
+    this.scheduleHeartbeat(FIRST_HEARTBEAT_MS)
     const { unconfirmed } = this
     this.unconfirmed = []
     this.active = [...new Set([...unconfirmed.flatMap(({ sessions }) => sessions), ...this.active])]
@@ -127,7 +127,7 @@ export class SessionLeases {
   }
 
   stop(): void {
-    this.signTimer?.cancel()
+    this.heartbeatTimer?.cancel()
     this.isStopped = true
     this.timer?.cancel()
   }
@@ -187,11 +187,11 @@ export class SessionLeases {
    * qualifies: the confirmation proves that the leader still led then, and it arrives after all earlier commits. These
    * confirmations also tell a member without sessions whether its leader vouches for all members.
    */
-  private scheduleSign(delayMs: number): void {
+  private scheduleHeartbeat(delayMs: number): void {
     const { clock, timers, onCurrent } = this.deps
     if (onCurrent === undefined && this.grantor === null) return
-    this.signTimer = timers.after(delayMs, () => {
-      this.scheduleSign(HEARTBEAT_INTERVAL_MS)
+    this.heartbeatTimer = timers.after(delayMs, () => {
+      this.scheduleHeartbeat(HEARTBEAT_INTERVAL_MS)
       const requestedMs = clock.nowMs()
       if (this.grantor === null) onCurrent?.(requestedMs)
       else this.confirm([], () => onCurrent?.(requestedMs))

@@ -116,11 +116,11 @@ export class Following implements LearnerEffects, WireHost {
     this.learner.logged(zxid)
   }
 
-  packet(_wire: Wire, { type, zxid, bytes, enclosure: { sign, successorId, history } }: Packet): void {
-    if (sign !== undefined) {
+  packet(_wire: Wire, { type, zxid, bytes, enclosure: { fastHeartbeat, successorId, history } }: Packet): void {
+    if (fastHeartbeat !== undefined) {
       this.learner.progressed()
-      this.liveness.signed(sign.isFailoverAllowed, sign.isUnheard)
-      if (sign.isUnheard) this.sendPingReply(zxid)
+      this.liveness.signed(fastHeartbeat.isFailoverAllowed, fastHeartbeat.isUnheard)
+      if (fastHeartbeat.isUnheard) this.sendPingReply(zxid)
     } else if (successorId !== undefined) {
       this.host.lifecycle.successorNamed(successorId)
       this.host.end('the leader hands over')

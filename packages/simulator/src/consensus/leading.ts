@@ -1,13 +1,13 @@
-// Carries out the effects of `Leader`, `LifeSigns` and `LeaderTransfer`, as the server's `LeaderRole` does.
+// Carries out the effects of `Leader`, `FastHeartbeats` and `LeaderTransfer`, as the server's `LeaderRole` does.
 
 import {
   EMPTY_DISK_WAIT_MS,
+  FastHeartbeats,
   formatMembership,
   Leader,
   type LeaderEffects,
   LeaderTransfer,
   type LearnerHistory,
-  LifeSigns,
   type LocalHistoryView,
   type QuorumVerifier,
 } from '@tskeeper/core'
@@ -32,7 +32,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   readonly heartbeats: Heartbeats
   acceptsWrites = false
   private readonly host: RoleHost
-  private readonly signs: LifeSigns<Wire>
+  private readonly fastHeartbeats: FastHeartbeats<Wire>
   private readonly disloyalVoters: DisloyalVoters
   private readonly wires = new Set<Wire>()
   private readonly proposals: { readonly transaction: Transaction; readonly quorums: readonly QuorumVerifier[] }[] = []
@@ -71,7 +71,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     })
     const { pause } = host.lifecycle
     this.disloyalVoters = new DisloyalVoters(runtime.clock, config.quorum.epochWaitMs, pause.joinLimitMs(id), pause.backoffOf(id))
-    this.signs = this.makeSigns()
+    this.fastHeartbeats = this.makeFastHeartbeats()
     this.leaderTransfer = this.makeLeaderTransfer()
   }
 
@@ -85,7 +85,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     }
   }
 
-  private makeSigns(): LifeSigns<Wire> {
+  private makeFastHeartbeats(): FastHeartbeats<Wire> {
     const { minSessionTimeoutMs, tickTimeMs, quorum } = this.host.config
     const settings = {
       serverId: this.host.id,
@@ -93,12 +93,12 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
       minSessionTimeoutMs,
       tickTimeMs,
     }
-    return new LifeSigns(settings, this.leader, {
+    return new FastHeartbeats(settings, this.leader, {
       abilitiesOf: () => ABILITIES,
-      sendSign: (wire, isFailoverAllowed, isUnheard) =>
-        wire.send(QuorumPacketType.ping, this.leader.round, EMPTY.bytes, { sign: { isFailoverAllowed, isUnheard } }),
+      sendFastHeartbeat: (wire, isFailoverAllowed, isUnheard) =>
+        wire.send(QuorumPacketType.ping, this.leader.round, EMPTY.bytes, { fastHeartbeat: { isFailoverAllowed, isUnheard } }),
       resign: (reason) => this.resign(reason),
-      ...this.timerFor(() => this.signs.intervalPassed()),
+      ...this.timerFor(() => this.fastHeartbeats.intervalPassed()),
     })
   }
 
@@ -153,7 +153,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   }
 
   stop(): void {
-    for (const part of [this.leader, this.heartbeats, this.signs, this.leaderTransfer]) part.stop()
+    for (const part of [this.leader, this.heartbeats, this.fastHeartbeats, this.leaderTransfer]) part.stop()
     this.listener?.close(() => {})
     this.listener = null
     for (const wire of this.wires) wire.close(this.host.shared.random.isLikely(0.5))
@@ -181,9 +181,9 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   }
 
   packet(wire: Wire, { type, zxid, bytes }: Packet): void {
-    if (type === QuorumPacketType.ack && this.leader.isInBroadcast(wire)) this.signs.acknowledged(wire, zxid)
+    if (type === QuorumPacketType.ack && this.leader.isInBroadcast(wire)) this.fastHeartbeats.acknowledged(wire, zxid)
     this.leader.packet(wire, type, zxid, bytes, 0, bytes.length)
-    this.signs.heard(wire)
+    this.fastHeartbeats.heard(wire)
     this.leaderTransfer.progressed()
   }
 
@@ -216,7 +216,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   // --- LeaderEffects ---------------------------------------------------------------------------
 
   persistAcceptedEpoch(epoch: number): void {
-    this.signs.diskWorks()
+    this.fastHeartbeats.diskWorks()
     this.host.afterEpoch(() => {
       this.host.shared.ledger.accept(this.host.disk, epoch)
       this.host.recordEvent('decides an epoch')
@@ -226,7 +226,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
 
   persistCurrentEpoch(epoch: number): void {
     this.host.shared.ledger.promised(epoch)
-    this.signs.diskWorks()
+    this.fastHeartbeats.diskWorks()
     this.host.afterEpoch(() => {
       this.host.shared.ledger.adopt(this.host.disk, epoch)
       this.host.recordEvent('has promises')
@@ -266,7 +266,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
 
   sendNewLeader(wire: Wire, zxid: number, config: QuorumVerifier): void {
     const history = this.leader.phase === 'leading' ? this.host.replica.tree : this.host.disk.last
-    this.signs.learnerJoins()
+    this.fastHeartbeats.learnerJoins()
     const text = this.host.config.reconfigEnabled ? utf8Bytes(formatMembership(config.membership)) : EMPTY.bytes
     wire.send(QuorumPacketType.newLeader, zxid, text, { history })
   }
@@ -277,7 +277,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
       -1,
       encode((out) => out.writeNumber(this.localHistory.id)),
     )
-    this.signs.learnerJoins()
+    this.fastHeartbeats.learnerJoins()
   }
 
   sendPing(wire: Wire, round: number): void {
@@ -301,7 +301,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     shared.ledger.clusterIds.add(disk.clusterId)
     this.acceptsWrites = true
     this.host.lifecycle.synchronised(this.leader.epoch, false)
-    this.signs.start()
+    this.fastHeartbeats.start()
     this.host.recordEvent('establishes')
   }
 

@@ -10,7 +10,7 @@ export interface Enclosure {
   readonly lastMark?: TransactionMark | undefined
   /** For SNAP: the tree at its zxid. For NEWLEADER: the history that the learner must have. */
   readonly history?: Transaction
-  readonly sign?: { readonly isFailoverAllowed: boolean; readonly isUnheard: boolean }
+  readonly fastHeartbeat?: { readonly isFailoverAllowed: boolean; readonly isUnheard: boolean }
   readonly successorId?: number
 }
 
@@ -68,7 +68,7 @@ export class Wire implements ConnectionHandler {
     while (this.isOpen && !this.host.isWaiting) {
       const packet = this.inbox.shift()
       if (packet === undefined) return
-      if (packet.enclosure.sign === undefined) this.greeting ??= packet
+      if (packet.enclosure.fastHeartbeat === undefined) this.greeting ??= packet
       this.host.packet(this, packet)
     }
   }

@@ -1,6 +1,6 @@
 // Bugs that stop a healthy quorum, or cost a live client its session. Only the oracles find them.
 
-import { DiskFence, FastLeaderElection, Leader, type LifeSigns, MemberLifecycle } from '@tskeeper/core'
+import { DiskFence, type FastHeartbeats, FastLeaderElection, Leader, MemberLifecycle } from '@tskeeper/core'
 import type { NetworkConnection, Runtime } from '@tskeeper/server'
 import { PauseReason, ReadPause } from '@tskeeper/server/internal/connections/listener/read-pause'
 import { ClientSide, LeaderRole } from '@tskeeper/server/internals'
@@ -31,8 +31,8 @@ export const AVAILABILITY: readonly Mutant[] = [
     LeaderRole,
     'moveLeader',
     (original) =>
-      function (this: { lifeSigns: LifeSigns<object>; deps: { runtime: Runtime } }, ...args: unknown[]) {
-        this.lifeSigns.forbidFailover()
+      function (this: { fastHeartbeats: FastHeartbeats<object>; deps: { runtime: Runtime } }, ...args: unknown[]) {
+        this.fastHeartbeats.forbidFailover()
         this.deps.runtime.disk.syncDirectory(DATA_DIRECTORY)
         return original.apply(this, args)
       },

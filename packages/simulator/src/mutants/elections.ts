@@ -1,6 +1,6 @@
 // Bugs that leave a healthy quorum without a leader.
 
-import { FastLeaderElection, LifeSigns } from '@tskeeper/core'
+import { FastHeartbeats, FastLeaderElection } from '@tskeeper/core'
 import {
   ElectionLinks,
   ElectionListener,
@@ -46,7 +46,7 @@ export const ELECTIONS: readonly Mutant[] = [
         this.isYielding = false
       },
   ),
-  without('deaf-leader-stays', 'followers do not learn that the leader cannot hear them', [[LifeSigns, 'isUnheard']], false),
+  without('deaf-leader-stays', 'followers do not learn that the leader cannot hear them', [[FastHeartbeats, 'isUnheard']], false),
   without(
     'waits-for-lost-supporters',
     'an election winner and the other voters keep waiting for dead servers that voted for the winner',

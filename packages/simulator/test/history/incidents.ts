@@ -29,7 +29,7 @@ export const QUEUES = ['/app/queue', '/kafka/app/queue']
 const PATHS = ['/app', '/app/a', '/app/a/x', '/app/b', '/kafka/app', '/kafka/app/a', '/kafka/app/b', ...QUEUES]
 const ACLS = [OPEN_ACL, [...OPEN_ACL, { scheme: 'ip', id: '10.0.1.1', perms: Perm.read }]]
 const WAIT_TIMEOUT_MS = 60_000
-const SIGN_AGE_MS = 1500
+const HEARTBEAT_AGE_MS = 1500
 const HOUR_MS = 3_600_000
 
 export interface Committed extends Transaction {
@@ -254,7 +254,7 @@ export class Incidents {
     const last = this.committed.findLast(({ zxid }) => held.has(zxid) && zxid < (missed[0]?.zxid ?? 0))
     if (folder === undefined || last === undefined || epochOf(last.zxid) === epochOf(this.lastZxid)) return
     // After an election, the member cannot know whether the transactions after its last heartbeat were committed.
-    const signedMs = this.isPowerLost ? 0 : last.committedMs - SIGN_AGE_MS
+    const signedMs = this.isPowerLost ? 0 : last.committedMs - HEARTBEAT_AGE_MS
     for (const { zxid, committedMs } of this.committed)
       if (epochOf(zxid) === epochOf(last.zxid) && committedMs > signedMs) held.delete(zxid)
   }

@@ -28,7 +28,7 @@ import { Priority, Scheduler } from '../../../runtime/scheduler.ts'
 import { OPEN_ROOT_ADVICE, type Replica } from '../../../serving/replica.ts'
 import type { QuorumMetrics, ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import { readableBytesMax } from '../../../writes/transaction-limits.ts'
-import { writeLifeSign, writeTruncation } from '../link/master-packets.ts'
+import { writeFastHeartbeat, writeTruncation } from '../link/master-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 import { snapshotPump } from '../link/snapshot-stream.ts'
 import type { RoleDeps } from '../role.ts'
@@ -245,7 +245,7 @@ export class SyncSender implements SyncSink {
     this.deps.leader.progressed(link)
     // The learner leaves a leader that is silent for `initLimit`. Apache's accept no packet before DIFF, TRUNC or SNAP.
     if (this.deps.learnerLimit.hasLeases) {
-      writeLifeSign(link.out, 0, true, false)
+      writeFastHeartbeat(link.out, 0, true, false)
       link.flushLater()
     }
     this.deps.scheduler.defer(resume, Priority.LOW)

@@ -8,12 +8,12 @@
 import {
   closeFirstRoot,
   EMPTY_DISK_WAIT_MS,
+  type FastHeartbeats,
   firstRootOf,
   Leader,
   type LeaderEffects,
   type LeaderTerm,
   type LearnerHistory,
-  type LifeSigns,
   type LocalHistoryView,
   type QuorumVerifier,
   Replacements,
@@ -28,10 +28,10 @@ import type { LeaderReadings } from '../../../telemetry/metrics/metric-readings.
 import type { Contact } from '../../../telemetry/server-view.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
 import { PROBE_MS } from '../disk-probe.ts'
+import { makeFastHeartbeats } from '../fast-heartbeats.ts'
 import type { ObserverLink } from '../feeding/observer-link.ts'
 import { beginSynchronisation, recordSyncs } from '../feeding/sync-sender.ts'
 import { Heartbeats } from '../heartbeats.ts'
-import { makeLifeSigns } from '../life-signs.ts'
 import { writeLeaderInfo, writeNewLeader, writePing, writeSyncReply, writeUpToDate } from '../link/master-packets.ts'
 import { type QuorumLink, TRUSTED_LENGTH_MAX } from '../link/quorum-link.ts'
 import { type Leadership, type Role, type RoleDeps, reportViolation, SERVER_STOPS, store, storeEpoch } from '../role.ts'
@@ -57,7 +57,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   private phase: Phase = { name: 'binding', serving: null }
   /** The voters that were refused because of their data, each with the epoch on its disk. */
   private readonly outsiders = new Map<number, number>()
-  private readonly lifeSigns: LifeSigns<QuorumLink>
+  private readonly fastHeartbeats: FastHeartbeats<QuorumLink>
   private readonly heartbeats: Heartbeats
   /** See `Extension`. */
   private readonly unloggedEpoch: number | undefined
@@ -94,8 +94,8 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       if (this.leader.awaitsApproval && deps.newDiskPermission.isGranted()) this.leader.approveNewDisks()
       this.leader.heartbeat()
     })
-    this.lifeSigns = makeLifeSigns(deps, this.leader, (reason) => this.end(reason))
-    this.links = new LearnerConnections(deps, this.leader, this.lifeSigns, this)
+    this.fastHeartbeats = makeFastHeartbeats(deps, this.leader, (reason) => this.end(reason))
+    this.links = new LearnerConnections(deps, this.leader, this.fastHeartbeats, this)
   }
 
   get serving(): LeaderServing | null {
@@ -240,7 +240,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const { serving } = this.phase
     this.deps.metrics.stateObserver?.roleEnded(reason)
     this.deps.logger.warn(`LEADING is over: ${reason}`)
-    this.lifeSigns.forbidFailover()
+    this.fastHeartbeats.forbidFailover()
     this.stopServing()
     for (const link of this.links.all) link.hold()
     this.stopPipeline(serving, () => {
@@ -267,7 +267,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     this.phase = { name: 'over', serving: this.serving }
     this.leader.stop()
     this.heartbeats.stop()
-    this.lifeSigns.stop()
+    this.fastHeartbeats.stop()
     this.links.stopListening()
     this.serving?.stop()
     this.deps.clients.detach()
@@ -289,7 +289,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     metrics.stateObserver?.assume(epoch > epochOf(replica.lastZxid), 'a new epoch is later than all in the log')
     if (!this.holds(epoch > epochs.accepted, 'a new epoch is later than the accepted one')) return
     const stored = (): void => this.leader.epochStored()
-    storeEpoch(this.deps, 'acceptedEpoch', epoch, stored, () => this.lifeSigns.diskWorks())
+    storeEpoch(this.deps, 'acceptedEpoch', epoch, stored, () => this.fastHeartbeats.diskWorks())
   }
 
   persistCurrentEpoch(epoch: number): void {
@@ -302,7 +302,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       clients.retained.adopt(this.termOf(epoch))
       this.leader.epochStored()
     }
-    storeEpoch(this.deps, 'currentEpoch', epoch, stored, () => this.lifeSigns.diskWorks())
+    storeEpoch(this.deps, 'currentEpoch', epoch, stored, () => this.fastHeartbeats.diskWorks())
   }
 
   closeRoot(): void {
@@ -394,7 +394,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   sendNewLeader(link: QuorumLink, zxid: number, config: QuorumVerifier): void {
-    this.lifeSigns.learnerJoins()
+    this.fastHeartbeats.learnerJoins()
     this.links.measure(link)
     writeNewLeader(link.out, zxid, config)
     link.flushLater()
@@ -406,7 +406,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       'a leader serves, and has a history id, before its learners do',
     )
     writeUpToDate(link.out, knowsFingerprints ? this.deps.localHistory.id : null)
-    this.lifeSigns.learnerJoins()
+    this.fastHeartbeats.learnerJoins()
     this.links.probeLimit(link)
     link.flushLater()
   }
@@ -465,7 +465,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     // After a process pause the leader sends a PING at once. Session expiry is delayed by one tick, so that the learners' answers
     // can report the sessions that were active during the pause.
     serving.start(this.termOf(this.leader.epoch), () => this.heartbeats.lastDelayMs() + config.tickTimeMs)
-    this.lifeSigns.start()
+    this.fastHeartbeats.start()
     logger.info(`LEADING in epoch ${this.leader.epoch}, last zxid 0x${zxid.toString(16)}`)
   }
 

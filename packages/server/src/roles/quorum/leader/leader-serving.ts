@@ -231,8 +231,8 @@ export class LeaderServing {
    */
   private unheardUntilMs(owner: SessionOwner | null): number {
     if (owner === null) return this.joins.lastJoinMs(null)
-    const isUnheard = owner instanceof QuorumLink && !this.leader.isReporting(owner)
-    return isUnheard ? this.joins.lastJoinMs(owner.learnerId) : Number.NEGATIVE_INFINITY
+    const reportsLearnerSilent = owner instanceof QuorumLink && !this.leader.isReporting(owner)
+    return reportsLearnerSilent ? this.joins.lastJoinMs(owner.learnerId) : Number.NEGATIVE_INFINITY
   }
 
   /** Call when a member has connected or left. */

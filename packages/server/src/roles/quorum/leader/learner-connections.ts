@@ -1,6 +1,6 @@
 // The connections to a leader's quorum port. Their packets go to the state machine, to the write pipeline or to a restore.
 
-import type { Leader, LifeSigns } from '@tskeeper/core'
+import type { FastHeartbeats, Leader } from '@tskeeper/core'
 import { NO_BYTES } from '@tskeeper/protocol/basics'
 import { type QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/server'
 import type { Listener, NetworkConnection } from '../../../runtime/network.ts'
@@ -45,7 +45,7 @@ interface OwningRole extends Pick<Role, 'moveLeader' | 'end'> {
 export class LearnerConnections implements LinkHost {
   private readonly deps: RoleDeps
   private readonly leader: Leader<QuorumLink>
-  private readonly lifeSigns: LifeSigns<QuorumLink>
+  private readonly fastHeartbeats: FastHeartbeats<QuorumLink>
   private readonly role: OwningRole
   private readonly links = new Map<QuorumLink, LinkState>()
   /** Connections over which other members send a backup for the ensemble. They may last longer than the role. */
@@ -53,10 +53,10 @@ export class LearnerConnections implements LinkHost {
   private readonly listeners: Listener[] = []
   private isAccepting = true
 
-  constructor(deps: RoleDeps, leader: Leader<QuorumLink>, lifeSigns: LifeSigns<QuorumLink>, role: OwningRole) {
+  constructor(deps: RoleDeps, leader: Leader<QuorumLink>, fastHeartbeats: FastHeartbeats<QuorumLink>, role: OwningRole) {
     this.deps = deps
     this.leader = leader
-    this.lifeSigns = lifeSigns
+    this.fastHeartbeats = fastHeartbeats
     this.role = role
   }
 
@@ -222,7 +222,7 @@ export class LearnerConnections implements LinkHost {
     const linkState = this.links.get(link)
     if (linkState === undefined) return
     // A chunk without a complete packet also counts as contact, because it is part of a long request.
-    if (linkState.hasAnswered || !linkState.hasAsked) this.lifeSigns.heard(link)
+    if (linkState.hasAnswered || !linkState.hasAsked) this.fastHeartbeats.heard(link)
     linkState.hasAsked = false
     linkState.hasAnswered = false
     this.deliverAck(link, linkState)
@@ -234,7 +234,7 @@ export class LearnerConnections implements LinkHost {
     if (zxid < 0) return
     linkState.ackedZxid = -1
     linkState.probe?.acknowledged(zxid)
-    this.lifeSigns.acknowledged(link, zxid)
+    this.fastHeartbeats.acknowledged(link, zxid)
     this.leader.packet(link, QuorumPacketType.ack, zxid, NO_BYTES, 0, 0)
   }
 

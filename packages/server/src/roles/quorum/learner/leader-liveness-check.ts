@@ -1,4 +1,4 @@
-import { LeaderLiveness, LIFE_SIGN_INTERVAL_MS, type QuorumVerifier } from '@tskeeper/core'
+import { FAST_HEARTBEAT_INTERVAL_MS, LeaderLiveness, type QuorumVerifier } from '@tskeeper/core'
 import type { TimerHandle, Timers } from '../../../runtime/runtime.ts'
 
 export interface LeaderLivenessDeps {
@@ -38,8 +38,8 @@ export class LeaderLivenessCheck {
     this.liveness.heard()
   }
 
-  signed(isFailoverAllowed: boolean, isUnheard: boolean): void {
-    this.liveness.signed(isUnheard)
+  signed(isFailoverAllowed: boolean, reportsLearnerSilent: boolean): void {
+    this.liveness.fastHeartbeatReceived(reportsLearnerSilent)
     if (!isFailoverAllowed) this.stop()
     else if (this.timer === null && this.deps.limitMs > 0) this.start(this.deps.limitMs)
   }
@@ -62,7 +62,7 @@ export class LeaderLivenessCheck {
   }
 
   private schedule(): void {
-    this.timer = this.deps.timers.after(LIFE_SIGN_INTERVAL_MS, () => {
+    this.timer = this.deps.timers.after(FAST_HEARTBEAT_INTERVAL_MS, () => {
       this.schedule()
       if (!this.deps.isListening()) return
       this.liveness.intervalPassed()

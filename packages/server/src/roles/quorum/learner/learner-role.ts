@@ -16,7 +16,7 @@ import { Heartbeats } from '../heartbeats.ts'
 import { dataOf, LeaderTransferPacketType } from '../link/leader-transfer-packets.ts'
 import { writeSessionReport } from '../link/learner-packets.ts'
 import { LinkQueue } from '../link/link-metrics.ts'
-import { isLifeSign, isUnheard } from '../link/master-packets.ts'
+import { isFastHeartbeat, reportsLearnerSilent } from '../link/master-packets.ts'
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
 import { SnapshotReceiver } from '../link/snapshot-stream.ts'
 import { type Role, reportViolation, SERVER_STOPS, store, storeEpoch } from '../role.ts'
@@ -239,11 +239,11 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     if (this.upstream.limitProbe?.take(packet, view) === true) return
     const { type, zxid, dataStart, dataLength } = packet
     const dataEnd = dataStart + Math.max(dataLength, 0)
-    if (isLifeSign(packet)) {
+    if (isFastHeartbeat(packet)) {
       this.learner.progressed()
-      this.liveness.signed(bytes[dataStart] !== 0, isUnheard(packet, bytes))
+      this.liveness.signed(bytes[dataStart] !== 0, reportsLearnerSilent(packet, bytes))
       if (!this.hasJoined) this.liveness.heard()
-      if (isUnheard(packet, bytes)) this.sendPingReply(zxid)
+      if (reportsLearnerSilent(packet, bytes)) this.sendPingReply(zxid)
       return
     }
     if (type === QuorumPacketType.commit && !this.hasJoined) this.liveness.heard()

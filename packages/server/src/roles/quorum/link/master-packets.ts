@@ -62,7 +62,7 @@ export function writePing(out: ByteWriter, zxid: number): void {
  * not heard from the learner lately, and asks for an answer. Earlier releases ignore that byte, and the first release answers
  * every sign.
  */
-export function writeLifeSign(out: ByteWriter, round: number, isFailoverAllowed: boolean, isLearnerUnheard: boolean): void {
+export function writeFastHeartbeat(out: ByteWriter, round: number, isFailoverAllowed: boolean, isLearnerUnheard: boolean): void {
   const start = beginDataPacket(out, QuorumPacketType.ping, round)
   out.writeBoolean(isFailoverAllowed)
   if (isLearnerUnheard) out.writeBoolean(true)
@@ -70,12 +70,12 @@ export function writeLifeSign(out: ByteWriter, round: number, isFailoverAllowed:
 }
 
 /** Apache's leaders never add data to a PING. */
-export function isLifeSign({ type, dataLength }: QuorumPacketSpan): boolean {
+export function isFastHeartbeat({ type, dataLength }: QuorumPacketSpan): boolean {
   return type === QuorumPacketType.ping && dataLength > 0
 }
 
 /** True if a sign of life says that the leader has not heard from this learner lately. */
-export function isUnheard({ dataStart, dataLength }: QuorumPacketSpan, bytes: Uint8Array): boolean {
+export function reportsLearnerSilent({ dataStart, dataLength }: QuorumPacketSpan, bytes: Uint8Array): boolean {
   return dataLength > 1 && bytes[dataStart + 1] !== 0
 }
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { FastHeartbeats } from '../../src/zab/fast-heartbeats.ts'
 import type { Leader } from '../../src/zab/leader.ts'
-import { LifeSigns } from '../../src/zab/life-signs.ts'
 import { makeConfig } from './configs.ts'
 
 const RELEASES = {
@@ -27,7 +27,7 @@ function lead(followers: readonly Release[], observers: readonly Release[] = [],
   const sent = new Map<Link, { isFailoverAllowed: boolean; isUnheard: boolean }>()
   let hasTimer = false
   const settings = { serverId: 1, tickTimeMs: 2000, minSessionTimeoutMs: 4000, leaderSilenceLimitMs }
-  const signs = new LifeSigns(settings, leader as unknown as Leader<Link>, {
+  const fastHeartbeats = new FastHeartbeats(settings, leader as unknown as Leader<Link>, {
     abilitiesOf: ({ release }) => RELEASES[release],
     startTimer: () => {
       hasTimer = true
@@ -35,13 +35,13 @@ function lead(followers: readonly Release[], observers: readonly Release[] = [],
     cancelTimer: () => {
       hasTimer = false
     },
-    sendSign: (link, isFailoverAllowed, isUnheard) => void sent.set(link, { isFailoverAllowed, isUnheard }),
+    sendFastHeartbeat: (link, isFailoverAllowed, isUnheard) => void sent.set(link, { isFailoverAllowed, isUnheard }),
     resign: (reason) => void reasons.push(reason),
   })
-  if (isServing) signs.start()
-  for (const link of links) signs.heard(link)
+  if (isServing) fastHeartbeats.start()
+  for (const link of links) fastHeartbeats.heard(link)
   return {
-    signs,
+    fastHeartbeats,
     leader,
     links,
     sent,
@@ -50,10 +50,10 @@ function lead(followers: readonly Release[], observers: readonly Release[] = [],
     pass: (intervalCount: number, heardIds: readonly number[] = []) => {
       for (let i = 0; i < intervalCount; i++) {
         sent.clear()
-        for (const link of links) if (heardIds.includes(link.sid)) signs.heard(link)
+        for (const link of links) if (heardIds.includes(link.sid)) fastHeartbeats.heard(link)
         if (!hasTimer) break
         hasTimer = false
-        signs.intervalPassed()
+        fastHeartbeats.intervalPassed()
       }
       return links.map((link) => sent.get(link)?.isFailoverAllowed ?? null)
     },
@@ -72,8 +72,8 @@ test.for<[Release[], Release[], (boolean | null)[]]>([
   [['old', 'old', 'old', 'old'], [], [null, null, null, null]],
 ])(
   'with followers %j and observers %j, early failover is allowed only if every server that could miss it has leases',
-  ([followers, observers, signs]) => {
-    expect(lead(followers, observers).pass(1)).toEqual(signs)
+  ([followers, observers, fastHeartbeats]) => {
+    expect(lead(followers, observers).pass(1)).toEqual(fastHeartbeats)
   },
 )
 
@@ -114,10 +114,10 @@ test.for([
   { when: 'a reconfiguration stalls', heard: ALL, acked: [3], isReconfig: true, intervals: 17, unheard: [3] },
   { when: 'only the new members are late', heard: ALL, acked: [3, 4, 5], isReconfig: true, intervals: 17, unheard: [] },
 ])('when $when, the voters $unheard get the unheard flag, and a silent observer never', (row) => {
-  const { signs, leader, links, sent, ...time } = lead(['new', 'new', 'new', 'new'], ['new'])
+  const { fastHeartbeats, leader, links, sent, ...time } = lead(['new', 'new', 'new', 'new'], ['new'])
   if (row.acked !== undefined) leader.lastProposed = 8
   if (row.isReconfig === true) leader.lastSeen = makeConfig([1, 2, 3], { version: 8 })
-  for (const link of links) if (row.acked?.includes(link.sid)) signs.acknowledged(link, 8)
+  for (const link of links) if (row.acked?.includes(link.sid)) fastHeartbeats.acknowledged(link, 8)
 
   time.pass(row.intervals, row.heard)
 
@@ -130,18 +130,18 @@ test.for([
   { stage: 'over', limitMs: 900, count: 0 },
 ])('in the stage $stage, a joining learner and an interval each cause $count signs', ({ stage, limitMs, count }) => {
   const leader = lead(['new', 'new'], [], limitMs)
-  if (stage === 'over') leader.signs.stop()
+  if (stage === 'over') leader.fastHeartbeats.stop()
 
-  leader.signs.learnerJoins()
+  leader.fastHeartbeats.learnerJoins()
   expect(leader.sent.size).toBe(count)
   leader.pass(1)
   expect(leader.sent.size).toBe(count)
 })
 
 test('a winner signs only while its disk answers, and only for releases that accept it', () => {
-  const { signs, pass } = lead(['new', 'old', 'apache'], [], 900, false)
+  const { fastHeartbeats, pass } = lead(['new', 'old', 'apache'], [], 900, false)
   for (let call = 0; call < 3; call++) {
-    signs.diskWorks()
+    fastHeartbeats.diskWorks()
     expect(pass(15)).toEqual([true, null, null])
   }
   expect(pass(1)).toEqual([null, null, null])

@@ -11,7 +11,7 @@
 
 import { serverNames } from '../membership/server-names.ts'
 import type { Leader } from './leader.ts'
-import { LIFE_SIGN_INTERVAL_MS } from './leader-liveness.ts'
+import { FAST_HEARTBEAT_INTERVAL_MS } from './leader-liveness.ts'
 
 /**
  * If a voter has been silent for this many intervals, its signs of life carry the "unheard" flag, which asks it to answer. If the
@@ -36,7 +36,7 @@ const NO_COMMIT_MS = 1500
  */
 const DISK_TIMEOUT_MS = 1500
 
-export interface LifeSignSettings {
+export interface FastHeartbeatSettings {
   readonly serverId: number
   /** The silence after which a follower reports its leader as lost. 0 turns the signs of life off. */
   readonly leaderSilenceLimitMs: number
@@ -45,20 +45,20 @@ export interface LifeSignSettings {
 }
 
 /** What the signs of life ask of their shell. */
-export interface LifeSignEffects<Link> {
+export interface FastHeartbeatEffects<Link> {
   /** From the learner's first packet. `isAnnounced` is false if that had no extension, as with Apache's servers. */
   abilitiesOf(link: Link): { readonly isAnnounced: boolean; readonly hasLeases: boolean }
   /** `intervalPassed` must follow after this time, unless `cancelTimer` comes first. */
   startTimer(delayMs: number): void
   cancelTimer(): void
-  sendSign(link: Link, isFailoverAllowed: boolean, isUnheard: boolean): void
+  sendFastHeartbeat(link: Link, isFailoverAllowed: boolean, isUnheard: boolean): void
   resign(reason: string): void
 }
 
-export class LifeSigns<Link extends object> {
-  private readonly settings: LifeSignSettings
+export class FastHeartbeats<Link extends object> {
+  private readonly settings: FastHeartbeatSettings
   private readonly leader: Leader<Link>
-  private readonly effects: LifeSignEffects<Link>
+  private readonly effects: FastHeartbeatEffects<Link>
   /** Until the leader serves, it records which servers it hears, and signs only while its disk works. */
   private stage: 'listening' | 'signing' | 'over' = 'listening'
   /**
@@ -75,7 +75,7 @@ export class LifeSigns<Link extends object> {
   private progressIn = 0
   private readonly signedLinks = new WeakSet<Link>()
 
-  constructor(settings: LifeSignSettings, leader: Leader<Link>, effects: LifeSignEffects<Link>) {
+  constructor(settings: FastHeartbeatSettings, leader: Leader<Link>, effects: FastHeartbeatEffects<Link>) {
     this.settings = settings
     this.leader = leader
     this.effects = effects
@@ -85,26 +85,27 @@ export class LifeSigns<Link extends object> {
     if (this.stage !== 'listening' || this.settings.leaderSilenceLimitMs === 0) return
     this.stage = 'signing'
     if (this.diskIntervalsLeft > 0) this.effects.cancelTimer()
-    this.effects.startTimer(LIFE_SIGN_INTERVAL_MS)
+    this.effects.startTimer(FAST_HEARTBEAT_INTERVAL_MS)
   }
 
   /** The winner has begun a write or a sync of its epoch. */
   diskWorks(): void {
     if (this.stage !== 'listening' || this.settings.leaderSilenceLimitMs === 0) return
-    if (this.diskIntervalsLeft === 0) this.effects.startTimer(LIFE_SIGN_INTERVAL_MS)
-    this.diskIntervalsLeft = DISK_TIMEOUT_MS / LIFE_SIGN_INTERVAL_MS
+    if (this.diskIntervalsLeft === 0) this.effects.startTimer(FAST_HEARTBEAT_INTERVAL_MS)
+    this.diskIntervalsLeft = DISK_TIMEOUT_MS / FAST_HEARTBEAT_INTERVAL_MS
   }
 
   /** Only releases with leases take a sign before their synchronisation. Apache's followers would exit. */
-  private signForDisk(): void {
+  private heartbeatDuringDiskWork(): void {
     const { effects } = this
-    if (--this.diskIntervalsLeft > 0) effects.startTimer(LIFE_SIGN_INTERVAL_MS)
-    for (const link of this.leader.awaitingDisk) if (effects.abilitiesOf(link).hasLeases) effects.sendSign(link, true, false)
+    if (--this.diskIntervalsLeft > 0) effects.startTimer(FAST_HEARTBEAT_INTERVAL_MS)
+    for (const link of this.leader.awaitingDisk)
+      if (effects.abilitiesOf(link).hasLeases) effects.sendFastHeartbeat(link, true, false)
   }
 
   intervalPassed(): void {
-    if (this.stage === 'listening') return this.signForDisk()
-    this.effects.startTimer(LIFE_SIGN_INTERVAL_MS)
+    if (this.stage === 'listening') return this.heartbeatDuringDiskWork()
+    this.effects.startTimer(FAST_HEARTBEAT_INTERVAL_MS)
     this.interval++
     this.recordProgress()
     this.sign()
@@ -121,7 +122,7 @@ export class LifeSigns<Link extends object> {
    * then wait for `syncLimit`, instead of giving it up and passing it over.
    */
   forbidFailover(): void {
-    for (const link of this.leader.forwarding) if (this.signedLinks.has(link)) this.effects.sendSign(link, false, false)
+    for (const link of this.leader.forwarding) if (this.signedLinks.has(link)) this.effects.sendFastHeartbeat(link, false, false)
   }
 
   /**
@@ -149,7 +150,7 @@ export class LifeSigns<Link extends object> {
 
   private awaitsStalledCommit(link: Link): boolean {
     const { leader } = this
-    if (this.interval - this.progressIn <= NO_COMMIT_MS / LIFE_SIGN_INTERVAL_MS) return false
+    if (this.interval - this.progressIn <= NO_COMMIT_MS / FAST_HEARTBEAT_INTERVAL_MS) return false
     const waiting = leader.forwarding.filter((each) => (this.ackedZxids.get(each) ?? -1) > leader.lastCommitted)
     // If they are a quorum, the proposal waits for the other list of a reconfiguration, and so would a new leader.
     return (
@@ -166,9 +167,9 @@ export class LifeSigns<Link extends object> {
     const silent = this.silentVoters(NO_QUORUM_MS)
     const hasQuorum = leader.committed.containsQuorum(new Set([...leader.committed.voters].filter((sid) => !silent.has(sid))))
     for (const link of links) {
-      if (!leader.isInBroadcast(link) || !this.maySign(link)) continue
+      if (!leader.isInBroadcast(link) || !this.maySendHeartbeat(link)) continue
       this.signedLinks.add(link)
-      effects.sendSign(link, isFailoverAllowed, isFailoverAllowed && this.isUnheard(link, hasQuorum))
+      effects.sendFastHeartbeat(link, isFailoverAllowed, isFailoverAllowed && this.isUnheard(link, hasQuorum))
     }
   }
 
@@ -183,7 +184,7 @@ export class LifeSigns<Link extends object> {
    * only if a failover needs every other member, as with three voters and no observers. Then no member can stay behind with the
    * old leader.
    */
-  private maySign(link: Link): boolean {
+  private maySendHeartbeat(link: Link): boolean {
     const { hasLeases, isAnnounced } = this.effects.abilitiesOf(link)
     if (hasLeases || this.signedLinks.has(link)) return true
     const { voters, observers } = this.leader.committed
@@ -204,7 +205,7 @@ export class LifeSigns<Link extends object> {
 
   private silentVoters(limitMs: number): Set<number> {
     const { leader } = this
-    const sinceInterval = this.interval - limitMs / LIFE_SIGN_INTERVAL_MS
+    const sinceInterval = this.interval - limitMs / FAST_HEARTBEAT_INTERVAL_MS
     const silent = new Set([...leader.committed.voters].filter((sid) => (this.heardIn.get(sid) ?? 0) < sinceInterval))
     silent.delete(this.settings.serverId)
     for (const sid of leader.synchronisingSids()) silent.delete(sid)

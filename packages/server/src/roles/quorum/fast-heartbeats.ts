@@ -1,16 +1,16 @@
-// Connects the core's `LifeSigns`, which has the rules, to a leader's links and timers.
+// Connects the core's `FastHeartbeats`, which has the rules, to a leader's links and timers.
 
-import { type Leader, LifeSigns } from '@tskeeper/core'
+import { FastHeartbeats, type Leader } from '@tskeeper/core'
 import type { TimerHandle } from '../../runtime/runtime.ts'
-import { writeLifeSign } from './link/master-packets.ts'
+import { writeFastHeartbeat } from './link/master-packets.ts'
 import type { QuorumLink } from './link/quorum-link.ts'
 import type { RoleDeps } from './role.ts'
 
-export function makeLifeSigns(
+export function makeFastHeartbeats(
   deps: RoleDeps,
   leader: Leader<QuorumLink>,
   resign: (reason: string) => void,
-): LifeSigns<QuorumLink> {
+): FastHeartbeats<QuorumLink> {
   const { minSessionTimeoutMs, tickTimeMs, quorum } = deps.config
   const settings = {
     serverId: deps.serverId,
@@ -19,17 +19,17 @@ export function makeLifeSigns(
     tickTimeMs,
   }
   let timer: TimerHandle | null = null
-  const signs = new LifeSigns(settings, leader, {
+  const heartbeats = new FastHeartbeats(settings, leader, {
     abilitiesOf: (link) => deps.limits.of(link),
     startTimer: (delayMs) => {
-      timer = deps.runtime.timers.after(delayMs, () => signs.intervalPassed())
+      timer = deps.runtime.timers.after(delayMs, () => heartbeats.intervalPassed())
     },
     cancelTimer: () => timer?.cancel(),
-    sendSign: (link, isFailoverAllowed, isUnheard) => {
-      writeLifeSign(link.out, leader.round, isFailoverAllowed, isUnheard)
+    sendFastHeartbeat: (link, isFailoverAllowed, reportsLearnerSilent) => {
+      writeFastHeartbeat(link.out, leader.round, isFailoverAllowed, reportsLearnerSilent)
       link.flush()
     },
     resign,
   })
-  return signs
+  return heartbeats
 }
