@@ -334,7 +334,7 @@ inline attach(m) {
   skip
 }
 
-// --- the master (observer-service.ts) ----------------------------------------------------------
+// --- the master (observer-master-service.ts) ----------------------------------------------------------
 
 // The leader takes master and observer for one owner, so only the master notices a move between them.
 inline forward() {

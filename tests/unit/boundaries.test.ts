@@ -100,13 +100,13 @@ test('an import from a higher folder is noticed, and one from a file above all f
   expect(upwardImports(imports, ['txn', 'tree'])).toEqual(['tree/a.ts imports txn/b.ts', 'tree/a.ts imports index.ts'])
 })
 
-test("an ensemble member's folders share code only through feeding/ and link/", () => {
+test("an ensemble member's folders share code only through sync/ and link/", () => {
   const sources = fileURLToPath(new URL('../../packages/server/src/roles/quorum/', import.meta.url))
   const edges = importsBelow(sources).flatMap(({ file, specifier }) => {
     const imported = /^\.\.\/([\w-]+)\//.exec(specifier)?.[1]
     return imported === undefined || imported === 'link' ? [] : `${posix.dirname(file)} imports ${imported}`
   })
-  expect([...new Set(edges)].sort()).toEqual(['leader imports feeding', 'learner imports feeding'])
+  expect([...new Set(edges)].sort()).toEqual(['leader imports sync', 'learner imports sync'])
 })
 
 /** Programs hold and log objects of these packages. Members with `#` do not appear in logs, so passwords stay out of them. */

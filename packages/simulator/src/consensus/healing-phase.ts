@@ -47,8 +47,8 @@ export function healQuorum(ensemble: Ensemble, storm: Storm): void {
   storm.jolt(healthy)
   const limitMs = quickMs(settings) + (hasDoubtful ? minSessionTimeoutMs / 2 : 0)
   // A link may be silent for `initLimit` during a synchronisation.
-  const isFeeding = ({ member }: Server): boolean => (member?.leading?.leader.synchronisingSids().length ?? 0) > 0
-  expectCommit(ensemble, limitMs, () => (hasDoubtful && healthy.some(isFeeding) ? initLimit * tickTimeMs : 0))
+  const isSyncingLearner = ({ member }: Server): boolean => (member?.leading?.leader.synchronisingSids().length ?? 0) > 0
+  expectCommit(ensemble, limitMs, () => (hasDoubtful && healthy.some(isSyncingLearner) ? initLimit * tickTimeMs : 0))
 }
 
 export function quickMs({ syncMs, chunkMs }: Settings): number {

@@ -15,8 +15,8 @@ import type { TimerHandle } from '@tskeeper/protocol/basics'
 import { QuorumPacketType, utf8Bytes } from '@tskeeper/protocol/server'
 import type { Listener, NetworkConnection } from '@tskeeper/server'
 import { DisloyalVoters, Heartbeats } from '@tskeeper/server/internals'
-import { Feeding } from './feeding.ts'
 import { contains, EMPTY, encode, type Transaction } from './history.ts'
+import { SimulatedLearnerSync } from './learner-sync.ts'
 import { check } from './ledger.ts'
 import { addressOf, QUORUM_PORT } from './settings.ts'
 import type { RoleHost } from './shared-context.ts'
@@ -243,7 +243,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   }
 
   synchronise(wire: Wire, learner: LearnerHistory): void {
-    new Feeding(this.host, this.leader, wire, learner).start()
+    new SimulatedLearnerSync(this.host, this.leader, wire, learner).start()
   }
 
   proposeNoOp(): void {

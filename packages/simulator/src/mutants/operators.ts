@@ -2,12 +2,19 @@
 
 import { beginSnapshot, type Database, DiskPolicy, EphemeralMarks, Leader } from '@tskeeper/core'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
-import { LocalHistory, MemberLimits, NewDiskPermission, Replica, SnapshotService, WriteQueue } from '@tskeeper/server/internals'
+import {
+  LocalHistory,
+  MemberPacketLimits,
+  NewDiskPermission,
+  Replica,
+  SnapshotService,
+  WriteQueue,
+} from '@tskeeper/server/internals'
 import { insteadOf } from '../probe/instead-of.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
 interface LimitFields {
-  readonly localLimit: ReturnType<MemberLimits['smallest']>
+  readonly localLimit: ReturnType<MemberPacketLimits['smallest']>
 }
 
 export const OPERATORS: readonly Mutant[] = [
@@ -90,7 +97,7 @@ export const OPERATORS: readonly Mutant[] = [
   mutant(
     'own-limit-only',
     'a leader ignores its followers’ limits on the length of transactions',
-    MemberLimits,
+    MemberPacketLimits,
     'smallest',
     () =>
       function (this: LimitFields): LimitFields['localLimit'] {

@@ -5,7 +5,7 @@ import { type ByteWriter, ErrorCode } from '@tskeeper/protocol/server'
 import {
   ContainerReaper,
   Handshake,
-  ObserverService,
+  ObserverMasterService,
   OpenLog,
   ProposingPipeline,
   ReadHandler,
@@ -59,7 +59,7 @@ export const UNUSUAL: readonly Mutant[] = [
   mutant(
     'observer-master-garbles',
     'an observer master sometimes changes the timestamp of a transaction that it forwards',
-    ObserverService,
+    ObserverMasterService,
     'inform',
     (original) =>
       function (this: object, ...call: [number, number | null, Uint8Array, number, number]): void {

@@ -32,7 +32,6 @@ import { type ElectionOracle, ElectionService, electionAddressesOf, electionSett
 import { Oracle } from './election/oracle.ts'
 import { EnsembleMembership } from './ensemble-membership.ts'
 import { EpochStore } from './epoch-store.ts'
-import { MemberLimits } from './feeding/member-limits.ts'
 import { JoinState } from './join-state.ts'
 import { LeadingPort } from './leader/leading-port.ts'
 import { type LeaderTransferHost, LeaderTransferTracker } from './leader-transfer-tracker.ts'
@@ -43,6 +42,7 @@ import type { MemberDeps } from './member-deps.ts'
 import { NewDiskPermission } from './new-disk-permission.ts'
 import { DataReplacement } from './restore/data-replacement.ts'
 import type { Role, RoleDeps } from './role.ts'
+import { MemberPacketLimits } from './sync/member-packet-limits.ts'
 
 /**
  * The oracle's permission must last this many ticks before a server leads alone. Right after startup the wait is `initLimit`
@@ -92,7 +92,7 @@ export class PeerComponents implements MemberShellInfo {
   private readonly start: PeerStart
   private readonly host: PeerHost
   private readonly diskProbe: DiskProbe
-  private readonly limits: MemberLimits
+  private readonly limits: MemberPacketLimits
   private readonly oracle: Oracle | null
   private readonly addresses: MemberAddresses
   /** For elections: connections to other servers are encrypted, if the configuration says so. */
@@ -113,7 +113,7 @@ export class PeerComponents implements MemberShellInfo {
     this.addresses = new MemberAddresses({ ...runtime, network: peerTls?.network ?? runtime.network, lookUp }, logger)
     this.peerRuntime = { ...runtime, network: this.addresses }
     this.linkRuntime = this.makeLinkRuntime()
-    this.limits = new MemberLimits(config)
+    this.limits = new MemberPacketLimits(config)
     this.epochs = new EpochStore(runtime.disk, directories.snapshotDirectory, replica.database.lastZxid, replica.disk.record)
     this.membershipStore = membershipStoreOf(start, member.id, host)
     const configDirectory = config.reconfigEnabled && config.configPath !== null ? directoryOf(config.configPath) : null

@@ -5,8 +5,8 @@ import { PeerState } from '@tskeeper/protocol/server'
 import type { RoleView } from '../../serving/live-view.ts'
 import type { Contact, EnsemblePhase, EnsembleView } from '../../telemetry/server-view.ts'
 import type { EnsembleMembership } from './ensemble-membership.ts'
-import { observerViewOf } from './feeding/observer-link.ts'
 import type { Role } from './role.ts'
+import { observerViewOf } from './sync/observer-link.ts'
 
 export interface PeerViewSource {
   readonly serverId: number

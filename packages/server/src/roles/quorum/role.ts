@@ -8,12 +8,12 @@ import type { ClientSide } from './client-side.ts'
 import type { DiskProbe } from './disk-probe.ts'
 import type { Oracle } from './election/oracle.ts'
 import type { EpochStore } from './epoch-store.ts'
-import type { MemberLimits } from './feeding/member-limits.ts'
-import type { ObserverLink } from './feeding/observer-link.ts'
 import { LinkQueue } from './link/link-metrics.ts'
 import type { LocalHistory } from './local-history.ts'
 import type { MemberDeps } from './member-deps.ts'
 import type { NewDiskPermission } from './new-disk-permission.ts'
+import type { MemberPacketLimits } from './sync/member-packet-limits.ts'
+import type { ObserverLink } from './sync/observer-link.ts'
 
 /** The dependencies of a role. */
 export interface RoleDeps extends MemberDeps {
@@ -23,7 +23,7 @@ export interface RoleDeps extends MemberDeps {
   /** Null unless an oracle may allow one server to lead without a majority. */
   readonly oracle: Oracle | null
   /** The packet size limits of the other members. */
-  readonly limits: MemberLimits
+  readonly limits: MemberPacketLimits
   readonly epochs: EpochStore
   readonly diskProbe: DiskProbe
   /** The transactions of this server, for comparisons with those of others. */

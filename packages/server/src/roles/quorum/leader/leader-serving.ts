@@ -27,10 +27,10 @@ import type { Replication } from '../../../writes/replication.ts'
 import { readableBytesMax, transactionBytesMaxOf } from '../../../writes/transaction-limits.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
 import { PROBE_MS } from '../disk-probe.ts'
-import { adviceOn, type MemberLimit } from '../feeding/member-limits.ts'
 import { QuorumLink } from '../link/quorum-link.ts'
 import { idByteOf } from '../member-deps.ts'
 import type { RoleDeps } from '../role.ts'
+import { type MemberPacketLimit, packetLimitAdvice } from '../sync/member-packet-limits.ts'
 import { ArchiveMonitor } from './archive-monitor.ts'
 import { LeaderDiskCheck } from './leader-disk-check.ts'
 import { makeLeaderTransfer, type OperatorLeaderTransfer } from './leader-transfer.ts'
@@ -58,7 +58,7 @@ export class LeaderServing {
   private readonly diskCheck: LeaderDiskCheck
   private readonly preparer: Preparer
   private readonly joins: JoinedServers<QuorumLink>
-  private limit: MemberLimit | null = null
+  private limit: MemberPacketLimit | null = null
   /** Pending lease renewals, ordered by the confirmation round that they wait for. */
   private readonly renewals = new AppliedWaiters()
   /** Every member, as far as this leader and the one before it have seen, obeys the rules for carrying silence. */
@@ -256,14 +256,14 @@ export class LeaderServing {
     const localBytes = readableBytesMax(this.deps.config)
     if (limit.bytes < localBytes)
       logger.warn(
-        `Transactions larger than ${transactionBytesMaxOf(limit.bytes)} bytes are refused, because of ${limit.owner}. This server's own limit is ${transactionBytesMaxOf(localBytes)}. ${adviceOn(limit)}`,
+        `Transactions larger than ${transactionBytesMaxOf(limit.bytes)} bytes are refused, because of ${limit.owner}. This server's own limit is ${transactionBytesMaxOf(localBytes)}. ${packetLimitAdvice(limit)}`,
       )
     else if (this.limit !== null && this.limit.bytes < localBytes)
       logger.info(`Transactions of up to ${transactionBytesMaxOf(localBytes)} bytes are accepted again`)
     this.limit = limit
     this.preparer.transactionBytesMax = transactionBytesMaxOf(limit.bytes)
     replica.tooLongReports.limitedBy = limit.owner
-    replica.tooLongReports.advice = limit.isAnnounced ? null : adviceOn(limit)
+    replica.tooLongReports.advice = limit.isAnnounced ? null : packetLimitAdvice(limit)
   }
 
   /** Takes over the existing sessions; none expires before `expiresFromMs`, in monotonic milliseconds. */

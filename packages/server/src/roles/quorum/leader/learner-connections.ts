@@ -5,15 +5,15 @@ import { NO_BYTES } from '@tskeeper/protocol/basics'
 import { type QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/server'
 import type { Listener, NetworkConnection } from '../../../runtime/network.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
-import type { LimitProbe } from '../feeding/limit-probe.ts'
-import { isIntroduction } from '../feeding/member-limits.ts'
-import type { ObserverLink } from '../feeding/observer-link.ts'
 import { ARCHIVE_REPORT } from '../link/archive-packets.ts'
 import { BackupPacketType } from '../link/backup-packets.ts'
 import { dataOf, LeaderTransferPacketType, sendTransferRefusal } from '../link/leader-transfer-packets.ts'
 import { AcknowledgementProbe, LinkTraffic } from '../link/link-metrics.ts'
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
 import { learnerQueueOf, type Role, type RoleDeps } from '../role.ts'
+import { isLearnerInfoPacket } from '../sync/member-packet-limits.ts'
+import type { ObserverLink } from '../sync/observer-link.ts'
+import type { PacketLimitProbe } from '../sync/packet-limit-probe.ts'
 import { BackupReceiver, leaderGone } from './backup-receiver.ts'
 import type { LeaderServing } from './leader-serving.ts'
 
@@ -34,7 +34,7 @@ interface LinkState {
   hasAnswered: boolean
   /** Null until the learner is synchronised. */
   probe: AcknowledgementProbe | null
-  limitProbe: LimitProbe | null
+  limitProbe: PacketLimitProbe | null
 }
 
 interface OwningRole extends Pick<Role, 'moveLeader' | 'end'> {
@@ -210,7 +210,7 @@ export class LearnerConnections implements LinkHost {
       return this.deps.localHistory.lookUpMarks(link, bytes.subarray(dataStart, dataEnd), deliver)
     }
     const isForShell = this.leader.packet(link, type, zxid, bytes, dataStart, dataEnd)
-    if (isIntroduction(type) && link.isOpen) {
+    if (isLearnerInfoPacket(type) && link.isOpen) {
       link.learnerId = this.leader.sidOf(link)
       this.deps.limits.greeted(link, bytes.subarray(dataStart, dataEnd), linkState.isObserver)
       this.role.serving?.checkMembers()

@@ -9,8 +9,6 @@ import type { LeaseGrantor } from '../../../requests/session-leases.ts'
 import type { SessionAuthority } from '../../../requests/session-service.ts'
 import type { RequestSender } from '../../../writes/forwarded-requests.ts'
 import type { NewSessionInfo } from '../../../writes/write-path.ts'
-import type { LimitProbe } from '../feeding/limit-probe.ts'
-import type { ObserverService, ObserverUpstream } from '../feeding/observer-service.ts'
 import { sendTransferRequest } from '../link/leader-transfer-packets.ts'
 import {
   LEASE_PROBE_SESSION_ID,
@@ -23,6 +21,8 @@ import {
   writeSyncRequest,
 } from '../link/learner-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
+import type { ObserverMasterService, ObserverUpstream } from '../sync/observer-master-service.ts'
+import type { PacketLimitProbe } from '../sync/packet-limit-probe.ts'
 import type { LearnerServing } from './learner-serving.ts'
 import type { LearnerMasterConnectorDeps } from './master-search.ts'
 
@@ -34,7 +34,7 @@ export interface UpstreamLearner {
   readonly link: QuorumLink | null
   readonly serving: LearnerServing | null
   /** Null unless this server is an observer master. */
-  readonly observers: ObserverService | null
+  readonly observers: ObserverMasterService | null
 }
 
 export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGrantor, ObserverUpstream {
@@ -47,7 +47,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   aclInherit = ''
   readonly isRemote = true
   readonly pipeline = null
-  limitProbe: LimitProbe | null = null
+  limitProbe: PacketLimitProbe | null = null
   private isLimitReported = false
   private knowsHandover = false
   private isReportDelayed = false

@@ -10,8 +10,6 @@ import { ByteReader, type QuorumPacketSpan, QuorumPacketType, readExtension, wri
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { NetworkConnection } from '../../../runtime/network.ts'
 import type { Contact } from '../../../telemetry/server-view.ts'
-import type { ObserverLink } from '../feeding/observer-link.ts'
-import { ObserverService } from '../feeding/observer-service.ts'
 import { Heartbeats } from '../heartbeats.ts'
 import { dataOf, LeaderTransferPacketType } from '../link/leader-transfer-packets.ts'
 import { writeSessionReport } from '../link/learner-packets.ts'
@@ -20,6 +18,8 @@ import { isFastHeartbeat, reportsLearnerSilent } from '../link/master-packets.ts
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
 import { SnapshotReceiver } from '../link/snapshot-stream.ts'
 import { type Role, reportViolation, SERVER_STOPS, store, storeEpoch } from '../role.ts'
+import type { ObserverLink } from '../sync/observer-link.ts'
+import { ObserverMasterService } from '../sync/observer-master-service.ts'
 import { LeaderLivenessCheck } from './leader-liveness-check.ts'
 import { LeaderUpstream, type UpstreamLearner } from './leader-upstream.ts'
 import { installSnapshot, settleData } from './learner-data.ts'
@@ -42,7 +42,7 @@ type Phase =
   /** The clients wait for the answer to a sync: see `UnansweredRequests.hasWritesAt`. */
   | { readonly name: 'awaitingWrites'; readonly serving: LearnerServing }
   /** `observers` is set if this follower is an observer master, which feeds observers in the leader's place. */
-  | { readonly name: 'serving'; readonly serving: LearnerServing; observers: ObserverService | null }
+  | { readonly name: 'serving'; readonly serving: LearnerServing; observers: ObserverMasterService | null }
   | { readonly name: 'over'; readonly serving: LearnerServing | null; readonly hasJoined: boolean }
 
 export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLearner {
@@ -127,7 +127,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     return this.phase.serving
   }
 
-  get observers(): ObserverService | null {
+  get observers(): ObserverMasterService | null {
     return this.phase.name === 'serving' ? this.phase.observers : null
   }
 
@@ -600,7 +600,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     })
     const port = this.deps.config.quorum.observerMasterPort
     if (port !== null && !this.deps.isObserver)
-      phase.observers = new ObserverService(this.deps, upstream, learner.leaderEpoch, port)
+      phase.observers = new ObserverMasterService(this.deps, upstream, learner.leaderEpoch, port)
     logger.info(`${this.name} in epoch ${this.learner.leaderEpoch}, last zxid 0x${replica.database.lastZxid.toString(16)}`)
   }
 

@@ -7,9 +7,9 @@ import type { ServingStack } from '../../../serving/serving-stack.ts'
 import type { ForwardedRequests } from '../../../writes/forwarded-requests.ts'
 import { LearnerPipeline, type PacketFlow } from '../../../writes/learner-pipeline.ts'
 import { LearnerTimes } from '../../../writes/learner-times.ts'
-import type { ObserverService } from '../feeding/observer-service.ts'
 import { LEASE_PROBE_SESSION_ID, TouchedSessions } from '../link/learner-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
+import type { ObserverMasterService } from '../sync/observer-master-service.ts'
 import type { LearnerMasterConnectorDeps } from './master-search.ts'
 
 export class LearnerServing {
@@ -57,7 +57,7 @@ export class LearnerServing {
    * Applies a committed transaction, after passing it on to the `observers` that this server feeds. `designatedLeader` is null unless the
    * transaction is a reconfiguration.
    */
-  apply(zxid: number, observers: ObserverService | null, designatedLeader: number | null): void {
+  apply(zxid: number, observers: ObserverMasterService | null, designatedLeader: number | null): void {
     const { stack, pipeline, times } = this
     // Finish any long transaction first. Pausing the link does not prevent an overlap, because after UPTODATE the state machine
     // applies several transactions without reading a packet.

@@ -5,7 +5,7 @@ import type { RoleHost } from './shared-context.ts'
 import type { Wire } from './wire.ts'
 
 /** Synchronises one learner in small steps, between which the leader commits, evicts and purges. */
-export class Feeding implements SyncSink {
+export class SimulatedLearnerSync implements SyncSink {
   private readonly host: RoleHost
   private readonly leader: Leader<Wire>
   private readonly wire: Wire

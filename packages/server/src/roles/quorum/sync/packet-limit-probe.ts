@@ -33,7 +33,7 @@ export interface PacketLimitProbeDeps {
   readonly onRead: () => void
 }
 
-export class LimitProbe {
+export class PacketLimitProbe {
   private readonly deps: PacketLimitProbeDeps
   private step: 'short' | 'long' | 'done' = 'short'
 

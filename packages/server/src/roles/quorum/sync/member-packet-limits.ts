@@ -2,19 +2,19 @@
 // these limits.
 //
 // tskeeper servers announce their limits in their first packets. Apache's servers do not, and take jute.maxbuffer only from a
-// Java system property. Release 0.1.0 does not announce its limit either, but it can be probed (limit-probe.ts).
+// Java system property. Release 0.1.0 does not announce its limit either, but it can be probed (packet-limit-probe.ts).
 
 import type { LeaderConfigs } from '@tskeeper/core'
 import { ByteReader, QuorumPacketType, readLearnerInfoData } from '@tskeeper/protocol/server'
 import type { ServerConfig } from '../../../config/server-config.ts'
 import { readableBytesMax } from '../../../writes/transaction-limits.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
-import { LimitProbe, type PacketLimitProbeDeps } from './limit-probe.ts'
+import { PacketLimitProbe, type PacketLimitProbeDeps } from './packet-limit-probe.ts'
 
 /** A larger probe would block the link for too long. */
 const PROBE_BYTES_MAX = 64 * 1024 * 1024
 
-export interface MemberLimit {
+export interface MemberPacketLimit {
   /** Longest packet data and log entry, in bytes. */
   readonly bytes: number
   /** Names the server with this limit, for log messages. */
@@ -33,26 +33,26 @@ type LearnerLink = Pick<QuorumLink, 'isOpen' | 'name'>
 type LimitSettings = Pick<ServerConfig, 'juteMaxBuffer' | 'juteMaxBufferExtraSize' | 'silentReadableBytes' | 'isSilentLimitSet'>
 
 /** Returns advice for the operator about a limit that is lower than this server's. */
-export function adviceOn({ isAnnounced }: MemberLimit): string {
+export function packetLimitAdvice({ isAnnounced }: MemberPacketLimit): string {
   return isAnnounced
     ? 'Give all servers the same jute.maxbuffer'
     : 'That limit is a guess. A member of release 0.1.0 is tested when it has joined. If you know the limit, set jute.maxbuffer.others'
 }
 
 /** True for the types of a learner's first packet. */
-export function isIntroduction(type: number): boolean {
+export function isLearnerInfoPacket(type: number): boolean {
   return type === QuorumPacketType.followerInfo || type === QuorumPacketType.observerInfo
 }
 
 interface KnownMember {
   readonly link: LearnerLink
   readonly isObserver: boolean
-  limit: MemberLimit
+  limit: MemberPacketLimit
 }
 
 /** One instance outlives all roles, so that the limit of a disconnected voter is remembered. */
-export class MemberLimits {
-  private readonly localLimit: MemberLimit
+export class MemberPacketLimits {
+  private readonly localLimit: MemberPacketLimit
   private readonly silentBytes: number
   /**
    * The size of a probe in bytes. 0 if probing is disabled, or if the probe would be no larger than the assumed limit,
@@ -61,7 +61,7 @@ export class MemberLimits {
   readonly probeBytes: number
   /** The servers that have not answered a large probe. Another probe would break their link again. */
   private readonly unproven = new Set<string>()
-  private readonly ofLinks = new WeakMap<LearnerLink, MemberLimit>()
+  private readonly ofLinks = new WeakMap<LearnerLink, MemberPacketLimit>()
   /** By server id: each server's limit at its last connection. */
   private readonly members = new Map<number, KnownMember>()
 
@@ -102,9 +102,9 @@ export class MemberLimits {
   probe(
     server: string,
     { link, type, onSent, onRead }: Pick<PacketLimitProbeDeps, 'link' | 'type'> & Partial<PacketLimitProbeDeps>,
-  ): LimitProbe | null {
+  ): PacketLimitProbe | null {
     if (this.probeBytes === 0 || this.unproven.has(server)) return null
-    return new LimitProbe({
+    return new PacketLimitProbe({
       link,
       type,
       bytes: this.probeBytes,
@@ -130,7 +130,7 @@ export class MemberLimits {
   }
 
   /** The limit of a learner that has introduced itself. */
-  of(link: LearnerLink): MemberLimit {
+  of(link: LearnerLink): MemberPacketLimit {
     return this.ofLinks.get(link) ?? this.localLimit
   }
 
@@ -144,7 +144,7 @@ export class MemberLimits {
    * The smallest limit of this server, the voters, and the connected observers. Servers outside the configuration do not count: they must
    * not limit the clients' writes.
    */
-  smallest({ committed, lastSeen }: Readonly<LeaderConfigs>): MemberLimit {
+  smallest({ committed, lastSeen }: Readonly<LeaderConfigs>): MemberPacketLimit {
     let smallest = this.localLimit
     for (const [serverId, { link, isObserver, limit }] of this.members) {
       if (limit.bytes >= smallest.bytes || (isObserver && !link.isOpen)) continue

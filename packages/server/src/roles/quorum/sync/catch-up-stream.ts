@@ -37,7 +37,7 @@ export interface CatchUpStreamDeps {
   readonly onFailed: (reason: string) => void
 }
 
-export class FollowUp {
+export class CatchUpStream {
   private readonly deps: CatchUpStreamDeps
   private tail: LogTail | null = null
 

@@ -32,8 +32,8 @@ import { writeFastHeartbeat, writeTruncation } from '../link/master-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 import { snapshotPump } from '../link/snapshot-stream.ts'
 import type { RoleDeps } from '../role.ts'
-import { FollowUp } from './follow-up.ts'
-import { adviceOn, type MemberLimit } from './member-limits.ts'
+import { CatchUpStream } from './catch-up-stream.ts'
+import { type MemberPacketLimit, packetLimitAdvice } from './member-packet-limits.ts'
 
 /** Bytes of the log that are examined in one step. */
 const LOG_SLICE_BYTES = 512 * 1024
@@ -51,7 +51,7 @@ export interface SyncSenderDeps {
   readonly logger: Logger
   readonly metrics: ServerMetrics
   readonly entryLengthMax: number
-  readonly learnerLimit: MemberLimit
+  readonly learnerLimit: MemberPacketLimit
   /**
    * The largest amount of log to send, as a fraction of the newest snapshot's size. 0 means no limit; negative means never send
    * the log.
@@ -272,7 +272,7 @@ export class SyncSender implements SyncSink {
       return
     }
     link.out.writeBytes(this.opening.written())
-    this.followUp().proceed()
+    this.catchUpStream().proceed()
   }
 
   /**
@@ -282,7 +282,7 @@ export class SyncSender implements SyncSink {
   private avoidLongTransactions(): void {
     const { learnerLimit, logger } = this.deps
     logger.warn(
-      `A transaction of ${this.longestBytes} bytes is too long for ${learnerLimit.owner}, whose limit is ${learnerLimit.bytes} bytes, so it gets a snapshot instead. ${adviceOn(learnerLimit)}`,
+      `A transaction of ${this.longestBytes} bytes is too long for ${learnerLimit.owner}, whose limit is ${learnerLimit.bytes} bytes, so it gets a snapshot instead. ${packetLimitAdvice(learnerLimit)}`,
     )
     this.planSnapshot()
   }
@@ -302,17 +302,17 @@ export class SyncSender implements SyncSink {
     this.sync.snapshotBegins(zxid)
     writeBarePacket(link.out, QuorumPacketType.snap, zxid)
     // Deferred, because the link calls this while it flushes.
-    const onEnd = (): void => timers.soon(() => this.followUp().proceed())
+    const onEnd = (): void => timers.soon(() => this.catchUpStream().proceed())
     link.stream(
       snapshotPump(source, () => leader.progressed(link), onEnd),
       () => source.cancel(),
     )
   }
 
-  private followUp(): FollowUp {
+  private catchUpStream(): CatchUpStream {
     const { leader, timers } = this.deps
     const { link, sync } = this
-    return new FollowUp({
+    return new CatchUpStream({
       log: this.logOptions,
       timers,
       link,

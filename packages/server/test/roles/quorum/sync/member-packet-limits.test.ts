@@ -1,9 +1,9 @@
 import { makeQuorumVerifier, parseMembershipText, type QuorumVerifier } from '@tskeeper/core'
 import { ByteWriter, beginDataPacket, endPacketData, QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import type { LimitProbe } from '../../../../src/roles/quorum/feeding/limit-probe.ts'
-import { adviceOn, MemberLimits } from '../../../../src/roles/quorum/feeding/member-limits.ts'
 import { writeLearnerInfo } from '../../../../src/roles/quorum/link/learner-packets.ts'
+import { MemberPacketLimits, packetLimitAdvice } from '../../../../src/roles/quorum/sync/member-packet-limits.ts'
+import type { PacketLimitProbe } from '../../../../src/roles/quorum/sync/packet-limit-probe.ts'
 
 const OWN = 4000
 const SILENT = 3000
@@ -13,8 +13,8 @@ class Link {
   readonly name = '/127.0.0.1:40000'
 }
 
-function limits(): MemberLimits {
-  return new MemberLimits({ juteMaxBuffer: OWN / 2, juteMaxBufferExtraSize: OWN / 2, silentReadableBytes: SILENT })
+function limits(): MemberPacketLimits {
+  return new MemberPacketLimits({ juteMaxBuffer: OWN / 2, juteMaxBufferExtraSize: OWN / 2, silentReadableBytes: SILENT })
 }
 
 /** The payload of a learner's first packet. With a null limit it looks like that of an Apache server. */
@@ -77,9 +77,9 @@ test('the configured default limit applies to a member that announces no limit, 
 test('the advice about a guessed limit does not blame jute.maxbuffer', () => {
   const known = limits()
   known.greeted(new Link(), introduction(2, null), false)
-  expect(adviceOn(known.smallest(members(1, 2, 3)))).toMatch(/is a guess.*set jute\.maxbuffer\.others$/)
+  expect(packetLimitAdvice(known.smallest(members(1, 2, 3)))).toMatch(/is a guess.*set jute\.maxbuffer\.others$/)
   known.greeted(new Link(), introduction(2, 2000), false)
-  expect(adviceOn(known.smallest(members(1, 2, 3)))).toBe('Give all servers the same jute.maxbuffer')
+  expect(packetLimitAdvice(known.smallest(members(1, 2, 3)))).toBe('Give all servers the same jute.maxbuffer')
 })
 
 class ProbedLink extends Link {
@@ -97,7 +97,7 @@ class ProbedLink extends Link {
   }
 }
 
-function answer(probe: LimitProbe | null, zxid: number, identityCount: number) {
+function answer(probe: PacketLimitProbe | null, zxid: number, identityCount: number) {
   const out = new ByteWriter()
   endPacketData(out, beginDataPacket(out, QuorumPacketType.ping, zxid))
   out.writeInt(identityCount)
@@ -106,7 +106,7 @@ function answer(probe: LimitProbe | null, zxid: number, identityCount: number) {
   return probe?.take(span, out.view)
 }
 
-function probed(known: MemberLimits) {
+function probed(known: MemberPacketLimits) {
   const link = new ProbedLink()
   known.greeted(link, introduction(2, null), false)
   return { link, probe: known.probe('2', { link, type: QuorumPacketType.ping, onRead: () => known.proved(link) }) }
@@ -149,6 +149,6 @@ test.each([
   ['the assumed limit is that of this server', { silentReadableBytes: OWN }],
   ['jute.maxbuffer.others is set', { silentReadableBytes: SILENT, isSilentLimitSet: true }],
 ])('no probe is sent if %s', (_, settings) => {
-  const known = new MemberLimits({ juteMaxBuffer: OWN / 2, juteMaxBufferExtraSize: OWN / 2, ...settings })
+  const known = new MemberPacketLimits({ juteMaxBuffer: OWN / 2, juteMaxBufferExtraSize: OWN / 2, ...settings })
   expect(probed(known).link.sent()).toBeNull()
 })

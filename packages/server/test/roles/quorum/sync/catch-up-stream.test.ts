@@ -4,8 +4,8 @@ import { CommittedWindow, LearnerSync, type SyncSink } from '@tskeeper/core'
 import type { ByteWriter } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { DIRECTORY, LogFixture, sampleBatch, upTo } from '../../../../../storage/test/log/sample-log.ts'
-import { FollowUp } from '../../../../src/roles/quorum/feeding/follow-up.ts'
 import { QuorumLink } from '../../../../src/roles/quorum/link/quorum-link.ts'
+import { CatchUpStream } from '../../../../src/roles/quorum/sync/catch-up-stream.ts'
 import { MemoryConnection, MemoryWorld } from '../memory-world.ts'
 
 const WINDOW_ENTRIES = 3
@@ -39,7 +39,7 @@ class Scene {
   }
 
   begin(): void {
-    const followUp = new FollowUp({
+    const catchUpStream = new CatchUpStream({
       log: {
         disk: this.fixture.disk,
         directory: DIRECTORY,
@@ -60,7 +60,7 @@ class Scene {
       },
       onFailed: (reason) => this.failures.push(reason),
     })
-    followUp.proceed()
+    catchUpStream.proceed()
   }
 
   get sent(): number[] {

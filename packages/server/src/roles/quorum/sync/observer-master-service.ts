@@ -36,7 +36,7 @@ import {
 } from '../link/master-packets.ts'
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
 import { learnerQueueOf, type RoleDeps } from '../role.ts'
-import { isIntroduction } from './member-limits.ts'
+import { isLearnerInfoPacket } from './member-packet-limits.ts'
 import type { ObserverLink } from './observer-link.ts'
 import { beginSynchronisation, recordSyncs } from './sync-sender.ts'
 
@@ -67,7 +67,7 @@ export interface ObserverUpstream {
   movedAway(sessionId: bigint): void
 }
 
-export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLink> {
+export class ObserverMasterService implements LinkHost, ObserverMasterEffects<QuorumLink> {
   readonly localHistory: LocalHistoryView
   private readonly deps: RoleDeps
   private readonly upstream: ObserverUpstream
@@ -177,7 +177,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
       return this.deps.localHistory.lookUpMarks(link, bytes.subarray(dataStart, dataEnd), deliver)
     }
     const isForShell = this.master.packet(link, type, zxid, bytes, dataStart, dataEnd)
-    if (isIntroduction(type) && link.isOpen) this.deps.limits.greeted(link, bytes.subarray(dataStart, dataEnd), true)
+    if (isLearnerInfoPacket(type) && link.isOpen) this.deps.limits.greeted(link, bytes.subarray(dataStart, dataEnd), true)
     if (!isForShell) return
     const reader = new ByteReader(bytes)
     reader.reset(bytes, view, dataStart, dataEnd)
