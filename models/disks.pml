@@ -139,7 +139,7 @@ inline adopt(s, leader) {
 }
 
 #ifndef PHASES
-// DiskPolicy.maySupport, for server `s` and the candidate `one`. A vote does not show that a disk is a copy.
+// DiskVotingPolicy.maySupport, for server `s` and the candidate `one`. A vote does not show that a disk is a copy.
 inline maySupport(s) {
   counts = true;
   if
@@ -255,7 +255,7 @@ inline replaceDisk() {
     // A copy of a copy may be the server's own old disk, which it cannot detect.
     :: other != one && !HAS(copied, other) && RANK(other) > 0 ->
       epoch[one] = epoch[other]; txns[one] = txns[other]; copied = copied | ONLY(one)
-    // remainingEpoch, with only the first snapshot left.
+    // epochAfterLogLoss, with only the first snapshot left.
     :: RANK(one) > 0 ->
 #ifndef WITHOUT_LOST_LOGS_FORGET_EPOCH
       epoch[one] = 1;

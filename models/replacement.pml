@@ -42,7 +42,7 @@ byte i, leader, ids, joined;
 #ifdef WITHOUT_REPLACED_DISK_STAYS_OUT
 #define ACCEPTS_OLD true
 #else
-// whyFormerDisk
+// replacedDiskRejection
 #define ACCEPTS_OLD (completed == 0 || txns[leader] < completed || txns[OLD] >= LISTED)
 #endif
 #ifdef EARLY_LEAK

@@ -20,11 +20,11 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     'disk-verdict': [PEERS, 'a standalone server with damage'],
     electorate: [INPUT],
     'fast-leader-election': [VIEWS, LATE, INPUT, SIZES],
-    outsiders: ["an ensemble that reaches an outsider's epoch"],
+    'foreign-voters': ["an ensemble that reaches an outsider's epoch"],
   },
   'core/src/member': {
     'member-lifecycle': [SETTINGS, LATE, 'violated invariants'],
-    'search-pause': [SETTINGS, IO],
+    'election-backoff': [SETTINGS, IO],
   },
   'core/src/session': {
     'session-id': ['ids that wrap around or collide'],

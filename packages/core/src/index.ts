@@ -40,32 +40,32 @@ export type {
 } from './database/snapshot-io.ts'
 export { isPristine, markRestored, restoreMarkOf } from './database/stored-restore-mark.ts'
 export { WriteOutcomes } from './database/write-outcomes.ts'
-export { DiskPolicy } from './election/disk-policy.ts'
 export {
-  type Admission,
+  AckEpochZxidSentinel,
+  ackEpochFieldsOf,
+  type DiskAdmission,
+  epochAfterLogLoss,
   knowsOfLostData,
   mayLead,
   mayVote,
-  PromisedZxid,
-  promiseOf,
-  remainingEpoch,
 } from './election/disk-status.ts'
 export {
-  changedRecord,
+  applyDiskRecordChange,
   type DiskFindings,
   type DiskLoss,
   type DiskRecord,
-  type DiskTraces,
-  type DiskUse,
+  type DiskUsageEvidence,
   type DiskVerdict,
-  EMPTY_RECORD,
+  EMPTY_DISK_RECORD,
+  type EpochFileContent,
   type Epochs,
-  type FoundEpoch,
+  effectiveDiskRecord,
   judgeDisk,
   judgeEpochs,
+  type LastDiskUser,
   type RecordChange,
-  recordInForce,
 } from './election/disk-verdict.ts'
+export { DiskVotingPolicy } from './election/disk-voting-policy.ts'
 export type { ElectionEffects, ElectionParticipation } from './election/election-effects.ts'
 export type { ElectionConfiguration } from './election/electorate.ts'
 export { FastLeaderElection } from './election/fast-leader-election.ts'
@@ -76,10 +76,17 @@ export { NodeSet } from './lib/node-set.ts'
 export type { StructureChange } from './lib/page-memory.ts'
 export { finishSteps, OTHERS_FIRST, type Steps } from './lib/steps.ts'
 export { EpochSkip } from './member/epoch-skip.ts'
-export type { Duty, ForeignData, MemberEffects, MemberShellInfo } from './member/member-effects.ts'
+export type { DataConflict, MemberEffects, MemberShellInfo, ServingStartTask } from './member/member-effects.ts'
 export { MemberLifecycle } from './member/member-lifecycle.ts'
 export { ConfigError, INTEGER_MAX, INTEGER_MIN, parseBoundedInteger } from './membership/config-error.ts'
 export { bracketedHost, expandIpv6, isAnyAddress, isIpv4, remoteAddressText } from './membership/ip-literal.ts'
+export {
+  MemberReplacements,
+  mayPredateReplacement,
+  parseReplacement,
+  type Replacement,
+  replacementPath,
+} from './membership/member-replacements.ts'
 export {
   formatMembership,
   isMembershipKey,
@@ -94,19 +101,12 @@ export {
   ADOPTED_EPOCH_MAX,
   epochToExceed,
   isPeerPort,
-  LeaderReconfigAuthority,
-  type ReconfigAuthority,
+  LeaderReconfigValidator,
+  type ReconfigValidator,
 } from './membership/reconfig.ts'
 export {
-  mayPrecedeSuccessor,
-  parseReplacement,
-  type Replacement,
-  Replacements,
-  replacementPath,
-} from './membership/replacements.ts'
-export {
   type ClientAddress,
-  formatClient,
+  formatClientEndpoint,
   isArchive,
   type Member,
   type MemberAddress,

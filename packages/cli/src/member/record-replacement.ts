@@ -1,4 +1,4 @@
-// Writes the node by which the members recognise a replaced machine. `replacements.ts` in core has the rule.
+// Writes the node by which the members recognise a replaced machine. `member-replacements.ts` in core has the rule.
 
 import { isZooKeeperError } from '@tskeeper/client'
 import { Perm } from '@tskeeper/protocol'

@@ -19,7 +19,7 @@ export type DiskStatus = DiskVerdict & { readonly trust: DiskTrust }
 export const INTACT_DISK: DiskStatus = { kind: 'whole', trust: 'trusted' }
 
 /** Stand-ins for the last zxid in a vote. */
-export const VotedZxid = {
+export const VoteZxidSentinel = {
   /** The server is no candidate, and does not reveal its disk. */
   abstains: -1,
   /** Every release ranks this below a new disk, and this one learns that there is a history. */
@@ -27,7 +27,7 @@ export const VotedZxid = {
 } as const
 
 /** Stand-ins for the last zxid in ACKEPOCH. A leader finds them in no log, so it sends a snapshot. */
-export const PromisedZxid = {
+export const AckEpochZxidSentinel = {
   /** The promise does not count. */
   uncounted: -1,
   /** The learner has no transactions, and the leader may not compare roots. */
@@ -64,12 +64,12 @@ export function knowsOfLostData(disk: DiskStatus): boolean {
 }
 
 /** Whether the disk cannot tell what its member has accepted and acknowledged, although it has data. */
-export function isBorrowed(disk: DiskVerdict): boolean {
+export function hasUnknownAcks(disk: DiskVerdict): boolean {
   return disk.kind === 'incomplete' ? disk.claim === null : disk.kind !== 'whole'
 }
 
 /** What an incomplete disk once had, if it knows. */
-export function claimOf(disk: DiskStatus): DiskClaim | null {
+export function diskClaimOf(disk: DiskStatus): DiskClaim | null {
   return disk.kind === 'incomplete' ? disk.claim : null
 }
 
@@ -80,27 +80,27 @@ export interface DiskPosition {
 
 /** An incomplete disk votes like a new one. */
 export function voteOf(disk: DiskStatus, held: DiskPosition): DiskPosition {
-  const vote = disk.kind === 'incomplete' ? { lastZxid: VotedZxid.incomplete, currentEpoch: 0 } : held
-  return mayVote(disk) ? vote : { ...vote, lastZxid: VotedZxid.abstains }
+  const vote = disk.kind === 'incomplete' ? { lastZxid: VoteZxidSentinel.incomplete, currentEpoch: 0 } : held
+  return mayVote(disk) ? vote : { ...vote, lastZxid: VoteZxidSentinel.abstains }
 }
 
 /**
  * Rule lost-logs-forget-epoch. The current epoch claims the whole history of its leader. A disk that goes on with less could win an
  * election against disks that have more. Epoch 0 would let such disks start a new ensemble.
  */
-export function remainingEpoch(lastZxid: number): number {
+export function epochAfterLogLoss(lastZxid: number): number {
   return Math.max(epochOf(lastZxid), 1)
 }
 
 /** What the last election has shown about this member's disk. */
-export interface Admission {
+export interface DiskAdmission {
   /** False if the disk is new, and the winner may lack writes that the old one had. */
   readonly supportsWinner: boolean
   readonly hasHeardAllVoters: boolean
 }
 
 /** A learner's situation when it answers LEADERINFO. */
-export interface Greeting extends DiskPosition, Admission {
+export interface LeaderInfoContext extends DiskPosition, DiskAdmission {
   /** The learner had accepted the leader's epoch before. */
   readonly isRepeated: boolean
   /** False for Apache's leaders, which count every disk. The learner must then decide about a borrowed one. */
@@ -111,23 +111,23 @@ export interface Greeting extends DiskPosition, Admission {
 }
 
 /** The fields of ACKEPOCH that depend on the disk. */
-export interface DiskPromise extends DiskPosition {
+export interface AckEpochFields extends DiskPosition {
   readonly isFromElsewhere: boolean
   readonly claim: DiskClaim | undefined
 }
 
-export function promiseOf(disk: DiskStatus, greeting: Greeting): DiskPromise {
+export function ackEpochFieldsOf(disk: DiskStatus, greeting: LeaderInfoContext): AckEpochFields {
   const { lastZxid, currentEpoch, supportsWinner, comparesHistories, hasHeardAllVoters } = greeting
   const isIncomplete = disk.kind === 'incomplete'
-  const isCounted = mayVote(disk) && supportsWinner && (!isBorrowed(disk) || comparesHistories || hasHeardAllVoters)
+  const isCounted = mayVote(disk) && supportsWinner && (!hasUnknownAcks(disk) || comparesHistories || hasHeardAllVoters)
   const wantsRoot = disk.kind === 'whole' && lastZxid === 0 && greeting.mayKeepOtherRoot
-  const heldZxid = isIncomplete || greeting.wantsReplacement ? PromisedZxid.wantsReplacement : lastZxid
+  const heldZxid = isIncomplete || greeting.wantsReplacement ? AckEpochZxidSentinel.wantsReplacement : lastZxid
   return {
-    lastZxid: !isCounted ? PromisedZxid.uncounted : wantsRoot ? PromisedZxid.wantsRoot : heldZxid,
+    lastZxid: !isCounted ? AckEpochZxidSentinel.uncounted : wantsRoot ? AckEpochZxidSentinel.wantsRoot : heldZxid,
     // An incomplete disk lacks the history of its epoch, so it must not seem to be ahead of the leader.
     currentEpoch: greeting.isRepeated ? EPOCH_ALREADY_ACKED : voteOf(disk, greeting).currentEpoch,
     // Earlier releases recognise a new disk only by the zxid 0, and treat one from elsewhere alike.
     isFromElsewhere: disk.kind !== 'whole' || (wantsRoot && currentEpoch === 0),
-    claim: claimOf(disk) ?? undefined,
+    claim: diskClaimOf(disk) ?? undefined,
   }
 }

@@ -23,7 +23,7 @@ export interface DiskRecord {
   readonly isUnlogged: boolean
 }
 
-export const EMPTY_RECORD: DiskRecord = {
+export const EMPTY_DISK_RECORD: DiskRecord = {
   floor: 0,
   isSettled: false,
   logEnds: [],
@@ -35,7 +35,7 @@ export const EMPTY_RECORD: DiskRecord = {
 }
 
 /** What shows whether a server that keeps no record, such as Apache's, has used the directory. */
-export interface DiskTraces {
+export interface DiskUsageEvidence {
   /** A standalone server may have epoch files from its past. */
   readonly isMember?: boolean
   /** Null if the file is missing or unreadable. */
@@ -53,7 +53,7 @@ export interface DiskTraces {
  * sent. Such a log is a copy from another member, which may lag. Its time cannot show another installation: clocks differ, and a
  * paused leader can begin a log long after it was replaced.
  */
-export function recordInForce(copies: readonly DiskRecord[], traces: DiskTraces): DiskRecord | null {
+export function effectiveDiskRecord(copies: readonly DiskRecord[], traces: DiskUsageEvidence): DiskRecord | null {
   const { isMember = false, acceptedEpoch, newestLog } = traces
   const isSameLeader = (copy: DiskRecord): boolean => isMember && copy.currentEpoch > 0 && copy.currentEpoch === acceptedEpoch
   const isOutdated = (copy: DiskRecord): boolean =>
@@ -85,7 +85,7 @@ export interface Epochs {
 }
 
 /** The content of an epoch file. */
-export type FoundEpoch = number | 'missing' | 'damaged'
+export type EpochFileContent = number | 'missing' | 'damaged'
 
 /** The epochs that a member is known to have had. If `areLost`, it may have promised more, and its disk must count as new. */
 export interface EpochVerdict extends Epochs {
@@ -95,11 +95,11 @@ export interface EpochVerdict extends Epochs {
 /** Returns null if the files must stay as they are. `logEpoch` is the epoch in which the loaded data end. */
 export function judgeEpochs(
   record: Epochs | null,
-  accepted: FoundEpoch,
-  current: FoundEpoch,
+  accepted: EpochFileContent,
+  current: EpochFileContent,
   logEpoch: number,
 ): EpochVerdict | null {
-  const numberIn = (found: FoundEpoch): number => (typeof found === 'number' ? found : 0)
+  const numberIn = (found: EpochFileContent): number => (typeof found === 'number' ? found : 0)
   // Without `acceptedEpoch`, the logs may be a copy from a later epoch, which then counts.
   const copiedEpoch = accepted === 'missing' ? logEpoch : 0
   const acceptedEpoch = Math.max(record?.acceptedEpoch ?? 0, numberIn(accepted), copiedEpoch)
@@ -123,7 +123,7 @@ export interface RecordChange {
   readonly floor: number
 }
 
-export function changedRecord(record: DiskRecord, { kind, floor }: RecordChange): DiskRecord {
+export function applyDiskRecordChange(record: DiskRecord, { kind, floor }: RecordChange): DiskRecord {
   return {
     ...record,
     floor: kind === 'cut' ? Math.min(record.floor, floor) : floor,
@@ -151,7 +151,7 @@ export interface DiskFindings {
   /** The epochs of a member; 0 for a standalone server. */
   readonly acceptedEpoch: number
   readonly currentEpoch: number
-  readonly use: DiskUse
+  readonly use: LastDiskUser
 }
 
 /** The disk lacks the transactions after `lastZxid`: those up to `missingZxid`, and unless `isExact` perhaps later ones. */
@@ -172,9 +172,9 @@ export interface DiskLoss {
  * Who has used a disk that lacks no file: only this member, another one (`foreign`), or a standalone server, whose transactions may not
  * be the ensemble's.
  */
-export type DiskUse = 'whole' | 'foreign' | 'standalone'
+export type LastDiskUser = 'whole' | 'foreign' | 'standalone'
 
-export type DiskVerdict = { readonly kind: DiskUse } | ({ readonly kind: 'incomplete' } & DiskLoss)
+export type DiskVerdict = { readonly kind: LastDiskUser } | ({ readonly kind: 'incomplete' } & DiskLoss)
 
 /** Unless `isSyncForced`, the floor rises only with a snapshot or a stop. */
 export function judgeDisk(record: DiskRecord | null, findings: DiskFindings, isSyncForced = true): DiskVerdict {
@@ -202,6 +202,6 @@ function causeOfLoss(floor: number, isExact: boolean, findings: DiskFindings): s
 }
 
 /** Whether a history has all that the claim names. As in votes, a later epoch includes all that was committed in earlier ones. */
-export function meetsClaim(epoch: number, zxid: number, claim: DiskClaim): boolean {
+export function coversDiskClaim(epoch: number, zxid: number, claim: DiskClaim): boolean {
   return epoch === claim.epoch ? zxid >= claim.zxid : epoch > claim.epoch
 }

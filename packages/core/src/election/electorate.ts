@@ -2,7 +2,7 @@ import { ConfigError } from '../membership/config-error.ts'
 import { formatMembership, type Membership, parseMembershipText } from '../membership/membership.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import type { MemberRole } from '../membership/server-line.ts'
-import { beats, type Vote } from './vote.ts'
+import { isBetterVote, type Vote } from './vote.ts'
 
 /** The voters and the rules of the vote, as this server knows them now. */
 export interface ElectionConfiguration {
@@ -42,7 +42,7 @@ export class Electorate {
    */
   prefers(challenger: Vote, vote: Vote): boolean {
     const { committed } = this
-    return beats(challenger, vote, (id) => (committed.voters.has(id) ? committed.weightOf(id) : 0))
+    return isBetterVote(challenger, vote, (id) => (committed.voters.has(id) ? committed.weightOf(id) : 0))
   }
 
   /** Does each voter of the configuration in force belong to one of the two sets? */

@@ -15,8 +15,8 @@
 // the elected server has all committed transactions, so the synchronisation after the election succeeds.
 //
 // A server that cannot lead at the moment, for example because another program uses its port, only votes. It is no candidate.
-// A winner that does not notice its own fault is passed over by the others (`passed-over.ts`).
-// A new, copied or incomplete disk restricts the votes of its server (`disk-policy.ts`).
+// A winner that does not notice its own fault is passed over by the others (`excluded-candidates.ts`).
+// A new, copied or incomplete disk restricts the votes of its server (`disk-voting-policy.ts`).
 //
 // Only the configuration in force decides. Voters of a proposed configuration also receive the votes, so they find the leader. The
 // leader needs their quorum only to establish its epoch. Requiring it in the election could block: servers that know the proposed
@@ -24,17 +24,17 @@
 
 import { assert, Ring } from '@tskeeper/protocol/basics'
 import { type ElectionNotification, NO_VOTE, NOTIFICATION_VERSION, PeerState } from '@tskeeper/protocol/server'
-import { partnerOf } from '../membership/partner.ts'
+import { otherVoterOf } from '../membership/two-voter-oracle.ts'
 import { BallotBox } from './ballot-box.ts'
-import { DiskPolicy, isOfNewDisk } from './disk-policy.ts'
-import { type Admission, INTACT_DISK, VotedZxid } from './disk-status.ts'
+import { type DiskAdmission, INTACT_DISK, VoteZxidSentinel } from './disk-status.ts'
+import { DiskVotingPolicy, isNewDiskVote } from './disk-voting-policy.ts'
 import type { ElectionEffects, ElectionOptions, ElectionParticipation } from './election-effects.ts'
 import { type ElectionConfiguration, Electorate } from './electorate.ts'
-import { HeardVoters } from './heard-voters.ts'
-import { Outsiders } from './outsiders.ts'
-import { PassedOver } from './passed-over.ts'
+import { ExcludedCandidates } from './excluded-candidates.ts'
+import { ForeignVoters } from './foreign-voters.ts'
 import { StalemateDetector } from './stalemate-detector.ts'
 import { type CastVote, type CurrentVote, type Vote, votesAgree } from './vote.ts'
+import { VoterContactTracker } from './voter-contact-tracker.ts'
 
 /** How long a server with a quorum waits for better proposals, in milliseconds. The protocol defines this time. */
 const FINALIZE_WAIT_MS = 200
@@ -81,7 +81,7 @@ export class FastLeaderElection {
   private readonly effects: ElectionEffects
   private readonly options: ElectionOptions
   private readonly partnerAbsence = new PartnerAbsence()
-  private readonly passedOver = new PassedOver()
+  private readonly excludedCandidates = new ExcludedCandidates()
   private electorate: Electorate
   private peerState: PeerState = PeerState.looking
   /** The current round. All servers in one election eventually reach the same number. */
@@ -99,7 +99,7 @@ export class FastLeaderElection {
   private readonly stalemates: StalemateDetector
   /** The servers whose votes made the proposal win. Valid in the phase `finalizing` and after it. */
   private supporters: ReadonlySet<number> = new Set()
-  private readonly peers = new HeardVoters()
+  private readonly peers = new VoterContactTracker()
   private readonly inbox: Ring<Received> = new Ring()
   private readonly repliedAtMs = new Map<number, number>()
   /** When the server last sent its proposal, or opened links for it. `intervalMs` later it sends the proposal again. */
@@ -108,8 +108,8 @@ export class FastLeaderElection {
   /** The latest end of the phase `finalizing`; Infinity in other phases. */
   private finalizedByMs = Number.POSITIVE_INFINITY
   private isElectorOnly = false
-  private disk: DiskPolicy
-  private readonly outsiders: Outsiders
+  private disk: DiskVotingPolicy
+  private readonly outsiders: ForeignVoters
   /** The epoch in which this server serves; null while it does not serve. */
   private servingEpoch: number | null = null
   /** The last notification of a leader about itself since this server began to serve. */
@@ -134,8 +134,8 @@ export class FastLeaderElection {
     this.proposal = this.outcome
     this.electorate = new Electorate(options, options.isMultiAddressEnabled)
     // Only a search restricts votes.
-    this.disk = new DiskPolicy(this.outcome, this.outcome, { ...DEFAULT_PARTICIPATION, isApproved: true }, options)
-    this.outsiders = new Outsiders(options.quorumProofMs)
+    this.disk = new DiskVotingPolicy(this.outcome, this.outcome, { ...DEFAULT_PARTICIPATION, isApproved: true }, options)
+    this.outsiders = new ForeignVoters(options.quorumProofMs)
   }
 
   get state(): PeerState {
@@ -174,7 +174,7 @@ export class FastLeaderElection {
 
   /** Voters with new disks that look for a leader, too. */
   get newDiskIds(): readonly number[] {
-    return [...this.peers.selfVotes].filter(([id, vote]) => this.peers.isHeard(id) && isOfNewDisk(vote)).map(([id]) => id)
+    return [...this.peers.selfVotes].filter(([id, vote]) => this.peers.isHeard(id) && isNewDiskVote(vote)).map(([id]) => id)
   }
 
   /** Voters of this search whose disks were new when they last revealed them. A leader may have synchronised them since. */
@@ -182,7 +182,7 @@ export class FastLeaderElection {
     return [...this.peers.newDisks].filter((id) => this.peers.isHeard(id))
   }
 
-  get admission(): Admission {
+  get admission(): DiskAdmission {
     return { supportsWinner: this.maySupport(this.outcome), hasHeardAllVoters: this.silentVoters.length === 0 }
   }
 
@@ -233,18 +233,18 @@ export class FastLeaderElection {
     this.roundNumber += 1
     this.isElectorOnly = participation.isElectorOnly
     const localVote = this.localVote(lastZxid, currentEpoch)
-    this.disk = new DiskPolicy(localVote, this.outcome, participation, {
+    this.disk = new DiskVotingPolicy(localVote, this.outcome, participation, {
       serverId: this.serverId,
       hasOracle: this.partner() !== null,
     })
-    this.initialVote = participation.isElectorOnly ? { ...localVote, zxid: VotedZxid.abstains, peerEpoch: -1 } : localVote
+    this.initialVote = participation.isElectorOnly ? { ...localVote, zxid: VoteZxidSentinel.abstains, peerEpoch: -1 } : localVote
     this.proposal = this.initialVote
     this.settled.clear()
     this.searchBegunMs = nowMs
-    this.peers.searchBegun()
+    this.peers.electionStarted()
     // This server has failed in the place of those that it passed over. It may need them, so it must not exclude them for ever.
-    if (this.isYielding) this.passedOver.forget()
-    this.passedOver.searchBegun(nowMs)
+    if (this.isYielding) this.excludedCandidates.forget()
+    this.excludedCandidates.electionStarted(nowMs)
     this.partnerAbsence.reset()
     this.phase = 'gathering'
     this.intervalMs = this.options.minIntervalMs
@@ -262,7 +262,7 @@ export class FastLeaderElection {
 
   /** Makes this server a candidate. Until now it only voted, because it could not lead or its data was not trusted. */
   standForElection(lastZxid: number, currentEpoch: number, nowMs: number): void {
-    if (this.phase === 'idle' || this.initialVote.zxid !== VotedZxid.abstains) return
+    if (this.phase === 'idle' || this.initialVote.zxid !== VoteZxidSentinel.abstains) return
     this.isElectorOnly = false
     this.initialVote = this.localVote(lastZxid, currentEpoch)
     this.joinRound(this.stalemates.newestRound + 1, this.initialVote, nowMs)
@@ -270,25 +270,25 @@ export class FastLeaderElection {
   }
 
   /** Marks a voter that failed to lead, or that a quorum has abandoned. The next searches prefer any other leader. */
-  passOver(serverId: number): void {
-    this.passedOver.add(serverId)
+  excludeCandidate(serverId: number): void {
+    this.excludedCandidates.add(serverId)
   }
 
   /** The voter `from` reports that `leader` is silent. */
   leaderMissed(from: number, leader: number, nowMs: number): void {
-    if (this.phase !== 'idle' && this.passedOver.reported(from, leader, this.serverId, this.electorate.committed, nowMs))
+    if (this.phase !== 'idle' && this.excludedCandidates.reported(from, leader, this.serverId, this.electorate.committed, nowMs))
       this.withdrawFromPassedOver(nowMs)
   }
 
   private withdrawFromPassedOver(nowMs: number): void {
-    if (this.phase === 'idle' || !this.passedOver.has(this.proposal.leader)) return
+    if (this.phase === 'idle' || !this.excludedCandidates.has(this.proposal.leader)) return
     this.phase = 'gathering'
     this.joinRound(this.stalemates.newestRound + 1, this.initialVote, nowMs)
     this.takeInbox(nowMs)
   }
 
   /** A reconfiguration or a handover assigns a role without an election. A leader that then fails yields like a failed winner. */
-  assume(state: PeerState): void {
+  assumeRole(state: PeerState): void {
     assert(this.phase === 'idle', 'a role must not be assigned during an election round')
     this.peerState = state
     this.isYielding = state === PeerState.leading
@@ -306,7 +306,7 @@ export class FastLeaderElection {
   synchronised(epoch: number): void {
     this.servingEpoch = epoch
     this.announced = null
-    this.passedOver.forget()
+    this.excludedCandidates.forget()
     this.isYielding = false
     // The disk has the leader's history now, and the next role may begin without an election.
     this.disk.trust()
@@ -341,7 +341,7 @@ export class FastLeaderElection {
       else if (this.isReplacing(from, notification)) this.effects.leaderReplaced(from)
       return
     }
-    if (notification.state === PeerState.looking && this.passedOver.voterIsLooking(from, nowMs))
+    if (notification.state === PeerState.looking && this.excludedCandidates.voterIsLooking(from, nowMs))
       this.withdrawFromPassedOver(nowMs)
     if (notification.state === PeerState.looking && this.isBehind(notification)) this.replyLate(from)
     this.peers.absent.delete(from)
@@ -365,12 +365,12 @@ export class FastLeaderElection {
   /** Records the zxid and epoch of a voter's disk, which the voter reveals when it proposes itself. */
   private recordSelfVote({ leader, zxid, peerEpoch }: Vote, nowMs: number): void {
     // A server that only votes, or does not trust its data, does not reveal the state of its disk.
-    if (zxid === VotedZxid.abstains) return
+    if (zxid === VoteZxidSentinel.abstains) return
     const vote = { leader, zxid, peerEpoch }
     this.peers.selfVotes.set(leader, vote)
-    if (isOfNewDisk(vote)) this.peers.newDisks.add(leader)
+    if (isNewDiskVote(vote)) this.peers.newDisks.add(leader)
     else this.peers.newDisks.delete(leader)
-    if (isOfNewDisk(vote) && this.peerState === PeerState.looking && this.phase === 'idle') this.effects.voterLooking(leader)
+    if (isNewDiskVote(vote) && this.peerState === PeerState.looking && this.phase === 'idle') this.effects.voterLooking(leader)
     this.outsiders.claimed(vote, this.servingEpoch, nowMs)
   }
 
@@ -408,7 +408,7 @@ export class FastLeaderElection {
     }
     if (this.phase !== 'gathering') return
     const isLooking = (id: number): boolean => this.ballots.voteOf(id)?.state === PeerState.looking
-    if (this.passedOver.expire(this.electorate.committed, (id) => this.mayElectAnother(id), isLooking, nowMs))
+    if (this.excludedCandidates.expire(this.electorate.committed, (id) => this.mayElectAnother(id), isLooking, nowMs))
       this.reconsider(nowMs)
     if (hasDelivered) this.sendProposal(nowMs)
     else this.openLinks(nowMs)
@@ -418,7 +418,9 @@ export class FastLeaderElection {
 
   /** Whether the voter takes part in the search, and does not vote for a passed-over candidate. */
   private mayElectAnother(id: number): boolean {
-    return id === this.serverId || (this.peers.isHeard(id) && !this.passedOver.has(this.ballots.voteOf(id)?.leader ?? NO_VOTE))
+    return (
+      id === this.serverId || (this.peers.isHeard(id) && !this.excludedCandidates.has(this.ballots.voteOf(id)?.leader ?? NO_VOTE))
+    )
   }
 
   /**
@@ -426,14 +428,14 @@ export class FastLeaderElection {
    * itself once the oracle has allowed that for `timeoutMs`, if the other voter was silent throughout.
    */
   consultOracle(isAllowed: boolean, timeoutMs: number, nowMs: number): void {
-    const hasSay = this.phase !== 'idle' && this.initialVote.zxid !== VotedZxid.abstains && this.partner() !== null
+    const hasSay = this.phase !== 'idle' && this.initialVote.zxid !== VoteZxidSentinel.abstains && this.partner() !== null
     if (!this.partnerAbsence.consult(isAllowed && hasSay && this.maySupport(this.initialVote), timeoutMs, nowMs)) return
     this.decide({ ...this.initialVote, round: this.roundNumber }, new Set([this.serverId]))
   }
 
   /** The other voter in an ensemble of two with an oracle; otherwise null. */
   private partner(): number | null {
-    return this.options.hasOracle ? partnerOf(this.serverId, [this.electorate.committed]) : null
+    return this.options.hasOracle ? otherVoterOf(this.serverId, [this.electorate.committed]) : null
   }
 
   private localVote(lastZxid: number, currentEpoch: number): Vote {
@@ -473,13 +475,13 @@ export class FastLeaderElection {
    */
   private isBehind({ electionEpoch, leader, zxid, peerEpoch }: ElectionNotification): boolean {
     if (electionEpoch !== this.roundNumber) return electionEpoch < this.roundNumber
-    const isCounted = this.electorate.voters.has(leader) && zxid !== VotedZxid.abstains
+    const isCounted = this.electorate.voters.has(leader) && zxid !== VoteZxidSentinel.abstains
     return isCounted && this.electorate.prefers(this.proposal, { leader, zxid, peerEpoch })
   }
 
   /** Whether this server prefers the candidate of `challenger`, and may vote for it. */
   private prefers(challenger: Vote, vote: Vote): boolean {
-    if (this.outsiders.has(challenger) || this.passedOver.has(challenger.leader)) return false
+    if (this.outsiders.has(challenger) || this.excludedCandidates.has(challenger.leader)) return false
     if (this.isYielding && challenger.leader === this.serverId) return false
     const rival = this.isYielding && vote.leader === this.serverId ? { ...vote, leader: NO_VOTE } : vote
     return this.electorate.prefers(challenger, rival) && this.maySupport(challenger)
@@ -518,7 +520,7 @@ export class FastLeaderElection {
       const isFinalizing = this.phase === 'finalizing'
       this.finalizedByMs = isFinalizing ? Math.min(this.finalizedByMs, nowMs + FINALIZE_WAIT_MAX_MS) : Number.POSITIVE_INFINITY
       if (isFinalizing) this.schedule(Math.min(nowMs + FINALIZE_WAIT_MS, this.finalizedByMs))
-      else this.schedule(Math.min(this.notifiedAtMs + this.intervalMs, this.passedOver.endMs))
+      else this.schedule(Math.min(this.notifiedAtMs + this.intervalMs, this.excludedCandidates.endMs))
       return
     }
   }
@@ -559,7 +561,7 @@ export class FastLeaderElection {
     // A supporter may change its vote to a candidate that this server passes over, also in a later round. The quorum must then be
     // counted without it. That candidate's own rounds must not take this server away from a winner.
     const isBallot = vote.state === PeerState.looking && vote.round >= this.roundNumber
-    const mayWithdraw = isBallot && this.supporters.has(from) && this.passedOver.has(vote.leader)
+    const mayWithdraw = isBallot && this.supporters.has(from) && this.excludedCandidates.has(vote.leader)
     // A vote that a new disk may not support yet can still show that the proposal lacks a history.
     const isForbidden = !this.maySupport(this.proposal)
     if (wasFinalizing && !mayWithdraw && !isForbidden && !this.prefers(vote, this.proposal)) {
@@ -607,8 +609,8 @@ export class FastLeaderElection {
 
   /** The vote of a server that also looks for a leader. */
   private takeBallot(from: number, vote: CastVote, nowMs: number): void {
-    const hasVote = this.initialVote.zxid !== VotedZxid.abstains || this.isElectorOnly
-    if (!hasVote || vote.zxid === VotedZxid.abstains) return
+    const hasVote = this.initialVote.zxid !== VoteZxidSentinel.abstains || this.isElectorOnly
+    if (!hasVote || vote.zxid === VoteZxidSentinel.abstains) return
     // Ignore a vote from an older round. Its sender was already told about the current round.
     if (vote.round < this.roundNumber) return
     if (vote.leader === this.serverId && !this.isOwnState(vote)) {
@@ -642,7 +644,7 @@ export class FastLeaderElection {
 
   /** The vote of a server that has a leader. */
   private takeSettled(from: number, vote: CastVote, nowMs: number): void {
-    if (this.passedOver.has(vote.leader)) return
+    if (this.excludedCandidates.has(vote.leader)) return
     if (vote.round === this.roundNumber) {
       // Recorded votes have version 0, so `votesAgree` does not compare their epochs: within a round only the leader matters.
       this.ballots.put(from, { ...vote, version: 0 })

@@ -30,7 +30,7 @@ export interface CastVote extends CurrentVote {
  * Whether `challenger` is better than `vote`: by epoch, then zxid, then the leader's id. A server without weight is never better: it may
  * vote, but not lead.
  */
-export function beats(challenger: Vote, vote: Vote, weightOf: (id: number) => number): boolean {
+export function isBetterVote(challenger: Vote, vote: Vote, weightOf: (id: number) => number): boolean {
   if (weightOf(challenger.leader) === 0) return false
   if (challenger.peerEpoch !== vote.peerEpoch) return challenger.peerEpoch > vote.peerEpoch
   if (challenger.zxid !== vote.zxid) return challenger.zxid > vote.zxid

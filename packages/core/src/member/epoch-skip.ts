@@ -24,7 +24,7 @@ export class EpochSkip {
   }
 
   /** Call with the promise of a voter that could not follow this leader. */
-  heardPromise(epoch: number): void {
+  acceptedEpochReported(epoch: number): void {
     this.heardEpoch = Math.max(this.heardEpoch, epoch)
   }
 

@@ -6,7 +6,7 @@ import type { ElectionConfiguration } from '../election/electorate.ts'
 import type { FastLeaderElection } from '../election/fast-leader-election.ts'
 
 /** The ways in which this server's data can conflict with its ensemble. */
-export type ForeignData =
+export type DataConflict =
   /**
    * A quorum serves in an earlier epoch than the one on this server's disk. The server cannot join until an operator intervenes.
    */
@@ -56,7 +56,7 @@ export interface RunningElection {
 }
 
 /** What a member owes when it begins to serve: a snapshot that spares the next start a replay, or the expiry of all sessions. */
-export type Duty = 'snapshot' | 'end sessions' | null
+export type ServingStartTask = 'snapshot' | 'end sessions' | null
 
 /**
  * What a member asks of its shell, in the order of the calls. An effect that WAITS is the last of its input, so the shell may answer
@@ -74,7 +74,7 @@ export interface MemberEffects {
   /** WAITS for `reloaded`: set all data aside, with the current epoch and the cluster ID. */
   quarantine(reason: string): void
   /** WAITS for `begin`, in a later turn. */
-  beginSoon(state: PeerState, leaderId: number): void
+  beginRoleSoon(state: PeerState, leaderId: number): void
   /** WAITS for `roleEnded`. */
   startRole(state: PeerState, leaderId: number): void
   /** Makes the incomplete disk whole with the data that could be loaded. Durable on return. */
@@ -84,12 +84,12 @@ export interface MemberEffects {
   /** An election has begun. */
   looking(mayServeReadOnly: boolean): void
   /** The member serves. Consume the operator's approval, and record that the disk belongs to this member. */
-  serve(epoch: number, duty: Duty): void
+  serve(epoch: number, duty: ServingStartTask): void
   /** The shell must call `restartElection` in a later turn, because the role is the caller. */
   restartElectionSoon(): void
   /** Tells the operator what to do. */
-  reportConflict(data: ForeignData): void
+  reportConflict(data: DataConflict): void
   report(text: string): void
   /** Logs a bug, because of which the member has not begun a role. */
-  violated(invariant: string): void
+  reportViolation(invariant: string): void
 }

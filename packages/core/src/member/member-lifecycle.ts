@@ -13,19 +13,19 @@ import {
   type DiskStatus,
   type DiskTrust,
   diskTrustOf,
+  epochAfterLogLoss,
   mayLead,
   mayServeReadOnly,
   mayVote,
-  remainingEpoch,
   voteOf,
   withTrust,
 } from '../election/disk-status.ts'
 import { SLOW_SYNC_MS } from '../zab/leader-transfer.ts'
 import { noEffects } from '../zab/no-effects.ts'
 import type { ReconfigOutcome } from '../zab/process-reconfig.ts'
+import { type BackoffRandom, ElectionBackoff, type ElectionBackoffSettings } from './election-backoff.ts'
 import { EpochSkip } from './epoch-skip.ts'
-import type { Duty, ForeignData, MemberEffects, MemberShellInfo } from './member-effects.ts'
-import { type PauseRandom, type PauseSettings, SearchPause } from './search-pause.ts'
+import type { DataConflict, MemberEffects, MemberShellInfo, ServingStartTask } from './member-effects.ts'
 
 /** Longer than a quorum waits for better votes. */
 const SLOW_VOTE_DELAY_MS = 500
@@ -34,8 +34,11 @@ const NEW_DISK_DELAY_MS = 500
 
 export interface MemberOptions {
   readonly serverId: number
-  readonly config: PauseSettings & { readonly dbAutocreate: boolean; readonly quorum: { readonly isObserverLogging: boolean } }
-  readonly random: PauseRandom
+  readonly config: ElectionBackoffSettings & {
+    readonly dbAutocreate: boolean
+    readonly quorum: { readonly isObserverLogging: boolean }
+  }
+  readonly random: BackoffRandom
   /** What the start has found: whether there is a database, the mark of one that awaits a leader, and a log to replay. */
   readonly found: Readonly<Record<'hasDatabase' | 'awaitsLeader' | 'hasReplayed', boolean>>
 }
@@ -66,7 +69,7 @@ interface Storing {
 
 export class MemberLifecycle {
   readonly skip: EpochSkip
-  readonly pause: SearchPause
+  readonly backoff: ElectionBackoff
   /** The leader of the last election, or the one that a reconfiguration or a handover has named. */
   leaderId: number | null = null
   /** The last epoch in which this process has served; 0 before the first. */
@@ -76,7 +79,7 @@ export class MemberLifecycle {
   private effects: MemberEffects
   private state: Phase = { name: 'starting' }
   private trust: DiskTrust
-  private duty: Duty
+  private duty: ServingStartTask
   /** This server has observed without a log, so its tree may have transactions that its disk lacks. */
   private isAheadOfDisk = false
   /** The members have changed, and the election has yet to be restarted. */
@@ -92,7 +95,7 @@ export class MemberLifecycle {
     this.info = info
     this.effects = effects
     this.skip = new EpochSkip(info)
-    this.pause = new SearchPause(config, random)
+    this.backoff = new ElectionBackoff(config, random)
     this.trust = diskTrustOf(found.hasDatabase || (found.awaitsLeader && config.dbAutocreate), found.awaitsLeader)
     this.duty = found.hasReplayed ? 'snapshot' : null
   }
@@ -176,7 +179,7 @@ export class MemberLifecycle {
   }
 
   /** Call regularly while the member looks. Returns true if its disk needs an operator's approval, and has it. */
-  takeApproval(): boolean {
+  pollApproval(): boolean {
     const { disk, info } = this
     const { election } = info
     if ((mayLead(disk) && mayVote(disk) && election.machine.awaitedVoters === null) || !info.isApproved) return false
@@ -196,7 +199,7 @@ export class MemberLifecycle {
   // --- the disk between roles ------------------------------------------------------------------
 
   private get lowerEpoch(): number | null {
-    const epoch = remainingEpoch(this.info.replica.lastZxid)
+    const epoch = epochAfterLogLoss(this.info.replica.lastZxid)
     return epoch < this.info.epochs.current ? epoch : null
   }
 
@@ -250,7 +253,7 @@ export class MemberLifecycle {
   // --- roles -----------------------------------------------------------------------------------
 
   /** Call in a later turn than the election's decision, because a role may end at once and re-enter the election. */
-  begin(state: PeerState, leaderId: number): void {
+  beginRole(state: PeerState, leaderId: number): void {
     const { config } = this.options
     assert(this.state.name !== 'role', 'a server must have only one role at a time')
     if (!this.enter({ name: 'role', term: { state, skipsElection: false, conflict: null } })) return
@@ -262,27 +265,27 @@ export class MemberLifecycle {
       this.isAheadOfDisk = true
       this.effects.setUnlogged(true)
     }
-    this.pause.roleBegun()
+    this.backoff.roleBegun()
     this.effects.startRole(state, leaderId)
   }
 
   private refuseRole(invariant: string): void {
-    this.effects.violated(invariant)
-    this.info.election.machine.assume(PeerState.looking)
+    this.effects.reportViolation(invariant)
+    this.info.election.machine.assumeRole(PeerState.looking)
     this.scheduleElection(this.options.config.tickTimeMs)
   }
 
   /** This server's data conflicts with the ensemble's. The role ends next. */
-  foreignData(data: ForeignData): void {
-    if (data.kind === 'outside') this.pause.excluded(data.leaderEpoch)
+  dataConflictFound(data: DataConflict): void {
+    if (data.kind === 'outside') this.backoff.excluded(data.leaderEpoch)
     if (data.kind === 'outvoted') this.trust = withTrust(this.trust, false)
     if (data.kind === 'replaced' && this.state.name === 'role') this.state.term.conflict = data.reason
-    if (data.kind !== 'contradicted' || this.pause.contradicted()) this.effects.reportConflict(data)
+    if (data.kind !== 'contradicted' || this.backoff.contradicted()) this.effects.reportConflict(data)
   }
 
   /** The leader could not be reached, or the link ended before this server served. The role ends next. */
   joinFailed(): void {
-    if (this.leaderId !== null) this.pause.joinFailed(this.leaderId)
+    if (this.leaderId !== null) this.backoff.joinFailed(this.leaderId)
   }
 
   /** This winner needs an absent voter. That may be the former leader, which stays while it seems to synchronise a follower. */
@@ -291,9 +294,9 @@ export class MemberLifecycle {
   }
 
   /** A quorum has lost the leader. The role ends next. */
-  leaderGivenUp(): void {
+  leaderAbandoned(): void {
     this.givenUpLeaderId = this.leaderId
-    if (this.leaderId !== null) this.pause.leaderGivenUp(this.leaderId)
+    if (this.leaderId !== null) this.backoff.leaderAbandoned(this.leaderId)
   }
 
   /** The role ends next, and the following one needs no election. */
@@ -316,7 +319,7 @@ export class MemberLifecycle {
     this.trust = 'trusted'
     this.servedEpoch = epoch
     this.duty = null
-    this.pause.served()
+    this.backoff.served()
     this.effects.serve(epoch, (duty === 'snapshot' ? !hasSnapshot : isLeading) ? duty : null)
     if (this.state.name !== 'role') return
     this.info.election.synchronised(epoch)
@@ -338,26 +341,26 @@ export class MemberLifecycle {
     if (term === undefined) return this.startElection()
     if (this.reloadsToVote(term) || !this.enter({ name: 'pausing' })) return
     this.restartElection()
-    const { leaderId, info, pause } = this
+    const { leaderId, info, backoff } = this
     const { machine } = info.election
     if (term.skipsElection && !machine.isOutcomeOvertaken && mayLead(this.disk)) {
       const { leader } = machine.currentVote
-      machine.assume(machine.stateUnder(leader))
-      return this.effects.beginSoon(machine.state, leader)
+      machine.assumeRole(machine.stateUnder(leader))
+      return this.effects.beginRoleSoon(machine.state, leader)
     }
     const wasObserving = term.state === PeerState.observing
-    if (leaderId !== null && leaderId !== this.options.serverId && !wasObserving && pause.hasFailed(leaderId)) {
+    if (leaderId !== null && leaderId !== this.options.serverId && !wasObserving && backoff.hasFailed(leaderId)) {
       this.effects.report(`This server could not follow server ${leaderId}, and now prefers any other leader`)
-      machine.passOver(leaderId)
+      machine.excludeCandidate(leaderId)
     }
-    const delayMs = Math.max(pause.after(wasObserving), info.pauseMs, this.votesLate(term) ? SLOW_VOTE_DELAY_MS : 0)
+    const delayMs = Math.max(backoff.after(wasObserving), info.pauseMs, this.votesLate(term) ? SLOW_VOTE_DELAY_MS : 0)
     if (delayMs <= 0) this.startElection()
     else this.scheduleElection(delayMs, !wasObserving && info.pauseMs > NEW_DISK_DELAY_MS)
   }
 
   /** A follower with a slow disk gives the other followers time to elect one of themselves, if they are a quorum. */
   private votesLate(term: Term): boolean {
-    if (term.state !== PeerState.following || this.info.lastSyncMs < SLOW_SYNC_MS || !this.pause.hasJustServed) return false
+    if (term.state !== PeerState.following || this.info.lastSyncMs < SLOW_SYNC_MS || !this.backoff.hasJustServed) return false
     const { committed } = this.info.configuration
     return committed.containsQuorum(
       new Set([...committed.voters].filter((id) => id !== this.options.serverId && id !== this.leaderId)),

@@ -20,11 +20,11 @@ export const INTEGER_MAX: number = 2 ** 31 - 1
  */
 export function parseBoundedInteger(text: string, minimum: number, maximum: number, remedy: string): number {
   const value = DECIMAL.test(text) ? Number(text) : Number.NaN
-  if (!(value >= minimum && value <= maximum)) throw new ConfigError(notANumber(text), remedy)
+  if (!(value >= minimum && value <= maximum)) throw new ConfigError(numberFormatMessage(text), remedy)
   return value
 }
 
 /** The message of Java's NumberFormatException, which operators recognise. */
-export function notANumber(text: string): string {
+export function numberFormatMessage(text: string): string {
   return `For input string: "${text}"`
 }

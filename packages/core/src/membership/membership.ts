@@ -1,7 +1,7 @@
 // The membership of an ensemble: the `server.N`, `group.N` and `weight.N` lines of a configuration, and its version.
 // `/zookeeper/config` holds its canonical text.
 
-import { ConfigError, notANumber, parseBoundedInteger } from './config-error.ts'
+import { ConfigError, numberFormatMessage, parseBoundedInteger } from './config-error.ts'
 import { formatServerLine, type Member, parseServerLine } from './server-line.ts'
 
 /** The members of an ensemble and how their votes count. */
@@ -9,13 +9,13 @@ export interface Membership {
   /** By id, ascending. */
   readonly members: ReadonlyMap<number, Member>
   /** Present when groups or weights are configured: a quorum is then a majority of weight in a majority of groups. */
-  readonly hierarchy: Hierarchy | null
+  readonly hierarchy: QuorumHierarchy | null
   /** The zxid of the reconfiguration that created this membership, or 0 if it comes from a file without a version. */
   readonly version: number
 }
 
 /** Groups and weights. Every participant is in exactly one group. Observers may be in a group, too. */
-export interface Hierarchy {
+export interface QuorumHierarchy {
   /** Members' ids by group number, both ascending. */
   readonly groups: ReadonlyMap<number, readonly number[]>
   /** Weights by member id, ascending. Every participant and every id in a group has an entry. */
@@ -72,7 +72,7 @@ export function parseMembershipText(text: string, isMultiAddressEnabled: boolean
 export function parseMembershipVersion(text: string): number {
   const version = /^[0-9a-fA-F]+$/.test(text) ? Number.parseInt(text, 16) : Number.NaN
   if (Number.isSafeInteger(version)) return version
-  throw new ConfigError(notANumber(text), 'a version is a zxid in hexadecimal digits, as in version=100000003')
+  throw new ConfigError(numberFormatMessage(text), 'a version is a zxid in hexadecimal digits, as in version=100000003')
 }
 
 /** The canonical text: one line for each member, then groups, weights and the version, without a final newline. */
@@ -100,7 +100,7 @@ function makeHierarchy(
   members: ReadonlyMap<number, Member>,
   groups: ReadonlyMap<number, readonly number[]>,
   givenWeights: ReadonlyMap<number, number>,
-): Hierarchy {
+): QuorumHierarchy {
   const groupOf = new Map<number, number>()
   for (const [group, ids] of groups) {
     for (const id of ids) {

@@ -4,7 +4,7 @@ import type { QuorumVerifier } from './quorum-verifier.ts'
  * The configurations whose quorums are needed: the committed one, and a newer one while it is only proposed. The reconfiguration
  * and all later proposals need both.
  */
-export function verifiersInForce(committed: QuorumVerifier, lastSeen: QuorumVerifier | null): readonly QuorumVerifier[] {
+export function activeVerifiers(committed: QuorumVerifier, lastSeen: QuorumVerifier | null): readonly QuorumVerifier[] {
   return lastSeen !== null && lastSeen.version > committed.version ? [committed, lastSeen] : [committed]
 }
 

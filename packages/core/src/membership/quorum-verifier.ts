@@ -1,8 +1,8 @@
 // Decides whether a set of servers is a quorum of a configuration. Any two quorums of one configuration intersect; all guarantees
 // of an ensemble depend on that.
 
-import type { Hierarchy, Membership } from './membership.ts'
-import { isSameMembership } from './same-member.ts'
+import { isSameMembership } from './member-equality.ts'
+import type { Membership, QuorumHierarchy } from './membership.ts'
 import type { Member } from './server-line.ts'
 
 /** A configuration with its version and its quorum rule. */
@@ -65,7 +65,7 @@ class HierarchicalVerifier extends QuorumVerifier {
   /** The groups whose weight is above 0. */
   private readonly groups: readonly { readonly ids: readonly number[]; readonly weight: number }[]
 
-  constructor(membership: Membership, hierarchy: Hierarchy) {
+  constructor(membership: Membership, hierarchy: QuorumHierarchy) {
     super(membership)
     this.weights = hierarchy.weights
     this.groups = [...hierarchy.groups.values()]

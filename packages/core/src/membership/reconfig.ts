@@ -7,7 +7,7 @@ import { ConfigError, parseBoundedInteger } from './config-error.ts'
 import { bracketedHost, expandIpv6, isAnyAddress, isIpv4 } from './ip-literal.ts'
 import { formatMembership, type Membership, parseMembershipText } from './membership.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from './quorum-verifier.ts'
-import { type ClientAddress, formatClient, isArchive, type Member, parseServerLine } from './server-line.ts'
+import { type ClientAddress, formatClientEndpoint, isArchive, type Member, parseServerLine } from './server-line.ts'
 
 /** The leader's current configurations. */
 export interface ReconfigState {
@@ -31,7 +31,7 @@ export interface ReconfigRules {
 export type ReconfigPlan = { readonly next: QuorumVerifier } | { readonly next: null; readonly code: number }
 
 /** Checks reconfig requests for the preparer while this server leads. */
-export interface ReconfigAuthority {
+export interface ReconfigValidator {
   /** Checks a request without changing any state. `zxid` becomes the version of the new configuration. */
   plan(request: ReconfigRequest, zxid: number): ReconfigPlan
   /** A member that cannot store the proposal exits, and the other disks are probably as full. Check the ACL first. */
@@ -40,7 +40,7 @@ export interface ReconfigAuthority {
   prepared(next: QuorumVerifier): void
 }
 
-export class LeaderReconfigAuthority implements ReconfigAuthority {
+export class LeaderReconfigValidator implements ReconfigValidator {
   private readonly state: ReconfigState
   private readonly rules: ReconfigRules
   /**
@@ -208,7 +208,7 @@ function ownAddresses(member: Member): string[] {
     addresses.push(`${bracketedHost(host)}:${quorumPort}`, `${bracketedHost(host)}:${electionPort}`)
   }
   for (const client of [member.client, member.secureClient]) {
-    if (client !== null && !isEverywhere(client.host)) addresses.push(formatClient(client))
+    if (client !== null && !isEverywhere(client.host)) addresses.push(formatClientEndpoint(client))
   }
   return addresses
 }

@@ -7,7 +7,7 @@
 // Spaces inside the parts are errors. An IPv6 host is written in brackets. The canonical form has the role once, after the last address,
 // and always includes the client host.
 
-import { ConfigError, INTEGER_MAX, INTEGER_MIN, notANumber } from './config-error.ts'
+import { ConfigError, INTEGER_MAX, INTEGER_MIN, numberFormatMessage } from './config-error.ts'
 import { bracketedHost } from './ip-literal.ts'
 
 /** Whether a member votes. */
@@ -77,12 +77,14 @@ export function formatServerLine(member: Member): string {
   const addresses = [...member.addresses].sort(byHost).map((address) => {
     return `${bracketedHost(address.host)}:${address.quorumPort}:${address.electionPort}`
   })
-  const clients = [member.client, member.secureClient].map((client) => (client === null ? ';' : `;${formatClient(client)}`))
+  const clients = [member.client, member.secureClient].map((client) =>
+    client === null ? ';' : `;${formatClientEndpoint(client)}`,
+  )
   return `${addresses.join('|')}:${member.role}${clients.join('').replace(/;+$/, '')}`
 }
 
 /** For example `0.0.0.0:2181`. */
-export function formatClient({ host, port }: ClientAddress): string {
+export function formatClientEndpoint({ host, port }: ClientAddress): string {
   return `${bracketedHost(host)}:${port}`
 }
 
@@ -145,7 +147,7 @@ function parsePort(host: string, text: string): number {
   if (!(port >= INTEGER_MIN && port <= INTEGER_MAX)) {
     throw new ConfigError(
       `Address unresolved: ${host}:${text}`,
-      `${notANumber(text)} is where a port should be, a number from 1 to 65535`,
+      `${numberFormatMessage(text)} is where a port should be, a number from 1 to 65535`,
     )
   }
   if (port < 0 || port > 65535) throw new ConfigError(`port out of range:${port}`, 'a port is a number from 1 to 65535')

@@ -36,7 +36,7 @@ import { fixUpAcl } from '../acl/fix-up.ts'
 import { InheritingPaths } from '../acl/inheritance.ts'
 import type { Database } from '../database/database.ts'
 import { type ByteArea, byteAreaOf, copyBytes, hasNul, newByteArea, writeSlice } from '../lib/byte-area.ts'
-import type { ReconfigAuthority } from '../membership/reconfig.ts'
+import type { ReconfigValidator } from '../membership/reconfig.ts'
 import { ChangeHints } from '../nodes/change-hints.ts'
 import { isCompact } from '../nodes/compact-table.ts'
 import {
@@ -80,7 +80,7 @@ export interface PreparerOptions {
   /** Writes that need more memory than this allows are refused. Without it there is no limit. */
   readonly memory?: MemoryHeadroom
   /** Checks reconfig requests. Only the leader of an ensemble has one; other servers refuse such requests. */
-  readonly reconfigAuthority?: ReconfigAuthority
+  readonly reconfigAuthority?: ReconfigValidator
   /** Called when a request exceeds a soft or hard quota. */
   readonly onQuotaExcess: (excess: QuotaExcess) => void
   /** Called when a request is refused because its transaction would exceed `Preparer.transactionBytesMax`. */

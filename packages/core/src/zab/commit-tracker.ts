@@ -1,5 +1,5 @@
 import { assert } from '@tskeeper/protocol/basics'
-import { verifiersInForce } from '../membership/quorum-tracker.ts'
+import { activeVerifiers } from '../membership/quorum-tracker.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 
 /** Consecutive proposals that need the same quorums, from `firstZxid` to the beginning of the next span. */
@@ -52,7 +52,7 @@ export class CommitTracker {
   /** The reconfiguration `zxid` is proposed. It and all later proposals need the new quorum as well as the old one. */
   reconfigProposed(zxid: number, committed: QuorumVerifier, next: QuorumVerifier): void {
     assert(zxid === this.proposedZxid + 1, 'a reconfiguration must be proposed in a batch of its own')
-    this.beginSpan({ firstZxid: zxid, verifiers: verifiersInForce(committed, next), reconfig: next })
+    this.beginSpan({ firstZxid: zxid, verifiers: activeVerifiers(committed, next), reconfig: next })
     this.proposedZxid = zxid
   }
 

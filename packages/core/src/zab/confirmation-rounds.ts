@@ -1,5 +1,5 @@
 import { assert } from '@tskeeper/protocol/basics'
-import { verifiersInForce } from '../membership/quorum-tracker.ts'
+import { activeVerifiers } from '../membership/quorum-tracker.ts'
 import type { LeaderConfigs } from './leader-effects.ts'
 
 /**
@@ -75,6 +75,6 @@ export class ConfirmationRounds {
   }
 
   private isQuorum(sids: ReadonlySet<number>): boolean {
-    return verifiersInForce(this.configs.committed, this.configs.lastSeen).every((verifier) => verifier.containsQuorum(sids))
+    return activeVerifiers(this.configs.committed, this.configs.lastSeen).every((verifier) => verifier.containsQuorum(sids))
   }
 }

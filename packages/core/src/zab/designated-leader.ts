@@ -1,5 +1,5 @@
+import { hasSameQuorumAddresses } from '../membership/member-equality.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
-import { hasSameQuorumAddresses } from '../membership/same-member.ts'
 
 /**
  * Decides which server leads after a reconfiguration. The current leader stays if it remains a voter at the same addresses.

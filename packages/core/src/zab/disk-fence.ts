@@ -11,7 +11,7 @@
 // its epoch was no later than this leader's. `PromisedDisks.isCovered` has ruled out commits in an equal or earlier one that this leader lacks.
 
 import { EPOCH_ALREADY_ACKED } from '@tskeeper/protocol/server'
-import { PromisedZxid } from '../election/disk-status.ts'
+import { AckEpochZxidSentinel } from '../election/disk-status.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import type { AckEpochHistory } from './history-comparison.ts'
 
@@ -49,7 +49,7 @@ export class DiskFence {
   promised(sid: number, currentEpoch: number, history: AckEpochHistory, now: Checkpoint | null): void {
     const { zxid, claim, relation } = history
     // An incomplete disk with a claim has kept its accepted epoch.
-    const isEmpty = currentEpoch <= 0 && (zxid === 0 || zxid === PromisedZxid.uncounted) && claim === undefined
+    const isEmpty = currentEpoch <= 0 && (zxid === 0 || zxid === AckEpochZxidSentinel.uncounted) && claim === undefined
     const hasPassed = currentEpoch === EPOCH_ALREADY_ACKED && this.empty.has(sid)
     const isForeign = history.isFromElsewhere || relation === 'other'
     const isReplaced = (isEmpty && !hasPassed) || isForeign

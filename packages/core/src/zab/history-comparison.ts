@@ -11,7 +11,7 @@ import {
   readHistoryFacts,
   TXN_HEADER_SIZE,
 } from '@tskeeper/protocol/server'
-import { PromisedZxid } from '../election/disk-status.ts'
+import { AckEpochZxidSentinel } from '../election/disk-status.ts'
 
 /**
  * - `same`: they have a transaction in common, and no transaction contradicts this;
@@ -122,12 +122,12 @@ export interface AckEpochHistory extends LearnerHistory {
 /** Reads a learner's facts about its history, which follow the epoch in ACKEPOCH, and compares them with this server's own history. */
 export function readLearnerHistory(reportedZxid: number, data: ByteReader, local: LocalHistoryView): AckEpochHistory {
   const info = readHistoryFacts(data)
-  const zxid = reportedZxid === PromisedZxid.wantsRoot ? 0 : reportedZxid
+  const zxid = reportedZxid === AckEpochZxidSentinel.wantsRoot ? 0 : reportedZxid
   if (info === null) {
     return { zxid, relation: 'unknown', knowsFingerprints: false, isFromElsewhere: false, isNewDiskApproved: false }
   }
   const relation = compareHistories(info, local)
-  const hasTransactions = zxid > 0 || zxid === PromisedZxid.wantsReplacement
+  const hasTransactions = zxid > 0 || zxid === AckEpochZxidSentinel.wantsReplacement
   // The ensemble has a history id, but this disk has neither that id nor any of the ensemble's transactions.
   const hasNothingInCommon = relation === 'unknown' && hasTransactions && info.historyId === 0 && local.id !== 0
   return {

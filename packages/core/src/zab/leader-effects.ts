@@ -1,7 +1,7 @@
 import type { RestoreMark } from '../database/stored-restore-mark.ts'
 import type { DiskStatus } from '../election/disk-status.ts'
+import type { MemberReplacements } from '../membership/member-replacements.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
-import type { Replacements } from '../membership/replacements.ts'
 import type { LearnerHistory, LocalHistoryView } from './history-comparison.ts'
 import type { SyncKind } from './learner-sync.ts'
 
@@ -120,9 +120,9 @@ export interface LeaderOptions {
   readonly lastSeen: QuorumVerifier
   /** If reconfiguration is disabled, configurations have no versions and `lastSeen` never changes. */
   readonly isReconfigEnabled: boolean
-  readonly replacements?: Replacements
+  readonly replacements?: MemberReplacements
   readonly tickTimeMs: number
-  /** See `SearchPause.aheadBackoff`. */
+  /** See `ElectionBackoff.aheadBackoff`. */
   readonly aheadBackoff?: number
   readonly initLimitTicks: number
   readonly syncLimitTicks: number

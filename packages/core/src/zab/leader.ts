@@ -7,14 +7,14 @@ import {
   quorumPacketName,
   readLearnerInfoData,
 } from '@tskeeper/protocol/server'
-import { PromisedZxid } from '../election/disk-status.ts'
+import { AckEpochZxidSentinel } from '../election/disk-status.ts'
 import { FINALIZE_WAIT_MAX_MS } from '../election/fast-leader-election.ts'
-import { mayBeginEpochAlone } from '../membership/partner.ts'
+import { replacedDiskRejection } from '../membership/member-replacements.ts'
 import { QuorumTracker } from '../membership/quorum-tracker.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from '../membership/quorum-verifier.ts'
 import { ADOPTED_EPOCH_MAX } from '../membership/reconfig.ts'
-import { whyFormerDisk } from '../membership/replacements.ts'
 import { serverNames } from '../membership/server-names.ts'
+import { mayBeginEpochAlone } from '../membership/two-voter-oracle.ts'
 import { Broadcast } from './broadcast.ts'
 import { designateLeader } from './designated-leader.ts'
 import { type Checkpoint, DiskFence, isFenceWaived } from './disk-fence.ts'
@@ -543,7 +543,7 @@ export class Leader<Link extends object> {
 
   /** Rule replaced-disk-stays-out. Returns true if it has closed the link. */
   private refusesFormerDisk(link: Link, sid: number, history: AckEpochHistory): boolean {
-    const reason = whyFormerDisk(sid, { ...history, zxid: history.claim?.zxid ?? history.zxid }, this.diskZxidOf(sid))
+    const reason = replacedDiskRejection(sid, { ...history, zxid: history.claim?.zxid ?? history.zxid }, this.diskZxidOf(sid))
     if (reason === null) this.closeOlderLinkOf(sid, link)
     else this.close(link, reason)
     return reason !== null
@@ -627,7 +627,7 @@ export class Leader<Link extends object> {
     if (this.state === 'newLeader' && !this.isEpochStored) return
     if (this.state !== 'promises') this.admitLearners()
     else if (currentEpoch === EPOCH_ALREADY_ACKED) this.disks.record(sid, 'repeated')
-    else if (lastZxid !== PromisedZxid.uncounted) {
+    else if (lastZxid !== AckEpochZxidSentinel.uncounted) {
       this.disks.promised(sid, currentEpoch, history)
       this.countPromise(sid)
     }

@@ -1,5 +1,5 @@
-import { isBorrowed } from '../election/disk-status.ts'
-import { meetsClaim } from '../election/disk-verdict.ts'
+import { hasUnknownAcks } from '../election/disk-status.ts'
+import { coversDiskClaim } from '../election/disk-verdict.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import { serverNames } from '../membership/server-names.ts'
 import type { AckEpochHistory } from './history-comparison.ts'
@@ -46,7 +46,7 @@ export class PromisedDisks {
   constructor(local: LocalHistoryInfo) {
     this.local = local
     // Rule copied-disk-is-new.
-    if (isBorrowed(local.disk)) this.record(local.sid, 'new')
+    if (hasUnknownAcks(local.disk)) this.record(local.sid, 'new')
   }
 
   get hasHistory(): boolean {
@@ -83,14 +83,14 @@ export class PromisedDisks {
     if ((isNewDisk || history.isFromElsewhere) && !history.isNewDiskApproved && this.hasHistory) this.record(sid, 'new')
     if (history.claim === undefined) return
     // Rule claim-is-met.
-    const isMet = meetsClaim(local.currentEpoch, local.lastZxid, history.claim)
+    const isMet = coversDiskClaim(local.currentEpoch, local.lastZxid, history.claim)
     if (!isMet || !history.claim.isExact) this.record(sid, 'new')
     if (!isMet) this.record(sid, 'lacking')
   }
 
   /** Tells operators why the leader waits for the `missing` servers, although a quorum is there. */
   explain(missing: string): string {
-    if (isBorrowed(this.local.disk))
+    if (hasUnknownAcks(this.local.disk))
       return `${missing}, since this server's disk is from elsewhere, and they may have writes that it lacks`
     if (this.with('new').size === 0) return missing
     return `${missing}, since the disk of ${serverNames(this.with('new'))} is new, incomplete or from elsewhere, and may lack writes`

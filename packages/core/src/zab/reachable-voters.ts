@@ -1,7 +1,7 @@
-import { partnerOf } from '../membership/partner.ts'
-import { verifiersInForce } from '../membership/quorum-tracker.ts'
+import { activeVerifiers } from '../membership/quorum-tracker.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import { serverNames } from '../membership/server-names.ts'
+import { otherVoterOf } from '../membership/two-voter-oracle.ts'
 import type { LeaderConfigs } from './leader-effects.ts'
 import type { LearnerLinks } from './learner-links.ts'
 
@@ -35,7 +35,7 @@ export class ReachableVoters<Link extends object> {
 
   /** The leader needs a quorum of each of these configurations. */
   get verifiers(): readonly QuorumVerifier[] {
-    return verifiersInForce(this.configs.committed, this.configs.lastSeen)
+    return activeVerifiers(this.configs.committed, this.configs.lastSeen)
   }
 
   /** Half a tick has passed. Returns true if this completes a tick. */
@@ -116,7 +116,7 @@ export class ReachableVoters<Link extends object> {
    * counts as absent.
    */
   absentPartner(isLeading: boolean): number | null {
-    const partner = partnerOf(this.sid, this.verifiers)
+    const partner = otherVoterOf(this.sid, this.verifiers)
     for (const [link, learner] of this.learners) {
       const takesPart = !isLeading || this.learners.forwarding.includes(link)
       if (learner.sid === partner && takesPart) return null

@@ -2,13 +2,13 @@
 
 import { expect, test } from 'vitest'
 import {
+  ackEpochFieldsOf,
   type DiskStatus,
   diskTrustOf,
-  isBorrowed,
+  hasUnknownAcks,
   knowsOfLostData,
   mayLead,
   mayServeReadOnly,
-  promiseOf,
   voteOf,
   withTrust,
 } from '../../src/election/disk-status.ts'
@@ -42,7 +42,7 @@ test.each(DISKS)(
     expect(mayLead(disk)).toBe(!hasLoss)
     expect(mayServeReadOnly(disk)).toBe(isTrusted && !isEmptied && !hasLoss)
     expect(knowsOfLostData(disk)).toBe(isEmptied || hasLoss)
-    expect(isBorrowed(disk)).toBe(isForeign)
+    expect(hasUnknownAcks(disk)).toBe(isForeign)
     expect(withTrust(disk.trust, !isTrusted)).toBe(diskTrustOf(!isTrusted, isEmptied))
   },
 )
@@ -64,7 +64,7 @@ test.each(DISKS)('a $disk.kind and $disk.standing disk promises as in 0.6.0 (%#)
     const zxid = asksForSnapshot ? -2 : hasLoss || at.wantsReplacement ? -3 : lastZxid
     const isCounted = isTrusted && at.supportsWinner && (!isForeign || at.comparesHistories || at.hasHeardAllVoters)
 
-    expect(promiseOf(disk, { ...at, lastZxid, currentEpoch }), JSON.stringify(at)).toEqual({
+    expect(ackEpochFieldsOf(disk, { ...at, lastZxid, currentEpoch }), JSON.stringify(at)).toEqual({
       lastZxid: isCounted ? zxid : -1,
       currentEpoch: !hasLoss || epoch === -1 ? epoch : 0,
       isFromElsewhere: isForeign || hasLoss || (asksForSnapshot && currentEpoch === 0),

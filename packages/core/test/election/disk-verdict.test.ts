@@ -2,15 +2,15 @@ import { expect, test } from 'vitest'
 import {
   type DiskFindings,
   type DiskRecord,
-  EMPTY_RECORD,
-  type FoundEpoch,
+  EMPTY_DISK_RECORD,
+  type EpochFileContent,
+  effectiveDiskRecord,
   judgeDisk,
   judgeEpochs,
-  recordInForce,
 } from '../../src/election/disk-verdict.ts'
 
 const EPOCH = 2 ** 32
-const RECORD: DiskRecord = { ...EMPTY_RECORD, floor: EPOCH + 9, logBegunMs: 100, acceptedEpoch: 2, currentEpoch: 2 }
+const RECORD: DiskRecord = { ...EMPTY_DISK_RECORD, floor: EPOCH + 9, logBegunMs: 100, acceptedEpoch: 2, currentEpoch: 2 }
 const SETTLED = { ...RECORD, isSettled: true }
 const FOUND: DiskFindings = {
   lastZxid: EPOCH + 9,
@@ -58,7 +58,7 @@ test('only a disk that has kept its own promises makes a claim', () => {
 
 test('a later promise, or a later log in the place of recorded transactions, voids a record', () => {
   const inForce = (acceptedEpoch: number | null, zxid: number, timeMs: number): boolean =>
-    recordInForce([RECORD], { acceptedEpoch, newestLog: { zxid, timeMs } }) !== null
+    effectiveDiskRecord([RECORD], { acceptedEpoch, newestLog: { zxid, timeMs } }) !== null
 
   expect([inForce(2, EPOCH + 1, 100), inForce(null, EPOCH + 1, 50), inForce(2, EPOCH + 10, 200)]).toEqual([true, true, true])
   expect([inForce(3, EPOCH + 1, 100), inForce(2, EPOCH + 5, 200)]).toEqual([false, false])
@@ -66,7 +66,7 @@ test('a later promise, or a later log in the place of recorded transactions, voi
 
 test('a later log does not void the record of a member that has had no other leader since', () => {
   const inForce = (acceptedEpoch: number, currentEpoch: number): boolean =>
-    recordInForce([{ ...RECORD, acceptedEpoch, currentEpoch }], {
+    effectiveDiskRecord([{ ...RECORD, acceptedEpoch, currentEpoch }], {
       acceptedEpoch,
       isMember: true,
       newestLog: { zxid: EPOCH + 5, timeMs: 200 },
@@ -75,7 +75,7 @@ test('a later log does not void the record of a member that has had no other lea
   expect([inForce(2, 2), inForce(3, 2), inForce(0, 0)]).toEqual([true, false, false])
 })
 
-test.each<[string, DiskRecord | null, FoundEpoch, FoundEpoch, number, [number, number, boolean] | null]>([
+test.each<[string, DiskRecord | null, EpochFileContent, EpochFileContent, number, [number, number, boolean] | null]>([
   ['a new disk', null, 'missing', 'missing', 0, null],
   ['data alone', null, 'missing', 'missing', 3, null],
   ['intact files without a record', null, 4, 3, 2, null],
@@ -96,7 +96,8 @@ test.each<[string, DiskRecord | null, FoundEpoch, FoundEpoch, number, [number, n
 test('without the file of the promise, a log of an epoch that the record does not know voids it', () => {
   const inForce = (record: DiskRecord): boolean[] =>
     [1, 2, 3].map(
-      (epoch) => recordInForce([record], { acceptedEpoch: null, newestLog: { zxid: epoch * EPOCH + 1, timeMs: 0 } }) !== null,
+      (epoch) =>
+        effectiveDiskRecord([record], { acceptedEpoch: null, newestLog: { zxid: epoch * EPOCH + 1, timeMs: 0 } }) !== null,
     )
 
   expect(inForce(RECORD)).toEqual([true, true, false])
@@ -110,5 +111,5 @@ test('of two copies, the one that asks for more counts', () => {
     [older, RECORD],
     [RECORD, older],
   ])
-    expect(recordInForce(copies, { acceptedEpoch: 2, newestLog: null })).toEqual(RECORD)
+    expect(effectiveDiskRecord(copies, { acceptedEpoch: 2, newestLog: null })).toEqual(RECORD)
 })

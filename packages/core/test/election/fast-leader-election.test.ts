@@ -1,7 +1,7 @@
 import { NO_VOTE, PeerState } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { DiskPolicy } from '../../src/election/disk-policy.ts'
 import { INTACT_DISK } from '../../src/election/disk-status.ts'
+import { DiskVotingPolicy } from '../../src/election/disk-voting-policy.ts'
 import { formatMembership } from '../../src/membership/membership.ts'
 import { majorityOf, makeElection, notify, type Subject, verifierOf } from './recording-effects.ts'
 
@@ -75,7 +75,7 @@ test('without new votes, the vote is resent after 200 ms, 400 ms and so on up to
 
 test('a quorum is lost if a supporter changes its vote to a passed-over candidate before the decision', () => {
   const { election } = makeElection(2, majorityOf(3))
-  election.passOver(3)
+  election.excludeCandidate(3)
   election.lookForLeader(0, 0, 0)
   election.notification(1, notify(2), 1)
   election.notification(1, notify(3), 2)
@@ -85,7 +85,7 @@ test('a quorum is lost if a supporter changes its vote to a passed-over candidat
 
 test('a candidate is passed over only briefly if every quorum needs one of its supporters', () => {
   const { election, effects } = makeElection(2, majorityOf(3))
-  election.passOver(3)
+  election.excludeCandidate(3)
   election.lookForLeader(0, 0, 0)
   election.notification(1, notify(3), 1)
   election.timer(200, true)
@@ -696,7 +696,7 @@ test('a reconfiguration names the leader without an election', () => {
   const { election, effects } = leadingServer()
   election.designate({ leader: 3, zxid: 9, peerEpoch: -1, round: -1 })
   election.beginLooking(0)
-  election.assume(FOLLOWING)
+  election.assumeRole(FOLLOWING)
   election.notification(1, notify(1), 900)
   expect(effects.take()).toEqual(['to 1: FOLLOWING 3 zxid 9 epoch -1 round -1'])
 })
@@ -948,7 +948,7 @@ test('a server with a new disk does not wait for a candidate with the zxid of it
 test('a new disk that has heard a vote for a former voter supports a lower id with the same history', () => {
   const own = { leader: 2, zxid: 0, peerEpoch: 0 }
   const participation = { isElectorOnly: false, disk: INTACT_DISK, isApproved: false }
-  const policy = new DiskPolicy(own, own, participation, { serverId: 2, hasOracle: false })
+  const policy = new DiskVotingPolicy(own, own, participation, { serverId: 2, hasOracle: false })
   const vote = { leader: 1, zxid: 0x100000004, peerEpoch: 1 }
   for (const from of [1, 3]) policy.heard(from, { ...vote, leader: 3, round: 1, version: 2, state: LOOKING }, majorityOf(3))
 

@@ -1,7 +1,7 @@
 import { type DiskClaim, PeerState } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { DiskPolicy } from '../../src/election/disk-policy.ts'
 import { INTACT_DISK } from '../../src/election/disk-status.ts'
+import { DiskVotingPolicy } from '../../src/election/disk-voting-policy.ts'
 import { parseMembershipText } from '../../src/membership/membership.ts'
 import { makeQuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 import { PromisedDisks } from '../../src/zab/promised-disks.ts'
@@ -24,7 +24,7 @@ function policyOf(claim: DiskClaim, hasOracle = false) {
     cause: '',
     claim,
   } as const
-  return new DiskPolicy(own, own, { isElectorOnly: false, isApproved: false, disk }, { serverId: 1, hasOracle })
+  return new DiskVotingPolicy(own, own, { isElectorOnly: false, isApproved: false, disk }, { serverId: 1, hasOracle })
 }
 
 // Server 1 is incomplete, and server 2 is the candidate.

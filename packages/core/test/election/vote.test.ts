@@ -1,7 +1,7 @@
 import { NO_VOTE, PeerState } from '@tskeeper/protocol/server'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { beats, type CastVote, type Vote, votesAgree } from '../../src/election/vote.ts'
+import { type CastVote, isBetterVote, type Vote, votesAgree } from '../../src/election/vote.ts'
 
 const equalWeights = (): number => 1
 
@@ -15,18 +15,18 @@ test.each([
   ['with equal epoch and zxid the larger id wins', vote(1, 7, 3), vote(1, 7, 2)],
   ['a vote wins over none', vote(0, 0, 1), vote(NO_VOTE, NO_VOTE, NO_VOTE)],
 ])('%s', (_name, better, worse) => {
-  expect(beats(better, worse, equalWeights)).toBe(true)
-  expect(beats(worse, better, equalWeights)).toBe(false)
+  expect(isBetterVote(better, worse, equalWeights)).toBe(true)
+  expect(isBetterVote(worse, better, equalWeights)).toBe(false)
 })
 
 test('a vote does not beat itself', () => {
-  expect(beats(vote(1, 2, 3), vote(1, 2, 3), equalWeights)).toBe(false)
+  expect(isBetterVote(vote(1, 2, 3), vote(1, 2, 3), equalWeights)).toBe(false)
 })
 
 test('a server with weight 0 loses against every other candidate', () => {
   const weightOf = (id: number): number => (id === 9 ? 0 : 1)
-  expect(beats(vote(9, 9, 9), vote(0, 0, 1), weightOf)).toBe(false)
-  expect(beats(vote(0, 0, 1), vote(0, 0, 0), weightOf)).toBe(true)
+  expect(isBetterVote(vote(9, 9, 9), vote(0, 0, 1), weightOf)).toBe(false)
+  expect(isBetterVote(vote(0, 0, 1), vote(0, 0, 0), weightOf)).toBe(true)
 })
 
 test('beats is a strict total order on votes', () => {
@@ -38,9 +38,9 @@ test('beats is a strict total order on votes', () => {
   fc.assert(
     fc.property(votes, votes, votes, (a, b, c) => {
       const isSame = a.leader === b.leader && a.zxid === b.zxid && a.peerEpoch === b.peerEpoch
-      const [aBeatsB, bBeatsA] = [beats(a, b, equalWeights), beats(b, a, equalWeights)]
+      const [aBeatsB, bBeatsA] = [isBetterVote(a, b, equalWeights), isBetterVote(b, a, equalWeights)]
       expect(Number(aBeatsB) + Number(bBeatsA)).toBe(isSame ? 0 : 1)
-      if (aBeatsB && beats(b, c, equalWeights)) expect(beats(a, c, equalWeights)).toBe(true)
+      if (aBeatsB && isBetterVote(b, c, equalWeights)) expect(isBetterVote(a, c, equalWeights)).toBe(true)
     }),
   )
 })

@@ -17,7 +17,7 @@ function makeMember(verdict: DiskVerdict = { kind: 'whole' }, observers = new Se
           : (...values: unknown[]) => void calls.push([name, ...values.filter((value) => typeof value !== 'object')].join(' ')),
     })
   const info = {
-    election: recorder({ machine: { state: PeerState.looking, awaitedVoters: null, assume() {} } }),
+    election: recorder({ machine: { state: PeerState.looking, awaitedVoters: null, assumeRole() {} } }),
     configuration: { committed: { observers } },
     verdict,
     epochs: { accepted: 3, current: 3 },
@@ -35,11 +35,11 @@ function makeMember(verdict: DiskVerdict = { kind: 'whole' }, observers = new Se
 test('a loss is accepted only after the lower epoch is stored, and no election runs meanwhile', () => {
   const { member, info, take } = makeMember(INCOMPLETE)
   member.startElection()
-  expect([member.takeApproval(), take()]).toEqual([false, ['lookForLeader -2 0', 'looking false']])
+  expect([member.pollApproval(), take()]).toEqual([false, ['lookForLeader -2 0', 'looking false']])
 
   info.isApproved = true
-  member.takeApproval()
-  member.takeApproval()
+  member.pollApproval()
+  member.pollApproval()
   member.configurationAdopted()
   expect(take()).toEqual(['restart', 'storeCurrentEpoch 1', 'restart'])
   member.epochStored()
@@ -49,7 +49,7 @@ test('a loss is accepted only after the lower epoch is stored, and no election r
 test('an observer without a log that became a voter reloads and lowers its epoch before it votes', () => {
   const observers = new Set([1])
   const { member, info, take } = makeMember(undefined, observers)
-  member.begin(PeerState.observing, 2)
+  member.beginRole(PeerState.observing, 2)
   info.replica.lastTransactionZxid = 9
   observers.clear()
   member.roleEnded()
@@ -63,8 +63,8 @@ test('an observer without a log that became a voter reloads and lowers its epoch
 
 test('a member quarantines a diverged log after its role, and then knows that it has lost data', () => {
   const { member, take } = makeMember()
-  member.begin(PeerState.following, 2)
-  member.foreignData({ kind: 'replaced', reason: 'diverged' })
+  member.beginRole(PeerState.following, 2)
+  member.dataConflictFound({ kind: 'replaced', reason: 'diverged' })
   member.roleEnded()
   expect(take().at(-1)).toBe('quarantine diverged')
   member.reloaded()
@@ -73,8 +73,8 @@ test('a member quarantines a diverged log after its role, and then knows that it
 
 test('an incomplete disk does not lead, even if it is elected', () => {
   const { member, take } = makeMember(INCOMPLETE)
-  member.begin(PeerState.leading, 1)
-  expect(take()).toEqual(['violated no incomplete disk leads', 'scheduleElection 2000'])
+  member.beginRole(PeerState.leading, 1)
+  expect(take()).toEqual(['reportViolation no incomplete disk leads', 'scheduleElection 2000'])
 })
 
 test('after a stop, no late event has an effect', () => {
@@ -83,7 +83,7 @@ test('after a stop, no late event has an effect', () => {
   member.start()
   expect([take(), member.isStarting]).toEqual([['storeCurrentEpoch 1'], true])
   member.stop()
-  for (const event of ['epochStored', 'reloaded', 'startElection', 'roleEnded', 'takeApproval'] as const) member[event]()
-  member.begin(PeerState.following, 2)
+  for (const event of ['epochStored', 'reloaded', 'startElection', 'roleEnded', 'pollApproval'] as const) member[event]()
+  member.beginRole(PeerState.following, 2)
   expect([take(), member.phase]).toEqual([[], 'stopping'])
 })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { parseMembershipText } from '../../src/membership/membership.ts'
-import { QuorumTracker, verifiersInForce } from '../../src/membership/quorum-tracker.ts'
+import { activeVerifiers, QuorumTracker } from '../../src/membership/quorum-tracker.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 
 function verifier(ids: readonly number[], version: number, observers: readonly number[] = []): QuorumVerifier {
@@ -38,7 +38,7 @@ test('a server that answers twice counts once', () => {
 test('a proposed configuration applies alongside the committed one only while it is newer', () => {
   const committed = verifier([1, 2, 3], 5)
   const newer = verifier([1, 2], 6)
-  expect(verifiersInForce(committed, newer)).toEqual([committed, newer])
-  expect(verifiersInForce(committed, verifier([1, 2], 5))).toEqual([committed])
-  expect(verifiersInForce(committed, null)).toEqual([committed])
+  expect(activeVerifiers(committed, newer)).toEqual([committed, newer])
+  expect(activeVerifiers(committed, verifier([1, 2], 5))).toEqual([committed])
+  expect(activeVerifiers(committed, null)).toEqual([committed])
 })

@@ -6,7 +6,7 @@ import { ErrorCode } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { formatMembership, parseMembershipText } from '../../src/membership/membership.ts'
 import { makeQuorumVerifier } from '../../src/membership/quorum-verifier.ts'
-import { LeaderReconfigAuthority } from '../../src/membership/reconfig.ts'
+import { LeaderReconfigValidator } from '../../src/membership/reconfig.ts'
 
 /**
  * Apache's leader answers non-numeric ids, and groups of unknown servers, with a marshalling error. Ours answers with
@@ -36,7 +36,7 @@ test('a series of requests gives the same members and errors as on an Apache lea
     ),
   )
   for (const [index, [joiningServers, leavingServers, newMembers, curConfigId, expected]] of lines.entries()) {
-    const authority = new LeaderReconfigAuthority(
+    const authority = new LeaderReconfigValidator(
       { committed, lastSeen: committed, isQuorumSynced: (next) => next.containsQuorum(synced) },
       { isStandaloneEnabled: true, isMultiAddressEnabled: false },
     )

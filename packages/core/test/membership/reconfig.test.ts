@@ -2,7 +2,7 @@ import { ErrorCode, type ReconfigRequest } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { formatMembership, parseMembershipText } from '../../src/membership/membership.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
-import { epochToExceed, LeaderReconfigAuthority, type ReconfigRules } from '../../src/membership/reconfig.ts'
+import { epochToExceed, LeaderReconfigValidator, type ReconfigRules } from '../../src/membership/reconfig.ts'
 
 const ZXID = 0x200000003
 const THREE =
@@ -35,10 +35,10 @@ test('an archive can be removed, but gets no vote', () => {
   expect(plan({ leavingServers: '4' }).next?.observers.size).toBe(0)
 })
 
-function authority(situation: Situation = {}): LeaderReconfigAuthority {
+function authority(situation: Situation = {}): LeaderReconfigValidator {
   const committed = verifier(situation.committed ?? THREE)
   const synced = new Set(situation.synced ?? [1, 2, 3])
-  return new LeaderReconfigAuthority(
+  return new LeaderReconfigValidator(
     {
       committed,
       lastSeen: situation.lastSeen === undefined ? committed : verifier(situation.lastSeen),
@@ -139,7 +139,7 @@ test('one change at a time: another is refused while one is prepared and not pro
 
 test('another change is accepted once the previous one is committed', () => {
   const next = verifier(THREE.replace('100000000', '200000003'))
-  const leader = new LeaderReconfigAuthority(
+  const leader = new LeaderReconfigValidator(
     { committed: next, lastSeen: next, isQuorumSynced: () => true },
     { isStandaloneEnabled: true, isMultiAddressEnabled: false },
   )

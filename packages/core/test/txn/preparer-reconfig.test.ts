@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { superIdentity } from '../../src/acl/auth-id.ts'
 import { parseMembershipText } from '../../src/membership/membership.ts'
 import { makeQuorumVerifier } from '../../src/membership/quorum-verifier.ts'
-import { LeaderReconfigAuthority, type ReconfigAuthority } from '../../src/membership/reconfig.ts'
+import { LeaderReconfigValidator, type ReconfigValidator } from '../../src/membership/reconfig.ts'
 import type { PreparerOptions } from '../../src/txn/change-preparer.ts'
 import { describeNode } from '../tree/tree-description.ts'
 import { Workbench } from './workbench.ts'
@@ -24,9 +24,9 @@ const CAPTURED_TXN =
   '00000010' +
   '000000112f7a6f6f6b65657065722f636f6e666967'
 
-function authority(): ReconfigAuthority {
+function authority(): ReconfigValidator {
   const committed = makeQuorumVerifier(parseMembershipText(CAPTURED, false))
-  return new LeaderReconfigAuthority(
+  return new LeaderReconfigValidator(
     { committed, lastSeen: committed, isQuorumSynced: () => true },
     { isStandaloneEnabled: true, isMultiAddressEnabled: false },
   )

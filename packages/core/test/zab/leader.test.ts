@@ -1,7 +1,7 @@
 import { ByteWriter, QuorumPacketType as Packet, writeExtension } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
+import { MemberReplacements } from '../../src/membership/member-replacements.ts'
 import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
-import { Replacements } from '../../src/membership/replacements.ts'
 import { Leader } from '../../src/zab/leader.ts'
 import { makeConfig } from './configs.ts'
 import { ackEpochBytes, intBytes, learnerInfoBytes } from './learner-packets.ts'
@@ -20,7 +20,7 @@ interface Start {
   readonly hasTransactions?: boolean
   readonly use?: 'foreign' | 'standalone'
   readonly snapshotSyncsMax?: number
-  readonly replacements?: Replacements
+  readonly replacements?: MemberReplacements
 }
 
 /** Server 1, elected with epoch 1 and the last transaction 1.5. */
@@ -396,7 +396,7 @@ test('a server that connects again replaces its older connection', () => {
 })
 
 test('replaced-disk-stays-out: a disk from before a replacement gives no promise, and does not push its successor out', () => {
-  const replacements = new Replacements((id) => ({ formerAddresses: [], zxid: id === 3 ? zxidOf(1, 4) : 0 }))
+  const replacements = new MemberReplacements((id) => ({ formerAddresses: [], zxid: id === 3 ? zxidOf(1, 4) : 0 }))
   const bench = new Bench({ committed: makeConfig([1, 2, 3], { version: zxidOf(1, 4) }), replacements })
   const refusal = expect.stringContaining('s3 closed: its disk is from before server 3 was replaced')
   bench.promise(bench.greet(3), 1, zxidOf(1, 3))

@@ -1,7 +1,7 @@
 // The parts of a server that outlive its roles: the client and admin ports, the four-letter words and the metrics. While a role
 // serves clients, new connections go to its `ServingStack`.
 
-import { bracketedHost, type ClientAddress, formatClient, isAnyAddress } from '@tskeeper/core'
+import { bracketedHost, type ClientAddress, formatClientEndpoint, isAnyAddress } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { type ConsoleAccess, consoleUrl, makeSecret } from '../admin/console/console-access.ts'
@@ -231,7 +231,7 @@ export class Endpoints implements WordService {
     }
     if (secureClientPort === null || tls === null) return
     await listener.listenSecurely(secureClientPortAddress, secureClientPort, tls.network)
-    this.secureAddress = formatClient({ host: secureClientPortAddress || ANY_ADDRESS, port: secureClientPort })
+    this.secureAddress = formatClientEndpoint({ host: secureClientPortAddress || ANY_ADDRESS, port: secureClientPort })
     logger.info(`TLS clients are served on port ${this.secureClientPort}`)
   }
 
@@ -270,7 +270,7 @@ export class Endpoints implements WordService {
   /** Like `moveListener`, for the TLS port. A server that started without TLS needs a restart. */
   moveSecureListener({ host, port }: ClientAddress): void {
     const { logger } = this.deps
-    const name = formatClient({ host: isAnyAddress(host) ? ANY_ADDRESS : host, port })
+    const name = formatClientEndpoint({ host: isAnyAddress(host) ? ANY_ADDRESS : host, port })
     if (name === this.secureAddress) return
     this.secureAddress = name
     if (this.tls === null) {

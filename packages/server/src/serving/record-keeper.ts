@@ -1,7 +1,7 @@
 // Keeps the disk's record up to date while the server runs. No write waits for it: the record follows the log's syncs about once a
 // second. It is written first, and durably, only where a record that lags would claim too much.
 
-import { changedRecord, type DiskRecord, EMPTY_RECORD, type Epochs, type RecordChange } from '@tskeeper/core'
+import { applyDiskRecordChange, type DiskRecord, EMPTY_DISK_RECORD, type Epochs, type RecordChange } from '@tskeeper/core'
 import { epochOf, isEpochStart, type Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { LOG_ENDS_MAX, openRecord, overwriteRecord, recordPaths, writeRecordNow } from '@tskeeper/storage/directory/disk-record'
@@ -66,7 +66,7 @@ export class RecordKeeper {
   }
 
   private change(fields: Partial<DiskRecord>, due: 'write' | 'sync' = 'write'): void {
-    this.record = { ...(this.record ?? EMPTY_RECORD), ...fields }
+    this.record = { ...(this.record ?? EMPTY_DISK_RECORD), ...fields }
     for (const copy of this.copies) if (copy.due !== 'sync') copy.due = due
   }
 
@@ -87,7 +87,7 @@ export class RecordKeeper {
 
   begun(firstZxid: number, timeMs: number): void {
     const { loggedZxid } = this
-    const { logEnds, logBegunMs } = this.record ?? EMPTY_RECORD
+    const { logEnds, logBegunMs } = this.record ?? EMPTY_DISK_RECORD
     const isEnd = loggedZxid > (logEnds.at(-1) ?? 0) && epochOf(loggedZxid) < epochOf(firstZxid)
     this.change({
       logEnds: isEnd ? [...logEnds, loggedZxid].slice(-LOG_ENDS_MAX) : logEnds,
@@ -109,7 +109,7 @@ export class RecordKeeper {
 
   /** A change of lineage has made this change on the disk. */
   changed(change: RecordChange): void {
-    this.change(changedRecord(this.current ?? EMPTY_RECORD, change), 'sync')
+    this.change(applyDiskRecordChange(this.current ?? EMPTY_DISK_RECORD, change), 'sync')
     this.syncedZxid = this.record?.floor ?? 0
     this.loggedZxid = Math.max(this.syncedZxid, Math.min(this.loggedZxid, change.floor))
   }

@@ -9,7 +9,7 @@ import {
   DatabaseRestorer,
   lastHeldUpTo,
   Preparer,
-  type ReconfigAuthority,
+  type ReconfigValidator,
   type SnapshotTarget,
 } from '@tskeeper/core'
 import type { Journal } from '@tskeeper/history/journal'
@@ -254,7 +254,7 @@ export class Replica {
   }
 
   /** Creates a preparer for the current database. */
-  newPreparer(authentication: Authentication, reconfigAuthority?: ReconfigAuthority): Preparer {
+  newPreparer(authentication: Authentication, reconfigAuthority?: ReconfigValidator): Preparer {
     const { config, logger, metrics, journal } = this.deps
     const preparer = new Preparer(this.database, {
       schemes: authentication.schemes,

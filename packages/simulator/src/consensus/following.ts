@@ -1,6 +1,13 @@
 // Carries out the effects of `Learner`, as the server's `LearnerRole` does.
 
-import { type Admission, hasRefusedTruncation, type Joining, Learner, type LearnerEffects, promiseOf } from '@tskeeper/core'
+import {
+  ackEpochFieldsOf,
+  type DiskAdmission,
+  hasRefusedTruncation,
+  type Joining,
+  Learner,
+  type LearnerEffects,
+} from '@tskeeper/core'
 import { epochOf, isEpochStart } from '@tskeeper/protocol/basics'
 import {
   EPOCH_ALREADY_ACKED,
@@ -27,7 +34,7 @@ export class Following implements LearnerEffects, WireHost {
   private readonly liveness: LeaderLivenessCheck
   private readonly joining: Joining
   private readonly isObserver: boolean
-  private readonly admission: Admission
+  private readonly admission: DiskAdmission
   private readonly received = new Map<number, Transaction>()
   wire: Wire | null = null
   private hasClients: boolean
@@ -86,7 +93,7 @@ export class Following implements LearnerEffects, WireHost {
   }
 
   start(): void {
-    this.liveness.awaitLeader(this.host.lifecycle.pause.joinLimitMs(this.joining.leaderId))
+    this.liveness.awaitLeader(this.host.lifecycle.backoff.joinLimitMs(this.joining.leaderId))
     this.search.start()
   }
 
@@ -108,7 +115,7 @@ export class Following implements LearnerEffects, WireHost {
 
   private giveLeaderUp(): void {
     this.liveness.stop()
-    this.host.lifecycle.leaderGivenUp()
+    this.host.lifecycle.leaderAbandoned()
     this.host.end('a quorum misses the leader')
   }
 
@@ -178,8 +185,8 @@ export class Following implements LearnerEffects, WireHost {
     const mark = this.wire?.greeting?.enclosure.lastMark
     const local = mark === undefined ? 'unknown' : replica.transactionAt(mark.zxid)
     const agreement = typeof local !== 'number' ? 'unknown' : local === mark?.fingerprint ? 'same' : 'other'
-    if (agreement === 'other') lifecycle.foreignData({ kind: 'contradicted' })
-    const promise = promiseOf(lifecycle.disk, {
+    if (agreement === 'other') lifecycle.dataConflictFound({ kind: 'contradicted' })
+    const promise = ackEpochFieldsOf(lifecycle.disk, {
       ...this.admission,
       lastZxid,
       currentEpoch: this.joining.currentEpoch,
@@ -221,7 +228,7 @@ export class Following implements LearnerEffects, WireHost {
     const local = fingerprint === null ? 'unknown' : host.replica.transactionAt(zxid)
     if (local !== 'unknown' && local !== fingerprint) {
       const reason = 'the leader has another transaction'
-      host.lifecycle.foreignData({ kind: 'replaced', reason })
+      host.lifecycle.dataConflictFound({ kind: 'replaced', reason })
       return host.end(reason)
     }
     this.host.afterDisk(() => {
@@ -255,7 +262,7 @@ export class Following implements LearnerEffects, WireHost {
   }
 
   reportOutsider(leaderEpoch: number): void {
-    this.host.lifecycle.foreignData({ kind: 'outside', leaderEpoch })
+    this.host.lifecycle.dataConflictFound({ kind: 'outside', leaderEpoch })
   }
 
   beginSync(): readonly number[] {

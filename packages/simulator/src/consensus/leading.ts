@@ -57,7 +57,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
         isReconfigEnabled: config.reconfigEnabled,
         replacements: host.replacements,
         tickTimeMs: config.tickTimeMs,
-        aheadBackoff: host.lifecycle.pause.aheadBackoff,
+        aheadBackoff: host.lifecycle.backoff.aheadBackoff,
         initLimitTicks: config.initLimit,
         syncLimitTicks: config.syncLimit,
         snapshotSyncsMax: 1,
@@ -69,8 +69,13 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
       if (this.leader.awaitsApproval && disk.isApproved) this.leader.approveNewDisks()
       this.leader.heartbeat()
     })
-    const { pause } = host.lifecycle
-    this.disloyalVoters = new DisloyalVoters(runtime.clock, config.quorum.epochWaitMs, pause.joinLimitMs(id), pause.backoffOf(id))
+    const { backoff } = host.lifecycle
+    this.disloyalVoters = new DisloyalVoters(
+      runtime.clock,
+      config.quorum.epochWaitMs,
+      backoff.joinLimitMs(id),
+      backoff.backoffOf(id),
+    )
     this.fastHeartbeats = this.makeFastHeartbeats()
     this.leaderTransfer = this.makeLeaderTransfer()
   }
@@ -166,7 +171,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     if (leader.isQuorumJoining) return
     const reason = this.disloyalVoters.reasonToEnd(id, committed)
     if (reason === null) return
-    host.lifecycle.pause.leaderGivenUp(host.id)
+    host.lifecycle.backoff.leaderAbandoned(host.id)
     host.end(reason)
   }
 
@@ -261,7 +266,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   }
 
   outvoted(sids: readonly number[]): void {
-    this.host.lifecycle.foreignData({ kind: 'outvoted', sids })
+    this.host.lifecycle.dataConflictFound({ kind: 'outvoted', sids })
   }
 
   sendNewLeader(wire: Wire, zxid: number, config: QuorumVerifier): void {
@@ -353,11 +358,11 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   }
 
   yieldedLeadership(): void {
-    this.host.lifecycle.pause.yieldedLeadership()
+    this.host.lifecycle.backoff.yieldedLeadership()
   }
 
   resign(reason: string, promisedEpoch = 0): void {
-    this.host.lifecycle.skip.heardPromise(promisedEpoch)
+    this.host.lifecycle.skip.acceptedEpochReported(promisedEpoch)
     this.acceptsWrites = false
     this.host.end(reason)
   }

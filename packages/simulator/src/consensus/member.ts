@@ -1,18 +1,18 @@
 // One process of a server. It carries out the effects of `MemberLifecycle`, as `QuorumPeer` does, but without clients, trees or files.
 
 import {
+  type DataConflict,
   type DiskVerdict,
   type ElectionConfiguration,
-  type ForeignData,
   type Joining,
   type MemberEffects,
   MemberLifecycle,
+  MemberReplacements,
   type MemberShellInfo,
   type Membership,
   makeQuorumVerifier,
   mayVote,
   type QuorumVerifier,
-  Replacements,
 } from '@tskeeper/core'
 import type { Logger, TimerHandle } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
@@ -54,7 +54,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
   readonly replica: Replica
   readonly membership: EnsembleMembership
   readonly election: ElectionService
-  readonly replacements: Replacements = new Replacements((id) => this.shared.replacementIn(this.replica.tree, id))
+  readonly replacements: MemberReplacements = new MemberReplacements((id) => this.shared.replacementIn(this.replica.tree, id))
   readonly joinState: JoinState
   readonly lifecycle: MemberLifecycle
   readonly restore: MemberShellInfo['restore'] = { zxid: 0, backupZxid: 0, endsSessions: false, skipsEpochs: false }
@@ -184,7 +184,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
       decided: (state, vote, supporters) => {
         const isQuorum = this.shared.ledger.isQuorum(this.membership.committed, supporters)
         check(settings.oracle !== null || isQuorum, 'election', 'the supporters must be a quorum')
-        this.beginSoon(state, vote.leader)
+        this.beginRoleSoon(state, vote.leader)
         this.recordEvent(state === PeerState.leading ? 'wins' : 'follows')
       },
       voterLooking: (id) => (this.leading ?? this.lifecycle).voterIsLooking(id),
@@ -278,8 +278,8 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
   /** The observers of a schedule have logs. */
   setUnlogged(): void {}
 
-  beginSoon(state: PeerState, leaderId: number): void {
-    this.runtime.timers.soon(() => this.lifecycle.begin(state, leaderId))
+  beginRoleSoon(state: PeerState, leaderId: number): void {
+    this.runtime.timers.soon(() => this.lifecycle.beginRole(state, leaderId))
   }
 
   startRole(state: PeerState, leaderId: number): void {
@@ -304,7 +304,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
     this.runtime.timers.soon(() => this.lifecycle.restartElection())
   }
 
-  reportConflict(data: ForeignData): void {
+  reportConflict(data: DataConflict): void {
     this.joinState.reportConflict(data)
   }
 
@@ -312,7 +312,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
     this.logger.warn(text)
   }
 
-  violated(invariant: string): void {
+  reportViolation(invariant: string): void {
     check(false, 'roles', invariant)
   }
 

@@ -3,16 +3,16 @@
 import {
   Broadcast,
   DiskFence,
-  DiskPolicy,
   type DiskVerdict,
+  DiskVotingPolicy,
   FastLeaderElection,
   Leader,
   Learner,
   LearnerSync,
+  MemberReplacements,
   PromisedDisks,
   type QuorumVerifier,
   ReachableVoters,
-  Replacements,
 } from '@tskeeper/core'
 import { ElectionLinks } from '@tskeeper/server/internals'
 import { insteadOf } from '../probe/instead-of.ts'
@@ -130,9 +130,9 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
           )
         },
     ),
-  'new-disk-supports-anyone': always(DiskPolicy, 'maySupport', true),
-  'new-disk-joins-replaced-leader': unfenced(always(DiskPolicy, 'mayHavePromisedAfter', false)),
-  'new-disk-never-forgets': always(DiskPolicy, 'forgetsBest', false),
+  'new-disk-supports-anyone': always(DiskVotingPolicy, 'maySupport', true),
+  'new-disk-joins-replaced-leader': unfenced(always(DiskVotingPolicy, 'mayHavePromisedAfter', false)),
+  'new-disk-never-forgets': always(DiskVotingPolicy, 'forgetsBest', false),
   'any-claim-is-met': () =>
     insteadOf(
       Member,
@@ -147,10 +147,10 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
   'copied-disk-promises': always(PromisedDisks, 'coversWithout', true),
   'copied-disk-confirms': unfenced(always(PromisedDisks, 'isConfirmed', true)),
   'lost-promise-awaited': always(PromisedDisks, 'lostPromises', []),
-  'copied-disk-joins-anyone': unfenced(always(DiskPolicy, 'mayLackPromises', false)),
+  'copied-disk-joins-anyone': unfenced(always(DiskVotingPolicy, 'mayLackPromises', false)),
   'no-late-supporters': always(FastLeaderElection, 'lateSupporters', null),
-  'nobody-is-passed-over': always(FastLeaderElection, 'passOver'),
-  'replaced-machine-is-answered': always(Replacements, 'whyFormerMachine', null),
-  'replaced-disk-follows': always(Replacements, 'diskZxidOf', 0),
+  'nobody-is-passed-over': always(FastLeaderElection, 'excludeCandidate'),
+  'replaced-machine-is-answered': always(MemberReplacements, 'whyFormerMachine', null),
+  'replaced-disk-follows': always(MemberReplacements, 'diskZxidOf', 0),
   'first-vote-is-repeated': always(ElectionLinks, 'replaceVotes'),
 }

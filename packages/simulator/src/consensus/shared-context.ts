@@ -1,6 +1,6 @@
 // What the members of a schedule share, and what a role needs of its member.
 
-import type { Joining, MemberLifecycle, Replacement, Replacements } from '@tskeeper/core'
+import type { Joining, MemberLifecycle, MemberReplacements, Replacement } from '@tskeeper/core'
 import type { Logger, SeededRandom } from '@tskeeper/protocol/basics'
 import type { Runtime, ServerConfig } from '@tskeeper/server'
 import type { ElectionService, EnsembleMembership, LeadingPort } from '@tskeeper/server/internals'
@@ -54,7 +54,7 @@ export interface RoleHost {
   readonly replica: Replica
   readonly membership: EnsembleMembership
   readonly election: ElectionService
-  readonly replacements: Replacements
+  readonly replacements: MemberReplacements
   readonly lifecycle: MemberLifecycle
   readonly port: LeadingPort
   readonly isFavouredByOracle: boolean

@@ -26,7 +26,7 @@ function without(name: string, description: string, methods: readonly Method[], 
 }
 
 const PASSING_OVER: readonly Method[] = [
-  [FastLeaderElection, 'passOver'],
+  [FastLeaderElection, 'excludeCandidate'],
   [FastLeaderElection, 'leaderMissed'],
 ]
 
@@ -39,7 +39,7 @@ export const ELECTIONS: readonly Mutant[] = [
     'successor-not-passed-over',
     'the unreachable successor of a handover also wins the next election',
     FastLeaderElection,
-    'assume',
+    'assumeRole',
     (original) =>
       function (this: { isYielding: boolean }, ...call: never[]): void {
         original.apply(this, call)

@@ -1,6 +1,6 @@
 // Bugs that show when operators handle disks, backups and settings. Each switches off one protection.
 
-import { beginSnapshot, type Database, DiskPolicy, EphemeralMarks, Leader } from '@tskeeper/core'
+import { beginSnapshot, type Database, DiskVotingPolicy, EphemeralMarks, Leader } from '@tskeeper/core'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import {
   LocalHistory,
@@ -38,7 +38,7 @@ export const OPERATORS: readonly Mutant[] = [
   mutant(
     'new-disk-never-forgets',
     'a member with an empty disk waits for a foreign history that the operator has removed',
-    DiskPolicy,
+    DiskVotingPolicy,
     'forgetsBest',
     () => () => false,
   ),

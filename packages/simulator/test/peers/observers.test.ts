@@ -1,4 +1,4 @@
-import { PromisedZxid, SESSION_PASSWORD_LENGTH } from '@tskeeper/core'
+import { AckEpochZxidSentinel, SESSION_PASSWORD_LENGTH } from '@tskeeper/core'
 import { ByteWriter, Op, QuorumPacketType, utf8Bytes } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { CLIENT_PORT, serverAddress } from '../../src/world/server-node.ts'
@@ -50,7 +50,7 @@ test('an observer without a log that becomes a voter votes and continues with th
   peers.accepted[1]?.send([QuorumPacketType.leaderInfo, 2 * EPOCH, Uint8Array.of(0, 1, 0, 0)])
 
   await peers.until(() => peers.accepted.slice(1).some((link) => link.has(QuorumPacketType.ackEpoch)))
-  expect(peers.accepted[1]?.received.find(isOf(QuorumPacketType.ackEpoch))?.zxid).toBe(PromisedZxid.wantsRoot)
+  expect(peers.accepted[1]?.received.find(isOf(QuorumPacketType.ackEpoch))?.zxid).toBe(AckEpochZxidSentinel.wantsRoot)
 })
 
 test('an observer without a log that learns in an election that it is a voter leaves no gap in its log', async () => {
@@ -70,7 +70,7 @@ test('an observer without a log that learns in an election that it is a voter le
   const second = await sendEpoch(peers, 2)
   await peers.until(() => second.has(QuorumPacketType.ackEpoch))
 
-  expect(second.received.find(isOf(QuorumPacketType.ackEpoch))?.zxid).toBe(PromisedZxid.wantsRoot)
+  expect(second.received.find(isOf(QuorumPacketType.ackEpoch))?.zxid).toBe(AckEpochZxidSentinel.wantsRoot)
 })
 
 test('an observer without a log that becomes a voter does not outvote a complete disk with the epoch that it has observed', async () => {

@@ -1,6 +1,6 @@
 // Collects the facts from which `judgeDisk` decides whether a data directory is whole, and words the verdict for operators.
 
-import { type DiskFindings, type DiskLoss, type DiskRecord, type DiskTraces, recordInForce } from '@tskeeper/core'
+import { type DiskFindings, type DiskLoss, type DiskRecord, type DiskUsageEvidence, effectiveDiskRecord } from '@tskeeper/core'
 import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import type { Disk } from '../disk/disk.ts'
 import { runNow } from '../disk/disk-job.ts'
@@ -29,12 +29,12 @@ export function loadRecord(inspected: InspectedDisk): DiskRecord | null {
   if (isInitialized && Object.values(listHistoryFiles(inspected)).every((files) => files.length === 0)) return null
   const copies = recordPaths(directories).flatMap((path) => readRecord(disk, path) ?? [])
   const acceptedEpoch = peekEpochFile(disk, directories.snapshotDirectory, ACCEPTED_EPOCH_FILE)
-  const record = recordInForce(copies, { isMember: member !== null, acceptedEpoch, newestLog: newestLogOf(inspected) })
+  const record = effectiveDiskRecord(copies, { isMember: member !== null, acceptedEpoch, newestLog: newestLogOf(inspected) })
   // An earlier release sets the data aside without changing the record.
   return isAwaitingLeader(disk, directories) && (record?.floor !== 0 || record.currentEpoch !== 0) ? null : record
 }
 
-export function newestLogOf({ disk, directories }: InspectedDisk): DiskTraces['newestLog'] {
+export function newestLogOf({ disk, directories }: InspectedDisk): DiskUsageEvidence['newestLog'] {
   for (const { path } of listStoredFiles(disk, directories.logDirectory, LOG_PREFIX).reverse()) {
     try {
       const first = orThrow(runNow(firstEntry({ disk, path })))

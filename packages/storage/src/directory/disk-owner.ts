@@ -4,7 +4,7 @@
 // member (a copied or swapped volume), or if a standalone server has used it since. Zxids cannot reveal either case, so marker
 // files record them, and such a directory is treated like a new disk.
 
-import type { DiskUse } from '@tskeeper/core'
+import type { LastDiskUser } from '@tskeeper/core'
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { replaceFile, writeFileAtomically } from '../disk/atomic-file.ts'
 import type { Disk } from '../disk/disk.ts'
@@ -31,7 +31,7 @@ export function hasServedAlone(disk: Disk, snapshotDirectory: string): boolean {
   return disk.exists(`${snapshotDirectory}/${ALONE_FILE}`)
 }
 
-export function useOf(disk: Disk, snapshotDirectory: string, serverId: number): DiskUse {
+export function useOf(disk: Disk, snapshotDirectory: string, serverId: number): LastDiskUser {
   const owner = runNow(ownerOf(disk, snapshotDirectory)) ?? serverId
   if (hasServedAlone(disk, snapshotDirectory)) return 'standalone'
   return owner === serverId ? 'whole' : 'foreign'

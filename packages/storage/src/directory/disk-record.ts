@@ -5,7 +5,7 @@
 // The other fields are longs. The file is one sector, so a disk overwrites it atomically. Its name sorts before those of logs and
 // snapshots, so tools that copy a running server's files in that order take a record that the copied files satisfy.
 
-import { changedRecord, type DiskRecord, type RecordChange } from '@tskeeper/core'
+import { applyDiskRecordChange, type DiskRecord, type RecordChange } from '@tskeeper/core'
 import { adler32OfView, ByteReader, ByteWriter } from '@tskeeper/protocol/server'
 import { writeFileAtomically } from '../disk/atomic-file.ts'
 import { type Disk, DiskError, type DiskFile, errorCodeOf } from '../disk/disk.ts'
@@ -118,6 +118,6 @@ export function changeRecords(disk: Disk, directories: DataDirectories, change: 
     if (!disk.exists(path)) continue
     const record = readRecord(disk, path)
     if (record === null) disk.remove(path)
-    else writeRecordNow(disk, path, changedRecord(record, change))
+    else writeRecordNow(disk, path, applyDiskRecordChange(record, change))
   }
 }

@@ -1,7 +1,7 @@
 // The two epoch files of an ensemble member, stored with the snapshots. Each contains a decimal number without a newline. A
 // standalone server ignores them.
 
-import { type Epochs, type FoundEpoch, judgeEpochs } from '@tskeeper/core'
+import { type EpochFileContent, type Epochs, judgeEpochs } from '@tskeeper/core'
 import { epochOf } from '@tskeeper/protocol/basics'
 import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
 import { ATOMIC_SUFFIX, writeFileAtomically } from '../disk/atomic-file.ts'
@@ -50,7 +50,7 @@ export function repairEpochs(
   lastZxid: number,
   onLost: () => void,
 ): string[] {
-  const foundIn = (name: string): FoundEpoch =>
+  const foundIn = (name: string): EpochFileContent =>
     peekEpochFile(disk, directory, name) ?? (disk.exists(`${directory}/${name}`) ? 'damaged' : 'missing')
   const verdict = judgeEpochs(recorded, foundIn(ACCEPTED_EPOCH_FILE), foundIn(CURRENT_EPOCH_FILE), epochOf(lastZxid))
   if (verdict === null) return []

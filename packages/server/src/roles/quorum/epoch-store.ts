@@ -1,4 +1,4 @@
-import { assert, type Epochs, remainingEpoch } from '@tskeeper/core'
+import { assert, type Epochs, epochAfterLogLoss } from '@tskeeper/core'
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { hasServedAlone } from '@tskeeper/storage/directory/disk-owner'
 import { loadEpochs, raiseEpochs, syncEpochFiles, writeEpochFile } from '@tskeeper/storage/directory/epoch-files'
@@ -25,7 +25,7 @@ export class EpochStore {
     if (hasServedAlone(disk, directory)) raiseEpochs(disk, directory, lastZxid)
     this.load(lastZxid)
     if (record.current?.isUnlogged !== true) return
-    if (remainingEpoch(lastZxid) < this.current) this.storeNow('currentEpoch', remainingEpoch(lastZxid))
+    if (epochAfterLogLoss(lastZxid) < this.current) this.storeNow('currentEpoch', epochAfterLogLoss(lastZxid))
     record.setUnlogged(false)
   }
 

@@ -1,7 +1,7 @@
 // Tells the operator why a member cannot join its ensemble, and polls for an approval. The causes are data of another lineage, a new or
 // incomplete disk in an established ensemble, or a port that cannot be bound.
 
-import { type DiskLoss, type ForeignData, type MemberLifecycle, mayLead, mayVote, serverNames } from '@tskeeper/core'
+import { type DataConflict, type DiskLoss, type MemberLifecycle, mayLead, mayVote, serverNames } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { acceptanceOf, lossText } from '@tskeeper/storage/directory/disk-inspection'
 import type { Timers } from '../../runtime/runtime.ts'
@@ -36,7 +36,7 @@ export class JoinState {
     this.deps = deps
   }
 
-  reportConflict(data: ForeignData): void {
+  reportConflict(data: DataConflict): void {
     const { logger, dataDir } = this.deps
     if (data.kind === 'outside') {
       logger.warn(
@@ -78,7 +78,7 @@ export class JoinState {
     if (!this.isWatching) return
     this.isWatching = false
     const { member, election } = this.deps
-    if (!member.takeApproval()) {
+    if (!member.pollApproval()) {
       const { disk } = member
       const { awaitedVoters } = election().machine
       if (disk.kind === 'incomplete') this.logWaitReason(this.lossText(disk))
@@ -94,10 +94,10 @@ export class JoinState {
 
   /** Explains to operators what this server waits for. Returns null if it serves or the reason is unknown. */
   waitingFor(role: Role | null): string | null {
-    const { disk, pause } = this.deps.member
-    if (pause.outsideOf !== null) {
+    const { disk, backoff } = this.deps.member
+    if (backoff.outsideOf !== null) {
       return (
-        `an operator: its data are of another history than those of the quorum that serves in epoch ${pause.outsideOf}. ` +
+        `an operator: its data are of another history than those of the quorum that serves in epoch ${backoff.outsideOf}. ` +
         'To let it join with a copy of the data of the ensemble, stop it, move its version-2 directory away and start it'
       )
     }

@@ -6,11 +6,11 @@ import {
   type ElectionConfiguration,
   type MemberEffects,
   MemberLifecycle,
+  MemberReplacements,
   type MemberShellInfo,
   type Membership,
   makeQuorumVerifier,
   type ReconfigOutcome,
-  Replacements,
   restoreMarkOf,
 } from '@tskeeper/core'
 import { isAwaitingLeader } from '@tskeeper/storage/directory/history-switch'
@@ -188,7 +188,7 @@ export class PeerComponents implements MemberShellInfo {
 
   get pauseMs(): number {
     const isDiskFull = this.start.metrics.backgroundTasks.failures.has("leader's snapshot")
-    return Math.max(isDiskFull ? this.member.pause.snapshotPauseMs : 0, this.policy.pauseMs)
+    return Math.max(isDiskFull ? this.member.backoff.snapshotPauseMs : 0, this.policy.pauseMs)
   }
 
   get lastSyncMs(): number {
@@ -234,7 +234,7 @@ export class PeerComponents implements MemberShellInfo {
       localHistory: this.localHistory,
       admission: election.machine.admission,
       newDiskPermission: this.newDiskPermission,
-      joinLimitMs: member.pause.joinLimitMs(member.leaderId ?? this.serverId),
+      joinLimitMs: member.backoff.joinLimitMs(member.leaderId ?? this.serverId),
       adoptedEpochOf: (id) => election.machine.adoptedEpochOf(id),
       newDiskIds: () => election.machine.likelyNewDiskIds,
       heardIds: election.heardIds,
@@ -316,13 +316,13 @@ export class PeerComponents implements MemberShellInfo {
         oracle: this.makeElectionOracle(),
         learnAddress: (name) => this.addresses.learn(name),
         formerAddresses: electionAddressesOf(config.formerMember),
-        replacements: Replacements.inTree(() => this.replica.database),
+        replacements: MemberReplacements.inTree(() => this.replica.database),
       },
       this.peerRuntime,
       logger,
       {
         // The next three callbacks are deferred, because a role may end at once and re-enter the election.
-        decided: (state, vote) => runtime.timers.soon(() => this.member.begin(state, vote.leader)),
+        decided: (state, vote) => runtime.timers.soon(() => this.member.beginRole(state, vote.leader)),
         voterLooking: (serverId) => runtime.timers.soon(() => (host.role?.leadership ?? this.member).voterIsLooking(serverId)),
         leaderReplaced: (serverId) => {
           runtime.timers.soon(() => host.role?.end(`server ${serverId} leads in a later epoch`))

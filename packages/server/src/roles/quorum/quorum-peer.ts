@@ -2,12 +2,12 @@
 // `peer-components.ts`. The data and the clients stay when a role ends.
 
 import {
-  type Duty,
-  type ForeignData,
+  type DataConflict,
   type MemberLifecycle,
   type Membership,
   makeQuorumVerifier,
   type ReconfigOutcome,
+  type ServingStartTask,
 } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
@@ -251,9 +251,9 @@ class QuorumPeer implements RunningServer, PeerHost {
 
   // --- roles -----------------------------------------------------------------------------------
 
-  beginSoon(state: PeerState, leaderId: number): void {
+  beginRoleSoon(state: PeerState, leaderId: number): void {
     this.lookingSinceMs = this.options.runtime.clock.monotonicMs()
-    this.options.runtime.timers.soon(() => this.member.begin(state, leaderId))
+    this.options.runtime.timers.soon(() => this.member.beginRole(state, leaderId))
   }
 
   startRole(state: PeerState, leaderId: number): void {
@@ -282,7 +282,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     return peerViewOf({ serverId, isArchive: this.config.quorum.isArchive, membership, state, role, leaderId, waitingFor })
   }
 
-  reportConflict(data: ForeignData): void {
+  reportConflict(data: DataConflict): void {
     this.components.joinState.reportConflict(data)
   }
 
@@ -290,7 +290,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.options.logger.warn(text)
   }
 
-  violated(invariant: string): void {
+  reportViolation(invariant: string): void {
     reportViolation({ metrics: this.metrics, logger: this.options.logger }, invariant)
   }
 
@@ -298,7 +298,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     return this.options.runtime.clock.monotonicMs() - this.lookingSinceMs
   }
 
-  serve(epoch: number, duty: Duty): void {
+  serve(epoch: number, duty: ServingStartTask): void {
     const { metrics, replica } = this
     const { joinState, epochs, serverId, newDiskPermission } = this.components
     const leader = this.member.leaderId ?? serverId

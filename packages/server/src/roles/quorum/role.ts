@@ -1,4 +1,4 @@
-import type { Admission, Epochs, MemberLifecycle, SyncKind } from '@tskeeper/core'
+import type { DiskAdmission, Epochs, MemberLifecycle, SyncKind } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
@@ -28,7 +28,7 @@ export interface RoleDeps extends MemberDeps {
   readonly diskProbe: DiskProbe
   /** The transactions of this server, for comparisons with those of others. */
   readonly localHistory: LocalHistory
-  readonly admission: Admission
+  readonly admission: DiskAdmission
   readonly newDiskPermission: NewDiskPermission
   /** How long followers wait for an elected server that makes no progress. With 0, only `initLimit` applies. */
   readonly joinLimitMs: number

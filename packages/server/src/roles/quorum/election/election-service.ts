@@ -7,10 +7,10 @@ import {
   FastLeaderElection,
   knowsOfLostData,
   type Member,
+  type MemberReplacements,
   type Membership,
-  mayPrecedeSuccessor,
+  mayPredateReplacement,
   type QuorumVerifier,
-  type Replacements,
 } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import {
@@ -42,7 +42,7 @@ export interface ElectionSettings extends LinkSettings {
   readonly learnAddress?: (name: string) => void
   /** The addresses on which this server listens for votes while it is not a member of any configuration. */
   readonly formerAddresses: readonly ElectionAddress[]
-  readonly replacements?: Replacements
+  readonly replacements?: MemberReplacements
   /** See `ElectionOptions`. */
   readonly quorumProofMs: number
 }
@@ -216,7 +216,7 @@ export class ElectionService {
     if (localAddresses.length > 0) this.localAddresses = localAddresses
     this.machine = this.makeElection({ lastZxid: currentVote.zxid, currentEpoch: currentVote.peerEpoch })
     this.machine.designate(currentVote)
-    this.machine.assume(state)
+    this.machine.assumeRole(state)
     this.links = this.makeLinks()
     this.listen()
   }
@@ -253,7 +253,7 @@ export class ElectionService {
         this.events.decided(state, vote, supporters)
       },
       adoptConfiguration: (membership) => {
-        if (this.mayBeSuccessor && mayPrecedeSuccessor(this.serverId, this.configuration.committed.membership, membership))
+        if (this.mayBeSuccessor && mayPredateReplacement(this.serverId, this.configuration.committed.membership, membership))
           return false
         return this.events.adoptConfiguration(membership)
       },

@@ -15,8 +15,8 @@ import {
   type LeaderTerm,
   type LearnerHistory,
   type LocalHistoryView,
+  MemberReplacements,
   type QuorumVerifier,
-  Replacements,
   restoreMarkOf,
   type SyncKind,
 } from '@tskeeper/core'
@@ -79,9 +79,9 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
         committed: membership.committed,
         lastSeen: membership.lastSeen,
         isReconfigEnabled: config.reconfigEnabled,
-        replacements: Replacements.inTree(() => replica.database),
+        replacements: MemberReplacements.inTree(() => replica.database),
         tickTimeMs: config.tickTimeMs,
-        aheadBackoff: deps.member.pause.aheadBackoff,
+        aheadBackoff: deps.member.backoff.aheadBackoff,
         initLimitTicks: config.initLimit,
         syncLimitTicks: config.syncLimit,
         snapshotSyncsMax: config.quorum.snapshotSyncsMax,
@@ -186,7 +186,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   listening(): void {
     const { runtime, config, joinLimitMs, member, serverId } = this.deps
-    const backoff = member.pause.backoffOf(serverId)
+    const backoff = member.backoff.backoffOf(serverId)
     const disloyalVoters = new DisloyalVoters(runtime.clock, config.quorum.epochWaitMs, joinLimitMs, backoff)
     this.phase = { name: 'gathering', serving: null, disloyalVoters }
     this.heartbeats.start()
@@ -203,7 +203,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const reason = this.phase.disloyalVoters.reasonToEnd(serverId, committed)
     if (reason === null) return
     this.deps.metrics.quorum.leadingQuitForDisloyalVoter++
-    this.deps.member.pause.leaderGivenUp(this.deps.serverId)
+    this.deps.member.backoff.leaderAbandoned(this.deps.serverId)
     this.end(reason)
   }
 
@@ -382,11 +382,11 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   yieldedLeadership(): void {
-    this.deps.member.pause.yieldedLeadership()
+    this.deps.member.backoff.yieldedLeadership()
   }
 
   outvoted(sids: readonly number[]): void {
-    this.deps.member.foreignData({ kind: 'outvoted', sids })
+    this.deps.member.dataConflictFound({ kind: 'outvoted', sids })
   }
 
   synchronising(kind: SyncKind, count: number): void {
@@ -522,7 +522,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   resign(reason: string, promisedEpoch: number): void {
-    this.deps.member.skip.heardPromise(promisedEpoch)
+    this.deps.member.skip.acceptedEpochReported(promisedEpoch)
     // Deferred, because ending the role may call back into the state machine.
     this.deps.runtime.timers.soon(() => this.end(reason))
   }

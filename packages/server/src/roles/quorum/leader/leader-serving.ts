@@ -4,7 +4,7 @@ import {
   isArchive,
   JoinedServers,
   type Leader,
-  LeaderReconfigAuthority,
+  LeaderReconfigValidator,
   type LeaderTerm,
   localOwner,
   type Preparer,
@@ -52,7 +52,7 @@ export class LeaderServing {
   readonly leaderTransfer: OperatorLeaderTransfer
   readonly archives: ArchiveMonitor
   private readonly deps: RoleDeps
-  private readonly authority: LeaderReconfigAuthority
+  private readonly authority: LeaderReconfigValidator
   private readonly leader: Leader<QuorumLink>
   private readonly reaper: ContainerReaper
   private readonly diskCheck: LeaderDiskCheck
@@ -399,10 +399,10 @@ export class LeaderServing {
     return true
   }
 
-  private makeReconfigAuthority(): LeaderReconfigAuthority {
+  private makeReconfigAuthority(): LeaderReconfigValidator {
     const { leader } = this
     const { config, diskProbe } = this.deps
-    return new LeaderReconfigAuthority(
+    return new LeaderReconfigValidator(
       {
         get committed(): QuorumVerifier {
           return leader.committed

@@ -1,4 +1,4 @@
-import { firstRootOf, hasRefusedTruncation, type Joining, promiseOf } from '@tskeeper/core'
+import { ackEpochFieldsOf, firstRootOf, hasRefusedTruncation, type Joining } from '@tskeeper/core'
 import {
   type ByteWriter,
   EPOCH_ALREADY_ACKED,
@@ -74,9 +74,9 @@ export class LearnerIntroduction {
     if (this.comparison === null) return
     const { newDiskPermission, localHistory, member, admission, policy } = this.deps
     const { agreement, marks } = this.comparison
-    if (agreement === 'other') member.foreignData({ kind: 'contradicted' })
+    if (agreement === 'other') member.dataConflictFound({ kind: 'contradicted' })
     this.wasApproved = newDiskPermission.isGranted()
-    const promise = promiseOf(member.disk, {
+    const promise = ackEpochFieldsOf(member.disk, {
       ...admission,
       lastZxid,
       currentEpoch: this.joining.currentEpoch,

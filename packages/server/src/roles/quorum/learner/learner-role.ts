@@ -172,7 +172,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
 
   private giveLeaderUp(): void {
     if (this.phase.name === 'over') return
-    this.deps.member.leaderGivenUp()
+    this.deps.member.leaderAbandoned()
     const { config, leaderId, joinLimitMs } = this.deps
     if (this.hasJoined)
       this.end(`a quorum has had no two-way contact with the leader for ${config.quorum.leaderSilenceLimitMs} ms`)
@@ -417,7 +417,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     const local = fingerprint === null ? 'unknown' : this.deps.localHistory.transactionAt(zxid)
     if (local !== 'unknown' && local !== fingerprint) {
       const reason = `the leader has a different transaction with the zxid 0x${zxid.toString(16)}`
-      this.deps.member.foreignData({ kind: 'replaced', reason })
+      this.deps.member.dataConflictFound({ kind: 'replaced', reason })
       this.leaveForSnapshot(reason)
       return
     }
@@ -458,7 +458,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   reportOutsider(leaderEpoch: number): void {
-    this.deps.member.foreignData({ kind: 'outside', leaderEpoch })
+    this.deps.member.dataConflictFound({ kind: 'outside', leaderEpoch })
   }
 
   writeSnapshot(): void {

@@ -16,7 +16,7 @@ type VoterTest = (serverId: number) => boolean
  * This is as safe as an election while they are down. The winner still has the best history of a quorum, and every quorum has
  * each acknowledged write. If no other leader is found, the search continues with all voters.
  */
-export class PassedOver {
+export class ExcludedCandidates {
   /** In the order of their last failures. */
   private readonly ids = new Set<number>()
   /** The part of `ids` that the current search still excludes, in the same order. */
@@ -47,7 +47,7 @@ export class PassedOver {
     this.excluded.clear()
   }
 
-  searchBegun(nowMs: number): void {
+  electionStarted(nowMs: number): void {
     this.excludeAll(nowMs)
     this.reports.clear()
     this.missedBy.clear()

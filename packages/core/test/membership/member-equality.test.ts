@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { hasSameQuorumAddresses, isSameMembership } from '../../src/membership/member-equality.ts'
 import { type Membership, parseMembershipText } from '../../src/membership/membership.ts'
-import { hasSameQuorumAddresses, isSameMembership } from '../../src/membership/same-member.ts'
 import { type Member, parseServerLine } from '../../src/membership/server-line.ts'
 
 const TWO = 'server.1=a:1:2;127.0.0.1:2181\nserver.2=b:1:2\n'

@@ -1,7 +1,7 @@
 // Equality of members and of memberships.
 
 import { bracketedHost, isAnyAddress } from './ip-literal.ts'
-import type { Hierarchy, Membership } from './membership.ts'
+import type { Membership, QuorumHierarchy } from './membership.ts'
 import type { ClientAddress, Member, MemberAddress } from './server-line.ts'
 
 /**
@@ -37,7 +37,7 @@ function isSameClient(one: ClientAddress | null, other: ClientAddress | null): b
   return one.port === other.port && hostKey(one.host) === hostKey(other.host)
 }
 
-function isSameHierarchy(one: Hierarchy | null, other: Hierarchy | null): boolean {
+function isSameHierarchy(one: QuorumHierarchy | null, other: QuorumHierarchy | null): boolean {
   if (one === null || other === null) return one === other
   return (
     isSameMap(one.weights, other.weights, (weight, otherWeight) => weight === otherWeight) &&

@@ -10,12 +10,12 @@ const LONGEST_OUTSIDE_PAUSE_MS = 30_000
 const FIRST_CONTRADICTED_PAUSE_MS = 25
 const LONGEST_CONTRADICTED_PAUSE_MS = 2000
 
-export interface PauseSettings {
+export interface ElectionBackoffSettings {
   readonly tickTimeMs: number
   readonly quorum: Readonly<Record<'leaderSilenceLimitMs' | 'leaderConnectDelayMs' | 'observerElectionDelayMs', number>>
 }
 
-export interface PauseRandom {
+export interface BackoffRandom {
   below(limit: number): number
 }
 
@@ -26,7 +26,7 @@ export interface PauseRandom {
  *
  * The same failure counts decide which election winners the member skips, and how long it waits for a winner.
  */
-export class SearchPause {
+export class ElectionBackoff {
   /** The epoch of the quorum that has refused this server's data, or null. */
   outsideOf: number | null = null
   /** The factor for a winner's wait before it resigns for a server that is ahead. It doubles each time, until this server serves. */
@@ -35,8 +35,8 @@ export class SearchPause {
   /** The last role that was refused, as a count of `failedJoins`. */
   private outsideJoin = 0
   private contradictedMs = 0
-  private readonly config: PauseSettings
-  private readonly random: PauseRandom
+  private readonly config: ElectionBackoffSettings
+  private readonly random: BackoffRandom
   /** The number of consecutive roles that have not served clients, including the current one. */
   private failedJoins = 0
   /** For each leader, the failed attempts to join it since this server last served. */
@@ -44,7 +44,7 @@ export class SearchPause {
   /** For each leader, this server included, how often a quorum has abandoned it since this server last served. */
   private readonly givenUp = new Map<number, number>()
 
-  constructor(config: PauseSettings, random: PauseRandom) {
+  constructor(config: ElectionBackoffSettings, random: BackoffRandom) {
     this.config = config
     this.random = random
   }
@@ -88,7 +88,7 @@ export class SearchPause {
     this.aheadBackoff *= 2
   }
 
-  leaderGivenUp(leaderId: number): void {
+  leaderAbandoned(leaderId: number): void {
     this.givenUp.set(leaderId, (this.givenUp.get(leaderId) ?? 0) + 1)
   }
 

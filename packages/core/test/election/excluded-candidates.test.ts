@@ -5,7 +5,7 @@ import { majorityOf, makeElection, notify, type Subject } from './recording-effe
 /** Server 1 of three begins a search in which it passes over server 3. */
 function withoutThree(): Subject {
   const subject = makeElection(1, majorityOf(3), { maxIntervalMs: 1000 })
-  subject.election.passOver(3)
+  subject.election.excludeCandidate(3)
   subject.election.lookForLeader(0, 0, 0)
   subject.election.notification(3, notify(3), 0)
   return subject
@@ -25,7 +25,7 @@ test('a server that passes over a voter elects the best remaining candidate', ()
 test('a later round of a passed-over voter does not take a server away from its quorum', () => {
   const subject = makeElection(1, majorityOf(5))
   const { election, effects } = subject
-  election.passOver(5)
+  election.excludeCandidate(5)
   election.lookForLeader(0, 0, 0)
   for (const id of [2, 3]) election.notification(id, notify(3), 0)
   election.notification(5, notify(5, { electionEpoch: 2 }), 10)
@@ -48,7 +48,7 @@ test.each([
 ])('if a quorum needs a passed-over voter, the one that failed last stays excluded: $failures', ({ failures, leader }) => {
   const subject = makeElection(1, majorityOf(4), { maxIntervalMs: 1000 })
   const { election, effects } = subject
-  for (const id of failures) election.passOver(id)
+  for (const id of failures) election.excludeCandidate(id)
   election.lookForLeader(0, 0, 0)
   for (const id of [2, 3, 4]) election.notification(id, notify(id), 0)
   runUntil(subject, 400)
@@ -74,7 +74,7 @@ test('a server follows a passed-over voter if the other servers keep it as their
 test.each([0, 130, 900, 2500])('a pass-over ends after three seconds, also if a new vote at %i ms shifts the timer', (atMs) => {
   const subject = makeElection(1, majorityOf(5))
   const { election, effects } = subject
-  election.passOver(5)
+  election.excludeCandidate(5)
   election.lookForLeader(0, 0, 0)
   for (const id of [5, 3]) election.notification(id, notify(id), 0)
   election.notification(2, notify(2), 0)

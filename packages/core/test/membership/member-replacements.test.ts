@@ -1,9 +1,14 @@
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { markRestored } from '../../src/database/stored-restore-mark.ts'
+import {
+  MemberReplacements,
+  mayPredateReplacement,
+  parseReplacement,
+  replacedDiskRejection,
+} from '../../src/membership/member-replacements.ts'
 import { parseMembershipText } from '../../src/membership/membership.ts'
 import { makeQuorumVerifier } from '../../src/membership/quorum-verifier.ts'
-import { mayPrecedeSuccessor, parseReplacement, Replacements, whyFormerDisk } from '../../src/membership/replacements.ts'
 import { Workbench } from '../txn/workbench.ts'
 
 const VERSION = 0x200000007
@@ -14,7 +19,7 @@ function listWith(third: string, version = VERSION) {
 }
 
 const at = (...hosts: string[]) => hosts.map((host) => ({ host, port: 3888 }))
-const replaced = (zxid: number) => new Replacements(() => ({ formerAddresses: ['zk3:3888'], zxid }))
+const replaced = (zxid: number) => new MemberReplacements(() => ({ formerAddresses: ['zk3:3888'], zxid }))
 
 test('the old machine is refused, and the reason names both addresses', () => {
   expect(replaced(0).whyFormerMachine(3, at('zk3'), at('zk5'), listWith('zk5:2888:3888'))).toMatch(
@@ -49,12 +54,12 @@ test.each([
   [0, false, false],
   [VERSION - 1, true, false],
 ])('a disk at zxid %i (from elsewhere: %s) is a former one: %s', (zxid, isFromElsewhere, isFormer) => {
-  expect(whyFormerDisk(3, { zxid, isFromElsewhere }, VERSION) !== null).toBe(isFormer)
+  expect(replacedDiskRejection(3, { zxid, isFromElsewhere }, VERSION) !== null).toBe(isFormer)
 })
 
 test('a successor ignores a list with another address for it, until its own has a version', () => {
   const [old, present, own] = [listWith('zk3:2888:3888'), listWith('zk5:2888:3888'), listWith('zk5:2888:3888', 0)]
-  const ignores = (list: typeof old, offered: typeof old) => mayPrecedeSuccessor(3, list.membership, offered.membership)
+  const ignores = (list: typeof old, offered: typeof old) => mayPredateReplacement(3, list.membership, offered.membership)
   expect([ignores(own, old), ignores(own, present), ignores(present, old)]).toEqual([true, false, false])
 })
 
@@ -70,7 +75,7 @@ test('the record in a backup holds in its own ensemble, but not in a new one', (
     const bench = new Workbench({}, { isAclSkipped: true })
     bench.apply(bench.create('/zookeeper/replaced-3', JSON.stringify({ formerAddresses: [], zxid: VERSION })))
     markRestored(bench.database, { zxid: VERSION + 1, backupZxid, endsSessions: false, skipsEpochs: false })
-    return Replacements.inTree(() => bench.database).diskZxidOf(3, listWith('zk5:2888:3888'), VERSION + 1)
+    return MemberReplacements.inTree(() => bench.database).diskZxidOf(3, listWith('zk5:2888:3888'), VERSION + 1)
   })
   expect(zxids).toEqual([VERSION, 0])
 })

@@ -18,9 +18,9 @@ import type { Database } from '../database/database.ts'
 import { restoreMarkOf } from '../database/stored-restore-mark.ts'
 import { MZXID } from '../nodes/node-fields.ts'
 import { REPLACED_PREFIX } from '../tree/reserved-paths.ts'
+import { hasSameQuorumAddresses } from './member-equality.ts'
 import type { Membership } from './membership.ts'
 import type { QuorumVerifier } from './quorum-verifier.ts'
-import { hasSameQuorumAddresses } from './same-member.ts'
 
 /** The content of the node, as JSON. */
 export interface Replacement {
@@ -47,15 +47,15 @@ export function parseReplacement(data: Uint8Array | null): Replacement {
   }
 }
 
-export class Replacements {
+export class MemberReplacements {
   private readonly replacementOf: (serverId: number) => Replacement
 
   constructor(replacementOf: (serverId: number) => Replacement) {
     this.replacementOf = replacementOf
   }
 
-  static inTree(databaseOf: () => Database): Replacements {
-    return new Replacements((serverId) => {
+  static inTree(databaseOf: () => Database): MemberReplacements {
+    return new MemberReplacements((serverId) => {
       const database = databaseOf()
       const { tree } = database
       const node = tree.findPath(replacementPath(serverId))
@@ -98,7 +98,7 @@ export class Replacements {
  * Rule replaced-disk-stays-out. Why a learner must not follow, or null. A disk that is new or from elsewhere claims no history, and has
  * its own rules.
  */
-export function whyFormerDisk(
+export function replacedDiskRejection(
   serverId: number,
   disk: { readonly zxid: number; readonly isFromElsewhere: boolean },
   diskZxid: number,
@@ -111,7 +111,7 @@ export function whyFormerDisk(
  * Whether a successor must ignore a list that a voter offers, because it may be from before the replacement. The successor's own list
  * has no version yet. With the offered one it would take the old machine's address, and be refused in its place.
  */
-export function mayPrecedeSuccessor(serverId: number, local: Membership, offered: Membership): boolean {
+export function mayPredateReplacement(serverId: number, local: Membership, offered: Membership): boolean {
   const [localLine, offeredLine] = [local.members.get(serverId), offered.members.get(serverId)]
   return (
     local.version === 0 && localLine !== undefined && offeredLine !== undefined && !hasSameQuorumAddresses(localLine, offeredLine)

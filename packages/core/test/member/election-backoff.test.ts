@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { SearchPause } from '../../src/member/search-pause.ts'
+import { ElectionBackoff } from '../../src/member/election-backoff.ts'
 
-function makePause(): SearchPause {
+function makePause(): ElectionBackoff {
   const quorum = { leaderSilenceLimitMs: 900, leaderConnectDelayMs: 100, observerElectionDelayMs: 0 }
-  return new SearchPause({ tickTimeMs: 2000, quorum }, { below: () => 0 })
+  return new ElectionBackoff({ tickTimeMs: 2000, quorum }, { below: () => 0 })
 }
 
 test('a winner has failed after two failed joins, unless histories conflict', () => {
@@ -18,7 +18,7 @@ test('a winner has failed after two failed joins, unless histories conflict', ()
 
 test('the wait for an abandoned winner doubles until this server serves', () => {
   const pause = makePause()
-  pause.leaderGivenUp(3)
+  pause.leaderAbandoned(3)
   expect([pause.joinLimitMs(2), pause.joinLimitMs(3)]).toEqual([1800, 3600])
   pause.served()
   expect(pause.joinLimitMs(3)).toBe(1800)

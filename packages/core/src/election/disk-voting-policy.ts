@@ -1,13 +1,13 @@
 import { epochStart } from '@tskeeper/protocol/basics'
 import { type DiskClaim, PeerState } from '@tskeeper/protocol/server'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
-import { claimOf, isBorrowed, knowsOfLostData, VotedZxid } from './disk-status.ts'
-import { meetsClaim } from './disk-verdict.ts'
+import { diskClaimOf, hasUnknownAcks, knowsOfLostData, VoteZxidSentinel } from './disk-status.ts'
+import { coversDiskClaim } from './disk-verdict.ts'
 import type { ElectionParticipation } from './election-effects.ts'
-import { beats, type CastVote, type Vote } from './vote.ts'
+import { type CastVote, isBetterVote, type Vote } from './vote.ts'
 
 /** Whether the vote has neither a transaction nor an epoch, as on a server with a new disk. */
-export function isOfNewDisk({ zxid, peerEpoch }: Vote): boolean {
+export function isNewDiskVote({ zxid, peerEpoch }: Vote): boolean {
   return zxid <= 0 && peerEpoch <= 0
 }
 
@@ -16,7 +16,7 @@ export function isOfNewDisk({ zxid, peerEpoch }: Vote): boolean {
  * with its last transaction. So every server that has adopted that epoch is as good as such a leader.
  */
 function isAhead(best: Vote, vote: Vote): boolean {
-  return best.zxid === epochStart(best.peerEpoch) ? best.peerEpoch > vote.peerEpoch : beats(best, vote, () => 1)
+  return best.zxid === epochStart(best.peerEpoch) ? best.peerEpoch > vote.peerEpoch : isBetterVote(best, vote, () => 1)
 }
 
 /**
@@ -30,7 +30,7 @@ function isAhead(best: Vote, vote: Vote): boolean {
  * An incomplete disk votes in the same way, but knows what it has lost. A candidate that has all of that needs no other voter, and
  * for one that lacks it, even all voters are not enough.
  */
-export class DiskPolicy {
+export class DiskVotingPolicy {
   /**
    * Rule copied-disk-is-new. This server may have accepted a later epoch with its own disk. So it must not complete the quorum of a
    * leader that has begun without it: that leader collects no more promises, and may have been replaced.
@@ -56,12 +56,12 @@ export class DiskPolicy {
   ) {
     this.serverId = options.serverId
     this.hasOracle = options.hasOracle
-    this.claim = claimOf(disk)
-    this.isCopy = isBorrowed(disk) && !isApproved
-    this.isNew = isOfNewDisk(selfVote) && [0, VotedZxid.incomplete].includes(selfVote.zxid) && !isApproved
+    this.claim = diskClaimOf(disk)
+    this.isCopy = hasUnknownAcks(disk) && !isApproved
+    this.isNew = isNewDiskVote(selfVote) && [0, VoteZxidSentinel.incomplete].includes(selfVote.zxid) && !isApproved
     // The last leader may have the only copy of the data. Servers with new disks must not start an empty history while that
     // leader is silent or passed over.
-    this.isEnsembleOld = knowsOfLostData(disk) || !isOfNewDisk(last)
+    this.isEnsembleOld = knowsOfLostData(disk) || !isNewDiskVote(last)
   }
 
   /** The new disk counts from now on: an operator has approved it, or a leader has synchronised it. */
@@ -79,7 +79,7 @@ export class DiskPolicy {
    */
   mayHavePromisedAfter(leader: Vote, isListedByLeader: () => boolean): boolean {
     // A leader that does not list this server yet gets no quorum from it.
-    return this.isNew && !isOfNewDisk(leader) && isListedByLeader()
+    return this.isNew && !isNewDiskVote(leader) && isListedByLeader()
   }
 
   /** Whether the vote makes this server withdraw its proposal. A new round must then make all voters speak again. */
@@ -91,7 +91,8 @@ export class DiskPolicy {
 
   /** Returns true if the vote may let this server support a candidate that it had to refuse before. */
   heard(from: number, vote: CastVote, verifier: QuorumVerifier): boolean {
-    const isRelevant = this.isNew && from !== this.serverId && verifier.voters.has(from) && vote.zxid !== VotedZxid.abstains
+    const isRelevant =
+      this.isNew && from !== this.serverId && verifier.voters.has(from) && vote.zxid !== VoteZxidSentinel.abstains
     if (isRelevant) this.record(from, vote, verifier)
     return isRelevant
   }
@@ -100,15 +101,15 @@ export class DiskPolicy {
   private record(from: number, vote: CastVote, verifier: QuorumVerifier): void {
     if (vote.state === PeerState.following && vote.leader === this.forgottenId) return
     this.heardIds.add(from)
-    if (vote.zxid === VotedZxid.incomplete) this.isEnsembleOld = true
-    if (isOfNewDisk(vote) || verifier.weightOf(vote.leader) === 0) return
+    if (vote.zxid === VoteZxidSentinel.incomplete) this.isEnsembleOld = true
+    if (isNewDiskVote(vote) || verifier.weightOf(vote.leader) === 0) return
     if (vote.leader === this.serverId) {
       // The vote is from before this server lost its disk.
       this.isEnsembleOld = true
       return
     }
     this.withHistory.add(vote.leader)
-    if (this.best === null || beats(vote, this.best, () => 1)) this.best = vote
+    if (this.best === null || isBetterVote(vote, this.best, () => 1)) this.best = vote
   }
 
   /**
@@ -116,7 +117,7 @@ export class DiskPolicy {
    * wait forever for the history that is gone. So it forgets what it has heard, as a restart would, and returns true.
    */
   private forgetsBest(from: number, vote: CastVote): boolean {
-    if (!this.isNew || vote.zxid === VotedZxid.abstains) return false
+    if (!this.isNew || vote.zxid === VoteZxidSentinel.abstains) return false
     if (vote.state !== PeerState.looking || this.best?.leader !== from) return false
     if (!isAhead(this.best, { ...vote, leader: from })) return false
     this.forgottenId = from
@@ -130,12 +131,12 @@ export class DiskPolicy {
   /** Whether a vote for this candidate counts. */
   maySupport(vote: Vote, verifier: QuorumVerifier): boolean {
     if (!this.isNew) return true
-    if (this.best === null && isOfNewDisk(vote)) return !this.isEnsembleOld
+    if (this.best === null && isNewDiskVote(vote)) return !this.isEnsembleOld
     const { best, claim } = this
     // Rule new-disk-supports-best. A former voter cannot win, so its id must not rule out a candidate with the same history.
     if (best !== null && isAhead(verifier.voters.has(best.leader) ? best : { ...best, leader: vote.leader }, vote)) return false
     // Rule claim-is-met.
-    const isMet = claim === null || meetsClaim(vote.peerEpoch, vote.zxid, claim)
+    const isMet = claim === null || coversDiskClaim(vote.peerEpoch, vote.zxid, claim)
     // Rule new-disk-waits.
     if (isMet && (claim?.isExact === true || this.missing(verifier).length === 0)) return true
     // This server may have led alone, so its partner need not have its writes.
@@ -155,6 +156,6 @@ export class DiskPolicy {
     if (this.best === null) return this.isEnsembleOld ? this.missing(verifier) : null
     if (!this.maySupport(this.best, verifier)) return this.missing(verifier)
     // The best candidate may have failed since its vote, and still rules out all others.
-    return proposal !== null && isOfNewDisk(proposal) ? [this.best.leader] : null
+    return proposal !== null && isNewDiskVote(proposal) ? [this.best.leader] : null
   }
 }

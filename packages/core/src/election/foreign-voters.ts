@@ -1,4 +1,4 @@
-import { isOfNewDisk } from './disk-policy.ts'
+import { isNewDiskVote } from './disk-voting-policy.ts'
 import type { Vote } from './vote.ts'
 
 interface Claim {
@@ -13,7 +13,7 @@ interface Claim {
  * A later epoch is legitimate if the leader has lost its quorum and this server has not noticed yet. A voter therefore counts as
  * an outsider only if the leader kept leading for `proofMs` after the vote.
  */
-export class Outsiders {
+export class ForeignVoters {
   private readonly proofMs: number
   private claims = new Map<number, Claim>()
   private readonly proven = new Map<number, Vote>()
@@ -27,7 +27,7 @@ export class Outsiders {
     // The voter has another disk now, with which it may rightly reach the foreign epoch.
     if (!this.has(vote)) this.proven.delete(vote.leader)
     if (epoch === null) return
-    if (vote.peerEpoch <= epoch || isOfNewDisk(vote)) this.claims.delete(vote.leader)
+    if (vote.peerEpoch <= epoch || isNewDiskVote(vote)) this.claims.delete(vote.leader)
     else if (this.claims.get(vote.leader)?.vote.peerEpoch !== vote.peerEpoch)
       this.claims.set(vote.leader, { vote, sinceMs: nowMs })
   }

@@ -1,7 +1,7 @@
 import type { Vote } from './vote.ts'
 
 /** What this server has heard from the other voters, both in the present search for a leader and since its start. */
-export class HeardVoters {
+export class VoterContactTracker {
   /** The state of the voters' own disks, which they send when they propose themselves. */
   readonly selfVotes: Map<number, Vote> = new Map()
   /** Voters whose last own vote showed a new disk. It is kept until this server serves, because a search can miss that vote. */
@@ -12,7 +12,7 @@ export class HeardVoters {
   private readonly heard = new Set<number>()
   private readonly retried = new Set<number>()
 
-  searchBegun(): void {
+  electionStarted(): void {
     this.selfVotes.clear()
     this.absent.clear()
     this.heard.clear()

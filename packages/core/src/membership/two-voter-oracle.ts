@@ -12,7 +12,7 @@ import type { QuorumVerifier } from './quorum-verifier.ts'
  * configuration. A proposed configuration must either not need the partner or have the same two voters, because an absent voter
  * must not count towards a larger quorum.
  */
-export function partnerOf(serverId: number, verifiers: readonly QuorumVerifier[]): number | null {
+export function otherVoterOf(serverId: number, verifiers: readonly QuorumVerifier[]): number | null {
   const [committed] = verifiers
   if (committed === undefined || !isPairWith(committed, serverId)) return null
   const partner = [...committed.voters].find((id) => id !== serverId) ?? null
