@@ -156,7 +156,7 @@ inline maySupport(s) {
   fi
 }
 
-// Leader.promised and PromisedDisks.isCovered, for the winner `one`. Sets `counts` if it may begin its epoch.
+// Leader.promised and EpochAckDiskTracker.isCovered, for the winner `one`. Sets `counts` if it may begin its epoch.
 inline collectPromises() {
   for (i : 0 .. N - 1) {
     if
@@ -341,13 +341,13 @@ byte losses;
 
 // A winner's votes show its epoch only when that is established.
 #define SHOWN(s) (phase[s] == NEW_LEADER -> stoodWith[s] : RANK(s))
-// PromisedDisks.coversWithout.
+// EpochAckDiskTracker.coversWithout.
 #ifdef WITHOUT_PROMISES_COVER_QUORUMS
 #define IS_COVERED(l) IS_QUORUM(acks[l])
 #else
 #define IS_COVERED(l) (IS_QUORUM(acks[l]) && (acks[l] == ALL || !IS_QUORUM((ALL & ~acks[l]) | doubtful[l])))
 #endif
-// DiskFence.repliedSince and ReachableVoters.haveOthersReplied.
+// ReplacedDiskFence.repliedSince and ReachableVoters.haveOthersReplied.
 #if defined(WITHOUT_ANSWERS_ARE_FRESH)
 #define IS_UNOPPOSED(s, l) ((noted[l] | ONLY(l) | ONLY(s)) == ALL)
 #elif defined(WITHOUT_EVERY_VOTER_ANSWERS)
@@ -361,7 +361,7 @@ byte losses;
 #else
 #define MAY_ANSWER(s, d, l) (RANK(s) > 0 || HAS(admitted[l], s) || !IS_QUORUM(ALL & ~(ONLY(s) | ONLY(d))))
 #endif
-// DiskFence. With an even number of voters the code may waive the rule, so the model always does.
+// ReplacedDiskFence. With an even number of voters the code may waive the rule, so the model always does.
 #if defined(WITHOUT_COMMIT_BEFORE_SYNC) || N % 2 == 0
 #define IS_ADMITTED(s, l) true
 #elif defined(WITHOUT_WAIVER_NEEDS_EVIDENCE)
@@ -438,7 +438,7 @@ inline follow() {
   leaderOf[other] = (counts -> one : NOBODY)
 }
 
-// DiskFence.answered.
+// ReplacedDiskFence.answered.
 inline noteAnswer() {
 #if defined(WITHOUT_ANSWERS_ARE_FRESH)
   noted[one] = noted[one] | ONLY(other);

@@ -36,7 +36,7 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
   'core/src/zab': {
     'committed-window': [VIEWS, SIZES, TYPES],
     'leader-transfer': [PEERS, TYPES, VIEWS],
-    'joined-servers': ['a resumption on a server outside the configuration'],
+    'server-join-times': ['a resumption on a server outside the configuration'],
     'retained-connections': [SETTINGS, safety('a session that moves or expires during a change of leader')],
     leader: [PEERS, INPUT, LATE, VIEWS, 'the last epoch'],
     learner: [PEERS, INPUT, LATE, 'the last epoch'],
@@ -48,7 +48,7 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     'packet-data': [PEERS, TYPES],
     'reachable-voters': ['handovers and reconfigurations of a leader that is alone'],
     'unanswered-requests': [safety('writes of a session that has moved away and back')],
-    'window-memory': [SIZES],
+    'committed-window-memory': [SIZES],
     'zxid-queue': [TYPES],
   },
   'server/src/roles': {

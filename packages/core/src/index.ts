@@ -144,37 +144,43 @@ export { countMultiOps, estimateMultiOps, firstEphemeralOpIndex, requestedOpsOf,
 export { Preparer } from './txn/preparer.ts'
 export { DeferredEvents } from './watch/deferred-events.ts'
 export { WATCH_PERSISTENT, WATCH_RECURSIVE, WATCH_STANDARD, type Watcher } from './watch/watcher.ts'
-export { ArchiveLag, judgeLeader, judgeSnapshot, type LeaderVerdict, originOf, type TreeOrigin } from './zab/archive.ts'
+export {
+  ArchiveLag,
+  type ArchiveLeaderVerdict,
+  judgeLeaderForArchive,
+  judgeSnapshotForArchive,
+  type TreeOrigin,
+  treeOriginOf,
+} from './zab/archive.ts'
 export { Broadcast } from './zab/broadcast.ts'
 export { COMMITTED_ENTRIES_MIN, CommittedWindow } from './zab/committed-window.ts'
 export { ConfirmationRounds } from './zab/confirmation-rounds.ts'
-export { DiskFence, EMPTY_DISK_WAIT_MS } from './zab/disk-fence.ts'
+export { EpochAckDiskTracker } from './zab/epoch-ack-disk-tracker.ts'
 export { FastHeartbeats } from './zab/fast-heartbeats.ts'
 export {
   fingerprintOf,
   hasRefusedTruncation,
-  type Joining,
+  type JoinContext,
   type LearnerHistory,
   type LocalFingerprint,
   type LocalHistoryView,
-  lastHeldUpTo,
-  mayDifferInRoot,
+  lastHeldZxidUpTo,
+  mayDifferInRootAcl,
 } from './zab/history-comparison.ts'
-export { JoinedServers } from './zab/joined-servers.ts'
 export { Leader } from './zab/leader.ts'
 export type { LeaderConfigs, LeaderEffects } from './zab/leader-effects.ts'
 export { FAST_HEARTBEAT_INTERVAL_MS, LeaderLiveness } from './zab/leader-liveness.ts'
 export { LeaderTransfer } from './zab/leader-transfer.ts'
 export { Learner } from './zab/learner.ts'
-export type { ConfigEffects, LearnerEffects, Revalidation } from './zab/learner-effects.ts'
+export type { ConfigEffects, LearnerEffects, SessionRevalidation } from './zab/learner-effects.ts'
 export { LearnerSync, type SyncKind, type SyncSink } from './zab/learner-sync.ts'
 export { ObserverMaster, type ObserverMasterEffects } from './zab/observer-master.ts'
 export { processReconfig, type ReconfigOutcome } from './zab/process-reconfig.ts'
-export { PromisedDisks } from './zab/promised-disks.ts'
 export { ReachableVoters } from './zab/reachable-voters.ts'
+export { EMPTY_DISK_WAIT_MS, ReplacedDiskFence } from './zab/replaced-disk-fence.ts'
 export {
   epochToSkip,
-  isFromLostRange,
+  isZxidLostByRestore,
   planRestore,
   type RestoreRequest,
   SKIPPED_EPOCHS,
@@ -184,9 +190,10 @@ export {
   type ConnectionEffects,
   FAILOVER_CLOSE_REASONS,
   type FailoverCloseReason,
-  hasMoved,
-  LEADERLESS_MS,
+  hasSessionMoved,
+  LEADERLESS_TIMEOUT_MS,
   type LeaderTerm,
   RetainedConnections,
 } from './zab/retained-connections.ts'
+export { ServerJoinTimes } from './zab/server-join-times.ts'
 export { type UnansweredRequest, UnansweredRequests } from './zab/unanswered-requests.ts'

@@ -191,7 +191,7 @@ test.each(SEEDS.slice(0, 2).flatMap((seed) => Object.entries(LEADER_ENDS).map(([
 )
 
 test('planted bug: a winner is silent while it stores its epochs', async () => {
-  onTestFinished(insteadOf(FastHeartbeats, 'diskWorks', () => () => {}))
+  onTestFinished(insteadOf(FastHeartbeats, 'diskWorkStarted', () => () => {}))
   expect((await run({ ...SLOWEST, failure: 'links break' })).electionCount).toBeGreaterThan(1)
 })
 

@@ -21,7 +21,7 @@ import {
   withTrust,
 } from '../election/disk-status.ts'
 import { SLOW_SYNC_MS } from '../zab/leader-transfer.ts'
-import { noEffects } from '../zab/no-effects.ts'
+import { noEffects } from '../zab/no-op-effects.ts'
 import type { ReconfigOutcome } from '../zab/process-reconfig.ts'
 import { type BackoffRandom, ElectionBackoff, type ElectionBackoffSettings } from './election-backoff.ts'
 import { EpochSkip } from './epoch-skip.ts'
@@ -167,7 +167,7 @@ export class MemberLifecycle {
     this.effects.scheduleElection(delayMs)
   }
 
-  /** A new disk may need this voter's answer (`disk-fence.ts`), so it ends the backoff. Two new disks would wake each other forever. */
+  /** A new disk may need this voter's answer (`replaced-disk-fence.ts`), so it ends the backoff. Two new disks would wake each other forever. */
   voterIsLooking(serverId: number): void {
     if (this.state.name !== 'pausing' || this.state.isDiskBackoff !== true || this.vote.currentEpoch <= 0) return
     if (this.info.election.machine.likelyNewDiskIds.includes(serverId)) this.scheduleElection(NEW_DISK_DELAY_MS)

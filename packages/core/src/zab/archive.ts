@@ -13,13 +13,13 @@ import { CTIME, CZXID, FIRST_CHILD, NEXT_SIBLING } from '../nodes/node-fields.ts
  * - `wait`: the leader does not serve yet;
  * - `refuse`: the leader has another history.
  */
-export type LeaderVerdict = 'follow' | 'compare' | 'wait' | 'refuse'
+export type ArchiveLeaderVerdict = 'follow' | 'compare' | 'wait' | 'refuse'
 
 /** `leadersId` is the history id in LEADERINFO: see `Extension`. */
-export function judgeLeader(
+export function judgeLeaderForArchive(
   local: { readonly id: number; readonly lastZxid: number },
   leadersId: number | undefined,
-): LeaderVerdict {
+): ArchiveLeaderVerdict {
   if (leadersId === 0) return 'wait'
   if (local.lastZxid <= 0) return 'follow'
   if (leadersId === undefined || local.id === 0) return 'compare'
@@ -34,7 +34,7 @@ export interface TreeOrigin {
   readonly rootChildren: ReadonlySet<string>
 }
 
-export function originOf({ tree, lastZxid, restoredAt }: Database): TreeOrigin {
+export function treeOriginOf({ tree, lastZxid, restoredAt }: Database): TreeOrigin {
   const { nodes } = tree
   const rootChildren = new Set<string>()
   for (let node = nodes.getInt(tree.root, FIRST_CHILD); node !== 0; node = nodes.getInt(node, NEXT_SIBLING))
@@ -43,7 +43,11 @@ export function originOf({ tree, lastZxid, restoredAt }: Database): TreeOrigin {
 }
 
 /** Judges a leader's snapshot. A restore counts only with equal history ids, because a new ensemble may have got the same backup. */
-export function judgeSnapshot(local: TreeOrigin, next: TreeOrigin, verdict: LeaderVerdict): 'continued' | 'restored' | 'foreign' {
+export function judgeSnapshotForArchive(
+  local: TreeOrigin,
+  next: TreeOrigin,
+  verdict: ArchiveLeaderVerdict,
+): 'continued' | 'restored' | 'foreign' {
   if (local.lastZxid <= 0) return 'continued'
   if (verdict === 'follow' && next.restoredAt > local.lastZxid) return 'restored'
   if (next.lastZxid < local.lastZxid || next.restoredAt !== local.restoredAt) return 'foreign'

@@ -164,7 +164,7 @@ export class Broadcast<Link extends object> {
   }
 
   /** Counts everything on this server's disk as acknowledged by the absent server `sid`, too. */
-  standInFor(sid: number): void {
+  acknowledgeForAbsent(sid: number): void {
     this.acknowledge(sid, this.tracker.ackedBy(this.sid))
   }
 

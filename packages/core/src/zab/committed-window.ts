@@ -1,5 +1,5 @@
 import { assert, isSuccessor } from '@tskeeper/protocol/basics'
-import { WindowMemory, type WindowSlab } from './window-memory.ts'
+import { WindowMemory, type WindowSlab } from './committed-window-memory.ts'
 
 const CAPACITY_MIN = 1024
 

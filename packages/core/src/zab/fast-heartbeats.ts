@@ -47,7 +47,7 @@ export interface FastHeartbeatSettings {
 /** What the signs of life ask of their shell. */
 export interface FastHeartbeatEffects<Link> {
   /** From the learner's first packet. `isAnnounced` is false if that had no extension, as with Apache's servers. */
-  abilitiesOf(link: Link): { readonly isAnnounced: boolean; readonly hasLeases: boolean }
+  capabilitiesOf(link: Link): { readonly isAnnounced: boolean; readonly hasLeases: boolean }
   /** `intervalPassed` must follow after this time, unless `cancelTimer` comes first. */
   startTimer(delayMs: number): void
   cancelTimer(): void
@@ -89,7 +89,7 @@ export class FastHeartbeats<Link extends object> {
   }
 
   /** The winner has begun a write or a sync of its epoch. */
-  diskWorks(): void {
+  diskWorkStarted(): void {
     if (this.stage !== 'listening' || this.settings.leaderSilenceLimitMs === 0) return
     if (this.diskIntervalsLeft === 0) this.effects.startTimer(FAST_HEARTBEAT_INTERVAL_MS)
     this.diskIntervalsLeft = DISK_TIMEOUT_MS / FAST_HEARTBEAT_INTERVAL_MS
@@ -100,7 +100,7 @@ export class FastHeartbeats<Link extends object> {
     const { effects } = this
     if (--this.diskIntervalsLeft > 0) effects.startTimer(FAST_HEARTBEAT_INTERVAL_MS)
     for (const link of this.leader.awaitingDisk)
-      if (effects.abilitiesOf(link).hasLeases) effects.sendFastHeartbeat(link, true, false)
+      if (effects.capabilitiesOf(link).hasLeases) effects.sendFastHeartbeat(link, true, false)
   }
 
   intervalPassed(): void {
@@ -135,7 +135,8 @@ export class FastHeartbeats<Link extends object> {
 
   heard(link: Link): void {
     const sid = this.leader.sidOf(link)
-    if (sid !== null) this.heardIn.set(sid, this.effects.abilitiesOf(link).isAnnounced ? this.interval : Number.POSITIVE_INFINITY)
+    if (sid !== null)
+      this.heardIn.set(sid, this.effects.capabilitiesOf(link).isAnnounced ? this.interval : Number.POSITIVE_INFINITY)
   }
 
   acknowledged(link: Link, zxid: number): void {
@@ -162,7 +163,7 @@ export class FastHeartbeats<Link extends object> {
     const { leader, effects } = this
     const links = [...leader.forwarding, ...leader.observing]
     const isFailoverAllowed = links.every(
-      (link) => effects.abilitiesOf(link).hasLeases || this.isNeededForFailover(leader.sidOf(link)),
+      (link) => effects.capabilitiesOf(link).hasLeases || this.isNeededForFailover(leader.sidOf(link)),
     )
     const silent = this.silentVoters(NO_QUORUM_MS)
     const hasQuorum = leader.committed.containsQuorum(new Set([...leader.committed.voters].filter((sid) => !silent.has(sid))))
@@ -185,7 +186,7 @@ export class FastHeartbeats<Link extends object> {
    * old leader.
    */
   private maySendHeartbeat(link: Link): boolean {
-    const { hasLeases, isAnnounced } = this.effects.abilitiesOf(link)
+    const { hasLeases, isAnnounced } = this.effects.capabilitiesOf(link)
     if (hasLeases || this.signedLinks.has(link)) return true
     const { voters, observers } = this.leader.committed
     return (

@@ -30,7 +30,7 @@ export type LocalFingerprint = number | 'absent' | 'unknown'
  * The last transaction up to `zxid` that a server must have had, given some that it has held; 0 if none is known. An epoch has no
  * gaps, so a later transaction of the same epoch proves `zxid` itself.
  */
-export function lastHeldUpTo(zxid: number, heldZxids: readonly number[]): number {
+export function lastHeldZxidUpTo(zxid: number, heldZxids: readonly number[]): number {
   if (!isEpochStart(zxid) && heldZxids.some((held) => held >= zxid && epochOf(held) === epochOf(zxid))) return zxid
   return Math.max(0, ...heldZxids.filter((held) => held < zxid && !isEpochStart(held)))
 }
@@ -57,7 +57,7 @@ export interface LearnerHistory {
 }
 
 /** A leader, and the epoch of a learner's history when it joins that leader. */
-export interface Joining {
+export interface JoinContext {
   readonly leaderId: number
   readonly currentEpoch: number
 }
@@ -66,12 +66,12 @@ export interface Joining {
  * A learner that has `refused` a truncation asks for a snapshot instead, and keeps its files until then.
  * That hides whether it is ahead, which is safe only towards the leader that has already decided against the end of this history.
  */
-export function hasRefusedTruncation(now: Joining, refused: Joining | null): boolean {
+export function hasRefusedTruncation(now: JoinContext, refused: JoinContext | null): boolean {
   return refused?.leaderId === now.leaderId && refused.currentEpoch === now.currentEpoch
 }
 
 /** Whether transactions alone may leave a learner with another root than that of this server, whose history ends at `lastZxid`. */
-export function mayDifferInRoot(learner: LearnerHistory, localRoot: FirstRoot | undefined, lastZxid: number): boolean {
+export function mayDifferInRootAcl(learner: LearnerHistory, localRoot: FirstRoot | undefined, lastZxid: number): boolean {
   if (localRoot === undefined) return false
   if (learner.firstRoot === undefined) return lastZxid === 0
   // The tree of `tskeeper init` and one that a leader has closed differ in the Stat of `/zookeeper/config`.

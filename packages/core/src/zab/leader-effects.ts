@@ -40,7 +40,7 @@ export interface LeaderEffects<Link extends object> {
    * Reports a voter whose disk has another history, which reached `adoptedEpoch`. This leader continues in `epoch` without the
    * voter.
    */
-  reportOutsider(sid: number, adoptedEpoch: number, epoch: number): void
+  reportForeignDisk(sid: number, adoptedEpoch: number, epoch: number): void
   /**
    * This server's history contradicts that of the servers `sids`, and no quorum is possible without them. This server must not
    * lead with its history again. `resign` follows.
@@ -91,7 +91,7 @@ export interface LeaderEffects<Link extends object> {
    */
   queryOracle(): boolean
   /** Gives the empty tree the ACLs of `tskeeper init`, unless it has them. Durable on return. */
-  closeRoot(): void
+  restrictRootAcl(): void
   /** Logs a harmless problem. `text` is a sentence. */
   report(text: string): void
   /** Ends the connection. `reason` is a sentence for the log. */

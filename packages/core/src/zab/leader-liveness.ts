@@ -76,7 +76,7 @@ export class LeaderLiveness {
   }
 
   /** Whether a quorum reports the leader as silent. */
-  isGivenUp(verifier: QuorumVerifier): boolean {
+  isAbandoned(verifier: QuorumVerifier): boolean {
     if (!this.isMissed) return false
     const missing = new Set([this.serverId])
     for (const [serverId, interval] of this.reports) if (this.intervals - interval < REPORT_INTERVALS) missing.add(serverId)

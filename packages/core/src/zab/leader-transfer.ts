@@ -16,8 +16,8 @@
 import { assert } from '@tskeeper/protocol/basics'
 import { isArchive } from '../membership/server-line.ts'
 import { serverNames } from '../membership/server-names.ts'
-import type { Checkpoint } from './disk-fence.ts'
 import type { Leader } from './leader.ts'
+import type { BroadcastCheckpoint } from './replaced-disk-fence.ts'
 
 /** A new leader with such syncs delays a failover by two seconds or more. */
 export const SLOW_SYNC_MS = 1000
@@ -61,9 +61,9 @@ export interface LeaderTransferEffects<Link, Requester> {
 type Stage<Link, Requester> =
   /** `deciding` lies between two stages, so that an effect that closes a link cannot end the same stage again. */
   | { readonly name: 'leading' | 'deciding' | 'over' }
-  | { readonly name: 'checking'; readonly requester: Requester; readonly checkpoint: Checkpoint }
+  | { readonly name: 'checking'; readonly requester: Requester; readonly checkpoint: BroadcastCheckpoint }
   | { readonly name: 'draining' | 'replying'; readonly reason: string }
-  | { readonly name: 'asking' | 'insisting'; readonly reason: string; readonly checkpoint: Checkpoint }
+  | { readonly name: 'asking' | 'insisting'; readonly reason: string; readonly checkpoint: BroadcastCheckpoint }
   | { readonly name: 'lingering'; readonly reason: string; readonly links: readonly Link[] }
 
 export class LeaderTransfer<Link extends object, Requester> {
@@ -200,7 +200,7 @@ export class LeaderTransfer<Link extends object, Requester> {
     this.effects.awaitDrain()
   }
 
-  private nameSuccessor(reason: string, checkpoint: Checkpoint): void {
+  private nameSuccessor(reason: string, checkpoint: BroadcastCheckpoint): void {
     const { leader, effects } = this
     // Any successor is better than an election, even if the operator's choice has just failed.
     if (this.successorAt(checkpoint) === null) this.targetId = null
@@ -221,7 +221,7 @@ export class LeaderTransfer<Link extends object, Requester> {
     return leader.committed.containsQuorum(new Set([this.serverId, ...this.votersAmong(this.links)])) || leader.isQuorumResponsive
   }
 
-  private lateAt(checkpoint: Checkpoint): Link[] {
+  private lateAt(checkpoint: BroadcastCheckpoint): Link[] {
     return this.links.filter((link) => !this.leader.hasReached(link, checkpoint))
   }
 
@@ -267,7 +267,7 @@ export class LeaderTransfer<Link extends object, Requester> {
     return followers.includes(targetId) ? null : `server ${targetId} is not connected to the leader, or is still catching up`
   }
 
-  private readyAt(checkpoint: Checkpoint): number[] {
+  private readyAt(checkpoint: BroadcastCheckpoint): number[] {
     return this.votersAmong(this.links.filter((link) => this.leader.hasReached(link, checkpoint)))
   }
 
@@ -275,7 +275,7 @@ export class LeaderTransfer<Link extends object, Requester> {
    * Null unless a quorum with the successor is ready. A successor that keeps connections is preferred, then one that is not slow, and
    * then the highest id, with which rolling restarts usually begin.
    */
-  private successorAt(checkpoint: Checkpoint): number | null {
+  private successorAt(checkpoint: BroadcastCheckpoint): number | null {
     const { targetId } = this
     const { committed } = this.leader
     const ready = this.readyAt(checkpoint)
@@ -287,7 +287,7 @@ export class LeaderTransfer<Link extends object, Requester> {
     return candidates.length === 0 ? null : Math.max(...avoiding(slow, avoiding(closing, candidates)))
   }
 
-  private refusalAt(checkpoint: Checkpoint): string {
+  private refusalAt(checkpoint: BroadcastCheckpoint): string {
     const { targetId } = this
     const ready = this.readyAt(checkpoint)
     const late = [...this.leader.committed.voters].filter((sid) => sid !== this.serverId && !ready.includes(sid))

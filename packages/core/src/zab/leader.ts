@@ -17,17 +17,17 @@ import { serverNames } from '../membership/server-names.ts'
 import { mayBeginEpochAlone } from '../membership/two-voter-oracle.ts'
 import { Broadcast } from './broadcast.ts'
 import { designateLeader } from './designated-leader.ts'
-import { type Checkpoint, DiskFence, isFenceWaived } from './disk-fence.ts'
+import { EpochAckDiskTracker } from './epoch-ack-disk-tracker.ts'
 import { type AckEpochHistory, type LearnerHistory, readLearnerHistory } from './history-comparison.ts'
 import type { LeaderConfigs, LeaderEffects, LeaderOptions } from './leader-effects.ts'
 import { LearnerLinks } from './learner-links.ts'
 import type { LearnerPhase, LearnerState } from './learner-state.ts'
 import type { SyncKind } from './learner-sync.ts'
-import { noEffects } from './no-effects.ts'
-import { readerOf } from './packet-data.ts'
-import { PromisedDisks } from './promised-disks.ts'
+import { noEffects } from './no-op-effects.ts'
+import { packetReaderOf } from './packet-data.ts'
 import { ReachableVoters } from './reachable-voters.ts'
-import { epochForOutsider } from './restore-mark.ts'
+import { type BroadcastCheckpoint, isFenceWaived, ReplacedDiskFence } from './replaced-disk-fence.ts'
+import { epochForForeignDisk } from './restore-mark.ts'
 
 /**
  * The phases of a leader. It waits three times for a quorum: to report its epochs, to promise to follow, and to acknowledge
@@ -62,8 +62,8 @@ export class Leader<Link extends object> {
   private readonly learners: LearnerLinks<Link>
   private readonly voters: ReachableVoters<Link>
   private readonly configs: LeaderConfigs
-  private readonly disks: PromisedDisks
-  private readonly fence = new DiskFence()
+  private readonly disks: EpochAckDiskTracker
+  private readonly fence = new ReplacedDiskFence()
   private state: LeaderPhase = 'epoch'
   /** Until the epoch is decided: the largest epoch that a voter has reported, plus one. Afterwards: the decided epoch. */
   private proposedEpoch = -1
@@ -93,7 +93,7 @@ export class Leader<Link extends object> {
     this.learners = new LearnerLinks(options, effects)
     this.voters = new ReachableVoters(options.sid, this.configs, this.learners)
     this.quorum = this.newQuorum()
-    this.disks = new PromisedDisks(options)
+    this.disks = new EpochAckDiskTracker(options)
   }
 
   // State that the server's leader role reads.
@@ -144,7 +144,7 @@ export class Leader<Link extends object> {
   }
 
   /** A description for operators of what this leader is waiting for, or null if it serves. */
-  get obstacle(): string | null {
+  get waitReason(): string | null {
     if (this.state === 'leading' || this.state === 'over') return null
     if (this.disks.with('diverged').size > 0) {
       return `a majority for one of two histories: that of this server contradicts that of ${serverNames(this.disks.with('diverged'))}`
@@ -251,13 +251,13 @@ export class Leader<Link extends object> {
     this.considerEpoch(this.options.sid, this.options.acceptedEpoch)
   }
 
-  /** Call before `start`, with the empty disks of the election. If it returns true, call `stopExpecting` after `EMPTY_DISK_WAIT_MS`. */
+  /** Call before `start`, with the empty disks of the election. If it returns true, call `stopExpectingEmptyDisks` after `EMPTY_DISK_WAIT_MS`. */
   expectEmptyDisks(sids: readonly number[]): boolean {
     if (this.options.hasTransactions) this.expected = sids
     return this.expected.length > 0
   }
 
-  stopExpecting(): void {
+  stopExpectingEmptyDisks(): void {
     this.expected = []
     if (this.state === 'epoch') this.start()
   }
@@ -383,7 +383,7 @@ export class Leader<Link extends object> {
   diskResponded(syncedZxid: number, lastSyncMs: number): void {
     // An equal disk may have to finish an earlier sync first.
     const graceBeats = Math.min(Math.floor(lastSyncMs / this.heartbeatMs), this.options.syncLimitTicks * 2)
-    for (const [, learner] of this.learners) learner.excuseAfter(Math.max(syncedZxid, this.lastCommitted), graceBeats)
+    for (const [, learner] of this.learners) learner.grantGraceAfter(Math.max(syncedZxid, this.lastCommitted), graceBeats)
   }
 
   /**
@@ -413,13 +413,13 @@ export class Leader<Link extends object> {
   }
 
   /** Asks every learner for an answer. Returns the checkpoint for `hasReached`. */
-  pingAll(): Checkpoint {
+  pingAll(): BroadcastCheckpoint {
     this.commonRound = this.requestRound(null)
     return { round: this.commonRound, zxid: this.lastProposed }
   }
 
   /** Whether the learner has handled all packets from before the checkpoint. A follower must also have synced those proposals. */
-  hasReached(link: Link, { round, zxid }: Checkpoint): boolean {
+  hasReached(link: Link, { round, zxid }: BroadcastCheckpoint): boolean {
     const learner = this.learners.get(link)
     return learner !== undefined && learner.ackedRound >= round && (learner.isObserver || learner.ackedZxid >= zxid)
   }
@@ -458,9 +458,9 @@ export class Leader<Link extends object> {
     start: number,
     end: number,
   ): void {
-    if (learner.phase === 'greeting') this.greeting(link, learner, type, zxid, readerOf(bytes, start, end))
+    if (learner.phase === 'greeting') this.greeting(link, learner, type, zxid, packetReaderOf(bytes, start, end))
     else if (learner.phase === 'epochAck' && type === QuorumPacketType.ackEpoch)
-      this.promised(link, learner, readerOf(bytes, start, end), zxid)
+      this.promised(link, learner, packetReaderOf(bytes, start, end), zxid)
     else if (learner.phase === 'newLeader' && type === QuorumPacketType.ack) this.newLeaderAcknowledged(link, learner, zxid)
     else if (learner.phase === 'starting' && type === QuorumPacketType.ack) this.acknowledgedBy(learner, zxid)
     else this.close(link, `it sent an unexpected ${quorumPacketName(type)} in the phase ${learner.phase}`)
@@ -522,16 +522,16 @@ export class Leader<Link extends object> {
    */
   private isOutsider(sid: number, adoptedEpoch: number): boolean {
     if (this.state !== 'leading' || adoptedEpoch <= this.proposedEpoch) return false
-    this.effects.reportOutsider(sid, adoptedEpoch, this.proposedEpoch)
+    this.effects.reportForeignDisk(sid, adoptedEpoch, this.proposedEpoch)
     return true
   }
 
   /** A disk from an epoch that a restore has skipped is told an earlier one, at which learners of every release disconnect. */
   private turnsAwaySurvivor(link: Link, sid: number, adoptedEpoch: number): boolean {
     const { restore } = this.options
-    const epoch = restore === undefined ? null : epochForOutsider(restore, this.proposedEpoch, adoptedEpoch)
+    const epoch = restore === undefined ? null : epochForForeignDisk(restore, this.proposedEpoch, adoptedEpoch)
     if (epoch === null) return false
-    this.effects.reportOutsider(sid, adoptedEpoch, this.proposedEpoch)
+    this.effects.reportForeignDisk(sid, adoptedEpoch, this.proposedEpoch)
     this.effects.sendLeaderInfo(link, epochStart(epoch))
     return true
   }
@@ -696,7 +696,7 @@ export class Leader<Link extends object> {
     assert(this.state === 'promises', 'a leader must adopt its epoch only in the phase "promises"')
     // Before its first epoch, no client has seen this server's tree, so the safer root can still win.
     if (!this.disks.hasHistory && [...this.learners].some(([, { history }]) => history.firstRoot === 'closed'))
-      this.effects.closeRoot()
+      this.effects.restrictRootAcl()
     this.enter('newLeader')
     this.effects.persistCurrentEpoch(this.proposedEpoch)
   }
@@ -884,7 +884,7 @@ export class Leader<Link extends object> {
   // Heartbeats and timeouts.
 
   private beatLearner(link: Link, learner: LearnerState): void {
-    if (this.isConfigFresh) learner.excuseAfter(0, 0)
+    if (this.isConfigFresh) learner.grantGraceAfter(0, 0)
     learner.beat(this.commonRound)
     if (learner.phase === 'fenced' && learner.silentBeats === FENCE_REPORT_BEATS)
       this.effects.report(
@@ -917,7 +917,7 @@ export class Leader<Link extends object> {
     }
     if (this.phaseBeats <= this.options.initLimitTicks * 2) return
     if (this.disks.with('diverged').size > 0 || this.disks.with('new').size > 0) {
-      this.resign(`no quorum within initLimit, ${this.options.initLimitTicks} ticks: this server waits for ${this.obstacle}`)
+      this.resign(`no quorum within initLimit, ${this.options.initLimitTicks} ticks: this server waits for ${this.waitReason}`)
       return
     }
     this.resign(
@@ -956,11 +956,11 @@ export class Leader<Link extends object> {
   private beatPartner(): void {
     const partner = this.absentPartner()
     this.voters.beatPartner(partner !== null && this.effects.queryOracle())
-    if (partner !== null && this.voters.standsInForPartner) this.standInFor(partner)
+    if (partner !== null && this.voters.standsInForPartner) this.acknowledgeForAbsent(partner)
   }
 
   /** Continues as if the absent partner had completed the current phase. */
-  private standInFor(partner: number): void {
+  private acknowledgeForAbsent(partner: number): void {
     const { sid } = this.options
     if (this.state === 'epoch') this.considerEpoch(partner, -1)
     else if (this.state !== 'leading' && !mayBeginEpochAlone(this.proposedEpoch, sid, partner)) {
@@ -970,7 +970,7 @@ export class Leader<Link extends object> {
     }
     if (this.state === 'promises') this.countPromise(partner)
     if (this.state === 'newLeader') this.countNewLeader(partner)
-    this.broadcast?.standInFor(partner)
+    this.broadcast?.acknowledgeForAbsent(partner)
   }
 
   // Closing links and resigning.

@@ -1,5 +1,5 @@
 /** The leader's answer about a session that a client wants to resume. */
-export interface Revalidation {
+export interface SessionRevalidation {
   readonly isValid: boolean
   /** The zxid at which the leader has logged this resumption; 0 if the leader does not say. */
   readonly resumptionZxid: number
@@ -42,7 +42,7 @@ export interface LearnerEffects {
    */
   truncateLog(zxid: number, fingerprint: number | null): void
   /** The leader serves in an earlier epoch than that of this server's disk, so the disk has another history. `leave` follows. */
-  reportOutsider(leaderEpoch: number): void
+  reportForeignDisk(leaderEpoch: number): void
   /**
    * WAITS for `snapshotWritten`: write the database to a snapshot, then sync and rename the file. After `loadSnapshot`, the shell
    * must also remove the old log once the snapshot is on disk. Transactions may be missing between that log and the leader's
@@ -88,7 +88,7 @@ export interface LearnerEffects {
   /** Release the oldest pending sync. */
   releaseSync(): void
   /** The leader's answer about a session that has moved to this server. */
-  revalidated(sessionId: bigint, answer: Revalidation): void
+  revalidated(sessionId: bigint, answer: SessionRevalidation): void
   /** Logs a harmless problem. `text` is a sentence. */
   report(text: string): void
   /**

@@ -8,7 +8,7 @@ import type { SyncKind } from './learner-sync.ts'
  * - `epoch`: it waits until the epoch is decided;
  * - `epochAck`: it must send ACKEPOCH;
  * - `quorum`: it waits until a quorum has sent ACKEPOCH;
- * - `fenced`: its disk was replaced, so it waits for proof that no other winner counts on its old disk (`disk-fence.ts`);
+ * - `fenced`: its disk was replaced, so it waits for proof that no other winner counts on its old disk (`replaced-disk-fence.ts`);
  * - `syncing`: the shell plans and sends the missing transactions;
  * - `newLeader`: live packets are queued after these transactions, and the learner must acknowledge NEWLEADER;
  * - `starting`: it waits until a quorum has acknowledged NEWLEADER;
@@ -98,7 +98,7 @@ export class LearnerState {
   }
 
   /** The proposals after `zxid` begin to age only after `graceBeats` more heartbeats. */
-  excuseAfter(zxid: number, graceBeats: number): void {
+  grantGraceAfter(zxid: number, graceBeats: number): void {
     if (this.watchedZxid > zxid) this.watchedBeats = -graceBeats
     if (this.nextZxid > zxid) this.nextBeats = -graceBeats
   }

@@ -1,8 +1,8 @@
 import { assert, bareHexText, EPOCH_MAX, epochOf, epochStart, isEpochStart, isSuccessor } from '@tskeeper/protocol/basics'
 import { QuorumPacketType, quorumPacketName, TXN_HEADER_SIZE } from '@tskeeper/protocol/server'
 import type { LearnerEffects, LearnerOptions } from './learner-effects.ts'
-import { noEffects } from './no-effects.ts'
-import { isReconfig, readerOf, readFingerprint, readSid, versionIn, zxidInHeader } from './packet-data.ts'
+import { noEffects } from './no-op-effects.ts'
+import { configVersionIn, isReconfig, packetReaderOf, readFingerprint, readSid, zxidInHeader } from './packet-data.ts'
 import { ZxidQueue } from './zxid-queue.ts'
 
 /**
@@ -211,7 +211,7 @@ export class Learner {
     }
     const epoch = epochOf(zxid)
     if (epoch < this.options.currentEpoch) {
-      this.effects.reportOutsider(epoch)
+      this.effects.reportForeignDisk(epoch)
       this.leave(
         `the leader's epoch ${epoch} is earlier than epoch ${this.options.currentEpoch}, which this server's disk has reached`,
       )
@@ -360,7 +360,7 @@ export class Learner {
     }
     if (end - start > 1) {
       this.effects.configs.adoptLastSeen(bytes, start, end)
-      this.configVersion = versionIn(bytes, start, end)
+      this.configVersion = configVersionIn(bytes, start, end)
     }
     this.state = 'adopting'
     this.logCommitted()
@@ -526,7 +526,7 @@ export class Learner {
       this.leave(`the leader's answer about a session has ${end - start} bytes instead of 9`)
       return
     }
-    const data = readerOf(bytes, start, end)
+    const data = packetReaderOf(bytes, start, end)
     const sessionId = data.readLong()
     const isValid = data.readBoolean()
     const reply = { isValid, resumptionZxid: data.remaining() >= 8 ? data.readNumber() : 0 }

@@ -5,7 +5,7 @@ import type { LeaderConfigs, LeaderEffects, LeaderOptions } from './leader-effec
 import { LearnerLinks } from './learner-links.ts'
 import type { LearnerState } from './learner-state.ts'
 import type { SyncKind } from './learner-sync.ts'
-import { readerOf } from './packet-data.ts'
+import { packetReaderOf } from './packet-data.ts'
 
 /** What an observer master asks of its shell, in order. The methods are those of `LeaderEffects` with the same names. */
 export interface ObserverMasterEffects<Link extends object>
@@ -135,7 +135,7 @@ export class ObserverMaster<Link extends object> {
     if (observer.phase === 'greeting') this.greeting(link, observer, type, bytes, start, end)
     else if (observer.phase === 'epochAck' && type === QuorumPacketType.ackEpoch) {
       observer.phase = 'syncing'
-      const data = readerOf(bytes, start, end)
+      const data = packetReaderOf(bytes, start, end)
       data.readInt()
       observer.history = readLearnerHistory(zxid, data, this.effects.localHistory)
       this.effects.synchronise(link, observer.history)
@@ -148,7 +148,7 @@ export class ObserverMaster<Link extends object> {
       this.close(link, `its first packet is ${quorumPacketName(type)}, but only observers are served here`)
       return
     }
-    const info = readLearnerInfoData(readerOf(bytes, start, end))
+    const info = readLearnerInfoData(packetReaderOf(bytes, start, end))
     const { version } = this.options.configs.committed
     if (info.configVersion > version) {
       this.close(

@@ -3,7 +3,7 @@
 import { epochStart } from '@tskeeper/protocol/basics'
 import { ByteReader, Op, TXN_TYPE_AT, TXN_ZXID_AT, utf8Read } from '@tskeeper/protocol/server'
 
-export function readerOf(bytes: Uint8Array, start: number, end: number): ByteReader {
+export function packetReaderOf(bytes: Uint8Array, start: number, end: number): ByteReader {
   const reader = new ByteReader(bytes)
   reader.position = start
   reader.end = Math.max(start, end)
@@ -32,7 +32,7 @@ export function readFingerprint(bytes: Uint8Array, start: number, end: number): 
 }
 
 /** The version in the text of a configuration; 0 if there is none. */
-export function versionIn(bytes: Uint8Array, start: number, end: number): number {
+export function configVersionIn(bytes: Uint8Array, start: number, end: number): number {
   const digits = /^version\s*[=:]\s*([0-9a-fA-F]+)/m.exec(utf8Read(bytes, start, end))?.[1]
   return digits === undefined ? 0 : Number.parseInt(digits, 16)
 }

@@ -76,7 +76,7 @@ function continues(present: Database, backup: Database): boolean {
 }
 
 /** Whether a client that has seen `zxid` may rely on a change of its ephemeral nodes that the restore has undone. */
-export function isFromLostRange(database: Database, zxid: number): boolean {
+export function isZxidLostByRestore(database: Database, zxid: number): boolean {
   const { restoredAt, lastZxid } = database
   // Apache's leaders skip no epochs, so their transactions are within the range, too.
   if (zxid >= restoredAt || (lastZxid < restoredAt && counterOf(lastZxid) !== COUNTER_EXHAUSTED)) return false
@@ -86,7 +86,7 @@ export function isFromLostRange(database: Database, zxid: number): boolean {
 
 /**
  * The epoch that an ensemble in `epoch` must exceed before it serves, or null if it may serve. Epochs that the ensemble has used beyond
- * the backup's are added, so that `epochForOutsider` never applies to one of them.
+ * the backup's are added, so that `epochForForeignDisk` never applies to one of them.
  */
 export function epochToSkip({ zxid, backupZxid, skipsEpochs }: RestoreMark, epoch: number): number | null {
   if (!skipsEpochs || epoch > epochOf(zxid)) return null
@@ -97,7 +97,7 @@ export function epochToSkip({ zxid, backupZxid, skipsEpochs }: RestoreMark, epoc
  * A disk of the lost ensemble may have writes that the backup lacks. It stays outside if its epoch is later than the leader's, and
  * skipped epochs must not change that. For such a disk, returns the leader's `epoch` without the skipped ones, and otherwise null.
  */
-export function epochForOutsider(
+export function epochForForeignDisk(
   { zxid, backupZxid, skipsEpochs }: RestoreMark,
   epoch: number,
   adoptedEpoch: number,

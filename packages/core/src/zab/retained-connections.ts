@@ -12,8 +12,8 @@
 import type { Session } from '../session/session.ts'
 
 /** A member without a leader closes its connections after this time, so that their clients can move to a member that serves. */
-export const LEADERLESS_MS = 5000
-/** The same, if its log is still not synced. It cannot vote before that, and on such a disk a failover outlasts `LEADERLESS_MS`. */
+export const LEADERLESS_TIMEOUT_MS = 5000
+/** The same, if its log is still not synced. It cannot vote before that, and on such a disk a failover outlasts `LEADERLESS_TIMEOUT_MS`. */
 const UNSYNCED_MS = 1000
 /** A member that is receiving its leader's history waits up to this many times as long. */
 const CATCHING_UP_FACTOR = 3
@@ -67,7 +67,7 @@ export interface ConnectionEffects {
 }
 
 /** The rule `close-at-resumption`: a connection must close once the member has applied a later resumption of its session than its own. */
-export function hasMoved(connection: RetainedConnection): boolean {
+export function hasSessionMoved(connection: RetainedConnection): boolean {
   return connection.lastResumptionZxid > connection.localResumptionZxid
 }
 
@@ -76,7 +76,7 @@ export class RetainedConnections {
   /** The setting `keepConnections`. */
   private readonly isEnabled: boolean
   private state: 'leaderless' | 'catchingUp' | 'served' = 'leaderless'
-  /** The periods of `LEADERLESS_MS` that have passed since the member lost its leader; -1 until `UNSYNCED_MS`. */
+  /** The periods of `LEADERLESS_TIMEOUT_MS` that have passed since the member lost its leader; -1 until `UNSYNCED_MS`. */
   private waitedCount = 0
   /** The leader under which the connections were last served. Only `attach` sets it. */
   servedTerm: LeaderTerm | null = null
@@ -98,7 +98,7 @@ export class RetainedConnections {
     else this.effects.closeEach((connection, isConnecting) => this.reasonToClose(connection, isConnecting))
     const isSyncing = this.effects.isLogSyncing()
     this.waitedCount = isSyncing ? -1 : 0
-    this.effects.startTimer(isSyncing ? UNSYNCED_MS : LEADERLESS_MS)
+    this.effects.startTimer(isSyncing ? UNSYNCED_MS : LEADERLESS_TIMEOUT_MS)
   }
 
   private reasonToClose(connection: RetainedConnection, isConnecting: boolean): FailoverCloseReason | null {
@@ -108,15 +108,16 @@ export class RetainedConnections {
     // A local session's upgrade may be lost. Its writes would then create ephemeral nodes without a session.
     if (!this.effects.hasSession(session.id)) return 'opening'
     if (session.isClosing && !isCloseRequested) return 'expiring'
-    return hasMoved(connection) ? 'moved' : null
+    return hasSessionMoved(connection) ? 'moved' : null
   }
 
   timerFired(): void {
     if (this.waitedCount < 0) {
       this.waitedCount = 0
       if (this.state === 'leaderless' && this.effects.isLogSyncing()) this.effects.closeAll('disk')
-      this.effects.startTimer(LEADERLESS_MS - UNSYNCED_MS)
-    } else if (this.state === 'catchingUp' && ++this.waitedCount < CATCHING_UP_FACTOR) this.effects.startTimer(LEADERLESS_MS)
+      this.effects.startTimer(LEADERLESS_TIMEOUT_MS - UNSYNCED_MS)
+    } else if (this.state === 'catchingUp' && ++this.waitedCount < CATCHING_UP_FACTOR)
+      this.effects.startTimer(LEADERLESS_TIMEOUT_MS)
     else this.effects.closeAll('leaderless')
   }
 

@@ -4,7 +4,7 @@ import { INTACT_DISK } from '../../src/election/disk-status.ts'
 import { DiskVotingPolicy } from '../../src/election/disk-voting-policy.ts'
 import { parseMembershipText } from '../../src/membership/membership.ts'
 import { makeQuorumVerifier } from '../../src/membership/quorum-verifier.ts'
-import { PromisedDisks } from '../../src/zab/promised-disks.ts'
+import { EpochAckDiskTracker } from '../../src/zab/epoch-ack-disk-tracker.ts'
 
 const FLOOR = 2 ** 32 + 9
 
@@ -45,7 +45,13 @@ test.each([
     own.heard(2, vote, verifier)
     if (third !== 'absent')
       own.heard(3, { ...vote, leader: 3, ...(third === 'new' ? { zxid: 0, peerEpoch: 0 } : { zxid: 1 }) }, verifier)
-    const promised = new PromisedDisks({ sid: 2, disk: INTACT_DISK, currentEpoch: 1, lastZxid: zxid, hasTransactions: true })
+    const promised = new EpochAckDiskTracker({
+      sid: 2,
+      disk: INTACT_DISK,
+      currentEpoch: 1,
+      lastZxid: zxid,
+      hasTransactions: true,
+    })
     const empty = {
       zxid: 0,
       relation: 'unknown',

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ArchiveLag, judgeLeader, judgeSnapshot, type TreeOrigin } from '../../src/zab/archive.ts'
+import { ArchiveLag, judgeLeaderForArchive, judgeSnapshotForArchive, type TreeOrigin } from '../../src/zab/archive.ts'
 
 test.each([
   [{ id: 7, lastZxid: 5 }, 7, 'follow'],
@@ -10,7 +10,7 @@ test.each([
   [{ id: 0, lastZxid: 0 }, 8, 'follow'],
   [{ id: 0, lastZxid: 0 }, 0, 'wait'],
 ])('an archive with %j that is told the history id %s decides to %s', (local, leadersId, verdict) => {
-  expect(judgeLeader(local, leadersId)).toBe(verdict)
+  expect(judgeLeaderForArchive(local, leadersId)).toBe(verdict)
 })
 
 const tree = (lastZxid: number, children: string, restoredAt = 0): TreeOrigin => ({
@@ -27,7 +27,10 @@ test.each([
   ['a tree with a restore that the archive should know', tree(9, 'ab', 3), 'foreign', 'foreign'],
 ])('a snapshot of %s is judged with and without a history id', (_, next, withId, withoutId) => {
   const local = tree(5, 'ab')
-  expect([judgeSnapshot(local, next, 'follow'), judgeSnapshot(local, next, 'compare')]).toEqual([withId, withoutId])
+  expect([judgeSnapshotForArchive(local, next, 'follow'), judgeSnapshotForArchive(local, next, 'compare')]).toEqual([
+    withId,
+    withoutId,
+  ])
 })
 
 test('under load the lag stays below two reports, and grows if the archive stops advancing', () => {

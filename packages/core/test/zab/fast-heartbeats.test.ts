@@ -28,7 +28,7 @@ function lead(followers: readonly Release[], observers: readonly Release[] = [],
   let hasTimer = false
   const settings = { serverId: 1, tickTimeMs: 2000, minSessionTimeoutMs: 4000, leaderSilenceLimitMs }
   const fastHeartbeats = new FastHeartbeats(settings, leader as unknown as Leader<Link>, {
-    abilitiesOf: ({ release }) => RELEASES[release],
+    capabilitiesOf: ({ release }) => RELEASES[release],
     startTimer: () => {
       hasTimer = true
     },
@@ -141,7 +141,7 @@ test.for([
 test('a winner signs only while its disk answers, and only for releases that accept it', () => {
   const { fastHeartbeats, pass } = lead(['new', 'old', 'apache'], [], 900, false)
   for (let call = 0; call < 3; call++) {
-    fastHeartbeats.diskWorks()
+    fastHeartbeats.diskWorkStarted()
     expect(pass(15)).toEqual([true, null, null])
   }
   expect(pass(1)).toEqual([null, null, null])

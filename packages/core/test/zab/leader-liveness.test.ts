@@ -22,9 +22,9 @@ test('a follower reports a leader after the silence limit, unless a packet arriv
 test('a leader is abandoned when a quorum reports it as silent', () => {
   const liveness = new LeaderLiveness(2, 500)
   silentFor(liveness, 5)
-  expect(liveness.isGivenUp(VERIFIER)).toBe(false)
+  expect(liveness.isAbandoned(VERIFIER)).toBe(false)
   liveness.reported(3)
-  expect(liveness.isGivenUp(VERIFIER)).toBe(true)
+  expect(liveness.isAbandoned(VERIFIER)).toBe(true)
 })
 
 test('a follower that hears the leader does not abandon it, whatever the others report', () => {
@@ -32,7 +32,7 @@ test('a follower that hears the leader does not abandon it, whatever the others 
   silentFor(liveness, 4)
   liveness.reported(3)
   liveness.reported(1)
-  expect(liveness.isGivenUp(VERIFIER)).toBe(false)
+  expect(liveness.isAbandoned(VERIFIER)).toBe(false)
 })
 
 test('a report that is not repeated is forgotten', () => {
@@ -40,16 +40,16 @@ test('a report that is not repeated is forgotten', () => {
   silentFor(liveness, 5)
   liveness.reported(3)
   silentFor(liveness, 2)
-  expect(liveness.isGivenUp(VERIFIER)).toBe(true)
+  expect(liveness.isAbandoned(VERIFIER)).toBe(true)
   silentFor(liveness, 1)
-  expect(liveness.isGivenUp(VERIFIER)).toBe(false)
+  expect(liveness.isAbandoned(VERIFIER)).toBe(false)
 })
 
 test('servers without a vote do not count', () => {
   const liveness = new LeaderLiveness(2, 500)
   silentFor(liveness, 5)
   liveness.reported(9)
-  expect(liveness.isGivenUp(VERIFIER)).toBe(false)
+  expect(liveness.isAbandoned(VERIFIER)).toBe(false)
 })
 
 test.each([
@@ -82,5 +82,5 @@ test('a restart forgets the silence and the reports, but not the signs of life',
   expect(liveness.isMissed).toBe(false)
   liveness.heard()
   silentFor(liveness, 1)
-  expect([liveness.isMissed, liveness.isGivenUp(VERIFIER)]).toEqual([true, false])
+  expect([liveness.isMissed, liveness.isAbandoned(VERIFIER)]).toEqual([true, false])
 })

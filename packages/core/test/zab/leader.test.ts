@@ -1225,14 +1225,14 @@ test('if two voters have contradicting histories, neither gives way until an ope
   bench.effects.fingerprints.set(zxidOf(1, 3), 17)
   bench.send(bench.greet(2), Packet.ackEpoch, zxidOf(1, 3), ackEpochBytes(1, [{ zxid: zxidOf(1, 3), fingerprint: 18 }]))
   expect(bench.leader.phase).toBe('promises')
-  expect(bench.leader.obstacle).toBe('a majority for one of two histories: that of this server contradicts that of server 2')
+  expect(bench.leader.waitReason).toBe('a majority for one of two histories: that of this server contradicts that of server 2')
 })
 
 test('a member that has run standalone leads only if all voters have promised, or at least one from every possible quorum', () => {
   const bench = new Bench({ use: 'standalone' })
   bench.promise(bench.greet(2), 1, zxidOf(1, 5))
   expect(bench.leader.phase).toBe('promises')
-  expect(bench.leader.obstacle).toContain("since this server's disk is from elsewhere")
+  expect(bench.leader.waitReason).toContain("since this server's disk is from elsewhere")
   bench.promise(bench.greet(3), 1, zxidOf(1, 5))
   expect(bench.leader.phase).toBe('newLeader')
 })
@@ -1243,7 +1243,7 @@ test('a disk that has run standalone does not form a quorum with a member that m
   bench.effects.fingerprints.set(shared.zxid, shared.fingerprint)
   bench.send(bench.greet(3), Packet.ackEpoch, zxidOf(1, 4), ackEpochBytes(1, [shared], false, 0, true))
   expect(bench.leader.phase).toBe('promises')
-  expect(bench.leader.obstacle).toBe(
+  expect(bench.leader.waitReason).toBe(
     'server 2, since the disk of server 3 is new, incomplete or from elsewhere, and may lack writes',
   )
   bench.promise(bench.greet(2), 1, zxidOf(1, 5))
@@ -1379,7 +1379,7 @@ test('a winner establishes its epoch without an empty disk, and then asks for a 
   bench.promiseEmpty(3)
   bench.promise(two, 1, zxidOf(1, 5))
   expect(bench.takeSynced()).toEqual(['s2'])
-  expect(bench.leader.obstacle).toMatch(/^server 2, since the disk of server 3 was replaced/)
+  expect(bench.leader.waitReason).toMatch(/^server 2, since the disk of server 3 was replaced/)
   bench.synchronise(two)
   bench.ack(two, 2, 0)
   expect(bench.take().at(-1)).toBe('propose no-op')
@@ -1479,7 +1479,7 @@ test('a late empty disk completes the quorum when a follower that cannot synchro
   bench.promiseEmpty(3, undefined, three)
   bench.beat(2)
   expect(bench.take()).toEqual(['s3 leaderInfo 2.0'])
-  expect(bench.leader.obstacle).toMatch(/^server 2, .* restart those that cannot finish synchronising$/)
+  expect(bench.leader.waitReason).toMatch(/^server 2, .* restart those that cannot finish synchronising$/)
 
   repeatPromise(bench, 2)
   expect(bench.takeSynced()).toEqual(['s2', 's3'])
@@ -1595,7 +1595,7 @@ test('a winner delays its epoch for an empty disk that has voted, so that the fi
   expect(bench.take()).toEqual([])
   bench.promiseEmpty(3)
   bench.promise(two, 1, zxidOf(1, 5))
-  bench.leader.stopExpecting()
+  bench.leader.stopExpectingEmptyDisks()
   expect(bench.takeSynced()).toEqual(['s2', 's3'])
 })
 
@@ -1603,7 +1603,7 @@ test('a winner goes on without an empty disk that does not connect, and a new en
   const bench = new Bench()
   bench.leader.expectEmptyDisks([3])
   bench.greet(2)
-  bench.leader.stopExpecting()
+  bench.leader.stopExpectingEmptyDisks()
   expect(bench.take()).toEqual(['persist acceptedEpoch 2', 's2 leaderInfo 2.0'])
   expect(new Bench({ hasTransactions: false }).leader.expectEmptyDisks([3])).toBe(false)
 })

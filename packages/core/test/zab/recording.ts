@@ -3,7 +3,7 @@
 import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 import type { LearnerHistory, LocalFingerprint, LocalHistoryView } from '../../src/zab/history-comparison.ts'
 import type { LeaderEffects } from '../../src/zab/leader-effects.ts'
-import type { ConfigEffects, LearnerEffects, Revalidation } from '../../src/zab/learner-effects.ts'
+import type { ConfigEffects, LearnerEffects, SessionRevalidation } from '../../src/zab/learner-effects.ts'
 import type { SyncSink } from '../../src/zab/learner-sync.ts'
 
 /** A link for tests of the leader. Its name appears in the recorded lines. */
@@ -60,7 +60,7 @@ export class LearnerRecorder implements LearnerEffects {
   truncateLog(zxid: number): void {
     this.lines.push(`truncate log ${zxidText(zxid)}`)
   }
-  reportOutsider(leaderEpoch: number): void {
+  reportForeignDisk(leaderEpoch: number): void {
     this.lines.push(`outsider, the leader serves in epoch ${leaderEpoch}`)
   }
   adoptClusterId(historyId: number): void {
@@ -123,7 +123,7 @@ export class LearnerRecorder implements LearnerEffects {
   releaseSync(): void {
     this.lines.push('release sync')
   }
-  revalidated(sessionId: bigint, { isValid, resumptionZxid }: Revalidation): void {
+  revalidated(sessionId: bigint, { isValid, resumptionZxid }: SessionRevalidation): void {
     const since = resumptionZxid === 0 ? '' : ` since ${resumptionZxid.toString(16)}`
     this.lines.push(`session ${sessionId.toString(16)} is ${isValid ? 'valid' : 'not valid'}${since}`)
   }
@@ -188,7 +188,7 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
   adoptedEpochOf(sid: number): number {
     return this.adoptedEpochs.get(sid) ?? -1
   }
-  reportOutsider(sid: number, adoptedEpoch: number, epoch: number): void {
+  reportForeignDisk(sid: number, adoptedEpoch: number, epoch: number): void {
     this.lines.push(`outsider ${sid} of epoch ${adoptedEpoch}, here is ${epoch}`)
   }
   outvoted(sids: readonly number[]): void {
@@ -227,7 +227,7 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
   commitReconfig(zxid: number, config: QuorumVerifier, designatedLeader: number): void {
     this.lines.push(`commit reconfig ${zxidText(zxid)} to voters ${[...config.voters].join()} led by ${designatedLeader}`)
   }
-  closeRoot(): void {
+  restrictRootAcl(): void {
     this.lines.push('close root')
   }
   queryOracle(): boolean {

@@ -6,7 +6,7 @@ import { endRestoredSessions } from '../../src/database/restored-sessions.ts'
 import { markRestored, restoreMarkOf } from '../../src/database/stored-restore-mark.ts'
 import { finishSteps } from '../../src/lib/steps.ts'
 import { ADOPTED_EPOCH_MAX } from '../../src/membership/reconfig.ts'
-import { epochForOutsider, epochToSkip, isFromLostRange, planRestore } from '../../src/zab/restore-mark.ts'
+import { epochForForeignDisk, epochToSkip, isZxidLostByRestore, planRestore } from '../../src/zab/restore-mark.ts'
 import { restore, SnapshotInProgress } from '../tree/snapshot-bytes.ts'
 import { Workbench } from '../txn/workbench.ts'
 
@@ -57,7 +57,7 @@ test.each([
   const database = installation(1, lastZxid)
   markRestored(database, { ...MARK, endsSessions })
   const seen = [BACKUP_ZXID, BACKUP_ZXID + 1, epochStart(1003), epochStart(1004)]
-  expect(seen.map((zxid) => isFromLostRange(database, zxid))).toEqual([false, isLost, isLost, false])
+  expect(seen.map((zxid) => isZxidLostByRestore(database, zxid))).toEqual([false, isLost, isLost, false])
 })
 
 test('exactly the disks stay outside that would without the skip, whichever epoch has committed the restore', () => {
@@ -66,8 +66,8 @@ test('exactly the disks stay outside that would without the skip, whichever epoc
     const unskipped = Math.max(committedIn, 4)
     expect(epochToSkip(MARK, epoch)).toBeNull()
     for (const adopted of [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 1003])
-      expect(epochForOutsider(MARK, epoch, adopted)).toBe(adopted > unskipped ? unskipped : null)
-    expect(epochForOutsider(MARK, epoch + 1, epoch)).toBeNull()
+      expect(epochForForeignDisk(MARK, epoch, adopted)).toBe(adopted > unskipped ? unskipped : null)
+    expect(epochForForeignDisk(MARK, epoch + 1, epoch)).toBeNull()
   }
 })
 

@@ -2,15 +2,15 @@
 // learner asks the leader about sessions that move to it. A member without a leader admits no client.
 
 import {
-  hasMoved,
+  hasSessionMoved,
   localOwner,
   negotiateTimeout,
   passwordMatches,
-  type Revalidation,
   SESSION_PASSWORD_LENGTH,
   Session,
   SessionIdSource,
   type SessionIdsInUse,
+  type SessionRevalidation,
   sessionPassword,
 } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
@@ -238,7 +238,7 @@ export class Handshake {
   }
 
   /** The leader's answer about a session. */
-  revalidated(sessionId: bigint, { isValid, resumptionZxid }: Revalidation): void {
+  revalidated(sessionId: bigint, { isValid, resumptionZxid }: SessionRevalidation): void {
     const pendingForSession = this.pendingRevalidations.get(sessionId)
     const pendingRevalidation = pendingForSession?.shift()
     if (pendingForSession?.length === 0) {
@@ -325,7 +325,7 @@ export class Handshake {
 
   private open(connection: ClientConnection, session: Session<ClientConnection>): void {
     // The rule `close-at-resumption`, for a record that was applied during the handshake. Leaders of other releases name no zxid.
-    if (connection.localResumptionZxid > 0 && hasMoved(connection)) {
+    if (connection.localResumptionZxid > 0 && hasSessionMoved(connection)) {
       this.deps.warnings.closed(
         'info',
         connection,

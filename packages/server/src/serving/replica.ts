@@ -7,7 +7,7 @@ import {
   CommittedWindow,
   Database,
   DatabaseRestorer,
-  lastHeldUpTo,
+  lastHeldZxidUpTo,
   Preparer,
   type ReconfigValidator,
   type SnapshotTarget,
@@ -497,7 +497,7 @@ export class Replica {
     const entryLengthMax = deps.config.juteMaxBuffer + deps.config.juteMaxBufferExtraSize
     // The leader may name a transaction that this server never had.
     const index = window.indexAfter(zxid) - 1
-    const retainedZxid = Math.max(lastHeldUpTo(zxid, this.heldZxids), index < 0 ? 0 : window.zxidAt(index))
+    const retainedZxid = Math.max(lastHeldZxidUpTo(zxid, this.heldZxids), index < 0 ? 0 : window.zxidAt(index))
     const logEnds = this.disk.record.current?.logEnds ?? []
     try {
       return truncateLogs({ ...this.disk.store, entryLengthMax, appliedZxid, retainedZxid, logEnds }, zxid)

@@ -3,8 +3,8 @@
 
 import {
   type Database,
-  isFromLostRange,
   isPristine,
+  isZxidLostByRestore,
   localOwner,
   NODES_PER_CHANGE,
   OTHERS_FIRST,
@@ -188,7 +188,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       isReadOnly: deps.isReadOnly,
       lastZxid: () => database.lastZxid,
       awaitsRestore: () => config.awaitsRestore === true && isPristine(database),
-      isFromLostRange: (zxid) => isFromLostRange(database, zxid),
+      isFromLostRange: (zxid) => isZxidLostByRestore(database, zxid),
     }
     this.sessions = new SessionService(sessionDeps)
     this.handshake = new Handshake(sessionDeps, this.sessions)

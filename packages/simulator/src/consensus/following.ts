@@ -4,7 +4,7 @@ import {
   ackEpochFieldsOf,
   type DiskAdmission,
   hasRefusedTruncation,
-  type Joining,
+  type JoinContext,
   Learner,
   type LearnerEffects,
 } from '@tskeeper/core'
@@ -32,7 +32,7 @@ export class Following implements LearnerEffects, WireHost {
   private readonly learner: Learner
   private readonly search: MasterSearch
   private readonly liveness: LeaderLivenessCheck
-  private readonly joining: Joining
+  private readonly joining: JoinContext
   private readonly isObserver: boolean
   private readonly admission: DiskAdmission
   private readonly received = new Map<number, Transaction>()
@@ -261,7 +261,7 @@ export class Following implements LearnerEffects, WireHost {
     })
   }
 
-  reportOutsider(leaderEpoch: number): void {
+  reportForeignDisk(leaderEpoch: number): void {
     this.host.lifecycle.dataConflictFound({ kind: 'outside', leaderEpoch })
   }
 

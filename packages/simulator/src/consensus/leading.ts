@@ -99,7 +99,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
       tickTimeMs,
     }
     return new FastHeartbeats(settings, this.leader, {
-      abilitiesOf: () => ABILITIES,
+      capabilitiesOf: () => ABILITIES,
       sendFastHeartbeat: (wire, isFailoverAllowed, isUnheard) =>
         wire.send(QuorumPacketType.ping, this.leader.round, EMPTY.bytes, { fastHeartbeat: { isFailoverAllowed, isUnheard } }),
       resign: (reason) => this.resign(reason),
@@ -140,7 +140,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
         if (error === null) {
           this.heartbeats.start()
           if (this.leader.expectEmptyDisks(host.election.machine.likelyNewDiskIds))
-            host.runtime.timers.after(EMPTY_DISK_WAIT_MS, () => this.leader.stopExpecting())
+            host.runtime.timers.after(EMPTY_DISK_WAIT_MS, () => this.leader.stopExpectingEmptyDisks())
           this.leader.start()
         } else {
           host.port.failed(error.message)
@@ -221,7 +221,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   // --- LeaderEffects ---------------------------------------------------------------------------
 
   persistAcceptedEpoch(epoch: number): void {
-    this.fastHeartbeats.diskWorks()
+    this.fastHeartbeats.diskWorkStarted()
     this.host.afterEpoch(() => {
       this.host.shared.ledger.accept(this.host.disk, epoch)
       this.host.recordEvent('decides an epoch')
@@ -231,7 +231,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
 
   persistCurrentEpoch(epoch: number): void {
     this.host.shared.ledger.promised(epoch)
-    this.fastHeartbeats.diskWorks()
+    this.fastHeartbeats.diskWorkStarted()
     this.host.afterEpoch(() => {
       this.host.shared.ledger.adopt(this.host.disk, epoch)
       this.host.recordEvent('has promises')
@@ -261,7 +261,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     return this.host.election.machine.adoptedEpochOf(id)
   }
 
-  reportOutsider(id: number): void {
+  reportForeignDisk(id: number): void {
     this.report(`server ${id} has the disk of another history`)
   }
 
@@ -371,5 +371,5 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
 
   roundConfirmed(): void {}
 
-  closeRoot(): void {}
+  restrictRootAcl(): void {}
 }

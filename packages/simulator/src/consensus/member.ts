@@ -4,7 +4,7 @@ import {
   type DataConflict,
   type DiskVerdict,
   type ElectionConfiguration,
-  type Joining,
+  type JoinContext,
   type MemberEffects,
   MemberLifecycle,
   MemberReplacements,
@@ -61,7 +61,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
   readonly pauseMs = 0
   readonly lastSyncMs = 0
   readonly port: LeadingPort
-  refusedTruncation: Joining | null = null
+  refusedTruncation: JoinContext | null = null
   visibleTree: Transaction | null = null
   role: Leading | Following | null = null
   isServing = false

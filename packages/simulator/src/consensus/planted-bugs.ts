@@ -2,17 +2,17 @@
 
 import {
   Broadcast,
-  DiskFence,
   type DiskVerdict,
   DiskVotingPolicy,
+  EpochAckDiskTracker,
   FastLeaderElection,
   Leader,
   Learner,
   LearnerSync,
   MemberReplacements,
-  PromisedDisks,
   type QuorumVerifier,
   ReachableVoters,
+  ReplacedDiskFence,
 } from '@tskeeper/core'
 import { ElectionLinks } from '@tskeeper/server/internals'
 import { insteadOf } from '../probe/instead-of.ts'
@@ -37,7 +37,7 @@ function together(...plants: Plant[]): Plant {
   }
 }
 
-const syncBeforeCommit = always(DiskFence, 'promised')
+const syncBeforeCommit = always(ReplacedDiskFence, 'promised')
 
 /** For rules that matter only where commit-before-sync does not apply. Without stale votes, its absence alone goes unnoticed. */
 function unfenced(plant: Plant): Plant {
@@ -104,14 +104,14 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
   'hopeless-proposal-waits': always(Broadcast, 'canCommitWith', true),
   'evicted-are-skipped': always(LearnerSync, 'isBehindWindow', false),
   'sync-before-commit': syncBeforeCommit,
-  'fence-needs-serving-leader': always(DiskFence, 'repliedSince', []),
+  'fence-needs-serving-leader': always(ReplacedDiskFence, 'repliedSince', []),
   'empty-disk-is-not-expected': always(Leader, 'expectEmptyDisks', false),
   'stale-answers-open-fence': () =>
     insteadOf(
-      DiskFence,
+      ReplacedDiskFence,
       'ackEpochReceived',
       (originalMethod) =>
-        function (this: DiskFence, sid: number): void {
+        function (this: ReplacedDiskFence, sid: number): void {
           originalMethod.call(this, sid, Number.POSITIVE_INFINITY)
         },
     ),
@@ -144,9 +144,9 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
           return { ...verdict, claim: verdict.claim && { ...verdict.claim, epoch: 0, zxid: 0 } }
         },
     ),
-  'copied-disk-promises': always(PromisedDisks, 'coversWithout', true),
-  'copied-disk-confirms': unfenced(always(PromisedDisks, 'isConfirmed', true)),
-  'lost-promise-awaited': always(PromisedDisks, 'lostPromises', []),
+  'copied-disk-promises': always(EpochAckDiskTracker, 'coversWithout', true),
+  'copied-disk-confirms': unfenced(always(EpochAckDiskTracker, 'isConfirmed', true)),
+  'lost-promise-awaited': always(EpochAckDiskTracker, 'lostPromises', []),
   'copied-disk-joins-anyone': unfenced(always(DiskVotingPolicy, 'mayLackPromises', false)),
   'no-late-supporters': always(FastLeaderElection, 'lateSupporters', null),
   'nobody-is-passed-over': always(FastLeaderElection, 'excludeCandidate'),

@@ -113,7 +113,7 @@ export function drawSettings(
   }
 }
 
-/** Settings for the rules of `DiskFence`, which need too many features at once for `drawSettings`. */
+/** Settings for the rules of `ReplacedDiskFence`, which need too many features at once for `drawSettings`. */
 export function drawFenceSettings(random: SeededRandom, voterCount: number = random.pick([3, 3, 5])): Settings {
   const more = (['reset', 'crash', 'pause', 'delay', 'slow-disk', 'copied-disk'] as const).filter(() => random.isLikely(0.3))
   const faults: FaultName[] = ['lost-disk', 'stale-vote', ...more]

@@ -1,6 +1,6 @@
 // What the members of a schedule share, and what a role needs of its member.
 
-import type { Joining, MemberLifecycle, MemberReplacements, Replacement } from '@tskeeper/core'
+import type { JoinContext, MemberLifecycle, MemberReplacements, Replacement } from '@tskeeper/core'
 import type { Logger, SeededRandom } from '@tskeeper/protocol/basics'
 import type { Runtime, ServerConfig } from '@tskeeper/server'
 import type { ElectionService, EnsembleMembership, LeadingPort } from '@tskeeper/server/internals'
@@ -60,7 +60,7 @@ export interface RoleHost {
   readonly isFavouredByOracle: boolean
   /** The tree when the member last served. Clients can have stayed only if it is unchanged. */
   readonly visibleTree: Transaction | null
-  refusedTruncation: Joining | null
+  refusedTruncation: JoinContext | null
   /** Does not return if a fault kills the process. */
   recordEvent(event: EventName): void
   /** Calls back after the time that the disk takes, unless the role has ended by then. */

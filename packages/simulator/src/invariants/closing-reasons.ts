@@ -2,7 +2,7 @@
 // and of the connection.
 
 import type { Database } from '@tskeeper/core'
-import { LEADERLESS_MS } from '@tskeeper/core'
+import { LEADERLESS_TIMEOUT_MS } from '@tskeeper/core'
 import { Op } from '@tskeeper/protocol/server'
 import { databaseOf } from '../probe/observer.ts'
 import { endOf, type Scenario } from '../scenario/scenario.ts'
@@ -197,7 +197,9 @@ export class ClosingReasons {
 
   /** A member that rejoins its leader serves its clients only after a sync, so the time may count from an earlier loss in the epoch. */
   private isLeaderless({ openedMs }: ObservedConnection, { losses, servedEpoch }: MemberFacts): boolean {
-    return losses.some(({ epoch, atMs }) => epoch === servedEpoch && atMs >= openedMs && this.hasPassed(LEADERLESS_MS, atMs))
+    return losses.some(
+      ({ epoch, atMs }) => epoch === servedEpoch && atMs >= openedMs && this.hasPassed(LEADERLESS_TIMEOUT_MS, atMs),
+    )
   }
 
   private mayLackResumptions({ servedEpoch, adoptedEpoch }: MemberFacts): boolean {

@@ -1,6 +1,6 @@
 // Bugs that stop a healthy quorum, or cost a live client its session. Only the oracles find them.
 
-import { DiskFence, type FastHeartbeats, FastLeaderElection, Leader, MemberLifecycle } from '@tskeeper/core'
+import { type FastHeartbeats, FastLeaderElection, Leader, MemberLifecycle, ReplacedDiskFence } from '@tskeeper/core'
 import type { NetworkConnection, Runtime } from '@tskeeper/server'
 import { PauseReason, ReadPause } from '@tskeeper/server/internal/connections/listener/read-pause'
 import { ClientSide, LeaderRole } from '@tskeeper/server/internals'
@@ -14,7 +14,7 @@ export const AVAILABILITY: readonly Mutant[] = [
   mutant(
     'fence-needs-quorum',
     'a new disk gets its data only from a leader that serves',
-    DiskFence,
+    ReplacedDiskFence,
     'repliedSince',
     () => () => [],
   ),

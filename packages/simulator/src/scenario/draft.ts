@@ -1,6 +1,6 @@
 // A scenario while the generator's features add to it, and the dice that they share.
 
-import { LEADERLESS_MS, SeededRandom } from '@tskeeper/core'
+import { LEADERLESS_TIMEOUT_MS, SeededRandom } from '@tskeeper/core'
 import { type Aim, endOf, type Fault, type Operation, type Scenario, SERVER_EVENTS, type Settings } from './scenario.ts'
 import { INIT_LIMIT, PLAIN_TRAITS, SYNC_LIMIT, type Traits } from './traits.ts'
 
@@ -100,7 +100,12 @@ export class Draft {
     // A lease ends after a third of the timeout, the connection after two, and the session after three or four, counted
     // from any election.
     const thirds = [1, 2, 3, 4, 5, 6].map((count) => (count * sessionTimeoutMs) / 3)
-    const limits = [(this.settings.syncLimit ?? SYNC_LIMIT) * tickMs, INIT_LIMIT * tickMs, SILENCE_LIMIT_MS, LEADERLESS_MS]
+    const limits = [
+      (this.settings.syncLimit ?? SYNC_LIMIT) * tickMs,
+      INIT_LIMIT * tickMs,
+      SILENCE_LIMIT_MS,
+      LEADERLESS_TIMEOUT_MS,
+    ]
     return this.around(this.pick([...thirds, ...limits].filter((ms) => ms <= DEADLINE_MS_MAX)))
   }
 

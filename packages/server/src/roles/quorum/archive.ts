@@ -1,7 +1,14 @@
 // The state of a member that is an archive: which leader it may follow, and why it has refused one. It outlives the roles.
 // `core/zab/archive.ts` has the rules.
 
-import { type Database, judgeLeader, judgeSnapshot, type LeaderVerdict, originOf, type TreeOrigin } from '@tskeeper/core'
+import {
+  type ArchiveLeaderVerdict,
+  type Database,
+  judgeLeaderForArchive,
+  judgeSnapshotForArchive,
+  type TreeOrigin,
+  treeOriginOf,
+} from '@tskeeper/core'
 import { asError, COUNTER_EXHAUSTED, counterOf, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
 import { continuationOf } from '@tskeeper/storage/directory/earlier-history'
@@ -40,7 +47,7 @@ export class Archive {
   private syncedZxid = 0
   private readonly deps: Omit<MemberDeps, 'endpoints'>
   private readonly localHistory: LocalHistory
-  private verdict: LeaderVerdict = 'wait'
+  private verdict: ArchiveLeaderVerdict = 'wait'
   /** Undefined for a leader that does not know archives. */
   private leadersId: number | undefined
   /** The tree that a snapshot is about to replace. It may be unloaded by the time that the snapshot has arrived. */
@@ -70,7 +77,7 @@ export class Archive {
     if (membership.committed.voters.has(serverId))
       return this.refuse('the list of members gives it a vote', `Make the line server.${serverId} that of an archive again`)
     const lastZxid = replica.disk.loss?.missingZxid ?? replica.lastTransactionZxid
-    this.verdict = judgeLeader({ id: this.localHistory.id, lastZxid }, leadersId)
+    this.verdict = judgeLeaderForArchive({ id: this.localHistory.id, lastZxid }, leadersId)
     this.leadersId = leadersId
     if (this.verdict === 'wait') return 'the leader does not serve yet'
     return this.verdict === 'refuse' ? this.refuse('the leader has another history') : null
@@ -82,7 +89,7 @@ export class Archive {
 
   snapshotBegins(): void {
     const { database, lastTransactionZxid } = this.deps.replica
-    this.origin = { ...originOf(database), lastZxid: lastTransactionZxid }
+    this.origin = { ...treeOriginOf(database), lastZxid: lastTransactionZxid }
   }
 
   snapshotLoaded(database: Database): string | null {
@@ -98,8 +105,8 @@ export class Archive {
 
   private judge(database: Database): string | null {
     const { runtime, replica, logger } = this.deps
-    const localOrigin = this.origin ?? originOf(replica.database)
-    const outcome = judgeSnapshot(localOrigin, originOf(database), this.verdict)
+    const localOrigin = this.origin ?? treeOriginOf(replica.database)
+    const outcome = judgeSnapshotForArchive(localOrigin, treeOriginOf(database), this.verdict)
     if (outcome === 'restored' || localOrigin.lastZxid <= 0) return null
     // A history id survives when all voters return to older disks, but then the logs contradict the tree.
     const isComparable =

@@ -20,7 +20,7 @@ export function makeFastHeartbeats(
   }
   let timer: TimerHandle | null = null
   const heartbeats = new FastHeartbeats(settings, leader, {
-    abilitiesOf: (link) => deps.limits.of(link),
+    capabilitiesOf: (link) => deps.limits.of(link),
     startTimer: (delayMs) => {
       timer = deps.runtime.timers.after(delayMs, () => heartbeats.intervalPassed())
     },

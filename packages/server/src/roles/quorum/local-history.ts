@@ -1,7 +1,7 @@
 // Looks up this server's transactions, to check that other servers have the same lineage. Recent ones come from memory, older
 // ones from the log. A mark is a transaction's zxid and fingerprint.
 
-import { type CommittedWindow, fingerprintOf, type Joining, type LocalFingerprint, lastHeldUpTo } from '@tskeeper/core'
+import { type CommittedWindow, fingerprintOf, type JoinContext, type LocalFingerprint, lastHeldZxidUpTo } from '@tskeeper/core'
 import { epochOf, type Logger } from '@tskeeper/protocol/basics'
 import type { Agreement, TransactionMark } from '@tskeeper/protocol/server'
 import { ByteReader, readHistoryFacts } from '@tskeeper/protocol/server'
@@ -42,7 +42,7 @@ export interface LocalHistoryDeps {
 
 export class LocalHistory {
   /** Set from a truncation that the files do not allow until the snapshot that replaces them. */
-  refusedTruncation: Joining | null = null
+  refusedTruncation: JoinContext | null = null
   /** The lineage id; 0 if the ensemble has none. */
   id: number
   private readonly deps: LocalHistoryDeps
@@ -167,7 +167,7 @@ export class LocalHistory {
   private *find(zxid: number): DiskJob<LocalFingerprint> {
     const local = yield* this.fromDisk(this.lookUp(zxid), 'unknown')
     // A transaction that a damaged log has lost is no sign of another history.
-    return local === 'absent' && lastHeldUpTo(zxid, this.deps.heldZxids()) === zxid ? 'unknown' : local
+    return local === 'absent' && lastHeldZxidUpTo(zxid, this.deps.heldZxids()) === zxid ? 'unknown' : local
   }
 
   private inMemory(zxid: number): number | null {

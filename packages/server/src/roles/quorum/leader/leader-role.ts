@@ -155,9 +155,9 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   get obstacle(): string | null {
     if (this.deps.epochs.isStoring) return 'its disk, which has not stored an epoch yet'
     if (this.phase.name === 'over' && this.deps.replica.log.isSyncing) return 'its disk, which has not finished a sync of the log'
-    const { obstacle, phase, awaitsApproval } = this.leader
-    if (phase !== 'newLeader' || !awaitsApproval) return obstacle
-    return `${obstacle}. To go on without them, and risk losing writes, create the file ${this.deps.newDiskPermission.path}`
+    const { waitReason, phase, awaitsApproval } = this.leader
+    if (phase !== 'newLeader' || !awaitsApproval) return waitReason
+    return `${waitReason}. To go on without them, and risk losing writes, create the file ${this.deps.newDiskPermission.path}`
   }
 
   expireSession(sessionId: bigint, done: () => void): boolean {
@@ -191,7 +191,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     this.phase = { name: 'gathering', serving: null, disloyalVoters }
     this.heartbeats.start()
     if (this.leader.expectEmptyDisks(this.deps.newDiskIds()))
-      runtime.timers.after(EMPTY_DISK_WAIT_MS, () => this.leader.stopExpecting())
+      runtime.timers.after(EMPTY_DISK_WAIT_MS, () => this.leader.stopExpectingEmptyDisks())
     this.leader.start()
   }
 
@@ -289,7 +289,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     metrics.stateObserver?.assume(epoch > epochOf(replica.lastZxid), 'a new epoch is later than all in the log')
     if (!this.holds(epoch > epochs.accepted, 'a new epoch is later than the accepted one')) return
     const stored = (): void => this.leader.epochStored()
-    storeEpoch(this.deps, 'acceptedEpoch', epoch, stored, () => this.fastHeartbeats.diskWorks())
+    storeEpoch(this.deps, 'acceptedEpoch', epoch, stored, () => this.fastHeartbeats.diskWorkStarted())
   }
 
   persistCurrentEpoch(epoch: number): void {
@@ -302,10 +302,10 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       clients.retained.adopt(this.termOf(epoch))
       this.leader.epochStored()
     }
-    storeEpoch(this.deps, 'currentEpoch', epoch, stored, () => this.fastHeartbeats.diskWorks())
+    storeEpoch(this.deps, 'currentEpoch', epoch, stored, () => this.fastHeartbeats.diskWorkStarted())
   }
 
-  closeRoot(): void {
+  restrictRootAcl(): void {
     const { database, snapshots } = this.deps.replica
     if (firstRootOf(database) !== 'open') return
     this.report(
@@ -371,7 +371,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     return this.deps.adoptedEpochOf(sid)
   }
 
-  reportOutsider(sid: number, adoptedEpoch: number, epoch: number): void {
+  reportForeignDisk(sid: number, adoptedEpoch: number, epoch: number): void {
     // Warn only once, because that server keeps trying to join.
     if (this.outsiders.get(sid) === adoptedEpoch) return
     this.outsiders.set(sid, adoptedEpoch)

@@ -2,13 +2,13 @@ import {
   assert,
   epochToExceed,
   isArchive,
-  JoinedServers,
   type Leader,
   LeaderReconfigValidator,
   type LeaderTerm,
   localOwner,
   type Preparer,
   type QuorumVerifier,
+  ServerJoinTimes,
   type Session,
   type SessionOwner,
 } from '@tskeeper/core'
@@ -57,7 +57,7 @@ export class LeaderServing {
   private readonly reaper: ContainerReaper
   private readonly diskCheck: LeaderDiskCheck
   private readonly preparer: Preparer
-  private readonly joins: JoinedServers<QuorumLink>
+  private readonly joins: ServerJoinTimes<QuorumLink>
   private limit: MemberPacketLimit | null = null
   /** Pending lease renewals, ordered by the confirmation round that they wait for. */
   private readonly renewals = new AppliedWaiters()
@@ -114,7 +114,7 @@ export class LeaderServing {
       zxid,
     )
     const creatorIds = this.unlistedCreatorIds()
-    this.joins = new JoinedServers(deps.serverId, leader, function* () {
+    this.joins = new ServerJoinTimes(deps.serverId, leader, function* () {
       for (const id of deps.heardIds) if (!isArchive(leader.lastSeen.member(id))) yield id
       yield* creatorIds
     })

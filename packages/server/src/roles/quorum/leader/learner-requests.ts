@@ -3,10 +3,10 @@
 
 import {
   type Identity,
-  type Revalidation,
   type Session,
   SessionCheck,
   type SessionOwner,
+  type SessionRevalidation,
   type SessionTracker,
 } from '@tskeeper/core'
 import { ByteReader, DecodeError, ErrorCode, Op, type QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/server'
@@ -153,7 +153,7 @@ export class LearnerRequests {
     const { pipeline, tracker, clock, metrics } = this.deps
     const sessionId = this.reader.readLong()
     const timeoutMs = this.reader.readInt()
-    const reply = (revalidation: Revalidation): void => sendRevalidationReply(link, zxid, sessionId, revalidation)
+    const reply = (revalidation: SessionRevalidation): void => sendRevalidationReply(link, zxid, sessionId, revalidation)
     if (sessionId === LEASE_PROBE_SESSION_ID) {
       if (this.reader.remaining() > 0) this.carried(link)
       this.deps.confirm(link, (isValid) => reply({ isValid, resumptionZxid: 0, waitingIds: this.takeWaits(link) }))

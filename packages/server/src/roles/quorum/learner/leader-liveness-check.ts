@@ -73,6 +73,6 @@ export class LeaderLivenessCheck {
   }
 
   private judge(): void {
-    if (this.liveness.isGivenUp(this.deps.verifier())) this.deps.onGivenUp()
+    if (this.liveness.isAbandoned(this.deps.verifier())) this.deps.onGivenUp()
   }
 }

@@ -1,6 +1,6 @@
 // Sends a learner's writes, syncs and session revalidations to its leader, on behalf of its own clients and of its observers.
 
-import type { LeaderTerm, Revalidation, Session, Silence } from '@tskeeper/core'
+import type { LeaderTerm, Session, SessionRevalidation, Silence } from '@tskeeper/core'
 import { type ByteWriter, type Extension, Op, QuorumPacketType } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../../../connections/listener/request-cursor.ts'
@@ -59,7 +59,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
    * For each session, the callbacks of its unanswered revalidations, oldest first. An entry is null if the client is connected to
    * this server rather than to an observer.
    */
-  private readonly pendingRevalidations = new Map<bigint, (((revalidation: Revalidation) => void) | null)[]>()
+  private readonly pendingRevalidations = new Map<bigint, (((revalidation: SessionRevalidation) => void) | null)[]>()
 
   constructor(deps: LearnerMasterConnectorDeps, learner: UpstreamLearner) {
     this.deps = deps
@@ -171,7 +171,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   }
 
   /** Handles the leader's answer to the oldest revalidation of this session. */
-  revalidated(sessionId: bigint, revalidation: Revalidation): void {
+  revalidated(sessionId: bigint, revalidation: SessionRevalidation): void {
     const pendingForSession = this.pendingRevalidations.get(sessionId)
     const answered = pendingForSession?.shift() ?? null
     if (pendingForSession?.length === 0) this.pendingRevalidations.delete(sessionId)
@@ -185,7 +185,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     if (observers?.holds(sessionId) === true) this.movedAway(sessionId)
   }
 
-  private expectReply(sessionId: bigint, answered: ((revalidation: Revalidation) => void) | null): void {
+  private expectReply(sessionId: bigint, answered: ((revalidation: SessionRevalidation) => void) | null): void {
     const pendingForSession = this.pendingRevalidations.get(sessionId)
     if (pendingForSession === undefined) this.pendingRevalidations.set(sessionId, [answered])
     else pendingForSession.push(answered)
@@ -256,7 +256,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     this.learner.serving?.stack.writes.unanswered.awaitSync(released)
   }
 
-  awaitRevalidation(sessionId: bigint, answered: (revalidation: Revalidation) => void): void {
+  awaitRevalidation(sessionId: bigint, answered: (revalidation: SessionRevalidation) => void): void {
     this.expectReply(sessionId, answered)
   }
 

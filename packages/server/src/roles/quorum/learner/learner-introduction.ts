@@ -1,4 +1,4 @@
-import { ackEpochFieldsOf, firstRootOf, hasRefusedTruncation, type Joining } from '@tskeeper/core'
+import { ackEpochFieldsOf, firstRootOf, hasRefusedTruncation, type JoinContext } from '@tskeeper/core'
 import {
   type ByteWriter,
   EPOCH_ALREADY_ACKED,
@@ -19,7 +19,7 @@ type Comparison = Pick<HistoryFacts, 'agreement' | 'marks'>
 export class LearnerIntroduction {
   /** The root of this server before the synchronisation. */
   readonly firstRoot: FirstRoot | undefined
-  readonly joining: Joining
+  readonly joining: JoinContext
   private readonly deps: LearnerMasterConnectorDeps
   /** The leader's last transaction when the link began, or null if the leader did not send it. */
   private leadersLast: TransactionMark | null = null

@@ -4,7 +4,7 @@
 // The state machine in the core makes the decisions. This class reports events to it and carries out its effects. While the state
 // machine waits for a slow effect, the link is paused. The end of the role stops the state machine, so no effect follows it.
 
-import { Learner, type LearnerEffects, type Revalidation, type SyncKind } from '@tskeeper/core'
+import { Learner, type LearnerEffects, type SessionRevalidation, type SyncKind } from '@tskeeper/core'
 import { asError, assert, epochOf, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import { ByteReader, type QuorumPacketSpan, QuorumPacketType, readExtension, writeBarePacket } from '@tskeeper/protocol/server'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
@@ -457,7 +457,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     store(this.deps, () => this.deps.localHistory.adoptClusterId(clusterId))
   }
 
-  reportOutsider(leaderEpoch: number): void {
+  reportForeignDisk(leaderEpoch: number): void {
     this.deps.member.dataConflictFound({ kind: 'outside', leaderEpoch })
   }
 
@@ -616,7 +616,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       this.report('the leader answered a sync that nobody waits for')
   }
 
-  revalidated(sessionId: bigint, revalidation: Revalidation): void {
+  revalidated(sessionId: bigint, revalidation: SessionRevalidation): void {
     this.upstream.revalidated(sessionId, revalidation)
   }
 

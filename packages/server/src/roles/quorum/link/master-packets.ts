@@ -1,6 +1,6 @@
 // The packets that a leader sends to learners, or a follower to its observers, except proposals and commits.
 
-import { formatMembership, type LocalFingerprint, type QuorumVerifier, type Revalidation } from '@tskeeper/core'
+import { formatMembership, type LocalFingerprint, type QuorumVerifier, type SessionRevalidation } from '@tskeeper/core'
 import {
   type ByteWriter,
   beginDataPacket,
@@ -84,10 +84,15 @@ export function writeSyncReply(out: ByteWriter): void {
   writeBarePacket(out, QuorumPacketType.sync, 0)
 }
 
-export const NOT_VALID: Revalidation = { isValid: false, resumptionZxid: 0 }
+export const NOT_VALID: SessionRevalidation = { isValid: false, resumptionZxid: 0 }
 
 /** Answers a REVALIDATE packet, echoing its zxid. Apache's learners and earlier releases ignore the fields that they do not know. */
-export function sendRevalidationReply(link: QuorumLink, zxid: number, sessionId: bigint, revalidation: Revalidation): void {
+export function sendRevalidationReply(
+  link: QuorumLink,
+  zxid: number,
+  sessionId: bigint,
+  revalidation: SessionRevalidation,
+): void {
   if (!link.isOpen) return
   const { out } = link
   const start = beginDataPacket(out, QuorumPacketType.revalidate, zxid)

@@ -7,7 +7,7 @@ import {
   ObserverMaster,
   type ObserverMasterEffects,
   type QuorumVerifier,
-  type Revalidation,
+  type SessionRevalidation,
   type SyncKind,
 } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
@@ -60,7 +60,7 @@ export interface ObserverUpstream {
   /** Calls `released` when the leader answers the sync that is being forwarded. */
   awaitSync(released: () => void): void
   /** Calls `answered` when the leader answers the revalidation that is being forwarded. */
-  awaitRevalidation(sessionId: bigint, answered: (answer: Revalidation) => void): void
+  awaitRevalidation(sessionId: bigint, answered: (answer: SessionRevalidation) => void): void
   /** Records that a session was active on an observer. */
   touched(sessionId: bigint, timeoutMs: number): void
   /** Closes the follower's own connection for a session that has moved to an observer. */

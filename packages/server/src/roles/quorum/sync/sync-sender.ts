@@ -10,7 +10,7 @@ import {
   type LearnerHistory,
   LearnerSync,
   type LocalFingerprint,
-  mayDifferInRoot,
+  mayDifferInRootAcl,
   type SnapshotSource,
   type SyncKind,
   type SyncSink,
@@ -77,7 +77,7 @@ export function beginSynchronisation(
     logger.warn(
       `Server ${leader.sidOf(link)} has the closed root of "tskeeper init", but gets this server's. ${OPEN_ROOT_ADVICE}`,
     )
-  const isOtherTree = learner.relation === 'other' || mayDifferInRoot(learner, localRoot, replica.lastTransactionZxid)
+  const isOtherTree = learner.relation === 'other' || mayDifferInRootAcl(learner, localRoot, replica.lastTransactionZxid)
   // A snapshot would leave a gap in an archive, so it is avoided as for a learner with clients, and the log has no limit.
   const isForArchive = isArchive(membership.committed.member(leader.sidOf(link) ?? -1))
   const deps: SyncSenderDeps = {

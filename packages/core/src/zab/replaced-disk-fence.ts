@@ -8,7 +8,7 @@
 // A quorum of the committed members is proof enough. A pending reconfiguration neither waives the rule nor delays the new disk.
 //
 // If no commit comes, it is enough that every other voter answers a later heartbeat or LEADERINFO. The other winner has then given up, and
-// its epoch was no later than this leader's. `PromisedDisks.isCovered` has ruled out commits in an equal or earlier one that this leader lacks.
+// its epoch was no later than this leader's. `EpochAckDiskTracker.isCovered` has ruled out commits in an equal or earlier one that this leader lacks.
 
 import { EPOCH_ALREADY_ACKED } from '@tskeeper/protocol/server'
 import { AckEpochZxidSentinel } from '../election/disk-status.ts'
@@ -22,14 +22,14 @@ import type { AckEpochHistory } from './history-comparison.ts'
 export const EMPTY_DISK_WAIT_MS = 300
 
 /** A moment in the leader's epoch: a confirmation round, and the last proposal. */
-export interface Checkpoint {
+export interface BroadcastCheckpoint {
   readonly round: number
   readonly zxid: number
 }
 
-export class DiskFence {
+export class ReplacedDiskFence {
   /** For each follower that must wait, the moment of its promise. */
-  readonly waiting: Map<number, Checkpoint> = new Map()
+  readonly waiting: Map<number, BroadcastCheckpoint> = new Map()
   /** Empty disks that need not wait again if their synchronisation breaks off. */
   private readonly empty = new Set<number>()
   /** Servers whose promises have shown a replaced or incomplete disk. A repeated promise at the zxid 0 may come from an intact one. */
@@ -46,7 +46,7 @@ export class DiskFence {
   }
 
   /** Call with each ACKEPOCH. `now` is null for an observer, and in an ensemble without transactions, which is still being set up. */
-  promised(sid: number, currentEpoch: number, history: AckEpochHistory, now: Checkpoint | null): void {
+  promised(sid: number, currentEpoch: number, history: AckEpochHistory, now: BroadcastCheckpoint | null): void {
     const { zxid, claim, relation } = history
     // An incomplete disk with a claim has kept its accepted epoch.
     const isEmpty = currentEpoch <= 0 && (zxid === 0 || zxid === AckEpochZxidSentinel.uncounted) && claim === undefined

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { parseMembershipText } from '../../src/membership/membership.ts'
 import { makeQuorumVerifier } from '../../src/membership/quorum-verifier.ts'
-import { JoinedServers } from '../../src/zab/joined-servers.ts'
+import { ServerJoinTimes } from '../../src/zab/server-join-times.ts'
 
 const NEVER = Number.POSITIVE_INFINITY
 
@@ -9,7 +9,7 @@ const NEVER = Number.POSITIVE_INFINITY
 function joinsOf(ids: readonly number[], version = '100000000') {
   const lines = [1, 2, 3, 4].map((id) => `server.${id}=host${id}:2888:3888:${id === 4 ? 'observer' : 'participant'}`)
   const lastSeen = makeQuorumVerifier(parseMembershipText([...lines, `version=${version}`].join('\n'), false))
-  const joins = new JoinedServers<object>(1, { lastSeen, isReporting: () => true }, () => [])
+  const joins = new ServerJoinTimes<object>(1, { lastSeen, isReporting: () => true }, () => [])
   for (const id of ids) joins.joined(id, {}, id)
   return joins
 }

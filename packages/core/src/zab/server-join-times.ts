@@ -20,7 +20,7 @@ interface JoinedLeader<Link> {
 const NEVER = Number.POSITIVE_INFINITY
 const LOGGED_TIMEOUT_MS_MAX = 2 ** 31 - 1
 
-export class JoinedServers<Link extends object> {
+export class ServerJoinTimes<Link extends object> {
   private readonly localId: number
   private readonly leader: JoinedLeader<Link>
   private readonly tracedIds: () => Iterable<number>

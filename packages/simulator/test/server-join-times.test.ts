@@ -1,6 +1,6 @@
 // When a session expires whose answers the leader may have missed. Names begin with the rule of models/sessions.pml that they test.
 
-import { JoinedServers } from '@tskeeper/core'
+import { ServerJoinTimes } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { silentLogger } from '@tskeeper/server'
 import { expect, onTestFinished, test } from 'vitest'
@@ -125,7 +125,7 @@ test.each<[string, string, Scenario, Bug]>([
     expect(await lifeAfterAnswer(scenario)).toBeGreaterThan(TIMEOUT_MS)
     onTestFinished(
       insteadOf(
-        JoinedServers,
+        ServerJoinTimes,
         'joinMs',
         (original) =>
           function (this: object, id: number) {
@@ -140,7 +140,7 @@ test.each<[string, string, Scenario, Bug]>([
 test('third-in-log: a session that has moved to an unlisted server outlasts its answer, but not with a planted bug', async () => {
   const scenario = { ...missing(5, VOTERS), creatorId: 1 }
   expect(await lifeAfterAnswer(scenario)).toBeGreaterThan(TIMEOUT_MS)
-  onTestFinished(insteadOf(JoinedServers, 'timeoutToLog', () => (_id: number, timeoutMs: number) => timeoutMs))
+  onTestFinished(insteadOf(ServerJoinTimes, 'timeoutToLog', () => (_id: number, timeoutMs: number) => timeoutMs))
   expect(await lifeAfterAnswer(scenario)).toBeLessThan(TIMEOUT_MS)
 })
 

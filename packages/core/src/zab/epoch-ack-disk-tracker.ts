@@ -37,7 +37,7 @@ type LocalHistoryInfo = Pick<LeaderOptions, 'sid' | 'disk' | 'currentEpoch' | 'l
  * - Disks with another history. They prove nothing about this history. If their servers are a quorum, this leader has the wrong
  * history.
  */
-export class PromisedDisks {
+export class EpochAckDiskTracker {
   /** An operator has allowed new disks to count towards the quorum. */
   areNewDisksApproved = false
   private readonly local: LocalHistoryInfo
