@@ -31,7 +31,7 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     'session-map': ['the removal of an unknown session'],
     'session-password': [INPUT, TYPES],
     'session-tracker': [VIEWS, safety('requests and reports that meet a session as it ends')],
-    'silent-sessions': ['a confirmation that is older than the measured silence'],
+    'session-idle-times': ['a confirmation that is older than the measured silence'],
   },
   'core/src/zab': {
     'committed-window': [VIEWS, SIZES, TYPES],

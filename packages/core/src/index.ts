@@ -15,17 +15,23 @@ export { digestScheme, maskAcl } from './acl/digest-scheme.ts'
 export { canonicalIpText } from './acl/ip-address.ts'
 export { ipScheme } from './acl/ip-scheme.ts'
 export { x509Scheme } from './acl/x509-scheme.ts'
+export { BackupAbortedError } from './database/backup-cursor.ts'
 export { Database, type DatabaseObserver } from './database/database.ts'
 export { beginBackup, beginSnapshot, DatabaseRestorer } from './database/database-snapshot.ts'
-export { BackupAbortedError } from './database/exact-cursor.ts'
-export { closeFirstRoot, firstRootOf } from './database/first-root.ts'
-export { changeCountOf, changesPerStep, isLong, LongTransaction, ownedCountOf } from './database/long-transaction.ts'
+export { EphemeralDeletion } from './database/ephemeral-deletion.ts'
+export { initialRootAclOf, restrictInitialRootAcl } from './database/initial-root-acl.ts'
+export {
+  changeCountOf,
+  changesPerStep,
+  ephemeralCountOf,
+  isLongTransaction,
+  LongTransaction,
+} from './database/long-transaction.ts'
 export { MissedEvents, type ResumedWatches } from './database/missed-events.ts'
 export type { RequestedOp } from './database/multi-applier.ts'
-export { OwnedDeletion } from './database/owned-deletion.ts'
 export { RecentChanges } from './database/recent-changes.ts'
 export {
-  EphemeralMarks,
+  EphemeralChecksums,
   endRestoredSessions,
   SESSION_CLOSE_POLICIES,
   type SessionClosePolicy,
@@ -73,8 +79,8 @@ export type { CurrentVote } from './election/vote.ts'
 export { type ByteArea, byteAreaOf, hasNul, hasSameBytes, setNativeCopy, writeSlice } from './lib/byte-area.ts'
 export { nearestExistingPath } from './lib/nearest-path.ts'
 export { NodeSet } from './lib/node-set.ts'
-export type { StructureChange } from './lib/page-memory.ts'
-export { finishSteps, OTHERS_FIRST, type Steps } from './lib/steps.ts'
+export type { MemoryLayoutChange } from './lib/page-memory.ts'
+export { finishSteps, type Steps, YIELD_TO_EVENT_LOOP } from './lib/stepwise-work.ts'
 export { EpochSkip } from './member/epoch-skip.ts'
 export type { DataConflict, MemberEffects, MemberShellInfo, ServingStartTask } from './member/member-effects.ts'
 export { MemberLifecycle } from './member/member-lifecycle.ts'
@@ -127,19 +133,19 @@ export {
   type SessionTimeoutLimits,
 } from './session/session.ts'
 export { SessionIdSource, type SessionIdsInUse } from './session/session-id.ts'
+export { type SessionIdleTime, SessionIdleTimes } from './session/session-idle-times.ts'
 export { passwordMatches, SESSION_PASSWORD_LENGTH, sessionPassword } from './session/session-password.ts'
 export { SessionCheck, SessionTracker } from './session/session-tracker.ts'
-export { type Silence, SilentSessions } from './session/silent-sessions.ts'
 export { DataTree } from './tree/data-tree.ts'
-export { FrozenWalk, type NodeRange, nodesBelow, nodesOwnedBy } from './tree/frozen-walk.ts'
+export type { LongRead } from './tree/long-read-tracker.ts'
 export { NewNode } from './tree/new-node.ts'
-export type { PathReader } from './tree/path-readers.ts'
+export { ephemeralsOwnedBy, type NodeRange, nodesBelow, PointInTimeWalk } from './tree/point-in-time-walk.ts'
+export { NODES_PER_CHANGE, NODES_PER_SLICE } from './tree/read-operations.ts'
 export type { TreeCursor } from './tree/tree-access.ts'
 export { TreeReader } from './tree/tree-reader.ts'
-export { NODES_PER_CHANGE, SLICE_NODES } from './tree/tree-reading.ts'
 export { TreeWalk } from './tree/tree-walk.ts'
 export type { MemoryHeadroom, Requester, TooLongTransaction } from './txn/change-preparer.ts'
-export { KEEPER_CLIENT, KeeperPreparer } from './txn/keeper/keeper-preparer.ts'
+export { KEEPER_CLIENT_IDENTITY, KeeperPreparer } from './txn/keeper/keeper-preparer.ts'
 export { countMultiOps, estimateMultiOps, firstEphemeralOpIndex, requestedOpsOf, skipMultiOp } from './txn/multi-layout.ts'
 export { Preparer } from './txn/preparer.ts'
 export { DeferredEvents } from './watch/deferred-events.ts'

@@ -3,7 +3,7 @@
 
 import {
   beginBackup,
-  EphemeralMarks,
+  EphemeralChecksums,
   isPlaceholderAcl,
   OPEN_ACL_ID,
   type SnapshotAclList,
@@ -85,7 +85,7 @@ export interface Backup {
   readonly sizeBytes: number
   /** The size without compression. `openBackup` always sets it. */
   readonly plainBytes?: number
-  /** `openBackup` always sets these two. `markOf` is that of `EphemeralMarks`. */
+  /** `openBackup` always sets these two. `markOf` is that of `EphemeralChecksums`. */
   readonly marks?: { markOf(sessionId: bigint): string }
   readonly origin?: BackupOrigin
   /** Streams the snapshot, for upload to a server. */
@@ -212,7 +212,7 @@ class LookingTarget implements SnapshotTarget {
   readonly sessionIds = new Set<bigint>()
   readonly pathsWithoutAcl: string[] = []
   isRootOpen = false
-  readonly marks = new EphemeralMarks()
+  readonly marks = new EphemeralChecksums()
   readonly origin: BackupOrigin = { restoredAt: 0, rootCreateCount: 0, rootChildren: new Set() }
   private readonly aclIds = new Set([OPEN_ACL_ID])
   private readonly openAclIds = new Set([OPEN_ACL_ID])

@@ -2,7 +2,7 @@
 
 import { utf8Bytes } from '@tskeeper/protocol/server'
 
-export class InheritingPaths {
+export class AclInheritancePaths {
   /** Each path with a final slash. */
   private readonly prefixes: readonly Uint8Array[]
 

@@ -11,7 +11,7 @@ import {
   ownerKind,
 } from '@tskeeper/protocol/server'
 import { MISSING_ACL_ID, PLACEHOLDER_ACL } from '../acl/acl-table.ts'
-import { isCompact } from '../nodes/compact-table.ts'
+import { isCompact } from '../nodes/compact-node-table.ts'
 import {
   AVERSION,
   CHILD_COUNT,
@@ -29,8 +29,8 @@ import {
 } from '../nodes/node-fields.ts'
 import { SiblingOrder } from '../nodes/sibling-order.ts'
 import { NewNode } from '../tree/new-node.ts'
+import { BackupCursor, type CopyMemoryCheck } from './backup-cursor.ts'
 import type { Database } from './database.ts'
-import { type CopyAllowance, ExactCursor } from './exact-cursor.ts'
 import { SnapshotCursor } from './snapshot-cursor.ts'
 import type { SnapshotAclList, SnapshotDigest, SnapshotSession, SnapshotSource, SnapshotTarget } from './snapshot-io.ts'
 
@@ -54,18 +54,18 @@ export function beginSnapshot(
 }
 
 /** Begins a backup: an exact snapshot of the current state, which needs no log. Later changes do not appear in it. */
-export function beginBackup(database: Database, allowance: CopyAllowance = () => null): SnapshotSource {
+export function beginBackup(database: Database, allowance: CopyMemoryCheck = () => null): SnapshotSource {
   assert(database.unfinished === null, 'a backup must not begin while a transaction is half applied')
   const digest = digestOf(database)
   const placeholderId = database.acls.lastId + 1
-  const cursor = new ExactCursor(database.tree, placeholderId, allowance)
+  const cursor = new BackupCursor(database.tree, placeholderId, allowance)
   return { ...sourceOf(database, cursor, database.restoredWithoutAcl.length > 0 ? placeholderId : null), digestNow: () => digest }
 }
 
 /** `placeholderId` is the id of `PLACEHOLDER_ACL` in the snapshot, or null if no node can need that ACL. */
 function sourceOf(
   database: Database,
-  cursor: SnapshotCursor | ExactCursor,
+  cursor: SnapshotCursor | BackupCursor,
   placeholderId: number | null,
 ): Omit<SnapshotSource, 'digestNow'> {
   const sessions: SnapshotSession[] = []

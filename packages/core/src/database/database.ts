@@ -14,7 +14,7 @@ import {
 } from '@tskeeper/protocol/server'
 import { AclTable, MISSING_ACL_ID, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import { byteAreaOf } from '../lib/byte-area.ts'
-import { finishSteps, type Steps } from '../lib/steps.ts'
+import { finishSteps, type Steps } from '../lib/stepwise-work.ts'
 import type { ChangeHints } from '../nodes/change-hints.ts'
 import { type Crc32, portableCrc32 } from '../nodes/node-digest.ts'
 import { ACL_ID, AVERSION, MTIME, MZXID, PZXID } from '../nodes/node-fields.ts'
@@ -24,7 +24,7 @@ import { CONFIG_PATH, QUOTA_PATH } from '../tree/reserved-paths.ts'
 import { WatchTable } from '../watch/watch-table.ts'
 import { ChangeApplier } from './change-applier.ts'
 import type { DatabaseState } from './database-state.ts'
-import { isLong, LongTransaction } from './long-transaction.ts'
+import { isLongTransaction, LongTransaction } from './long-transaction.ts'
 import { MultiApplier } from './multi-applier.ts'
 import { RecentChanges } from './recent-changes.ts'
 import { endSession } from './session-end.ts'
@@ -133,7 +133,7 @@ export class Database implements DatabaseState {
 
   constructor(options: DatabaseOptions) {
     this.options = options
-    this.watches = new WatchTable(options.hashSeed, this.acls, (count) => isLong(this.tree, count))
+    this.watches = new WatchTable(options.hashSeed, this.acls, (count) => isLongTransaction(this.tree, count))
     this.tree = new DataTree({
       hashSeed: options.hashSeed,
       acls: this.acls,

@@ -7,11 +7,11 @@
 import { type ByteReader, ErrorCode, Op, TXN_HEADER_SIZE, txnType } from '@tskeeper/protocol/server'
 import type { ByteArea } from '../lib/byte-area.ts'
 import { PathIndex } from '../lib/path-index.ts'
-import { OTHERS_FIRST, type Steps } from '../lib/steps.ts'
+import { type Steps, YIELD_TO_EVENT_LOOP } from '../lib/stepwise-work.ts'
 import { PARENT, PATH_HASH } from '../nodes/node-fields.ts'
 import { type DataTree, parentLengthOf } from '../tree/data-tree.ts'
+import { NODES_PER_CHANGE } from '../tree/read-operations.ts'
 import { isBelowReserved } from '../tree/reserved-paths.ts'
-import { NODES_PER_CHANGE } from '../tree/tree-reading.ts'
 import type { Watcher } from '../watch/watcher.ts'
 import type { DatabaseState } from './database-state.ts'
 import { endSession } from './session-end.ts'
@@ -25,15 +25,15 @@ const SHORT_SLICES_MAX = 2
 export function changeCountOf(tree: DataTree, view: DataView, start: number): number {
   const type = txnType(view, start)
   if (type === Op.multi) return view.getInt32(start + TXN_HEADER_SIZE)
-  return type === Op.closeSession ? ownedCountOf(tree, view.getBigInt64(start)) : 0
+  return type === Op.closeSession ? ephemeralCountOf(tree, view.getBigInt64(start)) : 0
 }
 
-export function ownedCountOf(tree: DataTree, sessionId: bigint): number {
+export function ephemeralCountOf(tree: DataTree, sessionId: bigint): number {
   return tree.ephemerals.get(sessionId)?.size ?? 0
 }
 
 /** Whether this many changes take too long for one turn of the event loop. */
-export function isLong(tree: DataTree, changeCount: number): boolean {
+export function isLongTransaction(tree: DataTree, changeCount: number): boolean {
   return changeCount * NODES_PER_CHANGE > SHORT_SLICES_MAX * tree.sliceNodes
 }
 
@@ -116,7 +116,7 @@ export class LongTransaction {
     const { database, tree } = this
     // Wait for long reads to finish, or the first change would force them to read all remaining paths at once. No new long read
     // starts meanwhile.
-    while (tree.readers.count > 0 && !(yield OTHERS_FIRST));
+    while (tree.readers.count > 0 && !(yield YIELD_TO_EVENT_LOOP));
     yield* this.collectOwnedPaths(database.sessionId)
     yield* endSession(database, this.reader, changesPerStep(tree))
     return ErrorCode.OK

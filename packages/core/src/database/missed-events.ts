@@ -7,8 +7,8 @@ import { type ByteArea, byteAreaOf, hasSameBytes, writeSlice } from '../lib/byte
 import { hashEnd, hashStep } from '../lib/path-hash.ts'
 import { ACL_ID, CZXID, MZXID } from '../nodes/node-fields.ts'
 import { CONFIG_PATH } from '../tree/reserved-paths.ts'
-import { ChangeField, type ChangePage } from './change-page.ts'
 import type { Database } from './database.ts'
+import { ChangeField, type ChangePage } from './recent-changes-page.ts'
 
 /** Once the reply has this size, further events omit their node's value, to leave room for the remaining events. */
 const VALUE_BYTES_MAX = RESUMPTION_BYTES_MAX / 2

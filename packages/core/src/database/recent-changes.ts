@@ -12,7 +12,7 @@ import { type AclList, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import { type ByteArea, copyBytes } from '../lib/byte-area.ts'
 import { ACL_ID, DATA_LENGTH, PARENT, STAT_BYTES } from '../nodes/node-fields.ts'
 import type { DataTree } from '../tree/data-tree.ts'
-import { CHANGE_PAGE_BYTES, ChangeField, ChangePage } from './change-page.ts'
+import { CHANGE_PAGE_BYTES, ChangeField, ChangePage } from './recent-changes-page.ts'
 
 /** Longer data is not recorded, because a few such writes would evict everything else. */
 const DATA_BYTES_MAX = 16 * 1024

@@ -2,7 +2,7 @@
 // A lock that was released since would return and never be free again, and one that was taken since would vanish while its holder
 // goes on. No event tells a client of that, but every client handles the end of its session.
 
-import type { Steps } from '../lib/steps.ts'
+import type { Steps } from '../lib/stepwise-work.ts'
 import { CZXID } from '../nodes/node-fields.ts'
 import type { Database } from './database.ts'
 
@@ -13,12 +13,12 @@ export type SessionClosePolicy = (typeof SESSION_CLOSE_POLICIES)[number]
 const NODES_PER_STEP = 512
 
 /** For each session, a checksum of the paths and czxids of its ephemeral nodes, in any order. */
-export class EphemeralMarks {
+export class EphemeralChecksums {
   private readonly sums = new Map<bigint, [number, number]>()
 
   /** The tree may change between the steps. A session whose nodes change meanwhile gets an arbitrary mark. */
-  static *of({ tree }: Database): Steps<EphemeralMarks> {
-    const marks = new EphemeralMarks()
+  static *of({ tree }: Database): Steps<EphemeralChecksums> {
+    const marks = new EphemeralChecksums()
     let count = 0
     for (const [owner, nodes] of [...tree.ephemerals]) {
       for (const node of nodes) {
@@ -67,7 +67,7 @@ export function* endRestoredSessions(
 ): Steps<number> {
   let ended = policy === 'all' ? [...backup.sessions.keys()] : []
   if (sharesSessions(backup, present, policy)) {
-    const [then, now] = [yield* EphemeralMarks.of(backup), yield* EphemeralMarks.of(present)]
+    const [then, now] = [yield* EphemeralChecksums.of(backup), yield* EphemeralChecksums.of(present)]
     ended = [...backup.sessions.keys()].filter((id) => present.sessions.has(id) && then.markOf(id) !== now.markOf(id))
   }
   // A client that has resumed its session with a longer timeout trusts its leases for that long.

@@ -1,5 +1,5 @@
 import { type ByteReader, DIGEST_VERSION, TXN_DIGEST_SIZE } from '@tskeeper/protocol/server'
-import type { Steps } from '../lib/steps.ts'
+import type { Steps } from '../lib/stepwise-work.ts'
 import { KIND_EPHEMERAL, STORED_OWNER } from '../nodes/node-fields.ts'
 import type { DatabaseState } from './database-state.ts'
 

@@ -7,7 +7,7 @@
 import { ByteWriter } from '@tskeeper/protocol/server'
 import { MISSING_ACL_ID } from '../acl/acl-table.ts'
 import { copyLong } from '../lib/byte-area.ts'
-import { isCompact } from '../nodes/compact-table.ts'
+import { isCompact } from '../nodes/compact-node-table.ts'
 import {
   ACL_ID,
   AVERSION,
@@ -26,7 +26,7 @@ import type { DataTree } from '../tree/data-tree.ts'
 import { SnapshotWalk } from './snapshot-walk.ts'
 
 /** The fixed part of an encoded node: the lengths of path and data, the ACL id and StatPersisted. */
-export const FIXED_BYTES: number = 4 + 4 + 8 + 60
+export const NODE_FIXED_BYTES: number = 4 + 4 + 8 + 60
 
 /** The state at the start of a snapshot. */
 export interface SnapshotStart {
@@ -52,7 +52,7 @@ export class SnapshotCursor {
     this.dataBytesMax = dataBytesMax
     this.onLongData = onLongData
     this.walk = new SnapshotWalk(tree, (node) => {
-      const out = new ByteWriter(FIXED_BYTES)
+      const out = new ByteWriter(NODE_FIXED_BYTES)
       this.write(node, out)
       return out.written()
     })
@@ -68,7 +68,7 @@ export class SnapshotCursor {
       else if (walk.next === 0) break
       else if (this.isLeftToLog(walk.next)) {
         // Count a skipped node towards the limit, because skipping also takes time.
-        enough -= FIXED_BYTES
+        enough -= NODE_FIXED_BYTES
         walk.leaveOut()
       } else {
         this.write(walk.next, out)
@@ -103,7 +103,7 @@ export class SnapshotCursor {
 export function writeNode({ nodes }: DataTree, node: number, placeholderId: number, out: ByteWriter): void {
   const pathLength = nodes.pathLength(node)
   const dataLength = nodes.getInt(node, DATA_LENGTH)
-  out.ensure(FIXED_BYTES + pathLength + dataLength)
+  out.ensure(NODE_FIXED_BYTES + pathLength + dataLength)
   out.writeInt(pathLength)
   nodes.copyPath(node, out, out.position)
   out.position += pathLength

@@ -5,7 +5,7 @@
 // copied and written in its old place. Only the ancestors of the next node need a copy, and each only of its latest such session.
 
 import { PARENT } from '../nodes/node-fields.ts'
-import { nextOutside } from '../nodes/node-links.ts'
+import { nextAfterSubtree } from '../nodes/node-links.ts'
 import type { DataTree } from '../tree/data-tree.ts'
 import { TreeWalk } from '../tree/tree-walk.ts'
 
@@ -73,7 +73,7 @@ export class SnapshotWalk extends TreeWalk {
   /** The node leaves its place. The log deletes or creates it, so its own pzxid needs no copy any more. */
   private vacate(node: number, wasNext: boolean): void {
     if (!this.deleted.some(({ before, parent }) => before === node || parent === node)) return
-    const following = nextOutside(this.tree.nodes, node, this.tree.root)
+    const following = nextAfterSubtree(this.tree.nodes, node, this.tree.root)
     const isPassed = following === this.next && !wasNext
     this.deleted = this.deleted.filter(({ before, parent }) => parent !== node && !(isPassed && before === node))
     for (const one of this.deleted) if (one.before === node) one.before = following

@@ -3,7 +3,7 @@
 
 import { ErrorCode, EventType } from '@tskeeper/protocol/server'
 import type { ByteArea } from '../lib/byte-area.ts'
-import { isCompact } from '../nodes/compact-table.ts'
+import { isCompact } from '../nodes/compact-node-table.ts'
 import {
   ACL_ID,
   AVERSION,
@@ -21,7 +21,7 @@ import type { DataTree } from '../tree/data-tree.ts'
 import type { NewNode } from '../tree/new-node.ts'
 import { ROOT_PATH } from '../tree/reserved-paths.ts'
 import type { WatchTable } from '../watch/watch-table.ts'
-import { OwnedDeletion } from './owned-deletion.ts'
+import { EphemeralDeletion } from './ephemeral-deletion.ts'
 import type { RecentChanges } from './recent-changes.ts'
 
 export class TreeChanges {
@@ -164,13 +164,13 @@ export class TreeChanges {
   }
 
   /** The caller must advance the deletion to its end before it makes any other change. */
-  beginOwnedDeletion(owner: bigint, zxid: number): OwnedDeletion {
+  beginOwnedDeletion(owner: bigint, zxid: number): EphemeralDeletion {
     const { tree } = this
     this.recent.sessionEnds(owner, zxid)
     if (tree.readers.count > 0) tree.readers.beforeSessionEnd(owner)
     // Replay over a fuzzy snapshot can give an ephemeral node children: see `delete`.
     if (tree.belowEphemeralCount > 0) for (const node of tree.ephemerals.get(owner) ?? []) this.removeDescendants(node)
-    return new OwnedDeletion(tree, this.watches, this.recent, owner, zxid)
+    return new EphemeralDeletion(tree, this.watches, this.recent, owner, zxid)
   }
 
   /** Replaces the data and sets the given version. `dataLength` is -1 for null. */

@@ -7,8 +7,8 @@
 import { ByteWriter, ErrorCode, isKeptXid, Op, txnCxid } from '@tskeeper/protocol/server'
 import type { AclList } from '../acl/acl-table.ts'
 import { writeSlice } from '../lib/byte-area.ts'
-import { CHANGE_PAGE_BYTES, ChangeField, type ChangePage, OUTCOME } from './change-page.ts'
 import type { DatabaseState } from './database-state.ts'
+import { CHANGE_PAGE_BYTES, ChangeField, type ChangePage, WRITE_OUTCOME_TYPE } from './recent-changes-page.ts'
 
 const OutcomeField = { SESSION: 16, XID: 24, CODE: 28, ACL_COUNT: 32, ACL_IDS: 36 } as const
 
@@ -61,7 +61,7 @@ export class WriteOutcomes {
     const out = page.records
     const { view, position: at } = out
     view.setInt32(at + ChangeField.LENGTH, size)
-    view.setInt32(at + ChangeField.TYPE, OUTCOME)
+    view.setInt32(at + ChangeField.TYPE, WRITE_OUTCOME_TYPE)
     view.setFloat64(at + ChangeField.ZXID, database.appliedZxid)
     view.setInt32(at + OutcomeField.SESSION, txn.getInt32(start))
     view.setInt32(at + OutcomeField.SESSION + 4, txn.getInt32(start + 4))

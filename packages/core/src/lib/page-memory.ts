@@ -14,7 +14,7 @@ export class PageMemory {
   /** Other threads may read the pages. */
   readonly isShared: boolean
   /** Called whenever a page, chunk or index segment is added, moved or released. */
-  onChange: StructureListener | null = null
+  onChange: MemoryLayoutListener | null = null
   private block: ArrayBufferLike = new ArrayBuffer(0)
   /** The start of the block's unused part. */
   private offset = 0
@@ -64,11 +64,11 @@ function allocate(length: number, lengthMin: number, isShared: boolean): ArrayBu
  * Tells readers in other threads that a part of the tree's memory was added, moved, or released (`page` is null). A change is announced
  * before any node refers to the new memory.
  */
-export type StructureChange =
+export type MemoryLayoutChange =
   | { readonly part: 'nodes' | 'compact' | 'chunks' | 'large'; readonly number: number; readonly page: DataView | null }
   /**
    * The directory entries `[first, first + run)` of the path index point to `slots`, whose hashes share their top `depth` bits.
    */
   | { readonly part: 'index'; readonly first: number; readonly run: number; readonly slots: Int32Array; readonly depth: number }
 
-export type StructureListener = (change: StructureChange) => void
+export type MemoryLayoutListener = (change: MemoryLayoutChange) => void

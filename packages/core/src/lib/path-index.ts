@@ -7,7 +7,7 @@
 //               11 ----> segment (depth 2)
 
 import { assert } from '@tskeeper/protocol/basics'
-import type { StructureChange, StructureListener } from './page-memory.ts'
+import type { MemoryLayoutChange, MemoryLayoutListener } from './page-memory.ts'
 import { PageMemory } from './page-memory.ts'
 
 const SEGMENT_SLOTS = 1024
@@ -49,7 +49,7 @@ export class PathIndex {
   }
 
   /** See `NodeTable.describe` and `NodeTable.adopt`. */
-  describe(notify: StructureListener): void {
+  describe(notify: MemoryLayoutListener): void {
     for (let first = 0; first < this.directory.length; ) {
       const { slots, depth } = this.directory[first] as Segment
       const run = 1 << (this.depth - depth)
@@ -58,7 +58,7 @@ export class PathIndex {
     }
   }
 
-  adopt({ first, run, slots, depth }: StructureChange & { readonly part: 'index' }): void {
+  adopt({ first, run, slots, depth }: MemoryLayoutChange & { readonly part: 'index' }): void {
     while (run << depth > this.directory.length) this.doubleDirectory()
     this.directory.fill({ slots, depth, count: 0 }, first, first + run)
   }

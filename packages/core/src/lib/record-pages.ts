@@ -2,7 +2,7 @@
 // them together with paths and data. Each page has a free list, linked through the last four bytes of its free records.
 
 import { assert } from '@tskeeper/protocol/basics'
-import type { PageMemory, StructureListener } from './page-memory.ts'
+import type { MemoryLayoutListener, PageMemory } from './page-memory.ts'
 import type { SlabRef, SlabStore } from './slab-store.ts'
 
 /** The node tables repeat this constant, because V8 does not inline constants from other modules. */
@@ -165,7 +165,7 @@ export class RecordPages {
   }
 
   /** See `NodeTable.describe` and `NodeTable.adopt`. */
-  describe(notify: StructureListener): void {
+  describe(notify: MemoryLayoutListener): void {
     for (const [number, page] of this.views.entries())
       notify({ part: this.kind.part, number, page: page === NO_PAGE ? null : page })
   }

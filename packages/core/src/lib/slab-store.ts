@@ -9,7 +9,7 @@
 
 import { assert } from '@tskeeper/protocol/basics'
 import { type ByteArea, byteAreaOf, copyBytes, newByteArea } from './byte-area.ts'
-import type { PageMemory, StructureChange, StructureListener } from './page-memory.ts'
+import type { MemoryLayoutChange, MemoryLayoutListener, PageMemory } from './page-memory.ts'
 
 /**
  * A reference to a block: an unsigned 32-bit number, 0 for none. Below `FIRST_LARGE` it is an address in 8-byte granules, which
@@ -310,13 +310,13 @@ export class SlabStore {
   // --- other threads -----------------------------------------------------------------------------
 
   /** See `NodeTable.describe` and `NodeTable.adopt`. */
-  describe(notify: StructureListener): void {
+  describe(notify: MemoryLayoutListener): void {
     for (const [number, area] of this.areas.entries())
       notify({ part: 'chunks', number, page: area === NOTHING ? null : area.view })
     for (const [number, { view }] of this.large.entries()) if (view.byteLength > 0) notify({ part: 'large', number, page: view })
   }
 
-  adopt({ part, number, page }: Exclude<StructureChange, { readonly part: 'index' }>): void {
+  adopt({ part, number, page }: Exclude<MemoryLayoutChange, { readonly part: 'index' }>): void {
     const areas = part === 'chunks' ? this.areas : this.large
     areas[number] = page === null ? NOTHING : byteAreaOf(new Uint8Array(page.buffer, page.byteOffset, page.byteLength))
   }

@@ -17,7 +17,7 @@ import { type ElectionAddress, utf8Read } from '@tskeeper/protocol/server'
 import type { Database } from '../database/database.ts'
 import { restoreMarkOf } from '../database/stored-restore-mark.ts'
 import { MZXID } from '../nodes/node-fields.ts'
-import { REPLACED_PREFIX } from '../tree/reserved-paths.ts'
+import { REPLACED_MEMBER_PREFIX } from '../tree/reserved-paths.ts'
 import { hasSameQuorumAddresses } from './member-equality.ts'
 import type { Membership } from './membership.ts'
 import type { QuorumVerifier } from './quorum-verifier.ts'
@@ -33,7 +33,7 @@ export interface Replacement {
 const NO_REPLACEMENT: Replacement = { formerAddresses: [], zxid: 0 }
 
 export function replacementPath(serverId: number): string {
-  return `${REPLACED_PREFIX}${serverId}`
+  return `${REPLACED_MEMBER_PREFIX}${serverId}`
 }
 
 /** Data of another form count as no replacement. */

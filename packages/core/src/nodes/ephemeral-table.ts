@@ -10,7 +10,7 @@ const NO_POSITIONS = new Int32Array(0)
 const GAPS_MIN = 32
 
 /** The ephemeral nodes of one session, in creation order. Nodes may be added and deleted during an iteration. */
-export interface OwnedNodes extends Iterable<number> {
+export interface SessionEphemerals extends Iterable<number> {
   readonly size: number
 }
 
@@ -33,7 +33,7 @@ export class EphemeralTable {
     return this.lists.size
   }
 
-  get(owner: bigint): OwnedNodes | undefined {
+  get(owner: bigint): SessionEphemerals | undefined {
     return this.lists.get(owner)
   }
 
@@ -42,7 +42,7 @@ export class EphemeralTable {
     return this.lists.get(owner)?.nodes ?? []
   }
 
-  [Symbol.iterator](): IterableIterator<[bigint, OwnedNodes]> {
+  [Symbol.iterator](): IterableIterator<[bigint, SessionEphemerals]> {
     return this.lists.entries()
   }
 
@@ -134,7 +134,7 @@ interface Walk {
   position: number
 }
 
-class NodeList implements OwnedNodes {
+class NodeList implements SessionEphemerals {
   /** Node numbers, with 0 for gaps. */
   nodes: number[] = []
   gapCount = 0

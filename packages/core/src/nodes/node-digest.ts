@@ -52,7 +52,7 @@ export function replaceRecordDigest(page: DataView, at: number, digest: number, 
 }
 
 /** The digest of a node that has never changed, from its content CRC and the offsets of its zxid and time in `page`. */
-export function plainDigest(contentCrc: number, page: DataView, zxidAt: number, timeAt: number): number {
+export function unchangedNodeDigest(contentCrc: number, page: DataView, zxidAt: number, timeAt: number): number {
   let crc = ~contentCrc
   for (let i = 0; i < 3; i++) crc = twoWords(crc, page, zxidAt)
   for (let i = 0; i < 2; i++) crc = twoWords(crc, page, timeAt)

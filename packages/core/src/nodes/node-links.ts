@@ -44,11 +44,11 @@ export function replaceChild(nodes: NodeTable, node: number, successor: number):
 /** The next node in a preorder walk of the subtree `top`, or 0 at the end. */
 export function nextInPreorder(nodes: NodeTable, node: number, top: number): number {
   const child = nodes.getInt(node, FIRST_CHILD)
-  return child !== 0 ? child : nextOutside(nodes, node, top)
+  return child !== 0 ? child : nextAfterSubtree(nodes, node, top)
 }
 
 /** Like `nextInPreorder`, but skips the descendants of `node`. */
-export function nextOutside(nodes: NodeTable, node: number, top: number): number {
+export function nextAfterSubtree(nodes: NodeTable, node: number, top: number): number {
   for (let at = node; at !== top && at !== 0; at = nodes.getInt(at, PARENT)) {
     const sibling = nodes.getInt(at, NEXT_SIBLING)
     if (sibling !== 0) return sibling

@@ -1,14 +1,14 @@
-// Stores the node records; node-fields.ts has their layout. Nodes that have never changed use compact records (compact-table.ts),
+// Stores the node records; node-fields.ts has their layout. Nodes that have never changed use compact records (compact-node-table.ts),
 // which are recognised by their numbers. The read methods accept both kinds.
 
 import { assert, numberAt, setNumberAt } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
 import { type ByteArea, byteAreaOf, copyBytes, copyInWords, copyLong, hasSameBytes } from '../lib/byte-area.ts'
-import type { StructureChange, StructureListener } from '../lib/page-memory.ts'
+import type { MemoryLayoutChange, MemoryLayoutListener } from '../lib/page-memory.ts'
 import { PageMemory } from '../lib/page-memory.ts'
 import { RecordPages } from '../lib/record-pages.ts'
 import { SlabStore } from '../lib/slab-store.ts'
-import { CompactTable, fitsCompact, isCompact } from './compact-table.ts'
+import { CompactNodeTable, fitsCompact, isCompact } from './compact-node-table.ts'
 import {
   CHILD_COUNT,
   CTIME,
@@ -54,7 +54,7 @@ export const PATH_BYTES_MAX = 65535
 export class NodeTable {
   readonly slabs: SlabStore
   /** The records of nodes that were never changed. */
-  readonly compact: CompactTable
+  readonly compact: CompactNodeTable
   /** The full records. Number 0 means no node. */
   readonly records: RecordPages
   private readonly pages: readonly DataView[]
@@ -62,7 +62,7 @@ export class NodeTable {
 
   constructor(memory: PageMemory = new PageMemory()) {
     this.slabs = new SlabStore(memory, FIRST_CHUNK_BYTES)
-    this.compact = new CompactTable(memory, this.slabs)
+    this.compact = new CompactNodeTable(memory, this.slabs)
     this.records = new RecordPages(
       { part: 'nodes', recordBytes: RECORD_BYTES, firstNumber: 0, sparseCount: 0 },
       memory,
@@ -73,14 +73,14 @@ export class NodeTable {
   }
 
   /** Reports the current memory layout, so that a table in another thread can `adopt` it. */
-  describe(notify: StructureListener): void {
+  describe(notify: MemoryLayoutListener): void {
     this.records.describe(notify)
     this.compact.records.describe(notify)
     this.slabs.describe(notify)
   }
 
   /** Applies a change in another table's memory layout to this read-only table. */
-  adopt(change: StructureChange): void {
+  adopt(change: MemoryLayoutChange): void {
     if (change.part === 'nodes') this.records.adopt(change.number, change.page)
     else if (change.part === 'compact') this.compact.records.adopt(change.number, change.page)
     else if (change.part !== 'index') this.slabs.adopt(change)

@@ -12,8 +12,8 @@
 
 import { assert } from '@tskeeper/protocol/basics'
 import { ExpiryBucket, Session, type SessionOwner } from './session.ts'
+import type { SessionIdleTime } from './session-idle-times.ts'
 import { SessionMap } from './session-map.ts'
-import type { Silence } from './silent-sessions.ts'
 
 /** The result of checking a request's session. Values other than OK are the protocol's error codes. */
 export const SessionCheck = {
@@ -26,7 +26,7 @@ export const SessionCheck = {
 export type SessionCheck = (typeof SessionCheck)[keyof typeof SessionCheck]
 
 /** The sessions that expire at the same time, for display. */
-export interface SessionsDue<Attachment extends object = object> {
+export interface ExpiringSessions<Attachment extends object = object> {
   /** Monotonic milliseconds, the end of a tick. */
   readonly expiryMs: number
   readonly sessions: readonly Session<Attachment>[]
@@ -127,7 +127,7 @@ export class SessionTracker<Attachment extends object = object> {
    * Brings a session's expiry forward by the silence that its last member has proved to this leader. The rule `only-unowned`: the proof
    * may be out of date if anything was said about the session over another link. A member that keeps rejoining could also prolong it.
    */
-  carry([id, silentMs]: Silence, member: SessionOwner, nowMs: number): void {
+  carry([id, silentMs]: SessionIdleTime, member: SessionOwner, nowMs: number): void {
     const session = this.byId.get(id)
     if (session === null || (session.owner !== null && session.owner !== member)) return
     const fromMs = Math.max(nowMs - silentMs, session.waitedMs ?? Number.NEGATIVE_INFINITY)
@@ -195,7 +195,7 @@ export class SessionTracker<Attachment extends object = object> {
   }
 
   /** The sessions that are not closing, grouped by expiry time, earliest first. */
-  dueTimes(): SessionsDue<Attachment>[] {
+  dueTimes(): ExpiringSessions<Attachment>[] {
     const byTick = new Map<number, Session<Attachment>[]>()
     for (const session of this.byId.values()) {
       if (session.isClosing) continue

@@ -7,12 +7,12 @@ import { type ByteWriter, utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
 import { type AclTable, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import { type ByteArea, byteAreaOf, newByteArea } from '../lib/byte-area.ts'
 import { NodeSet } from '../lib/node-set.ts'
-import type { StructureListener } from '../lib/page-memory.ts'
+import type { MemoryLayoutListener } from '../lib/page-memory.ts'
 import { PageMemory } from '../lib/page-memory.ts'
 import { hashEnd, hashStep } from '../lib/path-hash.ts'
 import { PathIndex } from '../lib/path-index.ts'
 import { HintCursor } from '../nodes/change-hints.ts'
-import { fitsCompact, isCompact } from '../nodes/compact-table.ts'
+import { fitsCompact, isCompact } from '../nodes/compact-node-table.ts'
 import { EphemeralTable } from '../nodes/ephemeral-table.ts'
 import { NodeChecksums } from '../nodes/node-checksums.ts'
 import { type Crc32, recordDigest, replaceRecordDigest } from '../nodes/node-digest.ts'
@@ -42,12 +42,12 @@ import { NodeTable } from '../nodes/node-table.ts'
 import { SequenceCounters } from '../nodes/sequence-counters.ts'
 import { TreeDigest } from '../nodes/tree-digest.ts'
 import { Compaction } from './compaction.ts'
+import { LongReadTracker } from './long-read-tracker.ts'
 import type { NewNode } from './new-node.ts'
-import { PathReaders } from './path-readers.ts'
 import { QuotaTable } from './quota-table.ts'
+import { findNode, NODES_PER_SLICE, writeChildNames } from './read-operations.ts'
 import { isBelowReserved } from './reserved-paths.ts'
 import type { TreeAccess, TreeCursor } from './tree-access.ts'
-import { findNode, SLICE_NODES, writeChildNames } from './tree-reading.ts'
 
 export interface TreeOptions {
   /** Seed of the path hashes, from the runtime's random numbers. */
@@ -63,7 +63,7 @@ const SLASH = 0x2f
 
 export class DataTree implements TreeAccess {
   /** Work on more nodes than this is done in slices. */
-  sliceNodes: number = SLICE_NODES
+  sliceNodes: number = NODES_PER_SLICE
   readonly nodes: NodeTable
   readonly acls: AclTable
   readonly quotas: QuotaTable
@@ -92,7 +92,7 @@ export class DataTree implements TreeAccess {
   private restoredParent = 0
   private pathArea: ByteArea = newByteArea(0)
   private readonly cursors: Set<TreeCursor> = new Set()
-  readonly readers: PathReaders = new PathReaders(this)
+  readonly readers: LongReadTracker = new LongReadTracker(this)
   readonly sequences: SequenceCounters
   readonly compaction: Compaction
 
@@ -157,7 +157,7 @@ export class DataTree implements TreeAccess {
   }
 
   /** Reports the tree's memory layout to `notify`, and then each change of it, for a `TreeReader`. Null stops the reports. */
-  share(notify: StructureListener | null): void {
+  share(notify: MemoryLayoutListener | null): void {
     this.memory.onChange = notify
     if (notify === null) return
     this.nodes.describe(notify)

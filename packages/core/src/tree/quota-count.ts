@@ -2,14 +2,14 @@
 // `QuotaTable` adds the changes made since. The result equals that of a count in one step.
 
 import { DATA_LENGTH, MZXID, VERSION } from '../nodes/node-fields.ts'
-import { FrozenWalk, nodesBelow } from './frozen-walk.ts'
+import { nodesBelow, PointInTimeWalk } from './point-in-time-walk.ts'
 import type { TreeAccess, TreeCursor } from './tree-access.ts'
 
 export class QuotaCount implements TreeCursor {
   count = 0
   bytes = 0
   private readonly tree: TreeAccess
-  private readonly walk: FrozenWalk
+  private readonly walk: PointInTimeWalk
   /** The mzxid and version of the stats node when the count began. */
   private readonly statsZxid: number
   private readonly statsVersion: number
@@ -19,7 +19,7 @@ export class QuotaCount implements TreeCursor {
     this.statsZxid = tree.nodes.getNumber(stats, MZXID)
     this.statsVersion = tree.nodes.getInt(stats, VERSION)
     this.add(top)
-    this.walk = new FrozenWalk(tree, nodesBelow(tree, top, true), (node) => this.add(node))
+    this.walk = new PointInTimeWalk(tree, nodesBelow(tree, top, true), (node) => this.add(node))
     tree.addCursor(this)
   }
 

@@ -35,7 +35,7 @@ export interface Quota {
 }
 
 /** A limit that a request would exceed. */
-export interface QuotaExcess {
+export interface QuotaViolation {
   /** The root of the limited subtree. */
   readonly path: string
   readonly what: 'count' | 'bytes'
@@ -47,7 +47,7 @@ export interface QuotaExcess {
 /** The result of a quota check: the client's error code, and the soft or hard limit that would be exceeded. */
 export interface QuotaCheck {
   readonly code: number
-  readonly excess: QuotaExcess | null
+  readonly excess: QuotaViolation | null
 }
 
 const WITHIN_QUOTA: QuotaCheck = { code: ErrorCode.OK, excess: null }
@@ -104,7 +104,7 @@ export class QuotaTable {
   nodeCreated(node: number): void {
     const path = this.tree.path(node)
     if (!path.startsWith(`${QUOTA_PATH}/`)) return
-    const prefix = limitedPathOf(path)
+    const prefix = quotaTargetPathOf(path)
     if (prefix !== '') this.add(prefix)
     else if (path.endsWith(STATS_NAME)) this.beginCount(path.slice(QUOTA_PATH.length, -STATS_NAME.length), node)
   }
@@ -112,7 +112,7 @@ export class QuotaTable {
   /** A node below /zookeeper/ is about to be deleted. */
   nodeDeleted(node: number): void {
     this.longTexts.delete(node)
-    const prefix = limitedPathOf(this.tree.path(node))
+    const prefix = quotaTargetPathOf(this.tree.path(node))
     if (!this.prefixes.delete(prefix)) return
     this.heapBytes -= quotaHeapBytes(prefix)
     removeTrieNode(this.top, prefix)
@@ -195,7 +195,7 @@ export class QuotaTable {
     const top = this.tree.findPath(QUOTA_PATH)
     if (top === 0) return
     for (let node = nextInPreorder(this.tree.nodes, top, top); node !== 0; node = nextInPreorder(this.tree.nodes, node, top)) {
-      const prefix = limitedPathOf(this.tree.path(node))
+      const prefix = quotaTargetPathOf(this.tree.path(node))
       if (prefix === '') continue
       this.add(prefix)
       this.recount(prefix)
@@ -303,7 +303,7 @@ export class QuotaTable {
 }
 
 /** The path that the limits node at `path` applies to. Empty if `path` is not that of a limits node. */
-export function limitedPathOf(path: string): string {
+export function quotaTargetPathOf(path: string): string {
   return path.startsWith(`${QUOTA_PATH}/`) && path.endsWith(LIMITS_NAME) ? path.slice(QUOTA_PATH.length, -LIMITS_NAME.length) : ''
 }
 
@@ -345,7 +345,7 @@ function nameEnd(path: string, start: number): number {
   return slash < 0 ? path.length : slash
 }
 
-function excessOf(path: string, what: 'count' | 'bytes', soft: number, hard: number, usage: number): QuotaExcess | null {
+function excessOf(path: string, what: 'count' | 'bytes', soft: number, hard: number, usage: number): QuotaViolation | null {
   const isHard = hard > -1
   const limit = isHard ? hard : soft
   return limit > -1 && usage > limit ? { path, what, isHard, limit, usage } : null

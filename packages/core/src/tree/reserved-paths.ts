@@ -9,7 +9,7 @@ export const CONFIG_PATH = '/zookeeper/config'
 export const QUOTA_PATH = '/zookeeper/quota'
 
 /** The beginning of the paths that record replaced machines. */
-export const REPLACED_PREFIX = '/zookeeper/replaced-'
+export const REPLACED_MEMBER_PREFIX = '/zookeeper/replaced-'
 
 const RESERVED_PATHS = ['/', '/zookeeper', QUOTA_PATH, CONFIG_PATH]
 const RESERVED_PREFIX = '/zookeeper/'
@@ -26,7 +26,7 @@ export function isBelowReserved(bytes: Uint8Array, start: number, length: number
 }
 
 export function isReplacementRecord(bytes: Uint8Array, start: number, length: number): boolean {
-  return hasPrefix(bytes, start, length, REPLACED_PREFIX)
+  return hasPrefix(bytes, start, length, REPLACED_MEMBER_PREFIX)
 }
 
 function hasPrefix(bytes: Uint8Array, start: number, length: number, prefix: string): boolean {

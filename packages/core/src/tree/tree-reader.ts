@@ -1,9 +1,9 @@
 import type { ByteWriter } from '@tskeeper/protocol/server'
-import type { StructureChange } from '../lib/page-memory.ts'
+import type { MemoryLayoutChange } from '../lib/page-memory.ts'
 import { hashEnd, hashStep } from '../lib/path-hash.ts'
 import { PathIndex } from '../lib/path-index.ts'
 import { NodeTable } from '../nodes/node-table.ts'
-import { findNode, writeChildNames } from './tree-reading.ts'
+import { findNode, writeChildNames } from './read-operations.ts'
 
 /** The root is the first record that a tree allocates. */
 const ROOT = 1
@@ -23,7 +23,7 @@ export class TreeReader {
     this.seed = seed
   }
 
-  adopt(change: StructureChange): void {
+  adopt(change: MemoryLayoutChange): void {
     if (change.part === 'index') this.index.adopt(change)
     else this.nodes.adopt(change)
   }

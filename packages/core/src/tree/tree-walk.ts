@@ -2,7 +2,7 @@
 // walk skips to the following one. Nodes that are added at an already visited position are missed.
 
 import { PARENT } from '../nodes/node-fields.ts'
-import { nextInPreorder, nextOutside } from '../nodes/node-links.ts'
+import { nextAfterSubtree, nextInPreorder } from '../nodes/node-links.ts'
 import type { DataTree } from './data-tree.ts'
 import type { TreeCursor } from './tree-access.ts'
 
@@ -27,7 +27,7 @@ export class TreeWalk implements TreeCursor {
 
   /** Advances past the descendants of the next node. */
   leaveOut(): void {
-    this.next = nextOutside(this.tree.nodes, this.next, this.top)
+    this.next = nextAfterSubtree(this.tree.nodes, this.next, this.top)
   }
 
   close(): void {
@@ -46,7 +46,7 @@ export class TreeWalk implements TreeCursor {
     const { nodes } = this.tree
     for (let at = this.next; at !== 0; at = nodes.getInt(at, PARENT)) {
       if (at !== node) continue
-      this.next = nextOutside(nodes, node, this.top)
+      this.next = nextAfterSubtree(nodes, node, this.top)
       return
     }
   }

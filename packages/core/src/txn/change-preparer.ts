@@ -32,13 +32,13 @@ import { isAllowed } from '../acl/acl-check.ts'
 import type { AclSchemes } from '../acl/acl-scheme.ts'
 import { type AclList, aclHeapBytes, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import type { Identity } from '../acl/auth-id.ts'
-import { fixUpAcl } from '../acl/fix-up.ts'
-import { InheritingPaths } from '../acl/inheritance.ts'
+import { fixUpAcl } from '../acl/fix-up-acl.ts'
+import { AclInheritancePaths } from '../acl/inheritance.ts'
 import type { Database } from '../database/database.ts'
 import { type ByteArea, byteAreaOf, copyBytes, hasNul, newByteArea, writeSlice } from '../lib/byte-area.ts'
 import type { ReconfigValidator } from '../membership/reconfig.ts'
 import { ChangeHints } from '../nodes/change-hints.ts'
-import { isCompact } from '../nodes/compact-table.ts'
+import { isCompact } from '../nodes/compact-node-table.ts'
 import {
   ACL_ID,
   AVERSION,
@@ -62,7 +62,7 @@ import {
   VERSION,
 } from '../nodes/node-fields.ts'
 import { PATH_BYTES_MAX } from '../nodes/node-table.ts'
-import { isValidQuotaWrite, limitedPathOf, type QuotaExcess, quotaHeapBytes } from '../tree/quota-table.ts'
+import { isValidQuotaWrite, type QuotaViolation, quotaHeapBytes, quotaTargetPathOf } from '../tree/quota-table.ts'
 import { CONFIG_PATH, isBelowReserved, isReplacementRecord, isReserved } from '../tree/reserved-paths.ts'
 import { PendingView } from './pending-view.ts'
 
@@ -82,7 +82,7 @@ export interface PreparerOptions {
   /** Checks reconfig requests. Only the leader of an ensemble has one; other servers refuse such requests. */
   readonly reconfigAuthority?: ReconfigValidator
   /** Called when a request exceeds a soft or hard quota. */
-  readonly onQuotaExcess: (excess: QuotaExcess) => void
+  readonly onQuotaExcess: (excess: QuotaViolation) => void
   /** Called when a request is refused because its transaction would exceed `Preparer.transactionBytesMax`. */
   readonly onTooLong?: (refused: TooLongTransaction) => void
 }
@@ -116,7 +116,7 @@ const SLASH = 0x2f
 const COUNTER_CHILD_LENGTH = COUNTER_CHILD_PREFIX.length + 10
 const UNDERSCORE = 0x5f
 /** The server itself, which has all permissions. */
-export const SERVER: Requester = { sessionId: 0n, identities: [{ scheme: 'super', id: '' }] }
+export const SERVER_REQUESTER: Requester = { sessionId: 0n, identities: [{ scheme: 'super', id: '' }] }
 
 export class ChangePreparer {
   readonly view: PendingView
@@ -125,10 +125,10 @@ export class ChangePreparer {
   private readonly database: Database
   private readonly options: PreparerOptions
   /** Null if no node inherits. */
-  private readonly inheriting: InheritingPaths | null
+  private readonly inheriting: AclInheritancePaths | null
 
   // The following fields describe the request that is being prepared.
-  requester: Requester = SERVER
+  requester: Requester = SERVER_REQUESTER
   zxid = 0
   timeMs = 0
   /**
@@ -148,7 +148,7 @@ export class ChangePreparer {
   constructor(database: Database, options: PreparerOptions) {
     this.database = database
     this.options = options
-    this.inheriting = options.inheritingPaths?.length ? new InheritingPaths(options.inheritingPaths) : null
+    this.inheriting = options.inheritingPaths?.length ? new AclInheritancePaths(options.inheritingPaths) : null
     this.view = new PendingView(database.tree)
   }
 
@@ -547,7 +547,7 @@ export class ChangePreparer {
 
   private hasMemoryForQuota(path: Uint8Array, start: number, length: number): boolean {
     if (!isBelowReserved(path, start, length)) return true
-    const limited = limitedPathOf(utf8Read(path, start, start + length))
+    const limited = quotaTargetPathOf(utf8Read(path, start, start + length))
     return limited === '' || this.hasHeap(quotaHeapBytes(limited))
   }
 

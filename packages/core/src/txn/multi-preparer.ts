@@ -14,9 +14,9 @@ import {
 import { readAclList, skipOpenAcl } from '../acl/acl-bytes.ts'
 import { hasScheme } from '../acl/auth-id.ts'
 import type { RequestedOp } from '../database/multi-applier.ts'
-import type { Steps } from '../lib/steps.ts'
+import type { Steps } from '../lib/stepwise-work.ts'
 import type { ChangePreparer } from './change-preparer.ts'
-import { KEEPER_CLIENT, type KeeperPreparer } from './keeper/keeper-preparer.ts'
+import { KEEPER_CLIENT_IDENTITY, type KeeperPreparer } from './keeper/keeper-preparer.ts'
 import { countMultiOps, isLoggedAsOtherType } from './multi-layout.ts'
 
 export class MultiPreparer {
@@ -33,7 +33,7 @@ export class MultiPreparer {
   private code: number = ErrorCode.OK
 
   private readonly mayUseKeeper = (): boolean =>
-    this.keeper.isEnabled && hasScheme(this.changes.requester.identities, KEEPER_CLIENT.scheme)
+    this.keeper.isEnabled && hasScheme(this.changes.requester.identities, KEEPER_CLIENT_IDENTITY.scheme)
 
   constructor(changes: ChangePreparer, keeper: KeeperPreparer) {
     this.changes = changes

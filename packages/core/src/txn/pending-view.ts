@@ -17,7 +17,7 @@
 import { assert } from '@tskeeper/protocol/basics'
 import type { ByteArea } from '../lib/byte-area.ts'
 import { PathIndex } from '../lib/path-index.ts'
-import { isCompact } from '../nodes/compact-table.ts'
+import { isCompact } from '../nodes/compact-node-table.ts'
 import { refreshRecordDigest } from '../nodes/node-digest.ts'
 import {
   ACL_ID,

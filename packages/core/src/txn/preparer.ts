@@ -23,13 +23,13 @@ import { CONFIG_NODE_VERSION, type Database } from '../database/database.ts'
 import { changesPerStep } from '../database/long-transaction.ts'
 import type { RequestedOp } from '../database/multi-applier.ts'
 import { byteAreaOf } from '../lib/byte-area.ts'
-import { type Steps } from '../lib/steps.ts'
+import { type Steps } from '../lib/stepwise-work.ts'
 import { formatMembership } from '../membership/membership.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import { ChangeHints } from '../nodes/change-hints.ts'
 import { DATA_LENGTH, MTIME, MZXID, VERSION } from '../nodes/node-fields.ts'
 import { CONFIG_PATH } from '../tree/reserved-paths.ts'
-import { ChangePreparer, type PreparerOptions, type Requester, SERVER } from './change-preparer.ts'
+import { ChangePreparer, type PreparerOptions, type Requester, SERVER_REQUESTER } from './change-preparer.ts'
 import { KeeperPreparer } from './keeper/keeper-preparer.ts'
 import { MultiPreparer } from './multi-preparer.ts'
 import { PendingView } from './pending-view.ts'
@@ -132,7 +132,7 @@ export class Preparer {
   }
 
   prepareCreateSession(sessionId: bigint, timeoutMs: number, timeMs: number, out: ByteWriter, cxid = 0): void {
-    this.begin({ sessionId, identities: SERVER.identities }, timeMs, out)
+    this.begin({ sessionId, identities: SERVER_REQUESTER.identities }, timeMs, out)
     this.writeHeader(Op.createSession, cxid, out)
     out.writeInt(timeoutMs)
     this.writeDigest(out)
@@ -140,7 +140,7 @@ export class Preparer {
 
   /** Prepares an error transaction for a request that is refused because of its session. */
   prepareRefusal(sessionId: bigint, cxid: number, code: number, timeMs: number, out: ByteWriter): void {
-    this.begin({ sessionId, identities: SERVER.identities }, timeMs, out)
+    this.begin({ sessionId, identities: SERVER_REQUESTER.identities }, timeMs, out)
     this.writeHeader(Op.error, cxid, out)
     out.writeInt(code)
   }
@@ -150,7 +150,7 @@ export class Preparer {
    * transaction may be pending or be prepared meanwhile.
    */
   *prepareCloseSessionInSteps(sessionId: bigint, cxid: number, timeMs: number, out: ByteWriter): Steps {
-    this.begin({ sessionId, identities: SERVER.identities }, timeMs, out)
+    this.begin({ sessionId, identities: SERVER_REQUESTER.identities }, timeMs, out)
     this.writeHeader(Op.closeSession, cxid, out)
     const listBytesMax = this.transactionBytesMax - TXN_HEADER_BYTES - TXN_DIGEST_SIZE
     const isComplete = yield* this.sessionEnds.write(sessionId, this.lastZxid, listBytesMax, out)
@@ -164,7 +164,7 @@ export class Preparer {
    * `mzxid`, because the node has then been changed or recreated.
    */
   prepareDeleteContainer(path: Uint8Array, mzxid: number, timeMs: number, out: ByteWriter): number {
-    this.begin(SERVER, timeMs, out)
+    this.begin(SERVER_REQUESTER, timeMs, out)
     const start = out.position
     this.writeHeader(Op.deleteContainer, 0, out)
     const code = this.changes.writeDeleteContainer(path, mzxid, out)

@@ -2,7 +2,7 @@
 
 import type { ByteWriter } from '@tskeeper/protocol/server'
 import { changesPerStep } from '../database/long-transaction.ts'
-import type { Steps } from '../lib/steps.ts'
+import type { Steps } from '../lib/stepwise-work.ts'
 import { DIGEST, FLAG_PENDING, PARENT, PATH_REF } from '../nodes/node-fields.ts'
 import type { PendingView } from './pending-view.ts'
 
@@ -39,7 +39,7 @@ export class SessionEndPreparer {
     return true
   }
 
-  /** Updates a parent once for each run of consecutive children, as `OwnedDeletion` does. */
+  /** Updates a parent once for each run of consecutive children, as `EphemeralDeletion` does. */
   private *removeOwned(owner: bigint, owned: readonly number[], zxid: number): Steps {
     const { digest, tree } = this.view
     const { nodes } = tree

@@ -4,7 +4,7 @@
 // same sequence as if the events had fired at once, and a watch that is set later does not get them.
 
 import { type AclTable, OPEN_ACL_ID } from '../acl/acl-table.ts'
-import { type Holder, ListWalk, type Watches, type WatchList } from './watches.ts'
+import { type WatcherEntry, type WatchList, WatchListIterator, type WatchStore } from './watch-store.ts'
 
 /** Beyond this queue length the oldest event is delivered at once, because catching up scans the whole queue. */
 const WAITING_MAX = 256
@@ -26,7 +26,7 @@ export interface DeferredEvent {
 }
 
 export interface DeferredEventsDeps {
-  readonly watches: Watches
+  readonly watches: WatchStore
   /** Queued events hold a reference to their ACL, because the node may be deleted before they are delivered. */
   readonly acls: AclTable
   /** Whether `count` watchers are too many to notify in one step. */
@@ -46,12 +46,12 @@ export class DeferredEvents {
   /** The number of events that have left the queue. */
   private firedCount = 0
   /** Iterates over the watches of the first event, while `isWalking`. */
-  private readonly walk: ListWalk
+  private readonly walk: WatchListIterator
   private isWalking = false
 
   constructor(deps: DeferredEventsDeps) {
     this.deps = deps
-    this.walk = new ListWalk(deps.watches)
+    this.walk = new WatchListIterator(deps.watches)
   }
 
   /** Events in the queue. */
@@ -71,7 +71,7 @@ export class DeferredEvents {
   }
 
   /** Delivers all queued events that the watcher has not had yet. */
-  catchUp(holder: Holder): void {
+  catchUp(holder: WatcherEntry): void {
     const { queue, firedCount } = this
     for (let index = Math.max(holder.deferredEventCount - firedCount, 0); index < queue.length; index++)
       this.deliverEvent(holder, index)
@@ -108,7 +108,7 @@ export class DeferredEvents {
     this.deps.onFired(event)
   }
 
-  private deliverEvent(holder: Holder, index: number): void {
+  private deliverEvent(holder: WatcherEntry, index: number): void {
     const { watches } = this.deps
     const event = this.queue[index] as DeferredEvent
     const { watcher } = holder

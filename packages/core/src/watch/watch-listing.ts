@@ -1,13 +1,13 @@
 // Lists watches for operators. There may be millions, so an iteration can pause while the table changes. A watch that exists
 // during the whole iteration is yielded exactly once. To keep every step short, an empty slot is yielded as null.
 
+import { CHILD_MODES_SHIFT, DATA_MODES_MASK, type WatcherEntry, WatchList, type WatchStore } from './watch-store.ts'
 import type { Watcher } from './watcher.ts'
-import { CHILD_SHIFT, DATA_MODES, type Holder, type Watches, WatchList } from './watches.ts'
 
 export class WatchListing {
-  private readonly watches: Watches
+  private readonly watches: WatchStore
 
-  constructor(watches: Watches) {
+  constructor(watches: WatchStore) {
     this.watches = watches
   }
 
@@ -22,7 +22,7 @@ export class WatchListing {
   /** Each watcher that has data watches, with their paths. */
   *dataWatchers(): Generator<readonly [watcher: Watcher, paths: Iterable<string | null>]> {
     for (const holder of this.watches.holders.values())
-      if (holder.dataCount > 0) yield [holder.watcher, this.pathsIn(holder, DATA_MODES)]
+      if (holder.dataCount > 0) yield [holder.watcher, this.pathsIn(holder, DATA_MODES_MASK)]
   }
 
   /** The watchers of exactly this path, each with its data modes and child modes. */
@@ -32,7 +32,7 @@ export class WatchListing {
     if (entry === 0) return []
     return [...new Set([...watches.listOf(entry, WatchList.DATA), ...watches.listOf(entry, WatchList.CHILD)])].map((watch) => {
       const modes = watches.modesOf(watch)
-      return [watches.holderOf(watch).watcher, modes & DATA_MODES, modes >> CHILD_SHIFT]
+      return [watches.holderOf(watch).watcher, modes & DATA_MODES_MASK, modes >> CHILD_MODES_SHIFT]
     })
   }
 
@@ -57,7 +57,7 @@ export class WatchListing {
     return watches.listOf(entry, list).map((watch) => watches.holderOf(watch).watcher)
   }
 
-  private *pathsIn(holder: Holder, modes: number): Generator<string | null> {
+  private *pathsIn(holder: WatcherEntry, modes: number): Generator<string | null> {
     const { watches } = this
     for (let slot = 0; slot < holder.watches.end; slot++) {
       const watch = holder.watches.at(slot)

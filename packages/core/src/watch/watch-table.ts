@@ -10,13 +10,13 @@ import type { ByteArea } from '../lib/byte-area.ts'
 import { DeferredEvents } from './deferred-events.ts'
 import { EventFrame } from './event-frame.ts'
 import { WatchListing } from './watch-listing.ts'
+import { CHILD_MODES_SHIFT, DATA_MODES_MASK, type WatcherEntry, WatchList, WatchListIterator, WatchStore } from './watch-store.ts'
 import type { WatchedPaths } from './watched-paths.ts'
 import { WATCH_PERSISTENT, WATCH_RECURSIVE, WATCH_STANDARD, type Watcher } from './watcher.ts'
-import { CHILD_SHIFT, DATA_MODES, type Holder, ListWalk, Watches, WatchList } from './watches.ts'
 
 /** A removed watcher whose watches are being cleaned up, and the next slot to clean. */
 interface Leaving {
-  readonly holder: Holder
+  readonly holder: WatcherEntry
   slot: number
 }
 
@@ -26,10 +26,10 @@ const FORGOTTEN_AT_ONCE_MAX = 1000
 export class WatchTable {
   readonly listing: WatchListing
   readonly deferred: DeferredEvents
-  private readonly watches: Watches
+  private readonly watches: WatchStore
   private readonly paths: WatchedPaths
   /** Iterates over the watches of the current event. */
-  private readonly walk: ListWalk
+  private readonly walk: WatchListIterator
   /** Removed watchers with many watches, which `forgetSome` cleans up in slices. */
   private readonly leaving: Leaving[] = []
   private readonly frame = new EventFrame()
@@ -43,10 +43,10 @@ export class WatchTable {
 
   /** `seed` is the tree's path hash seed. See `DeferredEventsDeps` for the other parameters. */
   constructor(seed: number, acls: AclTable = new AclTable(), isTooMany: (count: number) => boolean = () => false) {
-    this.watches = new Watches(seed)
+    this.watches = new WatchStore(seed)
     this.paths = this.watches.paths
     this.listing = new WatchListing(this.watches)
-    this.walk = new ListWalk(this.watches)
+    this.walk = new WatchListIterator(this.watches)
     this.deferred = new DeferredEvents({
       watches: this.watches,
       acls,
@@ -91,7 +91,7 @@ export class WatchTable {
   }
 
   addChild(watcher: Watcher, path: ByteArea, start: number, length: number, mode: number): void {
-    this.add(watcher, path, start, length, mode << CHILD_SHIFT)
+    this.add(watcher, path, start, length, mode << CHILD_MODES_SHIFT)
   }
 
   private add(watcher: Watcher, path: ByteArea, start: number, length: number, modes: number): void {
@@ -105,16 +105,22 @@ export class WatchTable {
 
   /** Handles `addWatch`. A persistent watch is both a data and a child watch; a recursive one is only a data watch. */
   addPersistent(watcher: Watcher, path: ByteArea, start: number, length: number, isRecursive: boolean): void {
-    this.add(watcher, path, start, length, isRecursive ? WATCH_RECURSIVE : WATCH_PERSISTENT | (WATCH_PERSISTENT << CHILD_SHIFT))
+    this.add(
+      watcher,
+      path,
+      start,
+      length,
+      isRecursive ? WATCH_RECURSIVE : WATCH_PERSISTENT | (WATCH_PERSISTENT << CHILD_MODES_SHIFT),
+    )
   }
 
   /** The modes of this watcher at exactly this path. */
   dataModes(watcher: Watcher, path: ByteArea, start: number, length: number): number {
-    return this.modesAt(watcher, path, start, length) & DATA_MODES
+    return this.modesAt(watcher, path, start, length) & DATA_MODES_MASK
   }
 
   childModes(watcher: Watcher, path: ByteArea, start: number, length: number): number {
-    return this.modesAt(watcher, path, start, length) >> CHILD_SHIFT
+    return this.modesAt(watcher, path, start, length) >> CHILD_MODES_SHIFT
   }
 
   private modesAt(watcher: Watcher, path: ByteArea, start: number, length: number): number {
@@ -134,7 +140,7 @@ export class WatchTable {
     const watch = this.watchAt(watcher, path, start, length)
     if (watch === 0) return false
     const modes = this.watches.modesOf(watch)
-    const left = modes & ~(dataModes | (childModes << CHILD_SHIFT))
+    const left = modes & ~(dataModes | (childModes << CHILD_MODES_SHIFT))
     this.watches.setModes(watch, left)
     return left !== modes
   }
@@ -280,7 +286,7 @@ export class WatchTable {
   }
 
   private fireChild(path: ByteArea, start: number, length: number, aclId: number): void {
-    this.fire(this.paths.find(path, start, length), WatchList.CHILD, WATCH_STANDARD << CHILD_SHIFT, aclId)
+    this.fire(this.paths.find(path, start, length), WatchList.CHILD, WATCH_STANDARD << CHILD_MODES_SHIFT, aclId)
   }
 
   /**
@@ -313,7 +319,7 @@ export class WatchTable {
   }
 
   /** Delivers the watcher's deferred events first. Returns false if one of them used up this watch. */
-  private outlastsCatchingUp(watch: number, list: WatchList, holder: Holder): boolean {
+  private outlastsCatchingUp(watch: number, list: WatchList, holder: WatcherEntry): boolean {
     this.deferred.catchUp(holder)
     return this.watches.isIn(watch, list)
   }

@@ -12,7 +12,7 @@ const HASH = 0
 /** A slab reference to the path's bytes. */
 const REF = 1
 const LENGTH = 2
-/** The fields from this index on belong to `Watches`. */
+/** The fields from this index on belong to `WatchStore`. */
 export const PATH_FIELD_COUNT = 3
 
 export class WatchedPaths {

@@ -16,7 +16,7 @@ import type { SessionClosePolicy } from '../database/restored-sessions.ts'
 import { type RestoreMark, restoreMarkOf } from '../database/stored-restore-mark.ts'
 import { ADOPTED_EPOCH_MAX } from '../membership/reconfig.ts'
 import { CTIME, CZXID, FIRST_CHILD } from '../nodes/node-fields.ts'
-import { nextOutside } from '../nodes/node-links.ts'
+import { nextAfterSubtree } from '../nodes/node-links.ts'
 
 /** The lost ensemble is assumed to have had fewer leaders than this since its backup. */
 export const SKIPPED_EPOCHS = 1000
@@ -67,7 +67,7 @@ function continues(present: Database, backup: Database): boolean {
   for (const id of backup.sessions.keys()) if (present.sessions.has(id)) return true
   const { tree } = backup
   let node = tree.nodes.getInt(tree.root, FIRST_CHILD)
-  for (let left = COMPARED_CHILDREN_MAX; node !== 0 && left > 0; left--, node = nextOutside(tree.nodes, node, tree.root)) {
+  for (let left = COMPARED_CHILDREN_MAX; node !== 0 && left > 0; left--, node = nextAfterSubtree(tree.nodes, node, tree.root)) {
     const other = present.find(tree.path(node))
     const isSame = (field: number): boolean => tree.nodes.getNumber(node, field) === present.tree.nodes.getNumber(other, field)
     if (other !== 0 && tree.nodes.getNumber(node, CZXID) > 0 && isSame(CZXID) && isSame(CTIME)) return true

@@ -2,8 +2,8 @@
 
 import { ByteWriter, CreateMode, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
+import { BackupAbortedError, type CopyMemoryCheck } from '../../src/database/backup-cursor.ts'
 import { beginBackup } from '../../src/database/database-snapshot.ts'
-import { BackupAbortedError, type CopyAllowance } from '../../src/database/exact-cursor.ts'
 import { SeededRandom } from '../../src/index.ts'
 import { byteAreaOf } from '../../src/lib/byte-area.ts'
 import { pathsIn, restore, SnapshotInProgress } from '../tree/snapshot-bytes.ts'
@@ -13,7 +13,7 @@ import { openAcl, Workbench } from '../txn/workbench.ts'
 const NAMES = ['a', 'b', 'c', 'd']
 const SESSIONS = [1n, 2n, 3n]
 
-function backupOf({ database }: Workbench, allowance: CopyAllowance = () => null): SnapshotInProgress {
+function backupOf({ database }: Workbench, allowance: CopyMemoryCheck = () => null): SnapshotInProgress {
   return new SnapshotInProgress(database, beginBackup(database, allowance))
 }
 

@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter, CreateMode, Op } from '@tskeeper/protocol/serve
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { beginSnapshot } from '../../src/database/database-snapshot.ts'
-import { finishSteps, OTHERS_FIRST, type Steps } from '../../src/lib/steps.ts'
+import { finishSteps, type Steps, YIELD_TO_EVENT_LOOP } from '../../src/lib/stepwise-work.ts'
 import { describeDatabase, describeNode, expectSound, type NodeDescription } from '../tree/tree-description.ts'
 import { arbitrarySteps, type Step } from '../txn/arbitrary-writes.ts'
 import { areaOf, encodeWrite, type Prepared, Workbench } from '../txn/workbench.ts'
@@ -124,7 +124,7 @@ test('a session end waits for long reads, unless it must finish at once', () => 
   let earlyCount = 0
   database.tree.readers.add({ beforeChange: () => earlyCount++, beforeAnyChange: () => earlyCount++ })
   const steps = applyInSteps(bench, end)
-  for (let turn = 0; turn < 20; turn++) expect(steps.next(false).value).toBe(OTHERS_FIRST)
+  for (let turn = 0; turn < 20; turn++) expect(steps.next(false).value).toBe(YIELD_TO_EVENT_LOOP)
   expect([earlyCount, bench.exists('/a/e')]).toEqual([0, true])
   finishSteps(steps)
   expect([earlyCount, bench.exists('/a/e'), database.unfinished]).toEqual([1, false, null])

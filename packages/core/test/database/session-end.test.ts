@@ -4,8 +4,8 @@ import { SeededRandom } from '@tskeeper/protocol/basics'
 import { ByteWriter, ErrorCode, Op, txnType } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { beginSnapshot } from '../../src/database/database-snapshot.ts'
-import { finishSteps } from '../../src/lib/steps.ts'
-import { FrozenWalk, nodesBelow, nodesOwnedBy } from '../../src/tree/frozen-walk.ts'
+import { finishSteps } from '../../src/lib/stepwise-work.ts'
+import { ephemeralsOwnedBy, nodesBelow, PointInTimeWalk } from '../../src/tree/point-in-time-walk.ts'
 import { WATCH_STANDARD, type Watcher } from '../../src/watch/watcher.ts'
 import { describeDatabase, expectSound } from '../tree/tree-description.ts'
 import { applyEntry, type Prepared, Workbench } from '../txn/workbench.ts'
@@ -184,10 +184,10 @@ test('a frozen walk visits each node that existed at its start exactly once', ()
       const [range, expected] = pick(random, [
         [nodesBelow(tree, database.find('/a'), true), below],
         [nodesBelow(tree, database.find('/a'), false), below.filter((path) => !path.startsWith('/a/b/'))],
-        [nodesOwnedBy(tree, side.session), ephemerals[String(side.session)] ?? []],
+        [ephemeralsOwnedBy(tree, side.session), ephemerals[String(side.session)] ?? []],
       ] as const)
       const met: string[] = []
-      const walk = new FrozenWalk(tree, range, (node) => met.push(tree.path(node)))
+      const walk = new PointInTimeWalk(tree, range, (node) => met.push(tree.path(node)))
       do change()
       while (walk.advance())
       expect(met.sort(), `seed ${seed}`).toEqual(expected)

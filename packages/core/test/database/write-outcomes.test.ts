@@ -11,7 +11,7 @@ import {
 } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { MissedEvents } from '../../src/database/missed-events.ts'
-import { finishSteps } from '../../src/lib/steps.ts'
+import { finishSteps } from '../../src/lib/stepwise-work.ts'
 import { encode, transaction } from '../tree/transactions.ts'
 import { applyEntry, bytesOf, openAcl, type Prepared, Workbench } from '../txn/workbench.ts'
 

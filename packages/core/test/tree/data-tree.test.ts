@@ -14,7 +14,7 @@ import {
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Database } from '../../src/database/database.ts'
-import { nextInPreorder, nextOutside } from '../../src/nodes/node-links.ts'
+import { nextAfterSubtree, nextInPreorder } from '../../src/nodes/node-links.ts'
 import { applyEntry, areaOf, bytesOf, databaseOptions, openAcl, Workbench } from '../txn/workbench.ts'
 import { childNames, describeDatabase, describeModel, expectSound } from './tree-description.ts'
 import { TreeModel } from './tree-model.ts'
@@ -234,9 +234,9 @@ test('a walk visits each node of a subtree once, parents first, and can skip sub
   for (let node = nextInPreorder(tree.nodes, top, top); node !== 0; node = nextInPreorder(tree.nodes, node, top))
     seen.push(tree.path(node))
   expect(seen).toEqual(['/a/d', '/a/b', '/a/b/c'])
-  expect(tree.path(nextOutside(tree.nodes, database.find('/a/d'), top))).toBe('/a/b')
-  expect(nextOutside(tree.nodes, database.find('/a/b'), top)).toBe(0)
-  expect(nextOutside(tree.nodes, top, top)).toBe(0)
+  expect(tree.path(nextAfterSubtree(tree.nodes, database.find('/a/d'), top))).toBe('/a/b')
+  expect(nextAfterSubtree(tree.nodes, database.find('/a/b'), top)).toBe(0)
+  expect(nextAfterSubtree(tree.nodes, top, top)).toBe(0)
 })
 
 test('thousands of children can be created, found and deleted in any order', () => {

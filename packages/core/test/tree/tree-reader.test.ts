@@ -1,6 +1,6 @@
 import { ByteWriter } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import type { StructureChange } from '../../src/lib/page-memory.ts'
+import type { MemoryLayoutChange } from '../../src/lib/page-memory.ts'
 import type { DataTree } from '../../src/tree/data-tree.ts'
 import { TreeReader } from '../../src/tree/tree-reader.ts'
 import { areaOf, Workbench } from '../txn/workbench.ts'
@@ -36,7 +36,7 @@ test('a reader sees the same nodes as the tree after any changes, whenever it jo
   for (let i = 0; i < 6000; i += 90) bench.run(bench.setData(`/top-${i}`, 'z'.repeat((i * 17) % 90_000)))
 
   const late = new TreeReader(SEED)
-  const present: StructureChange[] = []
+  const present: MemoryLayoutChange[] = []
   tree.share((change) => present.push(structuredClone(change)))
   for (const change of present) late.adopt(change)
 

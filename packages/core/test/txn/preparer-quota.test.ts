@@ -2,18 +2,18 @@
 
 import { ErrorCode, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import type { QuotaExcess } from '../../src/tree/quota-table.ts'
+import type { QuotaViolation } from '../../src/tree/quota-table.ts'
 import { bytesOf, codesOf, openAcl, Workbench } from './workbench.ts'
 
 interface Limited {
   readonly bench: Workbench
   /** The exceeded limits that were reported, in order. */
-  readonly reports: QuotaExcess[]
+  readonly reports: QuotaViolation[]
 }
 
 /** A tree with these limits on /q. The initial usage is /q itself, with two bytes of data. */
 function limited(limits: string, isQuotaEnforced = true): Limited {
-  const reports: QuotaExcess[] = []
+  const reports: QuotaViolation[] = []
   const bench = new Workbench({}, { isQuotaEnforced, onQuotaExcess: (excess) => reports.push(excess) })
   bench.apply(bench.create('/q', 'xx'), bench.create('/zookeeper/quota/q', null))
   bench.apply(bench.create('/zookeeper/quota/q/zookeeper_limits', limits))

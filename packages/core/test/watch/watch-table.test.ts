@@ -4,9 +4,9 @@ import { EventType } from '@tskeeper/protocol/server'
 import { expect, test, vi } from 'vitest'
 import { byteAreaOf } from '../../src/lib/byte-area.ts'
 import { hashEnd, hashStep } from '../../src/lib/path-hash.ts'
+import { WatchStore } from '../../src/watch/watch-store.ts'
 import { WatchTable } from '../../src/watch/watch-table.ts'
 import { WATCH_PERSISTENT, WATCH_RECURSIVE, WATCH_STANDARD } from '../../src/watch/watcher.ts'
-import { Watches } from '../../src/watch/watches.ts'
 import { areaOf } from '../txn/workbench.ts'
 import { RecordingWatcher, TextWatches } from './recording-watcher.ts'
 
@@ -167,7 +167,7 @@ test('a recursive watch adds no work for other watches on the same or another no
   const below = new RecordingWatcher()
   watches.addPersistent(below, '/a', true)
   // The test inspects internals, to check that no event scans all watchers of the node.
-  const looks = vi.spyOn(Watches.prototype, 'holderOf')
+  const looks = vi.spyOn(WatchStore.prototype, 'holderOf')
   watches.dataChanged('/a/b')
   expect(looks).toHaveBeenCalledTimes(1)
   looks.mockRestore()

@@ -1,6 +1,6 @@
 // Backup and restore of the server's data, as the admin server sees them.
 
-import type { EphemeralMarks, RestoreRequest, Steps } from '@tskeeper/core'
+import type { EphemeralChecksums, RestoreRequest, Steps } from '@tskeeper/core'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 
 /** An open snapshot file. The caller must close it or read it. */
@@ -29,7 +29,7 @@ export interface RestoreOptions extends RestoreRequest {
 
 export interface DataControl {
   describe(): DataDescription
-  ephemeralMarks(): Steps<EphemeralMarks>
+  ephemeralMarks(): Steps<EphemeralChecksums>
   /**
    * Writes a backup: the exact state at one zxid, including every transaction applied so far. Requests are served meanwhile.
    * The file stays in the data directory unless `isRetained` is false.

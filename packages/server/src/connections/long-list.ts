@@ -1,4 +1,4 @@
-import { type DataTree, FrozenWalk, type NodeRange } from '@tskeeper/core'
+import { type DataTree, type NodeRange, PointInTimeWalk } from '@tskeeper/core'
 import { ByteWriter } from '@tskeeper/protocol/server'
 import type { LongPart } from './long-replies.ts'
 
@@ -21,14 +21,14 @@ export class LongList implements LongPart {
   onComplete: (() => void) | null = null
   private userCount = 0
   private readonly tree: DataTree
-  private readonly walk: FrozenWalk
+  private readonly walk: PointInTimeWalk
   private out = new ByteWriter()
 
   /** `write` appends a node's entry, or returns false to leave the node out. */
   constructor(tree: DataTree, range: NodeRange, write: (node: number, out: ByteWriter) => boolean) {
     this.tree = tree
     this.out.writeInt(0)
-    this.walk = new FrozenWalk(tree, range, (node) => {
+    this.walk = new PointInTimeWalk(tree, range, (node) => {
       if (write(node, this.out)) this.count++
       if (this.out.position >= CHUNK_BYTES) this.endChunk()
     })

@@ -1,7 +1,7 @@
 // Replies that take too long for one turn of the event loop. Each reserves a slot in its connection's output, and is built in
 // slices. Other clients are served meanwhile, and this client's later requests wait.
 
-import { OTHERS_FIRST, type Steps } from '@tskeeper/core'
+import { type Steps, YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { type ByteWriter, ErrorCode } from '@tskeeper/protocol/server'
 import { Priority, type Scheduler } from '../runtime/scheduler.ts'
@@ -96,7 +96,7 @@ export class LongReplies {
         const isDone = !connection.isOpen || step()
         isRefused = (!connection.account() && work === null) || gaps.some(({ list }) => list.isOutOfMemory)
         if (isDone || isRefused) break
-        yield OTHERS_FIRST
+        yield YIELD_TO_EVENT_LOOP
       }
       for (const { list } of gaps) list.leave()
       if (!connection.isOpen) return

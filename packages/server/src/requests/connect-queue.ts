@@ -1,7 +1,7 @@
 // Limits the connect requests in process. The others wait here, where one can still be dropped when its client leaves. In the
 // leader's queue it could not: once that is longer than the clients' patience, every attempt fails and causes another.
 
-import { OTHERS_FIRST, type Steps } from '@tskeeper/core'
+import { type Steps, YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
 import { ConnectionList } from '../connections/listener/connection-list.ts'
 import { Priority, type Scheduler, type Task, type TaskSteps } from '../runtime/scheduler.ts'
@@ -159,9 +159,9 @@ export class ConnectQueue {
     const { clock } = this.scheduler
     while (this.isHolding) {
       const endMs = clock.monotonicMs() + BATCH_MS
-      while (this.hasBacklog && clock.monotonicMs() < endMs) yield OTHERS_FIRST
+      while (this.hasBacklog && clock.monotonicMs() < endMs) yield YIELD_TO_EVENT_LOOP
       const entries = [...this.held]
-      yield this.areClientsLeaving ? HOLD_MS : OTHERS_FIRST
+      yield this.areClientsLeaving ? HOLD_MS : YIELD_TO_EVENT_LOOP
       for (const entry of entries) if (this.held.delete(entry)) entry.lane.add(entry)
       this.isHolding = this.held.size > 0 || this.hasBacklog
       this.wake()

@@ -1,7 +1,7 @@
 // Answers the rest of a multiRead that is too long for one turn of the event loop. The reply shows the tree as it was when the
 // request arrived: if a node is about to change, the parts that read it are answered early.
 
-import { type DataTree, NodeField, type PathReader } from '@tskeeper/core'
+import { type DataTree, type LongRead, NodeField } from '@tskeeper/core'
 import { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
 import { CHUNK_BYTES } from '../connections/long-list.ts'
 import type { LateList, LongPart } from '../connections/long-replies.ts'
@@ -28,7 +28,7 @@ interface EarlyResult {
   readonly late: LateList | null
 }
 
-export class LongMultiRead implements LongPart, PathReader {
+export class LongMultiRead implements LongPart, LongRead {
   readonly chunks: Uint8Array[] = []
   isComplete = false
   isOutOfMemory = false

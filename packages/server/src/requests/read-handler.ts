@@ -6,6 +6,7 @@ import {
   type AclSchemes,
   byteAreaOf,
   type Database,
+  ephemeralsOwnedBy,
   hasNul,
   type Identity,
   isAllowed,
@@ -13,7 +14,6 @@ import {
   NODES_PER_CHANGE,
   NodeField,
   nodesBelow,
-  nodesOwnedBy,
   OPEN_ACL_ID,
   WATCH_PERSISTENT,
   WATCH_RECURSIVE,
@@ -67,7 +67,7 @@ type ReadLimits = Pick<ServerConfig, 'juteMaxBuffer' | 'multiReadMaxOps' | 'mult
 /** The operations that a multiRead may contain, and their answers. */
 export interface MultiReadDialect extends MultiReadBounds {
   readonly ops: readonly number[]
-  /** See `PathReader`. */
+  /** See `LongRead`. */
   readonly readsChildren: boolean
   readonly opCountMax: number
   readonly answer: (
@@ -304,7 +304,7 @@ export class ReadHandler {
     const owned = tree.ephemerals.numbersOf(owner)
     const addPathBytes = (sum: number, node: number): number => (node === 0 ? sum : sum + tree.nodes.pathLength(node))
     if (owned.length <= tree.sliceNodes && owned.reduce(addPathBytes, 0) <= SHORT_LIST_BYTES_MAX) writeList(owned, write, out)
-    else this.long.leaveGap(out, new LongList(tree, nodesOwnedBy(tree, owner), write))
+    else this.long.leaveGap(out, new LongList(tree, ephemeralsOwnedBy(tree, owner), write))
     return ErrorCode.OK
   }
 

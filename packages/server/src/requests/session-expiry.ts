@@ -1,4 +1,4 @@
-import { OTHERS_FIRST, type Session, type SessionTracker, type Steps } from '@tskeeper/core'
+import { type Session, type SessionTracker, type Steps, YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { Clock, TimerHandle, Timers } from '../runtime/runtime.ts'
 import { Priority, Scheduler, type Task } from '../runtime/scheduler.ts'
@@ -94,7 +94,7 @@ export class SessionExpiry {
       for (const session of this.tracker.expired(firedMs, Math.min(ENDED_PER_TURN, this.available())))
         if (this.isRunning) this.onExpired(session, nowMs)
       if (this.tracker.nextExpiryMs() > firedMs) return this.reschedule()
-      yield OTHERS_FIRST
+      yield YIELD_TO_EVENT_LOOP
     }
   }
 }

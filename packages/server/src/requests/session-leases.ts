@@ -15,7 +15,7 @@
 //
 // All times are monotonic milliseconds of this server: a pause of the process uses the lease up.
 
-import type { Session, SessionTracker, Silence, SilentSessions } from '@tskeeper/core'
+import type { Session, SessionIdleTime, SessionIdleTimes, SessionTracker } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { HEARTBEAT_INTERVAL_MS } from '@tskeeper/storage/directory/heartbeat'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
@@ -37,7 +37,7 @@ export interface LeaseGrantor {
   /** Reports the sessions as active. Calls `confirmed` in a later turn, in the order of the calls, or never if the role ends. */
   confirm(sessions: readonly ClientSession[], confirmed: (isVouchedFor: boolean) => void): void
   /** Tells a leader that has vouched for all members how long these sessions have been silent. */
-  carry(silences: readonly Silence[]): void
+  carry(silences: readonly SessionIdleTime[]): void
 }
 
 /** The grantor of a member without a leader. */
@@ -53,7 +53,7 @@ interface Renewal {
 
 export interface SessionLeasesDeps {
   readonly tracker: SessionTracker<ClientConnection>
-  readonly silent: SilentSessions
+  readonly silent: SessionIdleTimes
   /** Null if no other server can expire a session. Leases then only limit how long I/O threads answer on their own. */
   readonly grantor: LeaseGrantor | null
   /**

@@ -1,7 +1,7 @@
 // The life of sessions: their creation, expiry and close. A standalone server or a leader tracks all sessions. A learner tracks only
 // those of its own clients, and expires none. A member without a leader keeps the sessions that it has.
 
-import { localOwner, type Session, type SilentSessions } from '@tskeeper/core'
+import { localOwner, type Session, type SessionIdleTimes } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
@@ -26,7 +26,7 @@ export interface SessionAuthority {
 
 export interface SessionServiceDeps extends WaitingSessionKeepaliveDeps, ConnectQueueDeps {
   /** Null unless this server is a member of an ensemble. */
-  readonly silent: SilentSessions | null
+  readonly silent: SessionIdleTimes | null
   readonly logger: Logger
   readonly metrics: ServerMetrics
   readonly writes: WritePath

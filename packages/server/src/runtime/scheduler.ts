@@ -7,7 +7,7 @@
 // The event loop accepts only one connection per port and turn. So while new clients keep arriving, the work below the high priority
 // pauses for as long as it last ran. The turns in that pause are very short, and each side gets half of the thread.
 
-import { type OTHERS_FIRST, SLICE_NODES } from '@tskeeper/core'
+import { NODES_PER_SLICE, type YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import { type Clock, COUNTER_EXHAUSTED, Ring, type TimerHandle, type Timers } from '@tskeeper/protocol/basics'
 
 export const Priority = {
@@ -56,7 +56,7 @@ export const DEFAULT_LIMITS: Limits = {
   stepsPerTurn: 64,
   sliceDelaysMs: [0, 0, 0],
   requestsPerClockRead: 64,
-  sliceNodes: SLICE_NODES,
+  sliceNodes: NODES_PER_SLICE,
   snapshotPauseMs: 1,
   loadMax: 4096,
   auditedLoadMax: 1024,
@@ -73,7 +73,7 @@ export const REQUESTS_BUDGET = 4
 const ADMISSION_BUDGET = 0.25
 
 /** Like `Steps` of the core, but a step may also yield a number of milliseconds to sleep. */
-export type TaskSteps = Generator<typeof OTHERS_FIRST | number | undefined, void, boolean>
+export type TaskSteps = Generator<typeof YIELD_TO_EVENT_LOOP | number | undefined, void, boolean>
 
 /** Called around each slice. A slice is the steps that a task takes in one turn. */
 export interface SliceFrame {
@@ -259,7 +259,7 @@ class ScheduledTask implements Task {
 
   /**
    * Takes steps until the task ends or `mayContinue` returns false. Each `yield` in the task evaluates to `mustNotWait`: see
-   * `OTHERS_FIRST`.
+   * `YIELD_TO_EVENT_LOOP`.
    */
   slice(mustNotWait: boolean, mayContinue: (yielded: unknown) => boolean): void {
     this.frame?.before(this.clock.monotonicMs())

@@ -1,4 +1,4 @@
-import { type Database, EphemeralMarks, type RestoreRequest, type SnapshotTarget, type Steps } from '@tskeeper/core'
+import { type Database, EphemeralChecksums, type RestoreRequest, type SnapshotTarget, type Steps } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import { ownerKind } from '@tskeeper/protocol/server'
 import { io } from '@tskeeper/storage/disk/disk-job'
@@ -77,8 +77,8 @@ export class LiveDataControl implements DataControl {
     }
   }
 
-  ephemeralMarks(): Steps<EphemeralMarks> {
-    return EphemeralMarks.of(this.deps.replica.database)
+  ephemeralMarks(): Steps<EphemeralChecksums> {
+    return EphemeralChecksums.of(this.deps.replica.database)
   }
 
   async takeSnapshot(isRetained = true): Promise<SnapshotFile> {

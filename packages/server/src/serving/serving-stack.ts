@@ -7,10 +7,10 @@ import {
   isZxidLostByRestore,
   localOwner,
   NODES_PER_CHANGE,
-  OTHERS_FIRST,
+  SessionIdleTimes,
   SessionTracker,
-  SilentSessions,
   type Steps,
+  YIELD_TO_EVENT_LOOP,
 } from '@tskeeper/core'
 import type { Journal } from '@tskeeper/history/journal'
 import type { Logger } from '@tskeeper/protocol/basics'
@@ -99,7 +99,7 @@ export interface ServingStackDeps<Writes extends WritePath> {
 
 export class ServingStack<Writes extends WritePath = WritePath> {
   readonly tracker: SessionTracker<ClientConnection>
-  readonly silent: SilentSessions = new SilentSessions()
+  readonly silent: SessionIdleTimes = new SessionIdleTimes()
   readonly commits: CommitStage
   readonly writes: Writes
   readonly sessions: SessionService
@@ -310,6 +310,6 @@ class Cleanup {
 
   private *steps(): Steps {
     const { database } = this
-    while (database.cleanUp(Math.ceil(database.tree.sliceNodes / NODES_PER_CHANGE))) yield OTHERS_FIRST
+    while (database.cleanUp(Math.ceil(database.tree.sliceNodes / NODES_PER_CHANGE))) yield YIELD_TO_EVENT_LOOP
   }
 }

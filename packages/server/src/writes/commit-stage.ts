@@ -10,7 +10,7 @@ import {
   changeCountOf,
   changesPerStep,
   type Database,
-  isLong,
+  isLongTransaction,
   type RequestedOp,
   type Steps,
 } from '@tskeeper/core'
@@ -102,7 +102,7 @@ export class CommitStage {
     frame.before(nowMs)
     this.deps.metrics.flow.appliedBytes += end - start
     this.expectResults(connection !== null && op === Op.multi, transaction.requestedOps)
-    if (inSteps !== null && isLong(database.tree, changeCountOf(database.tree, view, start))) {
+    if (inSteps !== null && isLongTransaction(database.tree, changeCountOf(database.tree, view, start))) {
       this.isBusy = true
       this.task = scheduler.run(inSteps(this.applyInSteps(bytes.subarray(start, end), transaction)), Priority.HIGH, frame)
       return false

@@ -4,10 +4,10 @@
 import {
   changeCountOf,
   type DataTree,
+  ephemeralCountOf,
   estimateMultiOps,
   finishSteps,
-  isLong,
-  ownedCountOf,
+  isLongTransaction,
   type Preparer,
   type Steps,
 } from '@tskeeper/core'
@@ -72,7 +72,9 @@ export class PrepareStage {
   }
 
   private hasManyOps({ record }: RequestCursor): boolean {
-    return isLong(this.tree, record.remaining() / OP_BYTES_MIN) && isLong(this.tree, estimateMultiOps(record))
+    return (
+      isLongTransaction(this.tree, record.remaining() / OP_BYTES_MIN) && isLongTransaction(this.tree, estimateMultiOps(record))
+    )
   }
 
   private requestLater(connection: ClientConnection | null, request: RequestCursor, isLongMulti: boolean): void {
@@ -96,7 +98,7 @@ export class PrepareStage {
     const info = { sessionId, op: Op.closeSession, xid, arrivedMs }
     const prepare = (): void => finishSteps(this.prepareSessionEnd(connection, info, timeMs, false))
     const long = {
-      isNeeded: () => isLong(this.tree, ownedCountOf(this.tree, sessionId)),
+      isNeeded: () => isLongTransaction(this.tree, ephemeralCountOf(this.tree, sessionId)),
       steps: () => this.prepareSessionEnd(connection, info, timeMs, true),
     }
     if (this.queue.isOpen && !long.isNeeded()) prepare()

@@ -1,4 +1,4 @@
-import { Database, type DataTree, FrozenWalk, SLICE_NODES } from '@tskeeper/core'
+import { Database, type DataTree, NODES_PER_SLICE, PointInTimeWalk } from '@tskeeper/core'
 import {
   ByteReader,
   ByteWriter,
@@ -69,7 +69,7 @@ test.each([
   expect([xidsOf(owner), xidsOf(client)]).toEqual([[], [7]])
   server.settle()
   const sliced = owner.takeBytes()
-  tree.sliceNodes = SLICE_NODES
+  tree.sliceNodes = NODES_PER_SLICE
   owner.send(long, existsRequest(2, '/p'))
   expect(sliced).toEqual(owner.takeBytes())
 })
@@ -98,7 +98,7 @@ test('other clients are served while the usage of a new quota is computed, and t
 })
 
 test('a list is abandoned when its last client disconnects, and rebuilt for the next one', () => {
-  const closed = vi.spyOn(FrozenWalk.prototype, 'close')
+  const closed = vi.spyOn(PointInTimeWalk.prototype, 'close')
   client.send(read(1, Op.getChildren, '/p'))
   client.cut()
   server.settle()

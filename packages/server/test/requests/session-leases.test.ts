@@ -1,11 +1,11 @@
-import { SessionTracker, SilentSessions } from '@tskeeper/core'
+import { SessionIdleTimes, SessionTracker } from '@tskeeper/core'
 import { expect, test, vi } from 'vitest'
 import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
 import { NO_LEADER, SessionLeases } from '../../src/requests/session-leases.ts'
 
 test('a member without a leader and without clients accumulates no renewals', () => {
   const timers = new ManualTimers()
-  const silent = new SilentSessions()
+  const silent = new SessionIdleTimes()
   silent.created(1n, 0)
   const leases = new SessionLeases({
     tracker: new SessionTracker(2000),

@@ -1,4 +1,4 @@
-import { OTHERS_FIRST } from '@tskeeper/core'
+import { YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import { expect, test, vi } from 'vitest'
 import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
 import { ActionQueue, DEFAULT_LIMITS, Priority, Scheduler, type TaskSteps } from '../../src/runtime/scheduler.ts'
@@ -10,7 +10,7 @@ function setUp() {
   const [clock, timers] = [new ManualClock(), new ManualTimers()]
   const scheduler = Scheduler.of({ clock, timers }, { ...DEFAULT_LIMITS, turnMs: 3, stepsPerTurn: 5 })
   const log: string[] = []
-  function* work(name: string, count: number, stepMs = 1, yielded?: typeof OTHERS_FIRST | number): TaskSteps {
+  function* work(name: string, count: number, stepMs = 1, yielded?: typeof YIELD_TO_EVENT_LOOP | number): TaskSteps {
     for (let step = 1; step <= count; step++) {
       log.push(name)
       clock.advance(stepMs)
@@ -55,9 +55,9 @@ test('a high priority gets the budget first, and each lower priority still gets 
   expect(turns()).toEqual(['HHHnl', 'HHHnm', 'nnnl', 'm', 'l'])
 })
 
-test('a task that yields OTHERS_FIRST leaves the rest of the turn to other tasks', () => {
+test('a task that yields YIELD_TO_EVENT_LOOP leaves the rest of the turn to other tasks', () => {
   const { scheduler, work, turns } = setUp()
-  scheduler.run(work('a', 2, 1, OTHERS_FIRST), HIGH)
+  scheduler.run(work('a', 2, 1, YIELD_TO_EVENT_LOOP), HIGH)
   scheduler.run(work('b', 3), HIGH)
   expect(turns()).toEqual(['abb', 'ab'])
 })
@@ -87,7 +87,7 @@ test('the frame callbacks run before and after each slice, and finish runs the r
 test('finish tells a waiting step not to wait', () => {
   const { scheduler, timers } = setUp()
   function* waiting(): TaskSteps {
-    while (!(yield OTHERS_FIRST));
+    while (!(yield YIELD_TO_EVENT_LOOP));
   }
   const task = scheduler.run(waiting(), HIGH)
   for (let turn = 0; turn < 3; turn++) timers.turn()

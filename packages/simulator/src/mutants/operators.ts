@@ -1,6 +1,6 @@
 // Bugs that show when operators handle disks, backups and settings. Each switches off one protection.
 
-import { beginSnapshot, type Database, DiskVotingPolicy, EphemeralMarks, Leader } from '@tskeeper/core'
+import { beginSnapshot, type Database, DiskVotingPolicy, EphemeralChecksums, Leader } from '@tskeeper/core'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import {
   LocalHistory,
@@ -83,7 +83,7 @@ export const OPERATORS: readonly Mutant[] = [
   mutant(
     'restore-keeps-sessions',
     'a restore keeps a session whose ephemeral nodes have changed since the backup',
-    EphemeralMarks,
+    EphemeralChecksums,
     'markOf',
     () => () => '',
   ),

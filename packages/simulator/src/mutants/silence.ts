@@ -1,12 +1,12 @@
 // Bugs in the silence of sessions that members carry to a new leader.
 
-import { SessionTracker, SilentSessions } from '@tskeeper/core'
+import { SessionIdleTimes, SessionTracker } from '@tskeeper/core'
 import { type Mutant, mutant } from './mutant.ts'
 
 const nothing = (): (() => void) => () => {}
 
 export const SILENCE: readonly Mutant[] = [
   mutant('restarts-timeouts', 'each leader gives a dead session its full timeout', SessionTracker, 'carry', nothing),
-  mutant('silence-of-old-member', 'a member that a session has left reports it as silent', SilentSessions, 'forget', nothing),
-  mutant('silence-despite-pings', 'a member reports an active session as silent', SilentSessions, 'heard', nothing),
+  mutant('silence-of-old-member', 'a member that a session has left reports it as silent', SessionIdleTimes, 'forget', nothing),
+  mutant('silence-despite-pings', 'a member reports an active session as silent', SessionIdleTimes, 'heard', nothing),
 ]

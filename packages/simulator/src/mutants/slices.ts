@@ -1,6 +1,6 @@
 // Bugs in transactions and events that are processed in slices.
 
-import { type Database, DeferredEvents, LongTransaction, OwnedDeletion } from '@tskeeper/core'
+import { type Database, DeferredEvents, EphemeralDeletion, LongTransaction } from '@tskeeper/core'
 import { ClientConnection, IoThreads, ReadHandler, WriteQueue } from '@tskeeper/server/internals'
 import { isCalmRace } from '../race/thread-race.ts'
 import { type Mutant, mutant } from './mutant.ts'
@@ -67,7 +67,7 @@ export const SLICES: readonly Mutant[] = [
   mutant(
     'session-end-skips-a-node',
     'the end of a session skips a node when it resumes after a pause',
-    OwnedDeletion,
+    EphemeralDeletion,
     'advance',
     (original) =>
       function (this: { position: number }, workMax: never): unknown {

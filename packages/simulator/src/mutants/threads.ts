@@ -1,6 +1,6 @@
 // Bugs in the coordination of the main thread and the I/O threads. Thread races find them.
 
-import { type ByteArea, byteAreaOf, type StructureChange, TreeReader } from '@tskeeper/core'
+import { type ByteArea, byteAreaOf, type MemoryLayoutChange, TreeReader } from '@tskeeper/core'
 import type { Timers } from '@tskeeper/server'
 import { ClientConnection, IoConnection, IoThread, ReadPermit, TreeVersionReader } from '@tskeeper/server/internals'
 import { hasSmallChunks } from '../run/small-limits.ts'
@@ -69,7 +69,7 @@ export const THREADS: readonly Mutant[] = [
       TreeReader,
       'adopt',
       (original) =>
-        function (this: TreeReader, change: StructureChange): void {
+        function (this: TreeReader, change: MemoryLayoutChange): void {
           if (change.part !== 'nodes' || this.nodes.records.views[change.number] === undefined) original.call(this, change)
         },
     ),

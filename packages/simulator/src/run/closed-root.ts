@@ -1,4 +1,4 @@
-import { beginBackup, closeFirstRoot, Database } from '@tskeeper/core'
+import { beginBackup, Database, restrictInitialRootAcl } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/server'
 import { writeSnapshotNow } from '@tskeeper/server/internals'
 import { machineClock } from '../world/machine-runtime.ts'
@@ -8,7 +8,7 @@ import { DATA_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 export function putClosedRoot({ disk: { disk }, machine }: ServerNode): void {
   const database = new Database({ hashSeed: 1, isDigestEnabled: true, areExtendedTypesEnabled: true, hasOldTtlNodes: false })
   database.createReservedNodes()
-  closeFirstRoot(database)
+  restrictInitialRootAcl(database)
   const directory = `${DATA_DIRECTORY}/version-2`
   disk.makeDirectory(directory)
   disk.syncDirectory(DATA_DIRECTORY)

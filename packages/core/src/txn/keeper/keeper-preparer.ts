@@ -23,7 +23,7 @@ import { type ChangePreparer, isValidPath } from '../change-preparer.ts'
  * The right to use the extensions inside a multi. The client's server adds it to the request's identities, so it reaches the leader
  * as they do. No client can obtain it by a login, and no ACL can name it.
  */
-export const KEEPER_CLIENT: Identity = { scheme: 'keeper.extensions', id: '' }
+export const KEEPER_CLIENT_IDENTITY: Identity = { scheme: 'keeper.extensions', id: '' }
 
 /** The sizes of the fields of a Stat, in their order. */
 const STAT_FIELD_BYTES = [8, 8, 8, 8, 4, 4, 4, 8, 4, 4, 8]

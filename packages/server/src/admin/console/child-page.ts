@@ -6,7 +6,7 @@
 //
 // The pass yields every few milliseconds. The page shows the children as they were when the pass began.
 
-import { type DataTree, FrozenWalk, nodesBelow } from '@tskeeper/core'
+import { type DataTree, nodesBelow, PointInTimeWalk } from '@tskeeper/core'
 import { ByteWriter, utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
 
 export interface ChildPageRequest {
@@ -32,7 +32,7 @@ export async function pageOfChildren(
 ): Promise<ChildPage | null> {
   const path = tree.path(parent)
   const pass = new Pass(tree, parent, request)
-  const walk = new FrozenWalk(tree, nodesBelow(tree, parent, false), (child) => pass.consider(child))
+  const walk = new PointInTimeWalk(tree, nodesBelow(tree, parent, false), (child) => pass.consider(child))
   try {
     for (let count = 1; walk.advance(); count++) {
       if (count % SLICE_CHILDREN !== 0) continue

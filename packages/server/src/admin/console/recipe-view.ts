@@ -1,6 +1,6 @@
 // Reads the state of a recipe from the server's tree, with the operator's permissions.
 
-import { FrozenWalk, NodeField, nodesBelow } from '@tskeeper/core'
+import { NodeField, nodesBelow, PointInTimeWalk } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { nameInData, type RecipeNodeInfo, RecipeReader, type RecipeSource } from '@tskeeper/protocol/recipe-state'
 import type { RecipeReply } from './api.ts'
@@ -58,7 +58,11 @@ class TreeSource implements RecipeSource {
     this.listedCount += reader.countChildren(node)
     const names: string[] = []
     const start = path === '/' ? 1 : path.length + 1
-    const walk = new FrozenWalk(tree, nodesBelow(tree, node, false), (child) => void names.push(tree.path(child).slice(start)))
+    const walk = new PointInTimeWalk(
+      tree,
+      nodesBelow(tree, node, false),
+      (child) => void names.push(tree.path(child).slice(start)),
+    )
     try {
       for (let count = 1; walk.advance(); count++) {
         if (count % SLICE_NAMES !== 0) continue

@@ -4,7 +4,7 @@
 // A connection joins the queue only if it has no other output. If it gets some while it waits, it first moves the queued events
 // into its own buffer. This preserves the order of its events and replies.
 
-import { OTHERS_FIRST, type Steps } from '@tskeeper/core'
+import { type Steps, YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import { NO_BYTES, Ring } from '@tskeeper/protocol/basics'
 import type { FanOut, NetworkConnection } from '../../runtime/network.ts'
 import { Priority, type Scheduler, type Task } from '../../runtime/scheduler.ts'
@@ -74,7 +74,7 @@ export class SharedEvent {
     while (this.line.size > 0) {
       this.sendSome()
       this.flush()
-      yield OTHERS_FIRST
+      yield YIELD_TO_EVENT_LOOP
     }
   }
 

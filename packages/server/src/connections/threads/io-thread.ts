@@ -1,6 +1,6 @@
 // An I/O thread: it owns client sockets, answers reads from the shared tree, and carries out the main thread's messages.
 
-import type { ByteArea, StructureChange } from '@tskeeper/core'
+import type { ByteArea, MemoryLayoutChange } from '@tskeeper/core'
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import type { NetworkConnection } from '../../runtime/network.ts'
 import type { Timers } from '../../runtime/runtime.ts'
@@ -118,7 +118,7 @@ export class IoThread {
     for (let message = this.deps.nextMessage(); message !== null; message = this.deps.nextMessage()) this.receive(message)
   }
 
-  private takeBatch(structure: readonly StructureChange[], records: Uint8Array): void {
+  private takeBatch(structure: readonly MemoryLayoutChange[], records: Uint8Array): void {
     for (const change of structure) {
       this.reads.reader.adopt(change)
       this.garbage.record(change)

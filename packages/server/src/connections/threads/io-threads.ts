@@ -1,7 +1,7 @@
 // The main thread's side of the I/O threads. To the rest of the server they are an ordinary `Network`: its connections deliver
 // the requests that the threads do not answer themselves, and accept replies and events.
 
-import { type Database, NodeField, type StructureChange } from '@tskeeper/core'
+import { type Database, type MemoryLayoutChange, NodeField } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { utf8Read } from '@tskeeper/protocol/server'
 import type { ServerConfig } from '../../config/server-config.ts'
@@ -60,7 +60,7 @@ interface ThreadState {
   readonly thread: Thread
   readonly connections: Map<number, ThreadConnection>
   readonly records: RecordWriter
-  structure: StructureChange[]
+  structure: MemoryLayoutChange[]
   /** The timer that terminates the thread; set when the server stops. */
   stopTimer: TimerHandle | null
   /** One callback for each `REPORTED` that the thread owes, oldest first. */

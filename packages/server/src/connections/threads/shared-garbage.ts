@@ -1,7 +1,7 @@
 // Shared memory is freed only when every thread has garbage-collected its reference to it. V8 does not count such memory, so an
 // idle thread would never collect, and evacuated chunks, rewritten large nodes and replaced trees would leak.
 
-import type { StructureChange } from '@tskeeper/core'
+import type { MemoryLayoutChange } from '@tskeeper/core'
 
 const GARBAGE_BYTES_MAX = 32 * 1024 * 1024
 
@@ -16,7 +16,7 @@ export class SharedGarbage {
     this.collect = collect
   }
 
-  record(change: StructureChange): void {
+  record(change: MemoryLayoutChange): void {
     if (change.part !== 'large' && change.part !== 'chunks') return
     const lengths = this.lengths[change.part]
     this.add(lengths[change.number] ?? 0)

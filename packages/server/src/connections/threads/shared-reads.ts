@@ -1,7 +1,7 @@
 // Answers the most frequent reads in an I/O thread, from the tree in shared memory. The main thread answers all others: reads
 // that set a watch, reads of nodes whose ACL it has not granted, reads below /zookeeper, and any read while the tree is changing.
 
-import { hasNul, NodeField, SLICE_NODES, TreeReader } from '@tskeeper/core'
+import { hasNul, NODES_PER_SLICE, NodeField, TreeReader } from '@tskeeper/core'
 import { type ByteWriter, ErrorCode, KEEPER_FLAGS_PATH, Op, Xid } from '@tskeeper/protocol/server'
 import type { PathSampler } from '../../telemetry/top/path-sampler.ts'
 import { ChildrenCache, type ChildrenCacheLimits } from '../children-cache.ts'
@@ -49,7 +49,12 @@ export class SharedReads {
   private knownVersion = -1
 
   /** `catchUp` processes all pending messages of the main thread, so that clients get events before they can read the changes. */
-  constructor(version: TreeVersionReader, catchUp: () => void, childrenCacheSize: number, childCountMax: number = SLICE_NODES) {
+  constructor(
+    version: TreeVersionReader,
+    catchUp: () => void,
+    childrenCacheSize: number,
+    childCountMax: number = NODES_PER_SLICE,
+  ) {
     this.childCountMax = childCountMax
     this.version = version
     this.catchUp = catchUp

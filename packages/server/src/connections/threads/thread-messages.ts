@@ -1,6 +1,6 @@
 // The messages between the main thread and an I/O thread.
 
-import type { StructureChange } from '@tskeeper/core'
+import type { MemoryLayoutChange } from '@tskeeper/core'
 import { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
 import type { ConnectionEncryption, ListenOptions, NetworkConnection } from '../../runtime/network.ts'
 import type { TlsOptions } from '../../runtime/tls.ts'
@@ -90,7 +90,7 @@ export type MainMessage =
   | { readonly kind: 'no-tree' }
   /** A new tree is served. Its memory layout follows in a batch. */
   | { readonly kind: 'tree'; readonly seed: number }
-  | { readonly kind: 'batch'; readonly structure: readonly StructureChange[]; readonly records: Uint8Array }
+  | { readonly kind: 'batch'; readonly structure: readonly MemoryLayoutChange[]; readonly records: Uint8Array }
 
 export type ThreadMessage =
   | SpareMessage

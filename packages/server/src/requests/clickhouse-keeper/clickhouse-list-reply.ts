@@ -1,7 +1,7 @@
 // The body of the reply to one of Keeper's lists: names | Stat of the parent, and for `listWithData` also | Stats | data.
 // It is built in slices, and shows the tree as it was at the request: a child that is about to change is copied first.
 
-import { type DataTree, FrozenWalk, NodeField, nodesBelow } from '@tskeeper/core'
+import { type DataTree, NodeField, nodesBelow, PointInTimeWalk } from '@tskeeper/core'
 import { ByteWriter, ErrorCode, KeeperOp, ListFilter, Op } from '@tskeeper/protocol/server'
 import { CHUNK_BYTES } from '../../connections/long-list.ts'
 import type { LongPart } from '../../connections/long-replies.ts'
@@ -50,7 +50,7 @@ export interface ClickHouseListReplyDeps {
 }
 
 /** A walk that also meets a node before its data or Stat changes. */
-export class ContentWalk extends FrozenWalk {
+export class ContentWalk extends PointInTimeWalk {
   nodeChanging(node: number): void {
     this.meetNow(node)
   }

@@ -12,7 +12,7 @@
 
 import type { Socket } from 'node:net'
 import { clearTimeout, setTimeout } from 'node:timers'
-import { OTHERS_FIRST, type Steps } from '@tskeeper/core'
+import { type Steps, YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import { Priority, type Task } from '../scheduler.ts'
 import type { TcpHandle } from './accepted-connection.ts'
 import { nodeScheduler } from './node-timers.ts'
@@ -142,7 +142,7 @@ export class HandshakeQueue {
         this.resume(socket)
       }
       if (this.waiting.length + this.suspended.size === 0) return
-      yield OTHERS_FIRST
+      yield YIELD_TO_EVENT_LOOP
     }
   }
 }

@@ -1,6 +1,6 @@
 // An admin server for tests, with fixed values and without a port.
 
-import { EphemeralMarks, type Steps } from '@tskeeper/core'
+import { EphemeralChecksums, type Steps } from '@tskeeper/core'
 import { Perm } from '@tskeeper/protocol/server'
 import { Workbench } from '../../../../core/test/txn/workbench.ts'
 import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
@@ -35,8 +35,8 @@ export class FakeData implements DataControl {
     return { sessionIds: [1n, -1n], restoredAt: 0x1ffffffff, pathsWithoutAcl: [] }
   }
 
-  ephemeralMarks(): Steps<EphemeralMarks> {
-    return EphemeralMarks.of(new Workbench().database)
+  ephemeralMarks(): Steps<EphemeralChecksums> {
+    return EphemeralChecksums.of(new Workbench().database)
   }
 
   async takeSnapshot(): Promise<SnapshotFile> {

@@ -1,7 +1,7 @@
 // An I/O thread reads while the main thread changes the tree, at any point of the read. The reply must match the state of the
 // tree at some moment between request and reply.
 
-import { SeededRandom, type StructureChange } from '@tskeeper/core'
+import { type MemoryLayoutChange, SeededRandom } from '@tskeeper/core'
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { expect, test, vi } from 'vitest'
 import { Workbench } from '../../../../core/test/txn/workbench.ts'
@@ -23,7 +23,7 @@ class Stage {
   /** For each request, the correct replies at all moments since its read began. */
   private readonly moments: Set<string>[] = []
   private readonly version: TreeVersion
-  private readonly sent: StructureChange[] = []
+  private readonly sent: MemoryLayoutChange[] = []
   private readonly taken: Map<SharedReads, number> = new Map()
   private isInterrupting = false
   /** Computes the correct replies, and is never interrupted. */

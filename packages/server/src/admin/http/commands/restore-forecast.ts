@@ -6,7 +6,7 @@ import type { HttpResponse } from '../../../runtime/http.ts'
 import { surveyEnsemble } from '../../console/ensemble-survey.ts'
 import { type CommandContext, commandResponse } from '../command.ts'
 
-/** `hasMarks` adds the `EphemeralMarks` of the sessions, which take a walk over all ephemeral nodes. */
+/** `hasMarks` adds the `EphemeralChecksums` of the sessions, which take a walk over all ephemeral nodes. */
 export async function restoreForecast(
   { view, runtime, data, scheduler, restoreLimit }: CommandContext,
   hasMarks: boolean,

@@ -6,10 +6,9 @@
 // leader still closes links (`closeLink`) and counts their synchronisations (`synchronising`).
 
 import {
-  closeFirstRoot,
   EMPTY_DISK_WAIT_MS,
   type FastHeartbeats,
-  firstRootOf,
+  initialRootAclOf,
   Leader,
   type LeaderEffects,
   type LeaderTerm,
@@ -18,6 +17,7 @@ import {
   MemberReplacements,
   type QuorumVerifier,
   restoreMarkOf,
+  restrictInitialRootAcl,
   type SyncKind,
 } from '@tskeeper/core'
 import { counterOf, epochOf } from '@tskeeper/protocol/basics'
@@ -307,11 +307,11 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   restrictRootAcl(): void {
     const { database, snapshots } = this.deps.replica
-    if (firstRootOf(database) !== 'open') return
+    if (initialRootAclOf(database) !== 'open') return
     this.report(
       'This server lacks the data folder of "tskeeper init", which another member has. The root is closed on all members',
     )
-    closeFirstRoot(database)
+    restrictInitialRootAcl(database)
     store(this.deps, () => snapshots.writeFirst())
   }
 
@@ -438,7 +438,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     clients.applyUnapplied()
     // That step, `adoptClusterId` and `synchronised` can each fail, which ends the role.
     if (this.phase.name === 'over') return
-    if (replica.lastTransactionZxid === 0 && firstRootOf(replica.database) === 'open') logger.info(OPEN_ROOT_ADVICE)
+    if (replica.lastTransactionZxid === 0 && initialRootAclOf(replica.database) === 'open') logger.info(OPEN_ROOT_ADVICE)
     replica.database.endOverlap(replica.lastTransactionZxid)
     this.deps.metrics.stateObserver?.assume(
       replica.unapplied.zxids.length === 0 && replica.lastZxid < zxid,

@@ -1,6 +1,6 @@
 // Sends a learner's writes, syncs and session revalidations to its leader, on behalf of its own clients and of its observers.
 
-import type { LeaderTerm, Session, SessionRevalidation, Silence } from '@tskeeper/core'
+import type { LeaderTerm, Session, SessionIdleTime, SessionRevalidation } from '@tskeeper/core'
 import { type ByteWriter, type Extension, Op, QuorumPacketType } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../../../connections/listener/request-cursor.ts'
@@ -219,11 +219,11 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     this.requestLeases(confirmed)
   }
 
-  carry(silences: readonly Silence[]): void {
+  carry(silences: readonly SessionIdleTime[]): void {
     if (silences.length > 0) this.requestLeases(() => {}, silences)
   }
 
-  requestLeases(confirmed: (isVouchedFor: boolean) => void, silences?: readonly Silence[]): void {
+  requestLeases(confirmed: (isVouchedFor: boolean) => void, silences?: readonly SessionIdleTime[]): void {
     const link = this.openLink()
     if (link === null || this.learner.serving === null) return
     this.reportSessions()

@@ -1,6 +1,6 @@
 // Replaces a learner's tree: with the leader's snapshot, and with the state on disk if the role ends while the two differ.
 
-import { type Database, firstRootOf } from '@tskeeper/core'
+import { type Database, initialRootAclOf } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import type { FirstRoot } from '@tskeeper/protocol/server'
 import { OPEN_ROOT_ADVICE } from '../../../serving/replica.ts'
@@ -14,7 +14,7 @@ export function installSnapshot(deps: LearnerMasterConnectorDeps, database: Data
   database.compareDigestsFrom(Number.POSITIVE_INFINITY)
   store(deps, () => deps.replica.replaceDatabase(database))
   deps.logger.info(`Took the leader's snapshot of 0x${database.lastZxid.toString(16)}`)
-  if (formerRoot === 'closed' && firstRootOf(database) === 'open')
+  if (formerRoot === 'closed' && initialRootAclOf(database) === 'open')
     deps.logger.warn(`The leader's tree replaces the closed root of "tskeeper init". ${OPEN_ROOT_ADVICE}`)
 }
 

@@ -1,4 +1,4 @@
-import { ackEpochFieldsOf, firstRootOf, hasRefusedTruncation, type JoinContext } from '@tskeeper/core'
+import { ackEpochFieldsOf, hasRefusedTruncation, initialRootAclOf, type JoinContext } from '@tskeeper/core'
 import {
   type ByteWriter,
   EPOCH_ALREADY_ACKED,
@@ -33,7 +33,7 @@ export class LearnerIntroduction {
   constructor(deps: LearnerMasterConnectorDeps) {
     this.joining = { leaderId: deps.leaderId, currentEpoch: deps.epochs.current }
     this.deps = deps
-    this.firstRoot = firstRootOf(deps.replica.database)
+    this.firstRoot = initialRootAclOf(deps.replica.database)
   }
 
   writeLearnerInfo(out: ByteWriter, zxid: number, hasAdoptedEpoch: boolean): void {

@@ -1,6 +1,6 @@
 // The packets that a learner sends, except its acknowledgements.
 
-import type { Identity, Silence } from '@tskeeper/core'
+import type { Identity, SessionIdleTime } from '@tskeeper/core'
 import {
   type ByteReader,
   type ByteWriter,
@@ -101,7 +101,7 @@ export function writeSyncRequest(out: ByteWriter, sessionId: bigint): void {
 /**
  * A session id that never exists. A learner revalidates it to learn that the leader has read all its earlier packets. Every
  * leader and observer master answers; a leader with leases answers only after a quorum has confirmed its leadership. The
- * answer is "valid" if the leader vouches for all members (see `SilentSessions`). Only such a leader gets a question with silences.
+ * answer is "valid" if the leader vouches for all members (see `SessionIdleTimes`). Only such a leader gets a question with silences.
  */
 export const LEASE_PROBE_SESSION_ID = 0n
 
@@ -110,7 +110,7 @@ export function writeRevalidation(
   out: ByteWriter,
   sessionId: bigint,
   timeoutMs: number,
-  silences: readonly Silence[] = [],
+  silences: readonly SessionIdleTime[] = [],
 ): void {
   const start = beginDataPacket(out, QuorumPacketType.revalidate, -1)
   out.writeLong(sessionId)

@@ -4,7 +4,7 @@ import {
   beginSnapshot,
   type CommittedWindow,
   fingerprintOf,
-  firstRootOf,
+  initialRootAclOf,
   isArchive,
   type Leader,
   type LearnerHistory,
@@ -72,7 +72,7 @@ export function beginSynchronisation(
   learner: LearnerHistory,
   isParticipant: boolean,
 ): void {
-  const localRoot = firstRootOf(replica.database)
+  const localRoot = initialRootAclOf(replica.database)
   if (localRoot === 'open' && learner.firstRoot === 'closed')
     logger.warn(
       `Server ${leader.sidOf(link)} has the closed root of "tskeeper init", but gets this server's. ${OPEN_ROOT_ADVICE}`,

@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Database } from '../../src/database/database.ts'
 import { byteAreaOf } from '../../src/lib/byte-area.ts'
-import { isCompact } from '../../src/nodes/compact-table.ts'
+import { isCompact } from '../../src/nodes/compact-node-table.ts'
 import {
   ACL_ID,
   AVERSION,

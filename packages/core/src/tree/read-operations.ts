@@ -6,7 +6,7 @@ import { CHILD_COUNT, FIRST_CHILD, NEXT_SIBLING } from '../nodes/node-fields.ts'
 import type { NodeTable } from '../nodes/node-table.ts'
 
 /** Visiting this many nodes takes about a millisecond. */
-export const SLICE_NODES = 8192
+export const NODES_PER_SLICE = 8192
 /** One change, read, watch or event costs about as much as visiting this many nodes. */
 export const NODES_PER_CHANGE = 8
 

@@ -3,7 +3,7 @@
 //    0 int length of the record    4 int EventType    8 double zxid    16 int ACL id    20 int ACL id of the parent
 //   24 string path | buffer data, Stat (unless the node was deleted, or its data is too long)
 //
-// A record of the type `OUTCOME` has the result of a write instead: see write-outcomes.ts.
+// A record of the type `WRITE_OUTCOME_TYPE` has the result of a write instead: see write-outcomes.ts.
 
 import { ByteWriter } from '@tskeeper/protocol/server'
 import type { AclList } from '../acl/acl-table.ts'
@@ -12,7 +12,7 @@ import { hashEnd, hashStep } from '../lib/path-hash.ts'
 export const ChangeField = { LENGTH: 0, TYPE: 4, ZXID: 8, ACL_ID: 16, PARENT_ACL_ID: 20, PATH_LENGTH: 24, PATH: 28 } as const
 
 /** No `EventType` has this number. */
-export const OUTCOME = -2
+export const WRITE_OUTCOME_TYPE = -2
 
 /** Enough for a record with the longest path. */
 export const CHANGE_PAGE_BYTES: number = 128 * 1024
@@ -47,7 +47,7 @@ export class ChangePage {
   }
 
   isOutcome(at: number): boolean {
-    return this.records.view.getInt32(at + ChangeField.TYPE) === OUTCOME
+    return this.records.view.getInt32(at + ChangeField.TYPE) === WRITE_OUTCOME_TYPE
   }
 
   keepAcl(id: number, list: AclList): void {

@@ -21,17 +21,17 @@ export type WatchList = (typeof WatchList)[keyof typeof WatchList]
 const LIST_COUNT = 3
 
 /** A watch stores its data modes in the low bits, and its child modes shifted left by this much. */
-export const CHILD_SHIFT = 3
-export const DATA_MODES = 7
-const CHILD_MODES = DATA_MODES << CHILD_SHIFT
+export const CHILD_MODES_SHIFT = 3
+export const DATA_MODES_MASK = 7
+const CHILD_MODES = DATA_MODES_MASK << CHILD_MODES_SHIFT
 /** The modes that put a watch into each list. */
-const LIST_MODES = [DATA_MODES, CHILD_MODES, WATCH_RECURSIVE] as const
+const LIST_MODES = [DATA_MODES_MASK, CHILD_MODES, WATCH_RECURSIVE] as const
 
 // The fields of a watch.
 const ENTRY = 0
 const HOLDER = 1
 const MODES = 2
-/** The watch's slot in `Holder.watches`. */
+/** The watch's slot in `WatcherEntry.watches`. */
 const SLOT = 3
 /** NEXT and PREVIOUS each have one field for each list. */
 const NEXT = 4
@@ -49,7 +49,7 @@ const LENGTH = FIRST + LIST_COUNT
 const WATCH_BYTES = 120
 
 /** A watcher and its watches. */
-export class Holder {
+export class WatcherEntry {
   readonly watcher: Watcher
   readonly id: number
   readonly watches: SlotList = new SlotList()
@@ -67,10 +67,10 @@ export class Holder {
   }
 }
 
-export class Watches {
+export class WatchStore {
   readonly paths: WatchedPaths
   /** A watcher without watches keeps its holder, because it will probably set another watch or disconnect soon. */
-  readonly holders: Map<Watcher, Holder> = new Map()
+  readonly holders: Map<Watcher, WatcherEntry> = new Map()
   /** The number of data watches and child watches, counting each pair of path and watcher once. */
   dataCount = 0
   childCount = 0
@@ -82,10 +82,10 @@ export class Watches {
   private readonly entries: IntRecords
   /** Finds a watch by its path and holder. */
   private readonly index = new PathIndex()
-  private readonly holdersById: (Holder | null)[] = []
+  private readonly holdersById: (WatcherEntry | null)[] = []
   private readonly freeIds: number[] = []
   /** `unlink` advances each of these walks past a watch that it removes. */
-  readonly walks: ListWalk[] = []
+  readonly walks: WatchListIterator[] = []
 
   constructor(seed: number) {
     const memory = new PageMemory()
@@ -96,10 +96,10 @@ export class Watches {
 
   // --- holders ---------------------------------------------------------------------------------
 
-  holderFor(watcher: Watcher): Holder {
+  holderFor(watcher: Watcher): WatcherEntry {
     let holder = this.holders.get(watcher)
     if (holder === undefined) {
-      holder = new Holder(watcher, this.freeIds.pop() ?? this.holdersById.length)
+      holder = new WatcherEntry(watcher, this.freeIds.pop() ?? this.holdersById.length)
       this.holdersById[holder.id] = holder
       this.holders.set(watcher, holder)
     }
@@ -107,7 +107,7 @@ export class Watches {
   }
 
   /** Removes a watcher. The caller then removes its watches and calls `release`. */
-  leave(holder: Holder): void {
+  leave(holder: WatcherEntry): void {
     this.holders.delete(holder.watcher)
     holder.hasLeft = true
     this.dataCount -= holder.dataCount
@@ -115,7 +115,7 @@ export class Watches {
     if (holder.dataCount > 0) this.dataWatcherCount--
   }
 
-  release({ id, watches }: Holder): void {
+  release({ id, watches }: WatcherEntry): void {
     assert(watches.size === 0, "a holder's id must not be released while it has watches")
     this.holdersById[id] = null
     this.freeIds.push(id)
@@ -124,7 +124,7 @@ export class Watches {
   // --- watches ---------------------------------------------------------------------------------
 
   /** The holder's watch of this path, 0 if there is none. */
-  find(entry: number, { id }: Holder): number {
+  find(entry: number, { id }: WatcherEntry): number {
     const { entries, records, index } = this
     const unindexed = entries.get(entry, UNINDEXED)
     if (unindexed !== 0 && records.get(unindexed, HOLDER) === id) return unindexed
@@ -136,7 +136,7 @@ export class Watches {
   }
 
   /** Adds a watch without modes. The caller must call `setModes` next. */
-  add(entry: number, holder: Holder): number {
+  add(entry: number, holder: WatcherEntry): number {
     const { entries, records } = this
     const watch = records.allocate()
     records.set(watch, ENTRY, entry)
@@ -153,8 +153,8 @@ export class Watches {
     return this.records.get(watch, ENTRY)
   }
 
-  holderOf(watch: number): Holder {
-    return this.holdersById[this.records.get(watch, HOLDER)] as Holder
+  holderOf(watch: number): WatcherEntry {
+    return this.holdersById[this.records.get(watch, HOLDER)] as WatcherEntry
   }
 
   modesOf(watch: number): number {
@@ -167,7 +167,7 @@ export class Watches {
     const entry = this.entryOf(watch)
     const holder = this.holderOf(watch)
     this.records.set(watch, MODES, modes)
-    const data = change(before, modes, DATA_MODES)
+    const data = change(before, modes, DATA_MODES_MASK)
     const child = change(before, modes, CHILD_MODES)
     const recursive = change(before, modes, WATCH_RECURSIVE)
     if (data !== 0 && this.relink(entry, watch, WatchList.DATA, data) === (data > 0 ? 1 : 0)) this.dataPathCount += data
@@ -184,7 +184,7 @@ export class Watches {
     if ((modes & mode) !== 0) this.setModes(watch, modes & ~mode)
   }
 
-  private count(holder: Holder, data: number, child: number): void {
+  private count(holder: WatcherEntry, data: number, child: number): void {
     if (holder.dataCount === 0 || holder.dataCount + data === 0) this.dataWatcherCount += data
     holder.dataCount += data
     holder.childCount += child
@@ -192,7 +192,7 @@ export class Watches {
     this.childCount += child
   }
 
-  private drop(entry: number, watch: number, holder: Holder): void {
+  private drop(entry: number, watch: number, holder: WatcherEntry): void {
     const { entries, records } = this
     if (entries.get(entry, UNINDEXED) === watch) entries.set(entry, UNINDEXED, 0)
     else this.index.remove(this.hashOf(entry, holder.id), watch)
@@ -202,7 +202,7 @@ export class Watches {
     if (entries.add(entry, WATCH_COUNT, -1) === 0) this.paths.drop(entry)
   }
 
-  private countBytes(entry: number, { watcher }: Holder, sign: number): void {
+  private countBytes(entry: number, { watcher }: WatcherEntry, sign: number): void {
     if (watcher.watchBytes !== undefined) watcher.watchBytes += sign * (WATCH_BYTES + this.paths.length(entry))
   }
 
@@ -274,12 +274,12 @@ export class Watches {
  * A reusable iterator over a watch list. It tolerates the removal of any watch, because delivering an event can close
  * connections.
  */
-export class ListWalk {
+export class WatchListIterator {
   list: WatchList = WatchList.DATA
   nextWatch = 0
-  private readonly watches: Watches
+  private readonly watches: WatchStore
 
-  constructor(watches: Watches) {
+  constructor(watches: WatchStore) {
     this.watches = watches
     watches.walks.push(this)
   }

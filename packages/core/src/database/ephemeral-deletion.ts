@@ -21,7 +21,7 @@ import { ROOT_PATH } from '../tree/reserved-paths.ts'
 import type { WatchTable } from '../watch/watch-table.ts'
 import type { RecentChanges } from './recent-changes.ts'
 
-export class OwnedDeletion {
+export class EphemeralDeletion {
   private readonly tree: DataTree
   private readonly watches: WatchTable
   private readonly recent: RecentChanges

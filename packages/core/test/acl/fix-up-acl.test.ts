@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { AclSchemes } from '../../src/acl/acl-scheme.ts'
 import type { AclList } from '../../src/acl/acl-table.ts'
 import { type Identity, superIdentity } from '../../src/acl/auth-id.ts'
-import { fixUpAcl } from '../../src/acl/fix-up.ts'
+import { fixUpAcl } from '../../src/acl/fix-up-acl.ts'
 import { ipScheme } from '../../src/acl/ip-scheme.ts'
 import { alice, bob, defaultSchemes, local } from './schemes.ts'
 

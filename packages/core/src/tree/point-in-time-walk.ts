@@ -3,7 +3,7 @@
 
 import { NodeSet } from '../lib/node-set.ts'
 import { FIRST_CHILD, OWNER, PARENT } from '../nodes/node-fields.ts'
-import { nextInPreorder, nextOutside } from '../nodes/node-links.ts'
+import { nextAfterSubtree, nextInPreorder } from '../nodes/node-links.ts'
 import type { TreeAccess, TreeCursor } from './tree-access.ts'
 
 /** The set of nodes that a walk covers. */
@@ -17,7 +17,7 @@ export interface NodeRange {
   rewind(): void
 }
 
-export class FrozenWalk implements TreeCursor {
+export class PointInTimeWalk implements TreeCursor {
   private readonly tree: TreeAccess
   private readonly range: NodeRange
   private readonly meet: (node: number) => void
@@ -85,7 +85,7 @@ export function nodesBelow({ nodes }: TreeAccess, parent: number, isDeep: boolea
     take(): number {
       if (top === 0) return 0
       const node = next < 0 ? nodes.getInt(top, FIRST_CHILD) : next
-      if (node !== 0) next = isDeep ? nextInPreorder(nodes, node, top) : nextOutside(nodes, node, top)
+      if (node !== 0) next = isDeep ? nextInPreorder(nodes, node, top) : nextAfterSubtree(nodes, node, top)
       return node
     },
     has(node): boolean {
@@ -94,7 +94,7 @@ export function nodesBelow({ nodes }: TreeAccess, parent: number, isDeep: boolea
       return above === top && top !== 0
     },
     replace(node, successor): void {
-      if (node === next) next = successor || nextOutside(nodes, node, top)
+      if (node === next) next = successor || nextAfterSubtree(nodes, node, top)
       if (node === top) top = successor
     },
     rewind(): void {
@@ -104,7 +104,7 @@ export function nodesBelow({ nodes }: TreeAccess, parent: number, isDeep: boolea
 }
 
 /** The ephemeral nodes of a session, the oldest first. */
-export function nodesOwnedBy({ nodes, ephemerals }: TreeAccess, owner: bigint): NodeRange {
+export function ephemeralsOwnedBy({ nodes, ephemerals }: TreeAccess, owner: bigint): NodeRange {
   // A copy, because changes to the tree may compact the original array.
   const owned = ephemerals.numbersOf(owner).slice()
   let position = 0

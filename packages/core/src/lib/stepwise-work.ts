@@ -3,9 +3,9 @@
 /**
  * Yield this to wait for the next turn of the event loop. The yield evaluates to true if the work must finish without waiting.
  */
-export const OTHERS_FIRST: unique symbol = Symbol('others first')
+export const YIELD_TO_EVENT_LOOP: unique symbol = Symbol('others first')
 
-export type Steps<Result = void> = Generator<typeof OTHERS_FIRST | undefined, Result, boolean>
+export type Steps<Result = void> = Generator<typeof YIELD_TO_EVENT_LOOP | undefined, Result, boolean>
 
 /** Runs all remaining steps now. */
 export function finishSteps<Result>(steps: Steps<Result>): Result {

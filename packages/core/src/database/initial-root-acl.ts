@@ -9,13 +9,13 @@ import { ACL_ID, AVERSION } from '../nodes/node-fields.ts'
 import type { Database } from './database.ts'
 
 /** Undefined once a transaction has set the root's ACL. */
-export function firstRootOf({ tree: { nodes, root } }: Database): FirstRoot | undefined {
+export function initialRootAclOf({ tree: { nodes, root } }: Database): FirstRoot | undefined {
   if (nodes.getInt(root, AVERSION) !== 0) return undefined
   return nodes.getInt(root, ACL_ID) === OPEN_ACL_ID ? 'open' : 'closed'
 }
 
 /** Gives a tree without any transaction the ACLs of `tskeeper init`. */
-export function closeFirstRoot({ acls, changes }: Database): void {
+export function restrictInitialRootAcl({ acls, changes }: Database): void {
   for (const path of ['/', ReservedPath.zookeeper, ReservedPath.quota]) {
     const aclId = acls.idFor([{ perms: path === ReservedPath.quota ? 0 : Perm.read, scheme: 'world', id: 'anyone' }])
     changes.setAcl(byteAreaOf(utf8Bytes(path)), 0, path.length, aclId, 0)

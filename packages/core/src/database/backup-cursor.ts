@@ -7,9 +7,9 @@
 import { ByteWriter } from '@tskeeper/protocol/server'
 import { DATA_LENGTH, PARENT } from '../nodes/node-fields.ts'
 import type { DataTree } from '../tree/data-tree.ts'
-import { FrozenWalk, nodesBelow } from '../tree/frozen-walk.ts'
+import { nodesBelow, PointInTimeWalk } from '../tree/point-in-time-walk.ts'
 import type { TreeCursor } from '../tree/tree-access.ts'
-import { FIXED_BYTES, writeNode } from './snapshot-cursor.ts'
+import { NODE_FIXED_BYTES, writeNode } from './snapshot-cursor.ts'
 
 /** The estimated heap overhead of one copy. */
 const COPY_OVERHEAD_BYTES = 256
@@ -26,14 +26,14 @@ export class BackupAbortedError extends Error {
  * Called for each copy. Returns null to allow it, or the reason why there is no memory for it. `totalBytes` is the size of all
  * copies so far.
  */
-export type CopyAllowance = (bytes: number, totalBytes: number) => string | null
+export type CopyMemoryCheck = (bytes: number, totalBytes: number) => string | null
 
-export class ExactCursor implements TreeCursor {
+export class BackupCursor implements TreeCursor {
   private readonly tree: DataTree
   /** See `SnapshotStart`. */
   private readonly placeholderId: number
-  private readonly allowance: CopyAllowance
-  private readonly walk: FrozenWalk
+  private readonly allowance: CopyMemoryCheck
+  private readonly walk: PointInTimeWalk
   /** Copies of the nodes that changed before they were written, by node number. */
   private readonly changed: Map<number, Uint8Array> = new Map()
   /** Copies of deleted subtrees, by their parent's node number. */
@@ -49,13 +49,15 @@ export class ExactCursor implements TreeCursor {
   private failure: BackupAbortedError | null = null
 
   /** No transaction may be half applied. */
-  constructor(tree: DataTree, placeholderId: number, allowance: CopyAllowance) {
+  constructor(tree: DataTree, placeholderId: number, allowance: CopyMemoryCheck) {
     this.tree = tree
     this.placeholderId = placeholderId
     this.allowance = allowance
     // Every node is in the range, so `has` need not walk up to the root.
     const range = { ...nodesBelow(tree, tree.root, true), has: () => true }
-    this.walk = new FrozenWalk(tree, range, (node) => (this.out === null ? this.keepDeleted(node) : this.write(node, this.out)))
+    this.walk = new PointInTimeWalk(tree, range, (node) =>
+      this.out === null ? this.keepDeleted(node) : this.write(node, this.out),
+    )
     tree.addCursor(this)
     this.open = [tree.root]
     this.ready.push(this.copyOf(tree.root))
@@ -70,7 +72,7 @@ export class ExactCursor implements TreeCursor {
       if (!this.ready.isEmpty) out.writeBytes(this.ready.shift())
       else if (!this.walk.advance()) this.endWalk()
       // Count a skipped new node towards the limit, because skipping also takes time.
-      if (out.position === start) enough -= FIXED_BYTES
+      if (out.position === start) enough -= NODE_FIXED_BYTES
     }
     this.out = null
     if (this.failure !== null) throw this.failure
@@ -132,7 +134,7 @@ export class ExactCursor implements TreeCursor {
 
   private copyOf(node: number): Uint8Array {
     const { nodes } = this.tree
-    const out = new ByteWriter(FIXED_BYTES + nodes.pathLength(node) + nodes.getInt(node, DATA_LENGTH))
+    const out = new ByteWriter(NODE_FIXED_BYTES + nodes.pathLength(node) + nodes.getInt(node, DATA_LENGTH))
     writeNode(this.tree, node, this.placeholderId, out)
     const bytes = out.bytes.length + COPY_OVERHEAD_BYTES
     this.copiedBytes += bytes

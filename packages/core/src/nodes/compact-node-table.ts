@@ -15,7 +15,7 @@ import { type ByteArea, copyBytes, copyInWords, copyLong, hasSameBytes } from '.
 import type { PageMemory } from '../lib/page-memory.ts'
 import { RecordPages } from '../lib/record-pages.ts'
 import type { SlabStore } from '../lib/slab-store.ts'
-import { plainDigest } from './node-digest.ts'
+import { unchangedNodeDigest } from './node-digest.ts'
 import {
   ACL_ID,
   CHILD_COUNT,
@@ -73,7 +73,7 @@ export function fitsCompact(nameLength: number, dataLength: number): boolean {
   return nameLength > 0 && nameLength <= NAME_BYTES_MAX && nameLength + dataLength <= CONTENT_BYTES_MAX
 }
 
-export class CompactTable {
+export class CompactNodeTable {
   readonly records: RecordPages
   private readonly pages: readonly DataView[]
   private readonly slabs: SlabStore
@@ -238,7 +238,7 @@ export class CompactTable {
   /** Computes the node's digest from the CRC of its path and data. */
   digest(node: number, contentCrc: number): number {
     const at = this.offset(node)
-    return plainDigest(contentCrc, this.page(node), at + ZXID, at + TIME)
+    return unchangedNodeDigest(contentCrc, this.page(node), at + ZXID, at + TIME)
   }
 }
 

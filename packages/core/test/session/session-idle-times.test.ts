@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest'
+import { SessionIdleTimes } from '../../src/session/session-idle-times.ts'
 import { SessionTracker } from '../../src/session/session-tracker.ts'
-import { SilentSessions } from '../../src/session/silent-sessions.ts'
 
 const LOGGED = new Map([[1n, 9000]])
 
 /** Confirms each half second from `fromMs` to `toMs`. */
-function serve(silent: SilentSessions, fromMs: number, toMs: number, isVouchedFor = true) {
+function serve(silent: SessionIdleTimes, fromMs: number, toMs: number, isVouchedFor = true) {
   for (let nowMs = fromMs; nowMs <= toMs; nowMs += 500) silent.confirmed(nowMs, nowMs, isVouchedFor)
 }
 
 function silentFor2000() {
-  const silent = new SilentSessions()
+  const silent = new SessionIdleTimes()
   silent.attach(LOGGED, 0)
   silent.created(1n, 0)
   serve(silent, 0, 2000)

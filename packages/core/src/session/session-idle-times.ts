@@ -16,9 +16,9 @@ import type { Session } from './session.ts'
 const STEP_MS_MAX = 1500
 
 /** A session's id, and the milliseconds for which it was silent while the ensemble served. */
-export type Silence = readonly [sessionId: bigint, silentMs: number]
+export type SessionIdleTime = readonly [sessionId: bigint, silentMs: number]
 
-export class SilentSessions {
+export class SessionIdleTimes {
   /** The sessions whose last connection was here, each with the served time from which it is silent. That time may lie ahead. */
   private readonly silentFrom = new Map<bigint, number>()
   private servedMs = 0
@@ -90,8 +90,8 @@ export class SilentSessions {
     return true
   }
 
-  silences(): Silence[] {
-    const silences: Silence[] = []
+  silences(): SessionIdleTime[] {
+    const silences: SessionIdleTime[] = []
     for (const [id, fromMs] of this.silentFrom) {
       const silentMs = Math.floor(this.servedMs - Math.max(fromMs, this.vouchedFromMs))
       if (silentMs > 0) silences.push([id, silentMs])

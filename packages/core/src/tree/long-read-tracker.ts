@@ -4,10 +4,10 @@
 import { PARENT, PATH_HASH } from '../nodes/node-fields.ts'
 import type { TreeAccess } from './tree-access.ts'
 
-export interface PathReader {
+export interface LongRead {
   /** The reader needs the data or Stat of a path's children, so their changes are also announced as changes of that path. */
   readonly readsChildren?: boolean
-  /** Called before the node at a path is created, deleted or changed. `hash` is from `PathReaders.hashOf`. */
+  /** Called before the node at a path is created, deleted or changed. `hash` is from `LongReadTracker.hashOf`. */
   beforeChange(hash: number): void
   /** Called before more nodes change than can be announced one by one. */
   beforeAnyChange(): void
@@ -17,21 +17,21 @@ export interface PathReader {
 const ROOT_HASH = 0
 const SLASH = 0x2f
 
-export class PathReaders {
+export class LongReadTracker {
   /** The number of readers. It is checked before every change, and is nearly always 0. */
   count = 0
   private readonly tree: TreeAccess
-  private readonly readers: Set<PathReader> = new Set()
+  private readonly readers: Set<LongRead> = new Set()
 
   constructor(tree: TreeAccess) {
     this.tree = tree
   }
 
-  add(reader: PathReader): void {
+  add(reader: LongRead): void {
     this.count = this.readers.add(reader).size
   }
 
-  delete(reader: PathReader): void {
+  delete(reader: LongRead): void {
     this.readers.delete(reader)
     this.count = this.readers.size
   }
