@@ -29,7 +29,7 @@ import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { openHistory } from '../../packages/history/src/history-source.ts'
 import { readJournals } from '../../packages/history/src/journal-reader.ts'
 import { PastTree } from '../../packages/history/src/past-tree.ts'
-import { useOf } from '../../packages/storage/src/directory/disk-owner.ts'
+import { lastDiskUserOf } from '../../packages/storage/src/directory/disk-owner.ts'
 import { ProcessEnsemble } from '../support/process-ensemble.ts'
 import { type RawClient, SessionRefusedError } from '../support/raw-client.ts'
 import { frame, RawConnection } from '../support/raw-connection.ts'
@@ -298,7 +298,7 @@ test.each(WITH_MISHAPS)('a disk that %s has disowned counts as new until a leade
   const directory = join(ensemble.dataDirectory(1), 'version-2')
   const owner = (): unknown => [
     readFileSync(join(directory, 'memberId'), 'utf8'),
-    useOf(new NodeDisk(), directory, 1) !== 'whole',
+    lastDiskUserOf(new NodeDisk(), directory, 1) !== 'whole',
   ]
   expect(owner()).toEqual(['-1\n', true])
   await Promise.all(ensemble.ids.map((id) => ensemble.startServer(id)))

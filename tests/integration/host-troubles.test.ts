@@ -79,7 +79,7 @@ function crowd(port: number, count: number) {
 
 function script(lines: string) {
   const path = join(folder(), 'script.mjs')
-  const imports = `import { stalls } from '${DISK}stalls.js'\nimport { NodeDisk } from '${DISK}node-disk.js'\nimport { ProcessOutput } from '${RUNTIME}process-output.js'`
+  const imports = `import { diskStallDetector } from '${DISK}stall-detector.js'\nimport { NodeDisk } from '${DISK}node-disk.js'\nimport { ProcessOutput } from '${RUNTIME}process-output.js'`
   writeFileSync(path, `${imports}\n${lines}`)
   return launch(process.execPath, [path])
 }
@@ -231,8 +231,8 @@ test.each([
   'a blocked main thread is logged with %s, and does not keep the process from exiting',
   async (layout, line) => {
     const running = script(`
-      stalls.allowWatchdog({ descriptor: 1, ${layout} })
-      stalls.beginExit()
+      diskStallDetector.allowWatchdog({ descriptor: 1, ${layout} })
+      diskStallDetector.beginExit()
       new NodeDisk().readFile(${JSON.stringify(namedPipe())})`)
     running.read()
     expect(await running.exited).toEqual([null, 'SIGKILL'])
@@ -246,7 +246,7 @@ test(
   'a hung read times out, leaves other files readable, and does not keep the process from exiting',
   async () => {
     const running = script(`
-      stalls.allowWatchdog(null)
+      diskStallDetector.allowWatchdog(null)
       const disk = new NodeDisk()
       const read = (path) => { try { return disk.readFileOrTimeOut(path).length > 0 } catch (error) { return error.code } }
       const settled = async (path) => {
@@ -266,8 +266,8 @@ test(
       }
       const hangs = ${JSON.stringify(namedPipe())}
       console.log(read(hangs), read(hangs), await settled(process.argv[1]), await settled(hangs + '.missing'))
-      stalls.beginExit(({ operation }) => console.log(operation))
-      await stalls.whenIdle()`)
+      diskStallDetector.beginExit(({ operation }) => console.log(operation))
+      await diskStallDetector.whenIdle()`)
     running.read()
     expect(await running.exited).toEqual([null, 'SIGKILL'])
     await until(() => running.output.endsWith('read\n'), 'the lines arrive')

@@ -64,7 +64,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'no-directory-sync',
     file: DISK,
-    text: "yield* system('fsync', path, descriptor)",
+    text: "yield* fsCall('fsync', path, descriptor)",
     replacement: '',
     finder: { file: DISK_TESTS, tests: /syncDirectory makes/ },
   },

@@ -5,11 +5,11 @@
 // lines. Its size is limited, and it turns itself off after a disk error. Each session adds a few lines; node changes add none.
 
 import { asError, type Clock, type Logger, shownText, type TimerHandle, type Timers } from '@tskeeper/protocol/basics'
-import { HEARTBEAT_NAME, type Heartbeat, heartbeatBytes } from '@tskeeper/storage/directory/heartbeat'
+import { HEARTBEAT_NAME, type Heartbeat, heartbeatBytes } from '@tskeeper/storage/directory/heartbeat-file'
 import { type Disk, DiskError, type DiskFile } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
-import { fileNames, LOG_PREFIX, listNamed } from '@tskeeper/storage/disk/file-names'
+import { fileNames, LOG_PREFIX, listFilesWithPrefix } from '@tskeeper/storage/disk/file-names'
 import { boundedText } from './bounded-text.ts'
 import type { JournalEntry, JournalEvent } from './journal-event.ts'
 
@@ -259,7 +259,7 @@ function boundTexts(_key: string, value: unknown): unknown {
 
 /** The first zxid of the newest log; 0 if there is none. Every server, Apache's too, begins a new log after its start. */
 export function newestLog(disk: Disk, directory: string): number {
-  return listNamed(disk, directory, LOG_PREFIX).reduce((newest, { zxid }) => Math.max(newest, zxid), 0)
+  return listFilesWithPrefix(disk, directory, LOG_PREFIX).reduce((newest, { zxid }) => Math.max(newest, zxid), 0)
 }
 
 /** The paths of the journal files in a directory, oldest first. */

@@ -3,7 +3,7 @@
 
 import { epochOf, epochStart, hexText, isEpochStart, isSuccessor, ZXID_MAX } from '@tskeeper/protocol/basics'
 import { CURRENT_EPOCH_FILE } from '@tskeeper/storage/directory/epoch-files'
-import { HEARTBEAT_INTERVAL_MS, HEARTBEAT_NAME, readHeartbeat } from '@tskeeper/storage/directory/heartbeat'
+import { HEARTBEAT_INTERVAL_MS, HEARTBEAT_NAME, readHeartbeat } from '@tskeeper/storage/directory/heartbeat-file'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
 import { SNAPSHOT_PREFIX, storedFiles } from '@tskeeper/storage/disk/file-names'

@@ -6,7 +6,7 @@ import { type Acl, type ByteReader, utf8Read } from '@tskeeper/protocol/server'
 import type { StoredFile } from '@tskeeper/storage/disk/file-names'
 import { isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
 import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
-import { lastTransactionOf } from '@tskeeper/storage/snapshot/snapshot-tail'
+import { snapshotDigestZxidOf } from '@tskeeper/storage/snapshot/snapshot-tail'
 import { historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
 import type { HistoryPoint } from './moment.ts'
@@ -42,7 +42,7 @@ export function endedSnapshots(source: HistorySource): EndedSnapshot[] {
     snapshots
       .filter((file) => isPlausibleSnapshot(disk, file))
       .map((file, index, files) => {
-        const end = file.zxid === 0 ? 0 : (lastTransactionOf(disk, file) ?? files[index + 1]?.zxid ?? Number.POSITIVE_INFINITY)
+        const end = file.zxid === 0 ? 0 : (snapshotDigestZxidOf(disk, file) ?? files[index + 1]?.zxid ?? Number.POSITIVE_INFINITY)
         return { ...file, endZxid: Math.max(file.zxid, end) }
       })
       .filter(({ endZxid }) => endZxid <= lastZxid),

@@ -16,7 +16,7 @@ import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapsho
 import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
 import type { SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
-import { lastTransactionOf } from '@tskeeper/storage/snapshot/snapshot-tail'
+import { snapshotDigestZxidOf } from '@tskeeper/storage/snapshot/snapshot-tail'
 import type { CreatedKind } from './change.ts'
 import { type HistorySegment, historySegments } from './history-segments.ts'
 import { HistoryError, type HistorySource } from './history-source.ts'
@@ -107,7 +107,7 @@ export class PastTree {
   static async earliest(source: HistorySource): Promise<PastTree | null> {
     const { disk, snapshotDirectory } = source
     const files = listStoredFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX).filter((file) => isPlausibleSnapshot(disk, file))
-    const moments = files.map((file) => ({ zxid: Math.max(file.zxid, lastTransactionOf(disk, file) ?? 0) }))
+    const moments = files.map((file) => ({ zxid: Math.max(file.zxid, snapshotDigestZxidOf(disk, file) ?? 0) }))
     for (const moment of [...moments, null]) {
       try {
         return await PastTree.open(source, moment)
@@ -277,7 +277,7 @@ async function loadBefore(source: HistorySource, wanted: number, hasDigest: bool
   for (const [index, file] of candidates.entries()) {
     // If a newer snapshot also began before `wanted`, this one was complete by then.
     const isFinished = index > 0 || wanted === Number.POSITIVE_INFINITY
-    const statedEnd = formatOfName(file.name) === 'plain' ? lastTransactionOf(disk, file) : null
+    const statedEnd = formatOfName(file.name) === 'plain' ? snapshotDigestZxidOf(disk, file) : null
     if (!isFinished && statedEnd !== null && statedEnd > wanted) continue
     try {
       const needsDigest = hasDigest || epochOf(segment.logs.at(-1)?.zxid ?? 0) > epochOf(file.zxid)
@@ -305,7 +305,7 @@ function withoutSnapshot(source: HistorySource, wanted: number): OutOfReachError
   const from =
     oldest === undefined
       ? ''
-      : `. The oldest tree is that of ${hexText(Math.max(oldest.zxid, lastTransactionOf(source.disk, oldest) ?? 0))}`
+      : `. The oldest tree is that of ${hexText(Math.max(oldest.zxid, snapshotDigestZxidOf(source.disk, oldest) ?? 0))}`
   return new OutOfReachError(
     null,
     `the logs have that moment, but no snapshot from before it is left to build its tree from${from}`,

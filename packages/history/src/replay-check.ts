@@ -13,7 +13,7 @@ import { ANY_ENTRY_LENGTH, LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { findTruncatedLogs, type OnLogEntry } from '@tskeeper/storage/log/txn-log-reader'
 import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
 import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
-import { IGNORING_TARGET } from '@tskeeper/storage/snapshot/snapshot-parser'
+import { DISCARDING_TARGET } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { type HistorySegment, historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
@@ -120,7 +120,7 @@ class SegmentCheck {
       this.tree.database.createReservedNodes()
     }
     while (this.tree !== null) this.tree = await this.follow(this.tree)
-    for (const file of snapshots) await this.readSnapshot(file, () => loadSnapshot(disk, file, IGNORING_TARGET))
+    for (const file of snapshots) await this.readSnapshot(file, () => loadSnapshot(disk, file, DISCARDING_TARGET))
     for (const { path } of logs) if (!this.readPaths.has(path)) this.checkLog(path, false)
     return this.period
   }

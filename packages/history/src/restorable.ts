@@ -3,7 +3,7 @@
 import { isSuccessor, ZXID_MAX } from '@tskeeper/protocol/basics'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io } from '@tskeeper/storage/disk/disk-job'
-import { asOneCall, DiskQueue } from '@tskeeper/storage/disk/disk-queue'
+import { DiskQueue, uninterruptible } from '@tskeeper/storage/disk/disk-queue'
 import type { StoredFile } from '@tskeeper/storage/disk/file-names'
 import { readRange, withFile } from '@tskeeper/storage/disk/read-file'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
@@ -11,9 +11,9 @@ import { LOG_HEADER_SIZE, LogBuffer, type LogCursor } from '@tskeeper/storage/lo
 import { readLog } from '@tskeeper/storage/log/read-log'
 import { SnapshotDecoder } from '@tskeeper/storage/snapshot/snapshot-decoder'
 import { formatOfName, isPlausibleSnapshotJob } from '@tskeeper/storage/snapshot/snapshot-format'
-import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-intake'
-import { IGNORING_TARGET, SnapshotParser, type SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
-import { recordedEndOf } from '@tskeeper/storage/snapshot/snapshot-tail'
+import { DISCARDING_TARGET, SnapshotParser, type SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
+import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
+import { snapshotEndZxidOf } from '@tskeeper/storage/snapshot/snapshot-tail'
 import { historyPartsJob } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
 import { gapFinder } from './log-times.ts'
@@ -68,7 +68,7 @@ export class RestorableSearch {
   *run(findsGaps: boolean, loggedZxids: readonly number[] = []): DiskJob<Restorable | null> {
     const { disk } = this.source
     // A gap may follow each earlier part.
-    const segments = (yield* asOneCall(historyPartsJob(this.source))).slice(findsGaps ? 0 : -1)
+    const segments = (yield* uninterruptible(historyPartsJob(this.source))).slice(findsGaps ? 0 : -1)
     function* isGap(previous: number, next: number): DiskJob<boolean> {
       if (next <= previous + 1) return false
       if ((next !== ZXID_MAX && !isSuccessor(previous, next)) || loggedZxids.some((zxid) => previous < zxid && zxid < next))
@@ -92,7 +92,7 @@ export class RestorableSearch {
           baseZxid = ZXID_MAX
           for (const file of segment.snapshots) {
             if ((yield* isGap(file.zxid, first.zxid)) || !(yield* isPlausibleSnapshotJob(disk, file))) continue
-            const endZxid = findsGaps ? yield* this.verifiedEndOf(file) : ((yield* recordedEndOf(disk, file)) ?? 0)
+            const endZxid = findsGaps ? yield* this.verifiedEndOf(file) : ((yield* snapshotEndZxidOf(disk, file)) ?? 0)
             if (endZxid === 'pending') return null
             if (endZxid === 'corrupt') continue
             baseZxid = Math.max(file.zxid, endZxid)
@@ -136,7 +136,7 @@ export class RestorableSearch {
     let end = this.ends.get(path)
     if (end !== undefined) return end
     const { disk } = this.source
-    const parser = new SnapshotParser(IGNORING_TARGET)
+    const parser = new SnapshotParser(DISCARDING_TARGET)
     const decoder = new SnapshotDecoder(formatOfName(name), parser)
     try {
       for (let position = 0, size = yield* io(disk, 'size', path); position < size; position += STEP_BYTES)
@@ -160,7 +160,7 @@ export class RestorableSearch {
     }
     if (end !== undefined) return end
     this.gzipEnds.set(file.path, 'pending')
-    loadSnapshotStream(this.slicesOf(file.path), IGNORING_TARGET).then(
+    loadSnapshotStream(this.slicesOf(file.path), DISCARDING_TARGET).then(
       (summary) => this.gzipEnds.set(file.path, endOf(summary)),
       (error: unknown) => this.gzipEnds.set(file.path, error instanceof DiskError ? error : 'corrupt'),
     )

@@ -5,11 +5,11 @@ import type { HistoryStore } from '@tskeeper/storage/directory/history-switch'
 import type { SurplusFiles } from '@tskeeper/storage/directory/purge'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
-import { asOneCall } from '@tskeeper/storage/disk/disk-queue'
+import { uninterruptible } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { isPlausibleSnapshotJob } from '@tskeeper/storage/snapshot/snapshot-format'
-import { recordedEndOf } from '@tskeeper/storage/snapshot/snapshot-tail'
+import { snapshotEndZxidOf } from '@tskeeper/storage/snapshot/snapshot-tail'
 import { historyPartsJob } from './history-segments.ts'
 import { firstInLog } from './log-times.ts'
 import type { HistoryPoint } from './moment.ts'
@@ -49,7 +49,7 @@ export function* findRetained({ disk, sinceMs, shareMax }: Retention, surplus: S
   for (const [index, file] of [...snapshots.entries()].reverse()) {
     if (base !== undefined || file.zxid > startZxid) continue
     // A snapshot is fuzzy, so it must have ended before the period. If it does not say when, it did before the next one began.
-    const endZxid = yield* readOr(ZXID_MAX, recordedEndOf(disk, file))
+    const endZxid = yield* readOr(ZXID_MAX, snapshotEndZxidOf(disk, file))
     if ((endZxid ?? snapshots[index + 1]?.zxid ?? ZXID_MAX) <= startZxid) base = file
   }
   const wantedLogs = new Set(selectLogFiles(logs, Math.min(startZxid, ((base ?? snapshots[0])?.zxid ?? ZXID_MAX) + 1)))
@@ -142,7 +142,8 @@ export function* findSegmentRetentionHours(
   { disk, directories, clock }: Omit<HistoryStore, 'logger'>,
   retainHours: number,
 ): DiskJob<number> {
-  const segments = retainHours > 0 ? yield* asOneCall(historyPartsJob({ disk, ...directories, journalDirectories: [] })) : []
+  const segments =
+    retainHours > 0 ? yield* uninterruptible(historyPartsJob({ disk, ...directories, journalDirectories: [] })) : []
   if (segments.length < 2) return retainHours
   const nowMs = clock.nowMs()
   const first = yield* logAt(

@@ -1,7 +1,7 @@
 // Resolving times to zxids, with wrong clocks and incomplete logs.
 
 import { Op, type Transaction } from '@tskeeper/protocol/server'
-import { HEARTBEAT_NAME, heartbeatBytes } from '@tskeeper/storage/directory/heartbeat'
+import { HEARTBEAT_NAME, heartbeatBytes } from '@tskeeper/storage/directory/heartbeat-file'
 import { expect, test } from 'vitest'
 import type { HistorySource } from '../src/history-source.ts'
 import { resolveMoment, settleMoment } from '../src/log-times.ts'

@@ -10,7 +10,7 @@ import { loadIntoNewDatabase, newDatabase, PastTree } from '@tskeeper/history/pa
 import { lastReplaced } from '@tskeeper/history/replaced-history'
 import { epochOf, hexText, isSuccessor, messageOf, silentLogger } from '@tskeeper/protocol/basics'
 import { txnTimeMs } from '@tskeeper/protocol/server'
-import { loadRecord } from '@tskeeper/storage/directory/disk-inspection'
+import { loadDiskRecord } from '@tskeeper/storage/directory/disk-inspection'
 import { recover } from '@tskeeper/storage/directory/recovery'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { LOG_PREFIX, listStoredFiles, parseFileZxid, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
@@ -59,7 +59,7 @@ export async function replay(disk: Disk, directory: string, logDirectory: string
   let lastTransactionMs: number | null = null
   try {
     const directories = { dataDir: '', dataLogDir: '', snapshotDirectory: directory, logDirectory, initializeFiles: [] }
-    const record = loadRecord({ disk, directories, member: null })
+    const record = loadDiskRecord({ disk, directories, member: null })
     const { database, replayedCount, snapshot, lastZxid } = await recover<Database>({
       // Recovery removes an empty last log, which `findTruncatedLogs` must still see.
       disk: new OverlayDisk(disk),

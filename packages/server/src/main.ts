@@ -5,7 +5,7 @@
 // others that `startServer` attaches to its errors. A one-line summary goes to stderr for scripts; the log on stdout has the
 // details.
 
-import { stalls } from '@tskeeper/storage/disk/stalls'
+import { diskStallDetector } from '@tskeeper/storage/disk/stall-detector'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { explainConfig } from './config/explain-config.ts'
 import { listeningPorts } from './config/listening-ports.ts'
@@ -72,7 +72,7 @@ export interface Launcher {
 /** Runs a server until it stops, and returns the exit code. See `HELP` for the arguments. */
 export async function runServer(argv: readonly string[], launcher?: Launcher): Promise<number> {
   const exitCode = await runUntilStopped(argv, launcher)
-  await stalls.whenIdle()
+  await diskStallDetector.whenIdle()
   finishOutputs()
   return exitCode
 }
@@ -95,7 +95,7 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
         isQuickstart ? 'WARN' : 'INFO',
         STDOUT,
       )
-  const signals = new StopSignals(launcher?.signals ?? process, (code) => stalls.exit(code))
+  const signals = new StopSignals(launcher?.signals ?? process, (code) => diskStallDetector.exit(code))
   let config: ServerConfig | null = null
   try {
     if (!isExplanation) announceVersion(logger)
@@ -173,18 +173,18 @@ function exitAbnormally(error: unknown, logger: ConsoleLogger): never {
   finishOutputs()
   logger.error('Unexpected exception, exiting abnormally', { error })
   finishOutputs()
-  return stalls.exit(EXIT_UNEXPECTED)
+  return diskStallDetector.exit(EXIT_UNEXPECTED)
 }
 
 /** Call once the server has started. Makes output non-blocking, and starts logging operations that stall the process. */
 function stopWaitingForHost(logger: ConsoleLogger): void {
   const layout = logger.warningLayout
-  stalls.allowWatchdog(layout === null ? null : { descriptor: outputOf(STDOUT).descriptor, ...layout })
+  diskStallDetector.allowWatchdog(layout === null ? null : { descriptor: outputOf(STDOUT).descriptor, ...layout })
   for (const descriptor of [STDOUT, STDERR]) outputOf(descriptor).goToBackground()
 }
 
 function beginExit(logger: ConsoleLogger): void {
-  stalls.beginExit(({ operation, path, durationMs }) =>
+  diskStallDetector.beginExit(({ operation, path, durationMs }) =>
     logger.error(
       `The disk hangs: a ${operation} of ${path} has been pending for ${Math.floor(durationMs / 1000)} s. The process ends without waiting for it`,
     ),

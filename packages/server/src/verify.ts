@@ -8,7 +8,7 @@ import { checkReplay, ReplayReport } from '@tskeeper/history/replay-check'
 import { messageOf, silentLogger } from '@tskeeper/protocol/basics'
 import { FRAME_LENGTH_MAX_DEFAULT, utf8Bytes } from '@tskeeper/protocol/server'
 import { locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
-import { lossText } from '@tskeeper/storage/directory/disk-inspection'
+import { formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
 import { CURRENT_EPOCH_FILE } from '@tskeeper/storage/directory/epoch-files'
 import { recordedDirectories } from '@tskeeper/storage/directory/log-location'
 import { checkForMisplacedData } from '@tskeeper/storage/directory/misplaced-data'
@@ -241,7 +241,8 @@ async function tryStart({ disk, config }: Stage, hasAllSettings: boolean): Promi
     replica.dropOrphanedEphemerals()
     if (config.isDistributed) void new EpochStore(disk, directories.snapshotDirectory, database.lastZxid, record)
     replica.stop()
-    const problem = loss && `the member would have to get its data from a leader, because ${lossText(loss)}. Cause: ${loss.cause}`
+    const problem =
+      loss && `the member would have to get its data from a leader, because ${formatDataLoss(loss)}. Cause: ${loss.cause}`
     return { problem, memoryBytes: BASE_BYTES + database.tree.dataBytes + NODE_BYTES * database.tree.nodeCount, warnings }
   } catch (error) {
     if (!(error instanceof StartupError) && errorCodeOf(error) !== 'ENOENT') throw error

@@ -2,7 +2,7 @@
 
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { FileCheck, PurgeSchedule, RecordKeeper, type Replica, SnapshotService } from '@tskeeper/server/internals'
-import { readRecord } from '@tskeeper/storage/directory/disk-record'
+import { readDiskRecord } from '@tskeeper/storage/directory/disk-record'
 import { simulatedError } from '@tskeeper/storage/disk/disk-faults'
 import { io } from '@tskeeper/storage/disk/disk-job'
 import { MemoryFile } from '@tskeeper/storage/disk/memory-file'
@@ -78,10 +78,10 @@ test('a leader whose snapshot disk hangs keeps serving, leaves one call there, a
   expect(node.view?.dataDirectorySizeBytes()).toBeGreaterThan(0)
   expect([held.length, snapshots()]).toEqual([1, before])
   expect(replica.disk.snapshotQueue.size).toBeLessThan(10)
-  expect(readRecord(disk, '/logs/version-2/diskRecord')?.floor).toBe(replica.lastZxid)
+  expect(readDiskRecord(disk, '/logs/version-2/diskRecord')?.floor).toBe(replica.lastZxid)
   await release()
   await trio.pass(70_000)
-  expect(readRecord(disk, `${directory}/diskRecord`)?.floor).toBe(replica.lastZxid)
+  expect(readDiskRecord(disk, `${directory}/diskRecord`)?.floor).toBe(replica.lastZxid)
   expect([node.view?.lastSnapshot()?.zxid, snapshots().length]).toEqual([replica.lastZxid, 3])
   expect([blocking, trio.errors, trio.leaderId]).toEqual([[], [], node.id])
 })
@@ -172,7 +172,7 @@ describe.each([false, true])('with a planted bug: %s', (isPlanted) => {
     replica.disk.record.changed({ kind: 'cut', floor: 1 })
     replica.disk.record.writeNow()
     await release()
-    expect([readRecord(disk, `${directory}/diskRecord`)?.floor !== 1, trio.errors]).toEqual([isPlanted, []])
+    expect([readDiskRecord(disk, `${directory}/diskRecord`)?.floor !== 1, trio.errors]).toEqual([isPlanted, []])
   })
 
   test('a member serves only when its record has its promise, even if the queue hangs', async () => {
@@ -183,7 +183,7 @@ describe.each([false, true])('with a planted bug: %s', (isPlanted) => {
     await untilHeld()
     trio.node(trio.leaderId).killProcess()
     await trio.pass(3000)
-    expect(readRecord(disk, `${directory}/diskRecord`)?.acceptedEpoch).toBe(isPlanted ? 1 : 2)
+    expect(readDiskRecord(disk, `${directory}/diskRecord`)?.acceptedEpoch).toBe(isPlanted ? 1 : 2)
   })
 
   test("a check does not take the server's new snapshot for a foreign file", async () => {

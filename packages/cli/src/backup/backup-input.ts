@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { messageOf } from '@tskeeper/protocol/basics'
 import { decompressHead } from '@tskeeper/storage/snapshot/snapshot-decoder'
-import { trailingBytesOf } from '@tskeeper/storage/snapshot/snapshot-intake'
+import { trailingBytesOf } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import { CommandError } from '../command/command-error.ts'
 
 const HEAD_BYTES = 4096

@@ -17,7 +17,7 @@
 
 import type { Session, SessionIdleTime, SessionIdleTimes, SessionTracker } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
-import { HEARTBEAT_INTERVAL_MS } from '@tskeeper/storage/directory/heartbeat'
+import { HEARTBEAT_INTERVAL_MS } from '@tskeeper/storage/directory/heartbeat-file'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { OutputSlot } from '../connections/listener/client-output.ts'
 import type { Clock, TimerHandle, Timers } from '../runtime/runtime.ts'

@@ -5,8 +5,8 @@ import { epochEnd, isEpochStart } from '@tskeeper/protocol/basics'
 import { newClusterId, readClusterId, writeClusterId } from '@tskeeper/storage/directory/cluster-id'
 import { EXIT_DATA_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { recordStandaloneUse } from '@tskeeper/storage/directory/disk-owner'
-import type { Recovery } from '@tskeeper/storage/directory/recovery'
-import { savedText } from '@tskeeper/storage/directory/swapped-directory'
+import type { RecoveryResult } from '@tskeeper/storage/directory/recovery'
+import { formatSavedTreeMessage } from '@tskeeper/storage/directory/swapped-directory'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-space'
@@ -63,7 +63,7 @@ class StandaloneServer implements RunningServer {
   private readonly options: ServerDeps
   private readonly metrics: ServerMetrics
   private readonly replica: Replica
-  private readonly recovery: Recovery<Database>
+  private readonly recovery: RecoveryResult<Database>
   private readonly endpoints: Endpoints
   private serving: Serving
   private stopping: Promise<void> | null = null
@@ -71,7 +71,13 @@ class StandaloneServer implements RunningServer {
   private isStopRequested = false
   private settleClosed: (error: Error | null) => void = () => {}
 
-  constructor(config: ServerConfig, options: ServerDeps, metrics: ServerMetrics, replica: Replica, recovery: Recovery<Database>) {
+  constructor(
+    config: ServerConfig,
+    options: ServerDeps,
+    metrics: ServerMetrics,
+    replica: Replica,
+    recovery: RecoveryResult<Database>,
+  ) {
     this.config = config
     this.options = options
     this.metrics = metrics
@@ -286,7 +292,7 @@ class StandaloneServer implements RunningServer {
       try {
         // A long transaction that was committed before a failure is still being applied.
         if (replica.database.unfinished === null) {
-          const text = `${reason}. ${savedText(replica.saveTree(reason), replica.database.lastZxid)}`
+          const text = `${reason}. ${formatSavedTreeMessage(replica.saveTree(reason), replica.database.lastZxid)}`
           return this.settleClosed(new StartupError(text, EXIT_DATA_DIRECTORY))
         }
       } catch (failure) {

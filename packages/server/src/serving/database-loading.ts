@@ -14,7 +14,7 @@ import {
 import type { Logger } from '@tskeeper/protocol/basics'
 import { txnTimeMs } from '@tskeeper/protocol/server'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
-import { type Recovery, salvage } from '@tskeeper/storage/directory/recovery'
+import { type RecoveryResult, salvage } from '@tskeeper/storage/directory/recovery'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { Runtime } from '../runtime/runtime.ts'
@@ -38,7 +38,7 @@ export interface DatabaseDeps {
   readonly threads: IoThreads | null
 }
 
-export interface LoadedDatabase extends Recovery<Database> {
+export interface LoadedDatabase extends RecoveryResult<Database> {
   /** The time of the last replayed transaction, or 0. */
   readonly replayedTimeMs: number
 }

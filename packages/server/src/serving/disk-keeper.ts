@@ -16,19 +16,25 @@ import {
 import { isEpochStart } from '@tskeeper/protocol/basics'
 import { readClusterId, repairClusterId } from '@tskeeper/storage/directory/cluster-id'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
-import { findingsOf, type InspectedDisk, loadRecord, lossText, newestLogOf } from '@tskeeper/storage/directory/disk-inspection'
-import { claimDisk, disownDisk, recordOwner, useOf } from '@tskeeper/storage/directory/disk-owner'
+import {
+  diskFindingsOf,
+  formatDataLoss,
+  type InspectedDisk,
+  loadDiskRecord,
+  newestLogOf,
+} from '@tskeeper/storage/directory/disk-inspection'
+import { claimDisk, disownDisk, lastDiskUserOf, recordOwner } from '@tskeeper/storage/directory/disk-owner'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile, repairEpochs } from '@tskeeper/storage/directory/epoch-files'
 import { type HistoryStore, listHistoryFiles, quarantineFiles } from '@tskeeper/storage/directory/history-switch'
 import type { LogLocation } from '@tskeeper/storage/directory/log-location'
-import { joinOlderLogs } from '@tskeeper/storage/directory/older-logs'
+import { joinOlderLogs } from '@tskeeper/storage/directory/logs-behind-snapshot'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
 import { CORRUPT_FOLDER_SUFFIX, SWAPPED_FOLDER_SUFFIX } from '@tskeeper/storage/directory/quarantine-text'
-import { type Recovery, syncLogs } from '@tskeeper/storage/directory/recovery'
-import { quarantineForeignFiles, swapText } from '@tskeeper/storage/directory/swapped-directory'
+import { type RecoveryResult, syncLogs } from '@tskeeper/storage/directory/recovery'
+import { formatSwapWarning, quarantineForeignFiles } from '@tskeeper/storage/directory/swapped-directory'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
-import { asOneCall, DiskQueue } from '@tskeeper/storage/disk/disk-queue'
+import { DiskQueue, uninterruptible } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { firstZxidIn, type TxnLog, type TxnLogListener } from '@tskeeper/storage/log/txn-log'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
@@ -103,7 +109,7 @@ export class DiskKeeper implements TxnLogListener {
     this.logQueue = directories.logDirectory === directories.snapshotDirectory ? this.snapshotQueue : new DiskQueue()
     this.inspected = { disk, directories, member }
     this.store = { disk, directories, clock, logger, onRecordChanged: (change) => this.recordChanged(change) }
-    const record = loadRecord(this.inspected)
+    const record = loadDiskRecord(this.inspected)
     const queueOf = (path: string): DiskQueue =>
       directoryOf(path) === directories.logDirectory ? this.logQueue : this.snapshotQueue
     const data = new DiskUsage(disk, directories.snapshotDirectory, this.snapshotQueue)
@@ -134,11 +140,11 @@ export class DiskKeeper implements TxnLogListener {
   /** Says which other directory has taken the place of the server's own, or null. The server changes no file in it. */
   get swap(): string | null {
     const foreign = this.deps.ownFiles.foreignDirectories()
-    return foreign.length === 0 ? null : swapText(foreign)
+    return foreign.length === 0 ? null : formatSwapWarning(foreign)
   }
 
   /** Loads as much as the files allow, and judges them. */
-  async load(window: CommittedWindow): Promise<Recovery<Database>> {
+  async load(window: CommittedWindow): Promise<RecoveryResult<Database>> {
     const { config } = this.deps
     const { disk, directories, member } = this.inspected
     const swap = this.checkDirectories()
@@ -149,7 +155,7 @@ export class DiskKeeper implements TxnLogListener {
     const isStarting = this.replica === null
     if (member !== null && isStarting) this.repairIdentity(recovery.lastZxid)
     const wasIncomplete = this.loss !== null
-    const findings = findingsOf(this.inspected, recovery, this.logLocation?.doubt ?? null)
+    const findings = diskFindingsOf(this.inspected, recovery, this.logLocation?.doubt ?? null)
     const verdict = judgeDisk(this.record.current, findings, config.forceSync)
     this.verdict = verdict.kind === 'incomplete' ? { ...verdict, lastTimeMs: lastTimeOf(recovery) } : verdict
     if (recovery.lacksFirstSnapshot) this.deps.logger.warn(firstSnapshotWarning(database))
@@ -157,7 +163,8 @@ export class DiskKeeper implements TxnLogListener {
     this.deps.metrics.stateObserver?.judged(recovery.lastZxid, loss?.cause ?? null)
     if (loss !== null) {
       this.record.freeze()
-      if (member !== null && !wasIncomplete) this.report(`The data of this server are incomplete: ${lossText(loss)}`, loss.cause)
+      if (member !== null && !wasIncomplete)
+        this.report(`The data of this server are incomplete: ${formatDataLoss(loss)}`, loss.cause)
       return { ...recovery, lastZxid: loss.lastZxid, isSnapshotNeeded: false }
     }
     if (member !== null && corruption === null && snapshotZxid >= 0 && recovery.replayedCount === 0) {
@@ -198,7 +205,7 @@ export class DiskKeeper implements TxnLogListener {
     const { disk, directories, member } = this.inspected
     const { snapshotDirectory } = directories
     const known = this.record.current
-    this.verdict = { kind: member === null ? 'whole' : useOf(disk, snapshotDirectory, member.id) }
+    this.verdict = { kind: member === null ? 'whole' : lastDiskUserOf(disk, snapshotDirectory, member.id) }
     this.writtenZxid = zxid
     this.record.follow(zxid, {
       logEnds: [...new Set([...(known?.logEnds ?? []), ...epochEnds])].sort((a, b) => a - b),
@@ -251,13 +258,17 @@ export class DiskKeeper implements TxnLogListener {
         this.isClaiming = false
         if (error !== null) logger.warn('Could not record which member owns the data directory', { error })
       }
-      this.snapshotQueue.run(asOneCall(recordOwner(disk, directories.snapshotDirectory, serverId)), done, () => this.isStopped)
+      this.snapshotQueue.run(
+        uninterruptible(recordOwner(disk, directories.snapshotDirectory, serverId)),
+        done,
+        () => this.isStopped,
+      )
     }
   }
 
   // --- what the server writes ------------------------------------------------------------------
 
-  makeWay(path: string): void {
+  vacatePath(path: string): void {
     // A log that cannot be created ends the server.
     const { disk, directories } = this.store
     if (!disk.exists(directories.logDirectory)) this.attempt(() => this.makeDirectories())
@@ -401,7 +412,7 @@ export class DiskKeeper implements TxnLogListener {
     if (!metrics.backgroundTasks.failures.has('repair'))
       this.report(
         'The server sets the files of another directory aside, and writes its data again from memory',
-        swapText(foreign),
+        formatSwapWarning(foreign),
       )
     ownFiles.unguarded(() => {
       this.attempt(() => quarantineForeignFiles(this.store, foreign))

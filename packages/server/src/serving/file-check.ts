@@ -10,8 +10,8 @@ import { type DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import { readRange } from '@tskeeper/storage/disk/read-file'
 import { ANY_ENTRY_LENGTH, LogCursor } from '@tskeeper/storage/log/log-cursor'
-import { loadSnapshotStream, UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-intake'
-import { IGNORING_TARGET } from '@tskeeper/storage/snapshot/snapshot-parser'
+import { DISCARDING_TARGET } from '@tskeeper/storage/snapshot/snapshot-parser'
+import { loadSnapshotStream, UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import type { Runtime, TimerHandle } from '../runtime/runtime.ts'
 
 /** A pass reads about 2.6 MB a second. */
@@ -207,7 +207,7 @@ export class FileCheck {
   private async readSnapshot(file: NeededFile): Promise<null> {
     const opened = await this.run(file, io(this.deps.runtime.disk, 'open', file.path, 'read'))
     try {
-      await loadSnapshotStream(this.slicesOf(file, opened), IGNORING_TARGET)
+      await loadSnapshotStream(this.slicesOf(file, opened), DISCARDING_TARGET)
       return null
     } finally {
       await this.run(file, orNull(io(opened, 'close')))

@@ -7,7 +7,7 @@ import { utf8Bytes } from '@tskeeper/protocol/server'
 import { replaceFile } from '@tskeeper/storage/disk/atomic-file'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
-import { asOneCall } from '@tskeeper/storage/disk/disk-queue'
+import { uninterruptible } from '@tskeeper/storage/disk/disk-queue'
 import { readTextIfExists } from '@tskeeper/storage/disk/read-file'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { HistoryReadings } from '../telemetry/metrics/metric-readings.ts'
@@ -98,7 +98,7 @@ export class HistoryMonitor {
         gaps: displayed,
       }
       if (this.startText !== null && this.startText !== stored)
-        yield* asOneCall(replaceFile(runtime.disk, this.startPath, utf8Bytes(this.startText)))
+        yield* uninterruptible(replaceFile(runtime.disk, this.startPath, utf8Bytes(this.startText)))
       metrics.backgroundTasks.succeeded('history check', logger)
     } catch (error) {
       if (!(error instanceof DiskError || error instanceof StartupError)) throw error

@@ -4,8 +4,8 @@ import { ownerKind } from '@tskeeper/protocol/server'
 import { io } from '@tskeeper/storage/disk/disk-job'
 import { readRange } from '@tskeeper/storage/disk/read-file'
 import { missingAclText } from '@tskeeper/storage/snapshot/missing-acls'
-import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-intake'
 import type { SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
+import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import {
   type DataControl,
   type DataDescription,

@@ -2,7 +2,7 @@
 // request.
 
 import { bracketedHost, type SequenceCounter, type SessionTracker, type Watcher } from '@tskeeper/core'
-import { HUNG_MS } from '@tskeeper/storage/disk/disk'
+import { HUNG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { isHung } from '@tskeeper/storage/disk/free-bytes'
@@ -353,7 +353,7 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   async awaitLogs(): Promise<void> {
-    await this.within(HUNG_MS, new Promise((resolve) => this.deps.replica.log.whenSynced(resolve)))
+    await this.within(HUNG_THRESHOLD_MS, new Promise((resolve) => this.deps.replica.log.whenSynced(resolve)))
   }
 
   async inspectFiles<T>(job: DiskJob<T>): Promise<T | null> {

@@ -4,7 +4,7 @@
 import { findRetained, findSegmentRetentionHours } from '@tskeeper/history/retention'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
-import { findSurplus, removeSurplus } from '@tskeeper/storage/directory/purge'
+import { findPurgeableFiles, removePurgeableFiles } from '@tskeeper/storage/directory/purge'
 import { removeExpiredFolders } from '@tskeeper/storage/directory/quarantine-removal'
 import { type DiskJob, io, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
@@ -83,9 +83,9 @@ export class PurgeSchedule {
     logger.info('Purge task started.')
     try {
       const retention = { disk, sinceMs: clock.nowMs() - config.historyRetainHours * HOUR_MS, shareMax: config.historyShareMax }
-      const surplus = yield* findSurplus({ ...store, ...directories, retainCount: config.autopurgeSnapRetainCount })
+      const surplus = yield* findPurgeableFiles({ ...store, ...directories, retainCount: config.autopurgeSnapRetainCount })
       const spared = config.historyRetainHours > 0 ? yield* findRetained(retention, surplus) : undefined
-      const { failed } = yield* removeSurplus(store, surplus, spared)
+      const { failed } = yield* removePurgeableFiles(store, surplus, spared)
       const historyRetainHours = yield* findSegmentRetentionHours(store, config.historyRetainHours)
       yield* removeExpiredFolders({ ...store, retainDays: config.setAsideRetainDays, historyRetainHours })
       if (failed[0] !== undefined) throw failed[0].error

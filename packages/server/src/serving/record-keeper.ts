@@ -4,11 +4,17 @@
 import { applyDiskRecordChange, type DiskRecord, EMPTY_DISK_RECORD, type Epochs, type RecordChange } from '@tskeeper/core'
 import { epochOf, isEpochStart, type Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
-import { LOG_ENDS_MAX, openRecord, overwriteRecord, recordPaths, writeRecordNow } from '@tskeeper/storage/directory/disk-record'
+import {
+  diskRecordPaths,
+  LOG_ENDS_MAX,
+  openDiskRecord,
+  overwriteDiskRecord,
+  writeDiskRecordNow,
+} from '@tskeeper/storage/directory/disk-record'
 import { FOREIGN_DIRECTORY } from '@tskeeper/storage/disk/directory-guards'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, orNull } from '@tskeeper/storage/disk/disk-job'
-import { asOneCall, type DiskQueue } from '@tskeeper/storage/disk/disk-queue'
+import { type DiskQueue, uninterruptible } from '@tskeeper/storage/disk/disk-queue'
 import type { BackgroundTaskMonitor } from '../runtime/background-task-monitor.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 
@@ -51,7 +57,11 @@ export class RecordKeeper {
 
   constructor(deps: DiskRecordWriterDeps, record: DiskRecord | null) {
     this.deps = deps
-    this.copies = recordPaths(deps.directories).map((path) => ({ path, due: 'nothing', restUntilMs: Number.NEGATIVE_INFINITY }))
+    this.copies = diskRecordPaths(deps.directories).map((path) => ({
+      path,
+      due: 'nothing',
+      restUntilMs: Number.NEGATIVE_INFINITY,
+    }))
     this.record = record
     this.securedEpoch = record?.acceptedEpoch ?? 0
   }
@@ -135,7 +145,7 @@ export class RecordKeeper {
   *securePromise(): DiskJob {
     const [copy] = this.copies
     if (copy === undefined || this.securedEpoch >= (this.record?.acceptedEpoch ?? 0)) return
-    yield* orNull(overwriteRecord(this.deps.runtime.disk, copy.path, () => this.record, true))
+    yield* orNull(overwriteDiskRecord(this.deps.runtime.disk, copy.path, () => this.record, true))
   }
 
   private differsFrom({ acceptedEpoch, currentEpoch }: Epochs): boolean {
@@ -166,7 +176,7 @@ export class RecordKeeper {
 
   /** Creates the missing files, while the server may still block. */
   start(): void {
-    if (this.record !== null) this.tryEach(({ path }) => openRecord(this.deps.runtime.disk, path).close())
+    if (this.record !== null) this.tryEach(({ path }) => openDiskRecord(this.deps.runtime.disk, path).close())
     this.tick()
   }
 
@@ -184,7 +194,7 @@ export class RecordKeeper {
         if (failure !== null) this.report(copy, failure)
         else if (copy.due === 'sync' || (copy.isSettled && this.record?.isSettled === false)) this.write(false, [copy])
       }
-      this.deps.queueOf(copy.path).run(asOneCall(this.update(copy, isTick)), done, () => this.record === null)
+      this.deps.queueOf(copy.path).run(uninterruptible(this.update(copy, isTick)), done, () => this.record === null)
     }
   }
 
@@ -201,7 +211,7 @@ export class RecordKeeper {
       if (isSynced && copy === this.copies[0]) this.securedEpoch = this.record?.acceptedEpoch ?? 0
       return this.record
     }
-    yield* overwriteRecord(disk, copy.path, latest, isSynced)
+    yield* overwriteDiskRecord(disk, copy.path, latest, isSynced)
     if (isSynced) copy.restUntilMs = beganMs + (clock.monotonicMs() - beganMs) / SYNC_SHARE
     copy.hasFailed = false
     if (!this.copies.some(({ hasFailed }) => hasFailed)) this.deps.backgroundTasks.succeeded('disk record', this.deps.logger)
@@ -229,7 +239,7 @@ export class RecordKeeper {
 
   private replace(copy: Copy): void {
     const record = this.current
-    if (record !== null) writeRecordNow(this.deps.runtime.disk, copy.path, record)
+    if (record !== null) writeDiskRecordNow(this.deps.runtime.disk, copy.path, record)
     this.securedEpoch = record?.acceptedEpoch ?? 0
     copy.due = 'nothing'
     copy.isSettled = record?.isSettled === true

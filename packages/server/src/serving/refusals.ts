@@ -2,9 +2,9 @@
 
 import type { Database, DiskLoss } from '@tskeeper/core'
 import { EXIT_DATA_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
-import { acceptanceOf, lossText } from '@tskeeper/storage/directory/disk-inspection'
+import { acceptLossInstruction, formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
 import type { HistoryStore } from '@tskeeper/storage/directory/history-switch'
-import type { Recovery } from '@tskeeper/storage/directory/recovery'
+import type { RecoveryResult } from '@tskeeper/storage/directory/recovery'
 import { savedSnapshotAt } from '@tskeeper/storage/directory/swapped-directory'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { firstSnapshotWarning } from './database-loading.ts'
@@ -13,21 +13,21 @@ import { firstSnapshotWarning } from './database-loading.ts'
 export function incompleteDataError(
   store: HistoryStore,
   loss: DiskLoss,
-  recovery: Recovery<Database>,
+  recovery: RecoveryResult<Database>,
   isMisplaced: boolean,
 ): StartupError {
   const { snapshotDirectory } = store.directories
   const saved = savedSnapshotAt(store, loss.missingZxid)
   const isReplayable = loss.lacksFirstSnapshot === true && loss.missingZxid <= loss.lastZxid
   const sentences = [
-    `the data in ${snapshotDirectory} are incomplete: ${lossText(loss)}`,
+    `the data in ${snapshotDirectory} are incomplete: ${formatDataLoss(loss)}`,
     `Cause: ${loss.cause}`,
     'Nothing was changed',
     'First check that all disks are mounted, and put back any files that were moved',
     saved && `The server has saved these transactions. To keep them, run "cp -p ${saved} ${snapshotDirectory}/"`,
     isReplayable
-      ? `If no snapshot is left, keep all these transactions: start with ${acceptanceOf(loss)}`
-      : `If you have restored a copy or a backup on purpose, or the files are gone, give up these transactions: start with ${acceptanceOf(loss)}`,
+      ? `If no snapshot is left, keep all these transactions: start with ${acceptLossInstruction(loss)}`
+      : `If you have restored a copy or a backup on purpose, or the files are gone, give up these transactions: start with ${acceptLossInstruction(loss)}`,
     recovery.lacksFirstSnapshot && firstSnapshotWarning(recovery.database),
   ]
   return new StartupError(sentences.filter(Boolean).join('. '), isMisplaced ? EXIT_DATA_DIRECTORY : 1, {

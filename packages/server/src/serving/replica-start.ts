@@ -3,10 +3,10 @@
 import { assert, COMMITTED_ENTRIES_MIN, CommittedWindow, Database, markRestored } from '@tskeeper/core'
 import { epochOf, epochStart } from '@tskeeper/protocol/basics'
 import { locateDirectories, openDirectories } from '@tskeeper/storage/directory/data-directories'
-import { lossName, lossText } from '@tskeeper/storage/directory/disk-inspection'
+import { acceptLossValue, formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
 import { finishHistorySwitch, type HistoryStore } from '@tskeeper/storage/directory/history-switch'
 import { checkLogLocation } from '@tskeeper/storage/directory/log-location'
-import { type Recovery } from '@tskeeper/storage/directory/recovery'
+import { type RecoveryResult } from '@tskeeper/storage/directory/recovery'
 import type { ServerConfig } from '../config/server-config.ts'
 import { MemoryGuard } from '../writes/memory-guard.ts'
 import { DiskKeeper } from './disk-keeper.ts'
@@ -20,7 +20,7 @@ import { Replica, type ReplicaDeps } from './replica.ts'
  */
 export async function loadReplica(
   deps: ReplicaDeps,
-): Promise<{ readonly replica: Replica; readonly recovery: Recovery<Database> }> {
+): Promise<{ readonly replica: Replica; readonly recovery: RecoveryResult<Database> }> {
   const { config, runtime, logger, metrics } = deps
   const logLocation = checkLogLocation({
     ...runtime,
@@ -70,7 +70,7 @@ export async function loadReplica(
 
 /** Whether the configuration accepts the loss that the disk has now. */
 export function isLossAccepted({ disk: { loss } }: Replica, config: ServerConfig): boolean {
-  return loss !== null && config.acceptedLosses?.includes(lossName(loss)) === true
+  return loss !== null && config.acceptedLosses?.includes(acceptLossValue(loss)) === true
 }
 
 /** Makes an incomplete disk whole with the data that could be loaded, and sets its files aside. */
@@ -78,7 +78,7 @@ export function acceptLoss(replica: Replica, config: ServerConfig): void {
   const { database } = replica
   const { loss, store } = replica.disk
   assert(loss !== null, 'only an incomplete disk has a loss')
-  store.logger.warn(`An operator has accepted that ${lossText(loss)}`)
+  store.logger.warn(`An operator has accepted that ${formatDataLoss(loss)}`)
   if (!config.isDistributed) {
     // Clients have seen the lost zxids, as after a restore. A member gets a later epoch from its next election.
     const zxid = epochStart(epochOf(loss.missingZxid) + 1) + 1

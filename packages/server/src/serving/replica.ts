@@ -15,7 +15,7 @@ import {
 import type { Journal } from '@tskeeper/history/journal'
 import { asError, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import { type DataDirectories } from '@tskeeper/storage/directory/data-directories'
-import { archiveContinuationOf, type Continuation, continuationOf } from '@tskeeper/storage/directory/earlier-history'
+import { archiveContinuationOf, continuationOf, type HistoryContinuation } from '@tskeeper/storage/directory/earlier-history'
 import {
   endAwaitingLeader,
   finishHistorySwitch,
@@ -24,7 +24,7 @@ import {
   switchHistory,
 } from '@tskeeper/storage/directory/history-switch'
 import { CORRUPT_FOLDER_SUFFIX, type QuarantineReason } from '@tskeeper/storage/directory/quarantine-text'
-import { isDamage, type Recovery } from '@tskeeper/storage/directory/recovery'
+import { isDamage, type RecoveryResult } from '@tskeeper/storage/directory/recovery'
 import { saveTree } from '@tskeeper/storage/directory/swapped-directory'
 import { truncateLogs } from '@tskeeper/storage/directory/txn-log-truncate'
 import { DiskError } from '@tskeeper/storage/disk/disk'
@@ -62,7 +62,7 @@ export interface ReplicaDeps extends DiskIntegrityDeps {
 interface ReplacedHistory {
   readonly reason: QuarantineReason
   readonly lastZxid: number
-  readonly continuation: Continuation | null
+  readonly continuation: HistoryContinuation | null
   /** Only the files change, so the disk must still hold all that its record names. */
   readonly isSameHistory?: boolean
   /** The tree is still what these damaged files gave. */
@@ -105,7 +105,13 @@ export class Replica {
   readonly tooLongReports: TooLongReports
   readonly memory: MemoryGuard
 
-  constructor(deps: ReplicaDeps, disk: DiskKeeper, recovery: Recovery<Database>, window: CommittedWindow, memory: MemoryGuard) {
+  constructor(
+    deps: ReplicaDeps,
+    disk: DiskKeeper,
+    recovery: RecoveryResult<Database>,
+    window: CommittedWindow,
+    memory: MemoryGuard,
+  ) {
     const { directories } = disk.store
     this.deps = deps
     this.disk = disk
@@ -408,7 +414,7 @@ export class Replica {
     if (snapshot !== undefined) this.publishSnapshot(snapshot.path, snapshot.name)
   }
 
-  private replace(database: Database, reason: QuarantineReason, continuation: Continuation | null = null): void {
+  private replace(database: Database, reason: QuarantineReason, continuation: HistoryContinuation | null = null): void {
     this.onReplacing()
     this.snapshots.abandon()
     this.replaced = { reason, lastZxid: this.lastZxid, ...this.replaced, continuation, isOfTree: false }
@@ -446,7 +452,7 @@ export class Replica {
   }
 
   /** Loads the database again from the disk. */
-  async reload(): Promise<Recovery<Database>> {
+  async reload(): Promise<RecoveryResult<Database>> {
     this.snapshots.abandon()
     this.closeQuietLog()
     this.freeMemoryForTree()

@@ -1,7 +1,7 @@
 import { ChangeHints, type QuorumVerifier, type RequestedOp } from '@tskeeper/core'
 import { assert } from '@tskeeper/protocol/basics'
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
-import { pathOf } from '@tskeeper/storage/log/transaction-fields'
+import { txnPathOf } from '@tskeeper/storage/log/transaction-fields'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { OutstandingRequestView } from '../telemetry/server-view.ts'
 import type { CommittedTransaction } from './commit-stage.ts'
@@ -117,7 +117,7 @@ export function* outstandingOf(batch: WriteBatch, nowMs: number): Generator<Outs
       opcode: batch.ops[i] as number,
       cxid: batch.xids[i] as number,
       zxid: batch.firstZxid + i,
-      path: pathOf(batch.entries, batch.starts[i] as number),
+      path: txnPathOf(batch.entries, batch.starts[i] as number),
       ageMs: nowMs - (batch.arrivedMs[i] as number),
     }
   }

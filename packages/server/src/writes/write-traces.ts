@@ -4,7 +4,7 @@
 //   leader       queue | log | quorum | apply     without `log` if a quorum was quicker than the leader's own disk
 //   learner      queue | leader | quorum | apply
 
-import { codeOf, pathOf } from '@tskeeper/storage/log/transaction-fields'
+import { txnErrorCodeOf, txnPathOf } from '@tskeeper/storage/log/transaction-fields'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { SlowRequest, SlowRequests, StageEnd } from '../telemetry/tracing/slow-requests.ts'
 import type { ReceivedBatch } from './received-batch.ts'
@@ -80,5 +80,5 @@ export function traceSync(slow: SlowRequests, { op, xid, arrivedMs, sentMs, conn
 function infoOf(batch: WriteBatch | ReceivedBatch, index: number, zxid: number): Pick<SlowRequest, 'path' | 'transaction'> {
   const start = batch.starts[index] as number
   const sizeBytes = (batch.ends[index] as number) - start
-  return { path: pathOf(batch.entries, start), transaction: { zxid, sizeBytes, code: codeOf(batch.entries, start) } }
+  return { path: txnPathOf(batch.entries, start), transaction: { zxid, sizeBytes, code: txnErrorCodeOf(batch.entries, start) } }
 }

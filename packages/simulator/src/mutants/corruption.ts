@@ -1,6 +1,6 @@
 // Bugs in the record of what a disk must hold, and in its uses.
 
-import { DiskKeeper, LearnerRole, LogReading, RecordKeeper, SyncSender } from '@tskeeper/server/internals'
+import { DiskKeeper, LearnerRole, RecordKeeper, SyncSender, TxnLogScan } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
 export const CORRUPTION_MUTANTS: readonly Mutant[] = [
@@ -41,10 +41,10 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
   mutant(
     'old-tear-is-damage',
     'a start compares the torn end of an earlier epoch with the floor',
-    LogReading,
+    TxnLogScan,
     'judge',
     (original) =>
-      function (this: LogReading, end: unknown): unknown {
+      function (this: TxnLogScan, end: unknown): unknown {
         return original.call(this, end, this['options'].floor ?? 0)
       },
   ),

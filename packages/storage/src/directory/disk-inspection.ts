@@ -8,12 +8,12 @@ import { LOG_PREFIX, listStoredFiles } from '../disk/file-names.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
 import { firstEntry, orThrow } from '../log/read-log.ts'
 import type { DataDirectories } from './data-directories.ts'
-import { useOf } from './disk-owner.ts'
-import { readRecord, recordPaths } from './disk-record.ts'
+import { lastDiskUserOf } from './disk-owner.ts'
+import { diskRecordPaths, readDiskRecord } from './disk-record.ts'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile } from './epoch-files.ts'
-import { readHeartbeat } from './heartbeat.ts'
+import { readHeartbeat } from './heartbeat-file.ts'
 import { isAwaitingLeader, listHistoryFiles } from './history-switch.ts'
-import { isDamage, type Recovery } from './recovery.ts'
+import { isDamage, type RecoveryResult } from './recovery.ts'
 
 export interface InspectedDisk {
   readonly disk: Disk
@@ -23,11 +23,11 @@ export interface InspectedDisk {
 }
 
 /** Returns the record, or null if the directory has none that still applies. */
-export function loadRecord(inspected: InspectedDisk): DiskRecord | null {
+export function loadDiskRecord(inspected: InspectedDisk): DiskRecord | null {
   const { disk, directories, member } = inspected
   const isInitialized = member === null && directories.initializeFiles.some((path) => disk.exists(path))
   if (isInitialized && Object.values(listHistoryFiles(inspected)).every((files) => files.length === 0)) return null
-  const copies = recordPaths(directories).flatMap((path) => readRecord(disk, path) ?? [])
+  const copies = diskRecordPaths(directories).flatMap((path) => readDiskRecord(disk, path) ?? [])
   const acceptedEpoch = peekEpochFile(disk, directories.snapshotDirectory, ACCEPTED_EPOCH_FILE)
   const record = effectiveDiskRecord(copies, { isMember: member !== null, acceptedEpoch, newestLog: newestLogOf(inspected) })
   // An earlier release sets the data aside without changing the record.
@@ -47,7 +47,7 @@ export function newestLogOf({ disk, directories }: InspectedDisk): DiskUsageEvid
 }
 
 /** `doubt` is that of `checkLogLocation`. */
-export function findingsOf(inspected: InspectedDisk, recovery: Recovery<unknown>, doubt: string | null): DiskFindings {
+export function diskFindingsOf(inspected: InspectedDisk, recovery: RecoveryResult<unknown>, doubt: string | null): DiskFindings {
   const { disk, directories, member } = inspected
   const { snapshotDirectory, logDirectory } = directories
   const { snapshots, logs } = listHistoryFiles(inspected)
@@ -64,12 +64,12 @@ export function findingsOf(inspected: InspectedDisk, recovery: Recovery<unknown>
     unloggedCommit: isEpochStart(commit) ? 0 : commit,
     acceptedEpoch: epochIn(ACCEPTED_EPOCH_FILE),
     currentEpoch: epochIn(CURRENT_EPOCH_FILE),
-    use: member === null ? 'whole' : useOf(disk, snapshotDirectory, member.id),
+    use: member === null ? 'whole' : lastDiskUserOf(disk, snapshotDirectory, member.id),
   }
 }
 
 /** The value of the setting `acceptLoss` that accepts this loss. The server then continues in a later epoch, so it never recurs. */
-export function lossName({ lastZxid, missingZxid }: DiskLoss): string {
+export function acceptLossValue({ lastZxid, missingZxid }: DiskLoss): string {
   return `${hexText(lastZxid)}-${hexText(missingZxid)}`
 }
 
@@ -77,13 +77,13 @@ export function lossName({ lastZxid, missingZxid }: DiskLoss): string {
  * The step that accepts the loss, as the object of a sentence. JVMFLAGS works in every style of container, also with a mounted
  * zoo.cfg. Its value may hold passwords, so the text only refers to it.
  */
-export function acceptanceOf(loss: DiskLoss): string {
-  const line = `acceptLoss=${lossName(loss)}`
+export function acceptLossInstruction(loss: DiskLoss): string {
+  const line = `acceptLoss=${acceptLossValue(loss)}`
   return `the line ${line} in zoo.cfg (in a container, add a flag to those that it has: JVMFLAGS="-Dzookeeper.${line} $JVMFLAGS")`
 }
 
 /** Names the missing transactions. The admin port shows this text without a login. */
-export function lossText(loss: DiskLoss): string {
+export function formatDataLoss(loss: DiskLoss): string {
   const { lastTimeMs = 0 } = loss
   return lastTimeMs > 0
     ? `${missingText(loss)}, and the data reach up to ${new Date(lastTimeMs).toISOString()}`

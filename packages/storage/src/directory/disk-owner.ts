@@ -23,23 +23,23 @@ const NO_MEMBER = -1
 /** Must be called before a standalone server writes. Does nothing if the directory never belonged to an ensemble member. */
 export function recordStandaloneUse(disk: Disk, snapshotDirectory: string): void {
   const wasMember = disk.exists(`${snapshotDirectory}/${CURRENT_EPOCH_FILE}`)
-  if (wasMember && !hasServedAlone(disk, snapshotDirectory))
+  if (wasMember && !hasServedStandalone(disk, snapshotDirectory))
     writeFileAtomically(disk, `${snapshotDirectory}/${ALONE_FILE}`, utf8Bytes(STANDALONE_MARKER_TEXT))
 }
 
-export function hasServedAlone(disk: Disk, snapshotDirectory: string): boolean {
+export function hasServedStandalone(disk: Disk, snapshotDirectory: string): boolean {
   return disk.exists(`${snapshotDirectory}/${ALONE_FILE}`)
 }
 
-export function useOf(disk: Disk, snapshotDirectory: string, serverId: number): LastDiskUser {
+export function lastDiskUserOf(disk: Disk, snapshotDirectory: string, serverId: number): LastDiskUser {
   const owner = runNow(ownerOf(disk, snapshotDirectory)) ?? serverId
-  if (hasServedAlone(disk, snapshotDirectory)) return 'standalone'
+  if (hasServedStandalone(disk, snapshotDirectory)) return 'standalone'
   return owner === serverId ? 'whole' : 'foreign'
 }
 
 /** Durably records that the directory belongs to this member and holds the ensemble's data. */
 export function claimDisk(disk: Disk, snapshotDirectory: string, serverId: number): void {
-  if (hasServedAlone(disk, snapshotDirectory)) disk.remove(`${snapshotDirectory}/${ALONE_FILE}`)
+  if (hasServedStandalone(disk, snapshotDirectory)) disk.remove(`${snapshotDirectory}/${ALONE_FILE}`)
   runNow(recordOwner(disk, snapshotDirectory, serverId))
 }
 

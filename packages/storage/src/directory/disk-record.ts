@@ -21,7 +21,7 @@ const FLAG_UNLOGGED = 2
 /** As many as fit into the sector. */
 export const LOG_ENDS_MAX = 57
 
-export function recordPaths({ snapshotDirectory, logDirectory }: DataDirectories): string[] {
+export function diskRecordPaths({ snapshotDirectory, logDirectory }: DataDirectories): string[] {
   return [...new Set([snapshotDirectory, logDirectory])].map((directory) => `${directory}/diskRecord`)
 }
 
@@ -44,7 +44,7 @@ function recordBytes(record: DiskRecord): Uint8Array {
 }
 
 /** Returns null if the file is missing or damaged. */
-export function readRecord(disk: Disk, path: string): DiskRecord | null {
+export function readDiskRecord(disk: Disk, path: string): DiskRecord | null {
   const bytes = readIfIntact(() => (disk.exists(path) ? disk.readFile(path) : null))
   if (bytes === null || bytes.length < SECTOR_SIZE) return null
   const input = new ByteReader(bytes)
@@ -71,14 +71,14 @@ function readIfIntact(read: () => Uint8Array | null): Uint8Array | null {
   }
 }
 
-/** Asks for the record only when the file is open, because `writeRecordNow` may store a lower one until then. Null writes nothing. */
-export function* overwriteRecord(disk: Disk, path: string, latest: () => DiskRecord | null, isSynced: boolean): DiskJob {
+/** Asks for the record only when the file is open, because `writeDiskRecordNow` may store a lower one until then. Null writes nothing. */
+export function* overwriteDiskRecord(disk: Disk, path: string, latest: () => DiskRecord | null, isSynced: boolean): DiskJob {
   let file: DiskFile
   try {
     file = yield* io(disk, 'open', path, 'update')
   } catch (error) {
     if (errorCodeOf(error) !== 'ENOENT' || latest() === null) throw error
-    file = openRecord(disk, path)
+    file = openDiskRecord(disk, path)
   }
   try {
     const record = latest()
@@ -90,13 +90,13 @@ export function* overwriteRecord(disk: Disk, path: string, latest: () => DiskRec
   }
 }
 
-/** Creates a missing file. This blocks, because a late creation could empty the file of a `writeRecordNow`. */
-export function openRecord(disk: Disk, path: string): DiskFile {
+/** Creates a missing file. This blocks, because a late creation could empty the file of a `writeDiskRecordNow`. */
+export function openDiskRecord(disk: Disk, path: string): DiskFile {
   return disk.open(path, disk.exists(path) ? 'update' : 'create')
 }
 
 /** Writes the file durably. It is replaced, so that a write in the background cannot undo this one, unless the disk is too full. */
-export function writeRecordNow(disk: Disk, path: string, record: DiskRecord): void {
+export function writeDiskRecordNow(disk: Disk, path: string, record: DiskRecord): void {
   const bytes = recordBytes(record)
   try {
     writeFileAtomically(disk, path, bytes)
@@ -113,11 +113,11 @@ export function writeRecordNow(disk: Disk, path: string, record: DiskRecord): vo
 }
 
 /** Applies the change to each copy. It may be repeated after a crash. */
-export function changeRecords(disk: Disk, directories: DataDirectories, change: RecordChange): void {
-  for (const path of recordPaths(directories)) {
+export function updateDiskRecords(disk: Disk, directories: DataDirectories, change: RecordChange): void {
+  for (const path of diskRecordPaths(directories)) {
     if (!disk.exists(path)) continue
-    const record = readRecord(disk, path)
+    const record = readDiskRecord(disk, path)
     if (record === null) disk.remove(path)
-    else writeRecordNow(disk, path, applyDiskRecordChange(record, change))
+    else writeDiskRecordNow(disk, path, applyDiskRecordChange(record, change))
   }
 }

@@ -16,13 +16,13 @@ import { CorruptLogError } from '../log/corrupt-log-error.ts'
 import { readLogNow } from '../log/read-log.ts'
 import { readClusterId, readLineageIdJob } from './cluster-id.ts'
 import type { DataDirectories } from './data-directories.ts'
-import { readHeartbeat } from './heartbeat.ts'
+import { readHeartbeat } from './heartbeat-file.ts'
 import { listSetAsideJob } from './quarantine-folder.ts'
 
 const EARLIER_HISTORY_FILE = 'earlierHistory'
 
 /** Describes how a set-aside lineage connects to the snapshot that replaces it. */
-export interface Continuation {
+export interface HistoryContinuation {
   /** The last zxid known to be committed. Later transactions in the files may be uncommitted proposals. */
   readonly lastZxid: number
   /**
@@ -32,7 +32,7 @@ export interface Continuation {
   readonly historyId: number
 }
 
-export interface EarlierSegment extends Continuation {
+export interface EarlierSegment extends HistoryContinuation {
   /** The name of the set-aside folder. */
   readonly name: string
   /** The zxid of the snapshot that replaced this part. */
@@ -83,7 +83,12 @@ export function writeEarlierHistory(disk: Disk, { snapshotDirectory }: DataDirec
  * Checks whether the local lineage, which ends at `localZxid`, is an ancestor of a leader's tree. Returns null if it is not, or if
  * there is no evidence. The evidence comes from the Stats in the tree, so this also works with Apache's leaders.
  */
-export function continuationOf(disk: Disk, directories: DataDirectories, localZxid: number, tree: Database): Continuation | null {
+export function continuationOf(
+  disk: Disk,
+  directories: DataDirectories,
+  localZxid: number,
+  tree: Database,
+): HistoryContinuation | null {
   // The start of an epoch and a restore have zxids but no transaction to compare.
   if (isEpochStart(localZxid) || counterOf(localZxid) === COUNTER_EXHAUSTED || tree.restoredAt > localZxid) return null
   const { shared, newestInEpoch } = evidenceIn(tree, localZxid)
@@ -109,7 +114,7 @@ export function archiveContinuationOf(
   localZxid: number,
   tree: Database,
   isSameTree: boolean,
-): Continuation | null {
+): HistoryContinuation | null {
   if (localZxid <= 0 || tree.restoredAt > localZxid) return null
   const { shared } = evidenceIn(tree, localZxid)
   if (shared !== null && isLogged(disk, directories.logDirectory, shared) === false) return null

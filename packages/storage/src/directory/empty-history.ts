@@ -7,7 +7,7 @@ import { LOG_HEADER_SIZE } from '../log/log-cursor.ts'
 import { orThrow, readLogNow } from '../log/read-log.ts'
 import { SnapshotDecoder } from '../snapshot/snapshot-decoder.ts'
 import { formatOfName } from '../snapshot/snapshot-format.ts'
-import { IGNORING_TARGET, SnapshotParser } from '../snapshot/snapshot-parser.ts'
+import { DISCARDING_TARGET, SnapshotParser } from '../snapshot/snapshot-parser.ts'
 
 /** `/`, `/zookeeper`, `/zookeeper/config` and `/zookeeper/quota`. */
 const RESERVED_NODE_COUNT = 4
@@ -33,7 +33,7 @@ function isEmptySnapshot(disk: Disk, { name, path, zxid }: StoredFile): boolean 
   if (disk.size(path) === 0) return true
   if (!isEpochStart(zxid) || disk.size(path) > EMPTY_SNAPSHOT_BYTES_MAX) return false
   try {
-    const parser = new SnapshotParser(IGNORING_TARGET)
+    const parser = new SnapshotParser(DISCARDING_TARGET)
     const bytes = disk.readFile(path)
     const decoder = new SnapshotDecoder(formatOfName(name), parser)
     decoder.push(bytes)

@@ -24,8 +24,8 @@ import { readTextIfExists } from '../disk/read-file.ts'
 import { StartupError } from '../disk/startup-error.ts'
 import { CLUSTER_ID_FILE } from './cluster-id.ts'
 import type { DataDirectories } from './data-directories.ts'
-import { changeRecords } from './disk-record.ts'
-import { type Continuation, type EarlierHistory, readEarlierSegments, writeEarlierHistory } from './earlier-history.ts'
+import { updateDiskRecords } from './disk-record.ts'
+import { type EarlierHistory, type HistoryContinuation, readEarlierSegments, writeEarlierHistory } from './earlier-history.ts'
 import { isEmptyHistory } from './empty-history.ts'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE } from './epoch-files.ts'
 import {
@@ -63,7 +63,7 @@ export interface HistorySwitch extends QuarantinedFiles {
   /** True if there is no replacement: the server has no data until a leader sends them. */
   readonly isEmptied?: boolean
   /** Set if the old files are an earlier part of the same lineage as `successor`. */
-  readonly continuation?: Continuation | null
+  readonly continuation?: HistoryContinuation | null
   /** Omitted if the disk still has all transactions afterwards. */
   readonly record?: RecordChange
 }
@@ -257,7 +257,7 @@ function executePlan(store: HistoryStore, plan: Plan): void {
   if (cut !== null) cutLog(disk, `${logDirectory}/${cut.name}`, cut.length)
   if (folder !== null) syncFolder(store, folder)
   if (plan.record !== undefined) {
-    changeRecords(disk, directories, plan.record)
+    updateDiskRecords(disk, directories, plan.record)
     store.onRecordChanged?.(plan.record)
   }
   syncLive(store)

@@ -12,7 +12,7 @@ import { StartupError } from '../disk/startup-error.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
 import { ANY_ENTRY_LENGTH } from '../log/log-cursor.ts'
 import { EXIT_DATA_DIRECTORY } from './data-directories.ts'
-import { recordPaths } from './disk-record.ts'
+import { diskRecordPaths } from './disk-record.ts'
 import type { HistoryStore } from './history-switch.ts'
 import { lastLoggedZxid } from './txn-log-truncate.ts'
 
@@ -72,7 +72,7 @@ function warnOfMissingLogs({ disk, directories, logger }: LogLocationOptions): v
   const { snapshotDirectory, logDirectory } = directories
   if (newestSnapshot(disk, snapshotDirectory) === null || newestLog(disk, logDirectory) !== null) return
   // The record shows whether there were logs.
-  if (recordPaths(directories).some((path) => disk.exists(path))) return
+  if (diskRecordPaths(directories).some((path) => disk.exists(path))) return
   logger.warn(
     `${snapshotDirectory} has a snapshot, and ${logDirectory} no transaction log. This is normal if nothing was written since the snapshot. ` +
       'If this server had another dataLogDir before, stop it and set that again',

@@ -3,7 +3,7 @@
 import { assert, type Logger } from '@tskeeper/protocol/basics'
 import { type Disk, DiskError } from '../disk/disk.ts'
 import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
-import { LOG_PREFIX, namedFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
+import { filesWithPrefix, LOG_PREFIX, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
 import { isPlausibleSnapshotJob } from '../snapshot/snapshot-format.ts'
 
 /** The minimum number of snapshots to keep. */
@@ -48,12 +48,12 @@ export interface PurgeResult {
  * no zxid. Removes nothing if there is no plausible snapshot.
  */
 export function purge(options: PurgeOptions): PurgeResult {
-  const found = runNow(findSurplus(options))
-  return runNow(removeSurplus(options, found, options.spare?.(found)))
+  const found = runNow(findPurgeableFiles(options))
+  return runNow(removePurgeableFiles(options, found, options.spare?.(found)))
 }
 
-export function* findSurplus({ disk, snapshotDirectory, logDirectory, retainCount }: PurgeOptions): DiskJob<SurplusFiles> {
-  const snapshots = yield* namedFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX)
+export function* findPurgeableFiles({ disk, snapshotDirectory, logDirectory, retainCount }: PurgeOptions): DiskJob<SurplusFiles> {
+  const snapshots = yield* filesWithPrefix(disk, snapshotDirectory, SNAPSHOT_PREFIX)
   const retained: StoredFile[] = []
   for (const file of snapshots.toReversed()) {
     if (retained.length >= Math.max(retainCount, RETAINED_SNAPSHOTS_MIN)) break
@@ -61,7 +61,7 @@ export function* findSurplus({ disk, snapshotDirectory, logDirectory, retainCoun
   }
   const oldest = retained.at(-1)
   if (oldest === undefined) return { snapshots: [], logs: [], nextLog: null }
-  const logs = yield* namedFiles(disk, logDirectory, LOG_PREFIX)
+  const logs = yield* filesWithPrefix(disk, logDirectory, LOG_PREFIX)
   const lastLogNeeded = Math.max(-1, ...logs.filter((file) => file.zxid <= oldest.zxid).map((file) => file.zxid))
   const neededLogs = logs.filter((file) => file.zxid >= 0 && file.zxid >= lastLogNeeded)
   return {
@@ -72,7 +72,7 @@ export function* findSurplus({ disk, snapshotDirectory, logDirectory, retainCoun
   }
 }
 
-export function* removeSurplus(
+export function* removePurgeableFiles(
   { disk, logger, onRemove }: Pick<PurgeOptions, 'disk' | 'logger' | 'onRemove'>,
   found: SurplusFiles,
   spared: ReadonlySet<string> = new Set(),

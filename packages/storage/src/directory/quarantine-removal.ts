@@ -3,7 +3,7 @@
 
 import { DiskError } from '../disk/disk.ts'
 import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
-import { asOneCall } from '../disk/disk-queue.ts'
+import { uninterruptible } from '../disk/disk-queue.ts'
 import { allocatedBytesOf } from '../disk/free-bytes.ts'
 import { readEarlierSegments } from './earlier-history.ts'
 import { type HistoryStore, pendingQuarantineFolder } from './history-switch.ts'
@@ -32,13 +32,13 @@ export function removeExpiredHistory(options: ExpiryOptions): PurgeResult {
 
 export function* removeExpiredFolders(options: ExpiryOptions): DiskJob<PurgeResult> {
   const { disk, directories, clock, logger, retainDays, historyRetainHours = 0, onRemove } = options
-  const earlier = new Set((yield* asOneCall(readEarlierSegments(disk, directories))).map(({ name }) => name))
+  const earlier = new Set((yield* uninterruptible(readEarlierSegments(disk, directories))).map(({ name }) => name))
   const removed: string[] = []
   const failed: { path: string; error: DiskError }[] = []
-  for (const history of yield* asOneCall(removable(options))) {
+  for (const history of yield* uninterruptible(removable(options))) {
     const days = Math.max(retainDays, earlier.has(history.name) ? historyRetainHours / 24 : 0)
     if (clock.nowMs() - history.createdMs < days * DAY_MS) continue
-    const { files, directories: emptied } = yield* asOneCall(quarantineContentsOf(disk, history))
+    const { files, directories: emptied } = yield* uninterruptible(quarantineContentsOf(disk, history))
     for (const path of [...files, ...emptied]) {
       try {
         if (files.includes(path)) onRemove?.(path)

@@ -50,7 +50,7 @@ export interface RecoveryOptions<T> {
   readonly logger: Logger
 }
 
-export interface Recovery<T> {
+export interface RecoveryResult<T> {
   readonly database: T
   /** Zxid of the snapshot that was loaded, -1 without one. */
   readonly snapshotZxid: number
@@ -78,14 +78,14 @@ export interface Recovery<T> {
 }
 
 /** Like `salvage`, but throws `CorruptLogError` or another error if data are missing or damaged. */
-export async function recover<T>(options: RecoveryOptions<T>): Promise<Recovery<T>> {
+export async function recover<T>(options: RecoveryOptions<T>): Promise<RecoveryResult<T>> {
   const recovery = await salvage(options)
   if (recovery.corruption !== null) throw recovery.corruption
   return recovery
 }
 
 /** Loads the newest valid snapshot, and replays the logs up to the first damage or gap. */
-export async function salvage<T>(options: RecoveryOptions<T>): Promise<Recovery<T>> {
+export async function salvage<T>(options: RecoveryOptions<T>): Promise<RecoveryResult<T>> {
   const { disk, directories, clock, logger } = options
   const beganMs = clock.monotonicMs()
   const failures: Failure[] = []
@@ -140,7 +140,7 @@ function continueSnapshot<T>(
   { file, database, summary }: LoadedSnapshot<T>,
   skipped: StoredFile | undefined,
   snapshotLoadMs: number,
-): Recovery<T> {
+): RecoveryResult<T> {
   const replayed = replayLogs(options, database, file.zxid, false)
   const { lastZxid } = replayed
   const isShort = skipped !== undefined && skipped.zxid > lastZxid && !isEpochStart(skipped.zxid)
@@ -159,7 +159,7 @@ function continueSnapshot<T>(
   }
 }
 
-function recoverWithoutSnapshot<T>(options: RecoveryOptions<T>, failures: readonly Failure[]): Recovery<T> {
+function recoverWithoutSnapshot<T>(options: RecoveryOptions<T>, failures: readonly Failure[]): RecoveryResult<T> {
   const { disk, directories, logger } = options
   const { snapshotDirectory, logDirectory } = directories
   const logs = listStoredFiles(disk, logDirectory, LOG_PREFIX)
@@ -176,7 +176,7 @@ function recoverWithoutSnapshot<T>(options: RecoveryOptions<T>, failures: readon
     files: [],
     epochEnds: [],
   }
-  const lost = (problem: string): Recovery<T> => {
+  const lost = (problem: string): RecoveryResult<T> => {
     const corruption = new StartupError(problem, 1, { cause: failures[0]?.error })
     // An operator who accepts the loss keeps what the logs have.
     const replayed = lacksFirstSnapshot ? replayLogs(options, database, 0, false) : { lastZxid: 0, corruption }
@@ -229,7 +229,7 @@ function replayLogs<T>(
   database: T,
   afterZxid: number,
   isStartTrusted: boolean,
-): Pick<Recovery<T>, 'lastZxid' | 'replayedCount' | 'replayMs' | 'corruption' | 'files' | 'epochEnds'> {
+): Pick<RecoveryResult<T>, 'lastZxid' | 'replayedCount' | 'replayMs' | 'corruption' | 'files' | 'epochEnds'> {
   const { disk, directories, entryLengthMax, clock, logger, target, record } = options
   const beganMs = clock.monotonicMs()
   const floor = record?.floor ?? 0

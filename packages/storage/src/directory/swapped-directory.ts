@@ -22,7 +22,7 @@ import { formatReadme, SAVED_FOLDER_SUFFIX, SWAPPED_FOLDER_SUFFIX } from './quar
 import { isDamage } from './recovery.ts'
 import { lastLoggedZxid } from './txn-log-truncate.ts'
 
-export function swapText(foreign: readonly string[]): string {
+export function formatSwapWarning(foreign: readonly string[]): string {
   return `another directory with data has taken the place of ${foreign.join(' and ')} while the server was running`
 }
 
@@ -45,7 +45,7 @@ export function quarantineForeignFiles(store: HistoryStore, all: readonly string
   const snapshots = filesOf(directories.snapshotDirectory, SNAPSHOT_PREFIX)
   const logs = filesOf(directories.logDirectory, LOG_PREFIX)
   const lastZxid = Math.max(snapshots.at(-1)?.zxid ?? 0, logs.length === 0 ? 0 : endOfLogs(store))
-  const text = `${swapText(foreign)}, and a member must not vote with an operator's copy. The files are unchanged`
+  const text = `${formatSwapWarning(foreign)}, and a member must not vote with an operator's copy. The files are unchanged`
   const folder = quarantineFiles(store, { reason: { word: SWAPPED_FOLDER_SUFFIX, text }, lastZxid, snapshots, logs })
   for (const directory of foreign) {
     const target = (directory === directories.snapshotDirectory ? quarantineSnapshotDirectory : quarantineLogDirectory)(
@@ -134,7 +134,7 @@ export function savedSnapshotAt({ disk, directories }: HistoryStore, zxid: numbe
   return snapshots.findLast((file) => file.zxid === zxid)?.path ?? null
 }
 
-export function savedText(folder: string, zxid: number): string {
+export function formatSavedTreeMessage(folder: string, zxid: number): string {
   return (
     `It has saved its tree, up to zxid ${hexText(zxid)}, in ${folder}, where no start loads it. The next start uses the files that are in version-2 now. ` +
     `To go back to the saved tree, start the server and run "bin/tskeeper restore ${folder}"`

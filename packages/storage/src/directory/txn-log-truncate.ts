@@ -11,7 +11,7 @@ import { LOG_HEADER_SIZE, type LogCursor } from '../log/log-cursor.ts'
 import { orThrow, readLogNow } from '../log/read-log.ts'
 import { selectLogFiles } from '../log/txn-log-reader.ts'
 import { isPlausibleSnapshot } from '../snapshot/snapshot-format.ts'
-import { recordedEndOf } from '../snapshot/snapshot-tail.ts'
+import { snapshotEndZxidOf } from '../snapshot/snapshot-tail.ts'
 import { type HistoryStore, type HistorySwitch, switchHistory } from './history-switch.ts'
 
 /** The size of the copy buffer. */
@@ -80,7 +80,7 @@ function overrunningSnapshots(
   const overrunning: StoredFile[] = []
   let base: StoredFile | null = null
   for (const file of snapshots.toReversed()) {
-    const end = runNow(recordedEndOf(disk, file))
+    const end = runNow(snapshotEndZxidOf(disk, file))
     if (end === null) {
       // A server writes one snapshot at a time, so this one had ended when a later one began.
       const isBounded = appliedZxid <= zxid || (base !== null && file.zxid < base.zxid)

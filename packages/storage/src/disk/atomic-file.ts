@@ -16,7 +16,7 @@ export function writeFileAtomically(disk: Disk, path: string, bytes: Uint8Array,
 export function* replaceFile(disk: Disk, path: string, bytes: Uint8Array, access: FileAccess = { like: path }): DiskJob {
   const temporaryPath = path + ATOMIC_SUFFIX
   try {
-    yield* fillAndClose(yield* io(disk, 'open', temporaryPath, 'create', access), bytes)
+    yield* writeAndClose(yield* io(disk, 'open', temporaryPath, 'create', access), bytes)
     yield* io(disk, 'rename', temporaryPath, path)
   } catch (error) {
     // The next attempt overwrites a leftover file.
@@ -49,7 +49,7 @@ export function* replaceSector(disk: Disk, path: string, bytes: Uint8Array): Dis
   }
 }
 
-export function* fillAndClose(file: DiskFile, bytes: Uint8Array): DiskJob {
+export function* writeAndClose(file: DiskFile, bytes: Uint8Array): DiskJob {
   try {
     yield* fill(file, bytes)
   } finally {

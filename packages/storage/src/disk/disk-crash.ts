@@ -15,7 +15,7 @@ export interface CrashOptions {
 const SECTOR_SIZE = 512
 
 /** Discards the unsynced writes of the files, except those that the options select. */
-export function keepWrites(files: ReadonlyMap<string, Inode>, options: CrashOptions): void {
+export function discardUnsyncedWrites(files: ReadonlyMap<string, Inode>, options: CrashOptions): void {
   const writes: LostWrite[] = []
   for (const [path, inode] of files)
     for (const { sequence, change } of inode.pending) writes.push({ inode, path, sequence, change })

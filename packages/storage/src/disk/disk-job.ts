@@ -3,7 +3,7 @@
 // could not order them.
 
 import { asError } from '@tskeeper/protocol/basics'
-import type { Background, Disk, DiskFile, Done } from './disk.ts'
+import type { BackgroundIo, Disk, DiskFile, Done } from './disk.ts'
 
 /** One call in its two forms. */
 export interface DiskCall<T = unknown> {
@@ -16,7 +16,7 @@ export type DiskJob<T = void> = Generator<DiskCall, T, unknown>
 type ArgumentsOf<Method> = Method extends (...args: infer Arguments) => unknown ? Arguments : never
 type ResultOf<Method> = Method extends (...args: never[]) => infer Result ? Result : undefined
 
-export function* perform<T>(call: DiskCall<T>): DiskJob<T> {
+export function* performDiskCall<T>(call: DiskCall<T>): DiskJob<T> {
   return (yield call) as T
 }
 
@@ -24,7 +24,7 @@ export function* perform<T>(call: DiskCall<T>): DiskJob<T> {
  * Calls a blocking method of a disk, a file or a pin from a job: `const names = yield* ask(disk, 'list', directory)`. A missing
  * optional method gives undefined. Anything can happen meanwhile, so check afterwards what the job assumes.
  */
-export function io<Target extends Background, Name extends keyof Target & string>(
+export function io<Target extends BackgroundIo, Name extends keyof Target & string>(
   target: Target,
   method: Name,
   ...args: ArgumentsOf<Target[Name]>
@@ -36,7 +36,7 @@ export function io<Target extends Background, Name extends keyof Target & string
     else if (target.later !== undefined && target[method] !== undefined) target.later(method, args, done)
     else done(null, now())
   }
-  return perform({ now, later }) as DiskJob<ResultOf<Target[Name]>>
+  return performDiskCall({ now, later }) as DiskJob<ResultOf<Target[Name]>>
 }
 
 /** The methods for which every disk has an asynchronous one. */
@@ -114,7 +114,7 @@ export function concurrently<Results extends readonly unknown[]>(
         if (--remaining === 0) done(null, results)
       })
   }
-  return perform<unknown>({ now: () => jobs.map((job) => runNow(orNull(job))), later }) as DiskJob<Results>
+  return performDiskCall<unknown>({ now: () => jobs.map((job) => runNow(orNull(job))), later }) as DiskJob<Results>
 }
 
 /** Runs a job whose failure does not matter, and gives null then. */

@@ -3,7 +3,7 @@
 
 import { Ring } from '@tskeeper/protocol/basics'
 import type { Done } from './disk.ts'
-import { type DiskCall, type DiskJob, perform, runLater, runNow } from './disk-job.ts'
+import { type DiskCall, type DiskJob, performDiskCall, runLater, runNow } from './disk-job.ts'
 
 export class DiskQueue {
   /** At most one call of each job. To bound the queue, start a periodic job only when its previous run has ended. */
@@ -32,7 +32,7 @@ export class DiskQueue {
 
   private begin(call: DiskCall, onResult: Done): void {
     this.isBusy = true
-    runLater(perform(call), (...outcome) => {
+    runLater(performDiskCall(call), (...outcome) => {
       this.isBusy = false
       onResult(...outcome)
       this.advance()
@@ -45,6 +45,6 @@ export class DiskQueue {
 }
 
 /** Makes a job count as one call, so that a queue neither interrupts nor cancels it once it has begun. */
-export function asOneCall<T>(job: DiskJob<T>): DiskJob<T> {
-  return perform({ now: () => runNow(job), later: (done) => runLater(job, done) })
+export function uninterruptible<T>(job: DiskJob<T>): DiskJob<T> {
+  return performDiskCall({ now: () => runNow(job), later: (done) => runLater(job, done) })
 }

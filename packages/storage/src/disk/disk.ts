@@ -2,7 +2,7 @@ import { messageOf } from '@tskeeper/protocol/basics'
 
 export type Done<T = unknown> = (error: Error | null, result?: T) => void
 
-export interface Background {
+export interface BackgroundIo {
   /**
    * Calls one of the blocking methods without blocking, and gives its result to `done`, perhaps at once. Where this is missing, the
    * method itself is called.
@@ -15,7 +15,7 @@ export interface Background {
  *
  * Methods without a callback block. Any of them can take seconds on a slow disk, so a server that serves calls them through `later`.
  */
-export interface Disk extends Background {
+export interface Disk extends BackgroundIo {
   /** Creates the directory and its parents if they are missing. With `like`, copies that directory's owner, group and mode. */
   makeDirectory(path: string, like?: string): void
   /** Names in the directory, in no particular order. */
@@ -78,14 +78,14 @@ export interface Disk extends Background {
   guard?(directory: string, mayChange: () => boolean, pinOf?: () => Pin | undefined): () => void
 }
 
-export interface Pin extends Background {
+export interface Pin extends BackgroundIo {
   /** Whether the path now leads to another file or directory. False if it leads to none, in doubt, and after `release`. */
   isReplaced(): boolean
   release(): void
 }
 
 /** An operation that is pending for this long counts as hung. */
-export const HUNG_MS = 5000
+export const HUNG_THRESHOLD_MS = 5000
 
 export interface PendingOperation {
   /** The operation as a noun: `sync`, `write` or `read`. */
@@ -120,7 +120,7 @@ export interface LockRefusal {
   readonly holder: string
 }
 
-export interface DiskFile extends Background {
+export interface DiskFile extends BackgroundIo {
   readonly path: string
   /** Renames the file, which stays open. */
   rename(path: string): void

@@ -58,11 +58,11 @@ export function parseFileZxid(name: string, prefix: string): number {
 }
 
 /** Lists all files named `<prefix>.*`, oldest first. A name without a valid zxid gets -1. */
-export function listNamed(disk: Disk, directory: string, prefix: string): StoredFile[] {
-  return runNow(namedFiles(disk, directory, prefix))
+export function listFilesWithPrefix(disk: Disk, directory: string, prefix: string): StoredFile[] {
+  return runNow(filesWithPrefix(disk, directory, prefix))
 }
 
-export function* namedFiles(disk: Disk, directory: string, prefix: string): DiskJob<StoredFile[]> {
+export function* filesWithPrefix(disk: Disk, directory: string, prefix: string): DiskJob<StoredFile[]> {
   const files: StoredFile[] = []
   for (const name of yield* fileNames(disk, directory)) {
     if (name.startsWith(`${prefix}.`)) files.push({ name, path: `${directory}/${name}`, zxid: parseFileZxid(name, prefix) })
@@ -76,7 +76,7 @@ export function listStoredFiles(disk: Disk, directory: string, prefix: string): 
 }
 
 export function* storedFiles(disk: Disk, directory: string, prefix: string): DiskJob<StoredFile[]> {
-  return (yield* namedFiles(disk, directory, prefix)).filter(({ zxid }) => zxid >= 0)
+  return (yield* filesWithPrefix(disk, directory, prefix)).filter(({ zxid }) => zxid >= 0)
 }
 
 /** Lists only regular files, so that a directory named like a snapshot is ignored. */

@@ -1,4 +1,4 @@
-import { type Disk, DiskError, HUNG_MS } from './disk.ts'
+import { type Disk, DiskError, HUNG_THRESHOLD_MS } from './disk.ts'
 
 /** The free bytes on the directory's file system; null if the query fails or the disk hangs. */
 export function freeBytesOf(disk: Pick<Disk, 'freeBytes' | 'pending'>, directory: string): number | null {
@@ -14,7 +14,10 @@ export function freeBytesOf(disk: Pick<Disk, 'freeBytes' | 'pending'>, directory
 }
 
 export function isHung(disk: Pick<Disk, 'pending'>, directory: string): boolean {
-  return disk.pending?.some(({ path, durationMs }) => durationMs >= HUNG_MS && `${path}/`.startsWith(`${directory}/`)) === true
+  return (
+    disk.pending?.some(({ path, durationMs }) => durationMs >= HUNG_THRESHOLD_MS && `${path}/`.startsWith(`${directory}/`)) ===
+    true
+  )
 }
 
 /** The space that the removal of the file would free. */

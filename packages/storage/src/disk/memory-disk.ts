@@ -4,13 +4,13 @@
 
 import { DirectoryGuards } from './directory-guards.ts'
 import { type Disk, DiskError, type DiskFile, type Done, type LockAttempt, type Pin } from './disk.ts'
-import { type CrashOptions, keepWrites } from './disk-crash.ts'
+import { type CrashOptions, discardUnsyncedWrites } from './disk-crash.ts'
 import { DiskFaults, type Fault, simulatedError } from './disk-faults.ts'
 import { invoke } from './disk-job.ts'
 import { directoryOf } from './file-names.ts'
 import { FullDisk } from './full-disk.ts'
 import { MemoryFile } from './memory-file.ts'
-import { type DiskChange, Inode, writeOf } from './memory-inode.ts'
+import { type DiskChange, Inode, newWriteChange } from './memory-inode.ts'
 
 interface NameChange {
   readonly directory: string
@@ -75,7 +75,7 @@ export class MemoryDisk implements Disk {
       return
     }
     this.change(inode, { kind: 'truncate', length: bytes.length })
-    this.change(inode, writeOf(0, bytes))
+    this.change(inode, newWriteChange(0, bytes))
     inode.makeDurable(this.sequence)
   }
 
@@ -105,7 +105,7 @@ export class MemoryDisk implements Disk {
     this.syncsInFlight.length = 0
     this.faults.clear()
     this.keepNames(options.survivingNameChanges ?? 0)
-    keepWrites(this.names, options)
+    discardUnsyncedWrites(this.names, options)
   }
 
   /** Copies the whole state, so that a test can try several crashes from the same point. */

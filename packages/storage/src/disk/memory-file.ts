@@ -2,7 +2,7 @@ import type { DiskFile, Done } from './disk.ts'
 import { type DiskFaults, simulatedError } from './disk-faults.ts'
 import { invoke } from './disk-job.ts'
 import type { FullDisk } from './full-disk.ts'
-import { type DiskChange, type Inode, writeOf } from './memory-inode.ts'
+import { type DiskChange, type Inode, newWriteChange } from './memory-inode.ts'
 
 /** The parts of a `MemoryDisk` that its open files use. */
 interface DiskOfFile {
@@ -58,7 +58,7 @@ export class MemoryFile implements DiskFile {
     this.disk.writeCount++
     const fault = this.disk.faults.take('write', this.path)
     const space = fault === null ? this.space(length, position) : Math.min(fault.partialBytes ?? 0, length)
-    if (space > 0) this.disk.change(this.inode, writeOf(position, bytes.slice(offset, offset + space)))
+    if (space > 0) this.disk.change(this.inode, newWriteChange(position, bytes.slice(offset, offset + space)))
     if (space === length) return
     const error = simulatedError('write', this.path, fault?.code ?? 'ENOSPC')
     if (!this.disk.full.makeRoomFor(this.path, error)) throw error

@@ -105,6 +105,6 @@ export class Inode {
 }
 
 /** Creates a write change. `bytes` must not be modified afterwards. */
-export function writeOf(position: number, bytes: Uint8Array): DiskChange {
+export function newWriteChange(position: number, bytes: Uint8Array): DiskChange {
   return { kind: 'write', position, bytes, contentEnd: contentEndOf(bytes) }
 }

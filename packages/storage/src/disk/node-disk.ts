@@ -16,23 +16,23 @@ import {
 import { type DiskJob, invoke, orNull, runNow } from './disk-job.ts'
 import { unfinishedName } from './file-names.ts'
 import { FullDisk } from './full-disk.ts'
-import { attempt, runNamed, system, unlessMissing } from './node-calls.ts'
 import { isWritable, NodeDiskFile } from './node-file.ts'
-import { copyDirectoryAccess, creatingFile } from './node-file-access.ts'
+import { copyDirectoryAccess, createFileJob } from './node-file-access.ts'
 import { pinPath } from './node-file-identity.ts'
 import { lockFiles } from './node-file-lock.ts'
-import { stalls } from './stalls.ts'
+import { attempt, fsCall, runJobByName, unlessMissing } from './node-fs-calls.ts'
+import { diskStallDetector } from './stall-detector.ts'
 
 const OPEN_FLAGS = { read: 'r', create: 'w+', update: 'r+' } as const
 
 /** The real file system, through `node:fs`. */
 export class NodeDisk implements Disk {
-  readonly pending: readonly PendingOperation[] = stalls.pending
+  readonly pending: readonly PendingOperation[] = diskStallDetector.pending
   private readonly jobs = new Jobs()
 
   later(method: string, args: readonly unknown[], done: Done): void {
     // A program that has replaced the method must still see its calls.
-    if (Reflect.get(this, method) === OWN_METHODS[method]?.value) runNamed(this.jobs, method, args, done)
+    if (Reflect.get(this, method) === OWN_METHODS[method]?.value) runJobByName(this.jobs, method, args, done)
     else done(null, invoke(this, method, args))
   }
 
@@ -113,21 +113,21 @@ export class NodeDisk implements Disk {
   }
 
   touchLater(path: string, done: () => void): void {
-    const pending = stalls.begin('write', path)
+    const pending = diskStallDetector.begin('write', path)
     const now = new Date()
     utimes(path, now, now, () => {
-      stalls.end(pending)
+      diskStallDetector.end(pending)
       done()
     })
   }
 
   readFileOrTimeOut(path: string): Uint8Array {
-    return run('read', path, () => stalls.readOrTimeOut(path))
+    return run('read', path, () => diskStallDetector.readOrTimeOut(path))
   }
 
   syncDirectoryLater(path: string, done: (error: Error | null) => void): void {
     if (process.platform === 'win32') setImmediate(done, null)
-    else runNamed(this.jobs, 'syncDirectory', [path], done)
+    else runJobByName(this.jobs, 'syncDirectory', [path], done)
   }
 
   whenFull(directory: string, freeSpace: () => boolean): void {
@@ -156,12 +156,12 @@ class Jobs {
   }
 
   *list(path: string): DiskJob<string[]> {
-    return yield* attempt('list', path, () => system<string[]>('readdir', path))
+    return yield* attempt('list', path, () => fsCall<string[]>('readdir', path))
   }
 
   *listFiles(path: string): DiskJob<string[]> {
     const names: string[] = []
-    for (const entry of yield* attempt('list', path, () => system<Dirent[]>('readdir', path, path, { withFileTypes: true }))) {
+    for (const entry of yield* attempt('list', path, () => fsCall<Dirent[]>('readdir', path, path, { withFileTypes: true }))) {
       // A link may be broken or circular.
       const target = entry.isFile() || entry.isDirectory() ? entry : yield* orNull(statsOf(`${path}/${entry.name}`))
       if (target?.isFile()) names.push(entry.name)
@@ -170,7 +170,7 @@ class Jobs {
   }
 
   *exists(path: string): DiskJob<boolean> {
-    return (yield* orNull(system('access', path))) !== null
+    return (yield* orNull(fsCall('access', path))) !== null
   }
 
   *isWritable(path: string): DiskJob<boolean> {
@@ -192,7 +192,7 @@ class Jobs {
   }
 
   *linkCount(path: string): DiskJob<number> {
-    const stats = yield* attempt('look at', path, () => system<Stats>('lstat', path))
+    const stats = yield* attempt('look at', path, () => fsCall<Stats>('lstat', path))
     return stats.isFile() ? stats.nlink : 0
   }
 
@@ -213,23 +213,23 @@ class Jobs {
   }
 
   *readFile(path: string): DiskJob<Uint8Array> {
-    return yield* attempt('read', path, () => system<Uint8Array>('readFile', path))
+    return yield* attempt('read', path, () => fsCall<Uint8Array>('readFile', path))
   }
 
   *writeFile(path: string, bytes: Uint8Array): DiskJob {
     yield* this.guards.checking(path)
-    yield* attempt('write', path, () => system('writeFile', path, path, bytes), this.full)
+    yield* attempt('write', path, () => fsCall('writeFile', path, path, bytes), this.full)
   }
 
   *remove(path: string): DiskJob {
     yield* this.guards.checking(path)
-    const stats = yield* attempt('remove', path, () => system<Stats>('lstat', path))
-    yield* attempt('remove', path, () => system(stats.isDirectory() ? 'rmdir' : 'unlink', path))
+    const stats = yield* attempt('remove', path, () => fsCall<Stats>('lstat', path))
+    yield* attempt('remove', path, () => fsCall(stats.isDirectory() ? 'rmdir' : 'unlink', path))
   }
 
   *rename(from: string, to: string): DiskJob {
     yield* this.guards.checking(from, to)
-    yield* attempt('rename', from, () => system('rename', from, from, to), this.full)
+    yield* attempt('rename', from, () => fsCall('rename', from, from, to), this.full)
   }
 
   *syncDirectory(path: string): DiskJob {
@@ -240,7 +240,7 @@ class Jobs {
   *open(path: string, mode: 'read' | 'create' | 'update', access?: FileAccess): DiskJob<DiskFile> {
     if (mode !== 'read') yield* this.guards.checking(path)
     const open = (): DiskJob<number> =>
-      mode === 'create' && access !== undefined ? creatingFile(path, access) : system('open', path, path, OPEN_FLAGS[mode])
+      mode === 'create' && access !== undefined ? createFileJob(path, access) : fsCall('open', path, path, OPEN_FLAGS[mode])
     return new NodeDiskFile(path, yield* attempt('open', path, open, this.full), mode === 'read', this.full, this.guards)
   }
 
@@ -250,13 +250,13 @@ class Jobs {
 }
 
 function* syncEntries(path: string): DiskJob {
-  const descriptor = yield* system<number>('open', path, path, 'r')
+  const descriptor = yield* fsCall<number>('open', path, path, 'r')
   try {
-    yield* system('fsync', path, descriptor)
+    yield* fsCall('fsync', path, descriptor)
   } catch (error) {
     if (!isWithoutDirectorySync(error)) throw error
   } finally {
-    yield* system('close', path, descriptor)
+    yield* fsCall('close', path, descriptor)
   }
 }
 
@@ -269,41 +269,41 @@ function isWithoutDirectorySync(error: unknown): boolean {
 }
 
 function statsOf(path: string): DiskJob<Stats> {
-  return attempt('look at', path, () => system('stat', path))
+  return attempt('look at', path, () => fsCall('stat', path))
 }
 
 /** Blocks are counted in `frsize`, which older versions of Node do not report. On virtiofs, `bsize` is 256 times as large. */
 function* spaceOf(path: string): DiskJob<StatsFs & { readonly blockBytes: number }> {
-  const space = yield* attempt('look at the room of', path, () => system<StatsFs & { readonly frsize?: number }>('statfs', path))
+  const space = yield* attempt('look at the room of', path, () => fsCall<StatsFs & { readonly frsize?: number }>('statfs', path))
   return Object.assign(space, { blockBytes: space.frsize || space.bsize })
 }
 
 function* createProbeIn(directory: string): DiskJob {
   const path = `${directory}/${unfinishedName('probe')}`
-  yield* system('writeFile', path, path, '')
-  yield* system('unlink', path)
+  yield* fsCall('writeFile', path, path, '')
+  yield* fsCall('unlink', path)
 }
 
 function run<T>(operation: string, path: string, work: () => T): T {
   try {
-    stalls.enter(path)
+    diskStallDetector.enter(path)
     return work()
   } catch (error) {
     throw new DiskError(operation, path, error)
   } finally {
-    stalls.leave()
+    diskStallDetector.leave()
   }
 }
 
 /** Creates one directory at a time. Node's recursive mkdir never returns if an existing parent answers ENOENT, as in /proc. */
 function* makeWithParents(path: string): DiskJob {
-  if ((yield* unlessMissing(system<Stats>('stat', path)))?.isDirectory()) return
+  if ((yield* unlessMissing(fsCall<Stats>('stat', path)))?.isDirectory()) return
   const parent = dirname(path)
   if (parent !== path) yield* makeWithParents(parent)
   try {
-    yield* system('mkdir', path)
+    yield* fsCall('mkdir', path)
   } catch (error) {
     // Another process may have created the directory in the meantime.
-    if (!(yield* unlessMissing(system<Stats>('stat', path)))?.isDirectory()) throw error
+    if (!(yield* unlessMissing(fsCall<Stats>('stat', path)))?.isDirectory()) throw error
   }
 }

@@ -3,7 +3,7 @@
 import { constants, type Stats } from 'node:fs'
 import type { FileAccess } from './disk.ts'
 import { type DiskJob, orNull, runNow } from './disk-job.ts'
-import { system, unlessMissing } from './node-calls.ts'
+import { fsCall, unlessMissing } from './node-fs-calls.ts'
 
 const OWNER = 0o700
 const GROUP = 0o070
@@ -12,14 +12,14 @@ const DIRECTORY_BITS = 0o2777
 
 /** Creates an empty file, replacing any existing one, and returns a descriptor for reading and writing. */
 export function createFile(path: string, access: FileAccess): number {
-  return runNow(creatingFile(path, access))
+  return runNow(createFileJob(path, access))
 }
 
-export function* creatingFile(path: string, { like, isSecret = false }: FileAccess): DiskJob<number> {
-  const source = like === undefined ? null : yield* unlessMissing(system<Stats>('stat', like))
+export function* createFileJob(path: string, { like, isSecret = false }: FileAccess): DiskJob<number> {
+  const source = like === undefined ? null : yield* unlessMissing(fsCall<Stats>('stat', like))
   // Never reuse an existing file: it has its own mode, may be a link, and may be open in another process.
-  yield* system('rm', path, path, { force: true })
-  const descriptor = yield* system<number>(
+  yield* fsCall('rm', path, path, { force: true })
+  const descriptor = yield* fsCall<number>(
     'open',
     path,
     path,
@@ -34,20 +34,20 @@ export function* creatingFile(path: string, { like, isSecret = false }: FileAcce
 export function* copyDirectoryAccess(path: string, like: string): DiskJob {
   // Windows cannot open a directory, and has no modes.
   if (process.platform === 'win32') return
-  const source = yield* system<Stats>('stat', like)
-  const descriptor = yield* system<number>('open', path, path, constants.O_RDONLY | constants.O_NOFOLLOW)
+  const source = yield* fsCall<Stats>('stat', like)
+  const descriptor = yield* fsCall<number>('open', path, path, constants.O_RDONLY | constants.O_NOFOLLOW)
   try {
     yield* copyAccess(path, descriptor, source, DIRECTORY_BITS)
   } finally {
-    yield* system('close', path, descriptor)
+    yield* fsCall('close', path, descriptor)
   }
 }
 
 /** Failures are expected: only root may change a file's owner, and some file systems have neither owners nor modes. */
 function* copyAccess(path: string, descriptor: number, source: Stats, bits: number): DiskJob {
-  const made = yield* system<Stats>('fstat', path, descriptor)
-  const hasGroup = made.gid === source.gid || (yield* orNull(system('fchown', path, descriptor, -1, source.gid))) !== null
+  const made = yield* fsCall<Stats>('fstat', path, descriptor)
+  const hasGroup = made.gid === source.gid || (yield* orNull(fsCall('fchown', path, descriptor, -1, source.gid))) !== null
   // If the group could not be copied, drop the group's permissions instead of granting them to another group.
-  yield* orNull(system('fchmod', path, descriptor, source.mode & bits & (hasGroup ? bits : ~GROUP)))
-  if (made.uid !== source.uid) yield* orNull(system('fchown', path, descriptor, source.uid, -1))
+  yield* orNull(fsCall('fchmod', path, descriptor, source.mode & bits & (hasGroup ? bits : ~GROUP)))
+  if (made.uid !== source.uid) yield* orNull(fsCall('fchown', path, descriptor, source.uid, -1))
 }

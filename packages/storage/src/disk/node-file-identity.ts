@@ -8,11 +8,11 @@
 import type { BigIntStats } from 'node:fs'
 import type { Pin } from './disk.ts'
 import { type DiskJob, orNull, runNow } from './disk-job.ts'
-import { runNamed, system } from './node-calls.ts'
+import { fsCall, runJobByName } from './node-fs-calls.ts'
 
 export function* pinPath(path: string): DiskJob<Pin> {
   // Windows cannot replace an open file, which a server must be able to do with its snapshots.
-  let descriptor = process.platform === 'win32' ? null : yield* orNull(system<number>('open', path, path, 'r'))
+  let descriptor = process.platform === 'win32' ? null : yield* orNull(fsCall<number>('open', path, path, 'r'))
   /** The open descriptor keeps these numbers from being reused, so the usual check takes one call. */
   let held: BigIntStats | undefined
   function* differs(): DiskJob<boolean> {
@@ -31,21 +31,21 @@ export function* pinPath(path: string): DiskJob<Pin> {
     *release(): DiskJob {
       const open = descriptor
       descriptor = null
-      if (open !== null) yield* orNull(system('close', path, open))
+      if (open !== null) yield* orNull(fsCall('close', path, open))
     },
   }
   return {
     isReplaced: () => runNow(jobs.isReplaced()),
     release: () => runNow(jobs.release()),
-    later: (method, args, done) => runNamed(jobs, method, args, done),
+    later: (method, args, done) => runJobByName(jobs, method, args, done),
   }
 }
 
 /** Opens the file of `descriptor` once more, for writing. Returns null if the path no longer leads to it, or if that fails. */
 export function* openSameFile(descriptor: number, path: string, flags: string | number = 'r+'): DiskJob<number | null> {
-  const opened = yield* orNull(system<number>('open', path, path, flags))
+  const opened = yield* orNull(fsCall<number>('open', path, path, flags))
   if (opened === null || (yield* orNull(leadsTo(path, opened, descriptor)))) return opened
-  yield* orNull(system('close', path, opened))
+  yield* orNull(fsCall('close', path, opened))
   return null
 }
 
@@ -54,7 +54,7 @@ function* leadsTo(path: string, way: string | number, descriptor: number): DiskJ
 }
 
 function statsOf(path: string, way: string | number = path): DiskJob<BigIntStats> {
-  return system(typeof way === 'string' ? 'stat' : 'fstat', path, way, { bigint: true })
+  return fsCall(typeof way === 'string' ? 'stat' : 'fstat', path, way, { bigint: true })
 }
 
 function isSameInode(one: BigIntStats, other: BigIntStats): boolean {

@@ -3,9 +3,9 @@ import type { DirectoryGuards } from './directory-guards.ts'
 import { DiskError, type DiskFile, type Done, type PendingOperation } from './disk.ts'
 import { type DiskJob, orNull, runLater, runNow } from './disk-job.ts'
 import type { FullDisk } from './full-disk.ts'
-import { attempt, runNamed, system } from './node-calls.ts'
 import { openSameFile } from './node-file-identity.ts'
-import { stalls } from './stalls.ts'
+import { attempt, fsCall, runJobByName } from './node-fs-calls.ts'
+import { diskStallDetector } from './stall-detector.ts'
 
 /** An open file of the real disk. */
 export class NodeDiskFile implements DiskFile {
@@ -42,7 +42,7 @@ export class NodeDiskFile implements DiskFile {
   }
 
   later(method: string, args: readonly unknown[], done: Done): void {
-    runNamed(this.jobs, method, args, done)
+    runJobByName(this.jobs, method, args, done)
   }
 
   private readonly jobs = {
@@ -54,10 +54,10 @@ export class NodeDiskFile implements DiskFile {
   }
 
   /** The descriptor stays open for the call. */
-  private *call<T>(operation: string, name: Parameters<typeof system>[0], ...args: readonly unknown[]): DiskJob<T> {
+  private *call<T>(operation: string, name: Parameters<typeof fsCall>[0], ...args: readonly unknown[]): DiskJob<T> {
     this.inFlight++
     try {
-      return yield* attempt(operation, this.path, () => system<T>(name, this.path, this.descriptor, ...args))
+      return yield* attempt(operation, this.path, () => fsCall<T>(name, this.path, this.descriptor, ...args))
     } finally {
       this.landed()
     }
@@ -69,7 +69,7 @@ export class NodeDiskFile implements DiskFile {
 
   private *renaming(path: string): DiskJob {
     yield* this.guards.checking(this.path, path)
-    yield* attempt('rename', this.path, () => system('rename', this.path, this.path, path))
+    yield* attempt('rename', this.path, () => fsCall('rename', this.path, this.path, path))
     this.path = path
   }
 
@@ -96,8 +96,8 @@ export class NodeDiskFile implements DiskFile {
 
   write(bytes: Uint8Array, offset: number, length: number, position: number): void {
     try {
-      stalls.countWrite()
-      stalls.enter(this.path)
+      diskStallDetector.countWrite()
+      diskStallDetector.enter(this.path)
       let done = 0
       // A write may be short, usually because the disk is filling up. The next call then reports the error.
       while (done < length) done += writeSync(this.descriptor, bytes, offset + done, length - done, position + done)
@@ -106,7 +106,7 @@ export class NodeDiskFile implements DiskFile {
       // Retry the whole write; repeating the part that succeeded is harmless.
       this.write(bytes, offset, length, position)
     } finally {
-      stalls.leave()
+      diskStallDetector.leave()
     }
   }
 
@@ -210,16 +210,16 @@ export class NodeDiskFile implements DiskFile {
     this.openDescriptor = -1
     if (this.durableDescriptor !== null) this.idleDescriptors.push(this.durableDescriptor)
     this.durableDescriptor = null
-    for (const each of this.idleDescriptors.splice(0)) yield* attempt('close', this.path, () => system('close', this.path, each))
+    for (const each of this.idleDescriptors.splice(0)) yield* attempt('close', this.path, () => fsCall('close', this.path, each))
   }
 
   private beginOperation(operation: string): PendingOperation {
     this.inFlight++
-    return stalls.begin(operation, this.path)
+    return diskStallDetector.begin(operation, this.path)
   }
 
   private endOperation(pending: PendingOperation): void {
-    stalls.end(pending)
+    diskStallDetector.end(pending)
     this.landed()
   }
 
@@ -232,16 +232,16 @@ export class NodeDiskFile implements DiskFile {
 /** Windows syncs only files that are open for writing. A write-protected file is skipped. */
 function* syncOnWindows(path: string): DiskJob {
   if (!(yield* isWritable(path))) return
-  const descriptor = yield* system<number>('open', path, path, 'r+')
+  const descriptor = yield* fsCall<number>('open', path, path, 'r+')
   try {
-    yield* system('fdatasync', path, descriptor)
+    yield* fsCall('fdatasync', path, descriptor)
   } finally {
-    yield* system('close', path, descriptor)
+    yield* fsCall('close', path, descriptor)
   }
 }
 
 export function* isWritable(path: string): DiskJob<boolean> {
-  return (yield* orNull(system('access', path, path, constants.W_OK))) !== null
+  return (yield* orNull(fsCall('access', path, path, constants.W_OK))) !== null
 }
 
 function closedError(): Error {

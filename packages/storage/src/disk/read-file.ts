@@ -3,7 +3,7 @@
 import { utf8Read } from '@tskeeper/protocol/server'
 import type { Disk, DiskFile } from './disk.ts'
 import { type DiskJob, io } from './disk-job.ts'
-import { asOneCall } from './disk-queue.ts'
+import { uninterruptible } from './disk-queue.ts'
 
 /** Opens the file for `read`, and closes it. It all counts as one call, so a cancelled job leaves no file open. */
 export function withFile<T>(disk: Disk, path: string, read: (file: DiskFile) => DiskJob<T>): DiskJob<T> {
@@ -15,7 +15,7 @@ export function withFile<T>(disk: Disk, path: string, read: (file: DiskFile) => 
       yield* io(file, 'close')
     }
   }
-  return asOneCall(job())
+  return uninterruptible(job())
 }
 
 /** Gives fewer bytes at the end of the file. */

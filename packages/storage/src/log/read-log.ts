@@ -2,7 +2,7 @@
 
 import type { Disk } from '../disk/disk.ts'
 import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
-import { asOneCall } from '../disk/disk-queue.ts'
+import { uninterruptible } from '../disk/disk-queue.ts'
 import { CorruptLogError } from './corrupt-log-error.ts'
 import { ANY_ENTRY_LENGTH, type LogBuffer, LogCursor } from './log-cursor.ts'
 
@@ -31,7 +31,7 @@ export function readLog<T>(source: LogSource, read: (cursor: LogCursor) => DiskJ
       if (cursor !== null) yield* io(cursor.file, 'close')
     }
   }
-  return asOneCall(job())
+  return uninterruptible(job())
 }
 
 /** `readLog` for callers that may block. */

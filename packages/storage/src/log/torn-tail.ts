@@ -34,7 +34,7 @@ export interface LogEnding {
 }
 
 /** The result of inspecting the bytes after the last entry. */
-export interface Tail {
+export interface TailInspection {
   /** The distance from the end of the entries to the last nonzero byte; 0 if only zeros follow. */
   readonly droppedBytes: number
   /** Null if a crash explains the bytes; otherwise why the log must be damaged. */
@@ -42,7 +42,7 @@ export interface Tail {
 }
 
 /** Inspects the bytes from `ending.offset` on. `lastZxid` is the zxid of the last complete entry. */
-export function inspectTail(file: DiskFile, ending: LogEnding, lastZxid: number, entryLengthMax: number): Tail {
+export function inspectTail(file: DiskFile, ending: LogEnding, lastZxid: number, entryLengthMax: number): TailInspection {
   const dataEnd = findDataEnd(file, ending.offset)
   if (dataEnd <= ending.offset) return { droppedBytes: 0, corruption: null }
   const bytes = new Uint8Array(dataEnd - ending.offset)

@@ -20,13 +20,13 @@ export function beginsWithPath(type: number): boolean {
 }
 
 /** The path that the transaction changes. Null for multis, session transactions and errors. */
-export function pathOf({ bytes, view }: ByteWriter, start: number): string | null {
+export function txnPathOf({ bytes, view }: ByteWriter, start: number): string | null {
   if (!beginsWithPath(txnType(view, start))) return null
   const pathStart = start + TXN_HEADER_SIZE + 4
   return utf8Read(bytes, pathStart, pathStart + view.getInt32(start + TXN_HEADER_SIZE))
 }
 
 /** The error code of a failed request. Returns OK for a failed multi, whose errors are in its operations. */
-export function codeOf({ view }: ByteWriter, start: number): number {
+export function txnErrorCodeOf({ view }: ByteWriter, start: number): number {
   return txnType(view, start) === Op.error ? view.getInt32(start + TXN_HEADER_SIZE) : ErrorCode.OK
 }

@@ -46,7 +46,7 @@ export interface ReadLogsResult {
 
 /** Calls `onEntry` for each entry after `afterZxid`. Throws `CorruptLogError` if a transaction is damaged or missing. */
 export function readTxnLogs(options: ReadLogsOptions, onEntry: OnLogEntry): ReadLogsResult {
-  return new LogReading(options, onEntry).run()
+  return new TxnLogScan(options, onEntry).run()
 }
 
 /** The files that hold the entries after `zxid`, ascending: the last one that begins at or before it, and all later ones. */
@@ -89,7 +89,7 @@ interface UnjudgedEnd {
   readonly ending: LogEnding
 }
 
-export class LogReading {
+export class TxnLogScan {
   private readonly options: ReadLogsOptions
   private readonly onEntry: OnLogEntry
   private readonly buffer = new LogBuffer()

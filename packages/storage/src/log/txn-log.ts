@@ -31,7 +31,7 @@ export interface TxnLogListener {
   /** The next append begins a file. `timeMs` is that of its first entry. */
   begun(firstZxid: number, timeMs: number): void
   /** A new file needs this path, which is taken, or the file could not be created. One more attempt follows. */
-  makeWay(path: string): void
+  vacatePath(path: string): void
   appended(lastZxid: number): void
   /** Takes the place of `synced` with `forceSync=no`. */
   written(zxid: number): void
@@ -323,7 +323,7 @@ export class TxnLog {
     let file = (yield* io(disk, 'exists', path)) ? null : yield* orNull(open())
     if (file === null && this.failure === null) {
       // Only a crash or an operator leads here, so these calls may block.
-      watcher?.makeWay(path)
+      watcher?.vacatePath(path)
       if (disk.exists(path)) checkReplaceable(disk, path)
     }
     file ??= yield* open()

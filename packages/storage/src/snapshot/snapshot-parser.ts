@@ -253,7 +253,7 @@ export class SnapshotParser {
 
   private targetFailed(error: unknown): void {
     this.targetFailure ??= { error }
-    this.target = IGNORING_TARGET
+    this.target = DISCARDING_TARGET
   }
 
   /**
@@ -371,7 +371,7 @@ export class SnapshotParser {
 }
 
 /** A target that discards everything. */
-export const IGNORING_TARGET: SnapshotTarget = {
+export const DISCARDING_TARGET: SnapshotTarget = {
   restoreSession() {},
   restoreAclList() {},
   restoreNode(reader) {

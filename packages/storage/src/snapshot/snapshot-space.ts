@@ -12,7 +12,7 @@ export const RESERVED_INODES = 16
 const NODE_BYTES = 76
 
 /** The free bytes that snapshots leave on a file system of this size. */
-export function logReserveOf(totalBytes = 0): number {
+export function logReserveBytesOf(totalBytes = 0): number {
   return Math.min(Math.ceil(RESERVE_SHARE * totalBytes), RESERVE_BYTES_MAX)
 }
 
@@ -34,7 +34,7 @@ export function* requireFreeSpace(disk: Disk, directory: string, bytes: number):
   const totalBytes = yield* io(disk, 'totalBytes', directory)
   // Some network file systems report no size at all.
   if (totalBytes === 0) return Number.POSITIVE_INFINITY
-  const neededBytes = bytes + logReserveOf(totalBytes)
+  const neededBytes = bytes + logReserveBytesOf(totalBytes)
   const freeBytes = yield* io(disk, 'freeBytes', directory)
   if (freeBytes >= neededBytes) return freeBytes - neededBytes
   throw noSpaceError(

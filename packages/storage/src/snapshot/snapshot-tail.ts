@@ -15,7 +15,7 @@ const DIGEST_SIZE = 20
 const TAIL_SIZE = 3 * SEAL_SIZE + DIGEST_SIZE + LAST_ZXID_SIZE
 
 /** The zxid in the digest section. Null if there is no such section, its zxid is 0, or the file is compressed. */
-export function lastTransactionOf(disk: Disk, file: StoredFile): number | null {
+export function snapshotDigestZxidOf(disk: Disk, file: StoredFile): number | null {
   return runNow(lastTransactionJob(disk, file))
 }
 
@@ -29,7 +29,7 @@ export function* lastTransactionJob(disk: Disk, file: StoredFile): DiskJob<numbe
  * The zxid after which the snapshot holds no change. Null if the file is compressed, or has neither of the two sections that record
  * it. 0 means that the server had applied nothing since it loaded its tree, so the zxid in the name is the end.
  */
-export function* recordedEndOf(disk: Disk, file: StoredFile): DiskJob<number | null> {
+export function* snapshotEndZxidOf(disk: Disk, file: StoredFile): DiskJob<number | null> {
   const tail = yield* readTail(disk, file)
   return tail === null ? null : (digestZxidIn(tail) ?? lastZxidIn(tail))
 }

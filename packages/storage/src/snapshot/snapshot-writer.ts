@@ -16,7 +16,7 @@ import {
 } from '@tskeeper/protocol/server'
 import { type Disk, type DiskFile, type Done, errorCodeOf } from '../disk/disk.ts'
 import { type DiskJob, io, orNull, runLater, runNow } from '../disk/disk-job.ts'
-import { asOneCall, DiskQueue } from '../disk/disk-queue.ts'
+import { DiskQueue, uninterruptible } from '../disk/disk-queue.ts'
 import { unfinishedName } from '../disk/file-names.ts'
 import { createSnapshotEncoder, type SnapshotEncoder } from './snapshot-encoder.ts'
 import { type SnapshotFormat, snapshotName } from './snapshot-format.ts'
@@ -270,7 +270,7 @@ export class SnapshotWriter {
   }
 
   private run(job: DiskJob, next: () => void): void {
-    this.queue.run(asOneCall(job), this.ifActive(next), () => !this.isActive)
+    this.queue.run(uninterruptible(job), this.ifActive(next), () => !this.isActive)
   }
 
   private ifActive(next: () => void): Done {
@@ -332,7 +332,7 @@ export class SnapshotWriter {
     if (this.file === null && this.options.publish !== undefined) {
       runNow(this.discard())
       this.end(asError(error))
-    } else this.queue.run(asOneCall(this.discard()), () => this.end(asError(error)))
+    } else this.queue.run(uninterruptible(this.discard()), () => this.end(asError(error)))
   }
 
   private end(error: Error | null): void {

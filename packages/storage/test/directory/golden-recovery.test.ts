@@ -6,7 +6,7 @@ import { silentLogger } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
-import { type Recovery, recover } from '../../src/directory/recovery.ts'
+import { type RecoveryResult, recover } from '../../src/directory/recovery.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
 import { DIRECTORY, emptyDisk, flipBit, putFile } from '../log/sample-log.ts'
@@ -23,7 +23,7 @@ function directoryOf(server: string, isTaken: (name: string) => boolean = () => 
   return disk
 }
 
-function load(disk: MemoryDisk): Promise<Recovery<Database>> {
+function load(disk: MemoryDisk): Promise<RecoveryResult<Database>> {
   const make = (): Database =>
     new Database({ hashSeed: 1, isDigestEnabled: true, areExtendedTypesEnabled: true, hasOldTtlNodes: false })
   return recover<Database>({

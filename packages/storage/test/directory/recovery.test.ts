@@ -4,8 +4,8 @@ import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { locateDirectories, openDirectories } from '../../src/directory/data-directories.ts'
 import {
-  type Recovery,
   type RecoveryOptions,
+  type RecoveryResult,
   type RecoveryTarget,
   recover,
   salvage,
@@ -41,7 +41,7 @@ function start(
   disk: MemoryDisk,
   options: Partial<RecoveryOptions<Collected>> = {},
   load = recover,
-): Promise<Recovery<Collected>> {
+): Promise<RecoveryResult<Collected>> {
   return load({
     disk,
     directories,

@@ -8,7 +8,7 @@ import { MemoryFile } from '../../src/disk/memory-file.ts'
 import { CorruptLogError } from '../../src/log/corrupt-log-error.ts'
 import { firstEntry } from '../../src/log/read-log.ts'
 import { isPlausibleSnapshotJob } from '../../src/snapshot/snapshot-format.ts'
-import { recordedEndOf } from '../../src/snapshot/snapshot-tail.ts'
+import { snapshotEndZxidOf } from '../../src/snapshot/snapshot-tail.ts'
 import { DIRECTORY, emptyDisk, putFile, sampleLogFile } from '../log/sample-log.ts'
 
 const FILE = { name: 'file', path: `${DIRECTORY}/file`, zxid: 7 }
@@ -22,7 +22,7 @@ describe.each<[string, Uint8Array, (disk: Disk) => DiskJob<unknown>, unknown]>([
   ['a corrupt first entry', sampleLogFile([7]).fill(9, 40, 44), first, expect.any(CorruptLogError)],
   ['a log without a header', new Uint8Array(0), first, expect.any(CorruptLogError)],
   ['the seal of a snapshot', Uint8Array.of(9, 9, 9, 9, 9, 0, 0, 0, 1, 0x2f), (disk) => isPlausibleSnapshotJob(disk, FILE), true],
-  ['a snapshot without a recorded end', new Uint8Array(200), (disk) => recordedEndOf(disk, FILE), null],
+  ['a snapshot without a recorded end', new Uint8Array(200), (disk) => snapshotEndZxidOf(disk, FILE), null],
 ])('reading %s', (_, bytes, read, expected) => {
   test.each([false, true])('never blocks, and closes the file (cancelled: %s)', (cancels) => {
     const disk = emptyDisk()

@@ -2,7 +2,7 @@
 // and members tend to have equally full disks, so the leader tries its own first. It never blocks: a hung disk is a usual reason for
 // these commands.
 
-import { ATOMIC_SUFFIX, fillAndClose } from '@tskeeper/storage/disk/atomic-file'
+import { ATOMIC_SUFFIX, writeAndClose } from '@tskeeper/storage/disk/atomic-file'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, orNull, runLater } from '@tskeeper/storage/disk/disk-job'
 import type { Runtime, TimerHandle } from '../../runtime/runtime.ts'
@@ -53,7 +53,7 @@ export class DiskProbe {
     this.problem = null
     try {
       // Some disks report ENOSPC only at the sync.
-      yield* fillAndClose(yield* io(disk, 'open', this.path, 'create'), new Uint8Array(1))
+      yield* writeAndClose(yield* io(disk, 'open', this.path, 'create'), new Uint8Array(1))
     } catch (error) {
       this.problem = `the leader cannot write to its dataDir (${error instanceof DiskError ? error.code : String(error)})`
     }

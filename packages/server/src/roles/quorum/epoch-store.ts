@@ -1,6 +1,6 @@
 import { assert, type Epochs, epochAfterLogLoss } from '@tskeeper/core'
 import { utf8Bytes } from '@tskeeper/protocol/server'
-import { hasServedAlone } from '@tskeeper/storage/directory/disk-owner'
+import { hasServedStandalone } from '@tskeeper/storage/directory/disk-owner'
 import { loadEpochs, raiseEpochs, syncEpochFiles, writeEpochFile } from '@tskeeper/storage/directory/epoch-files'
 import { replaceSector } from '@tskeeper/storage/disk/atomic-file'
 import type { Disk } from '@tskeeper/storage/disk/disk'
@@ -22,7 +22,7 @@ export class EpochStore {
     this.disk = disk
     this.directory = directory
     this.record = record
-    if (hasServedAlone(disk, directory)) raiseEpochs(disk, directory, lastZxid)
+    if (hasServedStandalone(disk, directory)) raiseEpochs(disk, directory, lastZxid)
     this.load(lastZxid)
     if (record.current?.isUnlogged !== true) return
     if (epochAfterLogLoss(lastZxid) < this.current) this.storeNow('currentEpoch', epochAfterLogLoss(lastZxid))

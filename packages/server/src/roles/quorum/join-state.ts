@@ -3,7 +3,7 @@
 
 import { type DataConflict, type DiskLoss, type MemberLifecycle, mayLead, mayVote, serverNames } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
-import { acceptanceOf, lossText } from '@tskeeper/storage/directory/disk-inspection'
+import { acceptLossInstruction, formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
 import type { Timers } from '../../runtime/runtime.ts'
 import type { ElectionService } from './election/election-service.ts'
 import type { LeadingPort } from './leader/leading-port.ts'
@@ -126,8 +126,8 @@ export class JoinState {
   private lossText(loss: DiskLoss): string {
     const silent = this.deps.election().machine.silentVoters
     return (
-      `a leader with all data${silent.length === 0 ? '' : `, and has not heard from ${serverNames(silent)}`}: its own disk is incomplete, and ${lossText(loss)}. ` +
-      `First check that its disks are mounted, and start absent members. If no member has the data, as after restoring copies of all, continue with what is there: create the file ${this.deps.permission.path}, or restart with ${acceptanceOf(loss)}. Begin with the member that lacks the fewest. A backup, or a folder in set-aside, can be restored afterwards`
+      `a leader with all data${silent.length === 0 ? '' : `, and has not heard from ${serverNames(silent)}`}: its own disk is incomplete, and ${formatDataLoss(loss)}. ` +
+      `First check that its disks are mounted, and start absent members. If no member has the data, as after restoring copies of all, continue with what is there: create the file ${this.deps.permission.path}, or restart with ${acceptLossInstruction(loss)}. Begin with the member that lacks the fewest. A backup, or a folder in set-aside, can be restored afterwards`
     )
   }
 

@@ -14,7 +14,7 @@ import {
   restoreMarkOf,
 } from '@tskeeper/core'
 import { isAwaitingLeader } from '@tskeeper/storage/directory/history-switch'
-import type { Recovery } from '@tskeeper/storage/directory/recovery'
+import type { RecoveryResult } from '@tskeeper/storage/directory/recovery'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import { localMember } from '../../config/local-member.ts'
 import { MembershipStore } from '../../config/membership-store.ts'
@@ -56,7 +56,7 @@ export interface PeerStart {
   readonly options: ServerDeps
   readonly metrics: ServerMetrics
   readonly replica: Replica
-  readonly recovery: Recovery<Database>
+  readonly recovery: RecoveryResult<Database>
   /** True if an operator has allowed this server's new disk to count towards a quorum. */
   readonly isNewDiskApproved: boolean
 }

@@ -12,7 +12,7 @@
 
 import { boundedText } from '@tskeeper/history/bounded-text'
 import { escapeControls, hexText, type LogFields, type Logger, shownLines, shownText } from '@tskeeper/protocol/basics'
-import type { WarningLayout } from '@tskeeper/storage/disk/stalls'
+import type { WarningLayout } from '@tskeeper/storage/disk/stall-detector'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { LogTime } from '../log-text.ts'
 import type { Clock } from '../runtime.ts'

@@ -2,7 +2,7 @@ import { accessSync, constants, readdirSync, readFileSync, type Stats, statSync 
 import { arch, availableParallelism, hostname, release, totalmem, type, userInfo } from 'node:os'
 import { dirname } from 'node:path'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
-import { system } from '@tskeeper/storage/disk/node-calls'
+import { fsCall } from '@tskeeper/storage/disk/node-fs-calls'
 import { readGroupMemoryBytes, readGroupProcessors } from './control-groups.ts'
 
 /** Facts about the machine and the process. */
@@ -73,8 +73,8 @@ const OTHERS_ENTER = 0o001
 export function* isWorldReadable(path: string): DiskJob<boolean> {
   if (process.platform === 'win32') return false
   try {
-    for (let ancestor = yield* system<string>('realpath', path); ; ancestor = dirname(ancestor)) {
-      const stats = yield* system<Stats>('stat', ancestor)
+    for (let ancestor = yield* fsCall<string>('realpath', path); ; ancestor = dirname(ancestor)) {
+      const stats = yield* fsCall<Stats>('stat', ancestor)
       if ((stats.mode & (stats.isDirectory() ? OTHERS_ENTER : OTHERS_READ)) === 0) return false
       if (ancestor === dirname(ancestor)) return true
     }

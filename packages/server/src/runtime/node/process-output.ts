@@ -4,7 +4,7 @@
 
 import { constants, fstatSync, openSync, write, writeSync } from 'node:fs'
 import { setTimeout } from 'node:timers'
-import { stalls } from '@tskeeper/storage/disk/stalls'
+import { diskStallDetector } from '@tskeeper/storage/disk/stall-detector'
 
 /** In characters. */
 const WAITING_LENGTH_MAX = 4 * 1024 * 1024
@@ -83,10 +83,10 @@ export class ProcessOutput {
   }
 
   private writeInPool(): void {
-    const pending = stalls.begin('write', this.name)
+    const pending = diskStallDetector.begin('write', this.name)
     this.isInPool = true
     write(this.descriptor, this.batch, (error, count) => {
-      stalls.end(pending)
+      diskStallDetector.end(pending)
       if (!this.isInPool) return
       this.isInPool = false
       if (this.written(error, count)) this.flush()
@@ -96,12 +96,12 @@ export class ProcessOutput {
   private writeNow(): boolean {
     let count: number
     try {
-      stalls.enter(this.name)
+      diskStallDetector.enter(this.name)
       count = writeSync(this.descriptor, this.batch)
     } catch (error) {
       return this.written(error as NodeJS.ErrnoException, 0)
     } finally {
-      stalls.leave()
+      diskStallDetector.leave()
     }
     return this.written(null, count)
   }

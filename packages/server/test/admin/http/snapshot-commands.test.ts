@@ -1,5 +1,5 @@
 import { Perm } from '@tskeeper/protocol/server'
-import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-intake'
+import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import { expect, test } from 'vitest'
 import { RestoreRefusedError } from '../../../src/admin/data-control.ts'
 import { FakeAdmin, type FakeAdminResponse } from './fake-admin.ts'

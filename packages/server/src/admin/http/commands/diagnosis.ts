@@ -2,10 +2,10 @@
 
 import { formatMembership } from '@tskeeper/core'
 import { listQuarantinedHistories } from '@tskeeper/storage/directory/quarantine-folder'
-import { type Disk, DiskError, HUNG_MS } from '@tskeeper/storage/disk/disk'
+import { type Disk, DiskError, HUNG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, orNull } from '@tskeeper/storage/disk/disk-job'
-import { asOneCall } from '@tskeeper/storage/disk/disk-queue'
-import { logReserveOf } from '@tskeeper/storage/snapshot/snapshot-space'
+import { uninterruptible } from '@tskeeper/storage/disk/disk-queue'
+import { logReserveBytesOf } from '@tskeeper/storage/snapshot/snapshot-space'
 import type { ServerConfig } from '../../../config/server-config.ts'
 import { sharedLimits } from '../../../config/shared-limits.ts'
 import { VERSION_TEXT } from '../../../config/version.ts'
@@ -122,7 +122,7 @@ function historyFields({ oldestMs, lostFromMs = null, gaps }: HistoryReadings): 
 async function filesOf({ config, runtime: { disk }, view }: CommandContext): Promise<CommandFields> {
   const files = { hung_disk: null, disks: lastKnownDisks(config, view), set_aside: [], is_set_aside_read: false }
   const oldest = disk.pending?.[0]
-  if (oldest !== undefined && oldest.durationMs >= HUNG_MS) {
+  if (oldest !== undefined && oldest.durationMs >= HUNG_THRESHOLD_MS) {
     const { operation, path, durationMs } = oldest
     return { ...files, hung_disk: { operation, path, duration: Math.floor(durationMs) }, disks: [] }
   }
@@ -145,7 +145,7 @@ function* readFiles(config: ServerConfig, disk: Disk, view: ServerView, files: R
   const disks: JsonValue[] = []
   for (const path of new Set([config.dataDir, config.dataLogDir])) disks.push(yield* freeSpaceOf(disk, path))
   files['disks'] = disks
-  const folders = yield* asOneCall(quarantinedIn(config, disk))
+  const folders = yield* uninterruptible(quarantinedIn(config, disk))
   files['set_aside'] = folders ?? []
   files['is_set_aside_read'] = folders !== null
 }
@@ -158,7 +158,7 @@ function* freeSpaceOf(disk: Disk, path: string): DiskJob<JsonValue> {
     path,
     // An in-memory disk may report Infinity.
     free_bytes: Math.min(freeBytes, Number.MAX_SAFE_INTEGER),
-    reserve_bytes: logReserveOf(yield* io(disk, 'totalBytes', path)),
+    reserve_bytes: logReserveBytesOf(yield* io(disk, 'totalBytes', path)),
     inodes: (yield* io(disk, 'inodes', path)) ?? null,
   }
 }

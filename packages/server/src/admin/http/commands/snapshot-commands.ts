@@ -2,8 +2,8 @@
 
 import { hasScheme, SESSION_CLOSE_POLICIES, skippedEpochsProblem } from '@tskeeper/core'
 import { hexText, messageOf } from '@tskeeper/protocol/basics'
-import { NAMED_PATHS_MAX } from '@tskeeper/storage/snapshot/missing-acls'
-import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-intake'
+import { LISTED_PATHS_MAX } from '@tskeeper/storage/snapshot/missing-acls'
+import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import type { HttpRequest, HttpResponse } from '../../../runtime/http.ts'
 import type { Access } from '../../../security/auth/access.ts'
 import type { ServerView } from '../../../telemetry/server-view.ts'
@@ -101,7 +101,7 @@ export const restore: Command = {
       const isAnew = request.query.get('anew')?.toLowerCase() === 'true'
       const lastZxid = await data.restore(bodyOf(request, access), { isAnew, ending: closePolicy, skippedEpochs })
       snapshots.restoreTimeMs.record(view.monotonicMs() - beganMs)
-      const named = data.describe().pathsWithoutAcl.slice(0, NAMED_PATHS_MAX)
+      const named = data.describe().pathsWithoutAcl.slice(0, LISTED_PATHS_MAX)
       // Without `nodes_without_acl`, the reply has exactly the same fields as Apache's.
       return commandResponse('restore', { last_zxid: lastZxid, ...(named.length > 0 && { nodes_without_acl: named }) })
     } catch (error) {

@@ -13,7 +13,7 @@ import {
   type SessionOwner,
 } from '@tskeeper/core'
 import { DecodeError, ErrorCode, ReservedPath, readReconfigRequest, utf8Bytes } from '@tskeeper/protocol/server'
-import { DiskError, HUNG_MS } from '@tskeeper/storage/disk/disk'
+import { DiskError, HUNG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../../../connections/listener/request-cursor.ts'
 import type { LeaseGrantor } from '../../../requests/session-leases.ts'
@@ -362,7 +362,7 @@ export class LeaderServing {
     const { diskProbe, replica } = this.deps
     if (!this.preparer.mayReconfigure(request)) return false
     if (this.skipsEpochs()) return true
-    const limitMs = this.needsLocalDisk(request) ? Math.min(NEEDED_DISK_MS + replica.log.lastSyncMs, HUNG_MS) : PROBE_MS
+    const limitMs = this.needsLocalDisk(request) ? Math.min(NEEDED_DISK_MS + replica.log.lastSyncMs, HUNG_THRESHOLD_MS) : PROBE_MS
     // Later writes wait too, because each member expects its writes in order.
     diskProbe.run(limitMs, this.pipeline.pause())
     return false

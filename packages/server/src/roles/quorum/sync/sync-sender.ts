@@ -18,7 +18,7 @@ import {
 import { epochOf, hexText, type Logger } from '@tskeeper/protocol/basics'
 import { ByteWriter, QuorumPacketType, writeBarePacket, writeDataPacket } from '@tskeeper/protocol/server'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { type DiskJob, io, perform } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, io, performDiskCall } from '@tskeeper/storage/disk/disk-job'
 import { SNAPSHOT_PREFIX, type StoredFile, storedFiles } from '@tskeeper/storage/disk/file-names'
 import { EpochGaps } from '@tskeeper/storage/log/epoch-gaps'
 import { LOG_HEADER_SIZE, type LogCursor } from '@tskeeper/storage/log/log-cursor'
@@ -219,7 +219,7 @@ export class SyncSender implements SyncSink {
       sliceBytes += length
       if (sliceBytes < LOG_SLICE_BYTES) continue
       sliceBytes = 0
-      yield* perform({ now: () => {}, later: (done) => this.pause(() => done(null)) })
+      yield* performDiskCall({ now: () => {}, later: (done) => this.pause(() => done(null)) })
     }
     return true
   }

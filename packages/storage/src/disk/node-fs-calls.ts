@@ -2,32 +2,35 @@
 
 import * as fs from 'node:fs'
 import { DiskError, type Done, errorCodeOf } from './disk.ts'
-import { type DiskJob, invoke, perform, runLater } from './disk-job.ts'
+import { type DiskJob, invoke, performDiskCall, runLater } from './disk-job.ts'
 import type { FullDisk } from './full-disk.ts'
-import { stalls } from './stalls.ts'
+import { diskStallDetector } from './stall-detector.ts'
 
 type Name = { [Each in keyof typeof fs]: `${Each}Sync` extends keyof typeof fs ? Each : never }[keyof typeof fs]
 
 /** Calls the function, or its blocking twin. `path` names the file in reports, and is the argument if there is no other. */
-export function system<T = void>(name: Name, path: string, ...given: readonly unknown[]): DiskJob<T> {
+export function fsCall<T = void>(name: Name, path: string, ...given: readonly unknown[]): DiskJob<T> {
   const args = given.length === 0 ? [path] : given
-  return perform({
+  return performDiskCall({
     now(): T {
       try {
-        stalls.enter(path)
+        diskStallDetector.enter(path)
         // Bun gives null for no result, which `orNull` would take for a failure.
         return (invoke(fs, `${name}Sync`, args) ?? undefined) as T
       } finally {
-        stalls.leave()
+        diskStallDetector.leave()
       }
     },
     later(done: Done<T>): void {
       const ended: Done<T> = (error, result) => {
-        stalls.end(pending)
+        diskStallDetector.end(pending)
         done(error ?? null, result ?? undefined)
       }
       invoke(fs, name, [...args, ended])
-      const pending = stalls.begin(name.endsWith('sync') ? 'sync' : /stat|read|access/.test(name) ? 'read' : 'write', path)
+      const pending = diskStallDetector.begin(
+        name.endsWith('sync') ? 'sync' : /stat|read|access/.test(name) ? 'read' : 'write',
+        path,
+      )
     },
   })
 }
@@ -54,7 +57,7 @@ export function* unlessMissing<T>(job: DiskJob<T>): DiskJob<T | null> {
   }
 }
 
-/** `Background.later` for an object that has a job for each blocking method. */
-export function runNamed(jobs: object, method: string, args: readonly unknown[], done: Done): void {
+/** `BackgroundIo.later` for an object that has a job for each blocking method. */
+export function runJobByName(jobs: object, method: string, args: readonly unknown[], done: Done): void {
   runLater(invoke(jobs, method, args) as DiskJob<unknown>, done)
 }

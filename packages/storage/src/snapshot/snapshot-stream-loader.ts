@@ -7,7 +7,7 @@ import { type ByteReader, DecodeError } from '@tskeeper/protocol/server'
 import { SNAPPY_MAGIC } from './snappy-frames.ts'
 import { SnapshotDecoder } from './snapshot-decoder.ts'
 import { GZIP_MAGIC } from './snapshot-format.ts'
-import { IGNORING_TARGET, SnapshotParser, type SnapshotSummary } from './snapshot-parser.ts'
+import { DISCARDING_TARGET, SnapshotParser, type SnapshotSummary } from './snapshot-parser.ts'
 import { isCorruption } from './snapshot-reader.ts'
 
 /** The stream is not a complete, valid snapshot. */
@@ -47,7 +47,7 @@ export async function loadSnapshotStream(
 
 /** The first decompressed bytes after the last section of a valid snapshot. Loading ignores them. */
 export async function trailingBytesOf(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const parser = new SnapshotParser(IGNORING_TARGET)
+  const parser = new SnapshotParser(DISCARDING_TARGET)
   await feed(parser, chunks)
   parser.finish(0)
   return parser.rest()
