@@ -1,14 +1,14 @@
 // Paginated changes. A page stays small regardless of the size of the nodes and the logs.
 
 import type { Change } from './change.ts'
-import { type Gap, gapsWithin } from './gaps.ts'
 import type { HistorySource } from './history-source.ts'
-import { logsBegin } from './log-times.ts'
-import { type HistoryPoint, isAfter, type Moment } from './moment.ts'
+import { type Gap, gapsWithin } from './log-gaps.ts'
+import { firstLoggedTransaction } from './log-times.ts'
 import { NodeHistory } from './node-history.ts'
 import { findOrigin } from './node-origin.ts'
+import { type HistoryPoint, isAfter, type Moment } from './point-in-time.ts'
 import { ReadableChanges, type Reader } from './readable-changes.ts'
-import type { SessionEndReason } from './session-life.ts'
+import type { SessionEndReason } from './session-lifetime.ts'
 
 /** Identifies one change. `part` is its index among the matching changes of its transaction, counted from the last. */
 export interface ChangePlace {
@@ -91,7 +91,7 @@ export async function readChangePage(
     hiddenCount,
     gaps: gaps.map(({ afterZxid, beforeZxid }) => ({ afterZxid, beforeZxid })),
     hasGaps: gaps.length > 0,
-    reach: logsBegin(source),
+    reach: firstLoggedTransaction(source),
   }
 }
 
@@ -108,7 +108,7 @@ export function* changesFrom(history: NodeHistory, start: ChangePlace | Moment):
 
 /** The last write to a node before the logs begin, taken from a snapshot. Null if there is none or the reader may not see it. */
 export async function changeBeforeLogs(source: HistorySource, path: string, reader: Reader | null): Promise<Change | null> {
-  const origin = await findOrigin(source, path, logsBegin(source)?.zxid ?? Number.POSITIVE_INFINITY)
+  const origin = await findOrigin(source, path, firstLoggedTransaction(source)?.zxid ?? Number.POSITIVE_INFINITY)
   const readable = new ReadableChanges(source, path, false, reader)
   const changed = (await readable.visibleOrigin(origin).finally(() => readable.close()))?.changed ?? null
   // Zxid 0 marks a reserved node that was never written.

@@ -1,7 +1,7 @@
 // Extracts the changes to individual nodes from a transaction.
 
 import { type Acl, type CreateTxn, Op, type Transaction, type TxnBody } from '@tskeeper/protocol/server'
-import type { PathBytes } from './path-bytes.ts'
+import type { EncodedPathMatcher } from './encoded-path-matcher.ts'
 
 export type CreatedKind = 'persistent' | 'ephemeral' | 'container' | 'ttl'
 
@@ -32,7 +32,7 @@ export interface Change {
 }
 
 /** The transaction's changes to the paths that match `wanted`, in execution order. */
-export function changesOf({ header, body }: Transaction, wanted: PathBytes): Change[] {
+export function changesOf({ header, body }: Transaction, wanted: EncodedPathMatcher): Change[] {
   const { zxid, time: timeMs, clientId: sessionId } = header
   const changes: Change[] = []
   const add = (path: string | null, deed: Deed | null): void => {

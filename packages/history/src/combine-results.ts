@@ -3,9 +3,9 @@
 import { epochStart } from '@tskeeper/protocol/basics'
 import type { Change } from './change.ts'
 import type { ChangePage } from './change-page.ts'
-import { commonGaps, type Gap, gapsWithin } from './gaps.ts'
-import type { HistoryPoint } from './moment.ts'
+import { commonGaps, type Gap, gapsWithin } from './log-gaps.ts'
 import type { NodeStory } from './node-explanation.ts'
+import type { HistoryPoint } from './point-in-time.ts'
 import type { AnswerItem, Question } from './query.ts'
 
 export type Answer = readonly AnswerItem[]

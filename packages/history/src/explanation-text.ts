@@ -3,7 +3,7 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import type { Change } from './change.ts'
 import { shownData, shownText } from './data-preview.ts'
-import type { Gap } from './gaps.ts'
+import type { Gap } from './log-gaps.ts'
 import type { NodeStory } from './node-explanation.ts'
 import type { NodeOrigin } from './node-origin.ts'
 import { isFromLeader, placeText, type ReplacedHistory } from './replaced-history.ts'

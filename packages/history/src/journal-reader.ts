@@ -1,7 +1,7 @@
 import type { Disk } from '@tskeeper/storage/disk/disk'
+import { EncodedPathMatcher } from './encoded-path-matcher.ts'
 import { listJournals, newestLog } from './journal.ts'
 import { isJournalEntry, type JournalEntry } from './journal-event.ts'
-import { PathBytes } from './path-bytes.ts'
 import type { Reader } from './readable-changes.ts'
 
 export type ServerEntry = JournalEntry & {
@@ -63,7 +63,8 @@ export function readJournals(disk: Disk, directories: readonly string[], session
  */
 export function readableEntries(entries: ServerEntry[], reader: Reader | null, path: string): ServerEntry[] {
   if (reader === null || reader.journal === 'all') return entries
-  const isAbout = (entry: ServerEntry): boolean => entry.event !== 'over-quota' || new PathBytes(entry.path, true).includes(path)
+  const isAbout = (entry: ServerEntry): boolean =>
+    entry.event !== 'over-quota' || new EncodedPathMatcher(entry.path, true).includes(path)
   return entries.filter((entry) => 'session' in entry || (reader.journal === 'servers' && isAbout(entry)))
 }
 

@@ -10,8 +10,8 @@ import { type Disk, DiskError, type DiskFile } from '@tskeeper/storage/disk/disk
 import { type DiskJob, io, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { fileNames, LOG_PREFIX, listFilesWithPrefix } from '@tskeeper/storage/disk/file-names'
-import { boundedText } from './bounded-text.ts'
 import type { JournalEntry, JournalEvent } from './journal-event.ts'
+import { truncateMiddle } from './truncate-text.ts'
 
 const JOURNAL_PREFIX = 'journal.'
 const FILE_BYTES = 4 << 20
@@ -254,7 +254,7 @@ export class Journal {
 }
 
 function boundTexts(_key: string, value: unknown): unknown {
-  return typeof value === 'string' && value.length > TEXT_LENGTH_MAX ? boundedText(value, TEXT_LENGTH_MAX) : value
+  return typeof value === 'string' && value.length > TEXT_LENGTH_MAX ? truncateMiddle(value, TEXT_LENGTH_MAX) : value
 }
 
 /** The first zxid of the newest log; 0 if there is none. Every server, Apache's too, begins a new log after its start. */

@@ -7,7 +7,7 @@ import type { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { LOG_HEADER_SIZE, type LogBuffer, type LogCursor, type PathEnding } from '@tskeeper/storage/log/log-cursor'
 import { readLogNow } from '@tskeeper/storage/log/read-log'
 import { beginsWithPath } from '@tskeeper/storage/log/transaction-fields'
-import type { PathBytes } from './path-bytes.ts'
+import type { EncodedPathMatcher } from './encoded-path-matcher.ts'
 
 /** The digest at the end of an entry: an int version and a long value. */
 const TXN_DIGEST_SIZE = 12
@@ -55,7 +55,7 @@ export interface LogFileFindings extends Readonly<Findings> {
 export function searchLogFile(
   disk: Disk,
   path: string,
-  wanted: PathBytes | null,
+  wanted: EncodedPathMatcher | null,
   buffer: LogBuffer,
   nextZxid = -1,
   zxidMax: number = Number.POSITIVE_INFINITY,
@@ -86,7 +86,13 @@ export function searchLogFile(
 }
 
 /** Adds the current entry and all later ones to `found`. */
-function collect(cursor: LogCursor, wanted: PathBytes | null, ending: PathEnding | null, zxidMax: number, found: Findings): void {
+function collect(
+  cursor: LogCursor,
+  wanted: EncodedPathMatcher | null,
+  ending: PathEnding | null,
+  zxidMax: number,
+  found: Findings,
+): void {
   do {
     const { zxid, type, offset } = cursor
     if (offset === found.end && zxid !== found.lastZxid + 1) found.jumps.push([found.lastZxid, zxid, offset])
@@ -100,7 +106,7 @@ function collect(cursor: LogCursor, wanted: PathBytes | null, ending: PathEnding
 }
 
 /** Whether the current entry may concern the path. */
-function mayName({ type, buffer: { view }, start, end }: LogCursor, wanted: PathBytes): boolean {
+function mayName({ type, buffer: { view }, start, end }: LogCursor, wanted: EncodedPathMatcher): boolean {
   const record = start + TXN_HEADER_SIZE
   if (type === Op.createSession || type === Op.error) return false
   return beginsWithPath(type) ? wanted.mayBeAt(view, record, end) : wanted.mayBeIn(view, record, end)

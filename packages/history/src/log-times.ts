@@ -13,7 +13,7 @@ import { LogBuffer } from '@tskeeper/storage/log/log-cursor'
 import { firstEntry, readLogNow } from '@tskeeper/storage/log/read-log'
 import { type HistorySegment, historySegments } from './history-segments.ts'
 import { HistoryError, type HistorySource } from './history-source.ts'
-import { type HistoryPoint, isAfter, type Moment, type ResolvedMoment } from './moment.ts'
+import { type HistoryPoint, isAfter, type Moment, type ResolvedMoment } from './point-in-time.ts'
 
 /** A larger difference between clocks is not skew: one clock is wrong, by an unknown amount. */
 const SKEW_MAX_MS = 60_000
@@ -24,7 +24,7 @@ const SHORT_LOG_COUNT = 1000
 const POLL_MS = 50
 
 /** The first transaction of the logs; null if there is none. */
-export function logsBegin(source: HistorySource): HistoryPoint | null {
+export function firstLoggedTransaction(source: HistorySource): HistoryPoint | null {
   for (const { path } of historySegments(source).flatMap(({ logs }) => logs)) {
     const first = runNow(firstInLog(source.disk, path))
     if (first !== null) return first
@@ -54,7 +54,7 @@ export function* gapFinder(segments: readonly HistorySegment[]): DiskJob<(previo
 }
 
 /** Resolves the moment of a question. Returns null if the moment is the present and the directory appears to be up to date. */
-export async function settleMoment(source: HistorySource, moment: Moment | null): Promise<ResolvedMoment | null> {
+export async function resolveQueryMoment(source: HistorySource, moment: Moment | null): Promise<ResolvedMoment | null> {
   if (moment === null) {
     const end = isSilent(source) ? resolveMoment(source, null) : null
     return end?.missing ? end : null

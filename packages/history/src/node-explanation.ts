@@ -3,19 +3,19 @@
 
 import { epochStart, hexText, isSuccessor } from '@tskeeper/protocol/basics'
 import type { Change } from './change.ts'
-import { type Gap, gapsWithin } from './gaps.ts'
+import { EncodedPathMatcher } from './encoded-path-matcher.ts'
 import type { HistorySource } from './history-source.ts'
 import { readableEntries, readJournals, type ServerEntry } from './journal-reader.ts'
+import { type Gap, gapsWithin } from './log-gaps.ts'
 import { resolveMoment } from './log-times.ts'
-import type { HistoryPoint, Moment } from './moment.ts'
 import { NodeHistory } from './node-history.ts'
-import { endedSnapshots, findOrigin, type NodeOrigin, readStoredNode, type StoredNode } from './node-origin.ts'
-import { PathBytes } from './path-bytes.ts'
+import { findOrigin, type NodeOrigin, readStoredNode, type StoredNode, snapshotsWithEndZxid } from './node-origin.ts'
+import type { HistoryPoint, Moment } from './point-in-time.ts'
 import { ReadableChanges, type Reader } from './readable-changes.ts'
-import { findReplaced, type ReplacedHistory } from './replaced-history.ts'
+import { findReplacedHistory, type ReplacedHistory } from './replaced-history.ts'
 import { incidentsOf, isTakenOver, type ServerTrouble } from './server-incidents.ts'
 import { clientsOf, type SessionClient } from './session-clients.ts'
-import type { SessionLife } from './session-life.ts'
+import type { SessionLife } from './session-lifetime.ts'
 
 /**
  * Tolerance for matching server problems to a session, because journal entries are written slightly before or after the effect.
@@ -82,7 +82,7 @@ export async function explainNode(
   const untilZxid = until === null ? Number.POSITIVE_INFINITY : 'zxid' in until ? until.zxid : resolveMoment(source, until).zxid
   // Choose the snapshot before reading the logs, so that it is not newer than they are. The config node changes without
   // transactions.
-  const snapshot = path === CONFIG_PATH ? undefined : endedSnapshots(source).findLast(({ endZxid }) => endZxid <= untilZxid)
+  const snapshot = path === CONFIG_PATH ? undefined : snapshotsWithEndZxid(source).findLast(({ endZxid }) => endZxid <= untilZxid)
   const history = new NodeHistory({ source, path, isRecursive: false, until })
   const changes = await lastChanges(source, history, path, reader)
   const { last } = changes
@@ -133,7 +133,7 @@ export async function explainNode(
     ...changes,
     ...(isContradicted ? { created: null, set: null, hasEarlierGap: false } : {}),
     ...{ path, origin, session, gaps, isContradicted, ...NOTHING_RECORDED },
-    replaced: last === null ? await findReplaced(source, path, reader) : null,
+    replaced: last === null ? await findReplacedHistory(source, path, reader) : null,
     areTroublesHidden: reader?.journal === 'changes',
     reach,
   }
@@ -195,7 +195,7 @@ export function withJournal(explanation: NodeStory, entries: readonly ServerEntr
     (entry) =>
       entry.event === 'over-quota' &&
       (last === null || entry.ms >= last.timeMs) &&
-      new PathBytes(entry.path, true).includes(path),
+      new EncodedPathMatcher(entry.path, true).includes(path),
   )
   return {
     ...explanation,

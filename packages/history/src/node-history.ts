@@ -6,13 +6,13 @@ import { DiskError } from '@tskeeper/storage/disk/disk'
 import { runNow } from '@tskeeper/storage/disk/disk-job'
 import { ANY_ENTRY_LENGTH, LogBuffer, LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { type Change, changesOf } from './change.ts'
+import { EncodedPathMatcher } from './encoded-path-matcher.ts'
 import { historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
 import { type LogFileFindings, searchLogFile } from './log-file-search.ts'
 import { gapFinder } from './log-times.ts'
-import { type HistoryPoint, isAfter, isBefore, type Moment } from './moment.ts'
-import { PathBytes } from './path-bytes.ts'
-import { type SessionLife, SessionLives } from './session-life.ts'
+import { type HistoryPoint, isAfter, isBefore, type Moment } from './point-in-time.ts'
+import { type SessionLife, SessionLifetimeCollector } from './session-lifetime.ts'
 
 export interface NodeHistoryOptions {
   readonly source: HistorySource
@@ -41,9 +41,9 @@ export class NodeHistory {
   /** The oldest transaction that was seen; null before the first one. */
   reach: HistoryPoint | null = null
   private readonly options: Required<NodeHistoryOptions>
-  private readonly wanted: PathBytes
+  private readonly wanted: EncodedPathMatcher
   private readonly buffer = new LogBuffer()
-  private readonly lives = new SessionLives()
+  private readonly lives = new SessionLifetimeCollector()
   /**
    * Changes that are buffered until the search ends; null while no buffering is needed. Apache's servers before 3.6 do not log
    * which nodes a session's end deletes. These deletions are inferred from older creations and must be sorted in.
@@ -56,7 +56,7 @@ export class NodeHistory {
 
   constructor(options: NodeHistoryOptions) {
     this.options = { since: null, until: null, countMax: Number.POSITIVE_INFINITY, ...options }
-    this.wanted = new PathBytes(options.path, options.isRecursive)
+    this.wanted = new EncodedPathMatcher(options.path, options.isRecursive)
   }
 
   /** The sessions of the yielded changes. Their start times are known once `changes` has finished. */

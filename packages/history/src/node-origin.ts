@@ -9,7 +9,7 @@ import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { snapshotDigestZxidOf } from '@tskeeper/storage/snapshot/snapshot-tail'
 import { historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
-import type { HistoryPoint } from './moment.ts'
+import type { HistoryPoint } from './point-in-time.ts'
 
 /** Offsets after a node's data: long ACL id | long czxid, mzxid, ctime, mtime | int version, cversion, aversion ... */
 const STAT_AT = 8
@@ -31,12 +31,12 @@ export interface StoredNode extends NodeOrigin {
 }
 
 /** A snapshot that contains no change after `endZxid`. That is Infinity if unknown. */
-export interface EndedSnapshot extends StoredFile {
+export interface SnapshotWithEndZxid extends StoredFile {
   readonly endZxid: number
 }
 
 /** The snapshots of all parts of the history, oldest first. */
-export function endedSnapshots(source: HistorySource): EndedSnapshot[] {
+export function snapshotsWithEndZxid(source: HistorySource): SnapshotWithEndZxid[] {
   const { disk } = source
   return historySegments(source).flatMap(({ snapshots, lastZxid }) =>
     snapshots
@@ -53,7 +53,7 @@ export function endedSnapshots(source: HistorySource): EndedSnapshot[] {
  * The node in the oldest snapshot, if it was created before the zxid `logsBegin`; otherwise null. Throws `CorruptSnapshotError`.
  */
 export async function findOrigin(source: HistorySource, path: string, logsBegin: number): Promise<NodeOrigin | null> {
-  const [oldest] = endedSnapshots(source)
+  const [oldest] = snapshotsWithEndZxid(source)
   const node = oldest === undefined ? null : await readStoredNode(source, oldest, path)
   if (node === null || node.created.zxid >= logsBegin) return null
   return { acl: node.acl, created: node.created, changed: node.changed.zxid >= logsBegin ? null : node.changed }

@@ -3,8 +3,8 @@
 import { type Acl, baseName, counterAfterName, parentPath } from '@tskeeper/protocol/server'
 import type { CreatedKind } from './change.ts'
 import { type ChangePlace, changeBeforeLogs, changesFrom } from './change-page.ts'
-import { gapsWithin } from './gaps.ts'
 import type { HistorySource } from './history-source.ts'
+import { gapsWithin } from './log-gaps.ts'
 import { NodeHistory } from './node-history.ts'
 import { earliestTree, ReadableChanges, type Reader } from './readable-changes.ts'
 

@@ -1,5 +1,5 @@
 import { HistoryError } from './history-source.ts'
-import type { HistoryPoint } from './moment.ts'
+import type { HistoryPoint } from './point-in-time.ts'
 
 /** The requested moment is older than the retained history. */
 export class OutOfReachError extends HistoryError {

@@ -21,9 +21,9 @@ import type { CreatedKind } from './change.ts'
 import { type HistorySegment, historySegments } from './history-segments.ts'
 import { HistoryError, type HistorySource } from './history-source.ts'
 import { logRangeOf, replayLogRange } from './log-replay.ts'
-import { logsBegin, resolveMoment, settleMoment } from './log-times.ts'
-import type { Moment, ResolvedMoment } from './moment.ts'
+import { firstLoggedTransaction, resolveMoment, resolveQueryMoment } from './log-times.ts'
 import { OutOfReachError } from './out-of-reach-error.ts'
+import type { Moment, ResolvedMoment } from './point-in-time.ts'
 
 /** Error transactions have no digest, so up to this many transactions of an epoch are searched for one. */
 const LOOK_AHEAD_COUNT = 1000
@@ -93,13 +93,13 @@ export class PastTree {
     return tree
   }
 
-  /** Like `open`, but also returns the resolved moment (see `settleMoment`). */
+  /** Like `open`, but also returns the resolved moment (see `resolveQueryMoment`). */
   static async at(
     source: HistorySource,
     moment: Moment | null,
     options: { readonly hasDigest?: boolean } = {},
   ): Promise<{ readonly tree: PastTree; readonly moment: ResolvedMoment | null }> {
-    const settled = await settleTreeMoment(source, moment)
+    const settled = await resolveTreeMoment(source, moment)
     return { tree: await PastTree.open(source, moment && settled, options), moment: settled }
   }
 
@@ -224,11 +224,11 @@ const KINDS: Readonly<Record<number, CreatedKind>> = {
 }
 
 /**
- * Like `settleMoment`, but throws `HistoryError` for a time whose tree cannot be built. A zxid is checked later, when the tree is
+ * Like `resolveQueryMoment`, but throws `HistoryError` for a time whose tree cannot be built. A zxid is checked later, when the tree is
  * built.
  */
-export async function settleTreeMoment(source: HistorySource, moment: Moment | null): Promise<ResolvedMoment | null> {
-  const settled = await settleMoment(source, moment)
+export async function resolveTreeMoment(source: HistorySource, moment: Moment | null): Promise<ResolvedMoment | null> {
+  const settled = await resolveQueryMoment(source, moment)
   if (moment === null || settled === null) return settled
   if ('zxid' in moment) return settled.zxid === moment.zxid ? settled : { zxid: moment.zxid, timeMs: null, missing: null }
   const { zxid } = reached(source, settled)
@@ -243,7 +243,7 @@ export function zxidOf(source: HistorySource, moment: Moment | null): number {
 }
 
 function reached(source: HistorySource, moment: ResolvedMoment): ResolvedMoment {
-  if (moment.missing === 'start') throw new OutOfReachError(logsBegin(source))
+  if (moment.missing === 'start') throw new OutOfReachError(firstLoggedTransaction(source))
   if (moment.missing === 'gap') throw gapAfter(moment.zxid)
   return moment
 }
@@ -297,7 +297,7 @@ async function loadBefore(source: HistorySource, wanted: number, hasDigest: bool
 }
 
 function withoutSnapshot(source: HistorySource, wanted: number): OutOfReachError {
-  const begin = logsBegin(source)
+  const begin = firstLoggedTransaction(source)
   if (begin === null || wanted < begin.zxid) return new OutOfReachError(begin)
   const oldest = historySegments(source)
     .flatMap(({ snapshots }) => snapshots)

@@ -2,17 +2,17 @@
 
 import type { Change } from './change.ts'
 import type { ChangePage, ChangePageRequest } from './change-page.ts'
-import type { EnsemblePast } from './ensemble-past.ts'
+import type { EnsemblePast } from './ensemble-events.ts'
 import type { ServerEntry } from './journal-reader.ts'
-import type { HistoryPoint, Moment, ResolvedMoment } from './moment.ts'
 import type { NodeStory } from './node-explanation.ts'
 import type { LogGap } from './node-history.ts'
 import type { NodeOrigin } from './node-origin.ts'
 import type { NodeVersion, VersionRequest } from './node-version.ts'
 import type { PastNode } from './past-tree.ts'
+import type { HistoryPoint, Moment, ResolvedMoment } from './point-in-time.ts'
 import type { ReplacedFolder } from './replaced-history.ts'
 import type { SessionClient } from './session-clients.ts'
-import type { SessionLife } from './session-life.ts'
+import type { SessionLife } from './session-lifetime.ts'
 import type { NodeDifference } from './tree-difference.ts'
 
 export type Question =
@@ -40,11 +40,11 @@ export type Question =
   | { readonly ask: 'difference'; readonly path: string; readonly from: Moment; readonly to: Moment | null }
 
 /** The fields of questions that hold a moment. */
-export const MOMENT_NAMES = ['since', 'until', 'at', 'from', 'to', 'start'] as const
+export const MOMENT_FIELDS = ['since', 'until', 'at', 'from', 'to', 'start'] as const
 
 export type AnswerItem =
   /** Comes first, once per moment in the question. For the present, it is sent only if the files may be outdated. */
-  | { readonly item: 'moment'; readonly name: (typeof MOMENT_NAMES)[number]; readonly moment: ResolvedMoment }
+  | { readonly item: 'moment'; readonly name: (typeof MOMENT_FIELDS)[number]; readonly moment: ResolvedMoment }
   | { readonly item: 'change'; readonly change: Change }
   /** Follows the changes of a node that is older than the logs. */
   | { readonly item: 'origin'; readonly origin: NodeOrigin }

@@ -5,11 +5,11 @@
 import { maskAcl } from '@tskeeper/core'
 import { type Acl, parentPath } from '@tskeeper/protocol/server'
 import type { Change } from './change.ts'
-import { gapsWithin } from './gaps.ts'
 import { historySegments } from './history-segments.ts'
 import { HistoryError, type HistorySource } from './history-source.ts'
+import { gapsWithin } from './log-gaps.ts'
 import { NodeHistory } from './node-history.ts'
-import { endedSnapshots, type NodeOrigin } from './node-origin.ts'
+import { type NodeOrigin, snapshotsWithEndZxid } from './node-origin.ts'
 import { PastTree } from './past-tree.ts'
 
 /** An ACL and the zxid at which it took effect. */
@@ -203,7 +203,7 @@ export async function earliestTree(source: HistorySource, afterZxid: number): Pr
 }
 
 function firstTreeAfter(source: HistorySource, afterZxid: number): number {
-  return endedSnapshots(source).find(({ zxid }) => zxid > afterZxid)?.endZxid ?? Number.POSITIVE_INFINITY
+  return snapshotsWithEndZxid(source).find(({ zxid }) => zxid > afterZxid)?.endZxid ?? Number.POSITIVE_INFINITY
 }
 
 /**

@@ -22,15 +22,19 @@ export interface ReplacedHistory extends ReplacedFolder {
 }
 
 /** The folder with the data that the last restore replaced; null if there is none. */
-export function lastReplaced(source: HistorySource): ReplacedFolder | null {
+export function lastReplacedFolder(source: HistorySource): ReplacedFolder | null {
   const folder = listQuarantineFolders(source.disk, directoriesOf(source)).findLast(({ name }) => /-restore(-\d+)?$/.test(name))
   const [path, logPath = null] = folder?.paths ?? []
   return folder === undefined || path === undefined ? null : { path, logPath, replacedMs: folder.createdMs }
 }
 
-/** Like `lastReplaced`, but also tells whether `path` existed. Null if the reader was not allowed to list its parent then. */
-export async function findReplaced(source: HistorySource, path: string, reader: Reader | null): Promise<ReplacedHistory | null> {
-  const folder = lastReplaced(source)
+/** Like `lastReplacedFolder`, but also tells whether `path` existed. Null if the reader was not allowed to list its parent then. */
+export async function findReplacedHistory(
+  source: HistorySource,
+  path: string,
+  reader: Reader | null,
+): Promise<ReplacedHistory | null> {
+  const folder = lastReplacedFolder(source)
   if (folder === null) return null
   const tree = await PastTree.open(openHistory(source.disk, folder.path, folder.logPath), null)
   const above = nearestExistingPath(parentPath(path), (each) => tree.acl(each) !== null)

@@ -19,8 +19,8 @@ import { type HistorySegment, historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
 import { type LogRange, logRangeOf, readLogRange, replayLogRange } from './log-replay.ts'
 import { loadIntoNewDatabase, newDatabase } from './past-tree.ts'
-import { lastReplaced } from './replaced-history.ts'
-import { compareTrees, differsAfterSameWrite, surveyTree, type TreeSurvey } from './tree-survey.ts'
+import { lastReplacedFolder } from './replaced-history.ts'
+import { collectTreeStatistics, compareTrees, differsAfterSameWrite, type TreeStatistics } from './tree-verification.ts'
 
 const PROGRESS_INTERVAL = 50_000
 const DISPLAYED_PATHS_MAX = 5
@@ -60,7 +60,7 @@ export class ReplayReport {
   lacksLogs = false
   /** See `findTruncatedLogs`. */
   truncatedLogs: string[] = []
-  lastTree: TreeSurvey | null = null
+  lastTree: TreeStatistics | null = null
 }
 
 export interface ReplayHooks {
@@ -79,7 +79,7 @@ export async function checkReplay(source: HistorySource, hooks: ReplayHooks): Pr
     period = null
     report.skipped.push(gapText(segment.lastZxid, segment.resumedZxid))
   }
-  const replaced = lastReplaced(source)
+  const replaced = lastReplacedFolder(source)
   if (replaced !== null) report.skipped.push(`the history before the last restore, which is in ${replaced.path}`)
   return report
 }
@@ -151,7 +151,7 @@ class SegmentCheck {
       this.report.skipped.push(
         `the transactions up to ${hexText(heldZxid)}, of which the fuzzy ${file?.name} may hold only a part: the logs lack them`,
       )
-    this.report.lastTree = surveyTree(database)
+    this.report.lastTree = collectTreeStatistics(database)
     return null
   }
 
@@ -344,7 +344,12 @@ class SegmentCheck {
       if (summary === null) continue
       const { database } = summary
       // A learner's copy of its leader's fuzzy snapshot holds more than its sections say.
-      const ends = [file.zxid, summary.digest?.zxid ?? 0, summary.lastProcessedZxid ?? 0, surveyTree(database).newestZxid]
+      const ends = [
+        file.zxid,
+        summary.digest?.zxid ?? 0,
+        summary.lastProcessedZxid ?? 0,
+        collectTreeStatistics(database).newestZxid,
+      ]
       this.report.loaded ??= { snapshot: file.name, nodeCount: summary.nodeCount, bytes: summary.bytes }
       return { database, file, heldZxid: Math.max(0, ...ends.filter((zxid) => !isEpochStart(zxid))), agreedZxid: 0 }
     }

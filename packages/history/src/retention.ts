@@ -12,7 +12,7 @@ import { isPlausibleSnapshotJob } from '@tskeeper/storage/snapshot/snapshot-form
 import { snapshotEndZxidOf } from '@tskeeper/storage/snapshot/snapshot-tail'
 import { historyPartsJob } from './history-segments.ts'
 import { firstInLog } from './log-times.ts'
-import type { HistoryPoint } from './moment.ts'
+import type { HistoryPoint } from './point-in-time.ts'
 
 /**
  * One snapshot is kept per this multiple of its size in logs. Building a past tree then takes at most a few times as long as a
@@ -31,10 +31,10 @@ export interface Retention {
 
 /** Returns the paths of the surplus files to keep: those that rebuild every moment of the period, or the newest that fit. */
 export function retainedHistory(retention: Retention, surplus: SurplusFiles): Set<string> {
-  return runNow(findRetained(retention, surplus))
+  return runNow(findRetainedFiles(retention, surplus))
 }
 
-export function* findRetained({ disk, sinceMs, shareMax }: Retention, surplus: SurplusFiles): DiskJob<Set<string>> {
+export function* findRetainedFiles({ disk, sinceMs, shareMax }: Retention, surplus: SurplusFiles): DiskJob<Set<string>> {
   const { nextLog, needed = { snapshots: [], logs: nextLog === null ? [] : [nextLog] } } = surplus
   const sizes = new Map<string, number>()
   for (const { path } of [...surplus.logs, ...surplus.snapshots])

@@ -5,20 +5,20 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { childPath } from '@tskeeper/protocol/server'
 import type { Change } from './change.ts'
 import { readChangePage } from './change-page.ts'
-import { readEnsemblePast } from './ensemble-past.ts'
-import { gapsWithin } from './gaps.ts'
+import { readEnsembleEvents } from './ensemble-events.ts'
 import type { HistorySource } from './history-source.ts'
 import { newestEntries, readableEntries, readJournals } from './journal-reader.ts'
-import { settleMoment } from './log-times.ts'
-import type { Moment } from './moment.ts'
+import { gapsWithin } from './log-gaps.ts'
+import { resolveQueryMoment } from './log-times.ts'
 import { explainNode } from './node-explanation.ts'
 import { NodeHistory } from './node-history.ts'
 import { findOrigin } from './node-origin.ts'
 import { findVersion } from './node-version.ts'
-import { type PastNode, PastTree, settleTreeMoment } from './past-tree.ts'
-import { type AnswerItem, MOMENT_NAMES, type Question } from './query.ts'
+import { type PastNode, PastTree, resolveTreeMoment } from './past-tree.ts'
+import type { Moment } from './point-in-time.ts'
+import { type AnswerItem, MOMENT_FIELDS, type Question } from './query.ts'
 import { ReadableChanges, type Reader, unknownAclsUpTo } from './readable-changes.ts'
-import { lastReplaced } from './replaced-history.ts'
+import { lastReplacedFolder } from './replaced-history.ts'
 import { clientsOf } from './session-clients.ts'
 import { compareMoments } from './tree-difference.ts'
 
@@ -32,9 +32,9 @@ export async function* answer(source: HistorySource, query: Question, reader: Re
 
 /** Resolves the times in a question to zxids. Yields each resolved moment, and returns the rewritten question. */
 async function* withZxids(source: HistorySource, query: Question): AsyncGenerator<AnswerItem, Question> {
-  const settle = query.ask === 'tree' || query.ask === 'difference' ? settleTreeMoment : settleMoment
+  const settle = query.ask === 'tree' || query.ask === 'difference' ? resolveTreeMoment : resolveQueryMoment
   const pinned = { ...query }
-  for (const name of MOMENT_NAMES) {
+  for (const name of MOMENT_FIELDS) {
     const given = Reflect.get(query, name) as Moment | null | undefined
     const isTime = given !== undefined && given !== null && !('zxid' in given)
     // `since` and `start` are inclusive bounds, so a zxid there need not match a transaction.
@@ -60,7 +60,7 @@ function queryItems(source: HistorySource, query: Question, reader: Reader | nul
     case 'version':
       return queryOnce(async () => ({ item: 'version', version: await findVersion(source, query, reader) }))
     case 'ensemble':
-      return queryOnce(async () => ({ item: 'ensemble', past: readEnsemblePast(source, query.sinceMs) }))
+      return queryOnce(async () => ({ item: 'ensemble', past: readEnsembleEvents(source, query.sinceMs) }))
     case 'tree':
       return queryTree(source, query, reader)
     case 'journal':
@@ -121,7 +121,7 @@ async function* queryChanges(
     const zxid = isKnown ? null : unknownAclsUpTo(source, history, sinceZxid)
     if (zxid !== null) yield { item: 'unknown-acls', zxid }
   }
-  yield { item: 'reach', reach: history.reach, replaced: lastReplaced(source) }
+  yield { item: 'reach', reach: history.reach, replaced: lastReplacedFolder(source) }
 }
 
 async function* queryJournal(

@@ -2,12 +2,12 @@
 // leader's snapshot left a gap in between, all nodes of the subtree are compared.
 
 import { type Acl, childPath, parentPath } from '@tskeeper/protocol/server'
+import { EncodedPathMatcher } from './encoded-path-matcher.ts'
 import { historySegments } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
-import type { Moment } from './moment.ts'
 import { NodeHistory } from './node-history.ts'
 import { type PastNode, PastTree, zxidOf } from './past-tree.ts'
-import { PathBytes } from './path-bytes.ts'
+import type { Moment } from './point-in-time.ts'
 
 /** A node that differs. */
 export interface NodeDifference {
@@ -88,7 +88,7 @@ function touchedPaths(source: HistorySource, path: string, tree: PastTree, until
   const touched = new Set<string>()
   for (const change of new NodeHistory(options).changes()) touched.add(change.path)
   // Older closeSession transactions do not list their nodes, so compare all ephemeral nodes, too.
-  const wanted = new PathBytes(path, true)
+  const wanted = new EncodedPathMatcher(path, true)
   const { ephemerals } = tree.database.tree
   for (const [, nodes] of ephemerals) {
     for (const node of nodes) {

@@ -7,11 +7,11 @@ import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { ANY_ENTRY_LENGTH, LogBuffer, LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { readTxnLogs } from '@tskeeper/storage/log/txn-log-reader'
 import { expect, test } from 'vitest'
+import { EncodedPathMatcher } from '../src/encoded-path-matcher.ts'
 import { openHistory } from '../src/history-source.ts'
 import { searchLogFile } from '../src/log-file-search.ts'
 import { resolveMoment } from '../src/log-times.ts'
 import { NodeHistory } from '../src/node-history.ts'
-import { PathBytes } from '../src/path-bytes.ts'
 import { directoryWith, logBytes, putLog, timeOf, transaction } from './sample-directory.ts'
 
 const DAMAGED = `${import.meta.dirname}/../../storage/test/golden/damaged`
@@ -56,7 +56,12 @@ test('no single damaged byte hides a change from a search that skips entries', (
     const sound = logBytes(all)
     const wanted = logBytes(all.slice(0, 4)).length
     const search = () =>
-      searchLogFile(disk, LOG, new PathBytes('/app/leader', false), Object.assign(new LogBuffer(), { verifiedCount: 1e6 }))
+      searchLogFile(
+        disk,
+        LOG,
+        new EncodedPathMatcher('/app/leader', false),
+        Object.assign(new LogBuffer(), { verifiedCount: 1e6 }),
+      )
     expect(search()).toMatchObject({ offsets: [wanted], lastZxid: 7, corruption: null })
     for (let at = 16; at < sound.length; at++) {
       for (const bits of [0x01, 0x0b, 0x80]) {

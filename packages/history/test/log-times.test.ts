@@ -4,7 +4,7 @@ import { Op, type Transaction } from '@tskeeper/protocol/server'
 import { HEARTBEAT_NAME, heartbeatBytes } from '@tskeeper/storage/directory/heartbeat-file'
 import { expect, test } from 'vitest'
 import type { HistorySource } from '../src/history-source.ts'
-import { resolveMoment, settleMoment } from '../src/log-times.ts'
+import { resolveMoment, resolveQueryMoment } from '../src/log-times.ts'
 import { directoryWith, logBytes, putLog, timeOf, transaction } from './sample-directory.ts'
 
 const HOUR = 3600
@@ -90,7 +90,8 @@ test('times after the last transaction are covered up to the last heartbeat', as
   const sign = (zxid: number, seconds: number) =>
     disk.writeFile(`${DIRECTORY}/${HEARTBEAT_NAME}`, heartbeatBytes({ zxid, timeMs: timeOf(seconds) }))
   const missing = async (seconds: number | null, now: number, sleep?: () => Promise<void>) =>
-    (await settleMoment(withClock(source, now, sleep), seconds === null ? null : { timeMs: timeOf(seconds) }))?.missing ?? null
+    (await resolveQueryMoment(withClock(source, now, sleep), seconds === null ? null : { timeMs: timeOf(seconds) }))?.missing ??
+    null
   sign(2, 100)
   expect([await missing(90, 200), await missing(110, 200)]).toEqual([null, 'end'])
   // A standalone server misses nothing while it is down.

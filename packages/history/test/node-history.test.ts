@@ -3,9 +3,9 @@ import { Op, RESUMPTION_CXID, type Transaction, type TxnBody, utf8Bytes } from '
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { expect, test } from 'vitest'
 import { type Change, changesOf } from '../src/change.ts'
+import { EncodedPathMatcher } from '../src/encoded-path-matcher.ts'
 import { openHistory } from '../src/history-source.ts'
 import { NodeHistory, type NodeHistoryOptions } from '../src/node-history.ts'
-import { PathBytes } from '../src/path-bytes.ts'
 import { directoryWith, logBytes, putLog, timeOf, transaction } from './sample-directory.ts'
 
 const GOLDEN = `${import.meta.dirname}/../../storage/test/golden`
@@ -208,7 +208,7 @@ test('random logs give the same changes as reading every transaction', () => {
   const { source } = directoryWith(all.slice(0, 150), all.slice(150, 151), all.slice(151))
   for (const path of paths) {
     for (const isRecursive of [false, true]) {
-      const wanted = new PathBytes(path, isRecursive)
+      const wanted = new EncodedPathMatcher(path, isRecursive)
       const expected = all
         .flatMap((each) => changesOf(each, wanted))
         .reverse()

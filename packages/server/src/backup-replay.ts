@@ -4,10 +4,10 @@ import { basename } from 'node:path'
 import { byteAreaOf, type Database, DatabaseRestorer } from '@tskeeper/core'
 import { HistoryError } from '@tskeeper/history/history-source'
 import { readLogRange, replayLogRange } from '@tskeeper/history/log-replay'
-import type { Moment, ResolvedMoment } from '@tskeeper/history/moment'
 import { OutOfReachError } from '@tskeeper/history/out-of-reach-error'
 import { loadIntoNewDatabase, newDatabase, PastTree } from '@tskeeper/history/past-tree'
-import { lastReplaced } from '@tskeeper/history/replaced-history'
+import type { Moment, ResolvedMoment } from '@tskeeper/history/point-in-time'
+import { lastReplacedFolder } from '@tskeeper/history/replaced-history'
 import { epochOf, hexText, isSuccessor, messageOf, silentLogger } from '@tskeeper/protocol/basics'
 import { txnTimeMs } from '@tskeeper/protocol/server'
 import { loadDiskRecord } from '@tskeeper/storage/directory/disk-inspection'
@@ -43,7 +43,7 @@ export async function replay(disk: Disk, directory: string, logDirectory: string
   if (moment !== null) {
     const source = { disk, snapshotDirectory: directory, logDirectory, journalDirectories: [], clock: WALL_CLOCK }
     const { tree, moment: resolved } = await PastTree.at(source, moment, { hasDigest: true }).catch((error: unknown) => {
-      const earlier = error instanceof OutOfReachError ? lastReplaced(source) : null
+      const earlier = error instanceof OutOfReachError ? lastReplacedFolder(source) : null
       if (earlier === null) throw error
       const logs = earlier.logPath === null ? '' : ` --logs ${earlier.logPath}`
       throw new HistoryError(`${messageOf(error)}. The history from before the last restore is in ${earlier.path}${logs}`)

@@ -10,7 +10,7 @@ import {
   type SnapshotTarget,
 } from '@tskeeper/core'
 import { versionDirectory } from '@tskeeper/history/history-source'
-import type { Moment, ResolvedMoment } from '@tskeeper/history/moment'
+import type { Moment, ResolvedMoment } from '@tskeeper/history/point-in-time'
 import { numberAt, silentLogger } from '@tskeeper/protocol/basics'
 import { type ByteReader, Perm, ReservedPath, utf8Read } from '@tskeeper/protocol/server'
 import { VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import type { Moment } from '@tskeeper/history/moment'
+import type { Moment } from '@tskeeper/history/point-in-time'
 import { SKIPPED_EPOCHS, skippedEpochsProblem } from '@tskeeper/server/internal/backup'
 import { CommandError } from '../command/command-error.ts'
 import { helpText, readCommandLine } from '../command/command-line.ts'

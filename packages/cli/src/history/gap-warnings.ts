@@ -1,6 +1,6 @@
 // Warnings about answers that may be incomplete, shared by the history commands.
 
-import type { ResolvedMoment } from '@tskeeper/history/moment'
+import type { ResolvedMoment } from '@tskeeper/history/point-in-time'
 import { hexText } from '@tskeeper/protocol/basics'
 import type { Environment } from '../command/environment.ts'
 import { timeText } from '../text/time-arguments.ts'

@@ -1,9 +1,9 @@
 // Runs a history query against a data directory or a running server. Both give answers in the same format.
 
 import type { Answer } from '@tskeeper/history/combine-results'
-import type { Moment, ResolvedMoment } from '@tskeeper/history/moment'
 import { isIncomplete } from '@tskeeper/history/node-explanation'
 import { type PastNode, PastTree } from '@tskeeper/history/past-tree'
+import type { Moment, ResolvedMoment } from '@tskeeper/history/point-in-time'
 import type { AnswerItem, Question } from '@tskeeper/history/query'
 import { answer } from '@tskeeper/history/run-query'
 import { shownText } from '@tskeeper/protocol/basics'

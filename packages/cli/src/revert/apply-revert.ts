@@ -1,7 +1,7 @@
 // Checks and applies a revert plan. Nodes that have changed since the preview are skipped and reported.
 
 import type { ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { hasNewReaders } from '@tskeeper/history/acl-readers'
+import { hasNewReaders } from '@tskeeper/history/acl-comparison'
 import type { PastNode } from '@tskeeper/history/past-tree'
 import { formatAcl, Perm, parentPath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'

@@ -1,6 +1,6 @@
 // Plans the steps that return a subtree to an earlier state.
 
-import { hasNewReaders } from '@tskeeper/history/acl-readers'
+import { hasNewReaders } from '@tskeeper/history/acl-comparison'
 import { shownData } from '@tskeeper/history/data-preview'
 import type { PastNode } from '@tskeeper/history/past-tree'
 import { isSameData } from '@tskeeper/history/tree-difference'

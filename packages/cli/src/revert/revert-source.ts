@@ -3,8 +3,8 @@
 
 import { resolve } from 'node:path'
 import type { Stat, ZooKeeper } from '@tskeeper/client'
-import type { Moment } from '@tskeeper/history/moment'
 import type { PastNode } from '@tskeeper/history/past-tree'
+import type { Moment } from '@tskeeper/history/point-in-time'
 import { baseName, childPath, parentPath, SEQUENCE_MAX } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'

@@ -3,7 +3,7 @@
 // that no node inherits it under `acl.inherit`, whichever client creates the node.
 
 import { isZooKeeperError, type OperationOptions, type Stat, type ZooKeeper } from '@tskeeper/client'
-import { hasNewReaders, letsRead } from '@tskeeper/history/acl-readers'
+import { grantsRead, hasNewReaders } from '@tskeeper/history/acl-comparison'
 import { type Acl, Perm, TEMPORARY_ENTRY, withoutTemporaryEntries } from '@tskeeper/protocol'
 import { dryRunSetAcl } from './dry-run.ts'
 import { forEachConcurrently, ignoreErrorCodes } from './tree-walk.ts'
@@ -124,8 +124,8 @@ export class TemporaryAccess {
 /** The entries of new readers stay, without `read` and `admin`, so that the servers refuse an invalid one before any write. */
 function withoutNewReaders(before: readonly Acl[], wanted: readonly Acl[]): Acl[] {
   return [
-    ...wanted.map((entry) => (letsRead(before, entry) ? entry : { ...entry, perms: entry.perms & ~(Perm.read | Perm.admin) })),
-    ...before.filter((entry) => (entry.perms & Perm.read) !== 0 && letsRead(wanted, entry)),
+    ...wanted.map((entry) => (grantsRead(before, entry) ? entry : { ...entry, perms: entry.perms & ~(Perm.read | Perm.admin) })),
+    ...before.filter((entry) => (entry.perms & Perm.read) !== 0 && grantsRead(wanted, entry)),
   ]
 }
 

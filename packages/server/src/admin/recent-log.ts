@@ -1,4 +1,4 @@
-import { boundedText } from '@tskeeper/history/bounded-text'
+import { truncateMiddle } from '@tskeeper/history/truncate-text'
 import type { LogFields, Logger } from '@tskeeper/protocol/basics'
 import type { Clock } from '../runtime/runtime.ts'
 
@@ -54,7 +54,7 @@ export class RecentLog implements Logger {
   private keep(level: LogLine['level'], message: string, fields: LogFields | undefined): void {
     // Keep only the text. The other fields could keep large objects from being garbage collected.
     const cause = fields?.['error']
-    const text = boundedText(cause instanceof Error ? `${message}: ${cause.message}` : message)
+    const text = truncateMiddle(cause instanceof Error ? `${message}: ${cause.message}` : message)
     this.ring[this.next] = { timeMs: this.clock.nowMs(), level, text }
     this.next = (this.next + 1) % LINES_MAX
   }

@@ -1,5 +1,5 @@
 import { addIdentity, type Identity } from '@tskeeper/core'
-import { copyText } from '@tskeeper/history/bounded-text'
+import { copyText } from '@tskeeper/history/truncate-text'
 import { type Logger, NO_BYTES } from '@tskeeper/protocol/basics'
 import { type ByteReader, DecodeError, ErrorCode, readAuthPacket, readGetSaslRequest } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'

@@ -1,8 +1,8 @@
 // Records client events in the journal: each session's address, its users, and when its client was last active.
 
 import { type AclSchemes, type Identity, type Session, whoAmI } from '@tskeeper/core'
-import { boundedText } from '@tskeeper/history/bounded-text'
 import type { Journal } from '@tskeeper/history/journal'
+import { truncateMiddle } from '@tskeeper/history/truncate-text'
 import { hexText } from '@tskeeper/protocol/basics'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { Clock } from '../runtime/runtime.ts'
@@ -59,6 +59,6 @@ export class SessionJournal {
       .filter(({ authScheme }) => authScheme !== 'ip')
       .slice(0, USERS_MAX)
       .map(({ authScheme, user }) => [authScheme, user].filter((part) => part !== null && part !== '').join(':'))
-      .map((user) => boundedText(user, USER_LENGTH_MAX))
+      .map((user) => truncateMiddle(user, USER_LENGTH_MAX))
   }
 }

@@ -2,7 +2,7 @@
 // the background, at a bounded rate.
 
 import type { Database } from '@tskeeper/core'
-import { RestorableSearch } from '@tskeeper/history/restorable'
+import { RestorableRangeSearch } from '@tskeeper/history/restorable-range'
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { replaceFile } from '@tskeeper/storage/disk/atomic-file'
 import { DiskError } from '@tskeeper/storage/disk/disk'
@@ -38,7 +38,7 @@ export class HistoryMonitor {
   searched: Promise<void> = Promise.resolve()
   private readonly deps: DiskIntegrityDeps
   private readonly replica: WatchedReplica
-  private readonly search: RestorableSearch
+  private readonly search: RestorableRangeSearch
   private last: HistoryReadings | null = null
   private state: 'idle' | 'searching' | 'stopped' = 'idle'
   private restUntilMs = Number.NEGATIVE_INFINITY
@@ -50,7 +50,7 @@ export class HistoryMonitor {
     const { disk, directories } = replica.disk.store
     this.deps = deps
     this.replica = replica
-    this.search = new RestorableSearch({ disk, ...directories, journalDirectories: [] }, replica.disk.snapshotQueue)
+    this.search = new RestorableRangeSearch({ disk, ...directories, journalDirectories: [] }, replica.disk.snapshotQueue)
   }
 
   /** Null without `history.retain`, and until the first search has ended. */

@@ -7,7 +7,7 @@ import { explainNode, isIncomplete } from '@tskeeper/history/node-explanation'
 import { type PastNode, PastTree } from '@tskeeper/history/past-tree'
 import type { AnswerItem } from '@tskeeper/history/query'
 import type { Reader } from '@tskeeper/history/readable-changes'
-import { RestorableSearch } from '@tskeeper/history/restorable'
+import { RestorableRangeSearch } from '@tskeeper/history/restorable-range'
 import { segmentRetentionHours } from '@tskeeper/history/retention'
 import { answer } from '@tskeeper/history/run-query'
 import { compareMoments } from '@tskeeper/history/tree-difference'
@@ -220,7 +220,7 @@ test('a node is not reported as never having existed when the log with its creat
 })
 
 function restorableOf(disk: MemoryDisk) {
-  return runNow(new RestorableSearch(sourceOf(disk)).run(true))
+  return runNow(new RestorableRangeSearch(sourceOf(disk)).run(true))
 }
 
 const EMPTIED = [create(EPOCH + 1, '/a'), set(EPOCH + 2, '/a'), remove(EPOCH + 3, '/a')]

@@ -1,7 +1,7 @@
 // `/history?question=...`: the history queries of commands such as `tskeeper why --admin`. The caller sees only what
 // `readable-changes.ts` in the history package allows.
 
-import type { Moment } from '@tskeeper/history/moment'
+import type { Moment } from '@tskeeper/history/point-in-time'
 import type { Question } from '@tskeeper/history/query'
 import { validatePath } from '@tskeeper/protocol/server'
 import type { HttpResponse } from '../../runtime/http.ts'

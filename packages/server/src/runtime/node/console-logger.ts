@@ -10,7 +10,7 @@
 //
 //   {"time":"2026-11-20T18:06:00.123Z","level":"INFO","myid":1,"component":"config","message":"...","fields":{},"error":"..."}
 
-import { boundedText } from '@tskeeper/history/bounded-text'
+import { truncateMiddle } from '@tskeeper/history/truncate-text'
 import { escapeControls, hexText, type LogFields, type Logger, shownLines, shownText } from '@tskeeper/protocol/basics'
 import type { WarningLayout } from '@tskeeper/storage/disk/stall-detector'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
@@ -132,7 +132,7 @@ export class ConsoleLogger implements Logger {
 
   private formatLine(level: LogLevel, message: string, fields: LogFields | undefined): string {
     const nowMs = this.shared.clock.nowMs()
-    const bounded = boundedText(message)
+    const bounded = truncateMiddle(message)
     if (this.format === 'text')
       return `${this.shared.time.text(nowMs)}${this.prefix(level)}${escapeControls(bounded)}${fieldText(fields ?? {})}\n`
     const line = { time: new Date(nowMs).toISOString(), ...this.members(level), message: bounded, ...jsonFields(fields ?? {}) }
@@ -184,7 +184,7 @@ function jsonFields({ error, ...fields }: LogFields): object {
   const values = Object.entries(fields).flatMap(([key, value]) => {
     if (value === undefined) return []
     if (value === null || typeof value === 'number' || typeof value === 'boolean') return [[key, value]]
-    return [[key, boundedText(typeof value === 'string' ? value : value instanceof Error ? value.message : valueText(value))]]
+    return [[key, truncateMiddle(typeof value === 'string' ? value : value instanceof Error ? value.message : valueText(value))]]
   })
   return { fields: values.length === 0 ? undefined : Object.fromEntries(values), error: errorText(error).slice(1) || undefined }
 }
@@ -194,7 +194,7 @@ function fieldText(fields: LogFields): string {
   let tail = ''
   for (const [key, value] of Object.entries(fields)) {
     if (key === 'error') tail = errorText(value)
-    else if (value !== undefined) text += ` ${key}=${escapeControls(boundedText(valueText(value)))}`
+    else if (value !== undefined) text += ` ${key}=${escapeControls(truncateMiddle(valueText(value)))}`
   }
   return text + tail
 }
@@ -231,7 +231,7 @@ function errorText(error: unknown): string {
   let text = ''
   let current = error
   for (let depth = 0; current !== undefined && current !== null && depth < CAUSES_MAX; depth++) {
-    text += `\n${depth === 0 ? '' : 'Caused by: '}${boundedText(bodyText(current, isExplained))}`
+    text += `\n${depth === 0 ? '' : 'Caused by: '}${truncateMiddle(bodyText(current, isExplained))}`
     current = current instanceof Error ? current.cause : undefined
   }
   return text

@@ -1,7 +1,7 @@
 // Accepts Kerberos logins. Steps wait here instead of in the library's process, so that those of closed connections can be dropped,
 // and so that a crowd on one port does not delay the logins on another.
 
-import { boundedText, copyText } from '@tskeeper/history/bounded-text'
+import { copyText, truncateMiddle } from '@tskeeper/history/truncate-text'
 import { SaslError } from '@tskeeper/protocol/sasl'
 import type { KerberosLibrary, ServiceKey } from './kerberos-package.ts'
 import { type AcceptingExchange, TemporarySaslError, type Token } from './mechanism.ts'
@@ -76,6 +76,6 @@ export class KerberosAcceptor {
 
 /** Converts an error of the library. */
 export function throwSaslError(error: Error & { readonly isTemporary?: boolean }): never {
-  const reason = copyText(boundedText(error.message, REASON_LENGTH_MAX))
+  const reason = copyText(truncateMiddle(error.message, REASON_LENGTH_MAX))
   throw error.isTemporary === true ? new TemporarySaslError(reason) : new SaslError(reason)
 }

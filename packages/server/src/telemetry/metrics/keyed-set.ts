@@ -1,4 +1,4 @@
-import { copyText } from '@tskeeper/history/bounded-text'
+import { copyText } from '@tskeeper/history/truncate-text'
 import { SET_PRECISION_BITS, Summary } from './summary.ts'
 
 /** The maximum number of keys in a set. Clients choose the names, so without a limit they could exhaust the memory. */

@@ -1,7 +1,7 @@
 // Metrics that are not counted but read on demand from the server's state, such as table sizes and uptime.
 
 import type { SequenceCounter } from '@tskeeper/core'
-import type { HistoryGap } from '@tskeeper/history/restorable'
+import type { HistoryGap } from '@tskeeper/history/restorable-range'
 import type { MemoryReading } from '../../runtime/process-memory.ts'
 import type { OversizedList } from '../oversized-lists.ts'
 import type { RefusedZxid } from '../refused-zxids.ts'

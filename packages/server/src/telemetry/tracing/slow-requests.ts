@@ -1,7 +1,7 @@
 // Keeps the slowest requests until the exporter takes them. This must stay cheap on an overloaded server where every request is
 // slow, so callers check `wants`, a single comparison, before they build a `SlowRequest`.
 
-import { copyText } from '@tskeeper/history/bounded-text'
+import { copyText } from '@tskeeper/history/truncate-text'
 import { hexText } from '@tskeeper/protocol/basics'
 import { ErrorCode, errorName, opName, standsFor } from '@tskeeper/protocol/server'
 import type { TracingSettings } from '../../config/tracing-settings.ts'

@@ -4,7 +4,7 @@
 // Lines have Apache's format: time, level and logger name, then tab-separated fields. See docs/operating/audit-log.md.
 
 import { type AclSchemes, type Database } from '@tskeeper/core'
-import { boundedText } from '@tskeeper/history/bounded-text'
+import { truncateMiddle } from '@tskeeper/history/truncate-text'
 import { escapeControls } from '@tskeeper/protocol/basics'
 import { LogTime } from '../../runtime/log-text.ts'
 import { processUser } from '../../runtime/node/machine.ts'
@@ -72,5 +72,5 @@ export class AuditLog implements AuditWriter {
 }
 
 function field(name: string, value: string | null): string {
-  return value === null ? '' : `${name}=${escapeControls(boundedText(value))}\t`
+  return value === null ? '' : `${name}=${escapeControls(truncateMiddle(value))}\t`
 }

@@ -3,7 +3,7 @@
 import type { ChangePlace } from '@tskeeper/history/change-page'
 import type { StoryPiece } from '@tskeeper/history/explanation-text'
 import type { ServerTrouble } from '@tskeeper/history/server-incidents'
-import type { SessionEndReason } from '@tskeeper/history/session-life'
+import type { SessionEndReason } from '@tskeeper/history/session-lifetime'
 import type { AbsentMember } from './members.ts'
 import type { AclEntryView, NodeKind } from './tree.ts'
 

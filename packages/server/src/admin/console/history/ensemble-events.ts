@@ -1,6 +1,6 @@
 // The timeline of an ensemble, from the journals of its members and from the logs.
 
-import type { EnsemblePast } from '@tskeeper/history/ensemble-past'
+import type { EnsemblePast } from '@tskeeper/history/ensemble-events'
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
 import { incidentsOf, type ServerTrouble } from '@tskeeper/history/server-incidents'
 import { clientsOf, entriesBySession } from '@tskeeper/history/session-clients'

@@ -1,7 +1,7 @@
 // Finds the server problem that made a session expire. The cause is not recorded, so it is inferred from where and when the
 // client fell silent.
 
-import type { Expiry } from '@tskeeper/history/ensemble-past'
+import type { Expiry } from '@tskeeper/history/ensemble-events'
 import { isTakenOver, type ServerTrouble } from '@tskeeper/history/server-incidents'
 import type { SessionClient } from '@tskeeper/history/session-clients'
 

@@ -2,7 +2,7 @@
 // the operator's identities.
 
 import { maskAcl, NodeField } from '@tskeeper/core'
-import { hasNewReaders } from '@tskeeper/history/acl-readers'
+import { hasNewReaders } from '@tskeeper/history/acl-comparison'
 import type { NodeShape, NodeVersion } from '@tskeeper/history/node-version'
 import { hexText } from '@tskeeper/protocol/basics'
 import { DELIBERATELY_OPEN_ACL, isOpenAcl, Perm, parentPath, withoutTemporaryEntries } from '@tskeeper/protocol/server'

@@ -1,6 +1,6 @@
 // An archive adds a report to each answer to a PING, if its leader has told a history id. Other leaders do not know this packet.
 
-import type { HistoryGap } from '@tskeeper/history/restorable'
+import type { HistoryGap } from '@tskeeper/history/restorable-range'
 import {
   type ByteReader,
   type ByteWriter,

@@ -17,7 +17,7 @@ import { snapshotEndZxidOf } from '@tskeeper/storage/snapshot/snapshot-tail'
 import { historyPartsJob } from './history-segments.ts'
 import type { HistorySource } from './history-source.ts'
 import { gapFinder } from './log-times.ts'
-import type { HistoryPoint } from './moment.ts'
+import type { HistoryPoint } from './point-in-time.ts'
 
 /** The size of a read. No file stays open between two of them, because the caller may drop the job. */
 const STEP_BYTES = 256 * 1024
@@ -31,7 +31,7 @@ export interface HistoryGap {
   readonly untilMs?: number | null
 }
 
-export interface Restorable {
+export interface RestorableRange {
   /** The oldest restorable moment. Null if there is only the latest state. */
   readonly oldestMs: number | null
   readonly gaps: readonly HistoryGap[]
@@ -40,7 +40,7 @@ export interface Restorable {
 type SnapshotEnd = number | 'corrupt' | 'pending'
 
 /** Remembers what it has read, so that a repeated search only looks at the sizes of the files. */
-export class RestorableSearch {
+export class RestorableRangeSearch {
   private readonly source: HistorySource
   private readonly buffer = new LogBuffer()
   private readonly ends = new Map<string, SnapshotEnd>()
@@ -65,7 +65,7 @@ export class RestorableSearch {
    * `loggedZxids` are transactions that the server is known to have had. Returns null while it waits for a gzip
    * snapshot. Throws a `DiskError`.
    */
-  *run(findsGaps: boolean, loggedZxids: readonly number[] = []): DiskJob<Restorable | null> {
+  *run(findsGaps: boolean, loggedZxids: readonly number[] = []): DiskJob<RestorableRange | null> {
     const { disk } = this.source
     // A gap may follow each earlier part.
     const segments = (yield* uninterruptible(historyPartsJob(this.source))).slice(findsGaps ? 0 : -1)

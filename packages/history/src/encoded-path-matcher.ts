@@ -5,7 +5,7 @@ import type { PathEnding } from '@tskeeper/storage/log/log-cursor'
 
 const SLASH = 0x2f
 
-export class PathBytes {
+export class EncodedPathMatcher {
   /** A quick filter that every matching path passes. */
   readonly ending: PathEnding
   private readonly text: string

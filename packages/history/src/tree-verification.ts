@@ -7,7 +7,7 @@ import { isSameData } from './tree-difference.ts'
 /** The top 24 bits of the owner of a TTL node that Apache's 3.5.3 has made. */
 const OLD_TTL_BITS = -0x800000n
 
-export interface TreeSurvey {
+export interface TreeStatistics {
   /** The last transaction that has left a trace in a node. */
   readonly newestZxid: number
   readonly longestDataBytes: number
@@ -15,7 +15,7 @@ export interface TreeSurvey {
   readonly oldTtlCount: number
 }
 
-export function surveyTree(database: Database): TreeSurvey {
+export function collectTreeStatistics(database: Database): TreeStatistics {
   const { nodes } = database.tree
   const survey = { newestZxid: 0, longestDataBytes: 0, ttlCount: 0, oldTtlCount: 0 }
   forEachNode(database, (node) => {

@@ -8,7 +8,7 @@ const LOG_TEXT_LENGTH_MAX = 8192
  * Returns a copy of the text, with the middle cut out if it exceeds `lengthMax`. Both ends are kept, because messages often name
  * the client or the cause last.
  */
-export function boundedText(text: string, lengthMax: number = LOG_TEXT_LENGTH_MAX): string {
+export function truncateMiddle(text: string, lengthMax: number = LOG_TEXT_LENGTH_MAX): string {
   if (text.length <= lengthMax) return copyText(text)
   const half = lengthMax >> 1
   return copyText(`${text.slice(0, half)}[${text.length - 2 * half} characters cut]${text.slice(-half)}`)

@@ -3,7 +3,7 @@
 import { type Acl, Perm } from '@tskeeper/protocol/server'
 
 /** Whether `acl` is sure to let those read whom the entry names. */
-export function letsRead(acl: readonly Acl[], { scheme, id }: Acl): boolean {
+export function grantsRead(acl: readonly Acl[], { scheme, id }: Acl): boolean {
   return acl.some(
     (each) => (each.perms & Perm.read) !== 0 && (each.scheme === 'world' || (each.scheme === scheme && each.id === id)),
   )
@@ -11,5 +11,5 @@ export function letsRead(acl: readonly Acl[], { scheme, id }: Acl): boolean {
 
 /** Whether somebody may read a node now who could not read it then. */
 export function hasNewReaders(then: readonly Acl[], now: readonly Acl[]): boolean {
-  return now.some((entry) => (entry.perms & Perm.read) !== 0 && !letsRead(then, entry))
+  return now.some((entry) => (entry.perms & Perm.read) !== 0 && !grantsRead(then, entry))
 }

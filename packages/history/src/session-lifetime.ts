@@ -17,7 +17,7 @@ export interface SessionLife {
 }
 
 /** Collects session lifetimes while the logs are read from newest to oldest. */
-export class SessionLives {
+export class SessionLifetimeCollector {
   /** The sessions passed to `want`. */
   readonly wanted: Map<bigint, SessionLife> = new Map()
   /** The end events of sessions whose start has not been read yet. */

@@ -29,7 +29,7 @@ export interface Expiry {
 const EXPIRIES_MAX = 500
 const MEMBERSHIPS_MAX = 100
 
-export function readEnsemblePast(source: HistorySource, sinceMs: number): EnsemblePast {
+export function readEnsembleEvents(source: HistorySource, sinceMs: number): EnsemblePast {
   const expiries = new Map<bigint, Expiry>()
   let hasMore = false
   for (const { sessionEvents } of logsSince(source, sinceMs)) {
