@@ -26,7 +26,7 @@ export function checkArguments<const Values extends readonly unknown[]>(
   client: Warned | null = null,
 ): Values {
   const checked = [...values]
-  rules.checker(call, signature, { error, warn })(checked, client)
+  rules.createValidator(call, signature, { error, warn })(checked, client)
   return checked as unknown as Values
 }
 
@@ -34,7 +34,7 @@ export function checkArguments<const Values extends readonly unknown[]>(
 export function checkMethods<T extends object>(
   prototype: T,
   prefix: string,
-  methods: rules.Methods<T>,
+  methods: rules.MethodSignatures<T>,
   clientOf: (owner: T) => Warned | null = () => null,
 ): void {
   rules.checkMethods(prototype, prefix, methods, { error, warn: (message, owner) => warn(message, clientOf(owner)) })
@@ -76,8 +76,8 @@ const versionNumber = rules.rule(
   (value) => typeof value === 'number' && (value | 0) === value,
 )
 
-export const version: rules.Rule = rules.vital(
-  rules.byDefault(-1, versionNumber),
+export const version: rules.Rule = rules.neverIgnored(
+  rules.withDefault(-1, versionNumber),
   (value) => rules.isNumeric(value) && Number(value) !== -1,
 )
 
@@ -94,8 +94,8 @@ const aclEntry = rules.options<Acl>(
 
 const aclList = rules.list(`an array such as OPEN_ACL or [${ACL_ENTRY}]`, aclEntry)
 
-export const acl: rules.Rule = rules.vital(
-  rules.byDefault(isOpenAcl, { check: (value, warning) => (value === OPEN_ACL ? value : aclList.check(value, warning)) }),
+export const acl: rules.Rule = rules.neverIgnored(
+  rules.withDefault(isOpenAcl, { check: (value, warning) => (value === OPEN_ACL ? value : aclList.check(value, warning)) }),
   (value) => Array.isArray(value) && !isOpenAcl(value),
 )
 
@@ -117,7 +117,7 @@ export const retry: rules.Rule = {
       : retryPolicy.check(value, warning),
 }
 
-export const operationOptions: rules.Table<OperationOptions> = { signal, deadlineMs, retry }
+export const operationOptions: rules.OptionRules<OperationOptions> = { signal, deadlineMs, retry }
 
 /** Maps common wrong option names to the right ones. */
 export const waitAdvice: Readonly<Record<string, string>> = {

@@ -9,7 +9,7 @@ import { SESSION_TIMEOUT_MS } from './session/session-settings.ts'
 import type { ConnectOptions } from './session/until-connected.ts'
 import type { TlsOptions } from './transport/tls-options.ts'
 
-type Instead = NonNullable<rules.Advice['instead']>
+type Instead = NonNullable<rules.OptionAdvice['instead']>
 
 // The classes import their tables from here, so the tables' types list the methods by name. The compiler still reports a missing
 // method, where a class passes its table to `checkMethods`.
@@ -17,9 +17,9 @@ type Rejecting<Name extends string> = Readonly<Record<Name, { readonly rejects: 
 type Throwing<Name extends string, More = unknown> = Readonly<Record<Name, { readonly throws: rules.Signature } & More>>
 
 const {
-  byDefault,
+  withDefault,
   callback,
-  each,
+  sameAdviceFor,
   flag,
   lenient,
   list,
@@ -31,7 +31,7 @@ const {
   secret,
   text,
   truthyFlag,
-  vital,
+  neverIgnored,
 } = rules
 
 // ---- connecting
@@ -50,7 +50,9 @@ const verification: rules.Rule = {
 
 const tlsOptions = options<TlsOptions>(
   {
-    ca: vital({ check: (value, warn) => (typeof value === 'string' || rules.isBytes(value) ? value : pems.check(value, warn)) }),
+    ca: neverIgnored({
+      check: (value, warn) => (typeof value === 'string' || rules.isBytes(value) ? value : pems.check(value, warn)),
+    }),
     certificate: pem,
     key: pem,
     passphrase: secret(text),
@@ -60,18 +62,18 @@ const tlsOptions = options<TlsOptions>(
       check: (value, warn) => (typeof value === 'function' ? value : verification.check(value, warn)),
     },
     verifyHostName: verification,
-    versionMin: vital(byDefault('TLSv1.2', text)),
-    ciphers: vital(text),
+    versionMin: neverIgnored(withDefault('TLSv1.2', text)),
+    ciphers: neverIgnored(text),
   },
   {
     instead: {
-      ...each('cert certFile pfx', 'certificate'),
+      ...sameAdviceFor('cert certFile pfx', 'certificate'),
       caFile: 'ca',
       keyFile: 'key',
       minVersion: 'versionMin',
       rejectUnauthorized: 'verifyCertificate',
       checkServerIdentity: ({ serverName }, check, key) => {
-        if (check && !serverName) throw rules.refusal(key, 'write { serverName: ... }')
+        if (check && !serverName) throw rules.unknownKeyError(key, 'write { serverName: ... }')
         return 'serverName'
       },
     },
@@ -84,7 +86,7 @@ const tlsOptions = options<TlsOptions>(
 const tls: rules.Rule = {
   usual: false,
   check(value, warn) {
-    const isOn = rules.truthOf(value)
+    const isOn = rules.parseBoolean(value)
     if (isOn === null) return tlsOptions.check(value, warn)
     return isOn ? {} : undefined
   },
@@ -104,7 +106,7 @@ const sessionPassword: rules.Rule = {
     const length: unknown = typeof value === 'object' ? Reflect.get(Object(value), 'length') : undefined
     if (length === PASSWORD_LENGTH) return value
     if (typeof length !== 'number') throw rules.mustBe('a Uint8Array such as zk.password', value)
-    throw new rules.Mistake(`has ${length} bytes and not ${PASSWORD_LENGTH}`)
+    throw new rules.ValidationFailure(`has ${length} bytes and not ${PASSWORD_LENGTH}`)
   },
 }
 
@@ -116,8 +118,8 @@ const clientName = rule(
   (value) => typeof value === 'string' && value.length <= NAME_LENGTH_MAX,
 )
 
-export const CLIENT_OPTIONS: rules.Table<Options.ClientOptions> = {
-  sessionTimeoutMs: byDefault(SESSION_TIMEOUT_MS, positive),
+export const CLIENT_OPTIONS: rules.OptionRules<Options.ClientOptions> = {
+  sessionTimeoutMs: withDefault(SESSION_TIMEOUT_MS, positive),
   auth: secret(
     orOff(
       list(
@@ -128,7 +130,7 @@ export const CLIENT_OPTIONS: rules.Table<Options.ClientOptions> = {
       ),
     ),
   ),
-  tls: vital(secret(tls), (value) => value === true || /^(?:ssl|tls|secure)$/i.test(String(value))),
+  tls: neverIgnored(secret(tls), (value) => value === true || /^(?:ssl|tls|secure)$/i.test(String(value))),
   retry,
   connectTimeoutMs: positive,
   readOnly: truthyFlag,
@@ -159,17 +161,17 @@ const login: Instead[string] = ({ auth, sasl, password, credentials: pair }) =>
   !auth && !sasl && (password || pair) ? `auth: [${AUTH_ENTRY}]` : null
 
 const CLIENT_ADVICE: Instead = {
-  ...each('ssl useSsl useTls secure encrypted sslOptions tlsOptions', 'tls'),
-  ...each<Instead[string]>('ca cert certFile', (given) => ('tls' in given ? null : 'tls')),
-  ...each('user username credentials', login),
-  ...each('authData authInfo authorization', 'auth'),
-  ...each('retryPolicy maxRetries retries', 'retry'),
-  ...each('sessionId sessionPassword', 'session'),
-  ...each<Instead[string]>('defaultAcl aclProvider', (_, value, key) => {
-    if (value && !rules.isUsual(value, acl)) throw rules.refusal(key, 'pass { acl } to each create')
+  ...sameAdviceFor('ssl useSsl useTls secure encrypted sslOptions tlsOptions', 'tls'),
+  ...sameAdviceFor<Instead[string]>('ca cert certFile', (given) => ('tls' in given ? null : 'tls')),
+  ...sameAdviceFor('user username credentials', login),
+  ...sameAdviceFor('authData authInfo authorization', 'auth'),
+  ...sameAdviceFor('retryPolicy maxRetries retries', 'retry'),
+  ...sameAdviceFor('sessionId sessionPassword', 'session'),
+  ...sameAdviceFor<Instead[string]>('defaultAcl aclProvider', (_, value, key) => {
+    if (value && !rules.isDefaultValue(value, acl)) throw rules.unknownKeyError(key, 'pass { acl } to each create')
     return null
   }),
-  ...each('watcher defaultWatcher', "use zk.on('state', listener)"),
+  ...sameAdviceFor('watcher defaultWatcher', "use zk.on('state', listener)"),
   timeout: ({ sessionTimeoutMs }) => (sessionTimeoutMs === undefined ? 'deadlineMs' : null),
   connectionTimeoutMs: 'connectTimeoutMs',
   canBeReadOnly: 'readOnly',
@@ -178,7 +180,7 @@ const CLIENT_ADVICE: Instead = {
 }
 
 const connectString = rule('a string such as "zk1:2181,zk2:2181/app"', (value) => typeof value === 'string')
-const waiting: rules.Table<ConnectOptions> = { signal, deadlineMs }
+const waiting: rules.OptionRules<ConnectOptions> = { signal, deadlineMs }
 
 /** The arguments of the constructor, or of the function `connect` if `isWaiting` is true. */
 export function clientSignature(servers: unknown, isWaiting: boolean): rules.Signature {
@@ -196,25 +198,28 @@ export function clientSignature(servers: unknown, isWaiting: boolean): rules.Sig
 
 // ---- operations
 
-const OPERATION_ADVICE: Instead = { ...waitAdvice, ...each('retries maxRetries retryPolicy', 'retry') }
-const NO_WATCH: Instead = each('watch watcher', 'this call sets no watch: use get, exists, children or addWatch')
+const OPERATION_ADVICE: Instead = { ...waitAdvice, ...sameAdviceFor('retries maxRetries retryPolicy', 'retry') }
+const NO_WATCH: Instead = sameAdviceFor('watch watcher', 'this call sets no watch: use get, exists, children or addWatch')
 
 /** Stricter than other boolean options, because a mistyped value must not silently allow a stale read. */
 const linearizable: rules.Rule = {
   usual: false,
   check(value) {
     if (typeof value === 'boolean') return value
-    throw new rules.Mistake(`must be true or false and not the ${typeof value} ${shownText(String(value))}`)
+    throw new rules.ValidationFailure(`must be true or false and not the ${typeof value} ${shownText(String(value))}`)
   },
 }
-const reading: rules.Table<Options.ReadOptions> = { ...operationOptions, linearizable }
-const READ_ADVICE: Instead = { ...OPERATION_ADVICE, ...each('sync consistent', 'linearizable') }
+const reading: rules.OptionRules<Options.ReadOptions> = { ...operationOptions, linearizable }
+const READ_ADVICE: Instead = { ...OPERATION_ADVICE, ...sameAdviceFor('sync consistent', 'linearizable') }
 
 /**
  * The rule for an operation's options. It also accepts the options of reads: `linearizable` is harmless on a write, because
  * writes are always linearizable.
  */
-function operation<T>(table: rules.Table<Omit<T, keyof Options.OperationOptions>>, advice: rules.Advice = {}): rules.Rule {
+function operation<T>(
+  table: rules.OptionRules<Omit<T, keyof Options.OperationOptions>>,
+  advice: rules.OptionAdvice = {},
+): rules.Rule {
   return options<unknown>({ ...table, ...reading }, { ...advice, instead: { ...OPERATION_ADVICE, ...advice.instead } })
 }
 
@@ -229,7 +234,7 @@ function watchedReadWith(table: Readonly<Record<string, rules.Rule>>, instead: I
   return options<Options.WatchOptions>(
     { watch: lenient('watch', orOff(callback)), ...reading, ...table },
     {
-      instead: { ...READ_ADVICE, watcher: 'watch', ...each('persistent recursive', lasting), ...instead },
+      instead: { ...READ_ADVICE, watcher: 'watch', ...sameAdviceFor('persistent recursive', lasting), ...instead },
       example: '{ watch: (event) => ... }',
     },
   )
@@ -240,25 +245,25 @@ const childrenRead = watchedReadWith({ withPin: flag }, { recursive: 'this call 
 
 const VERSION_ADVICE = {
   instead: {
-    ...each('expectedVersion ifVersion withVersion dataVersion aclVersion aversion', 'version'),
+    ...sameAdviceFor('expectedVersion ifVersion withVersion dataVersion aclVersion aversion', 'version'),
     stat: (given, stat) => (given['version'] === undefined && 'version' in Object(stat) ? 'version: stat.version' : null),
   },
   example: '{ version: 3 }',
-} satisfies rules.Advice
+} satisfies rules.OptionAdvice
 
 const versioned = operation<Options.VersionOptions>({ version }, VERSION_ADVICE)
 
 const MODES = Object.keys(CREATE_FLAGS)
 
-const creating: rules.Table<Options.TransactionCreateOptions> = {
+const creating: rules.OptionRules<Options.TransactionCreateOptions> = {
   // Other clients take the mode as a word, as flags, or as `true` for ephemeral.
-  mode: vital(
-    byDefault('persistent', oneOf(...MODES)),
+  mode: neverIgnored(
+    withDefault('persistent', oneOf(...MODES)),
     (value) =>
       Object(value) !== value && (Number(String(value)) > 0 || /true|ephemeral|sequen|container|ttl/i.test(String(value))),
   ),
   acl,
-  ttlMs: vital(byDefault(0, rules.number('a number of milliseconds'))),
+  ttlMs: neverIgnored(withDefault(0, rules.number('a number of milliseconds'))),
 }
 
 /**
@@ -266,29 +271,29 @@ const creating: rules.Table<Options.TransactionCreateOptions> = {
  * none.
  */
 function modeWith(word: string, advice: string): Instead[string] {
-  return ({ mode }, value) => (rules.truthOf(value) === true && !String(mode).includes(word) ? advice : null)
+  return ({ mode }, value) => (rules.parseBoolean(value) === true && !String(mode).includes(word) ? advice : null)
 }
 
 const CREATE_ADVICE = {
   instead: {
-    ...each('ephemeral temporary transient', modeWith('ephemeral', "mode: 'ephemeral'")),
-    ...each<Instead[string]>('persistent durable', (given, value, key) =>
-      given['mode'] === undefined ? rules.whenOff("write { mode: 'ephemeral' }")(given, value, key) : null,
+    ...sameAdviceFor('ephemeral temporary transient', modeWith('ephemeral', "mode: 'ephemeral'")),
+    ...sameAdviceFor<Instead[string]>('persistent durable', (given, value, key) =>
+      given['mode'] === undefined ? rules.errorWhenOff("write { mode: 'ephemeral' }")(given, value, key) : null,
     ),
     container: modeWith('container', "mode: 'container'"),
-    ...each('sequential sequence', modeWith('sequential', "mode: 'persistent-sequential' or 'ephemeral-sequential'")),
-    ...each('createMode withMode', 'mode'),
+    ...sameAdviceFor('sequential sequence', modeWith('sequential', "mode: 'persistent-sequential' or 'ephemeral-sequential'")),
+    ...sameAdviceFor('createMode withMode', 'mode'),
     flags: (_, flags) => (Number(flags) > 0 || /ephemeral|sequen/i.test(String(flags)) ? 'mode' : null),
     type: ({ type }) => (/ephemeral|sequential|container/i.test(String(type)) ? 'mode' : null),
-    ...each('withAcl permissions perms', 'acl'),
+    ...sameAdviceFor('withAcl permissions perms', 'acl'),
     timeToLive: 'ttlMs',
     withProtection: 'protected',
-    ...each('recursive makePath parents createParents creatingParentsIfNeeded mkdirp', 'withParents'),
+    ...sameAdviceFor('recursive makePath parents createParents creatingParentsIfNeeded mkdirp', 'withParents'),
   },
   example: "{ mode: 'ephemeral', acl }",
-} satisfies rules.Advice
+} satisfies rules.OptionAdvice
 
-const createTable: rules.Table<Omit<Options.CreateOptions, keyof Options.OperationOptions>> = {
+const createTable: rules.OptionRules<Omit<Options.CreateOptions, keyof Options.OperationOptions>> = {
   ...creating,
   withParents: truthyFlag,
   protected: truthyFlag,
@@ -297,11 +302,11 @@ const create = { path, data: optional(data), options: operation<Options.CreateOp
 
 // ---- transactions
 
-const MULTI_OP_ADVICE: rules.Advice = {
+const MULTI_OP_ADVICE: rules.OptionAdvice = {
   ...CREATE_ADVICE,
   instead: {
     ...CREATE_ADVICE.instead,
-    ...each('protected withProtection', 'a transaction does not support protected creates: use create'),
+    ...sameAdviceFor('protected withProtection', 'a transaction does not support protected creates: use create'),
   },
 }
 
@@ -314,7 +319,7 @@ function byType(kinds: Readonly<Record<string, rules.Rule>>, example: string): r
     check(value, warn) {
       if (typeof value !== 'object' || value === null || 'then' in value)
         throw rules.mustBe(`an object such as ${example}`, value)
-      const type = rules.checkPart('type', types, Reflect.get(value, 'type'), warn) as string
+      const type = rules.checkField('type', types, Reflect.get(value, 'type'), warn) as string
       return kinds[type]?.check(value, warn)
     },
   })
@@ -325,7 +330,7 @@ const part = { type: text, path: required(path) }
 const transactionOps = byType(
   {
     create: options<OpOfType<'create'>>(
-      { ...part, data: vital(data), ...creating },
+      { ...part, data: neverIgnored(data), ...creating },
       { ...MULTI_OP_ADVICE, instead: { ...MULTI_OP_ADVICE.instead, value: 'data' } },
     ),
     set: options<OpOfType<'set'>>({ ...part, data: required(data), version }, VERSION_ADVICE),
@@ -356,27 +361,30 @@ export function builderMethods<Builder>(
 
 // ---- the methods
 
-const ITERATION_ADVICE: Instead = { abortSignal: 'signal', ...each('watch watcher listener', 'use for await on the result') }
+const ITERATION_ADVICE: Instead = {
+  abortSignal: 'signal',
+  ...sameAdviceFor('watch watcher listener', 'use for await on the result'),
+}
 const iteration = { instead: { ...ITERATION_ADVICE, recursive: 'use observeTree' } }
 const serverLines = list("an array such as ['server.4=zk4:2888:3888;2181']", text)
 
 const reconfigOptions = operation<Options.ReconfigOptions>(
   {
-    joining: vital(serverLines),
-    leaving: vital(
+    joining: neverIgnored(serverLines),
+    leaving: neverIgnored(
       list(
         'an array of ids such as [4]',
         rule('the id of a server', (id) => ['string', 'number', 'bigint'].includes(typeof id)),
       ),
     ),
-    members: vital(serverLines),
-    fromVersion: vital(byDefault(-1n, rules.long), () => true),
+    members: neverIgnored(serverLines),
+    fromVersion: neverIgnored(withDefault(-1n, rules.long), () => true),
   },
   {
     instead: {
-      ...each('version fromConfig configVersion', 'fromVersion'),
-      ...each('add joiningServers', 'joining'),
-      ...each('remove leavingServers', 'leaving'),
+      ...sameAdviceFor('version fromConfig configVersion', 'fromVersion'),
+      ...sameAdviceFor('add joiningServers', 'joining'),
+      ...sameAdviceFor('remove leavingServers', 'leaving'),
       newMembers: 'members',
     },
   },
@@ -470,7 +478,7 @@ export const CLIENT_METHODS: Rejecting<AsyncMethod> & Throwing<SyncMethod> = {
         { ...createTable, version },
         {
           ...CREATE_ADVICE,
-          instead: { ...CREATE_ADVICE.instead, ...VERSION_ADVICE.instead, overwrite: rules.whenOff('use create') },
+          instead: { ...CREATE_ADVICE.instead, ...VERSION_ADVICE.instead, overwrite: rules.errorWhenOff('use create') },
         },
       ),
     },
@@ -482,7 +490,11 @@ export const CLIENT_METHODS: Rejecting<AsyncMethod> & Throwing<SyncMethod> = {
         { version, recursive: lenient('recursive', flag), missingOk: lenient('missingOk', flag) },
         {
           ...VERSION_ADVICE,
-          instead: { ...VERSION_ADVICE.instead, deletingChildrenIfNeeded: 'recursive', ...each('force quietly', 'missingOk') },
+          instead: {
+            ...VERSION_ADVICE.instead,
+            deletingChildrenIfNeeded: 'recursive',
+            ...sameAdviceFor('force quietly', 'missingOk'),
+          },
         },
       ),
     },
@@ -527,7 +539,7 @@ export const CLIENT_METHODS: Rejecting<AsyncMethod> & Throwing<SyncMethod> = {
   observe: {
     throws: {
       path,
-      options: options<Options.ObserveOptions>({ signal, resume: lenient('resume', byDefault(true, flag)) }, iteration),
+      options: options<Options.ObserveOptions>({ signal, resume: lenient('resume', withDefault(true, flag)) }, iteration),
     },
   },
   observeChildren: { throws: { path, options: options<Options.IterationOptions>({ signal }, iteration) } },
@@ -537,7 +549,7 @@ export const CLIENT_METHODS: Rejecting<AsyncMethod> & Throwing<SyncMethod> = {
   whoAmI: { rejects: { options: read } },
   getConfig: { rejects: { options: watchedRead } },
   reconfig: { rejects: { options: { ...reconfigOptions, check: (value, warn) => reconfigOptions.check(value ?? 0, warn) } } },
-  addAuth: { rejects: { scheme, auth: vital(credentials, (value) => !rules.isFields(value)) } },
+  addAuth: { rejects: { scheme, auth: neverIgnored(credentials, (value) => !rules.isOptionsObject(value)) } },
   updateServers: { throws: { connectString } },
   // Invalid options must not prevent the close, because an open client keeps its locks.
   close: {

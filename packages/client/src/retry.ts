@@ -19,18 +19,18 @@ const time = rules.lenient('a time', rules.numeric(rules.number('a number of mil
 
 const BOUNDED = rules.options<BoundedRetryOptions>(
   {
-    attemptsMax: rules.byDefault(5, rules.lenient('attemptsMax', rules.numeric(rules.number('a number')))),
-    delayMs: rules.byDefault(100, time),
-    delayMsMax: rules.byDefault(10_000, time),
+    attemptsMax: rules.withDefault(5, rules.lenient('attemptsMax', rules.numeric(rules.number('a number')))),
+    delayMs: rules.withDefault(100, time),
+    delayMsMax: rules.withDefault(10_000, time),
     elapsedMsMax: time,
     repeatsAmbiguousWrites: rules.truthyFlag,
   },
   {
     instead: {
-      ...rules.each('attempts maxAttempts retries maxRetries maxTries', 'attemptsMax'),
-      ...rules.each('baseSleepTimeMs initialDelayMs minDelayMs', 'delayMs'),
-      ...rules.each('maxDelayMs maxSleepMs', 'delayMsMax'),
-      ...rules.each('maxElapsedMs maxElapsedTimeMs deadlineMs timeoutMs', 'elapsedMsMax'),
+      ...rules.sameAdviceFor('attempts maxAttempts retries maxRetries maxTries', 'attemptsMax'),
+      ...rules.sameAdviceFor('baseSleepTimeMs initialDelayMs minDelayMs', 'delayMs'),
+      ...rules.sameAdviceFor('maxDelayMs maxSleepMs', 'delayMsMax'),
+      ...rules.sameAdviceFor('maxElapsedMs maxElapsedTimeMs deadlineMs timeoutMs', 'elapsedMsMax'),
     },
   },
 )

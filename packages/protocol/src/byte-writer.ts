@@ -1,4 +1,4 @@
-import { setNumberAt } from './basics/number.ts'
+import { setNumberAt } from './basics/int64.ts'
 import { utf8Length, utf8Write } from './utf8.ts'
 
 /**

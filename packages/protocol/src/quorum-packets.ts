@@ -1,7 +1,7 @@
 // The packets between a learner (follower or observer) and its leader or observer master. They have no length prefix. A SNAP
 // packet is followed by the bytes of a snapshot.
 
-import { numberAt } from './basics/number.ts'
+import { numberAt } from './basics/int64.ts'
 import { type ByteReader, DecodeError } from './byte-reader.ts'
 import type { ByteWriter } from './byte-writer.ts'
 import type { LearnerInfo } from './generated/quorum-records.ts'

@@ -106,13 +106,13 @@ const ROUNDS_MAX = 4
 const SLICE_NAMES = 1000
 /** The UUID with which all libraries begin the name of a node in a line. */
 const UNIQUE_PREFIX = /^(?:_c_[\da-f-]{32,37}|[\da-f]{32})/
-const LEAF_KINDS = [...layouts.WAIT_QUEUE_MARKERS, layouts.LEASE]
+const LEAF_KINDS = [...layouts.WAIT_QUEUE_MARKERS, layouts.LEASE_MARKER]
 /** Words that merely end like the marker `lock-`. ClickHouse's `block-0000000001` is ephemeral, too. */
 const NO_LOCK = /(?<![a-z\d])[bc]lock-+\d+$/i
 const KAZOO_LEASE = /^[\da-f]{32}$/
 /** Curator's default data: the IP address of the client. */
 const CURATOR_DATA = /^(?:\d+(?:\.\d+){3}|[\da-f]+(?::[\da-f]+){7}(?:%.*)?)$/
-const PARTITIONERS = [layouts.PARTITIONER, layouts.KAZOO_PARTITIONER]
+const PARTITIONERS = [layouts.PARTITIONER_NAMES, layouts.KAZOO_PARTITIONER_NAMES]
 
 /** The `text` of a node's facts. `read` returns its data, and `decode` is a lenient decoder of UTF-8. */
 export async function nameInData(
@@ -154,7 +154,7 @@ export class RecipeReader {
     if (semaphore !== null) return semaphore
     const waitQueue = await this.sorted(path, names, layouts.WAIT_QUEUE_MARKERS)
     if (waitQueue.every(({ name }) => NO_LOCK.test(name)) || (await this.isQueueLine(path))) return null
-    const isElection = waitQueue.every(({ kind }) => kind === layouts.LATCH)
+    const isElection = waitQueue.every(({ kind }) => kind === layouts.LATCH_MARKER)
     const kind = (await this.isShard(path)) ? 'shard' : isElection ? 'election' : 'lock'
     const state = await this.lock(kind, path, waitQueue, this.listedMax)
     // Persistent nodes without a UUID only look like a line.
@@ -181,13 +181,17 @@ export class RecipeReader {
 
   /** Null unless the node is a queue. Like `tskeeper queue`, it reads a priority as a time, which is then long past. */
   async queue(path: string, names: readonly string[], nowMs: number): Promise<QueueState | null> {
-    const { ENTRIES, CLAIMS, FAILED } = layouts
-    if (![ENTRIES, CLAIMS, FAILED].some((name) => names.includes(name))) return null
+    const { ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY } = layouts
+    if (![ENTRIES_DIRECTORY, CLAIMS_DIRECTORY, DEAD_LETTER_DIRECTORY].some((name) => names.includes(name))) return null
     // The claims come first, so that a large backlog does not use up the source's limit before them.
-    const claims = await this.jobsIn(path, CLAIMS)
-    const [entries, failed] = [await this.jobsIn(path, ENTRIES), await this.jobsIn(path, `${FAILED}/${ENTRIES}`)]
+    const claims = await this.jobsIn(path, CLAIMS_DIRECTORY)
+    const [entries, failed] = [
+      await this.jobsIn(path, ENTRIES_DIRECTORY),
+      await this.jobsIn(path, `${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`),
+    ]
     const hasJobs = [entries, claims, failed].some((jobs) => jobs !== null && jobs.length > 0)
-    const isSetUp = names.includes(ENTRIES) && [CLAIMS, layouts.RECEIPTS].some((name) => names.includes(name))
+    const isSetUp =
+      names.includes(ENTRIES_DIRECTORY) && [CLAIMS_DIRECTORY, layouts.RECEIPTS_DIRECTORY].some((name) => names.includes(name))
     if (!hasJobs && !isSetUp) return null
     const claimed = new Set(claims?.map(({ name }) => name))
     const open = claims && entries && (await this.parsed(entries, (entry) => (claimed.has(entry.name) ? null : entry)))
@@ -198,19 +202,24 @@ export class RecipeReader {
       waiting,
       running: open === null || entries === null ? (claims?.length ?? null) : entries.length - open.length,
       delayed: open === null || waiting === null ? null : open.length - waiting,
-      failed: failed?.length ?? (await this.childCount(childPath(path, `${FAILED}/${ENTRIES}`))),
-      total: entries?.length ?? (await this.childCount(childPath(path, ENTRIES))),
+      failed: failed?.length ?? (await this.childCount(childPath(path, `${DEAD_LETTER_DIRECTORY}/${ENTRIES_DIRECTORY}`))),
+      total: entries?.length ?? (await this.childCount(childPath(path, ENTRIES_DIRECTORY))),
       runningJobs: this.listedMax === 0 ? [] : await this.runningJobs(path, claims ?? []),
-      failures: await this.failures(childPath(path, FAILED), failed ?? []),
+      failures: await this.failures(childPath(path, DEAD_LETTER_DIRECTORY), failed ?? []),
     }
   }
 
   /** The jobs of a queue that have been running longest. */
   async runningJobs(queue: string, known?: readonly layouts.EntryName[]): Promise<RunningJob[]> {
-    const claims = await this.firstJobs(known ?? (await this.jobsIn(queue, layouts.CLAIMS)) ?? [], CLAIMS_READ_MAX)
+    const claims = await this.firstJobs(known ?? (await this.jobsIn(queue, layouts.CLAIMS_DIRECTORY)) ?? [], CLAIMS_READ_MAX)
     const jobs = await this.inWindows(claims, async ({ name }): Promise<RunningJob[]> => {
-      const job = { id: jobIdOf(name), path: childPath(queue, `${layouts.ENTRIES}/${name}`), session: null, startedAtMs: null }
-      const claim = await this.source.node(childPath(queue, `${layouts.CLAIMS}/${name}`))
+      const job = {
+        id: jobIdOf(name),
+        path: childPath(queue, `${layouts.ENTRIES_DIRECTORY}/${name}`),
+        session: null,
+        startedAtMs: null,
+      }
+      const claim = await this.source.node(childPath(queue, `${layouts.CLAIMS_DIRECTORY}/${name}`))
       return claim === null ? [] : [claim === 'unreadable' ? job : { ...job, session: claim.session, startedAtMs: claim.ctimeMs }]
     })
     const startOf = (job: RunningJob): number => job.startedAtMs ?? Number.MAX_SAFE_INTEGER
@@ -222,7 +231,12 @@ export class RecipeReader {
 
   private async failures(failed: string, entries: readonly layouts.EntryName[]): Promise<JobFailure[]> {
     const jobs = await this.inWindows(await this.firstJobs(entries, this.listedMax), async (entry): Promise<JobFailure[]> => {
-      const job = { id: jobIdOf(entry.name), path: `${failed}/${layouts.ENTRIES}/${entry.name}`, failedAtMs: null, reason: null }
+      const job = {
+        id: jobIdOf(entry.name),
+        path: `${failed}/${layouts.ENTRIES_DIRECTORY}/${entry.name}`,
+        failedAtMs: null,
+        reason: null,
+      }
       const node = await this.source.node(job.path)
       // A reason may quote the data, so it is hidden with the job.
       if (node === null || node === 'unreadable') return node === null ? [] : [job]
@@ -256,13 +270,13 @@ export class RecipeReader {
 
   private async semaphoreAt(path: string, names: readonly string[]): Promise<LineState | null> {
     const name = nameOf(path)
-    if (name === layouts.LEASES || name === layouts.REQUESTS) {
+    if (name === layouts.LEASES_DIRECTORY || name === layouts.REQUESTS_DIRECTORY) {
       const whole = await this.semaphore(parentPath(path), false)
       if (whole !== null) return whole
     }
-    if (name.endsWith(layouts.KAZOO_REQUESTS) && name !== layouts.KAZOO_REQUESTS)
-      return this.semaphore(path.slice(0, -layouts.KAZOO_REQUESTS.length), true)
-    if (names.includes(layouts.LEASES)) {
+    if (name.endsWith(layouts.KAZOO_REQUESTS_SUFFIX) && name !== layouts.KAZOO_REQUESTS_SUFFIX)
+      return this.semaphore(path.slice(0, -layouts.KAZOO_REQUESTS_SUFFIX.length), true)
+    if (names.includes(layouts.LEASES_DIRECTORY)) {
       const state = await this.semaphore(path, false)
       // A lock on the same path does not exclude the semaphore. It comes first, and the semaphore is still found at its parts.
       if (state !== null && !names.some((each) => layouts.parseSequentialName(each, layouts.WAIT_QUEUE_MARKERS) !== null))
@@ -275,11 +289,11 @@ export class RecipeReader {
   private async semaphore(path: string, isKazoo: boolean, known?: readonly string[]): Promise<LineState | null> {
     const paths = layouts.semaphorePaths(path, isKazoo)
     // A semaphore in kazoo's layout may itself be called `leases`.
-    if (!isKazoo && (await this.source.node(paths.leases + layouts.KAZOO_REQUESTS)) !== null) return null
+    if (!isKazoo && (await this.source.node(paths.leases + layouts.KAZOO_REQUESTS_SUFFIX)) !== null) return null
     const names = known ?? (await this.source.list(paths.leases))
     // kazoo names a permit with a bare UUID, as do other recipes. Only the line beside it tells them apart.
     const hasKazooLine = isKazoo && path !== '/' && (await this.source.node(paths.requests)) !== null
-    const permits = await this.sorted(paths.leases, (names ?? []).filter(isOurLease), [layouts.LEASE])
+    const permits = await this.sorted(paths.leases, (names ?? []).filter(isOurLease), [layouts.LEASE_MARKER])
     if (hasKazooLine) for (const name of names ?? []) if (KAZOO_LEASE.test(name)) permits.push({ name, kind: '', sequence: 0 })
     if (names === null ? !hasKazooLine && (await this.source.node(paths.requests)) === null : permits.length === 0) return null
     const requests = await this.source.list(paths.requests)
@@ -304,7 +318,7 @@ export class RecipeReader {
    * same session belongs to an earlier request. That one has left the line since, and its nodes lack Curator's default data.
    */
   private async isPending(paths: layouts.SemaphorePaths, newest?: layouts.SequentialName, first?: Contender): Promise<boolean> {
-    if (newest?.kind !== layouts.LEASE || first === undefined) return false
+    if (newest?.kind !== layouts.LEASE_MARKER || first === undefined) return false
     const nodes = [childPath(paths.leases, newest.name), first.path, paths.requests]
     const [permit, request, waitQueue] = await Promise.all(nodes.map((path) => this.facts(path)))
     if (!permit || !request || !waitQueue || permit.session !== request.session || permit.czxid < request.czxid) return false
@@ -312,7 +326,10 @@ export class RecipeReader {
   }
 
   private async isQueueLine(path: string): Promise<boolean> {
-    return nameOf(path) === layouts.WAITING && (await this.hasSibling(path, layouts.ENTRIES, layouts.CLAIMS))
+    return (
+      nameOf(path) === layouts.WAITING_DIRECTORY &&
+      (await this.hasSibling(path, layouts.ENTRIES_DIRECTORY, layouts.CLAIMS_DIRECTORY))
+    )
   }
 
   private async isShard(path: string): Promise<boolean> {
@@ -371,7 +388,7 @@ export class RecipeReader {
 
   private async contender(directory: string, { name, kind }: layouts.SequentialName): Promise<Contender | null> {
     const path = childPath(directory, name)
-    const side = layouts.isReader(kind) ? 'read' : kind === layouts.WRITE ? 'write' : null
+    const side = layouts.isReader(kind) ? 'read' : kind === layouts.WRITE_LOCK_MARKER ? 'write' : null
     const node = await this.source.node(path)
     if (node === 'unreadable') return { path, side, isReadable: false, name: '', session: null, askedAtMs: null }
     return node && { path, side, isReadable: true, name: node.text, session: node.session, askedAtMs: node.ctimeMs }
@@ -431,7 +448,7 @@ export function jobIdOf(path: string): string {
 }
 
 function isOurLease(name: string): boolean {
-  return UNIQUE_PREFIX.test(name) && layouts.parseSequence(name, layouts.LEASE) !== null
+  return UNIQUE_PREFIX.test(name) && layouts.parseSequence(name, layouts.LEASE_MARKER) !== null
 }
 
 function nameOf(path: string): string {

@@ -1,6 +1,7 @@
 // The whole protocol: the client's part, plus the quorum protocol and the file formats.
 
 export * from './adler32.ts'
+export * from './clickhouse-keeper.ts'
 export * from './crc32.ts'
 export * from './election-messages.ts'
 export * from './ephemeral-owner.ts'
@@ -8,7 +9,6 @@ export * from './generated/quorum-records.ts'
 export * from './generated/snapshot-records.ts'
 export * from './generated/transaction-records.ts'
 export * from './index.ts'
-export * from './keeper.ts'
 export * from './learner-log-info.ts'
 export * from './quorum-packets.ts'
 export * from './stat.ts'

@@ -2,7 +2,7 @@
 //
 //   | session, long | cxid, int | zxid, long | time, long | type, int | record, from TXN_HEADER_SIZE on
 
-import { numberAt } from './basics/number.ts'
+import { numberAt } from './basics/int64.ts'
 
 /** Field offsets, for callers that have no DataView. */
 export const TXN_ZXID_AT = 12

@@ -12,7 +12,7 @@ export const rules: typeof checks.rules = checks.rules
 /** The description of the recipes' nodes, which `tskeeper locks` and the console share. */
 export const layouts: typeof checks.layouts = checks.layouts
 export type Rule = checks.rules.Rule
-export type RuleTable<T> = checks.rules.Table<T>
+export type RuleTable<T> = checks.rules.OptionRules<T>
 type Signature = checks.rules.Signature
 
 /** Validates a recipe constructor's arguments, and returns those after the client and the path. Missing options are undefined. */
@@ -119,10 +119,10 @@ export const ACL_OPTION_RULES: RuleTable<AccessOptions> = { acl: checks.acl }
 export const ACL_OPTIONS: Rule = rules.options<AccessOptions>(ACL_OPTION_RULES)
 export const WAIT_QUEUE_OPTION_RULES: RuleTable<AccessOptions & LayoutOptions> = {
   ...ACL_OPTION_RULES,
-  layout: rules.byDefault('curator', rules.text),
+  layout: rules.withDefault('curator', rules.text),
 }
 
-export type OptionHints = NonNullable<checks.rules.Advice['instead']>
+export type OptionHints = NonNullable<checks.rules.OptionAdvice['instead']>
 
 /** The rule for `WaitOptions` plus the options in `table`. */
 export function waitOptionsRule<T>(
@@ -138,9 +138,9 @@ const WITHOUT_WAITING = 'use tryAcquire or poll, or write { deadlineMs: ... }'
 
 /** Hints for other libraries' options that turn blocking on or off. */
 export const BLOCKING_OPTION_HINTS: OptionHints = {
-  ...rules.each<OptionHints[string]>('blocking block', (_, value) => (rules.isOff(value) ? WITHOUT_WAITING : null)),
+  ...rules.sameAdviceFor<OptionHints[string]>('blocking block', (_, value) => (rules.isOff(value) ? WITHOUT_WAITING : null)),
   wait: (_, value) => (value === true ? null : WITHOUT_WAITING),
-  ...rules.each('nonBlocking noWait', WITHOUT_WAITING),
+  ...rules.sameAdviceFor('nonBlocking noWait', WITHOUT_WAITING),
 }
 
 /**
@@ -165,8 +165,8 @@ export const WAIT_OPTIONS: Rule = waitOptionsRule({}, BLOCKING_OPTION_HINTS)
 export const TRY_OPTIONS: Rule = waitOptionsRule({})
 
 /** Hints for calls that accept a signal but no deadline. */
-export const SIGNAL_ONLY_HINTS: checks.rules.Advice = {
-  instead: { abortSignal: 'signal', ...rules.each('deadlineMs timeoutMs', 'signal: AbortSignal.timeout(ms)') },
+export const SIGNAL_ONLY_HINTS: checks.rules.OptionAdvice = {
+  instead: { abortSignal: 'signal', ...rules.sameAdviceFor('deadlineMs timeoutMs', 'signal: AbortSignal.timeout(ms)') },
 }
 
 // ---- methods

@@ -4,9 +4,9 @@
 import { entryOfFileKey, fileKeys, rules } from '@tskeeper/server/internal/config/index'
 import type { StorageOptions } from './storage.ts'
 
-const { each, implementing, rule } = rules
+const { sameAdviceFor, implementing, rule } = rules
 
-export const ARGUMENT_REPORTER: rules.Reporter<unknown> = {
+export const ARGUMENT_REPORTER: rules.ValidationReporter<unknown> = {
   error: (message) => new TypeError(message),
   warn(message) {
     if (rules.isNewWarning(ARGUMENT_REPORTER, message)) process.emitWarning(`testing: ${message}`, { type: 'TskeeperWarning' })
@@ -15,7 +15,7 @@ export const ARGUMENT_REPORTER: rules.Reporter<unknown> = {
 
 /** Checks the arguments of a function, and converts them in place. */
 export function checkArguments(call: string, signature: rules.Signature, values: unknown[]): void {
-  rules.checker(call, signature, ARGUMENT_REPORTER)(values, null)
+  rules.createValidator(call, signature, ARGUMENT_REPORTER)(values, null)
 }
 
 /** The zoo.cfg keys that this package sets itself, and the options that control them. */
@@ -34,12 +34,12 @@ export const properties: rules.Rule = {
       warn(`a ${typeof value} passed as the properties is ignored`)
       return undefined
     }
-    if (!rules.isFields(value)) throw rules.mustBe('an object with keys of zoo.cfg, such as { tickTime: 50 }', value)
+    if (!rules.isOptionsObject(value)) throw rules.mustBe('an object with keys of zoo.cfg, such as { tickTime: 50 }', value)
     const lines = Object.entries(value).filter(([, given]) => given !== undefined)
     for (const [key, given] of lines) {
       if (Object.hasOwn(OWN_KEYS, key)) warn(`the property ${key} is ignored; use the option ${OWN_KEYS[key]}`)
       if (entryOfFileKey(key) !== null) {
-        rules.checkPart(key, propertyValue, given, warn)
+        rules.checkField(key, propertyValue, given, warn)
         continue
       }
       const meant = fileKeys().find((name) => rules.isMisspelling(key.replace(/^zookeeper\./, ''), name))
@@ -51,7 +51,7 @@ export const properties: rules.Rule = {
 
 const diskOfCaller = implementing("'memory', 'files' or a Disk", 'makeDirectory')
 
-export const commonOptionRules: rules.Table<StorageOptions & Record<'properties' | 'network', unknown>> = {
+export const commonOptionRules: rules.OptionRules<StorageOptions & Record<'properties' | 'network', unknown>> = {
   properties,
   disk: {
     usual: 'memory',
@@ -62,8 +62,8 @@ export const commonOptionRules: rules.Table<StorageOptions & Record<'properties'
 }
 
 export const COMMON_OPTION_HINTS: Readonly<Record<string, string>> = {
-  ...each('config settings', 'properties'),
-  ...each('dataDir dataDirectory dir tempDirectory', 'directory'),
+  ...sameAdviceFor('config settings', 'properties'),
+  ...sameAdviceFor('dataDir dataDirectory dir tempDirectory', 'directory'),
   storage: 'disk',
 }
 

@@ -38,13 +38,13 @@ const MEMBER_PROPERTIES: Properties = {
   'observer.election.DelayMs': 0,
 }
 
-const { each, integer, numeric, options, rule } = rules
+const { sameAdviceFor, integer, numeric, options, rule } = rules
 
 const START_ENSEMBLE: rules.Signature = {
   voters: numeric(rules.number('a number such as 3')),
   options: options<TestEnsembleOptions>(
     {
-      observers: rules.byDefault(0, numeric(integer(0))),
+      observers: rules.withDefault(0, numeric(integer(0))),
       ...commonOptionRules,
       logger: rule('a function from the id of a member to its logger', (value) => typeof value === 'function'),
     },
@@ -52,7 +52,7 @@ const START_ENSEMBLE: rules.Signature = {
       instead: {
         ...propertyAdvice(),
         ...COMMON_OPTION_HINTS,
-        ...each('port clientPort', 'members use free ports: read ensemble.connectString'),
+        ...sameAdviceFor('port clientPort', 'members use free ports: read ensemble.connectString'),
         time: 'only startServer takes it',
       },
     },

@@ -35,18 +35,18 @@ export const COMMON_PROPERTIES: Properties = {
   '4lw.commands.whitelist': '*',
 }
 
-const { each, integer, numeric, options, rule } = rules
+const { sameAdviceFor, integer, numeric, options, rule } = rules
 
 const START_SERVER: rules.Signature = {
   options: options<TestServerOptions>(
     {
-      port: rules.byDefault(0, numeric(integer(0, 65_535))),
+      port: rules.withDefault(0, numeric(integer(0, 65_535))),
       ...commonOptionRules,
       logger: rules.logger,
       time: rule('an object { clock, timers }', (value) => 'clock' in Object(value) && 'timers' in Object(value)),
     },
     {
-      instead: { ...propertyAdvice(), ...COMMON_OPTION_HINTS, clientPort: 'port', ...each('clock timers', 'time') },
+      instead: { ...propertyAdvice(), ...COMMON_OPTION_HINTS, clientPort: 'port', ...sameAdviceFor('clock timers', 'time') },
     },
   ),
 }

@@ -22,7 +22,7 @@ const PARTITION: rules.Signature = {
   },
 }
 
-const ENSEMBLE_METHODS: rules.Methods<TestEnsemble> = {
+const ENSEMBLE_METHODS: rules.MethodSignatures<TestEnsemble> = {
   server: { throws: { id: numeric(rules.number('a number from 1')) } },
   leader: { throws: { among: optional(members) } },
   followers: { throws: {} },

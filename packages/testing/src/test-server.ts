@@ -36,7 +36,7 @@ const { optional } = rules
 
 const isJobControl = (value: unknown): boolean => typeof value === 'string' && /^(?:SIG)?(?:STOP|TSTP|CONT)$/.test(value)
 
-const SERVER_METHODS: rules.Methods<TestServer> = {
+const SERVER_METHODS: rules.MethodSignatures<TestServer> = {
   start: { rejects: { properties: optional(properties) } },
   stop: { rejects: {} },
   kill: { throws: noArguments('use pause() and resume()', isJobControl) },

@@ -3,7 +3,7 @@
 import { decodeText, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { childPath, parentPath } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
-import { ENTRIES } from '@tskeeper/protocol/layouts'
+import { ENTRIES_DIRECTORY } from '@tskeeper/protocol/layouts'
 import {
   isRecipeLeaf,
   type LineState,
@@ -66,7 +66,8 @@ export async function searchQueues(source: ClientRecipeSource, top: string): Pro
   await walk(source, top, async (path, names) => {
     const isKnown = (await new RecipeReader(source, 0).queue(path, names, 0)) !== null
     // The reader needs the name of a job, but the entries may be empty, protected or too many to list.
-    const isQueue = isKnown || (names.includes(ENTRIES) && !(await source.list(childPath(path, ENTRIES)))?.length)
+    const isQueue =
+      isKnown || (names.includes(ENTRIES_DIRECTORY) && !(await source.list(childPath(path, ENTRIES_DIRECTORY)))?.length)
     if (isQueue) found.push(path)
     return isQueue ? [] : names
   })

@@ -10,13 +10,13 @@
 import { compareSequence, parseSequence } from './sequence.ts'
 
 /** The children of a queue. The first two are also those of kazoo's LockingQueue. */
-export const ENTRIES = 'entries'
-export const CLAIMS = 'taken'
+export const ENTRIES_DIRECTORY = 'entries'
+export const CLAIMS_DIRECTORY = 'taken'
 /** The line in which idle consumers take turns. Its nodes are those of a lock. */
-export const WAITING = 'waiting'
-export const RECEIPTS = 'receipts'
+export const WAITING_DIRECTORY = 'waiting'
+export const RECEIPTS_DIRECTORY = 'receipts'
 /** The queue of the failed jobs. */
-export const FAILED = 'failed'
+export const DEAD_LETTER_DIRECTORY = 'failed'
 
 /** The parts of an entry's name. */
 export interface EntryName {
@@ -38,17 +38,17 @@ const RANK_DIGITS = 15
 export const RANK_MAX: number = 10 ** RANK_DIGITS - 1
 
 /** The text before the number in the name of an entry with this rank. */
-export function entryKind(rank: number): string {
+export function entryPrefix(rank: number): string {
   return `entry-${String(rank).padStart(RANK_DIGITS, '0')}-`
 }
 
-/** The text before `entryKind` in the name of an entry with this key. Different keys give different texts. */
-export function keyMark(key: string): string {
+/** The text before `entryPrefix` in the name of an entry with this key. Different keys give different texts. */
+export function keyPrefix(key: string): string {
   return `key=${key.replace(/[^\w.:@-]/g, (unit) => `%${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)}=`
 }
 
-/** The `keyMark` in a name, or null. */
-export function keyMarkOf(name: string): string | null {
+/** The `keyPrefix` in a name, or null. */
+export function keyPrefixOf(name: string): string | null {
   return /key=[^=]*=/.exec(name)?.[0] ?? null
 }
 
@@ -84,7 +84,7 @@ export function isDelayed({ retryAtMs }: Pick<EntryName, 'retryAtMs'>): boolean 
 }
 
 /** Whether an entry is a *repeater*: a job that was put back with a delay after its second or a later attempt. */
-export function isRepeater(entry: Pick<EntryName, 'attempts' | 'retryAtMs'>): boolean {
+export function isRepeatedRetry(entry: Pick<EntryName, 'attempts' | 'retryAtMs'>): boolean {
   return entry.attempts > 1 && isDelayed(entry)
 }
 

@@ -8,7 +8,7 @@
 // Servers mostly refuse to go past 2147483647: the counter stays there, and all further names end in the same number.
 // `compareSequence` then returns 0, and the caller must decide by the nodes' creation zxids (see `breakTies`).
 
-export const DIGIT_COUNT = 10
+export const SEQUENCE_DIGITS = 10
 const ZERO = 0x30
 const SUFFIX = /^(?:\d{10}|-\d{9,10})$/
 
@@ -37,7 +37,7 @@ export function parseSequence(name: string, kind: string): number | null {
 
 /** The number if `name` ends with `kind` and ten digits, or else -1. Allocates nothing, because it runs for each node of a line. */
 function usualSequence(name: string, kind: string): number {
-  const start = name.length - DIGIT_COUNT
+  const start = name.length - SEQUENCE_DIGITS
   if (start < 0 || !name.endsWith(kind, start)) return -1
   let sequence = 0
   for (let index = start; index < name.length; index++) {

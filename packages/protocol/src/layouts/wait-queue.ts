@@ -4,29 +4,36 @@
 import { compareSequence, parseSequentialName, SEQUENCE_MAX, type SequentialName } from './sequence.ts'
 
 /** The marker of kazoo's exclusive locks and elections, and of the write side of its read/write locks. */
-export const KAZOO_LOCK = '__lock__'
+export const KAZOO_LOCK_MARKER = '__lock__'
 /** The read side of kazoo's read/write locks. */
-export const KAZOO_READ = '__rlock__'
+export const KAZOO_READ_MARKER = '__rlock__'
 
 /** The markers of Curator's mutex and selector, its latch, and the two sides of its read/write lock. */
-export const LOCK = 'lock-'
-export const LATCH = 'latch-'
-export const WRITE = '__WRIT__'
-export const READ = '__READ__'
+export const LOCK_MARKER = 'lock-'
+export const LATCH_MARKER = 'latch-'
+export const WRITE_LOCK_MARKER = '__WRIT__'
+export const READ_LOCK_MARKER = '__READ__'
 
 /** All locks and elections on a path share one line, so they exclude each other whichever recipe each client uses. */
-export const WAIT_QUEUE_MARKERS: readonly string[] = [LOCK, LATCH, WRITE, READ, KAZOO_LOCK, KAZOO_READ]
+export const WAIT_QUEUE_MARKERS: readonly string[] = [
+  LOCK_MARKER,
+  LATCH_MARKER,
+  WRITE_LOCK_MARKER,
+  READ_LOCK_MARKER,
+  KAZOO_LOCK_MARKER,
+  KAZOO_READ_MARKER,
+]
 
 /** The marker of a semaphore's permits. */
-export const LEASE = 'lease-'
+export const LEASE_MARKER = 'lease-'
 /** The marker of a semaphore with a single permit, which acts as a lock. Other libraries count it like any permit. */
-export const SOLE_LEASE = 'sole-lease-'
+export const SINGLE_LEASE_MARKER = 'sole-lease-'
 
 /** The children of a semaphore in Curator's layout: the directory of the permits, and the line of the requests. */
-export const LEASES = 'leases'
-export const REQUESTS = 'locks'
+export const LEASES_DIRECTORY = 'leases'
+export const REQUESTS_DIRECTORY = 'locks'
 /** In kazoo's layout every child of a semaphore is a permit, so the line of the requests is a sibling with this suffix. */
-export const KAZOO_REQUESTS: string = `-${KAZOO_LOCK}`
+export const KAZOO_REQUESTS_SUFFIX: string = `-${KAZOO_LOCK_MARKER}`
 
 export interface SemaphorePaths {
   readonly leases: string
@@ -36,8 +43,8 @@ export interface SemaphorePaths {
 export function semaphorePaths(path: string, isKazoo: boolean): SemaphorePaths {
   const below = path === '/' ? '' : path
   return isKazoo
-    ? { leases: path, requests: path + KAZOO_REQUESTS }
-    : { leases: `${below}/${LEASES}`, requests: `${below}/${REQUESTS}` }
+    ? { leases: path, requests: path + KAZOO_REQUESTS_SUFFIX }
+    : { leases: `${below}/${LEASES_DIRECTORY}`, requests: `${below}/${REQUESTS_DIRECTORY}` }
 }
 
 /** The children of a partitioner: the group of its members, and the directory with a lock for each shard. */
@@ -46,12 +53,12 @@ export interface PartitionerNames {
   readonly shards: string
 }
 
-export const PARTITIONER: PartitionerNames = { members: 'members', shards: 'shards' }
-export const KAZOO_PARTITIONER: PartitionerNames = { members: 'party', shards: 'locks' }
+export const PARTITIONER_NAMES: PartitionerNames = { members: 'members', shards: 'shards' }
+export const KAZOO_PARTITIONER_NAMES: PartitionerNames = { members: 'party', shards: 'locks' }
 
 /** Whether a marker is that of a reader. All other locks and candidates count as writers. */
 export function isReader(kind: string): boolean {
-  return kind === READ || kind === KAZOO_READ
+  return kind === READ_LOCK_MARKER || kind === KAZOO_READ_MARKER
 }
 
 /** How many nodes at the start of a sorted line hold the lock: all readers before the first writer, or one writer. */
@@ -60,7 +67,7 @@ export function countHolders(waitQueue: readonly SequentialName[]): number {
   if (head === undefined) return 0
   if (!isReader(head.kind)) {
     // A writer of Curator that also takes the read lock gives that node its own number.
-    return next?.kind === READ && next.sequence === head.sequence && head.sequence !== SEQUENCE_MAX ? 2 : 1
+    return next?.kind === READ_LOCK_MARKER && next.sequence === head.sequence && head.sequence !== SEQUENCE_MAX ? 2 : 1
   }
   const firstWriter = waitQueue.findIndex(({ kind }) => !isReader(kind))
   return firstWriter < 0 ? waitQueue.length : firstWriter

@@ -10,7 +10,7 @@
 import { bytesAsHex } from '../basics/hex.ts'
 import { utf8Bytes, utf8Read } from '../utf8.ts'
 import { type DigestInputs, digestResponse } from './digest-response.ts'
-import { type Directives, parseDirectives, quoted, required, single } from './directives.ts'
+import { type Directives, optionalDirective, parseDirectives, quoted, requiredDirective } from './directives.ts'
 import { SaslError } from './sasl-error.ts'
 
 /** The service to authenticate for. Both sides must use the same one. */
@@ -63,20 +63,21 @@ export class DigestMd5Client {
       throw new SaslError('the server ended the exchange before it was complete: it may have no SASL configuration')
     const directives = parseToken(token)
     if (this.expectedProof === null) return this.respond(directives)
-    if (required(directives, 'rspauth') !== this.expectedProof) throw new SaslError('the server does not know the password')
+    if (requiredDirective(directives, 'rspauth') !== this.expectedProof)
+      throw new SaslError('the server does not know the password')
     this.isComplete = true
     return null
   }
 
   private respond(challenge: Directives): Uint8Array {
-    const qualities = (single(challenge, 'qop') ?? 'auth').split(',').map((quality) => quality.trim())
+    const qualities = (optionalDirective(challenge, 'qop') ?? 'auth').split(',').map((quality) => quality.trim())
     if (!qualities.includes('auth'))
       throw new SaslError(`the server wants one of ${qualities.join(', ')}; only auth is supported`)
-    if (required(challenge, 'algorithm') !== 'md5-sess')
+    if (requiredDirective(challenge, 'algorithm') !== 'md5-sess')
       throw new SaslError('the server requires an algorithm other than md5-sess')
     const { username, password, service, cnonce } = this
     const realm = challenge.get('realm')?.[0] ?? null
-    const nonce = required(challenge, 'nonce')
+    const nonce = requiredDirective(challenge, 'nonce')
     const digestUri = `${service.protocol}/${service.serverName}`
     const inputs: DigestInputs = {
       username,
@@ -133,7 +134,7 @@ export class DigestMd5Server {
     if (this.username !== null) throw new SaslError('the exchange is complete already')
     const directives = parseToken(token ?? new Uint8Array(0))
     const inputs = this.inputsOf(directives)
-    if (!isSame(digestResponse(inputs, 'client'), required(directives, 'response')))
+    if (!isSame(digestResponse(inputs, 'client'), requiredDirective(directives, 'response')))
       throw new SaslError(`the password of the user ${inputs.username} is wrong`)
     this.username = inputs.username
     return utf8Bytes(`rspauth=${digestResponse(inputs, 'server')}`)
@@ -141,14 +142,14 @@ export class DigestMd5Server {
 
   private inputsOf(directives: Directives): DigestInputs {
     const { protocol, serverName } = this.service
-    const username = required(directives, 'username')
+    const username = requiredDirective(directives, 'username')
     expectValue(directives, 'nonce', this.nonce)
     expectValue(directives, 'nc', NONCE_COUNT)
     expectValue(directives, 'realm', serverName)
     expectValue(directives, 'digest-uri', `${protocol}/${serverName}`)
-    if ((single(directives, 'qop') ?? 'auth') !== 'auth')
+    if ((optionalDirective(directives, 'qop') ?? 'auth') !== 'auth')
       throw new SaslError('the client requires a quality of protection other than auth')
-    const authorizationId = single(directives, 'authzid')
+    const authorizationId = optionalDirective(directives, 'authzid')
     if (authorizationId !== null && authorizationId !== username)
       throw new SaslError(`the user ${username} wants to act as ${authorizationId}, which is not supported`)
     const password = this.passwordOf(username)
@@ -158,7 +159,7 @@ export class DigestMd5Server {
       realm: serverName,
       password,
       nonce: this.nonce,
-      cnonce: required(directives, 'cnonce'),
+      cnonce: requiredDirective(directives, 'cnonce'),
       nonceCount: NONCE_COUNT,
       digestUri: `${protocol}/${serverName}`,
       authorizationId,
@@ -174,7 +175,7 @@ function parseToken(token: Uint8Array): Directives {
 }
 
 function expectValue(directives: Directives, name: string, expected: string): void {
-  const value = required(directives, name)
+  const value = requiredDirective(directives, name)
   if (value !== expected) throw new SaslError(`the token has ${name}=${value}, and ${expected} was expected`)
 }
 

@@ -29,15 +29,15 @@ export function parseDirectives(text: string): Directives {
 }
 
 /** Returns the value of a directive that may appear at most once, or null if it is missing. */
-export function single(directives: Directives, name: string): string | null {
+export function optionalDirective(directives: Directives, name: string): string | null {
   const values = directives.get(name)
   if (values !== undefined && values.length > 1) throw new SaslError(`the token has ${name} more than once`)
   return values?.[0] ?? null
 }
 
 /** Returns the value of a directive that must appear exactly once. */
-export function required(directives: Directives, name: string): string {
-  const value = single(directives, name)
+export function requiredDirective(directives: Directives, name: string): string {
+  const value = optionalDirective(directives, name)
   if (value === null) throw new SaslError(`the token has no ${name}`)
   return value
 }

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { parseDirectives, required } from '../../src/sasl/directives.ts'
+import { parseDirectives, requiredDirective } from '../../src/sasl/directives.ts'
 import { CLIENT_SERVICE, DigestMd5Client, DigestMd5Server, nonceOf, SaslError } from '../../src/sasl/index.ts'
 import { utf8Bytes, utf8Read } from '../../src/utf8.ts'
 
@@ -29,7 +29,7 @@ test.each(examples)(
     const server = new DigestMd5Server(service, nonce, (username) => (username === 'chris' ? 'secret' : null))
     const client = new DigestMd5Client('chris', 'secret', service, cnonce)
     const answer = client.step(server.step(null))
-    expect(required(parseDirectives(text(answer)), 'response')).toBe(response)
+    expect(requiredDirective(parseDirectives(text(answer)), 'response')).toBe(response)
     const last = server.step(answer)
     expect(text(last)).toBe(`rspauth=${proof}`)
     expect(server.username).toBe('chris')
@@ -49,14 +49,14 @@ const golden = readFileSync(new URL('../golden/sasl-exchanges.txt', import.meta.
 test.each(golden)("the tokens for the user %s match those of Java's client and server", (...exchange) => {
   const [username, password, protocol, serverName, actAs, challenge, response, proof] = exchange
   const service = { protocol, serverName }
-  const server = new DigestMd5Server(service, required(parseDirectives(challenge), 'nonce'), (name) =>
+  const server = new DigestMd5Server(service, requiredDirective(parseDirectives(challenge), 'nonce'), (name) =>
     name === username ? password : null,
   )
   expect(text(server.step(new Uint8Array(0)))).toBe(challenge)
   expect(text(server.step(utf8Bytes(response)))).toBe(proof)
   expect(server.username).toBe(username)
   const theirs = parseDirectives(response)
-  const client = new DigestMd5Client(username, password, service, required(theirs, 'cnonce'))
+  const client = new DigestMd5Client(username, password, service, requiredDirective(theirs, 'cnonce'))
   const ours = parseDirectives(text(client.step(utf8Bytes(challenge))))
   for (const name of ['username', 'realm', 'nonce', 'nc', 'digest-uri', 'charset', 'qop'])
     expect(ours.get(name)).toEqual(theirs.get(name))

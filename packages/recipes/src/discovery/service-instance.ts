@@ -33,7 +33,7 @@ const INSTANCE = rules.options<ServiceInstance>({
   port: rules.required(INSTANCE_FIELD_RULES.port),
   payload: notPromiseRule,
   registeredMs: rules.number('a number of milliseconds since 1970'),
-  isEnabled: rules.byDefault(true, rules.flag),
+  isEnabled: rules.withDefault(true, rules.flag),
 })
 
 /** Encodes an instance in the JSON format of Curator's service discovery. */

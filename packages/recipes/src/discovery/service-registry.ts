@@ -57,7 +57,7 @@ const DESCRIPTION = rules.options<InstanceDescription<unknown>>(
   { example: "{ address: '10.0.0.7', port: 8080, payload: null }", instead: { metadata: 'payload' } },
 )
 const CHANGE = rules.options(
-  { ...INSTANCE_FIELD_RULES, isEnabled: rules.byDefault(true, rules.flag) },
+  { ...INSTANCE_FIELD_RULES, isEnabled: rules.withDefault(true, rules.flag) },
   { example: '{ payload, isEnabled }' },
 )
 

@@ -84,7 +84,7 @@ export class LeaderLatch implements AsyncDisposable {
     this.#zk = zk
     const data = contenderData(zk, options.id)
     this.#waitQueue = {
-      ...exclusiveLockMarkers(options, layouts.LATCH),
+      ...exclusiveLockMarkers(options, layouts.LATCH_MARKER),
       recipe: 'LeaderLatch',
       directory: path,
       data,

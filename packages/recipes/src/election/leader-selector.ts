@@ -73,7 +73,7 @@ export class LeaderSelector {
     this.#zk = zk
     const data = contenderData(zk, options.id)
     this.#waitQueue = {
-      ...exclusiveLockMarkers(options, layouts.LOCK),
+      ...exclusiveLockMarkers(options, layouts.LOCK_MARKER),
       recipe: 'LeaderSelector',
       directory: path,
       data,

@@ -82,7 +82,7 @@ export class Lock implements Acquirable {
     ;[options = {}] = checkRecipeArguments('Lock', { options: LOCK_OPTIONS }, [zk, path, options])
     const { kind } = options
     const data = contenderData(zk, options.data)
-    const kinds = kind === undefined ? exclusiveLockMarkers(options, layouts.LOCK) : { kind, kinds: [kind] }
+    const kinds = kind === undefined ? exclusiveLockMarkers(options, layouts.LOCK_MARKER) : { kind, kinds: [kind] }
     this.#zk = zk
     this.path = checkDirectory(path)
     this.#waitQueue = { recipe: 'Lock', directory: path, data, acl: aclOf(options), ...kinds }

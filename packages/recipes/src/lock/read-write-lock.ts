@@ -72,16 +72,20 @@ export class ReadWriteLock {
     this.path = checkDirectory(path)
     const data = contenderData(zk, options.data) ?? ''
     const waitQueue = {
-      ...exclusiveLockMarkers(options, layouts.WRITE),
+      ...exclusiveLockMarkers(options, layouts.WRITE_LOCK_MARKER),
       recipe: 'ReadWriteLock',
       directory: path,
       data,
       acl: aclOf(options),
     }
-    this.read = new Side(zk, { ...waitQueue, kind: isKazoo(options) ? layouts.KAZOO_READ : layouts.READ }, blockedByWriter)
+    this.read = new Side(
+      zk,
+      { ...waitQueue, kind: isKazoo(options) ? layouts.KAZOO_READ_MARKER : layouts.READ_LOCK_MARKER },
+      blockedByWriter,
+    )
     this.write = new Side(zk, waitQueue, blockedByPredecessor)
     this.#zk = zk
-    this.#readKind = isKazoo(options) ? layouts.KAZOO_READ : layouts.READ
+    this.#readKind = isKazoo(options) ? layouts.KAZOO_READ_MARKER : layouts.READ_LOCK_MARKER
   }
 
   /**
@@ -98,7 +102,9 @@ export class ReadWriteLock {
    */
   async downgrade(writing: Lease, options?: WaitOptions): Promise<Lease> {
     const written =
-      writing instanceof NodeLease ? parseSequentialName(nameOf(writing.path), [layouts.WRITE, layouts.KAZOO_LOCK]) : null
+      writing instanceof NodeLease
+        ? parseSequentialName(nameOf(writing.path), [layouts.WRITE_LOCK_MARKER, layouts.KAZOO_LOCK_MARKER])
+        : null
     if (!(writing instanceof NodeLease) || written === null || parentOf(writing.path) !== this.path) {
       throw new ZooKeeperError('BAD_ARGUMENTS', `${writing.path} is no lease of the write side of ${this.path}`, {
         path: writing.path,

@@ -51,8 +51,8 @@ const OPTIONS = rules.options<SemaphoreOptions>(
   { permitsMax: rules.required(countRule), data: copiedDataRule, ...WAIT_QUEUE_OPTION_RULES },
   { example: '{ permitsMax: 3 }' },
 )
-const PERMITS = { permits: rules.byDefault(1, countRule) }
-const PERMITS_ADVICE = rules.each('count leases qty', 'permits')
+const PERMITS = { permits: rules.withDefault(1, countRule) }
+const PERMITS_ADVICE = rules.sameAdviceFor('count leases qty', 'permits')
 const ACQUIRE = acquireOptionsRule(PERMITS, PERMITS_ADVICE)
 
 /**
@@ -108,8 +108,8 @@ export class Semaphore {
     this.#lock = new Lock(zk, requests, { acl, ...(this.#isKazoo ? { layout: 'kazoo' } : {}) })
     this.#waitQueue = {
       directory: leases,
-      kind: this.permitsMax === 1 ? layouts.SOLE_LEASE : layouts.LEASE,
-      kinds: [layouts.LEASE],
+      kind: this.permitsMax === 1 ? layouts.SINGLE_LEASE_MARKER : layouts.LEASE_MARKER,
+      kinds: [layouts.LEASE_MARKER],
       data: contenderData(zk, options.data) ?? '',
       acl,
     }
@@ -201,13 +201,16 @@ export class Semaphore {
    * counted here, or a lock or election if this semaphore has a single permit.
    */
   async #warnOfMixedRecipes(signal: AbortSignal): Promise<void> {
-    const kinds = [...(this.permitsMax === 1 ? WAIT_QUEUE_MARKERS : []), ...(this.#isKazoo ? [] : [layouts.LEASE])]
+    const kinds = [...(this.permitsMax === 1 ? WAIT_QUEUE_MARKERS : []), ...(this.#isKazoo ? [] : [layouts.LEASE_MARKER])]
     const names = await childrenIfReadable(this.#zk, this.path, signal)
     warnOfMixedRecipes(this.#zk, this.path, names, kinds)
-    if (this.#isKazoo && names.includes(layouts.LEASES))
-      warnOfMixedRecipes(this.#zk, this.path, await childrenIfReadable(this.#zk, childPath(this.path, layouts.LEASES), signal), [
-        layouts.LEASE,
-      ])
+    if (this.#isKazoo && names.includes(layouts.LEASES_DIRECTORY))
+      warnOfMixedRecipes(
+        this.#zk,
+        this.path,
+        await childrenIfReadable(this.#zk, childPath(this.path, layouts.LEASES_DIRECTORY), signal),
+        [layouts.LEASE_MARKER],
+      )
   }
 
   async #untilPermitsFree(permits: number, turnSignal: AbortSignal, cancellation: Cancellation): Promise<void> {
@@ -218,7 +221,7 @@ export class Semaphore {
       const leases = await watchChildren(this.#zk, this.#waitQueue.directory, signal)
       if (turnSignal.aborted) throw new PlaceLostError(`the internal lock of ${this.path} was lost`, { cause: turnSignal.reason })
       if (leases === null || this.#count(leases.value) + permits <= this.permitsMax) return
-      const oldest = layouts.parseWaitQueue(leases.value, [layouts.LEASE])[0]?.name ?? leases.value[0] ?? ''
+      const oldest = layouts.parseWaitQueue(leases.value, [layouts.LEASE_MARKER])[0]?.name ?? leases.value[0] ?? ''
       cancellation.sighting = { head: childPath(this.#waitQueue.directory, oldest), waiterCount }
       await raceWithSignal(signal, [leases.changed, lost])
     }
@@ -237,7 +240,7 @@ export class Semaphore {
 }
 
 function isLease(name: string): boolean {
-  return parseSequence(name, layouts.LEASE) !== null
+  return parseSequence(name, layouts.LEASE_MARKER) !== null
 }
 
 function checkCount(count: number, what: string): number {

@@ -116,7 +116,7 @@ export class Partitioner {
     this.#zk = zk
     this.#restarts = options.onError === 'restart'
     this.#access = { acl: aclOf(options) }
-    this.#group = new Group(zk, `${path}/${layouts.PARTITIONER.members}`, this.#access)
+    this.#group = new Group(zk, `${path}/${layouts.PARTITIONER_NAMES.members}`, this.#access)
   }
 
   /** Takes part until the signal is aborted. Resolves once all work has settled. */
@@ -212,7 +212,7 @@ export class Partitioner {
   }
 
   #lockPath(shard: string): string {
-    return childPath(`${this.path}/${layouts.PARTITIONER.shards}`, shard)
+    return childPath(`${this.path}/${layouts.PARTITIONER_NAMES.shards}`, shard)
   }
 
   /** Acquires a shard's lock and works on it, again after each loss, until the signal is aborted. */

@@ -25,7 +25,7 @@ interface Queue {
 export async function cancelJobs(queue: Queue, jobs: JobSelector, signal: AbortSignal): Promise<boolean> {
   if (jobs === null) return false
   const { zk } = queue
-  const entries = `${queue.path}/${layouts.ENTRIES}`
+  const entries = `${queue.path}/${layouts.ENTRIES_DIRECTORY}`
   const named = typeof jobs === 'string' && parentOf(jobs) === entries ? parseEntryName(nameOf(jobs)) : null
   if (typeof jobs === 'string' && named === null) {
     const forms = `the path that put has returned, below ${entries}, or { deduplicationKey }`
@@ -59,9 +59,9 @@ async function remove(
   changes: AppliedWrites,
   signal: AbortSignal,
 ): Promise<'deleted' | 'claimed' | 'missing'> {
-  const claim = `${path}/${layouts.CLAIMS}/${name}`
+  const claim = `${path}/${layouts.CLAIMS_DIRECTORY}/${name}`
   const commit = (): Promise<unknown> => {
-    const transaction = zk.transaction().delete(`${path}/${layouts.ENTRIES}/${name}`)
+    const transaction = zk.transaction().delete(`${path}/${layouts.ENTRIES_DIRECTORY}/${name}`)
     // With one claim, idle consumers would take a cancel and a put for a job that has come and gone: see `EntryQueue`.
     for (let count = 0; count < 2; count++) transaction.create(claim, '', { acl }).delete(claim)
     return changes.track(transaction.commit({ retry: retries.none, signal }))

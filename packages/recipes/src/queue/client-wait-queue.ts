@@ -57,7 +57,13 @@ export class ClientWaitQueue {
     if (crowdedSinceMs !== null && !this.#hasJoined)
       await ensureDirectory(this.#zk, this.#directory, errand.acl, signal).catch(() => undefined)
     this.#hasJoined = true
-    const options = { directory: this.#directory, kind: layouts.LOCK, kinds: [layouts.LOCK], data: '', acl: errand.acl }
+    const options = {
+      directory: this.#directory,
+      kind: layouts.LOCK_MARKER,
+      kinds: [layouts.LOCK_MARKER],
+      data: '',
+      acl: errand.acl,
+    }
     return new Waiter(this, await createContender(this.#zk, options, signal), errand, crowdedSinceMs)
   }
 }

@@ -96,8 +96,8 @@ export const PROCESS_OPTIONS: Rule = rules.options<ProcessOptions>(
   {
     instead: {
       abortSignal: 'signal',
-      ...rules.each('timeout deadlineMs', 'timeoutMs'),
-      ...rules.each('attemptsMax maxAttempts attempts retries', "pass { attemptsMax } to the queue's constructor"),
+      ...rules.sameAdviceFor('timeout deadlineMs', 'timeoutMs'),
+      ...rules.sameAdviceFor('attemptsMax maxAttempts attempts retries', "pass { attemptsMax } to the queue's constructor"),
     },
   },
 )

@@ -41,8 +41,8 @@ export class EntryClaimer {
   constructor(zk: ZooKeeper, queue: SourceQueue) {
     this.#zk = zk
     this.#queue = queue
-    this.#entries = `${queue.path}/${layouts.ENTRIES}`
-    this.#claims = `${queue.path}/${layouts.CLAIMS}`
+    this.#entries = `${queue.path}/${layouts.ENTRIES_DIRECTORY}`
+    this.#claims = `${queue.path}/${layouts.CLAIMS_DIRECTORY}`
   }
 
   /**

@@ -95,17 +95,17 @@ export class EntryQueue<T = never> {
     this.zk = zk
     this.#picker = new EntryPicker(zk, isRankTime)
     this.#attemptsMax = options.attemptsMax ?? Number.POSITIVE_INFINITY
-    this.#entries = `${path}/${layouts.ENTRIES}`
-    this.#claims = `${path}/${layouts.CLAIMS}`
+    this.#entries = `${path}/${layouts.ENTRIES_DIRECTORY}`
+    this.#claims = `${path}/${layouts.CLAIMS_DIRECTORY}`
     this.#acl = aclOf(options)
     this.#codec = options.codec
-    this.#waitQueue = new ClientWaitQueue(zk, `${path}/${layouts.WAITING}`)
+    this.#waitQueue = new ClientWaitQueue(zk, `${path}/${layouts.WAITING_DIRECTORY}`)
     this.#claimer = new EntryClaimer(zk, { path, acl: this.#acl, attemptsMax: this.#attemptsMax, picker: this.#picker })
   }
 
   /** The constructor arguments for the dead-letter queue `<path>/failed`. */
   get failed(): [zk: ZooKeeper, path: string, options: AccessOptions] {
-    return [this.zk, `${this.path}/${layouts.FAILED}`, this.#acl === OPEN_ACL ? {} : { acl: this.#acl }]
+    return [this.zk, `${this.path}/${layouts.DEAD_LETTER_DIRECTORY}`, this.#acl === OPEN_ACL ? {} : { acl: this.#acl }]
   }
 
   /** Adds an entry: see `EntryWriter`. The job is checked here, because its type depends on the codec. `call` is for that error. */

@@ -102,8 +102,8 @@ export class EntryWriter {
   private constructor(zk: ZooKeeper, path: string) {
     this.#zk = zk
     this.#path = path
-    this.#entries = `${path}/${layouts.ENTRIES}`
-    this.#receipts = `${path}/${layouts.RECEIPTS}`
+    this.#entries = `${path}/${layouts.ENTRIES_DIRECTORY}`
+    this.#receipts = `${path}/${layouts.RECEIPTS_DIRECTORY}`
     this.#waitQueue = new ClientWaitQueue(zk, this.#receipts)
   }
 

@@ -51,7 +51,7 @@ export async function sweepFailureReasons(zk: ZooKeeper, failedPath: string): Pr
   try {
     // A reason is created together with its entry. So the entries must be listed second.
     const reasons = await listDirectory(zk, `${failedPath}/reasons`, null)
-    const entries = (await listDirectory(zk, `${failedPath}/${layouts.ENTRIES}`, null)).flatMap(
+    const entries = (await listDirectory(zk, `${failedPath}/${layouts.ENTRIES_DIRECTORY}`, null)).flatMap(
       (name) => parseEntryName(name) ?? [],
     )
     const needed = new Set(entries.map(nameBeforeFailure))

@@ -53,7 +53,7 @@ export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): P
   const { zk, path } = queue
   const [[backlog, claims], failed] = await Promise.all([
     queue.readListing(signal),
-    readBacklog(zk, `${path}/${layouts.FAILED}/${layouts.ENTRIES}`, signal),
+    readBacklog(zk, `${path}/${layouts.DEAD_LETTER_DIRECTORY}/${layouts.ENTRIES_DIRECTORY}`, signal),
   ])
   const [claimed, nowMs] = [new Set(claims), zk.runtime.clock.nowMs()]
   const open = [...backlog.all()].filter(({ name }) => !claimed.has(name))
@@ -62,7 +62,7 @@ export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): P
   const ageOf = async (entry: EntryName | undefined): Promise<number[]> => {
     if (entry === undefined) return []
     const stat = await retryAcrossSessions(zk, signal, () =>
-      zk.exists(childPath(`${path}/${layouts.ENTRIES}`, entry.name)),
+      zk.exists(childPath(`${path}/${layouts.ENTRIES_DIRECTORY}`, entry.name)),
     ).catch((error: unknown) => (isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error)))
     // A consumer may have finished the job meanwhile.
     return stat === null ? [] : [Math.max(0, nowMs - Math.max(stat.ctime, queue.dueMs(entry)))]
@@ -101,7 +101,7 @@ export async function* allFailures<T>(queue: EntryQueue<T>, signal: AbortSignal 
 
 async function failedNames({ zk, path }: EntryQueue, signal: AbortSignal): Promise<EntryName[]> {
   await unlessAborted(signal, sweepFailureReasons(zk, path))
-  return [...(await readBacklog(zk, `${path}/${layouts.ENTRIES}`, signal)).all()].sort(compareEntries)
+  return [...(await readBacklog(zk, `${path}/${layouts.ENTRIES_DIRECTORY}`, signal)).all()].sort(compareEntries)
 }
 
 async function readJobs<T>(
@@ -118,7 +118,7 @@ async function readJobs<T>(
 
 async function readJob(failed: EntryQueue, name: EntryName): Promise<FailedJob | null> {
   const { zk } = failed
-  const path = childPath(`${failed.path}/${layouts.ENTRIES}`, name.name)
+  const path = childPath(`${failed.path}/${layouts.ENTRIES_DIRECTORY}`, name.name)
   const node = await readNode(zk, path, null)
   if (node === null) return null
   const ending =

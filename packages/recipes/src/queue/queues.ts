@@ -55,9 +55,9 @@ const OPTIONS = rules.options<QueueOptions>(
     ),
     ...ACL_OPTION_RULES,
   },
-  { instead: rules.each(ATTEMPTS, 'attemptsMax') },
+  { instead: rules.sameAdviceFor(ATTEMPTS, 'attemptsMax') },
 )
-const NO_ATTEMPTS = rules.each('attemptsMax maxAttempts attempts', "pass { attemptsMax } to the consumer's queue")
+const NO_ATTEMPTS = rules.sameAdviceFor('attemptsMax maxAttempts attempts', "pass { attemptsMax } to the consumer's queue")
 /** Keys are part of the entries' names, and consumers keep those in memory. */
 const KEY_LENGTH_MAX = 200
 const KEY = {
@@ -100,7 +100,7 @@ const DELAY = {
 }
 const PUT_ADVICE = {
   ...NO_ATTEMPTS,
-  ...rules.each('key jobId dedupKey dedupeKey deduplicationId idempotencyKey', 'deduplicationKey'),
+  ...rules.sameAdviceFor('key jobId dedupKey dedupeKey deduplicationId idempotencyKey', 'deduplicationKey'),
 }
 const PUT = waitOptionsRule({ ...KEY, ...DELAY }, { ...NO_PRIORITY, ...NO_DUE_TIME, ...PUT_ADVICE })
 const PUT_WITH_PRIORITY = waitOptionsRule(

@@ -65,15 +65,24 @@ export function withQuotaAdvice(cause: unknown, path: string, action: string): u
 export async function quotaErrorForPut(zk: ZooKeeper, queue: string, capacity: number, acl: readonly Acl[]): Promise<unknown> {
   // A `put` needs no permission to read these nodes.
   const stats = await Promise.all(
-    [`/${layouts.ENTRIES}`, `/${layouts.RECEIPTS}`, ''].map((name) => zk.exists(queue + name).catch(() => undefined)),
+    [`/${layouts.ENTRIES_DIRECTORY}`, `/${layouts.RECEIPTS_DIRECTORY}`, ''].map((name) =>
+      zk.exists(queue + name).catch(() => undefined),
+    ),
   )
   const needed = 1 + stats.filter((stat) => stat === null).length
   const isEmpty = stats[0] === null || stats[0]?.numChildren === 0
-  if (capacity - needed >= (isEmpty ? 1 : RESERVE) || !(await isEnforced(zk, `${queue}/${layouts.RECEIPTS}`, acl))) return null
-  if (isEmpty && capacity - needed + (await deleteEmpty(zk, [`${queue}/${layouts.WAITING}`, `${queue}/${layouts.CLAIMS}`])) >= 1)
+  if (capacity - needed >= (isEmpty ? 1 : RESERVE) || !(await isEnforced(zk, `${queue}/${layouts.RECEIPTS_DIRECTORY}`, acl)))
+    return null
+  if (
+    isEmpty &&
+    capacity -
+      needed +
+      (await deleteEmpty(zk, [`${queue}/${layouts.WAITING_DIRECTORY}`, `${queue}/${layouts.CLAIMS_DIRECTORY}`])) >=
+      1
+  )
     return null
   // `isEnforced` may have created these.
-  if (stats[1] === null) await deleteEmpty(zk, [`${queue}/${layouts.RECEIPTS}`, ...(stats[2] === null ? [queue] : [])])
+  if (stats[1] === null) await deleteEmpty(zk, [`${queue}/${layouts.RECEIPTS_DIRECTORY}`, ...(stats[2] === null ? [queue] : [])])
   const error = new ZooKeeperError('QUOTA_EXCEEDED', 'QUOTA_EXCEEDED: consumers need the last nodes', { path: queue })
   return withQuotaAdvice(error, queue, 'add an entry')
 }
@@ -107,7 +116,7 @@ async function isEnforced(zk: ZooKeeper, receipts: string, acl: readonly Acl[]):
 /** A queue and its dead-letter queue, given either. */
 function familyOf(queue: string): [main: string, failed: string] {
   const main = queue.replace(/(?<=.)\/failed$/, '')
-  return [main, `${main}/${layouts.FAILED}`]
+  return [main, `${main}/${layouts.DEAD_LETTER_DIRECTORY}`]
 }
 
 /** The claims whose end makes room for a queue: its own, and those of its siblings below the same quota. `zxids` changes with them. */
@@ -117,7 +126,7 @@ export async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<
   const names = Number.isFinite(await remainingNodeQuota(zk, parent)) ? await zk.children(parent).catch(() => []) : []
   const queues = [...family, ...names.slice(0, SIBLINGS_MAX).map((name) => childPath(parent, name))]
   const stats = await Promise.all(
-    queues.map((path) => retryAcrossSessions(zk, null, () => zk.exists(`${path}/${layouts.CLAIMS}`)).catch(() => null)),
+    queues.map((path) => retryAcrossSessions(zk, null, () => zk.exists(`${path}/${layouts.CLAIMS_DIRECTORY}`)).catch(() => null)),
   )
   const used = stats.filter((stat) => stat !== null).filter(({ cversion }) => cversion !== 0)
   return { exist: used.some(({ numChildren }) => numChildren > 0), zxids: used.map(({ pzxid }) => pzxid).join() }
@@ -129,16 +138,19 @@ export async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<
  */
 export async function reclaimQuota(zk: ZooKeeper, queue: string, ownClaims: number): Promise<boolean> {
   const list = (path: string): Promise<string[]> => listDirectory(zk, path, null).catch(() => [])
-  if ((await list(`${queue}/${layouts.CLAIMS}`)).length > ownClaims) return false
+  if ((await list(`${queue}/${layouts.CLAIMS_DIRECTORY}`)).length > ownClaims) return false
   const family = familyOf(queue)
-  const receipts = `${family[0]}/${layouts.RECEIPTS}`
+  const receipts = `${family[0]}/${layouts.RECEIPTS_DIRECTORY}`
   await Promise.allSettled(
     (await list(receipts)).map(async (name) => {
       const path = childPath(receipts, name)
       if ((await zk.exists(path))?.ephemeralOwner) await deleteGuaranteed(zk, path)
     }),
   )
-  await deleteEmpty(zk, [receipts, ...family.flatMap((path) => [`${path}/${layouts.WAITING}`, `${path}/${layouts.CLAIMS}`])])
+  await deleteEmpty(zk, [
+    receipts,
+    ...family.flatMap((path) => [`${path}/${layouts.WAITING_DIRECTORY}`, `${path}/${layouts.CLAIMS_DIRECTORY}`]),
+  ])
   return true
 }
 

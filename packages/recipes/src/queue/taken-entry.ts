@@ -202,7 +202,7 @@ export class TakenEntry implements AsyncDisposable {
     }
     const name = retryName({ firstName, attempts: 0, retryAtMs: 0 }, 0, 0)
     await this.#end('requeuing', options, {
-      path: `${parentOf(this.#queue.path)}/${layouts.ENTRIES}/${name}`,
+      path: `${parentOf(this.#queue.path)}/${layouts.ENTRIES_DIRECTORY}/${name}`,
       mode: 'persistent',
     })
   }
@@ -259,7 +259,8 @@ export class TakenEntry implements AsyncDisposable {
           throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
         }
         await this.#replace(successor, changes)
-        if (successor?.reason !== undefined) void maybeSweepFailureReasons(this.#zk, `${this.#queue.path}/${layouts.FAILED}`)
+        if (successor?.reason !== undefined)
+          void maybeSweepFailureReasons(this.#zk, `${this.#queue.path}/${layouts.DEAD_LETTER_DIRECTORY}`)
       })
     this.#endings.set(endReason, ended)
     if (options === undefined) return await ended
@@ -376,10 +377,10 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   #deadLetter(reason: unknown): Successor {
-    const failed = `${this.#queue.path}/${layouts.FAILED}`
+    const failed = `${this.#queue.path}/${layouts.DEAD_LETTER_DIRECTORY}`
     const { firstName } = this.#name
     return {
-      path: `${failed}/${layouts.ENTRIES}/${firstName}-${entryKind(0)}`,
+      path: `${failed}/${layouts.ENTRIES_DIRECTORY}/${firstName}-${entryKind(0)}`,
       mode: 'persistent-sequential',
       ...(reason !== undefined && { reason: { path: `${failed}/reasons/${firstName}`, text: failureReasonText(reason) } }),
     }

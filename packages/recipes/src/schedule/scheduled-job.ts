@@ -74,11 +74,11 @@ const OPTIONS = rules.options<ScheduledJobOptions>(
         (value) => typeof value === 'function' || (isTime(value) && value > 0),
       ),
     ),
-    missed: rules.vital(rules.oneOf('skip', 'make-up')),
+    missed: rules.neverIgnored(rules.oneOf('skip', 'make-up')),
     timeoutMs: rules.lenient('timeoutMs', TIME_LIMIT_RULE),
     ...ACL_OPTION_RULES,
   },
-  { example: '{ schedule: 60_000 }', instead: rules.each('makeUp catchUp', "missed: 'make-up'") },
+  { example: '{ schedule: 60_000 }', instead: rules.sameAdviceFor('makeUp catchUp', "missed: 'make-up'") },
 )
 const RUN = rules.options(
   { signal: checks.signal },

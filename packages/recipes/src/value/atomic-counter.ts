@@ -16,15 +16,15 @@ import { AtomicValue } from './atomic-value.ts'
 import { integerCodec, integerOrDigitsRule, integerRule } from './codec.ts'
 
 const OPTIONS = rules.options(
-  { initial: rules.byDefault(0n, integerOrDigitsRule), ...ACL_OPTION_RULES },
+  { initial: rules.withDefault(0n, integerOrDigitsRule), ...ACL_OPTION_RULES },
   { instead: { initialValue: 'initial', default: 'initial', start: 'initial' } },
 )
 /** To ignore another step would lose counts. */
 const isOtherStep = (value: unknown): boolean => rules.isNumeric(value) && Number(value) !== 1
 const BY_ONE = waitOptionsRule(
   {},
-  rules.each<OptionHints[string]>('by amount delta step', (_, value, key) => {
-    if (isOtherStep(value)) throw rules.refusal(key, 'use add(difference)')
+  rules.sameAdviceFor<OptionHints[string]>('by amount delta step', (_, value, key) => {
+    if (isOtherStep(value)) throw rules.unknownKeyError(key, 'use add(difference)')
     return null
   }),
   isOtherStep,

@@ -13,7 +13,7 @@ import { watchNode } from '../session/shared-watch.ts'
 import { WAIT_QUEUE_MARKERS } from './layout.ts'
 import { compareSequence, parseSequentialName, type SequentialName } from './sequence.ts'
 
-const { DIGIT_COUNT, SEQUENCE_MAX } = layouts
+const { SEQUENCE_DIGITS, SEQUENCE_MAX } = layouts
 
 /** The directory of a line, and the node to create in it. */
 export interface WaitQueueOptions {
@@ -158,10 +158,10 @@ export async function findBlockingNode(
   const obstacle = isDecided ? nearest : await sortedObstacle(contender, blocker, names, signal)
   if (obstacle !== null) warnOfOwnNode(contender, names, obstacle)
   else if (options.kinds === WAIT_QUEUE_MARKERS && strangers.length > 0) {
-    const permits = strangers.includes(layouts.LEASES)
-      ? await childrenIfReadable(zk, childPath(options.directory, layouts.LEASES), signal)
+    const permits = strangers.includes(layouts.LEASES_DIRECTORY)
+      ? await childrenIfReadable(zk, childPath(options.directory, layouts.LEASES_DIRECTORY), signal)
       : []
-    warnOfMixedRecipes(zk, options.directory, [...strangers, ...permits], [layouts.SOLE_LEASE])
+    warnOfMixedRecipes(zk, options.directory, [...strangers, ...permits], [layouts.SINGLE_LEASE_MARKER])
   }
   return obstacle
 }
@@ -185,10 +185,10 @@ function scanWaitQueue(contender: ContenderNode, blocker: BlockingRule, names: r
   let nearestDistance = Number.POSITIVE_INFINITY
   let isThere = false
   let isDecided = ownName >= 0 && ownName < SEQUENCE_MAX
-  const ownDigits = contender.name.slice(-DIGIT_COUNT)
+  const ownDigits = contender.name.slice(-SEQUENCE_DIGITS)
   for (const name of names) {
     // At a handover nearly all nodes are behind. With a leading zero, their numbers are positive and compare as text.
-    const digits = name.slice(-DIGIT_COUNT)
+    const digits = name.slice(-SEQUENCE_DIGITS)
     if (isDecided && digits > ownDigits && digits[0] === '0') continue
     const entry = parseSequentialName(name, kinds)
     if (entry === null) {

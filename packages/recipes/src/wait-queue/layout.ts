@@ -29,7 +29,7 @@ export const WAIT_QUEUE_MARKERS: readonly string[] = layouts.WAIT_QUEUE_MARKERS
 
 /** Returns the markers of an exclusive lock or election. `curatorKind` is its marker in Curator's layout. */
 export function exclusiveLockMarkers(options: LayoutOptions, curatorKind: string): NameMarkers {
-  return { kind: isKazoo(options) ? layouts.KAZOO_LOCK : curatorKind, kinds: WAIT_QUEUE_MARKERS }
+  return { kind: isKazoo(options) ? layouts.KAZOO_LOCK_MARKER : curatorKind, kinds: WAIT_QUEUE_MARKERS }
 }
 
 /** Whether the options select kazoo's layout. Throws for an unknown layout. */

@@ -1,4 +1,4 @@
-import { READ, SEQUENCE_MAX, WAIT_QUEUE_MARKERS } from '@tskeeper/protocol/layouts'
+import { READ_LOCK_MARKER, SEQUENCE_MAX, WAIT_QUEUE_MARKERS } from '@tskeeper/protocol/layouts'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
@@ -26,7 +26,7 @@ test('the obstacle is the nearest older node that blocks, even if the counter wr
     ]
     const exists = async (path: string) => statOf(BigInt(line.findIndex(({ name }) => path === `/lock/${name}`)))
     const zk = Object.assign(manualClient(new ManualTime(), { exists }), { children: () => list() })
-    const blocks = (kind: string): boolean => !isReader || kind !== READ
+    const blocks = (kind: string): boolean => !isReader || kind !== READ_LOCK_MARKER
     for (const [index, { name, kind }] of line.entries()) {
       const options = { directory: '/lock', kind, kinds: WAIT_QUEUE_MARKERS, data: '', acl: [] }
       const place = { zk, path: `/lock/${name}`, name, options, sessionId: 1n, czxid: 1n, listing: list(line.slice(0, listed)) }

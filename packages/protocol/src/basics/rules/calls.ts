@@ -1,23 +1,23 @@
 // Applies the rules of `values.ts` to the arguments of functions and methods, and reports the mistakes.
 
 import { shownText } from '../escape-text.ts'
-import { formatValue, kindOf, Mistake, NEVER_CALLED, type Rule, WARNINGS_MAX, type Warn } from './values.ts'
+import { formatValue, kindOf, NEVER_CALLED_HINT, type Rule, ValidationFailure, WARNINGS_MAX, type Warn } from './values.ts'
 
 /** The rules of a function's parameters, by name and in their order. */
 export type Signature = Readonly<Record<string, Rule>>
 
 /** How a package reports mistakes. `Owner` is the object whose method is called. */
-export interface Reporter<Owner> {
+export interface ValidationReporter<Owner> {
   /** `path` is the argument of that name, or null. */
   readonly error: (message: string, path: string | null) => Error
   readonly warn: (message: string, owner: Owner) => void
 }
 
 /** Creates the argument validator of one function. The validator converts the arguments in place, or throws. */
-export function checker<Owner>(
+export function createValidator<Owner>(
   call: string,
   signature: Signature,
-  reporter: Reporter<Owner>,
+  reporter: ValidationReporter<Owner>,
 ): (values: unknown[], owner: Owner) => void {
   const names = Object.keys(signature)
   const parts = Object.values(signature)
@@ -36,7 +36,7 @@ export function checker<Owner>(
       }
       for (; index < values.length; index++) judgeSurplus(values[index], parts, values, warn)
     } catch (error) {
-      if (!(error instanceof Mistake)) throw error
+      if (!(error instanceof ValidationFailure)) throw error
       const path = values[names.indexOf('path')]
       const isPath = typeof path === 'string'
       const subject = `${names[index] ?? `argument ${index + 1}`}${error.location}`
@@ -65,12 +65,12 @@ function isIteration(element: unknown, key: unknown, collection: unknown): boole
 function judgeSurplus(value: unknown, parts: readonly Rule[], values: readonly unknown[], warn: Warn): void {
   const last = parts.at(-1)
   if (value === undefined || value === null || value === false) return
-  if (typeof value === 'function') return warn(NEVER_CALLED)
+  if (typeof value === 'function') return warn(NEVER_CALLED_HINT)
   // Parameterless methods may be used as event listeners, so their extra arguments are ignored.
   if (last === undefined || last.ignoresSurplus === true) return
   // Other clients take mode and flags as extra arguments: `create(path, data, null, 1)`. Flags of 0 are the default.
   if (value !== 0 && last.claims?.(value) === true && (last.isOptions !== true || values[parts.length - 1] === undefined))
-    throw new Mistake(`is ${typeof value === 'string' ? 'a string' : formatValue(value)}, and would be ignored`)
+    throw new ValidationFailure(`is ${typeof value === 'string' ? 'a string' : formatValue(value)}, and would be ignored`)
   warn('surplus arguments are ignored')
 }
 
@@ -78,7 +78,7 @@ function judgeSurplus(value: unknown, parts: readonly Rule[], values: readonly u
  * The signatures of all methods of `T`, so that the compiler reports a missing one. `rejects` is for async methods and `throws`
  * for the others. With `to`, the error goes to a function whose result the method returns. Null leaves a method unchecked.
  */
-export type Methods<T> = {
+export type MethodSignatures<T> = {
   readonly [Key in keyof T & string as T[Key] extends (...values: never[]) => unknown ? Key : never]:
     | (T[Key] extends (...values: never[]) => Promise<unknown> ? { readonly rejects: Signature } : Throwing<T>)
     | null
@@ -90,13 +90,18 @@ interface Throwing<T> {
 }
 
 /** Wraps the methods of a class with argument validation. `prefix` precedes their names in messages. */
-export function checkMethods<T extends object>(prototype: T, prefix: string, methods: Methods<T>, reporter: Reporter<T>): void {
+export function checkMethods<T extends object>(
+  prototype: T,
+  prefix: string,
+  methods: MethodSignatures<T>,
+  reporter: ValidationReporter<T>,
+): void {
   type Entry = { readonly rejects: Signature } | Throwing<T> | null
   for (const [name, entry] of Object.entries<Entry>(methods)) {
     if (entry === null) continue
     const method = Reflect.get(prototype, name) as (...values: unknown[]) => unknown
     const rejects = 'rejects' in entry
-    const check = checker(prefix + name, rejects ? entry.rejects : entry.throws, reporter)
+    const check = createValidator(prefix + name, rejects ? entry.rejects : entry.throws, reporter)
     const checked = function (this: T, ...values: unknown[]): unknown {
       try {
         check(values, this)

@@ -1,7 +1,7 @@
 // Validation rules for the arguments of the public APIs of client, recipes and testing kit. JavaScript callers can pass anything.
 //
 // A call that an earlier release accepted gets a warning that shows the right form. It is refused only if it would lose data, change
-// a node's mode, drop a version check, or leave a node or a connection more open than intended: see `vital`. Programs may also rely
+// a node's mode, drop a version check, or leave a node or a connection more open than intended: see `neverIgnored`. Programs may also rely
 // on loosely typed values, such as null for a missing option or 1 for true. Rules convert those, so that the implementation sees
 // only the declared types.
 
@@ -17,14 +17,14 @@ export type Warn = (text: string) => void
 
 /** The valid values of an argument or option. */
 export interface Rule {
-  /** Returns the value to work with, or throws a `Mistake`. */
+  /** Returns the value to work with, or throws a `ValidationFailure`. */
   readonly check: (value: unknown, warn: Warn) => unknown
   /** The default, or a function that recognizes it. A misspelt or misplaced option with this value is harmless. */
   readonly usual?: unknown
   /** Whether null is a value of this option. Otherwise null stands for a missing option. */
   readonly takesNull?: boolean
   readonly isRequired?: boolean
-  /** For `vital` rules and `options`: whether a value in the wrong position is probably meant for this rule. */
+  /** For `neverIgnored` rules and `options`: whether a value in the wrong position is probably meant for this rule. */
   readonly claims?: (value: unknown) => boolean
   readonly isOptions?: boolean
   /** For the last parameter of a method that may be used as an event listener: further arguments cause no warning. */
@@ -32,14 +32,14 @@ export interface Rule {
 }
 
 /** A validation error. `message` describes the value, and the enclosing rules build its path in `location`, such as `.auth[0]`. */
-export class Mistake extends Error {
+export class ValidationFailure extends Error {
   location = ''
 }
 
 /** Creates the error for a value that is not of the expected `form`. */
-export function mustBe(form: string, value: unknown): Mistake {
+export function mustBe(form: string, value: unknown): ValidationFailure {
   const advice = isPromise(value) ? ' (is an await missing?)' : ''
-  return new Mistake(`is ${formatValue(value)}${advice}; it must be ${form}`)
+  return new ValidationFailure(`is ${formatValue(value)}${advice}; it must be ${form}`)
 }
 
 export function formatValue(value: unknown): string {
@@ -83,7 +83,7 @@ export function isBytes(value: unknown): value is Uint8Array {
 export const flag: Rule = {
   usual: false,
   check(value) {
-    const truth = truthOf(value)
+    const truth = parseBoolean(value)
     if (truth === null) throw mustBe('true or false', value)
     return truth
   },
@@ -93,14 +93,14 @@ export const flag: Rule = {
 export const truthyFlag: Rule = {
   usual: false,
   check(value, warn) {
-    if (truthOf(value) !== null || isPromise(value)) return flag.check(value, warn)
+    if (parseBoolean(value) !== null || isPromise(value)) return flag.check(value, warn)
     warn(`a flag of type ${typeof value} counts as ${Boolean(value)}; write true or false`)
     return Boolean(value)
   },
 }
 
 /** Interprets a boolean, or a word such as `yes` or `0` from an environment variable. Returns null for other values. */
-export function truthOf(value: unknown): boolean | null {
+export function parseBoolean(value: unknown): boolean | null {
   if (typeof value === 'boolean') return value
   if (Object(value) === value) return null
   const word = String(value).trim()
@@ -178,7 +178,7 @@ export function required(inner: Rule): Rule {
   return { ...inner, isRequired: true }
 }
 
-export function byDefault(usual: unknown, inner: Rule): Rule {
+export function withDefault(usual: unknown, inner: Rule): Rule {
   return { ...inner, usual }
 }
 
@@ -186,7 +186,7 @@ export function byDefault(usual: unknown, inner: Rule): Rule {
  * Marks an option that must not be ignored. A wrong name for it is an error, and so is a value that it `claims`, if that is passed
  * instead of the options.
  */
-export function vital(inner: Rule, claims: (value: unknown) => boolean = () => false): Rule {
+export function neverIgnored(inner: Rule, claims: (value: unknown) => boolean = () => false): Rule {
   return { ...inner, claims }
 }
 
@@ -198,7 +198,7 @@ export function lenient(name: string, inner: Rule): Rule {
       try {
         return inner.check(value, warn)
       } catch (error) {
-        if (!(error instanceof Mistake)) throw error
+        if (!(error instanceof ValidationFailure)) throw error
         warn(`${name}${error.location} is ignored: it ${error.message}`)
         return undefined
       }
@@ -214,7 +214,7 @@ export function secret(inner: Rule): Rule {
       try {
         return inner.check(value, warn)
       } catch (error) {
-        if (error instanceof Mistake)
+        if (error instanceof ValidationFailure)
           error.message = error.message.replace(/^is (?:the (string) ".*"|-?[\d.]+n?);/, (_, type) => `is a ${type ?? 'number'};`)
         throw error
       }
@@ -222,10 +222,10 @@ export function secret(inner: Rule): Rule {
   }
 }
 
-export function isUsual(value: unknown, part: Rule | undefined): boolean {
+export function isDefaultValue(value: unknown, part: Rule | undefined): boolean {
   const usual = part?.usual
   if (typeof usual === 'function') return usual(value)
-  if (typeof usual === 'boolean') return truthOf(value) === usual
+  if (typeof usual === 'boolean') return parseBoolean(value) === usual
   const isPrintable = typeof usual === 'string' || typeof usual === 'number' || typeof usual === 'bigint'
   return isPrintable && Object(value) !== value && String(value) === String(usual)
 }
@@ -241,17 +241,17 @@ export function list(form: string, item: Rule): Rule {
   return {
     check(value, warn) {
       if (typeof value !== 'object' || value === null || !(Symbol.iterator in value) || isBytes(value)) throw mustBe(form, value)
-      return Array.from(value as Iterable<unknown>, (element, index) => checkPart(index, item, element, warn))
+      return Array.from(value as Iterable<unknown>, (element, index) => checkField(index, item, element, warn))
     },
   }
 }
 
 /** Checks a field or an element of a value. */
-export function checkPart(location: string | number, part: Rule, value: unknown, warn: Warn): unknown {
+export function checkField(location: string | number, part: Rule, value: unknown, warn: Warn): unknown {
   try {
     return part.check(value, warn)
   } catch (error) {
-    if (error instanceof Mistake)
+    if (error instanceof ValidationFailure)
       error.location = (typeof location === 'number' ? `[${location}]` : `.${location}`) + error.location
     throw error
   }
@@ -260,49 +260,49 @@ export function checkPart(location: string | number, part: Rule, value: unknown,
 type Fields = Readonly<Record<string, unknown>>
 
 /** A rule for each key of `T`, so that the compiler notices an option without one. */
-export type Table<T> = { readonly [Key in T extends unknown ? keyof T : never]: Rule }
+export type OptionRules<T> = { readonly [Key in T extends unknown ? keyof T : never]: Rule }
 
 type Adviser = (options: Fields, value: unknown, key: string) => string | null
 
 /** Hints that `options` uses to explain mistakes other than misspelled keys. */
-export interface Advice {
+export interface OptionAdvice {
   /**
    * Keys from other libraries or calls. Each maps to the right key (`'tls'`), the right key and value (`"mode: 'ephemeral'"`), or a
    * sentence. A function returns one of these, or null if the options already have the intended effect. The key is refused if the
-   * right key is `vital`, or if the function throws `refusal`. Otherwise it is ignored with a warning.
+   * right key is `neverIgnored`, or if the function throws `unknownKeyError`. Otherwise it is ignored with a warning.
    */
   readonly instead?: Readonly<Record<string, string | Adviser>>
-  /** Recognizes values that must not be ignored if they are passed instead of the options, besides those that `vital` options claim. */
+  /** Recognizes values that must not be ignored if they are passed instead of the options, besides those that `neverIgnored` options claim. */
   readonly claims?: (value: unknown) => boolean
   /** An example for the error about a value that is not an object. */
   readonly example?: string
 }
 
 /** Maps each of the space-separated keys to the same advice. */
-export function each<T>(keys: string, advice: T): Readonly<Record<string, T>> {
+export function sameAdviceFor<T>(keys: string, advice: T): Readonly<Record<string, T>> {
   return Object.fromEntries(keys.split(' ').map((key) => [key, advice]))
 }
 
 /** The error for an unknown key that must not be ignored. */
-export function refusal(key: string, right: string): Mistake {
-  return new Mistake(`has the unknown key ${quoted(key)}; ${right}`)
+export function unknownKeyError(key: string, right: string): ValidationFailure {
+  return new ValidationFailure(`has the unknown key ${quoted(key)}; ${right}`)
 }
 
 /** Whether a value is false, or a word such as `no`. */
 export function isOff(value: unknown): boolean {
-  return value !== '' && truthOf(value) === false
+  return value !== '' && parseBoolean(value) === false
 }
 
 /** Advice for a key such as `overwrite`, which is an error when it is false. */
-export function whenOff(right: string): Adviser {
+export function errorWhenOff(right: string): Adviser {
   return (_, value, key) => {
-    if (isOff(value)) throw refusal(key, right)
+    if (isOff(value)) throw unknownKeyError(key, right)
     return null
   }
 }
 
 /** The rule for an options object. Removes unknown keys, and copies the object only if something changes. */
-export function options<T>(table: Table<T>, advice: Advice = {}): Rule {
+export function options<T>(table: OptionRules<T>, advice: OptionAdvice = {}): Rule {
   const known = new Map<string, Rule>(Object.entries(table))
   const needed = [...known].filter(([, { isRequired }]) => isRequired === true)
   const form = `an object such as ${advice.example ?? `{ ${[...known.keys()].slice(0, 4).join(', ')} }`}`
@@ -311,21 +311,21 @@ export function options<T>(table: Table<T>, advice: Advice = {}): Rule {
   // A promise, a map or a misplaced object may contain a vital option.
   const claims = (value: unknown): boolean =>
     advice.claims?.(value) === true ||
-    vitals.some((isClaimed) => isClaimed(value) || isPromise(value) || isFields(value) || kindOf(value) === 'Map')
+    vitals.some((isClaimed) => isClaimed(value) || isPromise(value) || isOptionsObject(value) || kindOf(value) === 'Map')
   return {
     isOptions: true,
     claims,
     check(value, warn) {
       if (needed.length === 0 && (value === undefined || value === null || value === false || value === '')) return undefined
-      if (!isFields(value)) {
+      if (!isOptionsObject(value)) {
         if (needed.length > 0 || claims(value)) throw mustBe(form, value)
         // Omit the value from the warning, so that repeated calls give the same warning and it is logged once.
-        if (typeof value === 'function') warn(NEVER_CALLED)
+        if (typeof value === 'function') warn(NEVER_CALLED_HINT)
         else warn(`a value of type ${typeof value} passed as the options is ignored; they must be ${form}`)
         return undefined
       }
       const fields = value.constructor === Object ? value : flattened(value, known.keys())
-      for (const [key, part] of needed) if (fields[key] === undefined) checkPart(key, part, undefined, warn)
+      for (const [key, part] of needed) if (fields[key] === undefined) checkField(key, part, undefined, warn)
       let copy: Record<string, unknown> | null = null
       let foreign: string[] | null = null
       for (const key in fields) {
@@ -337,7 +337,7 @@ export function options<T>(table: Table<T>, advice: Advice = {}): Rule {
           foreign.push(key)
         }
         const isLeftOut = part === undefined || (isMissing(given, part) && part.isRequired !== true)
-        const checked = isLeftOut ? undefined : checkPart(key, part, given, warn)
+        const checked = isLeftOut ? undefined : checkField(key, part, given, warn)
         if (checked === given) continue
         copy ??= flattened(fields, [])
         if (checked === undefined) delete copy[key]
@@ -358,10 +358,10 @@ function flattened(value: Fields, names: Iterable<string>): Record<string, unkno
   return copy
 }
 
-export const NEVER_CALLED = 'the function is never called. Calls take no callback: await their result'
+export const NEVER_CALLED_HINT = 'the function is never called. Calls take no callback: await their result'
 
 /** Whether a value can be an options object. Arrays, promises, signals, maps and bytes cannot: their content would be ignored. */
-export function isFields(value: unknown): value is Fields {
+export function isOptionsObject(value: unknown): value is Fields {
   if (typeof value !== 'object' || value === null) return false
   return (
     value.constructor === Object || !(Symbol.iterator in value || 'then' in value || /^(?:AbortSignal|Date)$/.test(kindOf(value)))
@@ -374,7 +374,7 @@ export function isFields(value: unknown): value is Fields {
  */
 function unknownKeys(
   known: ReadonlyMap<string, Rule>,
-  { instead = {} }: Advice,
+  { instead = {} }: OptionAdvice,
 ): (key: string, given: Fields, warn: Warn) => boolean {
   const names = [...Object.keys(instead), ...known.keys()]
   // Cache the lookups, which are slow, because a program may pass the same unknown keys with every call.
@@ -392,10 +392,10 @@ function unknownKeys(
     const right = /^\w+(?::|$)/.test(meant) ? `write { ${meant.includes(':') ? meant : `${meant}: ...`} }` : meant
     const value = given[key]
     const isOverruled = target !== undefined && given[meant] !== undefined && given[meant] !== null
-    const isUnset = value === null || (!isNumeric(value) && truthOf(value) === false && target?.usual !== true)
+    const isUnset = value === null || (!isNumeric(value) && parseBoolean(value) === false && target?.usual !== true)
     const part = known.get(meant.split(':', 1)[0] ?? '')
     const isVital = part?.claims !== undefined && part.isOptions !== true
-    if (isVital && !isOverruled && !isUnset && !isUsual(value, target)) throw refusal(key, right)
+    if (isVital && !isOverruled && !isUnset && !isDefaultValue(value, target)) throw unknownKeyError(key, right)
     warn(`${areIgnored([key])}; ${right}`)
     return true
   }
