@@ -1,10 +1,10 @@
 // The SASL mechanism for `@tskeeper/client`. The types repeat the client's, so that this package does not depend on it.
 
 import { lookup, lookupService } from 'node:dns/promises'
-import type { Credentials } from './calls.ts'
-import type { ClientExchange } from './exchanges.ts'
+import type { Credentials } from './helper-protocol.ts'
 import { Kerberos, type KerberosOptions } from './kerberos.ts'
 import { KerberosError } from './kerberos-error.ts'
+import type { ClientExchange } from './sasl-exchanges.ts'
 
 export interface KerberosLoginOptions extends Credentials, KerberosOptions {
   /** The principal of all servers, such as `zookeeper/ensemble`. The default is `serviceName/host` for each server. */

@@ -5,7 +5,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import type { Calls, Reply, Request } from './calls.ts'
+import type { HelperCalls, HelperReply, HelperRequest } from './helper-protocol.ts'
 import { KerberosError } from './kerberos-error.ts'
 
 /** The path is the same from `src` and from `dist`. */
@@ -40,7 +40,10 @@ export class HelperProcess {
   }
 
   /** Starts the process if necessary. Only a pending call keeps the program alive, through its timer. */
-  call<Name extends keyof Calls>(name: Name, ...parameters: Parameters<Calls[Name]>): Promise<Awaited<ReturnType<Calls[Name]>>> {
+  call<Name extends keyof HelperCalls>(
+    name: Name,
+    ...parameters: Parameters<HelperCalls[Name]>
+  ): Promise<Awaited<ReturnType<HelperCalls[Name]>>> {
     return new Promise((resolve, reject) => {
       if (this.isClosed) throw new KerberosError('Kerberos has been closed')
       const child = this.child ?? this.start()
@@ -56,7 +59,7 @@ export class HelperProcess {
         if (!mayWaitForKdc && this.lastReplyAt < sentAt) this.stop(child, 'the Kerberos helper process did not answer')
       }, CALL_TIMEOUT_MS)
       this.pending.set(id, { resolve, reject, timer })
-      child.send({ id, name, parameters } satisfies Request)
+      child.send({ id, name, parameters } satisfies HelperRequest)
     })
   }
 
@@ -78,7 +81,7 @@ export class HelperProcess {
       // An inherited pipe would become blocking for the parent too.
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     })
-    child.on('message', (reply: Reply) => this.settle(reply))
+    child.on('message', (reply: HelperReply) => this.settle(reply))
     child.on('error', ({ message }) => this.stop(child, `the Kerberos helper process failed: ${message}`))
     child.on('exit', (code, signal) => this.stop(child, `the Kerberos helper process ended with ${signal ?? `code ${code}`}`))
     child.unref()
@@ -111,7 +114,7 @@ export class HelperProcess {
     return environment
   }
 
-  private settle(reply: Reply): void {
+  private settle(reply: HelperReply): void {
     this.lastReplyAt = performance.now()
     this.endWatch()
     const call = this.pending.get(reply.id)

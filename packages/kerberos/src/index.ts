@@ -1,5 +1,5 @@
-export type { Credentials, KerberosDefaults, KeytabEntry, ServiceKey } from './calls.ts'
 export { type KerberosLoginOptions, type KerberosMechanism, kerberos } from './client-mechanism.ts'
-export type { ClientExchange, ServerExchange } from './exchanges.ts'
+export type { Credentials, KerberosDefaults, KeytabEntry, ServiceKey } from './helper-protocol.ts'
 export { Kerberos, type KerberosOptions } from './kerberos.ts'
 export { KerberosError } from './kerberos-error.ts'
+export type { ClientExchange, ServerExchange } from './sasl-exchanges.ts'

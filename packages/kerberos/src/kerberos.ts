@@ -1,6 +1,6 @@
-import type { Credentials, KerberosDefaults, KeytabEntry, ServiceKey } from './calls.ts'
-import { type ClientExchange, GssapiClient, GssapiServer, type ServerExchange } from './exchanges.ts'
 import { HelperProcess } from './helper-process.ts'
+import type { Credentials, KerberosDefaults, KeytabEntry, ServiceKey } from './helper-protocol.ts'
+import { type ClientExchange, GssapiClient, GssapiServer, type ServerExchange } from './sasl-exchanges.ts'
 
 export interface KerberosOptions {
   /** The path of `krb5.conf`. The default is `KRB5_CONFIG`, or else `/etc/krb5.conf`. */

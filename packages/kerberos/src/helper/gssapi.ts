@@ -1,10 +1,10 @@
 // Calls GSSAPI (RFC 2744), with MIT's extension for credential stores. Each method releases everything that it acquires.
 
 import { isUtf8 } from 'node:buffer'
-import type { Established, ServiceKey } from '../calls.ts'
+import type { EstablishedContext, ServiceKey } from '../helper-protocol.ts'
 import { KerberosError } from '../kerberos-error.ts'
-import { inPool, type Library, type NativeFunction, type Out, type Pointer } from './library.ts'
-import { failureOf, type Role } from './remedies.ts'
+import { kerberosErrorOf, type Role } from './error-hints.ts'
+import { callInThreadPool, type Library, type NativeFunction, type OutParameter, type Pointer } from './library.ts'
 
 const GSS_S_COMPLETE = 0
 const GSS_S_CREDENTIALS_EXPIRED = 11 << 16
@@ -50,9 +50,9 @@ interface OutputBuffer {
 }
 
 /** Where a credential comes from, with MIT's keys: `keytab`, `client_keytab` and `ccache`. */
-export type Store = Readonly<Record<string, string | undefined>>
+export type CredentialStore = Readonly<Record<string, string | undefined>>
 
-export interface Initiated extends Established {
+export interface InitiatedContext extends EstablishedContext {
   /** The service's principal, with its realm. */
   readonly service: string
   /** The remaining life of the ticket. */
@@ -84,14 +84,14 @@ export class Gssapi {
     ticket: Uint8Array,
     offer: Uint8Array,
     anyKeyOf?: string,
-  ): Established & { offer: Uint8Array } {
+  ): EstablishedContext & { offer: Uint8Array } {
     const { native } = this
     const held = new Held(native)
     try {
       const call = this.caller('acceptor', `accept a ticket for ${principal} with ${keytab ?? 'the default keytab'}`)
       const [name, credential, context, client] = [held.name(), held.credential(), held.context(), held.name()]
       const output = held.buffer()
-      const flags: Out<number> = [0]
+      const flags: OutParameter<number> = [0]
       if (anyKeyOf === undefined) call(native.importName, input(Buffer.from(principal)), this.principalType, name)
       const store = storeOf({ keytab: anyKeyOf ?? keytab })
       call(native.acquireCredential, name[0], 0, this.mechanisms, GSS_C_ACCEPT, store, credential, null, null)
@@ -113,7 +113,11 @@ export class Gssapi {
   }
 
   /** Contacts the KDC unless the store has a valid ticket for the service. `serviceOf` gets the client's full principal. */
-  async initiate(principal: string | undefined, store: Store, serviceOf: (client: string) => string): Promise<Initiated> {
+  async initiate(
+    principal: string | undefined,
+    store: CredentialStore,
+    serviceOf: (client: string) => string,
+  ): Promise<InitiatedContext> {
     const { native } = this
     const held = new Held(native)
     try {
@@ -123,8 +127,8 @@ export class Gssapi {
       let action = `log in${principal === undefined ? '' : ` as ${principal}`} from ${source}`
       const call = (run: NativeFunction, ...parameters: unknown[]): void => this.caller(role, action)(run, ...parameters)
       const callInPool = async (run: NativeFunction, ...parameters: unknown[]): Promise<void> => {
-        const minor: Out<number> = [0]
-        this.check(role, action, await inPool(run, minor, ...parameters), minor)
+        const minor: OutParameter<number> = [0]
+        this.check(role, action, await callInThreadPool(run, minor, ...parameters), minor)
       }
       const [name, credential, context, client, target] = [
         held.name(),
@@ -152,7 +156,7 @@ export class Gssapi {
       const service = serviceOf(own)
       action = `get a ticket for ${service} as ${own}`
       call(native.importName, input(Buffer.from(service)), this.principalType, target)
-      const seconds: Out<number> = [0]
+      const seconds: OutParameter<number> = [0]
       const request = [credential[0], context, target[0], this.mechanism, GSS_C_INTEG_FLAG, 0, null, null]
       await callInPool(native.initContext, ...request, null, output, null, seconds)
       call(native.exportContext, context, exported)
@@ -194,17 +198,17 @@ export class Gssapi {
   /** Returns a function that calls the library, and throws "cannot ACTION" unless the call is complete. */
   private caller(role: Role, action: string): Call {
     return (run, ...parameters) => {
-      const minor: Out<number> = [0]
+      const minor: OutParameter<number> = [0]
       this.check(role, action, run(minor, ...parameters), minor)
     }
   }
 
-  private check(role: Role, action: string, major: number, [minor]: Out<number>): void {
+  private check(role: Role, action: string, major: number, [minor]: OutParameter<number>): void {
     if (major === GSS_S_COMPLETE) return
     // The library replaces a minor status of 0 by a number of its own, whose text is "Success".
     const detail = minor === 0 ? '' : this.statusText(minor >>> 0, GSS_C_MECH_CODE)
     const cause = /^(?:Success|Unknown (?:code|error).*|)$/.test(detail) ? this.statusText(major, GSS_C_GSS_CODE) : detail
-    throw failureOf(role, action, major === GSS_S_CREDENTIALS_EXPIRED ? KRB5KRB_AP_ERR_TKT_EXPIRED : minor, cause)
+    throw kerberosErrorOf(role, action, major === GSS_S_CREDENTIALS_EXPIRED ? KRB5KRB_AP_ERR_TKT_EXPIRED : minor, cause)
   }
 
   private statusText(status: number, type: number): string {
@@ -238,15 +242,15 @@ class Held {
     this.native = native
   }
 
-  name(): Out<Pointer> {
+  name(): OutParameter<Pointer> {
     return this.handle(this.native.releaseName)
   }
 
-  credential(): Out<Pointer> {
+  credential(): OutParameter<Pointer> {
     return this.handle(this.native.releaseCredential)
   }
 
-  context(): Out<Pointer> {
+  context(): OutParameter<Pointer> {
     return this.handle(this.native.deleteContext, null)
   }
 
@@ -260,8 +264,8 @@ class Held {
     for (const release of this.releases.toReversed()) release()
   }
 
-  private handle(release: NativeFunction, ...parameters: unknown[]): Out<Pointer> {
-    const handle: Out<Pointer> = [null]
+  private handle(release: NativeFunction, ...parameters: unknown[]): OutParameter<Pointer> {
+    const handle: OutParameter<Pointer> = [null]
     this.releases.push(() => release([0], handle, ...parameters))
     return handle
   }
@@ -272,7 +276,7 @@ function input(bytes: Uint8Array): { length: number; value: Uint8Array } {
 }
 
 /** The library refuses an empty store, and takes null for the defaults. */
-function storeOf(store: Store): object | null {
+function storeOf(store: CredentialStore): object | null {
   const elements = Object.entries(store).flatMap(([key, value]) => (value === undefined ? [] : [{ key, value }]))
   return elements.length === 0 ? null : { count: elements.length, elements }
 }

@@ -1,8 +1,8 @@
 // The functions of libkrb5 for which GSSAPI has no equivalent. The GSSAPI library links libkrb5, so its handle finds them.
 
-import type { KerberosDefaults, KeytabEntry, ServiceKey } from '../calls.ts'
-import { inPool, type Library, type NativeFunction, type Out, type Pointer } from './library.ts'
-import { failureOf } from './remedies.ts'
+import type { KerberosDefaults, KeytabEntry, ServiceKey } from '../helper-protocol.ts'
+import { kerberosErrorOf } from './error-hints.ts'
+import { callInThreadPool, type Library, type NativeFunction, type OutParameter, type Pointer } from './library.ts'
 
 const KRB5_KT_END = -1765328202
 const KEYTAB_NAME_BYTES_MAX = 4096
@@ -57,7 +57,7 @@ export class Krb5 {
 
   defaults(): KerberosDefaults {
     return this.withContext((context) => {
-      const found: Out<Pointer> = [null]
+      const found: OutParameter<Pointer> = [null]
       const realm = this.native.defaultRealm(context, found) === 0 ? this.library.text(found[0]) : null
       this.native.freeDefaultRealm(context, found[0])
       const name = Buffer.alloc(KEYTAB_NAME_BYTES_MAX)
@@ -82,7 +82,7 @@ export class Krb5 {
     const action = `copy the keys of ${principal}`
     return this.withContext((context) => {
       const wanted = principal.includes('@') ? principal : `${principal}@${this.defaults().realm}`
-      const copy: Out<Pointer> = [null]
+      const copy: OutParameter<Pointer> = [null]
       this.check(context, action, native.resolveKeytab(context, COPIED_KEYS, copy))
       try {
         this.visitEntries(context, keytab, (owner, entry) => {
@@ -98,8 +98,8 @@ export class Krb5 {
   private visitEntries(context: Pointer, name: string, visit: (principal: string, entry: NativeEntry) => void): void {
     const { native } = this
     const action = `read the keytab ${name}`
-    const keytab: Out<Pointer> = [null]
-    const cursor: Out<Pointer> = [null]
+    const keytab: OutParameter<Pointer> = [null]
+    const cursor: OutParameter<Pointer> = [null]
     this.check(context, action, native.resolveKeytab(context, name, keytab))
     try {
       this.check(context, action, native.startEntries(context, keytab[0], cursor))
@@ -108,7 +108,7 @@ export class Krb5 {
         const code = native.nextEntry(context, keytab[0], entry, cursor)
         if (code === KRB5_KT_END) return
         this.check(context, action, code)
-        const principal: Out<Pointer> = [null]
+        const principal: OutParameter<Pointer> = [null]
         try {
           if (native.unparseName(context, entry.principal, principal) === 0) visit(this.library.text(principal[0]), entry)
         } finally {
@@ -126,13 +126,13 @@ export class Krb5 {
   async realmOfHost(host: string): Promise<string | null> {
     const context = this.newContext()
     try {
-      const found: Out<Pointer> = [null]
-      if ((await inPool(this.native.hostRealm, context, host, found)) === 0) {
+      const found: OutParameter<Pointer> = [null]
+      if ((await callInThreadPool(this.native.hostRealm, context, host, found)) === 0) {
         const first = this.library.read(found[0], 'const char *') as string | null
         this.native.freeHostRealm(context, found[0])
         if (first !== null && first !== '') return first
       }
-      if ((await inPool(this.native.defaultRealm, context, found)) !== 0) return null
+      if ((await callInThreadPool(this.native.defaultRealm, context, found)) !== 0) return null
       const realm = this.library.text(found[0])
       this.native.freeDefaultRealm(context, found[0])
       return realm
@@ -143,14 +143,14 @@ export class Krb5 {
 
   destroyCache(name: string): void {
     this.withContext((context) => {
-      const cache: Out<Pointer> = [null]
+      const cache: OutParameter<Pointer> = [null]
       if (this.native.resolveCache(context, name, cache) === 0) this.native.destroyCache(context, cache[0])
     })
   }
 
   /** A new context sees the current `krb5.conf`. */
   private newContext(): Pointer {
-    const context: Out<Pointer> = [null]
+    const context: OutParameter<Pointer> = [null]
     this.check(null, `read ${process.env['KRB5_CONFIG'] ?? 'krb5.conf'}`, this.native.initContext(context))
     return context[0]
   }
@@ -169,6 +169,6 @@ export class Krb5 {
     const message = this.native.errorMessage(context, code) as unknown as Pointer
     const cause = this.library.text(message)
     this.native.freeErrorMessage(context, message)
-    throw failureOf('acceptor', action, code, cause)
+    throw kerberosErrorOf('acceptor', action, code, cause)
   }
 }

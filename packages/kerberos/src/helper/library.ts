@@ -7,7 +7,7 @@ import { KerberosError } from '../kerberos-error.ts'
 /** An address. Null is the null pointer. */
 export type Pointer = bigint | null
 /** An output parameter. */
-export type Out<Value> = [Value]
+export type OutParameter<Value> = [Value]
 
 export interface NativeFunction {
   (...parameters: unknown[]): number
@@ -91,7 +91,7 @@ function firstLineOf(error: unknown): string {
   return (error instanceof Error ? error.message : String(error)).split('\n', 1).join('')
 }
 
-export function inPool(call: NativeFunction, ...parameters: unknown[]): Promise<number> {
+export function callInThreadPool(call: NativeFunction, ...parameters: unknown[]): Promise<number> {
   return new Promise((resolve, reject) => {
     call.async(...parameters, (error: Error | null, result: number) => (error ? reject(error) : resolve(result)))
   })

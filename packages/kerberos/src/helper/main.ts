@@ -1,24 +1,24 @@
 // The entry point of the helper process. Calls that may contact the KDC run in its thread pool, and all others in its main thread.
 
-import type { Calls, Reply, Request } from '../calls.ts'
+import type { HelperCalls, HelperReply, HelperRequest } from '../helper-protocol.ts'
 import { KerberosError } from '../kerberos-error.ts'
 import { correctConfigFiles } from './config-files.ts'
+import { KeyMismatch } from './error-hints.ts'
 import { Gssapi } from './gssapi.ts'
 import { Krb5 } from './krb5.ts'
 import { loadLibrary } from './library.ts'
-import { KeyMismatch } from './remedies.ts'
-import { Tickets } from './tickets.ts'
+import { TicketCache } from './ticket-cache.ts'
 
-let calls: Calls | null = null
+let calls: HelperCalls | null = null
 
-function openCalls(): Calls {
+function openCalls(): HelperCalls {
   correctConfigFiles()
   const library = loadLibrary()
   const gssapi = new Gssapi(library)
   const krb5 = new Krb5(library)
-  const tickets = new Tickets(gssapi, krb5)
+  const tickets = new TicketCache(gssapi, krb5)
   // Like Java, this accepts the right key under another version number, as `ktutil` writes it for accounts with a password.
-  const accept: Calls['accept'] = (key, token, offer) => {
+  const accept: HelperCalls['accept'] = (key, token, offer) => {
     try {
       return gssapi.accept(key, token, offer)
     } catch (first) {
@@ -42,7 +42,7 @@ function openCalls(): Calls {
   }
 }
 
-async function answer({ id, name, parameters }: Request): Promise<Reply> {
+async function answer({ id, name, parameters }: HelperRequest): Promise<HelperReply> {
   try {
     calls ??= openCalls()
     return { id, failure: null, result: await Reflect.apply(calls[name], calls, parameters) }
@@ -57,7 +57,7 @@ function end(): void {
   process.kill(process.pid, 'SIGKILL')
 }
 
-process.on('message', (request: Request) => void answer(request).then((reply) => process.send?.(reply)))
+process.on('message', (request: HelperRequest) => void answer(request).then((reply) => process.send?.(reply)))
 process.on('disconnect', end)
 process.on('error', end)
 // A terminal or a service manager signals the whole process group. The parent decides when this process ends.

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import type { Store } from '../src/helper/gssapi.ts'
-import { Tickets } from '../src/helper/tickets.ts'
+import type { CredentialStore } from '../src/helper/gssapi.ts'
+import { TicketCache } from '../src/helper/ticket-cache.ts'
 import { KerberosError } from '../src/kerberos-error.ts'
 
 const BOB = { principal: 'bob', keytab: '/bob.keytab' }
@@ -16,7 +16,7 @@ function setUp() {
     kdc: async (): Promise<void> => {},
     readCache: async (_cache: string): Promise<void> => {},
   }
-  const initiate = async (_: string | undefined, store: Store, serviceOf: (client: string) => string) => {
+  const initiate = async (_: string | undefined, store: CredentialStore, serviceOf: (client: string) => string) => {
     const cache = store['ccache'] ?? ''
     if (store['client_keytab'] !== undefined) {
       state.requests++
@@ -31,7 +31,7 @@ function setUp() {
     destroyCache: (cache: string) => void state.caches.delete(cache),
     keytabEntries: () => [{ principal: 'bob@HOME', version: 1, encryptionType: 18 }],
   }
-  const tickets = new Tickets(
+  const tickets = new TicketCache(
     { initiate },
     krb5,
     () => state.nowMs,

@@ -5,8 +5,8 @@
 //     server: the security layers that it offers, wrapped
 //     client: its choice and the authorization id, wrapped
 
-import type { Credentials, Established, ServiceKey } from './calls.ts'
 import type { HelperProcess } from './helper-process.ts'
+import type { Credentials, EstablishedContext, ServiceKey } from './helper-protocol.ts'
 import { KerberosError } from './kerberos-error.ts'
 
 type Helper = Pick<HelperProcess, 'call'>
@@ -41,7 +41,7 @@ export class GssapiServer implements ServerExchange {
   principal: string | null = null
   private readonly helper: Helper
   private readonly key: ServiceKey
-  private accepted: Established | null = null
+  private accepted: EstablishedContext | null = null
   /** The offer, while it waits for the client's answer to the server's proof. */
   private heldOffer: Uint8Array | null = null
 
@@ -86,7 +86,7 @@ export class GssapiClient implements ClientExchange {
   private readonly helper: Helper
   private readonly credentials: Credentials
   private readonly service: string
-  private initiated: Established | null = null
+  private initiated: EstablishedContext | null = null
   private hasChosen = false
   private ticketObtainedAt: number | null = null
 

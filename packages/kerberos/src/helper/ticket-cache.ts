@@ -1,9 +1,9 @@
 // Gets and keeps service tickets. Each ticket from a keytab has a memory cache of its own, and is replaced only when its successor
 // has arrived. The library's own renewal would make a login wait for the KDC although the old ticket is still valid.
 
-import type { Credentials, Login } from '../calls.ts'
+import type { Credentials, Login } from '../helper-protocol.ts'
 import { KerberosError } from '../kerberos-error.ts'
-import type { Gssapi, Initiated } from './gssapi.ts'
+import type { Gssapi, InitiatedContext } from './gssapi.ts'
 import type { Krb5 } from './krb5.ts'
 
 /** A ticket with less life left is not used. */
@@ -41,7 +41,7 @@ interface Slot {
   request: { readonly startedAt: number; readonly result: Promise<Ticket> } | null
 }
 
-export class Tickets {
+export class TicketCache {
   private readonly gssapi: Pick<Gssapi, 'initiate'>
   private readonly krb5: Pick<Krb5, 'realmOfHost' | 'destroyCache' | 'keytabEntries'>
   private readonly now: () => number
@@ -52,8 +52,8 @@ export class Tickets {
   private readonly keptTicketLogins = new Limiter(KEPT_TICKET_LOGINS_MAX, 'too many logins are waiting')
 
   constructor(
-    gssapi: Tickets['gssapi'],
-    krb5: Tickets['krb5'],
+    gssapi: TicketCache['gssapi'],
+    krb5: TicketCache['krb5'],
     now: () => number = () => performance.now(),
     wallClock: () => number = Date.now,
   ) {
@@ -155,7 +155,11 @@ export class Tickets {
     }
   }
 
-  private fromKdc(principal: string | undefined, store: Parameters<Gssapi['initiate']>[1], service: string): Promise<Initiated> {
+  private fromKdc(
+    principal: string | undefined,
+    store: Parameters<Gssapi['initiate']>[1],
+    service: string,
+  ): Promise<InitiatedContext> {
     return this.kdcRequests.run(service, async () => {
       if (service.includes('@')) return await this.gssapi.initiate(principal, store, () => service)
       const realm = await this.krb5.realmOfHost(service.slice(service.indexOf('/') + 1))

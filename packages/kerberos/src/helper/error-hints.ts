@@ -85,7 +85,7 @@ export class KeyMismatch extends KerberosError {}
 export type Role = 'acceptor' | 'keytabInitiator' | 'cacheInitiator'
 
 /** `code` is a minor status of GSSAPI or an error code of libkrb5, and `cause` is the library's text for it. */
-export function failureOf(role: Role, action: string, code: number, cause: string): KerberosError {
+export function kerberosErrorOf(role: Role, action: string, code: number, cause: string): KerberosError {
   const remedy = REMEDIES[role].get(code)
   return new (NO_FITTING_KEY.includes(code) ? KeyMismatch : KerberosError)(
     `cannot ${action}: ${cause}${remedy === undefined ? '' : `; ${remedy}`}`,

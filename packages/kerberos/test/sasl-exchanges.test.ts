@@ -1,7 +1,7 @@
 // The messages of RFC 4752, with a fake library whose wrap tokens are the plain messages.
 
 import { expect, test } from 'vitest'
-import { GssapiClient, GssapiServer } from '../src/exchanges.ts'
+import { GssapiClient, GssapiServer } from '../src/sasl-exchanges.ts'
 
 const TICKET = Uint8Array.of(0x60)
 const EMPTY = new Uint8Array(0)

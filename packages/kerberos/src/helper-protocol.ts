@@ -34,7 +34,7 @@ export interface KerberosDefaults {
   readonly keytab: string
 }
 
-export interface Established {
+export interface EstablishedContext {
   /** The client's principal, with its realm. */
   readonly principal: string
   /** The token for the other side. It is empty if the client did not ask for mutual authentication. */
@@ -42,16 +42,16 @@ export interface Established {
   readonly context: Uint8Array
 }
 
-export interface Login extends Established {
+export interface Login extends EstablishedContext {
   /** The time since the ticket was obtained from a keytab. Null with a ticket cache. */
   readonly ticketAgeMs: number | null
 }
 
-export interface Calls {
+export interface HelperCalls {
   defaults(): KerberosDefaults
   keytabEntries(keytab: string | undefined): KeytabEntry[]
   /** Verifies a client's ticket, and wraps `offer` as the first message of the new context. */
-  accept(key: ServiceKey, token: Uint8Array, offer: Uint8Array): Established & { readonly offer: Uint8Array }
+  accept(key: ServiceKey, token: Uint8Array, offer: Uint8Array): EstablishedContext & { readonly offer: Uint8Array }
   initiate(credentials: Credentials, service: string): Promise<Login>
   /** Returns the number of milliseconds until the ticket should be renewed. */
   prepare(credentials: Credentials, service: string, isRejected: boolean): Promise<number>
@@ -59,12 +59,12 @@ export interface Calls {
   unwrap(context: Uint8Array, token: Uint8Array): Uint8Array
 }
 
-export interface Request {
+export interface HelperRequest {
   readonly id: number
-  readonly name: keyof Calls
+  readonly name: keyof HelperCalls
   readonly parameters: readonly unknown[]
 }
 
-export type Reply =
+export type HelperReply =
   | { readonly id: number; readonly failure: null; readonly result: unknown }
   | { readonly id: number; readonly failure: string; readonly isTemporary: boolean }
