@@ -11,7 +11,7 @@ const MODELS = [
   'packages/core/test/tree/tree-model.ts',
   'packages/core/test/txn/model-server.ts',
   'packages/simulator/src/consensus/history.ts',
-  'packages/simulator/src/consensus/ledger.ts',
+  'packages/simulator/src/consensus/safety-checker.ts',
   'packages/simulator/src/invariants/',
   'packages/simulator/src/race/race-ledger.ts',
   'tests/faults/history.ts',

@@ -8,12 +8,12 @@ import { Machine } from '../world/machine.ts'
 import { machineClock, machineRandom, machineTimers } from '../world/machine-runtime.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'
 import { World } from '../world/world.ts'
-import { Disk, EMPTY, type Transaction, Transactions } from './history.ts'
-import { check, Ledger } from './ledger.ts'
-import { type Home, Member } from './member.ts'
+import { Disk, EMPTY_HISTORY, type Transaction, Transactions } from './history.ts'
+import { Member, type MemberMachine } from './member.ts'
+import { check, SafetyChecker } from './safety-checker.ts'
 import { addressOf, type Settings } from './settings.ts'
-import type { EventName, Path, Shared, SyncFailure } from './shared-context.ts'
-import type { Packet } from './wire.ts'
+import type { CoveragePoint, EventName, ScheduleContext, SyncFailure } from './shared-context.ts'
+import type { Packet } from './simulated-link.ts'
 
 /** A `Runtime` must have a disk, although the parts that run here use none. */
 const NO_FILES = new MemoryDisk()
@@ -25,7 +25,7 @@ const PROPOSALS_MAX = 12
 /** The longest time after which a service manager restarts a server. */
 export const RESTART_MS = 3000
 
-/** See `replacement.ts`. */
+/** See `machine-replacement.ts`. */
 export interface RunningReplacement {
   readonly successor: Server
   /** Whether the successor may start. */
@@ -35,16 +35,16 @@ export interface RunningReplacement {
   memberActs(server: Server): void
 }
 
-export class Ensemble implements Shared {
+export class Ensemble implements ScheduleContext {
   readonly settings: Settings
   readonly random: SeededRandom
   readonly world: World
   readonly network: VirtualNetwork
   readonly servers: readonly Server[]
-  readonly ledger: Ledger = new Ledger()
+  readonly ledger: SafetyChecker = new SafetyChecker()
   readonly transactions: Transactions = new Transactions()
   readonly batches: Packet[][] = []
-  readonly reached: Set<Path | EventName> = new Set()
+  readonly reached: Set<CoveragePoint | EventName> = new Set()
   /** Null unless the schedule keeps a transcript. */
   readonly trace: ((text: string) => void) | null
   /** A schedule replaces at most one machine. */
@@ -153,7 +153,9 @@ export class Ensemble implements Shared {
    */
   private mislead(server: Server): void {
     const newest = Math.max(...this.servers.map(({ disk }) => disk.acceptedEpoch))
-    const stale = this.servers.find(({ member, disk }) => member?.leading && disk.last !== EMPTY && disk.acceptedEpoch < newest)
+    const stale = this.servers.find(
+      ({ member, disk }) => member?.leading && disk.last !== EMPTY_HISTORY && disk.acceptedEpoch < newest,
+    )
     if (!stale?.member || !this.ledger.doubtful.has(server.id) || !this.random.isLikely(0.7)) return
     const vote = stale.member.election.machine.outcomeNotification
     this.trace?.(`${server.id} hears stale votes for ${stale.id}`)
@@ -166,7 +168,7 @@ export class Ensemble implements Shared {
 
   private checkVotes(winner: Server): void {
     check(winner.committed.weightOf(winner.id) > 0, 'election', 'a server without weight must not win')
-    const isEmpty = winner.disk.currentEpoch === 0 && winner.disk.last === EMPTY && !winner.disk.isApproved
+    const isEmpty = winner.disk.currentEpoch === 0 && winner.disk.last === EMPTY_HISTORY && !winner.disk.isApproved
     check(!isEmpty || !winner.disk.isEmptied, 'new disk', 'a server that knows that its data are gone must not win')
     for (const { id, member, servedAtMs, committed, disk } of this.servers) {
       if (member === null || member.port.problem !== null || member.isOutvoted || disk.loss !== null) continue
@@ -186,7 +188,7 @@ export class Ensemble implements Shared {
   }
 }
 
-export class Server implements Home {
+export class Server implements MemberMachine {
   readonly id: number
   machine: Machine
   readonly logger: Logger

@@ -2,7 +2,7 @@
 // ensemble may take minutes to recover from one.
 
 import type { Ensemble, Server } from './ensemble.ts'
-import { EVENTUALLY_MS, expectCommit, quickMs } from './healing-phase.ts'
+import { expectCommit, fastCommitLimitMs, LIVENESS_TIMEOUT_MS } from './healing-phase.ts'
 import { type Feature, QUORUM_PORT } from './settings.ts'
 import type { EventName } from './shared-context.ts'
 
@@ -20,7 +20,7 @@ interface Targets {
 
 const PAIRS = [resetAfterMissedRound, restartUnderMuteLeader, isolateLeaderOfCopiedDisk]
 
-export function strikePair(ensemble: Ensemble): void {
+export function injectFaultPair(ensemble: Ensemble): void {
   const { random, servers, settings, leader, ledger } = ensemble
   const followers = servers.filter((server) => server !== leader && settings.members.voters.has(server.id))
   if (leader === null || followers.length < 2 || ledger.isVoid || settings.config.quorum.leaderSilenceLimitMs === 0) return
@@ -37,7 +37,7 @@ export function strikePair(ensemble: Ensemble): void {
   const hasShortLimit = settings.config.syncLimit * settings.config.tickTimeMs < SETTLE_MS
   const isSlow =
     pair === restartUnderMuteLeader ? hasShortLimit : pair === isolateLeaderOfCopiedDisk && settings.members.voters.size > 4
-  expectCommit(ensemble, isSlow ? EVENTUALLY_MS : quickMs(settings))
+  expectCommit(ensemble, isSlow ? LIVENESS_TIMEOUT_MS : fastCommitLimitMs(settings))
 }
 
 /** The follower sleeps while its winner is elected again, so the two serve with outcomes of different rounds. */
@@ -51,7 +51,7 @@ function resetAfterMissedRound({ ensemble, leader, follower, followers }: Target
   runUntil(ensemble, 'establishes')
   follower.machine.resume()
   ensemble.run(SETTLE_MS, () => voters.every(({ member }) => member?.isServing))
-  expectCommit(ensemble, quickMs(ensemble.settings))
+  expectCommit(ensemble, fastCommitLimitMs(ensemble.settings))
   voters.find((server) => server !== follower && server !== ensemble.leader)?.machine.pause()
   for (const { machine } of voters) ensemble.network.reset(follower.machine.address, machine.address)
 }

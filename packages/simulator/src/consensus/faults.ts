@@ -5,12 +5,12 @@ import { epochStart } from '@tskeeper/protocol/basics'
 import { isQuorumOf } from '../invariants/quorum.ts'
 import type { Ensemble, Server } from './ensemble.ts'
 import { Disk } from './history.ts'
-import { MachineReplacement } from './replacement.ts'
+import { MachineReplacement } from './machine-replacement.ts'
 import { ELECTION_PORT, type FaultName, membersOf, QUORUM_PORT } from './settings.ts'
 
-export type Undo = (() => void) | null
+export type UndoFault = (() => void) | null
 
-export interface Strike {
+export interface InjectFault {
   readonly ensemble: Ensemble
   readonly server: Server
   /** Another server, for faults between two. */
@@ -19,7 +19,7 @@ export interface Strike {
   readonly backups: readonly Disk[]
 }
 
-export const FAULTS: Readonly<Record<FaultName, (strike: Strike) => Undo>> = {
+export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFault>> = {
   crash({ server }) {
     server.crash()
     return () => server.start()
@@ -160,7 +160,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: Strike) => Undo>> = {
 }
 
 /** Cuts one direction or both. */
-function cut({ network, random }: Ensemble, server: Server, others: readonly Server[]): Undo {
+function cut({ network, random }: Ensemble, server: Server, others: readonly Server[]): UndoFault {
   const way = random.pick(['out', 'in', 'both', 'both'])
   const own = server.machine.address
   const pairs: [string, string][] = []
@@ -179,7 +179,7 @@ export function isTolerated(lost: ReadonlySet<number>, quorums: readonly QuorumV
   return quorums.every(({ membership, voters }) => isQuorumOf(membership, new Set([...voters].filter((id) => !lost.has(id)))))
 }
 
-function replaceDisk({ ensemble, server }: Strike, disk: Disk, isHarmless = false): Undo {
+function replaceDisk({ ensemble, server }: InjectFault, disk: Disk, isHarmless = false): UndoFault {
   const { ledger, settings } = ensemble
   if (!isHarmless && !isTolerated(new Set([...ledger.doubtful, server.id]), ensemble.quorums)) {
     if (!settings.features.has('disaster')) return null

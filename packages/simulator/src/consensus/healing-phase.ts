@@ -2,18 +2,18 @@
 // quickly after one more short fault. Then all faults end, and every member must serve the same history.
 
 import { type Ensemble, RESTART_MS, type Server } from './ensemble.ts'
+import type { FaultPhase } from './fault-phase.ts'
 import { isTolerated } from './faults.ts'
 import { contains, Disk, type Transaction } from './history.ts'
-import { check } from './ledger.ts'
+import { check } from './safety-checker.ts'
 import type { Settings } from './settings.ts'
-import type { Storm } from './storm.ts'
 
 /** The guarantee "quick elections". */
 const QUICK_MS = 5000
 /** Enough for several timeouts of `initLimit`, and for the longest backoff. */
-export const EVENTUALLY_MS = 120_000
+export const LIVENESS_TIMEOUT_MS = 120_000
 
-export function healQuorum(ensemble: Ensemble, storm: Storm): void {
+export function healQuorum(ensemble: Ensemble, storm: FaultPhase): void {
   const { servers, network, settings, ledger } = ensemble
   const healthy = drawQuorum(ensemble)
   if (healthy === null) return
@@ -37,21 +37,21 @@ export function healQuorum(ensemble: Ensemble, storm: Storm): void {
     for (const { disk } of healthy) disk.isApproved = true
   }
   // Timeouts and backoffs from the faults may still be running.
-  expectCommit(ensemble, EVENTUALLY_MS)
+  expectCommit(ensemble, LIVENESS_TIMEOUT_MS)
   if (!hasEarlyFailover || healthy.length < 2) return
-  ensemble.run(EVENTUALLY_MS, () => healthy.every(({ diskBusyUntilMs }) => diskBusyUntilMs <= ensemble.world.nowMs))
+  ensemble.run(LIVENESS_TIMEOUT_MS, () => healthy.every(({ diskBusyUntilMs }) => diskBusyUntilMs <= ensemble.world.nowMs))
   if (!healthy.every(({ member }) => member?.isServing)) return
   // A disk that does not count can elect a rival, which then waits until the leader notices its silent links.
   const hasDoubtful = servers.some(({ id, member }) => member !== null && ledger.doubtful.has(id))
   const { minSessionTimeoutMs, initLimit, tickTimeMs } = settings.config
   storm.jolt(healthy)
-  const limitMs = quickMs(settings) + (hasDoubtful ? minSessionTimeoutMs / 2 : 0)
+  const limitMs = fastCommitLimitMs(settings) + (hasDoubtful ? minSessionTimeoutMs / 2 : 0)
   // A link may be silent for `initLimit` during a synchronisation.
   const isSyncingLearner = ({ member }: Server): boolean => (member?.leading?.leader.synchronisingSids().length ?? 0) > 0
   expectCommit(ensemble, limitMs, () => (hasDoubtful && healthy.some(isSyncingLearner) ? initLimit * tickTimeMs : 0))
 }
 
-export function quickMs({ syncMs, chunkMs }: Settings): number {
+export function fastCommitLimitMs({ syncMs, chunkMs }: Settings): number {
   return QUICK_MS + 20 * (syncMs + chunkMs)
 }
 
@@ -81,7 +81,7 @@ function drawQuorum({ servers, ledger, quorums, random, settings: { features } }
   return chosen
 }
 
-export function healAll(ensemble: Ensemble, storm: Storm): void {
+export function healAll(ensemble: Ensemble, storm: FaultPhase): void {
   const { servers, ledger, settings } = ensemble
   ensemble.trace?.('HEALTHY are all')
   storm.heal(servers)
@@ -94,7 +94,7 @@ export function healAll(ensemble: Ensemble, storm: Storm): void {
     )
   }
   ledger.isVoid ||= ledger.hasRivalIds
-  for (let limitMs = 1000; limitMs < EVENTUALLY_MS; limitMs *= 2) {
+  for (let limitMs = 1000; limitMs < LIVENESS_TIMEOUT_MS; limitMs *= 2) {
     if (runWithWrites(ensemble, limitMs, isEverywhere)) return
     if (isLossFinal(ensemble)) acceptLosses(ensemble)
     else if (ledger.isVoid || settings.features.has('foreign-disk')) keepOneHistory(ensemble)
@@ -107,7 +107,7 @@ export function healAll(ensemble: Ensemble, storm: Storm): void {
  * In a healthy ensemble, so many followers cannot finish synchronising that the quorum needs all other voters. One of these gets an empty
  * disk, earlier or later. All voters are linked and can store an epoch, so they must commit.
  */
-export function replaceDiskBesideStuckFollower(ensemble: Ensemble): void {
+export function replaceDiskWhileFollowerStuck(ensemble: Ensemble): void {
   const { random, servers, settings, leader, ledger } = ensemble
   const { initLimit, tickTimeMs } = settings.config
   const followers = servers.filter((server) => server !== leader && settings.members.voters.has(server.id))
@@ -121,7 +121,7 @@ export function replaceDiskBesideStuckFollower(ensemble: Ensemble): void {
     server.syncFailure = failure
   }
   // They fall behind, so that none of them can lead instead.
-  expectCommit(ensemble, EVENTUALLY_MS)
+  expectCommit(ensemble, LIVENESS_TIMEOUT_MS)
   const steps = [() => emptied.mount(new Disk()), () => emptied.start()]
   for (const server of stuck) steps.splice(random.between(0, steps.length), 0, () => server.start())
   for (const step of steps) {
@@ -133,7 +133,7 @@ export function replaceDiskBesideStuckFollower(ensemble: Ensemble): void {
   if (stuck.length > 1) {
     runWithWrites(ensemble, initLimit * tickTimeMs, (write) => contains(ledger.committed, write))
     for (const server of stuck.slice(1)) server.syncFailure = null
-    return expectCommit(ensemble, EVENTUALLY_MS)
+    return expectCommit(ensemble, LIVENESS_TIMEOUT_MS)
   }
   // A hung synchronisation that began before the empty disk connected ends only at `initLimit`, and the disk may miss one election.
   const hungMs = failure === 'hangs' ? 2 * (initLimit + 1) * tickTimeMs : 0

@@ -11,7 +11,7 @@ export interface Transaction {
   readonly previous: Transaction | null
 }
 
-export const EMPTY: Transaction = { zxid: 0, bytes: new Uint8Array(0), previous: null }
+export const EMPTY_HISTORY: Transaction = { zxid: 0, bytes: new Uint8Array(0), previous: null }
 
 const scratch = new ByteWriter(1024)
 
@@ -71,7 +71,7 @@ export class Disk {
   isEmptied = false
   /** Set while the disk is incomplete. */
   loss: DiskLoss | null = null
-  snapshot: Transaction = EMPTY
+  snapshot: Transaction = EMPTY_HISTORY
   /** It begins at or before the end of the snapshot. */
   log: Transaction[] = []
   unsyncedCount = 0
@@ -102,7 +102,7 @@ export class Disk {
 
   /** The promise remains. */
   quarantineData(): void {
-    this.replace(EMPTY)
+    this.replace(EMPTY_HISTORY)
     this.currentEpoch = 0
     this.clusterId = 0
     this.isEmptied = true

@@ -1,21 +1,21 @@
 import { type Leader, type LearnerHistory, LearnerSync, type SyncKind, type SyncSink } from '@tskeeper/core'
 import { QuorumPacketType } from '@tskeeper/protocol/server'
-import { EMPTY, encode, type Transaction } from './history.ts'
+import { EMPTY_HISTORY, encode, type Transaction } from './history.ts'
 import type { RoleHost } from './shared-context.ts'
-import type { Wire } from './wire.ts'
+import type { SimulatedLink } from './simulated-link.ts'
 
 /** Synchronises one learner in small steps, between which the leader commits, evicts and purges. */
 export class SimulatedLearnerSync implements SyncSink {
   private readonly host: RoleHost
-  private readonly leader: Leader<Wire>
-  private readonly wire: Wire
+  private readonly leader: Leader<SimulatedLink>
+  private readonly wire: SimulatedLink
   private readonly learner: LearnerHistory
   private readonly sync: LearnerSync
   private openingZxid = 0
   /** Entries of the log for each step. It doubles, so that a long log takes no longer than a few pieces. */
   private sliceCount = 1
 
-  constructor(host: RoleHost, leader: Leader<Wire>, wire: Wire, learner: LearnerHistory) {
+  constructor(host: RoleHost, leader: Leader<SimulatedLink>, wire: SimulatedLink, learner: LearnerHistory) {
     this.host = host
     this.leader = leader
     this.wire = wire
@@ -74,13 +74,13 @@ export class SimulatedLearnerSync implements SyncSink {
     if (kind === 'snap') {
       const history = host.replica.tree
       sync.snapshotBegins(history.zxid)
-      wire.send(QuorumPacketType.snap, history.zxid, EMPTY.bytes, { history })
+      wire.send(QuorumPacketType.snap, history.zxid, EMPTY_HISTORY.bytes, { history })
     } else {
       const local = kind === 'trunc' ? host.replica.transactionAt(openingZxid) : 'unknown'
       wire.send(
         QuorumPacketType[kind],
         openingZxid,
-        typeof local === 'number' ? encode((out) => out.writeInt(local)) : EMPTY.bytes,
+        typeof local === 'number' ? encode((out) => out.writeInt(local)) : EMPTY_HISTORY.bytes,
       )
     }
     host.recordEvent('begins to feed')

@@ -18,18 +18,18 @@ import type { Logger, TimerHandle } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
 import type { Runtime, ServerConfig } from '@tskeeper/server'
 import { ElectionService, EnsembleMembership, electionSettingsOf, JoinState, LeadingPort } from '@tskeeper/server/internals'
-import { Following } from './following.ts'
 import { contains, type Disk, type Transaction } from './history.ts'
-import { Leading } from './leading.ts'
-import { check } from './ledger.ts'
+import { SimulatedLeaderRole } from './leader-role.ts'
+import { SimulatedLearnerRole } from './learner-role.ts'
 import { Replica } from './replica.ts'
+import { check } from './safety-checker.ts'
 import { addressOf, ELECTION_PORT } from './settings.ts'
-import type { EventName, RoleHost, Shared, SyncFailure } from './shared-context.ts'
+import type { EventName, RoleHost, ScheduleContext, SyncFailure } from './shared-context.ts'
 
 const HUNG_POLL_MS = 500
 
 /** What outlives the process. */
-export interface Home {
+export interface MemberMachine {
   readonly id: number
   readonly disk: Disk
   readonly logger: Logger
@@ -46,7 +46,7 @@ export interface Home {
 
 export class Member implements RoleHost, MemberShellInfo, MemberEffects {
   readonly id: number
-  readonly shared: Shared
+  readonly shared: ScheduleContext
   readonly config: ServerConfig
   readonly runtime: Runtime
   readonly logger: Logger
@@ -63,13 +63,13 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
   readonly port: LeadingPort
   refusedTruncation: JoinContext | null = null
   visibleTree: Transaction | null = null
-  role: Leading | Following | null = null
+  role: SimulatedLeaderRole | SimulatedLearnerRole | null = null
   isServing = false
-  private readonly home: Home
+  private readonly home: MemberMachine
   private isSyncing = false
   private pause: TimerHandle | null = null
 
-  constructor(home: Home, shared: Shared, runtime: Runtime) {
+  constructor(home: MemberMachine, shared: ScheduleContext, runtime: Runtime) {
     const { id, disk, logger } = home
     this.home = home
     this.id = id
@@ -119,8 +119,8 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
     return this.id === this.shared.settings.favouredId
   }
 
-  get leading(): Leading | null {
-    return this.role instanceof Leading ? this.role : null
+  get leading(): SimulatedLeaderRole | null {
+    return this.role instanceof SimulatedLeaderRole ? this.role : null
   }
 
   get epochs(): MemberShellInfo['epochs'] {
@@ -207,7 +207,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
     runtime.timers.after(busyMs + shared.random.next() * shared.settings.syncMs, () => {
       if (this.role !== role) return
       action()
-      if (role instanceof Following) role.wire?.read()
+      if (role instanceof SimulatedLearnerRole) role.wire?.read()
     })
   }
 
@@ -285,7 +285,10 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
   startRole(state: PeerState, leaderId: number): void {
     this.pause?.cancel()
     this.joinState.stopPolling()
-    this.role = state === PeerState.leading ? new Leading(this) : new Following(this, leaderId, state === PeerState.observing)
+    this.role =
+      state === PeerState.leading
+        ? new SimulatedLeaderRole(this)
+        : new SimulatedLearnerRole(this, leaderId, state === PeerState.observing)
     this.role.start()
   }
 
@@ -327,7 +330,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
       this.isSyncing = false
       role.stop()
       this.election.beginLooking(role.heartbeats.lastDelayMs())
-      if (role instanceof Following && role.isUnstored) replica.reload()
+      if (role instanceof SimulatedLearnerRole && role.isUnstored) replica.reload()
       if (disk.unsyncedCount > 0) this.afterDisk(() => this.settled())
       else this.settled()
     })

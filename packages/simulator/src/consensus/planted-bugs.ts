@@ -17,8 +17,8 @@ import {
 import { ElectionLinks } from '@tskeeper/server/internals'
 import { insteadOf } from '../probe/instead-of.ts'
 import { Ensemble } from './ensemble.ts'
-import { Ledger } from './ledger.ts'
 import { Member } from './member.ts'
+import { SafetyChecker } from './safety-checker.ts'
 import { membersOf } from './settings.ts'
 
 /** Returns a function that removes the bug. */
@@ -61,7 +61,7 @@ const miscountQuorums: Plant = () =>
 export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
   'miscounted-quorum': miscountQuorums,
   // The checks accept such quorums too, so a schedule goes on until it shows the harm.
-  'minority-quorum': together(miscountQuorums, () => insteadOf(Ledger, 'isQuorum', () => isMinorityQuorum)),
+  'minority-quorum': together(miscountQuorums, () => insteadOf(SafetyChecker, 'isQuorum', () => isMinorityQuorum)),
   'highest-id-wins': () =>
     insteadOf(
       FastLeaderElection,

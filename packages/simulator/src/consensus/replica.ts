@@ -1,7 +1,7 @@
 import { CommittedWindow, fingerprintOf, type LocalFingerprint, type LocalHistoryView } from '@tskeeper/core'
 import type { TransactionMark } from '@tskeeper/protocol/server'
-import { type Disk, EMPTY, type Transaction } from './history.ts'
-import { check, type Ledger } from './ledger.ts'
+import { type Disk, EMPTY_HISTORY, type Transaction } from './history.ts'
+import { check, type SafetyChecker } from './safety-checker.ts'
 
 /** A little more than a transaction, so that a small window also sends small pieces. */
 const WINDOW_BYTES_PER_ENTRY = 64
@@ -10,13 +10,13 @@ const WINDOW_BYTES_PER_ENTRY = 64
 export class Replica implements LocalHistoryView {
   readonly window: CommittedWindow
   /** The applied history. */
-  tree: Transaction = EMPTY
+  tree: Transaction = EMPTY_HISTORY
   /** The first zxid of the last epoch that this process has led. */
   epochZxid = 0
   private readonly disk: Disk
-  private readonly ledger: Ledger
+  private readonly ledger: SafetyChecker
 
-  constructor(disk: Disk, windowEntries: number, ledger: Ledger) {
+  constructor(disk: Disk, windowEntries: number, ledger: SafetyChecker) {
     this.ledger = ledger
     this.disk = disk
     this.window = new CommittedWindow(windowEntries, windowEntries * WINDOW_BYTES_PER_ENTRY)
@@ -99,13 +99,13 @@ export class Replica implements LocalHistoryView {
     if (index >= 0) return window.zxidAt(index) === zxid ? fingerprintOf(window.chunkAt(index), window.startAt(index)) : 'absent'
     const found = disk.log.find((entry) => entry.zxid === zxid)
     if (found !== undefined) return fingerprintOf(found.bytes, 0)
-    return disk.snapshot === EMPTY || zxid > (disk.log[0]?.zxid ?? zxid) ? 'absent' : 'unknown'
+    return disk.snapshot === EMPTY_HISTORY || zxid > (disk.log[0]?.zxid ?? zxid) ? 'absent' : 'unknown'
   }
 
   /** Newest first. */
   latestMarks(): TransactionMark[] {
     const { log, last } = this.disk
-    return [last, log.at(-2), log.at(-4), log.at(-8), log[0]].flatMap(({ zxid } = EMPTY) => {
+    return [last, log.at(-2), log.at(-4), log.at(-8), log[0]].flatMap(({ zxid } = EMPTY_HISTORY) => {
       const fingerprint = this.transactionAt(zxid)
       return typeof fingerprint === 'number' ? [{ zxid, fingerprint }] : []
     })

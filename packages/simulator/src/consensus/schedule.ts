@@ -1,12 +1,12 @@
 // Runs elections and Zab together, without clients, trees or files. The state machines of the core are real, and so are the server's
-// election links, timers and backoffs. `member.ts`, `leading.ts` and `following.ts` take the place of the roles.
+// election links, timers and backoffs. `member.ts`, `leader-role.ts` and `learner-role.ts` take the place of the roles.
 
 import { asError, SeededRandom } from '@tskeeper/protocol/basics'
 import { Ensemble } from './ensemble.ts'
-import { strikePair } from './fault-pairs.ts'
-import { healAll, healQuorum, replaceDiskBesideStuckFollower } from './healing-phase.ts'
-import { drawFenceSettings, drawSettings } from './settings.ts'
-import { Storm } from './storm.ts'
+import { injectFaultPair } from './fault-pairs.ts'
+import { FaultPhase } from './fault-phase.ts'
+import { healAll, healQuorum, replaceDiskWhileFollowerStuck } from './healing-phase.ts'
+import { randomFenceSettings, randomSettings } from './settings.ts'
 
 export interface ScheduleOptions {
   /** By default the seed decides. */
@@ -24,18 +24,18 @@ export interface ScheduleOutcome {
 export function runSchedule(seed: number, { voterCount, print }: ScheduleOptions = {}): ScheduleOutcome {
   const random = new SeededRandom(seed)
   const isForFence = seed % 10 === 9 && (voterCount ?? 3) >= 3
-  const ensemble = new Ensemble((isForFence ? drawFenceSettings : drawSettings)(random, voterCount), random, print)
+  const ensemble = new Ensemble((isForFence ? randomFenceSettings : randomSettings)(random, voterCount), random, print)
   const { stackTraceLimit } = Error
   // The stacks of refused connections would take much of the time.
   if (print === undefined) Error.stackTraceLimit = 0
   try {
-    const storm = new Storm(ensemble)
+    const storm = new FaultPhase(ensemble)
     ensemble.keepWriting()
     storm.run()
     healQuorum(ensemble, storm)
     healAll(ensemble, storm)
-    if (isForFence) replaceDiskBesideStuckFollower(ensemble)
-    else strikePair(ensemble)
+    if (isForFence) replaceDiskWhileFollowerStuck(ensemble)
+    else injectFaultPair(ensemble)
     return { ensemble, failure: null }
   } catch (error) {
     return { ensemble, failure: asError(error) }

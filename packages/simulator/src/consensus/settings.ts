@@ -27,7 +27,7 @@ const OTHER_FAULTS = [
 ] as const
 
 export type FaultName = (typeof DISK_FAULTS)[number] | (typeof OTHER_FAULTS)[number]
-/** With `disaster`, more disks may be lost than the guarantees allow, and operators accept losses. For `shifting-quorums`, see `Storm.shiftQuorums`. */
+/** With `disaster`, more disks may be lost than the guarantees allow, and operators accept losses. For `shifting-quorums`, see `FaultPhase.shiftQuorums`. */
 export type Feature = FaultName | 'oracle' | 'groups' | 'disaster' | 'shifting-quorums'
 
 interface Exclusion {
@@ -72,7 +72,7 @@ export interface Settings {
   readonly clientShare: number
 }
 
-export function drawSettings(
+export function randomSettings(
   random: SeededRandom,
   voterCount: number = random.pick([1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5]),
 ): Settings {
@@ -113,11 +113,11 @@ export function drawSettings(
   }
 }
 
-/** Settings for the rules of `ReplacedDiskFence`, which need too many features at once for `drawSettings`. */
-export function drawFenceSettings(random: SeededRandom, voterCount: number = random.pick([3, 3, 5])): Settings {
+/** Settings for the rules of `ReplacedDiskFence`, which need too many features at once for `randomSettings`. */
+export function randomFenceSettings(random: SeededRandom, voterCount: number = random.pick([3, 3, 5])): Settings {
   const more = (['reset', 'crash', 'pause', 'delay', 'slow-disk', 'copied-disk'] as const).filter(() => random.isLikely(0.3))
   const faults: FaultName[] = ['lost-disk', 'stale-vote', ...more]
-  const settings = drawSettings(random, voterCount)
+  const settings = randomSettings(random, voterCount)
   const { voters, observers } = settings.members
   const features = new Set<Feature>([...faults, 'shifting-quorums'])
   return { ...settings, faults, features, members: membersOf([...voters], [...observers]), favouredId: null, writePauseMs: 500 }

@@ -5,10 +5,10 @@ import type { Logger, SeededRandom } from '@tskeeper/protocol/basics'
 import type { Runtime, ServerConfig } from '@tskeeper/server'
 import type { ElectionService, EnsembleMembership, LeadingPort } from '@tskeeper/server/internals'
 import type { Disk, Transaction, Transactions } from './history.ts'
-import type { Ledger } from './ledger.ts'
 import type { Replica } from './replica.ts'
+import type { SafetyChecker } from './safety-checker.ts'
 import type { Settings } from './settings.ts'
-import type { Packet } from './wire.ts'
+import type { Packet } from './simulated-link.ts'
 
 /** The steps of a change of leader. Faults are aimed at them, and strike before the server's next effect. */
 export const JOIN_EVENTS = [
@@ -28,25 +28,25 @@ export const JOIN_EVENTS = [
 export type EventName = (typeof JOIN_EVENTS)[number] | 'commits' | 'learns of a change' | 'activates a change'
 
 /** Paths that a series of schedules must reach. */
-export type Path = 'diff' | 'trunc' | 'snap' | 'plan from log' | 'piece from log' | 'old machine learns the list'
+export type CoveragePoint = 'diff' | 'trunc' | 'snap' | 'plan from log' | 'piece from log' | 'old machine learns the list'
 
 /** What a server does if it can store an epoch, but no history. After an exit, a service manager starts it again. */
 export type SyncFailure = 'exits' | 'leaves' | 'hangs'
 
-export interface Shared {
+export interface ScheduleContext {
   readonly settings: Settings
   readonly random: SeededRandom
-  readonly ledger: Ledger
+  readonly ledger: SafetyChecker
   readonly transactions: Transactions
   readonly batches: Packet[][]
-  readonly reached: Set<Path | EventName>
+  readonly reached: Set<CoveragePoint | EventName>
   /** The node that `tskeeper member replace` has left for a member in this history. */
   replacementIn(tree: Transaction, id: number): Replacement
 }
 
 export interface RoleHost {
   readonly id: number
-  readonly shared: Shared
+  readonly shared: ScheduleContext
   readonly config: ServerConfig
   readonly runtime: Runtime
   readonly logger: Logger

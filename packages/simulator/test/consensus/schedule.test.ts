@@ -1,10 +1,10 @@
 import { epochStart, SeededRandom } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
 import { Ensemble } from '../../src/consensus/ensemble.ts'
-import { EMPTY } from '../../src/consensus/history.ts'
+import { EMPTY_HISTORY } from '../../src/consensus/history.ts'
 import { PLANTED_BUGS } from '../../src/consensus/planted-bugs.ts'
 import { runSchedule } from '../../src/consensus/schedule.ts'
-import { drawSettings } from '../../src/consensus/settings.ts'
+import { randomSettings } from '../../src/consensus/settings.ts'
 import { JOIN_EVENTS } from '../../src/consensus/shared-context.ts'
 
 function seeds(count: number): number[] {
@@ -129,7 +129,9 @@ test.each([123838, 126747])('a member that a replaced leader has refused takes p
 
 /** Few schedules replace a machine, so this runs only those. */
 function* replacements(voterCount: number, count: number) {
-  const chosen = seeds(20 * count).filter((seed) => drawSettings(new SeededRandom(seed), voterCount).features.has('replacement'))
+  const chosen = seeds(20 * count).filter((seed) =>
+    randomSettings(new SeededRandom(seed), voterCount).features.has('replacement'),
+  )
   for (const seed of chosen.slice(0, count)) yield { seed, ...runSchedule(seed, { voterCount }) }
 }
 
@@ -151,9 +153,9 @@ test('without the rule replaced-machine-stays-out, the old machine gets the new 
 test('servers that start together without faults elect the best of all in the first round', () => {
   for (const seed of seeds(60)) {
     const random = new SeededRandom(seed)
-    const ensemble = new Ensemble(drawSettings(random, random.pick([3, 5, 7])), random)
+    const ensemble = new Ensemble(randomSettings(random, random.pick([3, 5, 7])), random)
     const { servers, transactions, settings } = ensemble
-    const first = transactions.make(EMPTY, epochStart(1) + 1)
+    const first = transactions.make(EMPTY_HISTORY, epochStart(1) + 1)
     const log = [first, transactions.make(first, first.zxid + 1)]
     for (const server of servers) {
       // With few distinct values, epoch, zxid and id each decide some comparisons.

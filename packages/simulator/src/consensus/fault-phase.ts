@@ -19,7 +19,7 @@ interface Lasting {
   readonly lastStep: number
 }
 
-export class Storm {
+export class FaultPhase {
   private readonly ensemble: Ensemble
   private readonly lasting = new Set<Lasting>()
   private readonly backups: Disk[] = []

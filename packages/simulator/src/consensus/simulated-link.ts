@@ -2,10 +2,10 @@
 
 import { QuorumPacketType, type TransactionMark } from '@tskeeper/protocol/server'
 import type { ConnectionHandler, NetworkConnection, Timers } from '@tskeeper/server'
-import { EMPTY, type Transaction } from './history.ts'
+import { EMPTY_HISTORY, type Transaction } from './history.ts'
 
 /** What the server's roles read from a packet themselves, without the state machines. */
-export interface Enclosure {
+export interface PacketExtras {
   readonly hasClients?: boolean
   readonly lastMark?: TransactionMark | undefined
   /** For SNAP: the tree at its zxid. For NEWLEADER: the history that the learner must have. */
@@ -18,32 +18,32 @@ export interface Packet {
   readonly type: number
   readonly zxid: number
   readonly bytes: Uint8Array
-  readonly enclosure: Enclosure
+  readonly enclosure: PacketExtras
 }
 
-export interface WireHost {
+export interface SimulatedLinkHost {
   /** While this is true, packets stay in the wire. */
   readonly isWaiting: boolean
-  packet(wire: Wire, packet: Packet): void
-  closed(wire: Wire): void
+  packet(wire: SimulatedLink, packet: Packet): void
+  closed(wire: SimulatedLink): void
 }
 
-const NOTHING: Enclosure = {}
+const NOTHING: PacketExtras = {}
 const indexBytes = new Uint8Array(4)
 const indexView = new DataView(indexBytes.buffer)
 
-export class Wire implements ConnectionHandler {
+export class SimulatedLink implements ConnectionHandler {
   isOpen = true
   /** The first packet that has arrived. */
   greeting: Packet | null = null
   private readonly connection: NetworkConnection
   private readonly batches: Packet[][]
   private readonly timers: Timers
-  private readonly host: WireHost
+  private readonly host: SimulatedLinkHost
   private readonly inbox: Packet[] = []
   private outbox: Packet[] = []
 
-  constructor(connection: NetworkConnection, batches: Packet[][], timers: Timers, host: WireHost) {
+  constructor(connection: NetworkConnection, batches: Packet[][], timers: Timers, host: SimulatedLinkHost) {
     this.connection = connection
     this.batches = batches
     this.timers = timers
@@ -52,7 +52,7 @@ export class Wire implements ConnectionHandler {
   }
 
   /** The packets of one turn leave together, except for those that a server flushes at once. */
-  send(type: number, zxid: number, bytes: Uint8Array = EMPTY.bytes, enclosure: Enclosure = NOTHING): void {
+  send(type: number, zxid: number, bytes: Uint8Array = EMPTY_HISTORY.bytes, enclosure: PacketExtras = NOTHING): void {
     if (this.outbox.push({ type, zxid, bytes, enclosure }) > 1) return
     if (type === QuorumPacketType.ping || type === QuorumPacketType.ack) this.flush()
     else this.timers.soon(() => this.flush())

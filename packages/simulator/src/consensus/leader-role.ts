@@ -15,26 +15,26 @@ import type { TimerHandle } from '@tskeeper/protocol/basics'
 import { QuorumPacketType, utf8Bytes } from '@tskeeper/protocol/server'
 import type { Listener, NetworkConnection } from '@tskeeper/server'
 import { DisloyalVoters, Heartbeats } from '@tskeeper/server/internals'
-import { contains, EMPTY, encode, type Transaction } from './history.ts'
+import { contains, EMPTY_HISTORY, encode, type Transaction } from './history.ts'
 import { SimulatedLearnerSync } from './learner-sync.ts'
-import { check } from './ledger.ts'
+import { check } from './safety-checker.ts'
 import { addressOf, QUORUM_PORT } from './settings.ts'
 import type { RoleHost } from './shared-context.ts'
-import { type Packet, Wire, type WireHost } from './wire.ts'
+import { type Packet, SimulatedLink, type SimulatedLinkHost } from './simulated-link.ts'
 
 const ABILITIES = { isAnnounced: true, hasLeases: true }
 
-export class Leading implements LeaderEffects<Wire>, WireHost {
+export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, SimulatedLinkHost {
   readonly isWaiting = false
   readonly localHistory: LocalHistoryView
-  readonly leader: Leader<Wire>
-  readonly leaderTransfer: LeaderTransfer<Wire, null>
+  readonly leader: Leader<SimulatedLink>
+  readonly leaderTransfer: LeaderTransfer<SimulatedLink, null>
   readonly heartbeats: Heartbeats
   acceptsWrites = false
   private readonly host: RoleHost
-  private readonly fastHeartbeats: FastHeartbeats<Wire>
+  private readonly fastHeartbeats: FastHeartbeats<SimulatedLink>
   private readonly disloyalVoters: DisloyalVoters
-  private readonly wires = new Set<Wire>()
+  private readonly wires = new Set<SimulatedLink>()
   private readonly proposals: { readonly transaction: Transaction; readonly quorums: readonly QuorumVerifier[] }[] = []
   /** For each pending sync, what was committed anywhere when it began. */
   private readonly syncs: Transaction[] = []
@@ -44,13 +44,13 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     const { id, disk, replica, membership, config, runtime } = host
     this.host = host
     this.localHistory = replica
-    this.leader = new Leader<Wire>(
+    this.leader = new Leader<SimulatedLink>(
       {
         sid: id,
         acceptedEpoch: host.lifecycle.skip.epochToExceed,
         currentEpoch: disk.currentEpoch,
         lastZxid: replica.lastZxid,
-        hasTransactions: disk.last !== EMPTY,
+        hasTransactions: disk.last !== EMPTY_HISTORY,
         disk: host.lifecycle.disk,
         committed: membership.committed,
         lastSeen: membership.lastSeen,
@@ -90,7 +90,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     }
   }
 
-  private makeFastHeartbeats(): FastHeartbeats<Wire> {
+  private makeFastHeartbeats(): FastHeartbeats<SimulatedLink> {
     const { minSessionTimeoutMs, tickTimeMs, quorum } = this.host.config
     const settings = {
       serverId: this.host.id,
@@ -101,13 +101,15 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     return new FastHeartbeats(settings, this.leader, {
       capabilitiesOf: () => ABILITIES,
       sendFastHeartbeat: (wire, isFailoverAllowed, isUnheard) =>
-        wire.send(QuorumPacketType.ping, this.leader.round, EMPTY.bytes, { fastHeartbeat: { isFailoverAllowed, isUnheard } }),
+        wire.send(QuorumPacketType.ping, this.leader.round, EMPTY_HISTORY.bytes, {
+          fastHeartbeat: { isFailoverAllowed, isUnheard },
+        }),
       resign: (reason) => this.resign(reason),
       ...this.timerFor(() => this.fastHeartbeats.intervalPassed()),
     })
   }
 
-  private makeLeaderTransfer(): LeaderTransfer<Wire, null> {
+  private makeLeaderTransfer(): LeaderTransfer<SimulatedLink, null> {
     return new LeaderTransfer(this.host.id, this.leader, {
       knowsLeaderTransfer: () => true,
       lastAckMs: () => 0,
@@ -121,7 +123,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
       // Every input is followed by `progressed`.
       awaitDrain: () => {},
       nameSuccessor: (successorId, wires) => {
-        for (const wire of wires) wire.send(QuorumPacketType.ping, 0, EMPTY.bytes, { successorId })
+        for (const wire of wires) wire.send(QuorumPacketType.ping, 0, EMPTY_HISTORY.bytes, { successorId })
         this.host.lifecycle.successorNamed(successorId)
       },
       resign: (reason) => this.resign(reason),
@@ -152,7 +154,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
 
   private accept(connection: NetworkConnection): void {
     if (this.listener === null) return connection.destroy()
-    const wire = new Wire(connection, this.host.shared.batches, this.host.runtime.timers, this)
+    const wire = new SimulatedLink(connection, this.host.shared.batches, this.host.runtime.timers, this)
     this.wires.add(wire)
     this.leader.linkOpened(wire)
   }
@@ -185,14 +187,14 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     this.leaderTransfer.progressed()
   }
 
-  packet(wire: Wire, { type, zxid, bytes }: Packet): void {
+  packet(wire: SimulatedLink, { type, zxid, bytes }: Packet): void {
     if (type === QuorumPacketType.ack && this.leader.isInBroadcast(wire)) this.fastHeartbeats.acknowledged(wire, zxid)
     this.leader.packet(wire, type, zxid, bytes, 0, bytes.length)
     this.fastHeartbeats.heard(wire)
     this.leaderTransfer.progressed()
   }
 
-  closed(wire: Wire): void {
+  closed(wire: SimulatedLink): void {
     this.wires.delete(wire)
     this.leader.linkClosed(wire)
     this.leaderTransfer.progressed()
@@ -243,11 +245,11 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     this.host.membership.keepProposed(config)
   }
 
-  sendLeaderInfo(wire: Wire, zxid: number): void {
-    wire.send(QuorumPacketType.leaderInfo, zxid, EMPTY.bytes, { lastMark: this.host.replica.latestMarks()[0] })
+  sendLeaderInfo(wire: SimulatedLink, zxid: number): void {
+    wire.send(QuorumPacketType.leaderInfo, zxid, EMPTY_HISTORY.bytes, { lastMark: this.host.replica.latestMarks()[0] })
   }
 
-  synchronise(wire: Wire, learner: LearnerHistory): void {
+  synchronise(wire: SimulatedLink, learner: LearnerHistory): void {
     new SimulatedLearnerSync(this.host, this.leader, wire, learner).start()
   }
 
@@ -269,14 +271,14 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     this.host.lifecycle.dataConflictFound({ kind: 'outvoted', sids })
   }
 
-  sendNewLeader(wire: Wire, zxid: number, config: QuorumVerifier): void {
+  sendNewLeader(wire: SimulatedLink, zxid: number, config: QuorumVerifier): void {
     const history = this.leader.phase === 'leading' ? this.host.replica.tree : this.host.disk.last
     this.fastHeartbeats.learnerJoins()
-    const text = this.host.config.reconfigEnabled ? utf8Bytes(formatMembership(config.membership)) : EMPTY.bytes
+    const text = this.host.config.reconfigEnabled ? utf8Bytes(formatMembership(config.membership)) : EMPTY_HISTORY.bytes
     wire.send(QuorumPacketType.newLeader, zxid, text, { history })
   }
 
-  sendUpToDate(wire: Wire): void {
+  sendUpToDate(wire: SimulatedLink): void {
     wire.send(
       QuorumPacketType.upToDate,
       -1,
@@ -285,7 +287,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     this.fastHeartbeats.learnerJoins()
   }
 
-  sendPing(wire: Wire, round: number): void {
+  sendPing(wire: SimulatedLink, round: number): void {
     wire.send(QuorumPacketType.ping, round)
   }
 
@@ -351,7 +353,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     this.host.logger.warn(text)
   }
 
-  closeLink(wire: Wire, reason: string): void {
+  closeLink(wire: SimulatedLink, reason: string): void {
     this.report(`closes a link: ${reason}`)
     this.wires.delete(wire)
     wire.close(false)

@@ -18,12 +18,12 @@ import {
 } from '@tskeeper/protocol/server'
 import type { NetworkConnection } from '@tskeeper/server'
 import { Heartbeats, LeaderLivenessCheck, MasterSearch, ProposedConfigs } from '@tskeeper/server/internals'
-import { contains, EMPTY, encode, type Transaction } from './history.ts'
-import { check } from './ledger.ts'
+import { contains, EMPTY_HISTORY, encode, type Transaction } from './history.ts'
+import { check } from './safety-checker.ts'
 import type { RoleHost } from './shared-context.ts'
-import { type Packet, Wire, type WireHost } from './wire.ts'
+import { type Packet, SimulatedLink, type SimulatedLinkHost } from './simulated-link.ts'
 
-export class Following implements LearnerEffects, WireHost {
+export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
   readonly configs: ProposedConfigs
   readonly heartbeats: Heartbeats
   /** The tree is a snapshot that is not on disk yet. */
@@ -36,11 +36,11 @@ export class Following implements LearnerEffects, WireHost {
   private readonly isObserver: boolean
   private readonly admission: DiskAdmission
   private readonly received = new Map<number, Transaction>()
-  wire: Wire | null = null
+  wire: SimulatedLink | null = null
   private hasClients: boolean
   private hasJoined = false
   /** The enclosure of the last SNAP or NEWLEADER. */
-  private leadersHistory: Transaction = EMPTY
+  private leadersHistory: Transaction = EMPTY_HISTORY
 
   constructor(host: RoleHost, leaderId: number, isObserver: boolean) {
     const { disk, config, runtime, logger, membership, shared } = host
@@ -98,7 +98,7 @@ export class Following implements LearnerEffects, WireHost {
   }
 
   private connected(connection: NetworkConnection): void {
-    this.wire = new Wire(connection, this.host.shared.batches, this.host.runtime.timers, this)
+    this.wire = new SimulatedLink(connection, this.host.shared.batches, this.host.runtime.timers, this)
     this.heartbeats.start()
     this.learner.start()
   }
@@ -123,7 +123,7 @@ export class Following implements LearnerEffects, WireHost {
     this.learner.logged(zxid)
   }
 
-  packet(_wire: Wire, { type, zxid, bytes, enclosure: { fastHeartbeat, successorId, history } }: Packet): void {
+  packet(_wire: SimulatedLink, { type, zxid, bytes, enclosure: { fastHeartbeat, successorId, history } }: Packet): void {
     if (fastHeartbeat !== undefined) {
       this.learner.progressed()
       this.liveness.signed(fastHeartbeat.isFailoverAllowed, fastHeartbeat.isUnheard)
@@ -138,7 +138,7 @@ export class Following implements LearnerEffects, WireHost {
     this.liveness.heard()
   }
 
-  closed(wire: Wire): void {
+  closed(wire: SimulatedLink): void {
     if (wire.greeting === null && this.search.retry()) return this.heartbeats.stop()
     if (!this.hasJoined) this.host.lifecycle.joinFailed()
     this.learner.linkClosed()

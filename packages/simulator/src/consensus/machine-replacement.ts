@@ -3,8 +3,8 @@
 import { makeQuorumVerifier, type Replacement } from '@tskeeper/core'
 import { addressText } from '@tskeeper/protocol/basics'
 import type { Ensemble, RunningReplacement, Server } from './ensemble.ts'
-import { contains, Disk, EMPTY, type Transaction } from './history.ts'
-import type { Leading } from './leading.ts'
+import { contains, Disk, EMPTY_HISTORY, type Transaction } from './history.ts'
+import type { SimulatedLeaderRole } from './leader-role.ts'
 import { ELECTION_PORT, QUORUM_PORT } from './settings.ts'
 import type { EventName } from './shared-context.ts'
 
@@ -54,7 +54,7 @@ export class MachineReplacement implements RunningReplacement {
   }
 
   /** Takes the next step that the leader's state lacks. */
-  private step(leading: Leading, tree: Transaction): void {
+  private step(leading: SimulatedLeaderRole, tree: Transaction): void {
     const { successor, formerAddresses } = this
     const { leader } = leading
     const { membership, version } = leader.committed
@@ -100,7 +100,7 @@ export class MachineReplacement implements RunningReplacement {
       // without any transaction looks like a new one.
       if (event === 'promises')
         ledger.isVoid ||=
-          old.disk.last === EMPTY ||
+          old.disk.last === EMPTY_HISTORY ||
           ensemble.servers.some(({ member }) => member?.leading && this.recordIn(member.replica.tree, old.id).zxid === 0)
     }
     ledger.guarantee(event !== 'adopts', 'replaced', 'the old machine must not join an epoch')

@@ -4,15 +4,15 @@ import type { QuorumVerifier } from '@tskeeper/core'
 import { epochOf, hexText } from '@tskeeper/protocol/basics'
 import { isQuorumOf } from '../invariants/quorum.ts'
 import { Violation } from '../invariants/violation.ts'
-import { contains, type Disk, EMPTY, type Transaction } from './history.ts'
+import { contains, type Disk, EMPTY_HISTORY, type Transaction } from './history.ts'
 
 export function check(isTrue: boolean, invariant: string, message: string): asserts isTrue {
   if (!isTrue) throw new Violation(invariant, message)
 }
 
-export class Ledger {
+export class SafetyChecker {
   /** The end of the committed history. */
-  committed: Transaction = EMPTY
+  committed: Transaction = EMPTY_HISTORY
   commitCount = 0
   /** The guarantees no longer apply, because too many disks were lost or an operator has accepted a loss. */
   isVoid = false
