@@ -6,7 +6,7 @@ import { ErrorCode, Xid } from '@tskeeper/protocol/server'
 import { type Runtime, silentLogger } from '@tskeeper/server'
 import { ClientSide, LeaderRole } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
-import { Frames } from '../src/invariants/client-connections.ts'
+import { TappedFrameSplitter } from '../src/invariants/client-connections.ts'
 import { insteadOf } from '../src/probe/instead-of.ts'
 import { machineClientRuntime } from '../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, CONFIG_DIRECTORY, DATA_DIRECTORY, type ServerNode, serverAddress } from '../src/world/server-node.ts'
@@ -47,7 +47,7 @@ async function ensemble(size: number, properties: Record<string, string> = {}) {
     /** A real client with a session of 10 s, and the traffic of its first connection. */
     async observedClient(rank: number) {
       const { network, clientMachine } = placed
-      const [requests, replies] = [new Frames(), new Frames()]
+      const [requests, replies] = [new TappedFrameSplitter(), new TappedFrameSplitter()]
       const wire = { pingCount: 0, replies: [] as { xid: number; zxid: number; atMs: number }[], closedMs: Infinity }
       network.tap = () => ({
         ...DEAF_TAP,

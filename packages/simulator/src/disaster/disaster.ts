@@ -5,7 +5,7 @@ import type { SeededRandom, SessionClosePolicy } from '@tskeeper/core'
 import { asError, epochOf, hexText } from '@tskeeper/protocol/basics'
 import { silentLogger } from '@tskeeper/server'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
-import { epochIn } from '../invariants/epoch-promises.ts'
+import { durableEpochIn } from '../invariants/epoch-durability.ts'
 import { LockMonitor } from '../invariants/lock-monitor.ts'
 import { Violation } from '../invariants/violation.ts'
 import { stopListening } from '../probe/observer.ts'
@@ -89,7 +89,7 @@ class Disaster {
     for (const program of this.programs) if (random.next() < 0.3) this.link(program, 'cut')
     const backup = await this.backUp()
     await this.work(survivor === null ? random.below(3) : 2)
-    const survivorEpoch = survivor === null ? 0 : epochIn(survivor.disk.disk, 'currentEpoch')
+    const survivorEpoch = survivor === null ? 0 : durableEpochIn(survivor.disk.disk, 'currentEpoch')
     const lostZxid = await this.lose()
     const expiries = this.programs.map(({ expiryCount }) => expiryCount)
     if (survivor !== null && random.next() < 0.5) {
@@ -175,7 +175,7 @@ class Disaster {
     const faultCount = isDisturbed ? random.below(3) : 0
     // The narrowest window is between a promise to the leader with the backup, and the arrival of its data.
     const promises = (): number =>
-      members.reduce((sum, node) => sum + (isRestored(node) ? 0 : epochIn(node.disk.disk, 'acceptedEpoch')), 0)
+      members.reduce((sum, node) => sum + (isRestored(node) ? 0 : durableEpochIn(node.disk.disk, 'acceptedEpoch')), 0)
     const before = promises()
     if (faultCount > 0 && random.next() < 0.5) this.aim = () => promises() > before
     else for (let left = faultCount; left > 0; left--) this.world.after(random.next() * RESTORE_MS, () => this.disturb())

@@ -2,7 +2,7 @@
 
 import { isZooKeeperError, type Stat } from '@tskeeper/client'
 import { hexText } from '@tskeeper/protocol/basics'
-import type { SessionView } from './client-promises.ts'
+import type { SessionView } from './client-guarantees.ts'
 import type { NodeHistory } from './node-history.ts'
 import type { Change, Transaction } from './transaction.ts'
 import { Violation } from './violation.ts'
@@ -56,7 +56,7 @@ export class CallLedger {
 
   get counts(): CallCounts {
     const interrupted = this.calls.filter((call) => call.isInterrupted)
-    const unknown = interrupted.filter(({ outcome }) => outcome !== null && 'error' in outcome && isUnknown(outcome.error))
+    const unknown = interrupted.filter(({ outcome }) => outcome !== null && 'error' in outcome && isOutcomeUnknown(outcome.error))
     return { interrupted: interrupted.length, unknown: unknown.length }
   }
 
@@ -124,7 +124,7 @@ export class CallLedger {
   }
 }
 
-export function isUnknown(error: unknown): boolean {
+export function isOutcomeUnknown(error: unknown): boolean {
   return isZooKeeperError(error) && error.mayHaveBeenApplied
 }
 

@@ -18,16 +18,20 @@ import type { ConnectionTap } from '../world/virtual-network.ts'
 import type { AuditMonitor } from './audit-monitor.ts'
 import type { ObservedConnection } from './closing-reasons.ts'
 import type { ConnectionRetentionChecker } from './connection-retention.ts'
+import { ExpectedWatchEvents } from './expected-watch-events.ts'
 import { checkRead, READ_NAMES } from './model-comparison.ts'
 import type { NodeHistory } from './node-history.ts'
-import { OwedEvents } from './owed-events.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
-import type { SessionLifetimes } from './session-lifetimes.ts'
+import type { SessionExpiryChecker } from './session-lifetimes.ts'
 import { Violation } from './violation.ts'
 
 const LENGTH_BYTES = 4
 /** Errors that say nothing about the tree. */
-export const REFUSALS: ReadonlySet<number> = new Set([ErrorCode.SESSION_EXPIRED, ErrorCode.SESSION_MOVED, ErrorCode.THROTTLED_OP])
+export const TREE_INDEPENDENT_ERRORS: ReadonlySet<number> = new Set([
+  ErrorCode.SESSION_EXPIRED,
+  ErrorCode.SESSION_MOVED,
+  ErrorCode.THROTTLED_OP,
+])
 
 interface Request {
   readonly xid: number
@@ -41,13 +45,13 @@ interface Request {
   expiredBy: number | null
 }
 
-export class ClientConnections {
+export class ClientTrafficChecker {
   /** Null if the servers keep no audit logs. */
   audit: AuditMonitor | null = null
   private readonly history: ReplicatedHistory
   private readonly nodes: NodeHistory
   private readonly retention: ConnectionRetentionChecker
-  private readonly lifetimes: SessionLifetimes
+  private readonly lifetimes: SessionExpiryChecker
   private readonly check: (action: () => void) => void
   /** The requests whose connections closed before the client had the reply, as "session xid". */
   private readonly lostRequests: string[] = []
@@ -58,7 +62,7 @@ export class ClientConnections {
     history: ReplicatedHistory,
     nodes: NodeHistory,
     retention: ConnectionRetentionChecker,
-    lifetimes: SessionLifetimes,
+    lifetimes: SessionExpiryChecker,
     check: (action: () => void) => void,
   ) {
     this.retention = retention
@@ -112,10 +116,10 @@ class Connection {
   private readonly server: string
   private readonly history: ReplicatedHistory
   private readonly nodes: NodeHistory
-  private readonly lifetimes: SessionLifetimes
-  private readonly events: OwedEvents
-  private readonly fromClient = new Frames()
-  private readonly fromServer = new Frames()
+  private readonly lifetimes: SessionExpiryChecker
+  private readonly events: ExpectedWatchEvents
+  private readonly fromClient = new TappedFrameSplitter()
+  private readonly fromServer = new TappedFrameSplitter()
   private readonly unanswered: Request[] = []
   /** Sent replies that have not reached the client yet, each with its end offset in the stream. */
   private readonly underWay: { readonly xid: number; readonly end: number }[] = []
@@ -133,7 +137,7 @@ class Connection {
     info: ObservedConnection,
     history: ReplicatedHistory,
     nodes: NodeHistory,
-    lifetimes: SessionLifetimes,
+    lifetimes: SessionExpiryChecker,
     audit: AuditMonitor | null,
   ) {
     const server = info.node.machine.name
@@ -141,7 +145,7 @@ class Connection {
     this.audit = audit
     this.lifetimes = lifetimes
     this.history = history
-    this.events = new OwedEvents(server, nodes.changes)
+    this.events = new ExpectedWatchEvents(server, nodes.changes)
     this.server = server
     this.nodes = nodes
   }
@@ -216,7 +220,7 @@ class Connection {
     this.isKeeper ||= op === Op.getData && new ByteReader(body).readString() === KEEPER_FLAGS_PATH
     // Skip the checks for a read-only server, because its clients accept stale data.
     if (this.isReadOnly) return
-    if (!REFUSALS.has(code)) this.lifetimes.answered(this, sessionId, askedMs)
+    if (!TREE_INDEPENDENT_ERRORS.has(code)) this.lifetimes.answered(this, sessionId, askedMs)
     if (code === ErrorCode.OK) this.succeeded(op, zxid, askedMs)
     const name = op === Op.ping ? 'ping' : READ_NAMES.get(op)
     if (name !== undefined && (code === ErrorCode.OK || code === ErrorCode.NO_NODE)) {
@@ -225,7 +229,7 @@ class Connection {
       if (!this.history.isCommitted(zxid))
         throw new Violation('reads are committed', `${server} answers a ${name} at ${hexText(zxid)}, which is not committed`)
     }
-    if (READ_NAMES.has(op) && !REFUSALS.has(code) && !this.isKeeper)
+    if (READ_NAMES.has(op) && !TREE_INDEPENDENT_ERRORS.has(code) && !this.isKeeper)
       checkRead(nodes.model, { server, sessionId, op, request: new ByteReader(body), zxid, code, reply })
     events.replySent(zxid)
     events.answered(op, new ByteReader(body), zxid, code)
@@ -260,7 +264,7 @@ class Connection {
 }
 
 /** Finds the frames in one direction of a connection. */
-export class Frames {
+export class TappedFrameSplitter {
   private rest: Buffer = Buffer.alloc(0)
 
   /** The length of the incomplete frame; 0 for none. */

@@ -57,7 +57,7 @@ class MemberFacts {
   laggingZxid = Number.POSITIVE_INFINITY
 }
 
-export class ClosingReasons {
+export class CloseReasonChecker {
   /** A member cannot truncate damaged files, and takes a snapshot instead. */
   wasCorrupted: (server: string) => boolean = () => false
   private readonly world: World

@@ -4,13 +4,13 @@
 import type { Scenario } from '../scenario/scenario.ts'
 import type { ServerNode } from '../world/server-node.ts'
 import type { World } from '../world/world.ts'
-import { ClosingReasons, ObservedConnection } from './closing-reasons.ts'
+import { CloseReasonChecker, ObservedConnection } from './closing-reasons.ts'
 import type { NodeHistory } from './node-history.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
 import { Violation } from './violation.ts'
 
 export class ConnectionRetentionChecker {
-  readonly reasons: ClosingReasons
+  readonly reasons: CloseReasonChecker
   onResuming: (server: string) => void = () => {}
   private readonly world: World
   private readonly scenario: Scenario
@@ -20,7 +20,7 @@ export class ConnectionRetentionChecker {
   private readonly resumptions = new Map<bigint, ObservedConnection[]>()
 
   constructor(world: World, scenario: Scenario, nodes: NodeHistory, history: ReplicatedHistory) {
-    this.reasons = new ClosingReasons(world, scenario, history)
+    this.reasons = new CloseReasonChecker(world, scenario, history)
     this.world = world
     this.scenario = scenario
     this.nodes = nodes

@@ -3,7 +3,7 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { DIRECTORIES, filesOn, historyFileAt, isDurable, loggedZxids } from './durable-log.ts'
-import type { EpochFile } from './epoch-promises.ts'
+import type { EpochFile } from './epoch-durability.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
 import { text } from './transaction.ts'
 import { Violation } from './violation.ts'

@@ -25,7 +25,7 @@ interface Result {
   readonly acl?: string
 }
 
-export class DeliveryOrder {
+export class DeliveryOrderChecker {
   private readonly who: string
   private readonly areWritesRetried: boolean
   private readonly onViolation: (error: unknown) => void

@@ -7,7 +7,7 @@
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import type { Hierarchy } from '../scenario/traits.ts'
 import { isDurable } from './durable-log.ts'
-import { type EpochFile, epochIn } from './epoch-promises.ts'
+import { durableEpochIn, type EpochFile } from './epoch-durability.ts'
 import { isInEveryQuorum, reachedByQuorum } from './quorum.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
 
@@ -116,7 +116,7 @@ export class DiskLedger {
     }
     const isEpochKept = (file: EpochFile): boolean => {
       const epoch = this.epochOfQuorum(file)
-      return survives((disk) => epochIn(disk, file) >= epoch)
+      return survives((disk) => durableEpochIn(disk, file) >= epoch)
     }
     return (
       [history.lastCommitted, ...acknowledged].every((zxid) => zxid === 0 || survives((disk) => isDurable(disk, zxid))) &&
@@ -128,7 +128,7 @@ export class DiskLedger {
   /** The latest epoch that a quorum has, or had, on its disks. */
   private epochOfQuorum(file: EpochFile): number {
     const { voters, hierarchy, diskOf } = this.deps
-    const epochs = voters.map((server) => (this.newcomers.has(server) ? 0 : epochIn(diskOf(server), file)))
+    const epochs = voters.map((server) => (this.newcomers.has(server) ? 0 : durableEpochIn(diskOf(server), file)))
     return Math.max(this.epochsBefore.get(file) ?? 0, reachedByQuorum(epochs, hierarchy))
   }
 
@@ -143,7 +143,7 @@ export class DiskLedger {
 }
 
 function hasNeverJoined(disk: MemoryDisk): boolean {
-  return epochIn(disk, 'currentEpoch') === 0
+  return durableEpochIn(disk, 'currentEpoch') === 0
 }
 
 function idsOf(voters: readonly string[], isMeant: (server: string) => boolean): Set<number> {

@@ -47,7 +47,7 @@ export function loggedZxids(disk: MemoryDisk): number[] {
 }
 
 /** Whether purging may remove this file, because the snapshots that it keeps have all its transactions. */
-export function isSurplus(disk: MemoryDisk, path: string): boolean {
+export function isPurgeable(disk: MemoryDisk, path: string): boolean {
   const files = filesOn(disk)
   const file = files.find((one) => one.path === path)
   if (file === undefined) return false

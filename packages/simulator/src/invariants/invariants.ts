@@ -9,19 +9,19 @@ import type { Scenario, ServerEvent } from '../scenario/scenario.ts'
 import type { Hierarchy } from '../scenario/traits.ts'
 import type { World } from '../world/world.ts'
 import { AuditMonitor } from './audit-monitor.ts'
-import { ClientConnections } from './client-connections.ts'
+import { ClientTrafficChecker } from './client-connections.ts'
 import { ConnectionRetentionChecker } from './connection-retention.ts'
 import { CorruptionMonitor } from './corruption-monitor.ts'
 import { type DiskChange, DiskLedger } from './disk-ledger.ts'
-import { holdsTransactions, isDurable, isSurplus, lastDurable } from './durable-log.ts'
-import { EpochPromises } from './epoch-promises.ts'
+import { holdsTransactions, isDurable, isPurgeable, lastDurable } from './durable-log.ts'
+import { EpochDurabilityChecker } from './epoch-durability.ts'
 import { KeeperModel } from './keeper-model.ts'
 import { checkBackup } from './model-comparison.ts'
 import { NodeHistory } from './node-history.ts'
+import { ProposalSizeChecker } from './proposal-size.ts'
 import { isQuorum } from './quorum.ts'
-import { ReadableProposals } from './readable-proposals.ts'
 import { ReplicatedHistory } from './replicated-history.ts'
-import { SessionLifetimes } from './session-lifetimes.ts'
+import { SessionExpiryChecker } from './session-lifetimes.ts'
 import { Violation } from './violation.ts'
 import { readVote, VoteMonitor } from './vote-monitor.ts'
 
@@ -53,7 +53,7 @@ export class Invariants implements Probe {
   readonly nodes: NodeHistory = new NodeHistory()
   readonly keeper: KeeperModel = new KeeperModel(this.nodes.model)
   readonly replays: ReplayMonitor = new ReplayMonitor(this.history, this.nodes.model)
-  readonly connections: ClientConnections
+  readonly connections: ClientTrafficChecker
   readonly disks: DiskLedger
   readonly corruption: CorruptionMonitor
   /** Called for the events at which faults aim. */
@@ -63,8 +63,8 @@ export class Invariants implements Probe {
   private readonly votes = new VoteMonitor(this.history)
   private readonly retention: ConnectionRetentionChecker
   private readonly audit = new AuditMonitor(this.history)
-  private readonly epochs = new EpochPromises()
-  private readonly readable: ReadableProposals
+  private readonly epochs = new EpochDurabilityChecker()
+  private readonly readable: ProposalSizeChecker
   /** The time at which the last leader got its quorum. */
   private establishedMs = 0
   private readonly deps: InvariantDeps
@@ -72,11 +72,13 @@ export class Invariants implements Probe {
   constructor(deps: InvariantDeps) {
     this.deps = deps
     this.retention = new ConnectionRetentionChecker(deps.world, deps.scenario, this.nodes, this.history)
-    const lifetimes = new SessionLifetimes(deps.world, deps.scenario, this.nodes)
-    this.connections = new ClientConnections(this.history, this.nodes, this.retention, lifetimes, (action) => this.check(action))
+    const lifetimes = new SessionExpiryChecker(deps.world, deps.scenario, this.nodes)
+    this.connections = new ClientTrafficChecker(this.history, this.nodes, this.retention, lifetimes, (action) =>
+      this.check(action),
+    )
     if (deps.scenario.settings?.isAudited === true) this.connections.audit = this.audit
     this.retention.onResuming = (server) => this.onEvent('resumption', server)
-    this.readable = new ReadableProposals(deps.requestBytesMax)
+    this.readable = new ProposalSizeChecker(deps.requestBytesMax)
     this.disks = new DiskLedger({ ...deps, history: this.history })
     this.corruption = new CorruptionMonitor(this.history, deps.diskOf)
     this.retention.reasons.wasCorrupted = (server) => this.corruption.wasCorrupted(server)
@@ -114,7 +116,7 @@ export class Invariants implements Probe {
     const disk = this.deps.diskOf(server)
     const isFull = disk.capacityBytes !== Number.POSITIVE_INFINITY
     if (isFull || this.corruption.isCorrupt(server, path) || !holdsTransactions(disk, path)) return
-    if (this.deps.scenario.settings?.isPurged === true && isSurplus(disk, path)) return
+    if (this.deps.scenario.settings?.isPurged === true && isPurgeable(disk, path)) return
     this.fail(new Violation('histories are kept', `${server} removes ${path}, which holds transactions`))
   }
 

@@ -3,10 +3,10 @@
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, CreateMode, ErrorCode, KeeperOp, ListFilter, Op, type Stat } from '@tskeeper/protocol/server'
-import { REFUSALS } from './client-connections.ts'
+import { TREE_INDEPENDENT_ERRORS } from './client-connections.ts'
 import { compare } from './model-comparison.ts'
 import { type Change, deletion, type Transaction } from './transaction.ts'
-import { type ModelNode, parentOf, type Stamp, type TreeModel } from './tree-model.ts'
+import { type ModelNode, parentOf, type TransactionStamp, type TreeModel } from './tree-model.ts'
 
 const WRITES = "Keeper's writes equal the model"
 const TRANSACTION_HEADER_BYTES = 32
@@ -33,7 +33,7 @@ export interface KeeperRequest {
 }
 
 /** The answer to a part. Children are sorted by name. */
-export interface Result {
+export interface KeeperOpResult {
   readonly code: number
   /** Only in a multi or multiRead. */
   readonly type?: number
@@ -50,7 +50,7 @@ export class KeeperModel {
   readonly counts: Map<number, number> = new Map()
   private readonly model: TreeModel
   /** The writes by "session xid". `due` is null until the transaction is committed. */
-  private readonly writes = new Map<string, { readonly request: KeeperRequest; due: Result[] | null }>()
+  private readonly writes = new Map<string, { readonly request: KeeperRequest; due: KeeperOpResult[] | null }>()
 
   constructor(model: TreeModel) {
     this.model = model
@@ -66,18 +66,19 @@ export class KeeperModel {
     const write = this.writes.get(`${sessionId} ${cxid}`)
     // The upgrade of a local session may have the xid of the write that caused it.
     if (write === undefined || type === Op.createSession) return
-    if (type === Op.error && REFUSALS.has(new ByteReader(bytes.subarray(TRANSACTION_HEADER_BYTES)).readInt())) return
+    if (type === Op.error && TREE_INDEPENDENT_ERRORS.has(new ByteReader(bytes.subarray(TRANSACTION_HEADER_BYTES)).readInt()))
+      return
     const { results, changes } = tryWrite(this.model, transaction, write.request)
     const brief = (list: readonly Change[]) => list.map((one) => [one.kind, one.path, one.data, one.isEphemeral, one.ttlMs])
     compare(WRITES, () => `${hexText(zxid)} turns ${nameOf(write.request)} into`, brief(transaction.changes), brief(changes))
     write.due = results
   }
 
-  answered(sessionId: bigint, xid: number, request: KeeperRequest, zxid: number, results: readonly Result[]): void {
+  answered(sessionId: bigint, xid: number, request: KeeperRequest, zxid: number, results: readonly KeeperOpResult[]): void {
     const { op, parts } = request
     const write = this.writes.get(`${sessionId} ${xid}`)
-    if (!write?.due && REFUSALS.has(results[0]?.code ?? ErrorCode.OK)) return
-    const read = (part: KeeperOperation): Result => ({
+    if (!write?.due && TREE_INDEPENDENT_ERRORS.has(results[0]?.code ?? ErrorCode.OK)) return
+    const read = (part: KeeperOperation): KeeperOpResult => ({
       ...(op === Op.multiRead && { type: part.type === KeeperOp.filteredList ? Op.getChildren2 : part.type }),
       ...readPart(this.model, part, zxid),
     })
@@ -105,11 +106,11 @@ export function nameOf({ op, parts }: KeeperRequest): string {
 /** The results and changes of a write, and a copy of the model after it. */
 export function tryWrite(
   before: TreeModel,
-  stamp: Stamp,
+  stamp: TransactionStamp,
   { op, parts }: KeeperRequest,
-): { readonly results: Result[]; readonly changes: Change[]; readonly after: TreeModel } {
+): { readonly results: KeeperOpResult[]; readonly changes: Change[]; readonly after: TreeModel } {
   const after = before.copy()
-  const results: Result[] = []
+  const results: KeeperOpResult[] = []
   const changes: Change[] = []
   for (const [index, part] of parts.entries()) {
     const { type, path } = part
@@ -158,7 +159,11 @@ function creationOf(model: TreeModel, { type, path, data, mode }: KeeperOperatio
   return { ...deletion(path), kind: 'create', data, isEphemeral: mode === CreateMode.ephemeral, ttlMs }
 }
 
-function readPart(model: TreeModel, { type, path, filter, wantsStats, wantsData }: KeeperOperation, zxid: number): Result {
+function readPart(
+  model: TreeModel,
+  { type, path, filter, wantsStats, wantsData }: KeeperOperation,
+  zxid: number,
+): KeeperOpResult {
   const node = model.at(path, zxid)
   if (node === null) return { code: ErrorCode.NO_NODE }
   const found = { code: ErrorCode.OK, stat: node.stat }

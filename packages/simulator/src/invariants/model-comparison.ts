@@ -21,7 +21,7 @@ const READ_OPS = [
 /** The reads by their opcodes. */
 export const READ_NAMES: ReadonlyMap<number, string> = new Map(READ_OPS.map((name) => [Op[name], name]))
 
-export const GUARDED_PATH = '/guarded'
+export const ACL_PROTECTED_PATH = '/guarded'
 const QUOTA_USAGE_PATH = /^\/zookeeper\/quota(\/.+)\/zookeeper_stats$/
 /** The maximum length of a value in an error message. */
 const DISPLAYED_LENGTH_MAX = 600
@@ -56,7 +56,7 @@ export function checkRead(model: TreeModel, read: CompletedRead): void {
 }
 
 function checkPart(model: TreeModel, read: CompletedRead, op: number, path: string, code: number): void {
-  if (path === GUARDED_PATH && code === ErrorCode.NO_AUTH) return
+  if (path === ACL_PROTECTED_PATH && code === ErrorCode.NO_AUTH) return
   const actual = code === ErrorCode.OK ? readContent(op, read.reply) : { code }
   const what = (): string => `${read.server} answers ${READ_NAMES.get(op)} ${path} at ${hexText(read.zxid)} with`
   const quotaPath = QUOTA_USAGE_PATH.exec(path)?.[1]

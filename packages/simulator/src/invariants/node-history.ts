@@ -4,7 +4,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { Op } from '@tskeeper/protocol/server'
 import type { Backup } from '../probe/probe.ts'
 import { compare } from './model-comparison.ts'
-import { ReapedNodes } from './reaped-nodes.ts'
+import { ReapedNodeChecker } from './reaped-nodes.ts'
 import { type Change, deletion, type Transaction } from './transaction.ts'
 import { isModelled, type ModelNode, TreeModel } from './tree-model.ts'
 import { Violation } from './violation.ts'
@@ -40,7 +40,7 @@ export class NodeHistory {
   private readonly forbiddenValues = new Set<string>()
   /** All changes that can trigger a watch, in the order of their commits. */
   readonly changes: CommittedChange[] = []
-  readonly reaped: ReapedNodes = new ReapedNodes()
+  readonly reaped: ReapedNodeChecker = new ReapedNodeChecker()
   /** The zxid of the last restore; 0 for none. */
   restoredAt = 0
   /** Called for each deleted node. */

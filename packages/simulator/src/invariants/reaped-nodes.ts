@@ -15,7 +15,7 @@ interface ReapableNode {
   hasHadChildren: boolean
 }
 
-export class ReapedNodes {
+export class ReapedNodeChecker {
   private readonly nodes = new Map<string, ReapableNode>()
 
   /** Adds the next committed change. */

@@ -15,7 +15,7 @@ interface Lifetime {
   askedMs: number
 }
 
-export class SessionLifetimes {
+export class SessionExpiryChecker {
   readonly world: World
   private readonly scenario: Scenario
   private readonly nodes: NodeHistory

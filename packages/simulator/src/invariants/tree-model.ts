@@ -12,7 +12,7 @@ export interface ModelNode {
 }
 
 /** The fields of a transaction that its changes depend on. */
-export type Stamp = Pick<Transaction, 'zxid' | 'timeMs' | 'sessionId'>
+export type TransactionStamp = Pick<Transaction, 'zxid' | 'timeMs' | 'sessionId'>
 
 /** The state of a path from `zxid` on; null without a node. */
 interface Version {
@@ -75,7 +75,7 @@ export class TreeModel {
     return this.paths().filter((path) => this.at(path, zxid)?.stat.ephemeralOwner === sessionId)
   }
 
-  apply(transaction: Stamp, change: Change): void {
+  apply(transaction: TransactionStamp, change: Change): void {
     const { zxid } = transaction
     const { kind, path } = change
     if (!this.versions.has(path)) {
@@ -109,7 +109,7 @@ export class TreeModel {
   }
 }
 
-function changed(node: ModelNode | null, { zxid, timeMs, sessionId }: Stamp, change: Change): ModelNode | null {
+function changed(node: ModelNode | null, { zxid, timeMs, sessionId }: TransactionStamp, change: Change): ModelNode | null {
   const { kind, data, acl } = change
   const written = { mzxid: zxid, mtime: timeMs, dataLength: data.length }
   if (kind === 'delete') return null

@@ -8,7 +8,7 @@ import { SeededRandom } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { silentLogger } from '@tskeeper/server'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
-import type { LastingWrite } from '../invariants/client-promises.ts'
+import type { PersistentWrite } from '../invariants/client-guarantees.ts'
 import { text } from '../invariants/transaction.ts'
 import { Violation } from '../invariants/violation.ts'
 import { Ensemble } from '../run/ensemble.ts'
@@ -33,13 +33,13 @@ export interface FilesOracleDeps {
   /** Whether the disk has content that no server of this ensemble has written. */
   readonly isTampered: (server: string) => boolean
   /** The last acknowledged write of each path that nobody may have undone. */
-  readonly writes: () => readonly LastingWrite[]
+  readonly writes: () => readonly PersistentWrite[]
 }
 
 interface Copies {
   readonly moment: string
   readonly servers: readonly { readonly id: number; readonly isAlone: boolean; readonly disk: MemoryDisk }[]
-  readonly writes: readonly LastingWrite[]
+  readonly writes: readonly PersistentWrite[]
 }
 
 export class FilesOracle {
@@ -100,7 +100,7 @@ async function startCopies(scenario: Scenario, { moment, servers, writes }: Copi
 }
 
 /** Returns the first problem that a new client finds, or null. */
-async function readBack(network: VirtualNetwork, servers: string, writes: readonly LastingWrite[]): Promise<string | null> {
+async function readBack(network: VirtualNetwork, servers: string, writes: readonly PersistentWrite[]): Promise<string | null> {
   const { world } = network
   const machine = new Machine(world, 'reader', '10.0.2.3')
   network.addMachine(machine)
@@ -121,7 +121,7 @@ async function readBack(network: VirtualNetwork, servers: string, writes: readon
   return problems.find((problem) => problem !== null) ?? null
 }
 
-async function problemWith(zk: ZooKeeper, { path, data, zxid }: LastingWrite): Promise<string | null> {
+async function problemWith(zk: ZooKeeper, { path, data, zxid }: PersistentWrite): Promise<string | null> {
   if (data === null) return (await zk.exists(path)) === null ? null : `the deleted ${path} is back`
   try {
     const node = await zk.get(path)

@@ -7,7 +7,7 @@ import { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import { CLIENT_PORT, serverAddress } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
-import { type Conditions, type Verdict, verdictOf } from './service-rule.ts'
+import { type EnsembleConditions, type ServiceExpectation, serviceExpectationOf } from './service-expectation.ts'
 
 const WRITE_INTERVAL_MS = 500
 const CHECK_INTERVAL_MS = 100
@@ -23,8 +23,8 @@ export interface AcknowledgedWrite {
 
 export interface ServiceReport {
   /** The virtual time for which each verdict held. */
-  readonly verdictMs: Readonly<Record<Verdict['kind'], number>>
-  readonly lastVerdict: Verdict['kind']
+  readonly verdictMs: Readonly<Record<ServiceExpectation['kind'], number>>
+  readonly lastVerdict: ServiceExpectation['kind']
   /** The longest time without an acknowledged write, whatever the verdict. */
   readonly longestGapMs: number
   /** The longest such time in which the same quorums had to serve. */
@@ -33,7 +33,7 @@ export interface ServiceReport {
 
 export interface ServiceOracleDeps {
   readonly network: VirtualNetwork
-  readonly conditions: () => Conditions
+  readonly conditions: () => EnsembleConditions
   readonly onWritten: (write: AcknowledgedWrite) => void
   readonly recordEvent: (who: string, what: string) => void
 }
@@ -42,7 +42,7 @@ export class ServiceOracle {
   private readonly deps: ServiceOracleDeps
   private writers: readonly Writer[] = []
   private readonly verdictMs = { serve: 0, refuse: 0, wait: 0 }
-  private verdict: Verdict = { kind: 'wait' }
+  private verdict: ServiceExpectation = { kind: 'wait' }
   /** The last change of the verdict or its quorums. */
   private changedMs = 0
   private checkedMs = 0
@@ -100,7 +100,7 @@ export class ServiceOracle {
     if (this.writers.length === 0) return
     const { world } = this.deps.network
     const { nowMs } = world
-    const verdict = verdictOf(this.deps.conditions())
+    const verdict = serviceExpectationOf(this.deps.conditions())
     if (describe(verdict) !== describe(this.verdict)) {
       this.changedMs = nowMs
       this.deps.recordEvent('service', describe(verdict))
@@ -132,7 +132,7 @@ export class ServiceOracle {
   }
 }
 
-function describe(verdict: Verdict): string {
+function describe(verdict: ServiceExpectation): string {
   if (verdict.kind === 'serve') return `must serve with ${verdict.quorums.map((ids) => ids.join('+')).join(' or ')}`
   return verdict.kind === 'wait' ? 'may wait' : 'must acknowledge no new write'
 }

@@ -8,7 +8,7 @@ import { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { ServiceOracle } from './service.ts'
-import type { Conditions } from './service-rule.ts'
+import type { EnsembleConditions } from './service-expectation.ts'
 
 const CHECK_INTERVAL_MS = 100
 const LIST_INTERVAL_MS = 1000
@@ -46,7 +46,7 @@ export interface SessionOracleDeps {
   readonly connectString: string
   readonly holders: readonly SessionHolder[]
   readonly service: ServiceOracle
-  readonly conditions: () => Conditions
+  readonly conditions: () => EnsembleConditions
 }
 
 export class SessionOracle {

@@ -1,8 +1,8 @@
 // Connects the oracles for service and for sessions to a run.
 
-import type { ClientPromises } from '../invariants/client-promises.ts'
+import type { ClientGuarantees } from '../invariants/client-guarantees.ts'
 import { type AcknowledgedWrite, ServiceOracle, type ServiceReport } from '../oracles/service.ts'
-import type { Conditions } from '../oracles/service-rule.ts'
+import type { EnsembleConditions } from '../oracles/service-expectation.ts'
 import { SessionOracle, type SessionReport } from '../oracles/sessions.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { SessionHolder } from '../workload/session-holder.ts'
@@ -16,7 +16,7 @@ export interface AvailabilityDeps {
   readonly network: VirtualNetwork
   readonly ensemble: Ensemble
   readonly scenario: Scenario
-  readonly promises: ClientPromises
+  readonly promises: ClientGuarantees
   readonly recordEvent: (who: string, what: string) => void
 }
 
@@ -51,7 +51,7 @@ export class Availability {
     const { world } = network
     if (scenario.judgedMs === undefined) return void (await world.runUntil(this.untilMs))
     const { service, holders } = this
-    const conditions = (): Conditions => this.conditions.read()
+    const conditions = (): EnsembleConditions => this.conditions.read()
     const sessions = new SessionOracle({ network, connectString: ensemble.connectString, holders, service, conditions })
     const fromMs = scenario.traits.growsAtMs ?? scenario.settings?.initializesAtMs ?? 0
     world.after(fromMs, () => service.start())

@@ -2,7 +2,7 @@
 
 import type { DiskOrigin } from '../invariants/disk-ledger.ts'
 import type { AcknowledgedWrite } from '../oracles/service.ts'
-import type { Conditions, MemberConditions, VoterList } from '../oracles/service-rule.ts'
+import type { EnsembleConditions, MemberConditions, VoterList } from '../oracles/service-expectation.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { type ServerNode, serverAddress } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
@@ -71,7 +71,7 @@ export class PlanConditions {
     if (sentMs > this.reconfiguredMs) this.lists = this.lists.filter(({ supersededAt }) => supersededAt === undefined)
   }
 
-  read(): Conditions {
+  read(): EnsembleConditions {
     const { traits, settings = {} } = this.scenario
     const { linkBytesPerMs } = settings
     return {

@@ -6,11 +6,11 @@ import { asError } from '@tskeeper/protocol/basics'
 import type { Logger } from '@tskeeper/server'
 import { type CallCounts, CallLedger } from '../invariants/call-ledger.ts'
 import { limitMemory } from '../invariants/catch-up-memory.ts'
-import { ClientPromises } from '../invariants/client-promises.ts'
+import { ClientGuarantees } from '../invariants/client-guarantees.ts'
 import { Invariants } from '../invariants/invariants.ts'
 import { LivenessMonitor } from '../invariants/liveness-monitor.ts'
 import { LockMonitor } from '../invariants/lock-monitor.ts'
-import { MemberLists } from '../invariants/member-lists.ts'
+import { MembershipFileChecker } from '../invariants/membership-files.ts'
 import { QueueMonitor } from '../invariants/queue-monitor.ts'
 import { ToolVerdictMonitor } from '../invariants/tool-verdict-monitor.ts'
 import { Violation } from '../invariants/violation.ts'
@@ -147,7 +147,7 @@ class Simulation {
   private readonly backups: Backups
   private readonly faults: Faults
   private readonly invariants: Invariants
-  private readonly promises: ClientPromises
+  private readonly promises: ClientGuarantees
   private readonly queue: QueueMonitor
   private readonly calls: CallLedger
   private readonly disks: DiskSteps
@@ -155,7 +155,7 @@ class Simulation {
   private readonly service: LivenessMonitor
   private readonly files: FilesOracle
   private readonly availability: Availability
-  private readonly lists = new MemberLists()
+  private readonly lists = new MembershipFileChecker()
   private calmSinceMs = 0
   private pastTreeCount = 0
 
@@ -187,7 +187,7 @@ class Simulation {
     })
     for (const id of scenario.closedRoots ?? []) putClosedRoot(this.ensemble.node(id))
     this.observe()
-    this.promises = new ClientPromises(this.invariants.nodes)
+    this.promises = new ClientGuarantees(this.invariants.nodes)
     const locks = new LockMonitor(() => this.invariants.history.restoreZxid)
     this.queue = new QueueMonitor(this.invariants.nodes)
     this.calls = new CallLedger(

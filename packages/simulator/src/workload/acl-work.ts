@@ -3,7 +3,7 @@
 import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { SeededRandom } from '@tskeeper/core'
 import { Perm } from '@tskeeper/protocol/server'
-import { GUARDED_PATH } from '../invariants/model-comparison.ts'
+import { ACL_PROTECTED_PATH } from '../invariants/model-comparison.ts'
 import { Violation } from '../invariants/violation.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 
@@ -19,7 +19,7 @@ export async function guard({ hasLogins, nodes }: WorkloadClientDeps, zk: ZooKee
     ...Array.from({ length: random.below(4) }, () => ip(`10.0.1.${random.below(8)}${random.pick(['', '/31', '/30'])}`)),
     ...(hasLogins ? [{ scheme: 'auth', id: '', perms: perms() }] : []),
   ]
-  await (nodes.exists(GUARDED_PATH) ? zk.setAcl(GUARDED_PATH, acl) : zk.create(GUARDED_PATH, '', { acl }))
+  await (nodes.exists(ACL_PROTECTED_PATH) ? zk.setAcl(ACL_PROTECTED_PATH, acl) : zk.create(ACL_PROTECTED_PATH, '', { acl }))
   return `with ${acl.length} entries`
 }
 
@@ -28,19 +28,19 @@ export async function tryGuarded(deps: WorkloadClientDeps, zk: ZooKeeper, value:
   let [from, to] = [Number(zk.lastZxid), Number.POSITIVE_INFINITY]
   let isAdmitted = true
   try {
-    if (value === null) await zk.get(GUARDED_PATH)
-    else from = to = Number((await zk.set(GUARDED_PATH, value)).mzxid)
+    if (value === null) await zk.get(ACL_PROTECTED_PATH)
+    else from = to = Number((await zk.set(ACL_PROTECTED_PATH, value)).mzxid)
   } catch (error) {
     if (!isZooKeeperError(error, 'NO_AUTH')) throw error
     isAdmitted = false
   }
   const outcome = isAdmitted ? 'is admitted' : 'is refused'
   const perm = value === null ? Perm.read : Perm.write
-  const states = deps.nodes.model.between(GUARDED_PATH, from, to)
+  const states = deps.nodes.model.between(ACL_PROTECTED_PATH, from, to)
   if (states.some((node) => node !== null && admits(deps, node.acl, perm) === isAdmitted)) return outcome
   throw new Violation(
     'ACLs decide',
-    `${deps.machine.name} ${outcome} for the permission ${perm}, against the ACL of ${GUARDED_PATH}`,
+    `${deps.machine.name} ${outcome} for the permission ${perm}, against the ACL of ${ACL_PROTECTED_PATH}`,
   )
 }
 

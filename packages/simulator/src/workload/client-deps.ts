@@ -1,4 +1,4 @@
-import type { ClientPromises } from '../invariants/client-promises.ts'
+import type { ClientGuarantees } from '../invariants/client-guarantees.ts'
 import type { KeeperModel } from '../invariants/keeper-model.ts'
 import type { LockMonitor } from '../invariants/lock-monitor.ts'
 import type { NodeHistory } from '../invariants/node-history.ts'
@@ -16,7 +16,7 @@ export interface WorkloadClientDeps extends CounterWorkloadDeps {
   readonly areWatchesSplit: boolean
   readonly areWritesRetried: boolean
   readonly hasLogins: boolean
-  readonly promises: ClientPromises
+  readonly promises: ClientGuarantees
   readonly locks: LockMonitor
   readonly queue: QueueMonitor
   readonly history: ReplicatedHistory

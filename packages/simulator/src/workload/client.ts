@@ -2,7 +2,7 @@
 // ones.
 
 import { type CreateOptions, isZooKeeperError, type NodeValue, type Stat, type WatchEvent, ZooKeeper } from '@tskeeper/client'
-import { type RequestBaseline, SessionView } from '../invariants/client-promises.ts'
+import { type RequestBaseline, SessionView } from '../invariants/client-guarantees.ts'
 import type { SeenNode } from '../invariants/node-history.ts'
 import { Violation } from '../invariants/violation.ts'
 import { type Operation, type RoamingStep, SHARED_KEYS } from '../scenario/scenario.ts'

@@ -2,8 +2,8 @@
 // error code, so that `CallLedger` can check its outcome.
 
 import { isZooKeeperError, type OperationOptions, type ZooKeeper } from '@tskeeper/client'
-import { type CallLedger, isUnknown, type NodeResult } from '../invariants/call-ledger.ts'
-import type { SessionView } from '../invariants/client-promises.ts'
+import { type CallLedger, isOutcomeUnknown, type NodeResult } from '../invariants/call-ledger.ts'
+import type { SessionView } from '../invariants/client-guarantees.ts'
 import type { NodeHistory } from '../invariants/node-history.ts'
 import { aclText } from '../invariants/transaction.ts'
 import { Violation } from '../invariants/violation.ts'
@@ -61,7 +61,7 @@ export class CountingWork {
       return `${kind} ${mark} ${results.map(({ path }) => path).join(' ')}`
     } catch (error) {
       call.outcome = { error }
-      if (isUnknown(error) && isZooKeeperError(error, 'CONNECTION_LOSS'))
+      if (isOutcomeUnknown(error) && isZooKeeperError(error, 'CONNECTION_LOSS'))
         this.checkUnknown(zk, view, mark, seenEarlier, servers.slice(firstServer))
       throw error
     }

@@ -3,7 +3,7 @@
 
 import { type CreateOptions, isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import type { Lease } from '@tskeeper/recipes'
-import type { SessionView } from '../invariants/client-promises.ts'
+import type { SessionView } from '../invariants/client-guarantees.ts'
 import { QUEUE_PATH } from '../invariants/queue-monitor.ts'
 import type { Operation } from '../scenario/scenario.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'

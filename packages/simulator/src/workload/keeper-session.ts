@@ -15,7 +15,7 @@ import {
   writeMultiHeader,
   writeStat,
 } from '@tskeeper/protocol/server'
-import { isMultiOp, type KeeperOperation, type KeeperRequest, nameOf, type Result } from '../invariants/keeper-model.ts'
+import { isMultiOp, type KeeperOperation, type KeeperOpResult, type KeeperRequest, nameOf } from '../invariants/keeper-model.ts'
 import { text } from '../invariants/transaction.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 import { NO_SESSION, RawConnection, type RawReply } from './raw-connection.ts'
@@ -112,9 +112,9 @@ export const READ_OPTION_COUNTS: ReadonlyMap<number, number> = new Map([
   [KeeperOp.listWithData, 4],
 ])
 
-function readResults(reply: ByteReader, { op, parts }: KeeperRequest): Result[] {
+function readResults(reply: ByteReader, { op, parts }: KeeperRequest): KeeperOpResult[] {
   if (!isMultiOp(op)) return [{ code: ErrorCode.OK, ...readBody(reply, op) }]
-  const results = parts.map((part): Result => {
+  const results = parts.map((part): KeeperOpResult => {
     const { type, err } = readMultiHeader(reply)
     if (type === Op.error) return { type, code: reply.readInt() }
     return { type, code: err, ...(err === ErrorCode.OK && readBody(reply, part.type)) }
@@ -123,7 +123,7 @@ function readResults(reply: ByteReader, { op, parts }: KeeperRequest): Result[] 
   return results
 }
 
-function readBody(reply: ByteReader, type: number): Omit<Result, 'code'> {
+function readBody(reply: ByteReader, type: number): Omit<KeeperOpResult, 'code'> {
   const vector = <T>(read: () => T): T[] => Array.from({ length: reply.readInt() }, read)
   const readText = (): string => text(reply.readBuffer())
   if (type === Op.create || type === KeeperOp.createIfNotExists) return { path: readText() }

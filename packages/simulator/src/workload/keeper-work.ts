@@ -5,7 +5,7 @@ import { SeededRandom } from '@tskeeper/core'
 import { CreateMode, KeeperOp, Op, Perm, type Stat } from '@tskeeper/protocol/server'
 import { isMultiOp, isRead, type KeeperOperation, type KeeperRequest, tryWrite } from '../invariants/keeper-model.ts'
 import { deletion } from '../invariants/transaction.ts'
-import { parentOf, type Stamp, type TreeModel } from '../invariants/tree-model.ts'
+import { parentOf, type TransactionStamp, type TreeModel } from '../invariants/tree-model.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 import { KeeperSession, READ_OPTION_COUNTS } from './keeper-session.ts'
 
@@ -70,7 +70,7 @@ export class KeeperWork {
   }
 
   /** Guesses the tree and the zxid that the next write will meet, so that conditions on uncommitted state often hold. */
-  private foresee(sessionId: bigint): { model: TreeModel; stamp: Stamp } {
+  private foresee(sessionId: bigint): { model: TreeModel; stamp: TransactionStamp } {
     const { history, nodes } = this.deps
     const model = nodes.model.copy()
     let zxid = history.lastCommitted + 1
@@ -81,7 +81,7 @@ export class KeeperWork {
     return { model, stamp: { zxid, sessionId, timeMs: 0 } }
   }
 
-  private request(random: SeededRandom, model: TreeModel, stamp: Stamp): KeeperRequest {
+  private request(random: SeededRandom, model: TreeModel, stamp: TransactionStamp): KeeperRequest {
     if (model.at(ROOT) === null) {
       const part = { ...this.part(random, createIfNotExists, model), path: ROOT, mode: CreateMode.persistent }
       return { op: createIfNotExists, parts: [part] }

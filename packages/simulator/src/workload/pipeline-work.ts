@@ -1,9 +1,9 @@
-// A program that makes many calls on one node at once, and tells `DeliveryOrder` of each result, watch event and change of state at the
+// A program that makes many calls on one node at once, and tells `DeliveryOrderChecker` of each result, watch event and change of state at the
 // moment at which the client delivers it. No other client writes that node.
 
 import { internalChecks, isZooKeeperError, type OperationOptions, type Stat, ZooKeeper } from '@tskeeper/client'
 import { SeededRandom } from '@tskeeper/core'
-import { type Call, DeliveryOrder } from '../invariants/delivery-order.ts'
+import { type Call, DeliveryOrderChecker } from '../invariants/delivery-order.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 
@@ -22,13 +22,13 @@ export class PipelineWork {
   private readonly deps: WorkloadClientDeps
   private readonly path: string
   private readonly zk: ZooKeeper
-  private readonly order: DeliveryOrder
+  private readonly order: DeliveryOrderChecker
   private userCount = 0
 
   constructor(deps: WorkloadClientDeps, name: string, retryWrites: boolean) {
     this.deps = deps
     this.path = `/pipeline-${name}`
-    this.order = new DeliveryOrder(`the pipeline ${name}`, retryWrites, deps.onViolation)
+    this.order = new DeliveryOrderChecker(`the pipeline ${name}`, retryWrites, deps.onViolation)
     this.zk = new ZooKeeper(deps.connectString, {
       runtime: machineClientRuntime(deps.machine, deps.network),
       sessionTimeoutMs: deps.sessionTimeoutMs,
@@ -100,7 +100,7 @@ export class PipelineWork {
   private async follow<T>(
     call: Call,
     promise: Promise<T>,
-    shown: (result: T) => Parameters<DeliveryOrder['succeeded']>[1],
+    shown: (result: T) => Parameters<DeliveryOrderChecker['succeeded']>[1],
   ): Promise<void> {
     promise.then(
       (result) => this.order.succeeded(call, shown(result)),

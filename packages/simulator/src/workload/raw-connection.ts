@@ -3,7 +3,7 @@
 
 import type { TransportConnection } from '@tskeeper/client'
 import { type ByteReader, ByteWriter, Op, readConnectResponse, writeConnectRequest, Xid } from '@tskeeper/protocol/server'
-import { Frames, REFUSALS } from '../invariants/client-connections.ts'
+import { TappedFrameSplitter, TREE_INDEPENDENT_ERRORS } from '../invariants/client-connections.ts'
 import { Violation } from '../invariants/violation.ts'
 import { VirtualTransport } from '../world/machine-client-runtime.ts'
 import { CLIENT_PORT } from '../world/server-node.ts'
@@ -62,7 +62,7 @@ export class RawConnection {
     this.deps = deps
     this.options = options
     const { address, session, lastZxidSeen } = options
-    const frames = new Frames()
+    const frames = new TappedFrameSplitter()
     const handshake = { ...session, protocolVersion: 0, lastZxidSeen, timeoutMs: deps.sessionTimeoutMs, readOnly: false }
     this.transport = new VirtualTransport(deps.machine, deps.network).connect(
       { host: address, address, port: CLIENT_PORT, tls: null },
@@ -183,7 +183,7 @@ export class RawConnection {
     if (first?.xid !== xid)
       throw new Violation('session order', `${this.deps.machine.name} gets reply ${xid} instead of ${first?.xid}`)
     first.check({ zxid, code, body })
-    if (REFUSALS.has(code) && !this.options.isPassive) this.lose()
+    if (TREE_INDEPENDENT_ERRORS.has(code) && !this.options.isPassive) this.lose()
     first.done()
   }
 }

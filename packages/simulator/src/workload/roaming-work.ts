@@ -2,7 +2,7 @@
 // not identify a request: a late write of an abandoned connection can share both with a write of the next one.
 
 import { CreateMode, ErrorCode, OPEN_ACL, Op, readStat, writeCreateRequest } from '@tskeeper/protocol/server'
-import { SessionView } from '../invariants/client-promises.ts'
+import { SessionView } from '../invariants/client-guarantees.ts'
 import { text } from '../invariants/transaction.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 import { NO_SESSION, RawConnection, type RawReply } from './raw-connection.ts'

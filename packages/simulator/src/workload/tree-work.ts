@@ -1,4 +1,4 @@
-// Operations that change the shape of the tree and use every kind of read. They check nothing themselves: `ClientConnections`
+// Operations that change the shape of the tree and use every kind of read. They check nothing themselves: `ClientTrafficChecker`
 // compares each reply with the model.
 
 import type { ZooKeeper } from '@tskeeper/client'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ClosingReasons, ObservedConnection } from '../../src/invariants/closing-reasons.ts'
+import { CloseReasonChecker, ObservedConnection } from '../../src/invariants/closing-reasons.ts'
 import { ReplicatedHistory } from '../../src/invariants/replicated-history.ts'
 import { scenarioWith } from '../../src/scenario/generator.ts'
 import type { Settings } from '../../src/scenario/scenario.ts'
@@ -11,7 +11,7 @@ const REASONS = 'opening local expiring leaderless readOnly master off notServin
 /** A connection to server 1, which follows server 3. Its session has a timeout of 9 s. */
 function setting(settings: Settings = {}) {
   const [world, history] = [new World(1), new ReplicatedHistory()]
-  const reasons = new ClosingReasons(world, { ...scenarioWith(1), settings }, history)
+  const reasons = new CloseReasonChecker(world, { ...scenarioWith(1), settings }, history)
   history.established('server 3', 1, 0)
   reasons.serving('server 1', 1)
   const connection = new ObservedConnection({ id: 1, machine: { name: 'server 1' } } as ServerNode, 0)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type Conditions, type MemberConditions, verdictOf } from '../../src/oracles/service-rule.ts'
+import { type EnsembleConditions, type MemberConditions, serviceExpectationOf } from '../../src/oracles/service-expectation.ts'
 import { mustSurvive } from '../../src/oracles/sessions.ts'
 
 type Members = Partial<MemberConditions>[]
@@ -7,8 +7,8 @@ const NEVER = Number.POSITIVE_INFINITY
 const HEALTHY = { isRunning: true, restartMs: 0, isAddressable: true, stores: 'data', syncMs: 0, disk: 'own' } as const
 const DOWN = { isRunning: false }
 
-function verdict(members: Members, more: Partial<Conditions> = {}) {
-  return verdictOf({
+function verdict(members: Members, more: Partial<EnsembleConditions> = {}) {
+  return serviceExpectationOf({
     members: [1, 2, 3].map((id) => ({ id, ...HEALTHY, ...members[id - 1] })),
     lists: [{ voters: [1, 2, 3] }],
     ...{ roundTripMs: () => 0, hierarchy: null, tickMs: 2000, syncCount: 8, transferMs: 0 },

@@ -11,19 +11,19 @@ const INVARIANT = 'member lists are durable'
 const RECORD_PATH = `${DATA_DIRECTORY}/membership.json`
 
 /** The versions of a member's two lists. Without a proposal they are equal. */
-export interface ListVersions {
+export interface MembershipVersions {
   readonly committed: number
   readonly lastSeen: number
 }
 
-export class MemberLists {
+export class MembershipFileChecker {
   /** The lists that the member of each disk has stored, and may have acted on. */
-  private readonly stored = new WeakMap<MemoryDisk, ListVersions>()
+  private readonly stored = new WeakMap<MemoryDisk, MembershipVersions>()
   /** What a start reads, by the content of the files. Null for a server that has left, which refuses to start. */
-  private readonly readings = new Map<string, ListVersions | null>()
+  private readonly readings = new Map<string, MembershipVersions | null>()
 
   /** The member has taken these lists, so its files must have them. */
-  took(node: ServerNode, versions: ListVersions): void {
+  took(node: ServerNode, versions: MembershipVersions): void {
     this.stored.set(node.disk.disk, withoutFirst(versions))
     this.check(node, (read, due) => read === due)
   }
@@ -62,7 +62,7 @@ export class MemberLists {
     }
   }
 
-  private read(subject: string, node: ServerNode, disk: MemoryDisk): ListVersions | null {
+  private read(subject: string, node: ServerNode, disk: MemoryDisk): MembershipVersions | null {
     const paths = [...disk.list(CONFIG_DIRECTORY).map((name) => `${CONFIG_DIRECTORY}/${name}`), RECORD_PATH]
     const files = paths.filter((path) => disk.exists(path) && !path.endsWith('.tmp')).sort()
     const key = [node.id, ...files.flatMap((path) => [path, Buffer.from(disk.readFile(path)).toString()])].join('\0')
@@ -71,7 +71,7 @@ export class MemberLists {
   }
 }
 
-function readLists(subject: string, node: ServerNode, disk: MemoryDisk): ListVersions | null {
+function readLists(subject: string, node: ServerNode, disk: MemoryDisk): MembershipVersions | null {
   try {
     const { membership, lastSeenMembership } = node.readConfig(disk)
     const committed = membership?.version ?? 0
@@ -85,11 +85,11 @@ function readLists(subject: string, node: ServerNode, disk: MemoryDisk): ListVer
 }
 
 /** The first leader only gives the configured list a version, the start of its epoch. A member may lose that one. */
-function withoutFirst({ committed, lastSeen }: ListVersions): ListVersions {
+function withoutFirst({ committed, lastSeen }: MembershipVersions): MembershipVersions {
   const changed = (version: number): number => (counterOf(version) === 0 ? 0 : version)
   return { committed: changed(committed), lastSeen: changed(lastSeen) }
 }
 
-function formatVersions({ committed, lastSeen }: ListVersions): string {
+function formatVersions({ committed, lastSeen }: MembershipVersions): string {
   return `the list ${hexText(committed)} and ${lastSeen > committed ? `the proposal ${hexText(lastSeen)}` : 'no proposal'}`
 }

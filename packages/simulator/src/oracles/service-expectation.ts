@@ -26,7 +26,7 @@ export interface VoterList {
   readonly supersededAt?: number
 }
 
-export interface Conditions {
+export interface EnsembleConditions {
   readonly members: readonly MemberConditions[]
   /** The delay that the plan adds between two members; infinite if either direction is cut. */
   readonly roundTripMs: (one: number, other: number) => number
@@ -40,7 +40,7 @@ export interface Conditions {
   readonly transferMs: number
 }
 
-export type Verdict =
+export type ServiceExpectation =
   | { readonly kind: 'serve'; readonly quorums: readonly (readonly number[])[]; readonly limitMs: number }
   | { readonly kind: 'refuse' | 'wait' }
 
@@ -49,7 +49,7 @@ const FAILOVER_MS = 5000
 /** An election, a synchronisation, a session and a write, with their connections. */
 const ROUND_TRIPS = 12
 
-export function verdictOf(conditions: Conditions): Verdict {
+export function serviceExpectationOf(conditions: EnsembleConditions): ServiceExpectation {
   const { members, lists } = conditions
   const syncing = members.filter(({ isRunning, syncMs }) => isRunning && Number.isFinite(syncMs))
   if (!lists.some((list) => isQuorumIn(list, syncing, conditions))) return { kind: 'refuse' }
@@ -68,7 +68,7 @@ export function verdictOf(conditions: Conditions): Verdict {
 }
 
 /** The time to serve if all these members must take part: a quorum, or every voter if that has a new disk. Infinite if one cannot. */
-function limitMsOf(needed: readonly MemberConditions[], conditions: Conditions): number {
+function limitMsOf(needed: readonly MemberConditions[], conditions: EnsembleConditions): number {
   const syncMs = Math.max(...needed.map((member) => member.syncMs))
   const roundTripMs = Math.max(...needed.flatMap((one) => needed.map((other) => conditions.roundTripMs(one.id, other.id))))
   if (!needed.every(canTakePart) || Math.max(syncMs, roundTripMs) > conditions.tickMs) return Number.POSITIVE_INFINITY
@@ -84,6 +84,6 @@ function isSuperseded({ supersededAt }: VoterList, quorum: readonly MemberCondit
   return quorum.some(({ id, disk }) => id === supersededAt && disk === 'own')
 }
 
-function isQuorumIn({ voters }: VoterList, members: readonly MemberConditions[], { hierarchy }: Conditions): boolean {
+function isQuorumIn({ voters }: VoterList, members: readonly MemberConditions[], { hierarchy }: EnsembleConditions): boolean {
   return isQuorum(new Set(voters.filter((voter) => members.some(({ id }) => id === voter))), voters.length, hierarchy)
 }

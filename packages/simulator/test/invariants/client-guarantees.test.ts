@@ -1,6 +1,6 @@
 import { Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { ClientPromises, SessionView } from '../../src/invariants/client-promises.ts'
+import { ClientGuarantees, SessionView } from '../../src/invariants/client-guarantees.ts'
 import { NodeHistory } from '../../src/invariants/node-history.ts'
 import { readTransaction } from '../../src/invariants/transaction.ts'
 import type { TransactionBytes } from '../../src/probe/probe.ts'
@@ -15,7 +15,7 @@ function setting() {
   commit(setDataBytes(12, '/r', '#2', 2))
   commit(createBytes(13, '/gone'))
   commit(deleteBytes(14, '/gone'))
-  const promises = new ClientPromises(nodes)
+  const promises = new ClientGuarantees(nodes)
   return { nodes, commit, promises, session: new SessionView('c'), other: new SessionView('d') }
 }
 

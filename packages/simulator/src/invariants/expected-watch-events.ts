@@ -13,7 +13,7 @@ type WatchKind = 'data' | 'children' | 'persistent' | 'recursive'
 const RENEWED_KINDS: readonly WatchKind[] = ['data', 'data', 'children', 'persistent', 'recursive']
 const EVENT_TYPES = { create: EventType.nodeCreated, set: EventType.nodeDataChanged, delete: EventType.nodeDeleted } as const
 
-export class OwedEvents {
+export class ExpectedWatchEvents {
   private readonly server: string
   private readonly changes: readonly CommittedChange[]
   /** The index of the first change that is newer than all replies so far. */

@@ -7,7 +7,7 @@ const DIRECTORY = '/data/version-2'
 
 export type EpochFile = 'acceptedEpoch' | 'currentEpoch'
 
-export class EpochPromises {
+export class EpochDurabilityChecker {
   /** The last epoch that each server has promised during the run, with its present disk. */
   readonly lastPromises: Map<string, number> = new Map()
   private readonly accepted = new Map<string, number>()
@@ -60,7 +60,7 @@ export class EpochPromises {
   }
 
   private read(server: string, disk: MemoryDisk, name: EpochFile, known: Map<string, number>): number {
-    const epoch = epochIn(disk, name)
+    const epoch = durableEpochIn(disk, name)
     const before = known.get(server) ?? 0
     if (epoch < before) throw new Violation('epoch promises', `${name} of ${server} goes back from ${before} to ${epoch}`)
     known.set(server, epoch)
@@ -69,7 +69,7 @@ export class EpochPromises {
 }
 
 /** The epoch in the file `name` as it would be after a power failure; 0 if the file would be missing. */
-export function epochIn(disk: MemoryDisk, name: EpochFile): number {
+export function durableEpochIn(disk: MemoryDisk, name: EpochFile): number {
   const bytes = disk.readDurable(`${DIRECTORY}/${name}`)
   return bytes === null ? 0 : Number(Buffer.from(bytes).toString('latin1'))
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ReadableProposals } from '../../src/invariants/readable-proposals.ts'
+import { ProposalSizeChecker } from '../../src/invariants/proposal-size.ts'
 import type { TransactionBytes } from '../../src/probe/probe.ts'
 
 function transactionOf(length: number): TransactionBytes {
@@ -8,7 +8,7 @@ function transactionOf(length: number): TransactionBytes {
 }
 
 test('a proposal that a follower cannot read is a violation; servers that are away or in another epoch do not count', () => {
-  const proposals = new ReadableProposals(
+  const proposals = new ProposalSizeChecker(
     new Map([
       ['one', 2000],
       ['other', 1000],

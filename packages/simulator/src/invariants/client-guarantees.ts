@@ -42,13 +42,13 @@ export interface RequestBaseline {
 }
 
 /** An acknowledged write of a persistent node. `data` is null after a delete. */
-export interface LastingWrite {
+export interface PersistentWrite {
   readonly path: string
   readonly data: string | null
   readonly zxid: number
 }
 
-export class ClientPromises {
+export class ClientGuarantees {
   private readonly nodes: NodeHistory
   private newestAcknowledged = 0
   /** The sessions that a server has reported as expired. */
@@ -56,7 +56,7 @@ export class ClientPromises {
   /** The acknowledged writes, by the values that they wrote. */
   readonly acknowledged: Map<string, number> = new Map()
   /** The last acknowledged write of each path that no delete with an unknown outcome can have removed. */
-  readonly lasting: Map<string, LastingWrite> = new Map()
+  readonly lasting: Map<string, PersistentWrite> = new Map()
 
   constructor(nodes: NodeHistory) {
     this.nodes = nodes
@@ -94,11 +94,11 @@ export class ClientPromises {
     session.lastSeen = Math.max(session.lastSeen, zxid)
   }
 
-  mustLast(write: LastingWrite): void {
+  mustLast(write: PersistentWrite): void {
     if (write.zxid > (this.lasting.get(write.path)?.zxid ?? 0)) this.lasting.set(write.path, write)
   }
 
-  lastingAfter(zxid: number): LastingWrite[] {
+  lastingAfter(zxid: number): PersistentWrite[] {
     return [...this.lasting.values()].filter((write) => write.zxid > zxid)
   }
 

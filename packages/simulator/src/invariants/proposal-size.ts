@@ -5,7 +5,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import type { TransactionBytes } from '../probe/probe.ts'
 import { Violation } from './violation.ts'
 
-export class ReadableProposals {
+export class ProposalSizeChecker {
   /** The limits by server, in bytes; empty if all have the default. */
   private readonly limits: ReadonlyMap<string, number>
   /** The epoch in which each server serves. */
