@@ -13,7 +13,7 @@ const MODELS = [
   'packages/simulator/src/consensus/history.ts',
   'packages/simulator/src/consensus/safety-checker.ts',
   'packages/simulator/src/invariants/',
-  'packages/simulator/src/race/race-ledger.ts',
+  'packages/simulator/src/race/race-checker.ts',
   'tests/faults/history.ts',
   'tests/faults/operators/disk-ledger.ts',
   'tests/faults/oracle.ts',

@@ -8,14 +8,14 @@ import { io } from '@tskeeper/storage/disk/disk-job'
 import { MemoryFile } from '@tskeeper/storage/disk/memory-file'
 import { SnapshotWriter } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { insteadOf, type Original } from '../src/probe/instead-of.ts'
+import { type OriginalMethod, patchMethod } from '../src/probe/patch-method.ts'
 import { create } from './raw-client.ts'
 import { Trio } from './trio.ts'
 
 const SETTINGS = { tickTime: '2000', snapCount: '10', dataLogDir: '/logs', 'autopurge.purgeInterval': '1m', maxClientCnxns: '0' }
 
-function replace(...args: Parameters<typeof insteadOf>): void {
-  onTestFinished(insteadOf(...args))
+function replace(...args: Parameters<typeof patchMethod>): void {
+  onTestFinished(patchMethod(...args))
 }
 
 /** Three members with five snapshots or more. The test looks at a follower, or at the leader. */
@@ -28,7 +28,7 @@ async function scene(isLeader = false) {
   const held: (() => void)[] = []
   let pattern: RegExp | null = null
   let count = 0
-  const holding = (nameOf: (self: MemoryFile, args: unknown[]) => string) => (original: Original) =>
+  const holding = (nameOf: (self: MemoryFile, args: unknown[]) => string) => (original: OriginalMethod) =>
     function (this: MemoryFile, ...args: unknown[]): void {
       if ((this['disk'] ?? this) === disk && pattern?.test(nameOf(this, args))) held.push(() => original.apply(this, args))
       else original.apply(this, args)

@@ -3,7 +3,7 @@
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { LeaderDiskCheck } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
-import { insteadOf } from '../src/probe/instead-of.ts'
+import { patchMethod } from '../src/probe/patch-method.ts'
 import type { ServerNode } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
 import { create, exists, RawClient, sync } from './raw-client.ts'
@@ -119,12 +119,12 @@ test('a leader keeps leading if the follower that a successor would need is down
 })
 
 test('planted bug: the test fails if a leader ignores its own hung disk', async () => {
-  onTestFinished(insteadOf(LeaderDiskCheck, 'check', () => () => {}))
+  onTestFinished(patchMethod(LeaderDiskCheck, 'check', () => () => {}))
   const scene = await leaderAfterHang(1)
   expect(scene.leader()).toBe(scene.first)
 })
 
 test("planted bug: the test fails if a leader ignores the state of its followers' disks", async () => {
-  onTestFinished(insteadOf(LeaderDiskCheck, 'canOthersGoOn', () => () => true))
+  onTestFinished(patchMethod(LeaderDiskCheck, 'canOthersGoOn', () => () => true))
   expect(await transfersWithSlowDisks(1)).toBeGreaterThan(0)
 })

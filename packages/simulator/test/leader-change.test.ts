@@ -4,7 +4,7 @@ import { LeaderTransfer } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { Endpoints, ForwardedRequests, Handshake, WriteBudget } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
-import { insteadOf } from '../src/probe/instead-of.ts'
+import { patchMethod } from '../src/probe/patch-method.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { closeSession, create, exists, type RawClient, sync } from './raw-client.ts'
 import { ARRIVAL_MS, Trio } from './trio.ts'
@@ -13,8 +13,8 @@ import { ARRIVAL_MS, Trio } from './trio.ts'
 const USUAL = { tickTime: '2000' }
 const LONG_TIMEOUT_MS = 30_000
 
-function plant(...call: Parameters<typeof insteadOf>): void {
-  onTestFinished(insteadOf(...call))
+function plant(...call: Parameters<typeof patchMethod>): void {
+  onTestFinished(patchMethod(...call))
 }
 
 function answers({ replies }: RawClient): string[] {
@@ -209,7 +209,7 @@ async function acceptedWithoutLeader(): Promise<number> {
   for (const id of [ensemble.leaderId, otherId]) ensemble.node(id).killProcess()
   await ensemble.pass(ARRIVAL_MS)
   let count = 0
-  const undo = insteadOf(
+  const undo = patchMethod(
     ForwardedRequests,
     'submit',
     (original) =>

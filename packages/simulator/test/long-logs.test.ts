@@ -2,7 +2,7 @@
 
 import { SyncSender } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
-import { insteadOf } from '../src/probe/instead-of.ts'
+import { patchMethod } from '../src/probe/patch-method.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { create } from './raw-client.ts'
 import { Trio } from './trio.ts'
@@ -41,7 +41,7 @@ test.each([
   archive.killProcess()
   await write(MISSED_COUNT, WRITE_BYTES)
   onTestFinished(
-    insteadOf(
+    patchMethod(
       SyncSender,
       'pause',
       (own) =>

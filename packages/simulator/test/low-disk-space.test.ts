@@ -4,7 +4,7 @@ import type { RunningServer } from '@tskeeper/server'
 import { expect, test } from 'vitest'
 import { dataCommandsOf } from '../src/run/backups.ts'
 import { simulate } from '../src/run/simulation.ts'
-import { fullDiskScenario } from '../src/scenario/directed.ts'
+import { fullDiskScenario } from '../src/scenario/large-data-scenarios.ts'
 import { create } from './raw-client.ts'
 import { Trio } from './trio.ts'
 

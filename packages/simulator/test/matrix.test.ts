@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { EVENTS } from '../src/matrix/catalogue.ts'
-import { CELLS, cellsOfPass, planCell } from '../src/matrix/cells.ts'
-import { ACCEPTED, FORMER_FAILURES } from '../src/matrix/known-failures.ts'
+import { cellsOfPass, MATRIX_CELLS, planCell } from '../src/matrix/cells.ts'
+import { MATRIX_EVENTS } from '../src/matrix/event-catalogue.ts'
+import { ACCEPTED_FAILURES, FORMER_FAILURES } from '../src/matrix/known-failures.ts'
 import { judgeResult, summarise } from '../src/matrix/report.ts'
 import { runCell } from '../src/matrix/run-cell.ts'
 import { MUTANTS } from '../src/mutants/mutants.ts'
@@ -11,7 +11,7 @@ import { World } from '../src/world/world.ts'
 
 test('a pass has every event and every ordered pair of events', () => {
   const names = cellsOfPass(5).flatMap(({ name, isStandalone }) => (isStandalone ? [] : [name.replaceAll(/@\w+/g, '')]))
-  const events = Object.keys(EVENTS)
+  const events = Object.keys(MATRIX_EVENTS)
   expect([...new Set(names)].sort()).toEqual([...events, ...events.flatMap((a) => events.map((b) => `${a}+${b}`))].sort())
 })
 
@@ -23,7 +23,7 @@ test('a sample is the beginning of the pass with its seed', () => {
 })
 
 test('seeds vary the roles, the disks and the offset', () => {
-  const cell = CELLS.get('remove@follower+kill@leader') ?? expect.unreachable()
+  const cell = MATRIX_CELLS.get('remove@follower+kill@leader') ?? expect.unreachable()
   const drawn = Array.from({ length: 60 }, (_, seed) => planCell(cell, seed).variant.split(', ')).flat()
   expect(drawn).toEqual(
     expect.arrayContaining([
@@ -56,19 +56,22 @@ test.each([
   expect(summarise([result])).toMatch(/0 passed, 0 failed, 0 accepted, 1 untested\n0 had to serve/)
 })
 
-test.each(ACCEPTED)('"$cause" is in the manual, and accepted only as it is', async ({ manual, cells, example, outageMs }) => {
-  expect(readFileSync(new URL('../../../docs/internals/guarantee-limits.md', import.meta.url), 'utf8')).toContain(manual)
-  expect(cells.filter((cell) => !CELLS.has(cell))).toEqual([])
-  const result = await runCell(example)
-  expect(judgeResult(result).status).toBe('accepted')
-  const changes = [
-    { violations: {} },
-    { violations: { ...result.violations, agreement: 'a write is lost' } },
-    { availability: { ...(result.availability ?? expect.unreachable()), longestOutageMs: outageMs + 1 } },
-    { cell: 'kill@leader+no-dns' },
-  ]
-  for (const change of changes) expect(judgeResult({ ...result, ...change }).status).toBe('failed')
-})
+test.each(ACCEPTED_FAILURES)(
+  '"$cause" is in the manual, and accepted only as it is',
+  async ({ manual, cells, example, outageMs }) => {
+    expect(readFileSync(new URL('../../../docs/internals/guarantee-limits.md', import.meta.url), 'utf8')).toContain(manual)
+    expect(cells.filter((cell) => !MATRIX_CELLS.has(cell))).toEqual([])
+    const result = await runCell(example)
+    expect(judgeResult(result).status).toBe('accepted')
+    const changes = [
+      { violations: {} },
+      { violations: { ...result.violations, agreement: 'a write is lost' } },
+      { availability: { ...(result.availability ?? expect.unreachable()), longestOutageMs: outageMs + 1 } },
+      { cell: 'kill@leader+no-dns' },
+    ]
+    for (const change of changes) expect(judgeResult({ ...result, ...change }).status).toBe('failed')
+  },
+)
 
 test('a throttled process runs only in its share of each period', async () => {
   const world = new World(1)

@@ -7,10 +7,10 @@ import { type Runtime, silentLogger } from '@tskeeper/server'
 import { ClientSide, LeaderRole } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { TappedFrameSplitter } from '../src/invariants/client-connections.ts'
-import { insteadOf } from '../src/probe/instead-of.ts'
+import { patchMethod } from '../src/probe/patch-method.ts'
 import { machineClientRuntime } from '../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, CONFIG_DIRECTORY, DATA_DIRECTORY, type ServerNode, serverAddress } from '../src/world/server-node.ts'
-import { DEAF_TAP } from '../src/world/virtual-network.ts'
+import { NO_OP_TAP } from '../src/world/virtual-network.ts'
 import { World } from '../src/world/world.ts'
 import { create, exists, RawClient, removeMember } from './raw-client.ts'
 import { createVirtualServers } from './virtual-servers.ts'
@@ -50,7 +50,7 @@ async function ensemble(size: number, properties: Record<string, string> = {}) {
       const [requests, replies] = [new TappedFrameSplitter(), new TappedFrameSplitter()]
       const wire = { pingCount: 0, replies: [] as { xid: number; zxid: number; atMs: number }[], closedMs: Infinity }
       network.tap = () => ({
-        ...DEAF_TAP,
+        ...NO_OP_TAP,
         clientSent: (bytes) => (wire.pingCount += requests.add(bytes).filter((frame) => frame.readInt() === Xid.ping).length),
         serverSent: (bytes) => {
           for (const frame of replies.add(bytes))
@@ -133,7 +133,7 @@ test.each(HANGS)('a healthy quorum keeps serving: %j', async (hang) => {
 })
 
 test('planted bug: a move forbids failover, and blocks on the disk', async () => {
-  const restore = insteadOf(
+  const restore = patchMethod(
     LeaderRole,
     'moveLeader',
     (original) =>
@@ -230,7 +230,7 @@ test.each(SHRINKS)('the remaining members serve without the removed ones: %j', a
 })
 
 test('planted bug: a member answers a reconfig at its commit', async () => {
-  onTestFinished(insteadOf(ClientSide, 'holdReply', () => () => {}))
+  onTestFinished(patchMethod(ClientSide, 'holdReply', () => () => {}))
   expect(await servesAfter({ size: 3, leaving: [1, 2], asked: 0, syncMs: 100, end: 'crash' })).toBe(false)
 })
 

@@ -5,7 +5,7 @@ import { SessionCheck, SessionTracker, UnansweredRequests } from '@tskeeper/core
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { ForwardedRequests, Handshake, ProposingPipeline } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
-import { insteadOf } from '../src/probe/instead-of.ts'
+import { patchMethod } from '../src/probe/patch-method.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { create, exists, sync } from './raw-client.ts'
 import { ARRIVAL_MS, Trio } from './trio.ts'
@@ -15,8 +15,8 @@ const SETTLE_MS = 3000
 /** Long enough for a commit, and too short for a member to give up a silent link. */
 const COMMIT_MS = 50
 
-function plant(...call: Parameters<typeof insteadOf>): void {
-  onTestFinished(insteadOf(...call))
+function plant(...call: Parameters<typeof patchMethod>): void {
+  onTestFinished(patchMethod(...call))
 }
 
 /** An ensemble with a session on the follower `from`. */

@@ -4,7 +4,7 @@ import { ServerJoinTimes } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { silentLogger } from '@tskeeper/server'
 import { expect, onTestFinished, test } from 'vitest'
-import { insteadOf } from '../src/probe/instead-of.ts'
+import { patchMethod } from '../src/probe/patch-method.ts'
 import { ServerNode, serverAddress } from '../src/world/server-node.ts'
 import { exists, RawClient } from './raw-client.ts'
 import { Trio } from './trio.ts'
@@ -124,7 +124,7 @@ test.each<[string, string, Scenario, Bug]>([
   async (_rule, _server, scenario, bug) => {
     expect(await lifeAfterAnswer(scenario)).toBeGreaterThan(TIMEOUT_MS)
     onTestFinished(
-      insteadOf(
+      patchMethod(
         ServerJoinTimes,
         'joinMs',
         (original) =>
@@ -140,7 +140,7 @@ test.each<[string, string, Scenario, Bug]>([
 test('third-in-log: a session that has moved to an unlisted server outlasts its answer, but not with a planted bug', async () => {
   const scenario = { ...missing(5, VOTERS), creatorId: 1 }
   expect(await lifeAfterAnswer(scenario)).toBeGreaterThan(TIMEOUT_MS)
-  onTestFinished(insteadOf(ServerJoinTimes, 'timeoutToLog', () => (_id: number, timeoutMs: number) => timeoutMs))
+  onTestFinished(patchMethod(ServerJoinTimes, 'timeoutToLog', () => (_id: number, timeoutMs: number) => timeoutMs))
   expect(await lifeAfterAnswer(scenario)).toBeLessThan(TIMEOUT_MS)
 })
 

@@ -4,7 +4,7 @@
 import { type ByteWriter, ErrorCode, Op } from '@tskeeper/protocol/server'
 import { WriteBudget } from '@tskeeper/server/internals'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { insteadOf } from '../src/probe/instead-of.ts'
+import { patchMethod } from '../src/probe/patch-method.ts'
 import { NO_SESSION, RawConnection } from '../src/workload/raw-connection.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
@@ -165,7 +165,7 @@ test.each([
 })
 
 test('planted bug: the links count as busy until the disks have synced', async () => {
-  onTestFinished(insteadOf(WriteBudget, 'echoSent', () => () => () => {}))
+  onTestFinished(patchMethod(WriteBudget, 'echoSent', () => () => () => {}))
   const site = await startSite('follower')
   site.impose({ syncMs: 600 })
   await writeSteadily(site, 6000)

@@ -5,7 +5,7 @@ import { FastHeartbeats, SeededRandom } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/server'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { expect, onTestFinished, test } from 'vitest'
-import { insteadOf } from '../src/probe/instead-of.ts'
+import { patchMethod } from '../src/probe/patch-method.ts'
 import type { ServerNode } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
 import { create, exists, RawClient, removeMember } from './raw-client.ts'
@@ -191,7 +191,7 @@ test.each(SEEDS.slice(0, 2).flatMap((seed) => Object.entries(LEADER_ENDS).map(([
 )
 
 test('planted bug: a winner is silent while it stores its epochs', async () => {
-  onTestFinished(insteadOf(FastHeartbeats, 'diskWorkStarted', () => () => {}))
+  onTestFinished(patchMethod(FastHeartbeats, 'diskWorkStarted', () => () => {}))
   expect((await run({ ...SLOWEST, failure: 'links break' })).electionCount).toBeGreaterThan(1)
 })
 

@@ -4,7 +4,7 @@ import { Leader } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { LeaderDiskCheck, LogSyncs, MemoryGuard, OpenLog, TxnLog } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
-import { insteadOf } from '../src/probe/instead-of.ts'
+import { patchMethod } from '../src/probe/patch-method.ts'
 import { type ServerNode, serverAddress } from '../src/world/server-node.ts'
 import { create, exists, type RawClient } from './raw-client.ts'
 import { Trio } from './trio.ts'
@@ -18,8 +18,8 @@ function slowDown({ disk }: ServerNode, callMaxMs: number, syncMs = callMaxMs): 
   Object.assign(disk.pace, { callMaxMs, syncMinMs: syncMs, syncMaxMs: syncMs })
 }
 
-function plant(...what: Parameters<typeof insteadOf>): void {
-  onTestFinished(insteadOf(...what))
+function plant(...what: Parameters<typeof patchMethod>): void {
+  onTestFinished(patchMethod(...what))
 }
 
 class Writer {

@@ -2,7 +2,7 @@
 
 import { FastHeartbeats } from '@tskeeper/core'
 import { expect, onTestFinished, test } from 'vitest'
-import { insteadOf } from '../src/probe/instead-of.ts'
+import { patchMethod } from '../src/probe/patch-method.ts'
 import { dataCommandsOf } from '../src/run/backups.ts'
 import type { ServerNode } from '../src/world/server-node.ts'
 import { create } from './raw-client.ts'
@@ -107,7 +107,7 @@ test('a slow leader keeps its followers while it loads pieces that have all arri
 })
 
 test('planted bug: the followers may give up a leader that puts a backup in place', async () => {
-  onTestFinished(insteadOf(FastHeartbeats, 'forbidFailover', () => () => {}))
+  onTestFinished(patchMethod(FastHeartbeats, 'forbidFailover', () => () => {}))
   const { leader, restore, settle } = await startSite()
   blockInSyncs(leader, 50)
   expect(await settle(restore('leader'))).toMatchObject({ data: 'previous' })

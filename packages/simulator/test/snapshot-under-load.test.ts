@@ -5,7 +5,7 @@ import { Database } from '@tskeeper/core'
 import type { Logger, RunningServer } from '@tskeeper/server'
 import { QuorumLink } from '@tskeeper/server/internals'
 import { afterEach, expect, test, vi } from 'vitest'
-import { insteadOf } from '../src/probe/instead-of.ts'
+import { patchMethod } from '../src/probe/patch-method.ts'
 import { dataCommandsOf } from '../src/run/backups.ts'
 import type { Machine } from '../src/world/machine.ts'
 import { machineClientRuntime } from '../src/world/machine-client-runtime.ts'
@@ -126,7 +126,7 @@ test('digests are compared again only after all transactions that overlap the sn
 
 test('a follower that reads a snapshot more slowly than clients write needs only one snapshot, and catches up when the load drops', async () => {
   // A link may hold 128 MiB for a slow reader. Here the limit is small, so that a small tree is enough.
-  restoreLinks = insteadOf(
+  restoreLinks = patchMethod(
     QuorumLink,
     'stream',
     (original) =>

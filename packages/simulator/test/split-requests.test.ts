@@ -3,7 +3,7 @@
 import { Handshake } from '@tskeeper/server/internals'
 import fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
-import { insteadOf } from '../src/probe/instead-of.ts'
+import { patchMethod } from '../src/probe/patch-method.ts'
 import { closeSession, create, exists, sync } from './raw-client.ts'
 import { Trio } from './trio.ts'
 
@@ -68,7 +68,7 @@ test.each<Record<string, string>>([
 })
 
 test('the conversations find a planted bug: a resumption reads the input that is being handled', async () => {
-  const remove = insteadOf(
+  const remove = patchMethod(
     Handshake,
     'caughtUp',
     (original) =>

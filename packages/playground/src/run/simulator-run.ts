@@ -1,12 +1,12 @@
 // A scenario of the simulator, with all its invariants. The run suspends itself whenever it reaches the time that the page allows.
 
-import { type Machine, type Outcome, type RunContext, type Scenario, simulate } from '@tskeeper/simulator'
+import { type Machine, type RunContext, type Scenario, type SimulationOutcome, simulate } from '@tskeeper/simulator'
 import { Run } from './run.ts'
 
 export class SimulatorRun extends Run {
   readonly clientMachines: readonly Machine[]
   /** Null until the run has passed or failed. */
-  outcome: Outcome | null = null
+  outcome: SimulationOutcome | null = null
   private mayRun: (nextMs: number) => boolean = () => false
   private resume: () => void = () => {}
   private onSuspended: () => void = () => {}

@@ -2,18 +2,24 @@
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { loseEnsemble } from '../disaster/disaster.ts'
+import { runDisasterRecovery } from '../disaster/disaster.ts'
 import { Violation } from '../invariants/violation.ts'
 import { raceThreads } from '../race/thread-race.ts'
-import { stormOfClients } from '../run/client-storm.ts'
+import { runReconnectStorm } from '../run/reconnect-storm.ts'
 import { simulate } from '../run/simulation.ts'
 import { FEATURES, scenarioOfSeed } from '../scenario/generator.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { shrink } from '../scenario/shrink.ts'
 import { checkNumbers, parseOptions, refuse } from './command-options.ts'
+import {
+  EXTRA_FEATURES,
+  featureConflictsIn,
+  featureOverridesOf,
+  toCommandArguments,
+  validateFeatureNames,
+} from './feature-flags.ts'
 import { runSeries, serveSeries } from './seed-series.ts'
 import { summaryOf } from './summary.ts'
-import { complaintAbout, conflictsIn, EXTRAS, variationOf, wordsOf } from './variation.ts'
 
 const HELP = `npm run sim -- --seed N [--transcript] [--logs]   one run
              --seed N --shrink [--output FILE]     searches for a shorter scenario with the same failure
@@ -31,7 +37,7 @@ const HELP = `npm run sim -- --seed N [--transcript] [--logs]   one run
              --roaming                             clients restart their xids on each connection in every run
              --leases                              adds locks, late replies and failing links to every run
              --extras any|none|NAME,...            adds random, no or these rare settings and faults to every run:
-                                                   ${EXTRAS.join(', ')}
+                                                   ${EXTRA_FEATURES.join(', ')}
              --races COUNT [--from N]              runs COUNT races between the threads of a server, with seeds from N (1)
              --disasters COUNT [--from N]          loses and restores COUNT ensembles under running programs, with seeds from N (1)
              --storms COUNT [--from N]             runs COUNT storms of impatient clients on slow disks, with seeds from N (1)
@@ -73,9 +79,9 @@ const options = parseOptions({
 })
 
 checkNumbers(options, { seed: 0, seeds: 1, races: 1, disasters: 1, storms: 1, from: 0, minutes: 0, changes: 0, jobs: 1 })
-const complaint = complaintAbout(options)
+const complaint = validateFeatureNames(options)
 if (complaint !== null) refuse(complaint)
-if (!options.worker) for (const conflict of conflictsIn(options)) console.error(`warning: ${conflict}`)
+if (!options.worker) for (const conflict of featureConflictsIn(options)) console.error(`warning: ${conflict}`)
 
 process.on('unhandledRejection', (error) => {
   console.log(`unhandled promise rejection: ${error instanceof Error ? error.stack : String(error)}`)
@@ -115,7 +121,7 @@ function readScenario(path: string): Scenario {
 }
 
 function scenarioOf(seed: number): Scenario {
-  return scenarioOfSeed(seed, variationOf(seed, options))
+  return scenarioOfSeed(seed, featureOverridesOf(seed, options))
 }
 
 /** The first seed of a series without `--from`: a different one each time. */
@@ -133,7 +139,7 @@ async function runOne(scenario: Scenario): Promise<number> {
 async function runDisasters(from: number, count: number): Promise<number> {
   let [failed, kept] = [0, 0]
   for (let seed = from; seed < from + count; seed++) {
-    const { failure, failedCount, keptCount } = await loseEnsemble(seed)
+    const { failure, failedCount, keptCount } = await runDisasterRecovery(seed)
     failed += failedCount
     kept += keptCount
     if (failure === null) continue
@@ -146,7 +152,7 @@ async function runDisasters(from: number, count: number): Promise<number> {
 
 async function runStorms(from: number, count: number): Promise<number> {
   for (let seed = from; seed < from + count; seed++) {
-    const failure = await stormOfClients(seed)
+    const failure = await runReconnectStorm(seed)
     if (failure === null) continue
     console.log(`${failure.stack}\nrepeat it with: npm run sim -- --storms 1 --from ${seed}`)
     return 1
@@ -171,7 +177,7 @@ async function runRaces(from: number, count: number): Promise<number> {
 async function runMany(from: number, count: number, limitMs: number): Promise<number> {
   const beganMs = performance.now()
   let reportedMs = beganMs
-  const words = wordsOf(options)
+  const words = toCommandArguments(options)
   const { done, commits, epochs, virtualMs, interrupted, unknown, failed } = await runSeries({
     from,
     count,

@@ -4,8 +4,8 @@ import { appendFileSync, readFileSync, truncateSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { asError } from '@tskeeper/protocol/basics'
-import { CELLS, cellsOfPass } from '../matrix/cells.ts'
-import { ACCEPTED, FORMER_FAILURES } from '../matrix/known-failures.ts'
+import { cellsOfPass, MATRIX_CELLS } from '../matrix/cells.ts'
+import { ACCEPTED_FAILURES, FORMER_FAILURES } from '../matrix/known-failures.ts'
 import { describeResult, judgeResult, summarise } from '../matrix/report.ts'
 import { type CellResult, type CellRun, runCell } from '../matrix/run-cell.ts'
 import { checkIntegers, checkNumbers, parseOptions, refuse } from './command-options.ts'
@@ -57,7 +57,7 @@ else {
 async function runOne(cell: string): Promise<CellResult> {
   const extra = Object.keys(options).find((name) => name !== 'cell' && name !== 'seed')
   if (extra !== undefined) refuse(`--${extra}: --cell takes only --seed`)
-  if (!CELLS.has(cell)) refuse(`--cell ${cell}: a name from --list is expected, such as kill@leader+hung-disk@follower`)
+  if (!MATRIX_CELLS.has(cell)) refuse(`--cell ${cell}: a name from --list is expected, such as kill@leader+hung-disk@follower`)
   const result = await runCell({ cell, seed }, ({ transcript, failure }) =>
     console.log([...transcript, failure?.stack ?? ''].join('\n')),
   )
@@ -75,8 +75,8 @@ function selectRuns(): CellRun[] {
     refuse(`--shard ${options.shard}: a part and the number of parts are expected, such as 1/4`)
   const runs = [
     ...FORMER_FAILURES,
-    ...ACCEPTED.map(({ example }) => example),
-    ...cellsOfPass(seed, Number(options.pairs ?? CELLS.size)).map(({ name }) => ({ cell: name, seed })),
+    ...ACCEPTED_FAILURES.map(({ example }) => example),
+    ...cellsOfPass(seed, Number(options.pairs ?? MATRIX_CELLS.size)).map(({ name }) => ({ cell: name, seed })),
   ]
   const selected = [...new Map(runs.map((run) => [keyOf(run), run])).values()]
     .filter(({ cell }) => cell.includes(options.only ?? ''))

@@ -9,7 +9,7 @@ import { type Runner, serveTasks, type WorkerOptions, withWorkers } from './work
 const ROW_LENGTH = 20
 
 /** The results of some seeds, as one process sends them to another. */
-export interface RowOutcome {
+export interface SeedBatchOutcome {
   readonly from: number
   /** The number of seeds that were run: all of them, or those up to the first failure. */
   readonly done: number
@@ -24,7 +24,11 @@ export interface RowOutcome {
 }
 
 /** Runs some seeds in this process. */
-export async function runRow(from: number, count: number, scenarioOf: (seed: number) => Scenario): Promise<RowOutcome> {
+export async function runSeedBatch(
+  from: number,
+  count: number,
+  scenarioOf: (seed: number) => Scenario,
+): Promise<SeedBatchOutcome> {
   const sum = emptyRow(from)
   for (let seed = from; seed < from + count && sum.failed === null; seed++) {
     const outcome = await simulate(scenarioOf(seed))
@@ -35,7 +39,7 @@ export async function runRow(from: number, count: number, scenarioOf: (seed: num
   return sum
 }
 
-function emptyRow(from: number): RowOutcome {
+function emptyRow(from: number): SeedBatchOutcome {
   return { from, done: 0, commits: 0, epochs: 0, virtualMs: 0, interrupted: 0, unknown: 0, failed: null }
 }
 
@@ -54,11 +58,11 @@ export interface SeriesOptions extends WorkerOptions {
 }
 
 /** Runs all seeds, or up to a failure. If several fail at the same time, it reports the first one. */
-export async function runSeries(options: SeriesOptions): Promise<RowOutcome> {
+export async function runSeries(options: SeriesOptions): Promise<SeedBatchOutcome> {
   const { from, scenarioOf } = options
   const sum = emptyRow(from)
   let next = from
-  const work = async (run: Runner<Batch, RowOutcome>): Promise<void> => {
+  const work = async (run: Runner<Batch, SeedBatchOutcome>): Promise<void> => {
     while (next < from + options.count && sum.failed === null && options.mayGoOn()) {
       const first = next
       next = Math.min(first + ROW_LENGTH, from + options.count)
@@ -66,11 +70,11 @@ export async function runSeries(options: SeriesOptions): Promise<RowOutcome> {
       options.onProgress(sum.done, next - 1)
     }
   }
-  await withWorkers(options, (batch) => runRow(batch.from, batch.count, scenarioOf), work)
+  await withWorkers(options, (batch) => runSeedBatch(batch.from, batch.count, scenarioOf), work)
   return sum
 }
 
-function add(sum: { -readonly [K in keyof RowOutcome]: RowOutcome[K] }, row: RowOutcome): void {
+function add(sum: { -readonly [K in keyof SeedBatchOutcome]: SeedBatchOutcome[K] }, row: SeedBatchOutcome): void {
   sum.done += row.done
   sum.commits += row.commits
   sum.epochs += row.epochs
@@ -82,5 +86,5 @@ function add(sum: { -readonly [K in keyof RowOutcome]: RowOutcome[K] }, row: Row
 
 /** Runs seeds for the parent process until the parent exits. */
 export function serveSeries(scenarioOf: (seed: number) => Scenario): void {
-  serveTasks(({ from, count }: Batch) => runRow(from, count, scenarioOf))
+  serveTasks(({ from, count }: Batch) => runSeedBatch(from, count, scenarioOf))
 }

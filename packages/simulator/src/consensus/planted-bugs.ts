@@ -15,7 +15,7 @@ import {
   ReplacedDiskFence,
 } from '@tskeeper/core'
 import { ElectionLinks } from '@tskeeper/server/internals'
-import { insteadOf } from '../probe/instead-of.ts'
+import { patchMethod } from '../probe/patch-method.ts'
 import { Ensemble } from './ensemble.ts'
 import { Member } from './member.ts'
 import { SafetyChecker } from './safety-checker.ts'
@@ -24,8 +24,8 @@ import { membersOf } from './settings.ts'
 /** Returns a function that removes the bug. */
 type Plant = () => () => void
 
-function always(owner: Parameters<typeof insteadOf>[0], method: string, result?: unknown): Plant {
-  return () => insteadOf(owner, method, () => () => result)
+function always(owner: Parameters<typeof patchMethod>[0], method: string, result?: unknown): Plant {
+  return () => patchMethod(owner, method, () => () => result)
 }
 
 function together(...plants: Plant[]): Plant {
@@ -49,7 +49,7 @@ function isMinorityQuorum({ voters }: QuorumVerifier, ids: ReadonlySet<number>):
 }
 
 const miscountQuorums: Plant = () =>
-  insteadOf(
+  patchMethod(
     membersOf([1, 2, 3], []).constructor,
     'containsQuorum',
     () =>
@@ -61,15 +61,15 @@ const miscountQuorums: Plant = () =>
 export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
   'miscounted-quorum': miscountQuorums,
   // The checks accept such quorums too, so a schedule goes on until it shows the harm.
-  'minority-quorum': together(miscountQuorums, () => insteadOf(SafetyChecker, 'isQuorum', () => isMinorityQuorum)),
+  'minority-quorum': together(miscountQuorums, () => patchMethod(SafetyChecker, 'isQuorum', () => isMinorityQuorum)),
   'highest-id-wins': () =>
-    insteadOf(
+    patchMethod(
       FastLeaderElection,
       'prefers',
       () => (one: { leader: number }, other: { leader: number }) => one.leader > other.leader,
     ),
   'no-flush-at-newleader': () =>
-    insteadOf(
+    patchMethod(
       Learner,
       'flush',
       (originalMethod) =>
@@ -80,7 +80,7 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
     ),
   'stuck-winner-stays': always(Leader, 'isQuorumJoining', true),
   'rejoin-needs-same-round': () =>
-    insteadOf(
+    patchMethod(
       FastLeaderElection,
       'lateSupporters',
       (original) =>
@@ -89,7 +89,7 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
         },
     ),
   'winner-makes-room-at-once': () =>
-    insteadOf(
+    patchMethod(
       Leader,
       'refuseAhead',
       (original) =>
@@ -107,7 +107,7 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
   'fence-needs-serving-leader': always(ReplacedDiskFence, 'repliedSince', []),
   'empty-disk-is-not-expected': always(Leader, 'expectEmptyDisks', false),
   'stale-answers-open-fence': () =>
-    insteadOf(
+    patchMethod(
       ReplacedDiskFence,
       'ackEpochReceived',
       (originalMethod) =>
@@ -116,7 +116,7 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
         },
     ),
   'quorum-opens-fence': () =>
-    insteadOf(
+    patchMethod(
       ReachableVoters,
       'haveOthersReplied',
       (originalMethod) =>
@@ -134,7 +134,7 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
   'new-disk-joins-replaced-leader': unfenced(always(DiskVotingPolicy, 'mayHavePromisedAfter', false)),
   'new-disk-never-forgets': always(DiskVotingPolicy, 'forgetsBest', false),
   'any-claim-is-met': () =>
-    insteadOf(
+    patchMethod(
       Member,
       'verdict',
       (originalMethod) =>

@@ -8,15 +8,15 @@ import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { durableEpochIn } from '../invariants/epoch-durability.ts'
 import { LockMonitor } from '../invariants/lock-monitor.ts'
 import { Violation } from '../invariants/violation.ts'
-import { stopListening } from '../probe/observer.ts'
-import { type DataCommands, dataCommandsOf, inTurn } from '../run/backups.ts'
+import { detachProbe } from '../probe/observer.ts'
+import { type DataCommands, dataCommandsOf, toAsyncChunks } from '../run/backups.ts'
 import { Ensemble } from '../run/ensemble.ts'
 import { scenarioWith } from '../scenario/generator.ts'
 import { Machine } from '../world/machine.ts'
 import type { ServerNode } from '../world/server-node.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'
 import { World } from '../world/world.ts'
-import { Program, SESSION_TIMEOUT_MS } from './program.ts'
+import { DisasterClient, SESSION_TIMEOUT_MS } from './disaster-client.ts'
 
 const WAIT_TIMEOUT_MS = 60_000
 const PROGRAM_COUNT = 4
@@ -33,8 +33,8 @@ export interface DisasterOutcome {
   readonly keptCount: number
 }
 
-export async function loseEnsemble(seed: number): Promise<DisasterOutcome> {
-  stopListening()
+export async function runDisasterRecovery(seed: number): Promise<DisasterOutcome> {
+  detachProbe()
   const disaster = new Disaster(seed)
   const failure = await disaster.run().then(() => null, asError)
   return { failure, failedCount: disaster.failedCount, keptCount: disaster.keptCount }
@@ -47,7 +47,7 @@ class Disaster {
   private readonly network: VirtualNetwork
   private readonly random: SeededRandom
   private readonly nodes: readonly ServerNode[]
-  private readonly programs: Program[] = []
+  private readonly programs: DisasterClient[] = []
   private readonly ending: SessionClosePolicy
   /** If false, the programs reach the new servers while those are empty, and no promise about locks holds. */
   private readonly areProgramsKeptAway: boolean
@@ -77,7 +77,7 @@ class Disaster {
       machine.boot()
       this.network.addMachine(machine)
       const deps = { machine, network: this.network, random: world.forkRandom(), connectString, locks }
-      machine.after(0, () => this.programs.push(new Program(deps)))
+      machine.after(0, () => this.programs.push(new DisasterClient(deps)))
     }
   }
 
@@ -180,7 +180,7 @@ class Disaster {
     if (faultCount > 0 && random.next() < 0.5) this.aim = () => promises() > before
     else for (let left = faultCount; left > 0; left--) this.world.after(random.next() * RESTORE_MS, () => this.disturb())
     const options = { isAnew: true, ending: this.ending }
-    const zxid = await this.command(random.pick(members), (data) => data.restore(inTurn(chunks), options))
+    const zxid = await this.command(random.pick(members), (data) => data.restore(toAsyncChunks(chunks), options))
     this.aim = null
     await this.pass(faultCount > 0 ? 1500 : 0)
     await this.start(members)
@@ -233,7 +233,7 @@ class Disaster {
     // The steps under way end, and the events of their writes arrive.
     await this.pass(2 * SESSION_TIMEOUT_MS)
     let unchecked = this.programs.length
-    const check = (program: Program): void => {
+    const check = (program: DisasterClient): void => {
       program.machine.after(50, () => {
         program.check(this.ending !== 'none').then(
           (isChecked) => (isChecked ? unchecked-- : check(program)),
@@ -251,7 +251,7 @@ class Disaster {
     await this.until('a program does not work', () => this.programs.every(({ stepCount }, index) => stepCount !== before[index]))
   }
 
-  private link({ machine: { address } }: Program, how: 'cut' | 'mend'): void {
+  private link({ machine: { address } }: DisasterClient, how: 'cut' | 'mend'): void {
     for (const { machine } of this.nodes) {
       this.network[how](address, machine.address)
       this.network[how](machine.address, address)

@@ -4,7 +4,7 @@
 import { QuorumPacketType } from '@tskeeper/protocol/server'
 import { windowBytesOf } from '../probe/observer.ts'
 import type { ServerNode } from '../world/server-node.ts'
-import { DEAF_TAP, type VirtualNetwork } from '../world/virtual-network.ts'
+import { NO_OP_TAP, type VirtualNetwork } from '../world/virtual-network.ts'
 import { Violation } from './violation.ts'
 
 /** The documented tenth of the limit, and as much again for proposals in flight and the last chunk from the network. */
@@ -32,7 +32,7 @@ export function limitMemory(network: VirtualNetwork, nodes: readonly ServerNode[
   }
   network.tap = (server, ...ports) =>
     tap(server, ...ports) ?? {
-      ...DEAF_TAP,
+      ...NO_OP_TAP,
       serverSent(bytes): void {
         const isDiff = bytes.length >= 4 && new DataView(bytes.buffer, bytes.byteOffset).getInt32(0) === QuorumPacketType.diff
         if (isDiff) check(`one write of ${server.name}`, bytes.length, FIRST_CHUNK_BYTES_MAX)

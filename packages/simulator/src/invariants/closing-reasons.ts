@@ -5,7 +5,7 @@ import type { Database } from '@tskeeper/core'
 import { LEADERLESS_TIMEOUT_MS } from '@tskeeper/core'
 import { Op } from '@tskeeper/protocol/server'
 import { databaseOf } from '../probe/observer.ts'
-import { endOf, type Scenario } from '../scenario/scenario.ts'
+import { faultEndMs, type Scenario } from '../scenario/scenario.ts'
 import type { ServerNode } from '../world/server-node.ts'
 import type { World } from '../world/world.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
@@ -178,7 +178,7 @@ export class CloseReasonChecker {
     if (this.scenario.settings?.linkBytesPerMs !== undefined) return this.hasPassed(timeoutMs / 3, leasedMs)
     const ends = this.scenario.faults
       .filter(({ atMs }) => atMs <= nowMs)
-      .map((fault) => (fault.isLasting === true ? nowMs : endOf(fault)))
+      .map((fault) => (fault.isLasting === true ? nowMs : faultEndMs(fault)))
     return this.hasPassed(timeoutMs / 3, leasedMs) && !this.hasPassed(3 * timeoutMs, Math.max(this.roleEndedMs, ...ends))
   }
 

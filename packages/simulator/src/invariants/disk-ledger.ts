@@ -5,7 +5,7 @@
 // elected. It does count if every quorum must also include a member that still has its history.
 
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
-import type { Hierarchy } from '../scenario/traits.ts'
+import type { Hierarchy } from '../scenario/base-settings.ts'
 import { isDurable } from './durable-log.ts'
 import { durableEpochIn, type EpochFile } from './epoch-durability.ts'
 import { isInEveryQuorum, reachedByQuorum } from './quorum.ts'

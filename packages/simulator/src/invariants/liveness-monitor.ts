@@ -1,8 +1,8 @@
 // The liveness check: a quorum of running, connected voters must serve within five seconds, whatever is wrong with the others.
 
 import { Op } from '@tskeeper/protocol/server'
+import { INIT_LIMIT, SYNC_LIMIT } from '../scenario/base-settings.ts'
 import type { Fault, Scenario } from '../scenario/scenario.ts'
-import { INIT_LIMIT, SYNC_LIMIT } from '../scenario/traits.ts'
 import type { ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { Invariants } from './invariants.ts'

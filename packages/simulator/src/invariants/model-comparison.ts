@@ -39,7 +39,7 @@ export interface CompletedRead {
 
 /**
  * Checks that the reply matches the model at the zxid in its header. All nodes are readable by everyone, except the one whose
- * ACL `acl-work.ts` checks.
+ * ACL `acl-workload.ts` checks.
  */
 export function checkRead(model: TreeModel, read: CompletedRead): void {
   const { op, request, code, reply } = read

@@ -2,7 +2,7 @@
 // deliberately independent of the server's code.
 
 import type { Membership } from '@tskeeper/core'
-import type { Hierarchy } from '../scenario/traits.ts'
+import type { Hierarchy } from '../scenario/base-settings.ts'
 
 /** Whether these voters are a quorum of `voterCount` voters. */
 export function isQuorum(ids: ReadonlySet<number>, voterCount: number, hierarchy: Hierarchy | null): boolean {

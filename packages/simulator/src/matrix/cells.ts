@@ -1,27 +1,27 @@
 // The cells of the matrix, and the scenario that a seed gives each of them.
 
 import { SeededRandom } from '@tskeeper/core'
-import { Draft } from '../scenario/draft.ts'
-import { FIRST_MS, judge, LASTING } from '../scenario/outage-features.ts'
-import { endOf, type Fault, type Scenario } from '../scenario/scenario.ts'
-import { AT_REPLY, EVENTS, type MatrixEvent, type Occurrence, type Role } from './catalogue.ts'
+import { judge, LASTING_FAULT_TIMING, WARM_UP_MS } from '../scenario/outage-features.ts'
+import { type Fault, faultEndMs, type Scenario } from '../scenario/scenario.ts'
+import { ScenarioDraft } from '../scenario/scenario-draft.ts'
+import { AT_REPLY_TRIGGER, type EventContext, MATRIX_EVENTS, type MatrixEvent, type Role } from './event-catalogue.ts'
 
-export interface Step {
+export interface CellStep {
   readonly name: string
   readonly event: MatrixEvent
   readonly role: Role | null
 }
 
-export interface Cell {
+export interface MatrixCell {
   /** As in `kill@leader+hung-disk@follower` or `standalone:restart`. */
   readonly name: string
   readonly isStandalone: boolean
-  readonly steps: readonly Step[]
+  readonly steps: readonly CellStep[]
 }
 
 export interface CellPlan {
   readonly scenario: Scenario
-  readonly steps: readonly (Step & Occurrence & { readonly faults: readonly Fault[] })[]
+  readonly steps: readonly (CellStep & EventContext & { readonly faults: readonly Fault[] })[]
   /** What the seed has drawn, in words. */
   readonly variant: string
 }
@@ -31,16 +31,18 @@ const BEYOND_INIT_LIMIT_MS = 23_000
 /** If the first event causes an election or a synchronisation, that begins within this time. */
 const RECOVERY_MS = 5000
 
-export const CELLS: ReadonlyMap<string, Cell> = new Map([...table(false), ...table(true)].map((cell) => [cell.name, cell]))
+export const MATRIX_CELLS: ReadonlyMap<string, MatrixCell> = new Map(
+  [...table(false), ...table(true)].map((cell) => [cell.name, cell]),
+)
 
-export function cellNamed(name: string): Cell {
-  const cell = CELLS.get(name)
+export function cellNamed(name: string): MatrixCell {
+  const cell = MATRIX_CELLS.get(name)
   if (cell === undefined) throw new RangeError(`there is no cell "${name}"`)
   return cell
 }
 
-function table(isStandalone: boolean): Cell[] {
-  const all = Object.entries(EVENTS).flatMap(([name, event]): Step[] => {
+function table(isStandalone: boolean): MatrixCell[] {
+  const all = Object.entries(MATRIX_EVENTS).flatMap(([name, event]): CellStep[] => {
     if (isStandalone) return event.fitsStandalone ? [{ name, event, role: null }] : []
     return event.roles?.map((role) => ({ name: `${name}@${role}`, event, role })) ?? [{ name, event, role: null }]
   })
@@ -55,8 +57,8 @@ function table(isStandalone: boolean): Cell[] {
 }
 
 /** The singles, and then the pairs in the order of the seed, so that the first ones are a fair sample. */
-export function cellsOfPass(seed: number, pairCount: number = CELLS.size): Cell[] {
-  const cells = [...CELLS.values()]
+export function cellsOfPass(seed: number, pairCount: number = MATRIX_CELLS.size): MatrixCell[] {
+  const cells = [...MATRIX_CELLS.values()]
   const pairs = cells
     .filter(({ steps }) => steps.length > 1)
     .map((cell) => ({ cell, rank: seedOf(cell, seed) }))
@@ -65,12 +67,12 @@ export function cellsOfPass(seed: number, pairCount: number = CELLS.size): Cell[
 }
 
 /** It depends on no other cell, so a new event leaves the recorded failures as they are. */
-function seedOf({ name }: Cell, seed: number): number {
+function seedOf({ name }: MatrixCell, seed: number): number {
   return new SeededRandom(seed).fork(name).below(2 ** 30)
 }
 
-export function planCell(cell: Cell, seed: number): CellPlan {
-  const d = new Draft(seedOf(cell, seed))
+export function planCell(cell: MatrixCell, seed: number): CellPlan {
+  const d = new ScenarioDraft(seedOf(cell, seed))
   judge(d)
   if (cell.isStandalone) d.scenario.voterCount = 1
   // Ids break ties in elections and decide who dials whom, so each server must get each role.
@@ -80,13 +82,13 @@ export function planCell(cell: Cell, seed: number): CellPlan {
   if (!cell.isStandalone) d.add({ kind: 'move-leader', atMs: LEADER_CHOSEN_MS, durationMs: 0, server: leader, to: leader })
   const isSlow = d.chance(0.5)
   for (const server of isSlow ? d.servers : [])
-    d.add({ ...LASTING, kind: 'slow-disk', atMs: FIRST_MS - 500, server, syncMs: 100, isSteady: true })
-  const firstMs = FIRST_MS + d.below(d.traits.tickMs)
+    d.add({ ...LASTING_FAULT_TIMING, kind: 'slow-disk', atMs: WARM_UP_MS - 500, server, syncMs: 100, isSteady: true })
+  const firstMs = WARM_UP_MS + d.below(d.traits.tickMs)
   const offset = d.pick([0, 0, d.below(1200), 1500, 'recovery', BEYOND_INIT_LIMIT_MS])
   const offsetMs = offset === 'recovery' ? 0 : offset
   const isAtReply = offset === 0 && cell.steps[0]?.event.isCommand === true
   const aim = isAtReply
-    ? AT_REPLY
+    ? AT_REPLY_TRIGGER
     : offset === 'recovery'
       ? { ...d.aim(['vote', 'promise', 'promise', 'newleader']), withinMs: RECOVERY_MS }
       : null
@@ -104,7 +106,7 @@ export function planCell(cell: Cell, seed: number): CellPlan {
   d.scenario.isReconfigEnabled = d.faults.some(({ kind }) => kind === 'shrink')
   // This client proves the service after the repair.
   if (d.clients.length === 0) d.clients.push([])
-  const calmMs = Math.max(...steps.map(({ atMs }) => atMs), ...d.faults.map(endOf))
+  const calmMs = Math.max(...steps.map(({ atMs }) => atMs), ...d.faults.map(faultEndMs))
   const variant = [
     ...(cell.isStandalone ? [] : [`leader ${leader}, follower ${follower}`]),
     isSlow ? 'syncs of 100 ms' : 'fast disks',

@@ -1,6 +1,6 @@
 // The cells that fail and are accepted, and those that failed once. No oracle knows of them.
 
-import { type CellRun, LOST_SESSION } from './run-cell.ts'
+import { type CellRun, LOST_SESSION_INVARIANT } from './run-cell.ts'
 
 export interface AcceptedFailure {
   readonly cause: string
@@ -17,11 +17,11 @@ export interface AcceptedFailure {
   readonly example: CellRun
 }
 
-export const ACCEPTED: readonly AcceptedFailure[] = [
+export const ACCEPTED_FAILURES: readonly AcceptedFailure[] = [
   {
     cause: 'buffered replies hide from a slow reader that its server has stopped serving',
     cells: ['slow-reader+pause@leader', 'slow-reader+pause@follower'],
-    invariants: [LOST_SESSION],
+    invariants: [LOST_SESSION_INVARIANT],
     outageMs: 5000,
     apache: "Java's client loses its session, too",
     manual: 'notices a failed server only after it has read the replies',

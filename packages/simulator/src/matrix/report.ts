@@ -1,16 +1,16 @@
 // Judges the results of cells, and sums up a pass.
 
-import { ACCEPTED, type AcceptedFailure } from './known-failures.ts'
+import { ACCEPTED_FAILURES, type AcceptedFailure } from './known-failures.ts'
 import type { CellResult } from './run-cell.ts'
 
-export type Status = 'passed' | 'accepted' | 'untested' | 'failed'
+export type CellStatus = 'passed' | 'accepted' | 'untested' | 'failed'
 
-export interface Judgement {
-  readonly status: Status
+export interface CellVerdict {
+  readonly status: CellStatus
   readonly reason: string
 }
 
-export function judgeResult(result: CellResult, accepted: readonly AcceptedFailure[] = ACCEPTED): Judgement {
+export function judgeResult(result: CellResult, accepted: readonly AcceptedFailure[] = ACCEPTED_FAILURES): CellVerdict {
   const { cell, seed, violations, ineffective, availability } = result
   const broken = Object.keys(violations)
   if (broken.length > 0) {
@@ -36,7 +36,7 @@ export function describeResult(result: CellResult): string {
 }
 
 export function summarise(results: readonly CellResult[]): string {
-  const count = (status: Status): number => results.filter((result) => judgeResult(result).status === status).length
+  const count = (status: CellStatus): number => results.filter((result) => judgeResult(result).status === status).length
   const reports = results.flatMap(({ availability, ineffective }) => (ineffective.length > 0 ? [] : (availability ?? [])))
   const [serve, refuse, wait] = ['serve', 'refuse', 'wait'].map(
     (kind) => reports.filter(({ lastVerdict }) => lastVerdict === kind).length,

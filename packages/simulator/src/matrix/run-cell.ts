@@ -2,9 +2,9 @@
 
 import { Violation } from '../invariants/violation.ts'
 import type { AvailabilityReport } from '../run/availability.ts'
-import { type Outcome, type RunContext, simulate } from '../run/simulation.ts'
-import { EVENTS } from './catalogue.ts'
+import { type RunContext, type SimulationOutcome, simulate } from '../run/simulation.ts'
 import { type CellPlan, cellNamed, planCell } from './cells.ts'
+import { MATRIX_EVENTS } from './event-catalogue.ts'
 
 export interface CellRun {
   readonly cell: string
@@ -21,11 +21,11 @@ export interface CellResult extends CellRun {
   readonly availability: AvailabilityReport | null
 }
 
-export const OUTAGE: readonly string[] = ['clients are served', 'a healthy quorum serves']
-export const LOST_SESSION = 'live clients keep their sessions'
+export const OUTAGE_INVARIANTS: readonly string[] = ['clients are served', 'a healthy quorum serves']
+export const LOST_SESSION_INVARIANT = 'live clients keep their sessions'
 
 /** With `onOutcome`, the transcript has the servers' logs. */
-export async function runCell({ cell, seed }: CellRun, onOutcome?: (outcome: Outcome) => void): Promise<CellResult> {
+export async function runCell({ cell, seed }: CellRun, onOutcome?: (outcome: SimulationOutcome) => void): Promise<CellResult> {
   const { scenario, steps, variant } = planCell(cellNamed(cell), seed)
   const violations: Record<string, string> = {}
   const result = { cell, seed, variant, violations }
@@ -35,7 +35,7 @@ export async function runCell({ cell, seed }: CellRun, onOutcome?: (outcome: Out
   const onStart = (context: RunContext): void => {
     // The run goes on, to measure the outage and to check safety until the end.
     context.network.world.intercept = (error) => {
-      if (!(error instanceof Violation && [...OUTAGE, LOST_SESSION].includes(error.invariant))) return false
+      if (!(error instanceof Violation && [...OUTAGE_INVARIANTS, LOST_SESSION_INVARIANT].includes(error.invariant))) return false
       violations[error.invariant] ??= error.message
       return true
     }
@@ -53,10 +53,13 @@ function isRedundant(first: PlannedStep, second: PlannedStep): boolean {
   if (first.name === second.name && first.faults.length > 0 && first.faults.every(({ isLasting }) => isLasting)) return true
   if (first.event.isFatal && first.role === 'leader' && second.name === 'reset-links') return true
   if (first.role !== second.role || second.event.concernsPeers) return false
-  return first.event.isFatal === true || (first.event.masks ?? []).some((name) => EVENTS[name] === second.event)
+  return first.event.isFatal === true || (first.event.masks ?? []).some((name) => MATRIX_EVENTS[name] === second.event)
 }
 
-function ineffectiveSteps(steps: readonly PlannedStep[], { transcript, scenario, missedFaults }: Outcome): PlannedStep[] {
+function ineffectiveSteps(
+  steps: readonly PlannedStep[],
+  { transcript, scenario, missedFaults }: SimulationOutcome,
+): PlannedStep[] {
   const untilMs = scenario.calmMs + (scenario.judgedMs ?? 0)
   // A line begins with its time, and is evidence for only one event.
   const lines = transcript.filter((line) => Number.parseFloat(line) < untilMs)

@@ -2,7 +2,7 @@
 
 import { Database, Leader } from '@tskeeper/core'
 import { LearnerPipeline, ProposingPipeline } from '@tskeeper/server/internals'
-import type { Original } from '../probe/instead-of.ts'
+import type { OriginalMethod } from '../probe/patch-method.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
 interface LeaderFields {
@@ -64,13 +64,13 @@ export const BROADCAST: readonly Mutant[] = [
   ),
 ]
 
-function withoutTransactions(original: Original): () => unknown {
+function withoutTransactions(original: OriginalMethod): () => unknown {
   return function (this: object): unknown {
     return (original.call(this) as { upTo(zxid: number): unknown }).upTo(0)
   }
 }
 
-function acknowledgeAtOnce(original: Original): (...args: never[]) => unknown {
+function acknowledgeAtOnce(original: OriginalMethod): (...args: never[]) => unknown {
   return function (this: object & PipelineFields): void {
     original.call(this)
     const { syncs, deps, replication } = this
@@ -82,7 +82,7 @@ function acknowledgeAtOnce(original: Original): (...args: never[]) => unknown {
   }
 }
 
-function outOfOrder(original: Original): (...args: never[]) => unknown {
+function outOfOrder(original: OriginalMethod): (...args: never[]) => unknown {
   type Call = [bytes: Uint8Array, view: DataView, start: number, end: number, ...rest: unknown[]]
   const held = new WeakMap<Database, Call>()
   return function (this: Database, ...call: Call): void {

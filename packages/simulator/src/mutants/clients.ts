@@ -4,7 +4,7 @@ import { type WatchOptions, ZooKeeper } from '@tskeeper/client'
 import { Database, type DataTree, NodeField } from '@tskeeper/core'
 import { ErrorCode, Op } from '@tskeeper/protocol/server'
 import { ChildrenCache, ClientConnection, ForwardedRequests, TouchedSessions, WriteBudget } from '@tskeeper/server/internals'
-import { insteadOf, type Original } from '../probe/instead-of.ts'
+import { type OriginalMethod, patchMethod } from '../probe/patch-method.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
 export const CLIENTS: readonly Mutant[] = [
@@ -106,8 +106,8 @@ export const CLIENTS: readonly Mutant[] = [
 /** Delays events until the next flush of their connection, so that they are sent after its replies. */
 function delayEvents(): () => void {
   const waiting = new WeakMap<object, Uint8Array[]>()
-  let notify: Original | null = null
-  const undoNotify = insteadOf(ClientConnection, 'notify', (original) => {
+  let notify: OriginalMethod | null = null
+  const undoNotify = patchMethod(ClientConnection, 'notify', (original) => {
     notify = original
     return function (this: object, frame: Uint8Array, length: number): void {
       const frames = waiting.get(this) ?? []
@@ -115,7 +115,7 @@ function delayEvents(): () => void {
       waiting.set(this, frames)
     }
   })
-  const undoFlush = insteadOf(
+  const undoFlush = patchMethod(
     ClientConnection,
     'flush',
     (original) =>

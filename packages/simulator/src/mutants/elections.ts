@@ -9,15 +9,15 @@ import {
   LeadingPort,
   MemberAddresses,
 } from '@tskeeper/server/internals'
-import { insteadOf } from '../probe/instead-of.ts'
+import { patchMethod } from '../probe/patch-method.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
-type Method = readonly [Parameters<typeof insteadOf>[0], string]
+type Method = readonly [Parameters<typeof patchMethod>[0], string]
 
 /** Creates a bug that replaces methods with stubs that return `result`. */
 function without(name: string, description: string, methods: readonly Method[], result?: unknown): Mutant {
   const plant = (): (() => void) => {
-    const undos = methods.map(([owner, method]) => insteadOf(owner, method, () => () => result))
+    const undos = methods.map(([owner, method]) => patchMethod(owner, method, () => () => result))
     return () => {
       for (const undo of undos) undo()
     }

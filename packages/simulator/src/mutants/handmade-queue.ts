@@ -1,6 +1,6 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import { FifoQueue, type TakenEntry } from '@tskeeper/recipes'
-import type { WorkQueue } from '../workload/recipe-shelf.ts'
+import type { WorkQueue } from '../workload/recipe-factory.ts'
 
 /** A naive queue whose consumers do not claim their entries. */
 export class HandmadeQueue implements WorkQueue {

@@ -10,7 +10,7 @@ import {
   Replica,
   SessionLeases,
 } from '@tskeeper/server/internals'
-import { insteadOf, type Original } from '../probe/instead-of.ts'
+import { type OriginalMethod, patchMethod } from '../probe/patch-method.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
 interface RequestsFields {
@@ -69,7 +69,7 @@ export const LEADER_CHANGES: readonly Mutant[] = [
     description: 'a member votes and leads with the last zxid of its tree instead of its log',
     plant: () => {
       const ofTree = (name: 'lastZxid' | 'lastTransactionZxid'): (() => void) =>
-        insteadOf(
+        patchMethod(
           Replica,
           name,
           () =>
@@ -147,9 +147,9 @@ export const LEADER_CHANGES: readonly Mutant[] = [
   ),
 ]
 
-function withoutEvents(original: Original): () => void {
+function withoutEvents(original: OriginalMethod): () => void {
   return function (this: object): void {
-    const undo = insteadOf(ClientConnection, 'notify', () => () => {})
+    const undo = patchMethod(ClientConnection, 'notify', () => () => {})
     original.call(this)
     undo()
   }

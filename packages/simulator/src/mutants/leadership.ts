@@ -2,7 +2,7 @@
 
 import { Broadcast, ConfirmationRounds } from '@tskeeper/core'
 import { SessionLeases, ThreadConnection } from '@tskeeper/server/internals'
-import { insteadOf } from '../probe/instead-of.ts'
+import { patchMethod } from '../probe/patch-method.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
 export const LEADERSHIP: readonly Mutant[] = [
@@ -10,8 +10,8 @@ export const LEADERSHIP: readonly Mutant[] = [
     name: 'no-session-lease',
     description: 'a server answers pings and reads even after its lease has expired',
     plant: () => {
-      const undoHolds = insteadOf(SessionLeases, 'holds', () => () => false)
-      const undoClose = insteadOf(SessionLeases, 'closeUnconfirmed', () => () => {})
+      const undoHolds = patchMethod(SessionLeases, 'holds', () => () => false)
+      const undoClose = patchMethod(SessionLeases, 'closeUnconfirmed', () => () => {})
       return () => {
         undoClose()
         undoHolds()
@@ -36,7 +36,7 @@ export const LEADERSHIP: readonly Mutant[] = [
     'syncRequested',
     (original) =>
       function (this: object, ...call: never[]): void {
-        const undo = insteadOf(Broadcast, 'requestRound', () => () => 0)
+        const undo = patchMethod(Broadcast, 'requestRound', () => () => 0)
         original.apply(this, call)
         undo()
       },

@@ -3,8 +3,8 @@
 import type { TransportConnection, TransportHandler, TransportTarget } from '@tskeeper/client'
 import { REPLY_HEADER_SIZE, Xid } from '@tskeeper/protocol'
 import { type Lease, type MultiLease, MultiLock, ReadWriteLock } from '@tskeeper/recipes'
-import type { Original } from '../probe/instead-of.ts'
-import { RecipeShelf } from '../workload/recipe-shelf.ts'
+import type { OriginalMethod } from '../probe/patch-method.ts'
+import { RecipeFactory } from '../workload/recipe-factory.ts'
 import { VirtualTransport } from '../world/machine-client-runtime.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
@@ -28,10 +28,10 @@ export const LEASES: readonly Mutant[] = [
   mutant(
     'downgrade-takes-new-token',
     "a downgraded lease has the zxid of its new node as its token, which exceeds a waiting writer's",
-    RecipeShelf,
+    RecipeFactory,
     'downgrade',
     (original) =>
-      async function (this: object, ...call: Parameters<RecipeShelf['downgrade']>): Promise<Lease> {
+      async function (this: object, ...call: Parameters<RecipeFactory['downgrade']>): Promise<Lease> {
         const reading = (await original.apply(this, call)) as Lease
         const stat = await call[0].exists(reading.path).catch(() => null)
         return Object.defineProperty(reading, 'fencingToken', { value: stat?.czxid ?? reading.fencingToken })
@@ -68,7 +68,7 @@ export const LEASES: readonly Mutant[] = [
 ]
 
 /** Adds a reply to a ping behind each reply whose xid is chosen. The client takes it for the reply to its oldest open ping. */
-function confirmingPings(connect: Original, isChosen: (xid: number) => boolean): VirtualTransport['connect'] {
+function confirmingPings(connect: OriginalMethod, isChosen: (xid: number) => boolean): VirtualTransport['connect'] {
   return function (this: object, target: TransportTarget, handler: TransportHandler): TransportConnection {
     let input = Buffer.alloc(0)
     const deliver = (frame: Buffer): void =>

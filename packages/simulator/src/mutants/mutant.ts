@@ -1,4 +1,4 @@
-import { insteadOf, type Original } from '../probe/instead-of.ts'
+import { type OriginalMethod, patchMethod } from '../probe/patch-method.ts'
 
 /** A bug that can be planted into the servers. */
 export interface Mutant {
@@ -17,13 +17,13 @@ export interface Mutant {
   plant(): () => void
 }
 
-/** Creates a bug that replaces one method of a class; see `insteadOf`. */
+/** Creates a bug that replaces one method of a class; see `patchMethod`. */
 export function mutant(
   name: string,
   description: string,
-  owner: Parameters<typeof insteadOf>[0],
+  owner: Parameters<typeof patchMethod>[0],
   method: string,
-  make: (original: Original) => (...args: never[]) => unknown,
+  make: (original: OriginalMethod) => (...args: never[]) => unknown,
 ): Mutant {
-  return { name, description, plant: () => insteadOf(owner, method, make) }
+  return { name, description, plant: () => patchMethod(owner, method, make) }
 }

@@ -10,7 +10,7 @@ import {
   SnapshotService,
   WriteQueue,
 } from '@tskeeper/server/internals'
-import { insteadOf } from '../probe/instead-of.ts'
+import { patchMethod } from '../probe/patch-method.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
 interface LimitFields {
@@ -53,8 +53,8 @@ export const OPERATORS: readonly Mutant[] = [
     name: 'histories-not-compared',
     description: 'members have no lineage id, and assume that equal zxids mean equal transactions',
     plant: () => {
-      const undoNumbers = insteadOf(LocalHistory, 'adoptClusterId', () => () => {})
-      const undoComparison = insteadOf(LocalHistory, 'transactionAt', () => () => 'unknown')
+      const undoNumbers = patchMethod(LocalHistory, 'adoptClusterId', () => () => {})
+      const undoComparison = patchMethod(LocalHistory, 'transactionAt', () => () => 'unknown')
       return () => {
         undoComparison()
         undoNumbers()

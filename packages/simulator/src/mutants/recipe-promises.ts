@@ -2,14 +2,14 @@
 
 import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { Configuration, FifoQueue, type JobHandler, Lock, MaintainedNode, Partitioner, ServiceProvider } from '@tskeeper/recipes'
-import type { Original } from '../probe/instead-of.ts'
+import type { OriginalMethod } from '../probe/patch-method.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
 const NEVER = new Promise<never>(() => {})
 
 /** Makes a method pass its errors to `handle`. */
-function onError<T extends object>(handle: (self: T, error: unknown, args: unknown[], original: Original) => unknown) {
-  return (original: Original) =>
+function onError<T extends object>(handle: (self: T, error: unknown, args: unknown[], original: OriginalMethod) => unknown) {
+  return (original: OriginalMethod) =>
     function (this: T, ...args: unknown[]): Promise<unknown> {
       return Promise.resolve(original.apply(this, args)).catch((error: unknown) => handle(this, error, args, original))
     }

@@ -2,7 +2,7 @@
 
 import { type CreateOptions, retries } from '@tskeeper/client'
 import { LeaderLatch, Lock } from '@tskeeper/recipes'
-import { RecipeShelf } from '../workload/recipe-shelf.ts'
+import { RecipeFactory } from '../workload/recipe-factory.ts'
 import { HandmadeQueue } from './handmade-queue.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
@@ -12,30 +12,30 @@ export const RECIPES: readonly Mutant[] = [
   mutant(
     'lock-of-its-own',
     'a client sometimes uses a different lock for the same resource',
-    RecipeShelf,
+    RecipeFactory,
     'lock',
     () =>
-      function (...[zk, path]: Parameters<RecipeShelf['lock']>): Lock {
+      function (...[zk, path]: Parameters<RecipeFactory['lock']>): Lock {
         return new Lock(zk, zk.sessionId % 2n === 0n ? path : `${path}-too`)
       },
   ),
   mutant(
     'party-of-its-own',
     'a candidate sometimes joins a different election for the same role',
-    RecipeShelf,
+    RecipeFactory,
     'candidate',
     () =>
-      function (...[zk, path, id]: Parameters<RecipeShelf['candidate']>): LeaderLatch {
+      function (...[zk, path, id]: Parameters<RecipeFactory['candidate']>): LeaderLatch {
         return new LeaderLatch(zk, id.startsWith('client 1') ? path : `${path}-too`, { id })
       },
   ),
   mutant(
     'lock-ignores-writers',
     'a lock does not wait for the write side of a read/write lock on its path',
-    RecipeShelf,
+    RecipeFactory,
     'lock',
     (original) =>
-      function (this: RecipeShelf, ...[zk, path]: Parameters<RecipeShelf['lock']>): unknown {
+      function (this: RecipeFactory, ...[zk, path]: Parameters<RecipeFactory['lock']>): unknown {
         const lock = original.call(this, zk, path)
         // With its own name prefix, a lock ignores the nodes of other kinds of locks.
         return lock instanceof Lock ? new Lock(zk, path, { kind: 'lock-' }) : lock
@@ -44,10 +44,10 @@ export const RECIPES: readonly Mutant[] = [
   mutant(
     'selector-ignores-latches',
     'a leader selector does not wait for a latch on its path',
-    RecipeShelf,
+    RecipeFactory,
     'selector',
     () =>
-      (...[zk, path]: Parameters<RecipeShelf['selector']>): ReturnType<RecipeShelf['selector']> => ({
+      (...[zk, path]: Parameters<RecipeFactory['selector']>): ReturnType<RecipeFactory['selector']> => ({
         run: async (lead) => {
           await using term = await new Lock(zk, path, { kind: 'lock-' }).acquire({ deadlineMs: SELECTOR_DEADLINE_MS })
           await lead(term)
@@ -57,39 +57,39 @@ export const RECIPES: readonly Mutant[] = [
   mutant(
     'value-in-container',
     'a configuration is written into the container that a lock has created, and is deleted with it',
-    RecipeShelf,
+    RecipeFactory,
     'publish',
     () =>
-      (...[zk, path, value]: Parameters<RecipeShelf['publish']>) =>
+      (...[zk, path, value]: Parameters<RecipeFactory['publish']>) =>
         zk.put(path, value),
   ),
   mutant(
     'queue-without-claims',
     'a consumer does not claim an entry before it works on it',
-    RecipeShelf,
+    RecipeFactory,
     'queue',
     () =>
-      function (...[zk, path]: Parameters<RecipeShelf['queue']>): HandmadeQueue {
+      function (...[zk, path]: Parameters<RecipeFactory['queue']>): HandmadeQueue {
         return new HandmadeQueue(zk, path, false)
       },
   ),
   mutant(
     'queue-deletes-first',
     'a consumer deletes an entry before it works on it',
-    RecipeShelf,
+    RecipeFactory,
     'queue',
     () =>
-      function (...[zk, path]: Parameters<RecipeShelf['queue']>): HandmadeQueue {
+      function (...[zk, path]: Parameters<RecipeFactory['queue']>): HandmadeQueue {
         return new HandmadeQueue(zk, path, true)
       },
   ),
   mutant(
     'notices-posted-again',
     'a protected create is repeated although its outcome is unknown',
-    RecipeShelf,
+    RecipeFactory,
     'notice',
     (original) =>
-      function (this: RecipeShelf): CreateOptions {
+      function (this: RecipeFactory): CreateOptions {
         return { ...(original.call(this) as CreateOptions), retry: retries.bounded({ repeatsAmbiguousWrites: true }) }
       },
   ),

@@ -3,7 +3,7 @@
 import { DataTree, NodeField } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { DiskKeeper } from '@tskeeper/server/internals'
-import { insteadOf } from '../probe/instead-of.ts'
+import { patchMethod } from '../probe/patch-method.ts'
 import { emptyDatabase } from '../run/fuzzy-snapshots.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
@@ -28,7 +28,7 @@ const STALE_PZXID = mutant(
 )
 
 function refuseMismatches(): () => void {
-  return insteadOf(
+  return patchMethod(
     DiskKeeper,
     'load',
     (original) =>

@@ -4,7 +4,7 @@ import type { TransportConnection, TransportHandler, TransportTarget } from '@ts
 import { WriteOutcomes } from '@tskeeper/core'
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { Handshake } from '@tskeeper/server/internals'
-import { insteadOf } from '../probe/instead-of.ts'
+import { patchMethod } from '../probe/patch-method.ts'
 import type { Machine } from '../world/machine.ts'
 import { VirtualTransport } from '../world/machine-client-runtime.ts'
 import { type Mutant, mutant } from './mutant.ts'
@@ -76,7 +76,7 @@ function whileReplaced(owner: object, name: string, method: (...call: never[]) =
 
 /** Our servers wait for a session's old writes before they resume it, which hides a missing fence. */
 function resumeAtOnce(): () => void {
-  return insteadOf(
+  return patchMethod(
     Handshake,
     'takeUp',
     (original) =>
@@ -95,7 +95,7 @@ function resumeAtOnce(): () => void {
 type Rewriter = (receive: (bytes: Uint8Array) => void) => (frames: Buffer[]) => Buffer[]
 
 function rewriteFrames(rewriter: Rewriter): () => void {
-  return insteadOf(
+  return patchMethod(
     VirtualTransport,
     'connect',
     (original) =>

@@ -1,10 +1,10 @@
 // The runs in which `sim:mutants` looks for each planted bug.
 
-import { loseEnsemble } from '../disaster/disaster.ts'
+import { runDisasterRecovery } from '../disaster/disaster.ts'
 import { cellNamed, planCell } from '../matrix/cells.ts'
 import { FORMER_FAILURES } from '../matrix/known-failures.ts'
 import { raceThreads } from '../race/thread-race.ts'
-import { stormOfClients } from '../run/client-storm.ts'
+import { runReconnectStorm } from '../run/reconnect-storm.ts'
 import { simulate } from '../run/simulation.ts'
 import { featuresOfSeed, scenarioOfSeed } from '../scenario/generator.ts'
 import type { Mutant } from './mutant.ts'
@@ -166,8 +166,8 @@ export function* seedsFor({ name, fitsSeed = () => true }: Mutant, count: number
 
 /** Runs the seed as the bug needs it, whether it is planted or not. */
 export async function failureOf({ name, needsRace, needsDisaster, needsStorm }: Mutant, seed: number): Promise<Error | null> {
-  if (needsStorm === true) return stormOfClients(seed)
-  if (needsDisaster === true) return (await loseEnsemble(seed)).failure
+  if (needsStorm === true) return runReconnectStorm(seed)
+  if (needsDisaster === true) return (await runDisasterRecovery(seed)).failure
   const former = name in LEADS ? undefined : FORMER_FAILURES.find(({ mutant }) => mutant === name)
   if (former !== undefined) return (await simulate(planCell(cellNamed(former.cell), seed).scenario)).failure
   const { failure } = await (needsRace === true

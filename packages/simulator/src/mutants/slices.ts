@@ -2,7 +2,7 @@
 
 import { type Database, DeferredEvents, EphemeralDeletion, LongTransaction } from '@tskeeper/core'
 import { ClientConnection, IoThreads, ReadHandler, WriteQueue } from '@tskeeper/server/internals'
-import { isCalmRace } from '../race/thread-race.ts'
+import { isUnpipelinedRace } from '../race/thread-race.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
 interface ThreadsFields {
@@ -62,7 +62,7 @@ export const SLICES: readonly Mutant[] = [
         },
     ),
     needsRace: true,
-    fitsSeed: isCalmRace,
+    fitsSeed: isUnpipelinedRace,
   },
   mutant(
     'session-end-skips-a-node',

@@ -1,9 +1,9 @@
 // Scenarios for the planted bugs that the generator's seeds show too rarely.
 
-import { burstScenario, catchUpScenario, fullDiskScenario } from '../scenario/directed.ts'
+import type { BaseSettings } from '../scenario/base-settings.ts'
 import { scenarioWith } from '../scenario/generator.ts'
-import { endOf, type Fault, type Operation, type Scenario } from '../scenario/scenario.ts'
-import type { Traits } from '../scenario/traits.ts'
+import { burstScenario, catchUpScenario, fullDiskScenario } from '../scenario/large-data-scenarios.ts'
+import { type Fault, faultEndMs, type Operation, type Scenario } from '../scenario/scenario.ts'
 
 const VOTERS = [1, 2, 3]
 /** With these times, only the rules for quick elections give a leader within five seconds. */
@@ -34,9 +34,9 @@ export const TARGETED_SCENARIOS: Readonly<Record<string, (seed: number) => Scena
 }
 
 /** Three voters, of which server 3 leads at first. */
-function trio(seed: number, faults: readonly Fault[], traits: Partial<Traits> = {}): Scenario {
+function trio(seed: number, faults: readonly Fault[], traits: Partial<BaseSettings> = {}): Scenario {
   const plain = scenarioWith(seed)
-  return { ...plain, traits: { ...plain.traits, ...traits }, faults, calmMs: Math.max(...faults.map(endOf)) }
+  return { ...plain, traits: { ...plain.traits, ...traits }, faults, calmMs: Math.max(...faults.map(faultEndMs)) }
 }
 
 function repeated(length: number, operation: Operation): Operation[] {

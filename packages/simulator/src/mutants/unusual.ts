@@ -12,7 +12,7 @@ import {
   SessionService,
   TxnLog,
 } from '@tskeeper/server/internals'
-import { insteadOf } from '../probe/instead-of.ts'
+import { patchMethod } from '../probe/patch-method.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
 /** The size of a value's length prefix. */
@@ -149,7 +149,7 @@ export const UNUSUAL: readonly Mutant[] = [
 /** Changes the first byte of each value that a read-only server returns. */
 function makeUpReads(): () => void {
   const connections = new WeakSet<object>()
-  const undoConnect = insteadOf(
+  const undoConnect = patchMethod(
     Handshake,
     'connect',
     (original) =>
@@ -158,7 +158,7 @@ function makeUpReads(): () => void {
         original.apply(this, call)
       },
   )
-  const undoGetData = insteadOf(ReadHandler, 'getData', (original) => {
+  const undoGetData = patchMethod(ReadHandler, 'getData', (original) => {
     type Call = readonly [connection: object, input: unknown, out: ByteWriter]
     return function (this: object, ...call: Call): unknown {
       const [connection, , out] = call

@@ -2,7 +2,7 @@
 // fault, and nothing about the servers' roles or state.
 
 import { isQuorum, subsetsOf } from '../invariants/quorum.ts'
-import type { Hierarchy } from '../scenario/traits.ts'
+import type { Hierarchy } from '../scenario/base-settings.ts'
 
 export interface MemberConditions {
   readonly id: number

@@ -6,7 +6,7 @@ import { Op } from '@tskeeper/protocol/server'
 import { AuditLog, EnsembleMembership, type ObservedReplica, OpenLog, type StateObserver } from '@tskeeper/server/internals'
 import { Violation } from '../invariants/violation.ts'
 import type { World } from '../world/world.ts'
-import { insteadOf } from './instead-of.ts'
+import { patchMethod } from './patch-method.ts'
 import type { Probe } from './probe.ts'
 
 interface Run {
@@ -21,13 +21,13 @@ interface Run {
 let run: Run | null = null
 
 /** Sends the events of the machines named in `members` to `probe` from now on. */
-export function listenTo(world: World, probe: Probe, members: readonly string[]): void {
+export function attachProbe(world: World, probe: Probe, members: readonly string[]): void {
   run = { world, probe, members: new Set(members), replicas: new Map() }
 }
 
 /** Also reports the lines of audit logs, whose files lose their ends in a crash. Returns a function that undoes this. */
 export function listenToAudits(): () => void {
-  return insteadOf(
+  return patchMethod(
     AuditLog,
     'write',
     (original) =>
@@ -53,7 +53,7 @@ export function listenToMembers(
     changed.delete(run?.world.active)
     if (lists !== undefined) report((_, server) => onTaken(server, lists))
   }
-  const undoLog = insteadOf(
+  const undoLog = patchMethod(
     OpenLog,
     'sync',
     (original) =>
@@ -63,7 +63,7 @@ export function listenToMembers(
       },
   )
   const undos = ['keepProposed', 'dropProposed', 'change'].map((name) =>
-    insteadOf(
+    patchMethod(
       EnsembleMembership,
       name,
       (original) =>
@@ -81,8 +81,8 @@ export function listenToMembers(
   }
 }
 
-/** Discards all events until the next call of `listenTo`. */
-export function stopListening(): void {
+/** Discards all events until the next call of `attachProbe`. */
+export function detachProbe(): void {
   run = null
 }
 

@@ -21,8 +21,8 @@ import { Machine } from '../world/machine.ts'
 import { ServerNode, serverAddress } from '../world/server-node.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'
 import { World } from '../world/world.ts'
-import { Interruptions } from './interruptions.ts'
-import { checkRace, type RaceRead, type RaceWrite } from './race-ledger.ts'
+import { checkRace, type RaceRead, type RaceWrite } from './race-checker.ts'
+import { ThreadPreemption } from './thread-preemption.ts'
 
 const DURATION_MS = 2000
 const SLICE_INTERVAL_MS = 0.5
@@ -54,7 +54,7 @@ export interface RaceOutcome {
  */
 export async function raceThreads(seed: number): Promise<RaceOutcome> {
   const world = new World(seed)
-  const interruptions = new Interruptions(world)
+  const interruptions = new ThreadPreemption(world)
   const restoreLimits = seed % 5 === 0 ? shrinkLimits(world, SLICE_INTERVAL_MS, REPLY_INTERVAL_MS) : null
   const restoreChunks = hasSmallChunks(seed) ? shrinkChunks() : null
   const failure = await new Race(world).run().then(
@@ -71,7 +71,7 @@ export async function raceThreads(seed: number): Promise<RaceOutcome> {
  * Whether this is a sliced race whose clients send one request at a time. In other sliced races, most reads queue behind a child
  * list and are answered by the main thread.
  */
-export function isCalmRace(seed: number): boolean {
+export function isUnpipelinedRace(seed: number): boolean {
   return seed % 10 === 5
 }
 
@@ -88,7 +88,7 @@ class Race {
 
   constructor(world: World) {
     this.world = world
-    this.isCalm = isCalmRace(world.seed)
+    this.isCalm = isUnpipelinedRace(world.seed)
     this.random = world.forkRandom()
     this.network = new VirtualNetwork(world)
     this.machine = new Machine(world, 'clients', '10.0.1.1')

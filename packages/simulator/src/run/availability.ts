@@ -7,8 +7,8 @@ import { SessionOracle, type SessionReport } from '../oracles/sessions.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { SessionHolder } from '../workload/session-holder.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
-import { PlanConditions } from './conditions.ts'
 import type { Ensemble } from './ensemble.ts'
+import { PlanConditions } from './fault-conditions.ts'
 
 export type AvailabilityReport = ServiceReport & SessionReport
 
@@ -20,7 +20,7 @@ export interface AvailabilityDeps {
   readonly recordEvent: (who: string, what: string) => void
 }
 
-export class Availability {
+export class AvailabilityOracles {
   readonly conditions: PlanConditions
   readonly service: ServiceOracle
   readonly holders: readonly SessionHolder[]

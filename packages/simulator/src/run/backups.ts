@@ -22,7 +22,7 @@ export interface DataCommands {
   ): Promise<number>
 }
 
-export class Backups {
+export class BackupOperator {
   private readonly deps: BackupOperatorDeps
   /** For each unfinished command, the process that runs it. */
   private readonly running = new Set<{ readonly incarnation: { readonly isAlive: boolean } }>()
@@ -57,7 +57,7 @@ export class Backups {
   /** `countBefore` is the number of restores before the backup was created. */
   private async restore(data: DataCommands, chunks: readonly Uint8Array[], countBefore: number): Promise<string> {
     // Force the restore, because the backup may have the same content as the previous one.
-    const zxid = await data.restore(inTurn(chunks), { isAnew: true, ending: 'changed' })
+    const zxid = await data.restore(toAsyncChunks(chunks), { isAnew: true, ending: 'changed' })
     if (this.deps.history.restoreCount === countBefore)
       throw new Violation('restores are whole', 'a restore succeeded, but the members still have their old data')
     return `brought back the data of 0x${zxid.toString(16)}`
@@ -88,7 +88,7 @@ export class Backups {
   }
 }
 
-export async function* inTurn(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+export async function* toAsyncChunks(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
   yield* chunks
 }
 

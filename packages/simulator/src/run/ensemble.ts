@@ -2,8 +2,8 @@
 
 import type { Logger, Runtime } from '@tskeeper/server'
 import { reserveOf } from '@tskeeper/server/internals'
+import { INIT_LIMIT, SYNC_LIMIT } from '../scenario/base-settings.ts'
 import { hasOperation, type Scenario } from '../scenario/scenario.ts'
-import { INIT_LIMIT, SYNC_LIMIT } from '../scenario/traits.ts'
 import { CLIENT_PORT, ServerNode, serverAddress } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { World } from '../world/world.ts'

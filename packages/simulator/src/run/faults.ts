@@ -3,17 +3,17 @@
 import type { LivenessMonitor } from '../invariants/liveness-monitor.ts'
 import { Violation } from '../invariants/violation.ts'
 import { CONFIG_STEPS, type Fault, type ServerEvent } from '../scenario/scenario.ts'
-import type { Administrator } from '../workload/administrator.ts'
+import type { ReconfigClient } from '../workload/reconfig-client.ts'
 import type { Machine } from '../world/machine.ts'
-import { HEALTHY_PACE } from '../world/machine-disk.ts'
+import { HEALTHY_DISK_LATENCY } from '../world/machine-disk.ts'
 import { CONFIG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { World } from '../world/world.ts'
-import type { Availability } from './availability.ts'
-import type { Backups } from './backups.ts'
-import type { DiskSteps } from './disk-steps.ts'
+import type { AvailabilityOracles } from './availability.ts'
+import type { BackupOperator } from './backups.ts'
+import type { DiskFaultInjector } from './disk-fault-injector.ts'
 import { ELECTION_PORT, type Ensemble, QUORUM_PORT } from './ensemble.ts'
-import { forgetLogs, outdateLogs } from './wrong-logs.ts'
+import { startWithoutLogDirectory, startWithStaleLogs } from './wrong-log-directory.ts'
 
 export interface FaultInjectorDeps {
   readonly world: World
@@ -21,15 +21,15 @@ export interface FaultInjectorDeps {
   readonly ensemble: Ensemble
   readonly clients: readonly Machine[]
   /** Null if the members of this run cannot change. */
-  readonly administrator: Administrator | null
-  readonly disks: DiskSteps
-  readonly backups: Backups
+  readonly administrator: ReconfigClient | null
+  readonly disks: DiskFaultInjector
+  readonly backups: BackupOperator
   readonly service: LivenessMonitor
-  readonly availability: Availability
+  readonly availability: AvailabilityOracles
   readonly recordEvent: (who: string, what: string) => void
 }
 
-export class Faults {
+export class FaultInjector {
   /** The faults that needed a running process, and found none. */
   readonly missed: Fault[] = []
   private readonly deps: FaultInjectorDeps
@@ -144,7 +144,7 @@ export class Faults {
     node.calm()
     node.disk.disk.clearFaults()
     node.disk.disk.capacityBytes = Number.POSITIVE_INFINITY
-    Object.assign(node.disk.pace, HEALTHY_PACE)
+    Object.assign(node.disk.pace, HEALTHY_DISK_LATENCY)
     node.machine.resume()
     this.deps.world.after(0, () => this.restart(node))
   }
@@ -280,9 +280,9 @@ export class Faults {
       }
       case 'forgotten-logs':
         if (this.deps.disks.wasCorrupted(ensemble.node(fault.server))) return null
-        return forgetLogs(ensemble.node(fault.server), (node) => this.restart(node))
+        return startWithoutLogDirectory(ensemble.node(fault.server), (node) => this.restart(node))
       case 'outdated-logs':
-        return outdateLogs(
+        return startWithStaleLogs(
           ensemble.node(fault.server),
           (node) => this.restart(node),
           (node) => this.deps.disks.wasCorrupted(node),
@@ -370,7 +370,7 @@ export class Faults {
       case 'slow-disk':
         Object.assign(pace, { syncMaxMs: fault.syncMs }, fault.callMs && { callMaxMs: fault.callMs, blocks: true })
         if (fault.isSteady === true) pace.syncMinMs = fault.syncMs
-        return () => Object.assign(pace, HEALTHY_PACE)
+        return () => Object.assign(pace, HEALTHY_DISK_LATENCY)
       case 'hung-disk':
         node.disk.hang(
           fault.calls,

@@ -4,10 +4,10 @@
 import { ZooKeeper } from '@tskeeper/client'
 import { silentLogger } from '@tskeeper/server'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
-import { stopListening } from '../probe/observer.ts'
+import { detachProbe } from '../probe/observer.ts'
+import { DEFAULT_BASE_SETTINGS, SESSION_TIMEOUT_MS } from '../scenario/base-settings.ts'
 import type { Scenario } from '../scenario/scenario.ts'
-import { SHARED_KEYS } from '../scenario/scenario.ts'
-import { PLAIN_TRAITS, SESSION_TIMEOUT_MS } from '../scenario/traits.ts'
+import { SHARED_KEY_COUNT } from '../scenario/scenario.ts'
 import { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'
@@ -31,7 +31,7 @@ export function foreignDisks(): Promise<ForeignDisks> {
 }
 
 async function makeLibrary(): Promise<ForeignDisks> {
-  stopListening()
+  detachProbe()
   const alone = await new Installation(1).disksOfEpochs(1)
   return [...alone, ...(await new Installation(3).disksOfEpochs(EPOCHS))]
 }
@@ -60,10 +60,10 @@ class Installation {
     const { world, ensemble, zk } = this
     for (const node of ensemble.nodes) world.after(0, () => node.start())
     world.after(0, () => void zk.connect().catch(() => {}))
-    for (let key = 0; key < SHARED_KEYS; key++) await this.settled(() => zk.create(`/r${key}`, this.newValue()))
+    for (let key = 0; key < SHARED_KEY_COUNT; key++) await this.settled(() => zk.create(`/r${key}`, this.newValue()))
     const disks: MemoryDisk[] = []
     for (let epoch = 1; epoch <= count; epoch++) {
-      for (let i = 0; i < WRITES_IN_EPOCH; i++) await this.settled(() => zk.set(`/r${i % SHARED_KEYS}`, this.newValue()))
+      for (let i = 0; i < WRITES_IN_EPOCH; i++) await this.settled(() => zk.set(`/r${i % SHARED_KEY_COUNT}`, this.newValue()))
       const leader = ensemble.nodes.find(({ server }) => server?.mode === 'leader' || server?.mode === 'standalone')
       if (leader === undefined) throw new Error(`the other installation has no leader in epoch ${epoch}`)
       const disk = leader.disk.disk.clone()
@@ -107,7 +107,7 @@ function scenarioOf(voterCount: number): Scenario {
     snapCount: 40,
     isReconfigEnabled: false,
     isSnapshotForced: false,
-    traits: PLAIN_TRAITS,
+    traits: DEFAULT_BASE_SETTINGS,
     faults: [],
     clients: [],
     idleMs: 0,

@@ -8,7 +8,7 @@ import { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import { CLIENT_PORT, type ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
-import type { Faults } from './faults.ts'
+import type { FaultInjector } from './faults.ts'
 import type { Transcript } from './transcript.ts'
 
 const CHECK_INTERVAL_MS = 100
@@ -17,7 +17,7 @@ const CLIENT_TIMEOUT_MS = 4000
 export interface LivenessDeps {
   readonly network: VirtualNetwork
   readonly service: LivenessMonitor
-  readonly faults: Faults
+  readonly faults: FaultInjector
   readonly transcript: Transcript
 }
 

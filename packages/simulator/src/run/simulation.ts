@@ -15,27 +15,27 @@ import { QueueMonitor } from '../invariants/queue-monitor.ts'
 import { ToolVerdictMonitor } from '../invariants/tool-verdict-monitor.ts'
 import { Violation } from '../invariants/violation.ts'
 import { FilesOracle } from '../oracles/files.ts'
-import { databaseOf, listenTo, listenToAudits, listenToMembers, stopListening } from '../probe/observer.ts'
+import { attachProbe, databaseOf, detachProbe, listenToAudits, listenToMembers } from '../probe/observer.ts'
+import type { Hierarchy } from '../scenario/base-settings.ts'
 import { type Fault, hasOperation, type Scenario } from '../scenario/scenario.ts'
-import type { Hierarchy } from '../scenario/traits.ts'
-import { Administrator } from '../workload/administrator.ts'
-import { scheduleBurst } from '../workload/burst-work.ts'
+import { scheduleBurst } from '../workload/burst-workload.ts'
 import { WorkloadClient } from '../workload/client.ts'
+import { ReconfigClient } from '../workload/reconfig-client.ts'
 import { Machine } from '../world/machine.ts'
 import { CLIENT_PORT, DATA_DIRECTORY, type ServerNode } from '../world/server-node.ts'
-import { DEAF_TAP, VirtualNetwork } from '../world/virtual-network.ts'
+import { NO_OP_TAP, VirtualNetwork } from '../world/virtual-network.ts'
 import { World } from '../world/world.ts'
-import { Availability, type AvailabilityReport } from './availability.ts'
-import { Backups } from './backups.ts'
-import { putClosedRoot } from './closed-root.ts'
-import { DiskSteps } from './disk-steps.ts'
+import { AvailabilityOracles, type AvailabilityReport } from './availability.ts'
+import { BackupOperator } from './backups.ts'
+import { DiskFaultInjector } from './disk-fault-injector.ts'
 import { ELECTION_PORT, Ensemble } from './ensemble.ts'
-import { Faults } from './faults.ts'
+import { FaultInjector } from './faults.ts'
 import { type ForeignDisks, foreignDisks } from './foreign-disks.ts'
 import { proveLiveness } from './liveness.ts'
+import { writeRestrictedRoot } from './restricted-root.ts'
 import {
   inflateWrites,
-  keepWritesInProgress,
+  restoreInFlightWriteLimit,
   shortenEpochs,
   shrinkLimits,
   shrinkRecentPages,
@@ -56,12 +56,12 @@ const FOREIGN_TIMEOUT_MS = 3000
 /** A member tries every 10 s to write its configuration. */
 const REWRITE_LIMIT_MS = 11_000
 
-export interface Outcome {
+export interface SimulationOutcome {
   readonly scenario: Scenario
   /** The failure of the run; null for none. */
   readonly failure: Error | null
   readonly availability: AvailabilityReport | null
-  /** See `Faults.missed`. */
+  /** See `FaultInjector.missed`. */
   readonly missedFaults: readonly Fault[]
   readonly hash: string
   readonly transcript: readonly string[]
@@ -99,13 +99,13 @@ export interface RunContext {
 }
 
 /** Runs the scenario. It never rejects: the outcome contains the failure. */
-export async function simulate(scenario: Scenario, options: SimulationOptions = {}): Promise<Outcome> {
+export async function simulate(scenario: Scenario, options: SimulationOptions = {}): Promise<SimulationOutcome> {
   const isForeignNeeded = scenario.faults.some(({ kind }) => kind === 'foreign-disk')
   const simulation = new Simulation(scenario, options, isForeignNeeded ? await foreignDisks() : [])
   const { seed, traits, settings = {} } = scenario
   const { hasSmallLimits = seed % 3 === 0 } = settings
   const restoreLimits = hasSmallLimits ? shrinkLimits(simulation.world, sliceIntervalOf(scenario)) : null
-  if (scenario.faults.some(isLastingDelay)) keepWritesInProgress(simulation.world)
+  if (scenario.faults.some(isLastingDelay)) restoreInFlightWriteLimit(simulation.world)
   if (traits.counterMax !== null) shortenEpochs(simulation.world, traits.counterMax)
   const restorePages = traits.recentPageCount === null ? null : shrinkRecentPages()
   if (settings.snapshotPauseMs !== undefined)
@@ -143,18 +143,18 @@ class Simulation {
   private readonly transcript: Transcript
   private readonly ensemble: Ensemble
   private readonly clients: readonly WorkloadClient[]
-  private readonly administrator: Administrator | null
-  private readonly backups: Backups
-  private readonly faults: Faults
+  private readonly administrator: ReconfigClient | null
+  private readonly backups: BackupOperator
+  private readonly faults: FaultInjector
   private readonly invariants: Invariants
   private readonly promises: ClientGuarantees
   private readonly queue: QueueMonitor
   private readonly calls: CallLedger
-  private readonly disks: DiskSteps
+  private readonly disks: DiskFaultInjector
   private readonly network: VirtualNetwork
   private readonly service: LivenessMonitor
   private readonly files: FilesOracle
-  private readonly availability: Availability
+  private readonly availability: AvailabilityOracles
   private readonly lists = new MembershipFileChecker()
   private calmSinceMs = 0
   private pastTreeCount = 0
@@ -185,7 +185,7 @@ class Simulation {
       recordEvent,
       onViolation,
     })
-    for (const id of scenario.closedRoots ?? []) putClosedRoot(this.ensemble.node(id))
+    for (const id of scenario.closedRoots ?? []) writeRestrictedRoot(this.ensemble.node(id))
     this.observe()
     this.promises = new ClientGuarantees(this.invariants.nodes)
     const locks = new LockMonitor(() => this.invariants.history.restoreZxid)
@@ -234,18 +234,18 @@ class Simulation {
       isTampered: (server) => invariants.corruption.wasCorrupted(server) || invariants.disks.isForeign(server),
       writes: () => promises.lastingAfter(history.lastProposedRestore),
     })
-    const availability = new Availability({ network, ensemble, scenario, promises, recordEvent })
+    const availability = new AvailabilityOracles({ network, ensemble, scenario, promises, recordEvent })
     this.availability = availability
     const { conditions } = availability
-    this.disks = new DiskSteps({ world, network, ensemble, invariants, foreign, conditions, recordEvent })
-    this.backups = new Backups({ history, recordEvent, onError: onViolation })
+    this.disks = new DiskFaultInjector({ world, network, ensemble, invariants, foreign, conditions, recordEvent })
+    this.backups = new BackupOperator({ history, recordEvent, onError: onViolation })
     if (scenario.memoryLimits !== undefined) limitMemory(network, ensemble.nodes, scenario.memoryLimits)
     this.placeBurst(network)
     const service = new LivenessMonitor(network, ensemble.nodes, scenario, invariants)
     this.service = service
     service.start()
     new ToolVerdictMonitor(network, ensemble.nodes, history, scenario.traits.tickMs).start()
-    this.faults = new Faults({
+    this.faults = new FaultInjector({
       world,
       network,
       ensemble,
@@ -263,7 +263,7 @@ class Simulation {
   /** Passes the servers' events to the invariants and the faults. */
   private observe(): void {
     const { world, network, ensemble, invariants, scenario } = this
-    listenTo(
+    attachProbe(
       world,
       invariants,
       ensemble.nodes.map((node) => node.machine.name),
@@ -271,7 +271,7 @@ class Simulation {
     network.tap = ({ name }, serverPort, clientPort, client) => {
       if (serverPort === ELECTION_PORT)
         return {
-          ...DEAF_TAP,
+          ...NO_OP_TAP,
           serverSent: (bytes) => invariants.electing(name, bytes),
           clientSent: (bytes) => invariants.electing(client.name, bytes),
         }
@@ -323,7 +323,7 @@ class Simulation {
     )
   }
 
-  private makeAdministrator(network: VirtualNetwork, recordEvent: (who: string, what: string) => void): Administrator {
+  private makeAdministrator(network: VirtualNetwork, recordEvent: (who: string, what: string) => void): ReconfigClient {
     const { world, ensemble } = this
     const machine = new Machine(world, 'admin', '10.0.2.1')
     network.addMachine(machine)
@@ -336,7 +336,7 @@ class Simulation {
         if (server !== null) this.faults.replied()
       }
     }
-    return new Administrator({
+    return new ReconfigClient({
       machine,
       network,
       connectString,
@@ -362,7 +362,7 @@ class Simulation {
     }
   }
 
-  outcome(failure: Error | null): Outcome {
+  outcome(failure: Error | null): SimulationOutcome {
     const { report } = this.availability
     return {
       scenario: this.scenario,
@@ -387,7 +387,7 @@ class Simulation {
   private async comparePast(): Promise<void> {
     const { ensemble, scenario, invariants } = this
     // Stop observing, so that the invariants do not mistake the replay for a server's work.
-    stopListening()
+    detachProbe()
     this.pastTreeCount = await comparePastTrees(ensemble.node(1 + (scenario.seed % ensemble.nodes.length)), invariants.history)
   }
 

@@ -2,7 +2,7 @@
 
 import { CommittedWindow, RecentChanges, TreeReader } from '@tskeeper/core'
 import { DEFAULT_LIMITS, Replica, WriteBudget } from '@tskeeper/server/internals'
-import { insteadOf } from '../probe/instead-of.ts'
+import { patchMethod } from '../probe/patch-method.ts'
 import type { World } from '../world/world.ts'
 
 /** Enough for a few nodes. */
@@ -30,14 +30,14 @@ export function shrinkLimits(world: World, sliceIntervalMs = 10, replyIntervalMs
     auditedLoadMax: 3,
     threadBatchBytes: 0,
   }
-  return insteadOf(Replica, 'hasMemoryForTwoTrees', () => () => false)
+  return patchMethod(Replica, 'hasMemoryForTwoTrees', () => () => false)
 }
 
 /**
  * Undoes the limit of three writes in progress. With it, a leader whose commits stay slow cannot keep up with the clients, and each new
  * session expires before its first write.
  */
-export function keepWritesInProgress(world: World): void {
+export function restoreInFlightWriteLimit(world: World): void {
   const { loadMax, auditedLoadMax } = DEFAULT_LIMITS
   world.limits = { ...world.limits, loadMax, auditedLoadMax }
 }
@@ -51,8 +51,8 @@ export function hasSmallChunks(seed: number): boolean {
 export function shrinkChunks(): () => void {
   const slabStore = new TreeReader(0).nodes.slabs.constructor
   const undos = [
-    insteadOf(slabStore, 'chunkBytes', () => () => 1 << 21),
-    insteadOf(slabStore, 'sparseBytes', () => () => 200_000),
+    patchMethod(slabStore, 'chunkBytes', () => () => 1 << 21),
+    patchMethod(slabStore, 'sparseBytes', () => () => 200_000),
   ]
   return () => {
     for (const undo of undos) undo()
@@ -61,7 +61,7 @@ export function shrinkChunks(): () => void {
 
 /** Makes a page in the buffer of recent changes count as full after a few records. Returns a function that undoes this. */
 export function shrinkRecentPages(): () => void {
-  return insteadOf(
+  return patchMethod(
     RecentChanges,
     'pageWithSpace',
     (original) =>
@@ -74,7 +74,7 @@ export function shrinkRecentPages(): () => void {
 
 /** Makes members keep only `length` committed transactions in memory. Returns a function that undoes this. */
 export function shrinkWindow(length: number): () => void {
-  return insteadOf(
+  return patchMethod(
     CommittedWindow,
     'isOverfull',
     (original) =>
@@ -86,7 +86,7 @@ export function shrinkWindow(length: number): () => void {
 
 /** Makes each write take `cost` from its server's budget, so that a few small ones use it up. Returns a function that undoes this. */
 export function inflateWrites(cost: number): () => void {
-  return insteadOf(WriteBudget, 'costOf', () => () => cost)
+  return patchMethod(WriteBudget, 'costOf', () => () => cost)
 }
 
 /** Makes a snapshot take seconds, so that it lasts across elections. */

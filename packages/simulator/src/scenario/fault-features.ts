@@ -1,10 +1,10 @@
 // The faults of servers, links and clients, and the steps of operators.
 
 import type { PortBlock } from '../world/virtual-network.ts'
-import type { Draft, Feature, Features, When } from './draft.ts'
+import { TICK_MS } from './base-settings.ts'
 import { CORRUPTION_KINDS, type Fault, type FileCorruption } from './scenario.ts'
+import type { FaultTiming, Feature, Features, ScenarioDraft } from './scenario-draft.ts'
 import { slowSnapshots } from './setting-features.ts'
-import { TICK_MS } from './traits.ts'
 
 /** Long enough for a leader to resign, enter read-only mode, and finish a slow snapshot. */
 const STRANDED_MS = 6000
@@ -13,20 +13,20 @@ const OBSTACLE_MS = 5500
 /** The size of a connect response plus one reply without a body. */
 const FIRST_REPLY_END = 41 + 20
 
-type Where = When & { readonly server: number }
+type Where = FaultTiming & { readonly server: number }
 
 /** Adds up to three faults, one after the other, so that each can aim at the preceding ones. */
-function fault(rate: number, make: (draft: Draft, when: When) => Fault | Fault[]): Feature {
+function fault(rate: number, make: (draft: ScenarioDraft, when: FaultTiming) => Fault | Fault[]): Feature {
   return [rate, (d) => d.some(1, 3, () => d.add(...[make(d, d.when())].flat()))]
 }
 
-function atServer(rate: number, make: (draft: Draft, where: Where) => Fault | Fault[]): Feature {
+function atServer(rate: number, make: (draft: ScenarioDraft, where: Where) => Fault | Fault[]): Feature {
   return fault(rate, (d, when) => make(d, { ...when, server: d.server() }))
 }
 
 /** A fault that only matters in an election, and mostly a reason for one. The highest voter wins among equal histories. */
-function obstacle(rate: number, make: (draft: Draft, where: Where) => Fault): Feature {
-  const add = (d: Draft): void => {
+function obstacle(rate: number, make: (draft: ScenarioDraft, where: Where) => Fault): Feature {
+  const add = (d: ScenarioDraft): void => {
     const [atMs, durationMs] = [d.moment(), d.pick([d.duration(), OBSTACLE_MS])]
     d.add(make(d, { atMs, durationMs, server: d.pick([d.scenario.voterCount, d.scenario.voterCount, d.server()]) }))
     if (d.chance(0.8)) d.add(election(d, atMs + 10, durationMs))
@@ -34,34 +34,34 @@ function obstacle(rate: number, make: (draft: Draft, where: Where) => Fault): Fe
   return [rate, add]
 }
 
-function election(d: Draft, atMs: number, durationMs: number): Fault {
+function election(d: ScenarioDraft, atMs: number, durationMs: number): Fault {
   if (d.chance(0.4)) return { kind: 'blackout', atMs, durationMs: 20 + d.below(200) }
   return { kind: 'depose', atMs, durationMs, way: d.pick(['kill', 'stop']) }
 }
 
 /** The server is away in one of several ways. */
-function loss(d: Draft, { server, ...when }: Where): Fault {
+function loss(d: ScenarioDraft, { server, ...when }: Where): Fault {
   if (d.chance(0.35)) return { ...when, kind: 'partition', servers: [server], isOneWay: d.chance(0.3) }
   return { ...when, kind: d.pick(['crash', 'crash', 'kill', 'pause']), server }
 }
 
 /** A known fault of the servers: if `initLimit` ends before twice `leader.silenceLimitMs`, nobody passes over a mute winner. */
-function portBlock(d: Draft): PortBlock {
+function portBlock(d: ScenarioDraft): PortBlock {
   return d.pick(['refused', 'dropped', d.traits.tickMs > TICK_MS ? 'mute' : 'dropped'])
 }
 
-function link(d: Draft): { from: number; to: number } {
+function link(d: ScenarioDraft): { from: number; to: number } {
   const from = d.server()
   return { from, to: d.server(from) }
 }
 
-function move(d: Draft, when: When): Fault {
+function move(d: ScenarioDraft, when: FaultTiming): Fault {
   // Some requests name an observer, or a server that does not exist.
   return { ...when, kind: 'move-leader', durationMs: 0, server: d.server(), to: d.below(d.scenario.voterCount + 2) }
 }
 
 /** Faults so mild or regular that the run can expect more than usual. */
-export const STRICT_FAULTS: Features = {
+export const MILD_FAULTS: Features = {
   'smooth-changes': [0.05, smoothChanges],
   stalls: [0.025, stalls],
 }
@@ -103,7 +103,7 @@ export const SERVER_FAULTS: Features = {
     roles: [d.pick(['leader', 'leader', 'follower']), ...(d.chance(0.3) ? [d.pick(['follower', 'observer'])] : [])],
     way: d.pick(['both', 'both', 'outgoing', 'incoming']),
   })),
-  sever: fault(0.08, (d, { atMs, durationMs }) => severance(d, d.server(), atMs, durationMs)),
+  sever: fault(0.08, (d, { atMs, durationMs }) => partitionWithLinkReset(d, d.server(), atMs, durationMs)),
   cut: fault(0.08, (d, when) => ({ ...when, ...link(d), kind: 'cut', isOneWay: d.chance(0.5) })),
   reset: fault(0.1, (d, when) => ({ ...when, ...link(d), kind: 'reset', durationMs: 0 })),
   'slow-link': fault(0.05, (d, when) => ({ ...when, ...link(d), kind: 'slow-link', extraMs: 1 + d.below(300) })),
@@ -189,29 +189,29 @@ export const FINAL_PHASE_FEATURES: Features = {
   ],
 }
 
-function oneOrAll(d: Draft): number[] {
+function oneOrAll(d: ScenarioDraft): number[] {
   return d.chance(0.35) ? d.servers : [d.server()]
 }
 
-function withLogsApart(d: Draft, step: Fault): Fault {
+function withLogsApart(d: ScenarioDraft, step: Fault): Fault {
   d.traits.areLogsApart = true
   return step
 }
 
 /** Cuts a member off, and breaks its links at the start or the end, so that it must rejoin its leader. */
-export function severance(d: Draft, from: number, atMs: number, durationMs: number): Fault[] {
+export function partitionWithLinkReset(d: ScenarioDraft, from: number, atMs: number, durationMs: number): Fault[] {
   const when = { atMs: atMs + d.pick([0, durationMs, durationMs]), durationMs: 0 }
   const resets = d.servers.filter((to) => to !== from).map((to): Fault => ({ ...when, kind: 'reset', from, to }))
   return [{ kind: 'partition', atMs, durationMs, servers: [from], isOneWay: false }, ...resets]
 }
 
-function congestion(d: Draft): void {
+function congestion(d: ScenarioDraft): void {
   const durationMs = Math.min(8000, 2 * d.traits.sessionTimeoutMs)
   d.add({ kind: 'congestion', atMs: d.moment(), durationMs, server: d.server(), growth: d.pick([0.5, 3, 4, 6]) })
 }
 
 /** One voter after the other leaves and returns. Servers often fail near both steps, and leaders between them. */
-function reconfigurations(d: Draft): void {
+function reconfigurations(d: ScenarioDraft): void {
   d.scenario.isReconfigEnabled = true
   let atMs = d.firstMs
   for (let left = d.changeCount ?? 1 + d.below(2); left > 0; left--) {
@@ -231,7 +231,7 @@ function reconfigurations(d: Draft): void {
 }
 
 /** Servers cannot write their configuration files at their first start, or around a step of a reconfiguration. Some restart soon after. */
-function failingConfig(d: Draft): void {
+function failingConfig(d: ScenarioDraft): void {
   if (!d.scenario.isReconfigEnabled) reconfigurations(d)
   const steps = d.faults.filter(({ kind }) => kind === 'reconfigure').flatMap(({ atMs, durationMs }) => [atMs, atMs + durationMs])
   for (const server of d.servers) {
@@ -248,15 +248,15 @@ function failingConfig(d: Draft): void {
 }
 
 /** A leader is cut off, and applies its uncommitted writes in read-only mode while it writes a snapshot. */
-function stranded(d: Draft): void {
+function stranded(d: ScenarioDraft): void {
   slowSnapshots(d)
   d.traits.isReadOnlyServed = true
   d.add({ kind: 'isolate', atMs: d.moment(), durationMs: STRANDED_MS, roles: ['leader'], way: 'both' })
 }
 
 /** A disk changes at any time, or is that of a leader that has just been elected, or meets the losses of `relay`. */
-function diskChange(rate: number, make: (draft: Draft, where: Where) => Fault): Feature {
-  const add = (d: Draft): void => {
+function diskChange(rate: number, make: (draft: ScenarioDraft, where: Where) => Fault): Feature {
+  const add = (d: ScenarioDraft): void => {
     const atMs = d.pick([d.moment(), d.endMs]) + 500 + d.below(d.pick([100, 1000]))
     const where = { atMs, durationMs: d.pick([20, 20, d.duration()]), server: d.server() }
     const dice = d.below(10)
@@ -273,12 +273,12 @@ function diskChange(rate: number, make: (draft: Draft, where: Where) => Fault): 
   return [rate, (d) => d.some(1, 2, () => add(d))]
 }
 
-function corruption(d: Draft): FileCorruption {
+function corruption(d: ScenarioDraft): FileCorruption {
   const files = d.pick(['logs', 'logs', 'logs', 'logs', 'snapshots', 'snapshots', 'records', 'epochs', 'markers'])
   return { files, areAll: d.chance(0.3), way: d.pick(CORRUPTION_KINDS), choice: d.below(2 ** 30) }
 }
 
-function addCorruptions(d: Draft): void {
+function addCorruptions(d: ScenarioDraft): void {
   if (d.chance(0.25)) return corruptPast(d)
   const [, add] = diskChange(0, (_, where) => {
     const state = d.pick(['running', 'running', 'stop', 'kill', 'crash'])
@@ -291,7 +291,7 @@ function addCorruptions(d: Draft): void {
 }
 
 /** A running server notices damage within a second, but often cannot begin its repair yet. */
-function lateRepair(d: Draft): void {
+function lateRepair(d: ScenarioDraft): void {
   const where = { atMs: d.moment() + 500, server: d.server() }
   const harms: FileCorruption[] = [{ ...corruption(d), files: 'logs', way: d.pick(['deleted', d.pick(CORRUPTION_KINDS)]) }]
   d.add({ ...where, kind: 'damage', durationMs: 0, state: 'running', harms })
@@ -299,7 +299,7 @@ function lateRepair(d: Draft): void {
 }
 
 /** A member misses the end of an epoch. Just before it returns, the leader's logs of that time are damaged. */
-function corruptPast(d: Draft): void {
+function corruptPast(d: ScenarioDraft): void {
   const [atMs, durationMs] = [d.firstMs + d.below(d.spanMs / 4), d.spanMs + 500]
   const away = d.server()
   d.settings.windowLength ??= 1
@@ -314,7 +314,7 @@ function corruptPast(d: Draft): void {
 }
 
 /** A second member lacks the last writes, and a third one, which has them, fails at the change of disk or while that server joins. */
-function relay(d: Draft, step: Fault, server: number): void {
+function relay(d: ScenarioDraft, step: Fault, server: number): void {
   const backMs = step.atMs + step.durationMs
   const behind = d.server(server, d.scenario.voterCount)
   const third = Math.max(...d.voters.filter((id) => id !== server && id !== behind))
@@ -327,8 +327,12 @@ function relay(d: Draft, step: Fault, server: number): void {
 }
 
 /** Up to `countMax` faults for each client, each just after one of its operations has begun. */
-function atClient(rate: number, make: (draft: Draft, when: When & { client: number }) => Fault | Fault[], countMax = 5): Feature {
-  const add = (d: Draft): void => {
+function atClient(
+  rate: number,
+  make: (draft: ScenarioDraft, when: FaultTiming & { client: number }) => Fault | Fault[],
+  countMax = 5,
+): Feature {
+  const add = (d: ScenarioDraft): void => {
     for (const [client, plan] of d.clients.entries()) {
       const atMs = (): number => (plan.length === 0 ? d.moment() : d.pick(plan).waitMs + d.below(4))
       d.add(...d.some(0, countMax, () => make(d, { atMs: atMs(), durationMs: d.duration(), client })).flat())
@@ -338,7 +342,7 @@ function atClient(rate: number, make: (draft: Draft, when: When & { client: numb
 }
 
 /** Replies come later and later, and then the link fails. The delay grows in two steps, because a client leaves a silent server. */
-function failingLink(d: Draft, { atMs, client }: When & { client: number }): Fault[] {
+function failingLink(d: ScenarioDraft, { atMs, client }: FaultTiming & { client: number }): Fault[] {
   const timeoutMs = Math.min(4000, d.traits.sessionTimeoutMs)
   const extraMs = Math.floor((0.2 + 0.55 * d.random.next()) * timeoutMs)
   const stepMs = timeoutMs / 2
@@ -351,7 +355,7 @@ function failingLink(d: Draft, { atMs, client }: When & { client: number }): Fau
 }
 
 /** Changes of leader that no client of a running member may notice. Each begins with a healthy ensemble. */
-function smoothChanges(d: Draft): void {
+function smoothChanges(d: ScenarioDraft): void {
   Object.assign(d.traits, { tickMs: 500, sessionTimeoutMs: 10_000 })
   d.scenario.mustKeepConnections = true
   for (const atMs of d.some(2, 3, (index) => 1000 + index * 2500)) {
@@ -370,7 +374,7 @@ function smoothChanges(d: Draft): void {
 }
 
 /** No leader lasts for a session timeout. No member restarts, so each dead session must end all the same. */
-function stalls(d: Draft): void {
+function stalls(d: ScenarioDraft): void {
   const [sessionTimeoutMs, intervalMs, count] = [2400, 2200, 7]
   Object.assign(d.traits, { tickMs: 250, sessionTimeoutMs })
   // The ensemble serves for about a third of the time, and a resumed session may last a third longer than its timeout.

@@ -2,20 +2,20 @@
 // features would rarely reach a deep state, because one fault undoes what another has prepared.
 
 import { SeededRandom } from '@tskeeper/core'
-import { Draft, type Features } from './draft.ts'
-import { EXCLUSIONS } from './exclusions.ts'
-import { CLIENT_FAULTS, DISK_CHANGES, FINAL_PHASE_FEATURES, SERVER_FAULTS, STRICT_FAULTS } from './fault-features.ts'
-import { LOADS } from './load-features.ts'
-import { ORACLES, OUTAGES } from './outage-features.ts'
+import { CLIENT_FAULTS, DISK_CHANGES, FINAL_PHASE_FEATURES, MILD_FAULTS, SERVER_FAULTS } from './fault-features.ts'
+import { FEATURE_EXCLUSIONS } from './feature-exclusions.ts'
+import { LOAD_FEATURES } from './load-features.ts'
+import { ORACLE_FEATURES, OUTAGE_FEATURES } from './outage-features.ts'
 import type { Scenario } from './scenario.ts'
-import { SETTINGS } from './setting-features.ts'
+import { type Features, ScenarioDraft } from './scenario-draft.ts'
+import { SETTING_FEATURES } from './setting-features.ts'
 
 /** In the order in which they add to a scenario: work gathers around the faults of servers, and faults of clients around work. */
 const GROUPS: readonly Features[] = [
-  SETTINGS,
-  { ...STRICT_FAULTS, ...OUTAGES, ...SERVER_FAULTS, ...DISK_CHANGES },
-  { ...FINAL_PHASE_FEATURES, ...ORACLES },
-  LOADS,
+  SETTING_FEATURES,
+  { ...MILD_FAULTS, ...OUTAGE_FEATURES, ...SERVER_FAULTS, ...DISK_CHANGES },
+  { ...FINAL_PHASE_FEATURES, ...ORACLE_FEATURES },
+  LOAD_FEATURES,
   CLIENT_FAULTS,
 ]
 /** A seed multiplies the rates of each group by one of these. */
@@ -24,7 +24,7 @@ const DENSITIES = [0.4, 0.8, 1, 1.6]
 export const FEATURES: readonly string[] = GROUPS.flatMap((group) => Object.keys(group))
 
 /** Overrides the dice of a seed. */
-export interface Variation {
+export interface FeatureOverrides {
   /** These features are on, unless they exclude each other. */
   readonly with?: readonly string[]
   /** These are off, unless `with` names them. */
@@ -33,7 +33,7 @@ export interface Variation {
   readonly changeCount?: number
 }
 
-export function featuresOfSeed(seed: number, { with: forced = [], without = [] }: Variation = {}): ReadonlySet<string> {
+export function featuresOfSeed(seed: number, { with: forced = [], without = [] }: FeatureOverrides = {}): ReadonlySet<string> {
   const unknown = [...forced, ...without].find((name) => !FEATURES.includes(name))
   if (unknown !== undefined) throw new RangeError(`there is no feature "${unknown}": one of ${FEATURES.join(', ')} is expected`)
   const random = new SeededRandom(seed).fork('features')
@@ -43,21 +43,22 @@ export function featuresOfSeed(seed: number, { with: forced = [], without = [] }
     return Object.entries(group).flatMap(([name, [rate]]) => (random.fork(name).next() < rate * density ? [name] : []))
   })
   const on = new Set([...forced, ...drawn.filter((name) => !without.includes(name) && !excludesAny(name, forced))])
-  for (const [kept, dropped] of EXCLUSIONS) {
+  for (const [kept, dropped] of FEATURE_EXCLUSIONS) {
     if (kept.some((name) => on.has(name))) for (const name of dropped) on.delete(name)
   }
   // Every run needs clients. `steady` adds none to an ensemble.
-  if (!Object.keys(LOADS).some((name) => on.has(name) && name !== 'steady')) on.add(on.has('split-watches') ? 'watches' : 'mixed')
+  if (!Object.keys(LOAD_FEATURES).some((name) => on.has(name) && name !== 'steady'))
+    on.add(on.has('split-watches') ? 'watches' : 'mixed')
   return on
 }
 
 function excludesAny(name: string, others: readonly string[]): boolean {
-  return others.some((other) => EXCLUSIONS.some(([kept, dropped]) => kept.includes(name) && dropped.includes(other)))
+  return others.some((other) => FEATURE_EXCLUSIONS.some(([kept, dropped]) => kept.includes(name) && dropped.includes(other)))
 }
 
-export function scenarioOfSeed(seed: number, variation: Variation = {}): Scenario {
+export function scenarioOfSeed(seed: number, variation: FeatureOverrides = {}): Scenario {
   const on = featuresOfSeed(seed, variation)
-  const draft = new Draft(seed)
+  const draft = new ScenarioDraft(seed)
   draft.changeCount = variation.changeCount ?? null
   for (const [name, [, add]] of GROUPS.flatMap((group) => Object.entries(group))) {
     if (!on.has(name)) continue

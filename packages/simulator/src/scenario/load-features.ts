@@ -1,21 +1,21 @@
 // The work of clients. Each load adds clients of its own. Here `waitMs` counts from the start of the run.
 
-import { burstScenario } from './directed.ts'
-import type { Draft, Feature, Features } from './draft.ts'
-import { severance } from './fault-features.ts'
-import { COUNTING_WRITES, type Fault, LEASE_WAYS, type Operation, SHARED_KEYS, TREE_READS } from './scenario.ts'
+import type { BaseSettings } from './base-settings.ts'
+import { partitionWithLinkReset } from './fault-features.ts'
+import { burstScenario } from './large-data-scenarios.ts'
+import { COUNTING_WRITES, type Fault, LEASE_KINDS, type Operation, SHARED_KEY_COUNT, TREE_READS } from './scenario.ts'
+import type { Feature, Features, ScenarioDraft } from './scenario-draft.ts'
 import { REQUEST_BYTES_MIN } from './setting-features.ts'
-import type { Traits } from './traits.ts'
 
 const OPERATIONS_MIN = 8
 const OPERATIONS_MAX = 30
 const LEASE_KEYS = [0, 1, 2]
 
-type Maker = (draft: Draft, waitMs: number, client: number) => Operation | Operation[]
+type Maker = (draft: ScenarioDraft, waitMs: number, client: number) => Operation | Operation[]
 
 /** `clientCount` clients or one more. They need `traits`. */
-function load(rate: number, clientCount: number, make: Maker, traits: Partial<Traits> = {}): Feature {
-  const add = (d: Draft): void => {
+function load(rate: number, clientCount: number, make: Maker, traits: Partial<BaseSettings> = {}): Feature {
+  const add = (d: ScenarioDraft): void => {
     Object.assign(d.traits, traits)
     const times = (): number[] => d.workTimes(OPERATIONS_MIN + d.below(OPERATIONS_MAX - OPERATIONS_MIN))
     d.clients.push(...d.some(clientCount, clientCount + 1, (client) => times().flatMap((waitMs) => make(d, waitMs, client))))
@@ -23,7 +23,7 @@ function load(rate: number, clientCount: number, make: Maker, traits: Partial<Tr
   return [rate, add]
 }
 
-export const LOADS: Features = {
+export const LOAD_FEATURES: Features = {
   watches: load(0.1, 2, (d, waitMs, client) => ({ waitMs, kind: client === 1 ? 'set' : 'get-watched', key: key(d) })),
   mixed: load(0.35, 2, mixed),
   // A write to a member that is cut off would block the later reads of its client.
@@ -64,35 +64,35 @@ export const LOADS: Features = {
   burst: [0.001, (d) => Object.assign(d.scenario, burstScenario(d.scenario.seed))],
 }
 
-function key(d: Draft): number {
-  return d.below(SHARED_KEYS)
+function key(d: ScenarioDraft): number {
+  return d.below(SHARED_KEY_COUNT)
 }
 
 /** A recipe's operation takes many requests. */
-function seldom(d: Draft, operation: Operation, ...otherwise: Operation[]): Operation[] {
+function seldom(d: ScenarioDraft, operation: Operation, ...otherwise: Operation[]): Operation[] {
   return d.chance(0.4) ? [operation] : otherwise
 }
 
 /** Some holders outlast their sessions. */
-function holdTime(d: Draft): number {
+function holdTime(d: ScenarioDraft): number {
   return d.chance(0.06) ? Math.min(6000, 4 * d.traits.sessionTimeoutMs) : d.below(150)
 }
 
-function mixed(d: Draft, waitMs: number): Operation {
+function mixed(d: ScenarioDraft, waitMs: number): Operation {
   const [dice, first] = [d.below(100), key(d)]
   if (dice < 32) return { waitMs, kind: d.pick(['create', 'create', 'create-ephemeral', 'delete', 'get-created']) }
   if (dice < 58) return { waitMs, kind: d.pick(['set', 'set', 'set-version']), key: first }
   if (dice < 86) return { waitMs, kind: d.pick(['get', 'get-watched', 'sync-get', 'linearizable-get']), key: first }
-  if (dice < 98) return { waitMs, kind: 'multi', keys: [first, (first + 1) % SHARED_KEYS], fails: d.chance(0.25) }
+  if (dice < 98) return { waitMs, kind: 'multi', keys: [first, (first + 1) % SHARED_KEY_COUNT], fails: d.chance(0.25) }
   return { waitMs, kind: 'close' }
 }
 
-function count(d: Draft, waitMs: number): Operation {
+function count(d: ScenarioDraft, waitMs: number): Operation {
   const write = d.chance(0.5) ? d.pick(['set', 'create']) : d.pick(COUNTING_WRITES)
   return { waitMs, kind: 'count', write, deadlineMs: d.chance(0.03) ? 1 + d.below(100) : null }
 }
 
-function tree(d: Draft, waitMs: number): Operation {
+function tree(d: ScenarioDraft, waitMs: number): Operation {
   const [dice, choice] = [d.below(100), d.below(65_536)]
   // Servers cache child lists of 16 or more names.
   if (dice < 12)
@@ -103,19 +103,19 @@ function tree(d: Draft, waitMs: number): Operation {
   return { waitMs, kind: 'tree-read', choice, read: d.pick(TREE_READS), isWatched: d.chance(0.5) }
 }
 
-function reaped(d: Draft, waitMs: number): Operation {
+function reaped(d: ScenarioDraft, waitMs: number): Operation {
   if (d.chance(0.3)) return { waitMs, kind: 'make-reaped', ttlMs: d.pick([0, 100 + d.below(900)]) }
   return { waitMs, kind: d.pick(['fill-reaped', 'empty-reaped', 'touch-reaped', 'replace-reaped', 'get-reaped']) }
 }
 
-function lease(d: Draft, waitMs: number): Operation {
-  const [way, omitted] = [d.pick(LEASE_WAYS), d.below(LEASE_KEYS.length + 1)]
+function lease(d: ScenarioDraft, waitMs: number): Operation {
+  const [way, omitted] = [d.pick(LEASE_KINDS), d.below(LEASE_KEYS.length + 1)]
   const keys = way === 'multi' ? LEASE_KEYS.filter((one) => one !== omitted) : [d.below(2)]
   return { waitMs, kind: 'lease', way, keys, holdMs: holdTime(d) }
 }
 
 /** Snapshots follow each other, and each overlaps many changes of the same nodes. Some servers restart from one, or get their leader's. */
-function churn(d: Draft): void {
+function churn(d: ScenarioDraft): void {
   const { scenario, settings } = d
   scenario.snapCount = Math.min(scenario.snapCount, d.pick([6, 20]))
   settings.snapshotPauseMs ??= d.pick([3, 8, 20])
@@ -128,7 +128,7 @@ function churn(d: Draft): void {
 }
 
 /** A small `jute.maxbuffer` makes a few paths too long for the transaction that ends their session. */
-function largeSession(d: Draft): void {
+function largeSession(d: ScenarioDraft): void {
   const { scenario, settings, traits } = d
   traits.requestBytesMax ??= d.servers.map(() => REQUEST_BYTES_MIN)
   scenario.snapCount = Math.min(scenario.snapCount, 30)
@@ -141,7 +141,7 @@ function largeSession(d: Draft): void {
 }
 
 /** A client makes many calls at once. Its connection often breaks under them, and now and then it stays away until they give up. */
-function pipelines(d: Draft): void {
+function pipelines(d: ScenarioDraft): void {
   const client = d.clients.length
   const times = d.workTimes(15)
   d.clients.push(times.map((waitMs) => ({ waitMs, kind: 'pipeline', choice: d.below(2 ** 30) })))
@@ -152,7 +152,7 @@ function pipelines(d: Draft): void {
 }
 
 /** One client posts protected nodes, and another one deletes them at once, perhaps with their parent. */
-function board(d: Draft): void {
+function board(d: ScenarioDraft): void {
   d.clients.push(
     d.workTimes(12).map((waitMs) => ({ waitMs, kind: 'post' })),
     [{ waitMs: 0, kind: 'clear-board', holdMs: d.endMs, parent: d.pick(['kept', 'deleted', 'replaced', 'replaced']) }],
@@ -160,7 +160,7 @@ function board(d: Draft): void {
 }
 
 /** The clients act at the same moments, so that their writes are pending together. */
-function keeper(d: Draft): void {
+function keeper(d: ScenarioDraft): void {
   const times = d.workTimes(20)
   const step = (atMs: number): Operation => {
     return {
@@ -176,7 +176,7 @@ function keeper(d: Draft): void {
  * A session leaves a member that has lost touch with its leader. Its client numbers its requests from 1 on each connection, and late
  * writes of the abandoned connection reach that member while another client syncs and reads there.
  */
-function roaming(d: Draft): void {
+function roaming(d: ScenarioDraft): void {
   const mover: Operation[] = []
   const reader: Operation[] = []
   for (const atMs of d.some(2, 4, (index) => d.firstMs + 300 + index * 900 + d.below(300))) {
@@ -188,13 +188,13 @@ function roaming(d: Draft): void {
     mover.push({ kind: 'roam-connect', server: d.chance(0.15) ? from : d.server(from), waitMs: atMs + 5 })
     mover.push(...steps('roam-set', 30, 30), ...steps('roam-late-set', 10, 240))
     reader.push(arrival, ...steps('roam-sync-get', 40, 120))
-    d.add(...severance(d, from, atMs, 150 + d.below(200)).slice(0, d.chance(0.8) ? undefined : 1))
+    d.add(...partitionWithLinkReset(d, from, atMs, 150 + d.below(200)).slice(0, d.chance(0.8) ? undefined : 1))
   }
   d.clients.push(mover, reader)
 }
 
 /** Sessions that send no pings. Each takes a few steps, at once or near the end of its lease or timeout, and then expires. */
-function mortals(d: Draft): void {
+function mortals(d: ScenarioDraft): void {
   const { tickMs } = d.traits
   const firstTimeoutMs = Math.max(750, 2 * tickMs)
   const life = (fromMs: number, session: number): Operation[] => {
@@ -224,7 +224,7 @@ function mortals(d: Draft): void {
  * A member falls out of touch for about as long as its sessions last, but keeps its role. One of its clients reads all the time, and
  * the others send one request in each lease.
  */
-function staleMember(d: Draft): void {
+function staleMember(d: ScenarioDraft): void {
   const { tickMs } = d.traits
   const timeoutMs = Math.min(6000, d.pick([8, 12]) * tickMs)
   const [server, atMs] = [d.server(), d.moment() + Math.ceil(timeoutMs / 3)]
@@ -248,7 +248,7 @@ function staleMember(d: Draft): void {
 }
 
 /** The power fails again and again during writes of several sectors. Between the outages, the records move past the torn ends. */
-function tornWrites(d: Draft): void {
+function tornWrites(d: ScenarioDraft): void {
   const times = d.some(2, 3, (index) => d.firstMs + 300 + index * 2000 + d.below(400))
   for (const atMs of times) {
     for (const server of d.servers) d.add({ kind: 'slow-disk', atMs: atMs - 20, durationMs: 20, server, syncMs: 100 })
@@ -258,7 +258,7 @@ function tornWrites(d: Draft): void {
 }
 
 /** After hundreds of fast syncs, a standalone server waits for its disk in its event loop. Members never do. */
-function steady(d: Draft): void {
+function steady(d: ScenarioDraft): void {
   if (d.servers.length > 1) return
   const [loneCount, loneMs] = [600, 3000]
   const set = (waitMs: number): Operation => ({ waitMs, kind: 'set', key: key(d) })

@@ -1,26 +1,26 @@
 // The oracles for service and sessions, and pairs of lasting failures with default timeouts for them to judge.
 
-import type { Draft, Features } from './draft.ts'
-import type { Fault, HolderPlan, Operation } from './scenario.ts'
+import type { Fault, Operation, SessionHolderPlan } from './scenario.ts'
+import type { Features, ScenarioDraft } from './scenario-draft.ts'
 
 /** By then a client has written through each member. */
-export const FIRST_MS = 3000
+export const WARM_UP_MS = 3000
 /** As in the unit file for systemd. */
 const RESTART_MS = 5000
 const LARGE_BYTES = 20_000
-export const LASTING = { durationMs: 0, isLasting: true } as const
+export const LASTING_FAULT_TIMING = { durationMs: 0, isLasting: true } as const
 
-export const HOLDERS: readonly HolderPlan[] = [6000, 15_000, 30_000].flatMap((timeoutMs) =>
+export const SESSION_HOLDERS: readonly SessionHolderPlan[] = [6000, 15_000, 30_000].flatMap((timeoutMs) =>
   [false, true].map((isBusy) => ({ timeoutMs, isBusy })),
 )
 
 /** Not in every run, because their steady requests hide the bugs of an idle ensemble. */
-export const ORACLES: Features = {
+export const ORACLE_FEATURES: Features = {
   service: [0.15, (d) => (d.scenario.judgedMs ??= 10_000)],
-  sessions: [0.08, (d) => Object.assign(d.scenario, { judgedMs: d.scenario.judgedMs ?? 20_000, holders: HOLDERS })],
+  sessions: [0.08, (d) => Object.assign(d.scenario, { judgedMs: d.scenario.judgedMs ?? 20_000, holders: SESSION_HOLDERS })],
 }
 
-export const OUTAGES: Features = {
+export const OUTAGE_FEATURES: Features = {
   'outgrown-disk': [0.01, outgrownDisk],
   'hung-command': [0.015, hungCommand],
   shrink: [0.015, shrink],
@@ -29,73 +29,83 @@ export const OUTAGES: Features = {
 }
 
 /** Default timeouts, a supervisor, and both oracles for a minute. */
-export function judge(d: Draft): void {
+export function judge(d: ScenarioDraft): void {
   Object.assign(d.traits, { tickMs: 2000, sessionTimeoutMs: 15_000 })
   d.settings.restartMs = RESTART_MS
-  Object.assign(d.scenario, { judgedMs: 60_000, holders: HOLDERS })
+  Object.assign(d.scenario, { judgedMs: 60_000, holders: SESSION_HOLDERS })
 }
 
 /** The tree outgrows the disk of a stopped follower, which then cannot finish synchronising. Another member gets an empty disk. */
-function outgrownDisk(d: Draft): void {
+function outgrownDisk(d: ScenarioDraft): void {
   judge(d)
   d.scenario.isSnapshotForced ||= d.chance(0.5)
-  const write: Operation = { kind: 'create-large', waitMs: FIRST_MS + 1500, bytes: LARGE_BYTES }
+  const write: Operation = { kind: 'create-large', waitMs: WARM_UP_MS + 1500, bytes: LARGE_BYTES }
   d.clients.push(d.some(15, 20, () => write))
-  const when = { atMs: FIRST_MS + 3000 + d.below(d.pick([1, 1500, 25_000])), durationMs: d.pick([20, 4000]) }
+  const when = { atMs: WARM_UP_MS + 3000 + d.below(d.pick([1, 1500, 25_000])), durationMs: d.pick([20, 4000]) }
   d.add(
-    { kind: 'stop', atMs: FIRST_MS, durationMs: 3000, server: 1, target: 'follower' },
-    { ...LASTING, kind: 'full-disk', atMs: FIRST_MS + 500, server: 1, target: 'same', spareBytes: 5 * LARGE_BYTES },
+    { kind: 'stop', atMs: WARM_UP_MS, durationMs: 3000, server: 1, target: 'follower' },
+    {
+      ...LASTING_FAULT_TIMING,
+      kind: 'full-disk',
+      atMs: WARM_UP_MS + 500,
+      server: 1,
+      target: 'same',
+      spareBytes: 5 * LARGE_BYTES,
+    },
     { ...when, kind: 'empty-disk', server: 2, target: 'other-follower' },
   )
 }
 
 /** A disk hangs shortly before, during or after an operator's command. */
-function hungCommand(d: Draft): void {
+function hungCommand(d: ScenarioDraft): void {
   judge(d)
-  const atMs = FIRST_MS + d.pick([1500, d.below(6000), -d.below(30)])
+  const atMs = WARM_UP_MS + d.pick([1500, d.below(6000), -d.below(30)])
   const target = d.pick(['leader', 'leader', 'follower'])
   const command = d.pick<Fault>([
     { kind: 'move-leader', atMs, durationMs: 0, server: d.server(), to: d.pick([0, d.pick(d.voters)]) },
-    { ...LASTING, kind: 'reconfigure', atMs, server: d.pick(d.voters), becomesObserver: d.chance(0.5) },
+    { ...LASTING_FAULT_TIMING, kind: 'reconfigure', atMs, server: d.pick(d.voters), becomesObserver: d.chance(0.5) },
   ])
   d.scenario.isReconfigEnabled = command.kind === 'reconfigure'
-  d.add({ ...LASTING, kind: 'hung-disk', atMs: FIRST_MS, server: 1, target, calls: d.pick(['syncs', 'all']) }, command)
+  d.add(
+    { ...LASTING_FAULT_TIMING, kind: 'hung-disk', atMs: WARM_UP_MS, server: 1, target, calls: d.pick(['syncs', 'all']) },
+    command,
+  )
 }
 
 /** The removed servers fail for good at the reply or soon after, and the others may restart. */
-function shrink(d: Draft): void {
+function shrink(d: ScenarioDraft): void {
   judge(d)
   d.scenario.isReconfigEnabled = true
   const survivor = d.pick(d.voters)
   const servers = d.voters.filter((id) => id !== survivor).slice(d.pick([0, 0, d.below(d.voters.length - 1)]))
   for (const server of d.pick([[], d.voters, d.voters]))
-    d.add({ ...LASTING, kind: 'slow-disk', atMs: FIRST_MS - 500, server, syncMs: 100, isSteady: true })
-  d.add({ ...LASTING, kind: 'shrink', atMs: FIRST_MS, servers })
+    d.add({ ...LASTING_FAULT_TIMING, kind: 'slow-disk', atMs: WARM_UP_MS - 500, server, syncMs: 100, isSteady: true })
+  d.add({ ...LASTING_FAULT_TIMING, kind: 'shrink', atMs: WARM_UP_MS, servers })
   const aim = { event: 'reply', withinMs: 4000, delayMs: d.pick([0, 0, d.below(2000)]) } as const
   const kind = d.pick(['kill', 'crash', 'power-off'])
   for (const server of d.pick([servers, d.voters, d.voters]))
-    d.add({ kind, atMs: FIRST_MS, durationMs: 500, aim, server, isLasting: servers.includes(server) })
+    d.add({ kind, atMs: WARM_UP_MS, durationMs: 500, aim, server, isLasting: servers.includes(server) })
 }
 
 /** A holder asks for more than its link carries in several timeouts. */
-function slowReaders(d: Draft): void {
+function slowReaders(d: ScenarioDraft): void {
   judge(d)
   const holder = d.below(4)
   d.add(
-    { ...LASTING, kind: 'narrow-downlink', atMs: FIRST_MS, holder, bytesPerMs: d.pick([20, 30, 100]) },
-    { kind: 'read-burst', atMs: FIRST_MS + d.below(3000), durationMs: 0, holder, count: d.pick([200, 800]) },
+    { ...LASTING_FAULT_TIMING, kind: 'narrow-downlink', atMs: WARM_UP_MS, holder, bytesPerMs: d.pick([20, 30, 100]) },
+    { kind: 'read-burst', atMs: WARM_UP_MS + d.below(3000), durationMs: 0, holder, count: d.pick([200, 800]) },
   )
 }
 
 /** A member fails, and each holder has a fault of its own. Most delays are near the limit up to which its session must survive. */
-function slowReconnects(d: Draft): void {
+function slowReconnects(d: ScenarioDraft): void {
   judge(d)
-  const atMs = FIRST_MS + d.below(10_000)
+  const atMs = WARM_UP_MS + d.below(10_000)
   const kind = d.pick(['stop', 'kill', 'kill', 'power-off', 'pause'])
   d.add({ kind, atMs, durationMs: 1000, server: d.server(), isLasting: d.chance(0.5) })
-  for (const [holder, { timeoutMs }] of HOLDERS.entries()) {
+  for (const [holder, { timeoutMs }] of SESSION_HOLDERS.entries()) {
     const extraMs = Math.floor(timeoutMs * d.pick([0.1, 0.2, 0.3, 0.3, 0.5]))
-    const slow = { ...LASTING, atMs: FIRST_MS, holder, extraMs }
+    const slow = { ...LASTING_FAULT_TIMING, atMs: WARM_UP_MS, holder, extraMs }
     const near = { atMs: atMs - 1000 + d.below(2000), durationMs: extraMs, holder }
     d.add(
       d.chance(0.7)

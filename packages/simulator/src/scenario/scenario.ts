@@ -2,10 +2,10 @@
 // items are removed from it, which the shrinker relies on.
 
 import type { PortBlock } from '../world/virtual-network.ts'
-import type { Traits } from './traits.ts'
+import type { BaseSettings } from './base-settings.ts'
 
 /** The number of keys that all clients write. */
-export const SHARED_KEYS = 3
+export const SHARED_KEY_COUNT = 3
 
 /**
  * A server sends a vote, promises an epoch, acknowledges NEWLEADER, gets a quorum, begins to serve, is asked to resume a session,
@@ -24,7 +24,7 @@ export const SERVER_EVENTS = [
 export type ServerEvent = (typeof SERVER_EVENTS)[number]
 
 /** A fault waits for the event, but at most for `withinMs`, and strikes `delayMs` later. */
-export interface Aim {
+export interface FaultTrigger {
   /** `reply`: an operator's command is acknowledged. */
   readonly event: ServerEvent | 'reply'
   /** Only this server's event counts. */
@@ -36,7 +36,7 @@ export interface Aim {
 interface Timing {
   readonly atMs: number
   readonly durationMs: number
-  readonly aim?: Aim
+  readonly aim?: FaultTrigger
   /**
    * Replaces the fault's own server: by that of the event, by one with this role at the moment, by that of the preceding fault, or
    * by a follower other than that.
@@ -49,7 +49,7 @@ interface Timing {
 }
 
 /** The latest time at which the duration of a fault is over. */
-export function endOf({ atMs, durationMs, aim }: Fault): number {
+export function faultEndMs({ atMs, durationMs, aim }: Fault): number {
   return atMs + durationMs + (aim === undefined ? 0 : aim.withinMs + aim.delayMs)
 }
 
@@ -74,13 +74,13 @@ export interface FileCorruption {
 }
 
 /** A program that holds an ephemeral node. A busy one also reads it all the time. */
-export interface HolderPlan {
+export interface SessionHolderPlan {
   readonly timeoutMs: number
   readonly isBusy: boolean
 }
 
 /** An event at one of the scenario's `holders`. */
-export type HolderFault = { readonly holder: number } & (
+export type SessionHolderFault = { readonly holder: number } & (
   | { readonly kind: 'slow-lookups' | 'slow-handshakes'; readonly extraMs: number }
   | { readonly kind: 'narrow-downlink'; readonly bytesPerMs: number }
   /** It reads its node of 1 kB this many times at once. */
@@ -92,7 +92,7 @@ export type HolderFault = { readonly holder: number } & (
 export type Fault = Timing &
   (
     | { readonly kind: 'crash' | 'kill' | 'pause' | 'hang' | 'stop'; readonly server: number }
-    | HolderFault
+    | SessionHolderFault
     /** Like `crash`, but the machine resets no connection and refuses none until it is back. */
     | { readonly kind: 'power-off'; readonly server: number }
     /** As under a CPU limit, the process runs for `runMs` and then stands still for `stallMs`, again and again. */
@@ -239,7 +239,7 @@ export const COUNTING_WRITES = [
 ] as const
 export type CountingWrite = (typeof COUNTING_WRITES)[number]
 
-export const LEASE_WAYS = ['read', 'write', 'downgrade', 'multi'] as const
+export const LEASE_KINDS = ['read', 'write', 'downgrade', 'multi'] as const
 
 /** An operation of a client, `waitMs` after the start of the preceding one. */
 export type Operation = { readonly waitMs: number } & (
@@ -253,7 +253,7 @@ export type Operation = { readonly waitMs: number } & (
   /** Holds the lock of `keys`. Only `multi` has several keys. */
   | {
       readonly kind: 'lease'
-      readonly way: (typeof LEASE_WAYS)[number]
+      readonly way: (typeof LEASE_KINDS)[number]
       readonly keys: readonly number[]
       readonly holdMs: number
     }
@@ -386,7 +386,7 @@ export interface Scenario {
   readonly isSnapshotForced: boolean
   /** The servers have configuration files of their own, and their members may change. */
   readonly isReconfigEnabled: boolean
-  readonly traits: Traits
+  readonly traits: BaseSettings
   readonly settings?: Settings
   readonly faults: readonly Fault[]
   readonly clients: readonly (readonly Operation[])[]
@@ -406,7 +406,7 @@ export interface Scenario {
   /** The oracle for service judges the run until this long after `calmMs`, while the lasting faults stay. */
   readonly judgedMs?: number
   /** The oracle for sessions judges these for as long. */
-  readonly holders?: readonly HolderPlan[]
+  readonly holders?: readonly SessionHolderPlan[]
 }
 
 export function hasOperation({ clients }: Scenario, kind: Operation['kind']): boolean {

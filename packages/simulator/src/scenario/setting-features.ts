@@ -1,27 +1,27 @@
 // The shapes of ensembles, and the settings of servers and clients. Later rows may read what earlier ones have set.
 
-import type { Draft, Feature, Features } from './draft.ts'
+import type { BaseSettings, Hierarchy } from './base-settings.ts'
 import type { Scenario, Settings } from './scenario.ts'
-import type { Hierarchy, Traits } from './traits.ts'
+import type { Feature, Features, ScenarioDraft } from './scenario-draft.ts'
 
 /** The smallest `jute.maxbuffer` of `request-limits`. */
 export const REQUEST_BYTES_MIN = 2000
 /** The time that new members get to copy the only disk with data, before the first fault. */
 const GROWTH_MS = 1500
 
-function shape(rate: number, make: (draft: Draft) => Partial<Scenario>): Feature {
+function shape(rate: number, make: (draft: ScenarioDraft) => Partial<Scenario>): Feature {
   return [rate, (draft) => Object.assign(draft.scenario, make(draft))]
 }
 
-function trait(rate: number, make: (draft: Draft) => Partial<Traits>): Feature {
+function trait(rate: number, make: (draft: ScenarioDraft) => Partial<BaseSettings>): Feature {
   return [rate, (draft) => Object.assign(draft.traits, make(draft))]
 }
 
-function setting(rate: number, make: (draft: Draft) => Settings): Feature {
+function setting(rate: number, make: (draft: ScenarioDraft) => Settings): Feature {
   return [rate, (draft) => Object.assign(draft.settings, make(draft))]
 }
 
-export const SETTINGS: Features = {
+export const SETTING_FEATURES: Features = {
   standalone: shape(0.06, () => ({ voterCount: 1 })),
   oracle: [0.04, oracle],
   'five-voters': shape(0.12, () => ({ voterCount: 5 })),
@@ -76,17 +76,17 @@ export const SETTINGS: Features = {
   deadlines: [0.45, (d) => (d.deadlineShare = d.pick([0.3, 0.8]))],
 }
 
-function oracle(d: Draft): void {
+function oracle(d: ScenarioDraft): void {
   d.scenario.voterCount = 2
   d.settings.favouredServer = d.server()
 }
 
-function masters(d: Draft): void {
+function masters(d: ScenarioDraft): void {
   d.scenario.observerCount = d.pick([1, 2])
   d.traits.hasObserverMasters = true
 }
 
-function hierarchy(d: Draft): Hierarchy {
+function hierarchy(d: ScenarioDraft): Hierarchy {
   const groups = d.some(1, 3, (): number[] => [])
   for (const id of d.voters) d.pick(groups).push(id)
   // Server 1 always has a weight, so that some server can lead.
@@ -95,23 +95,23 @@ function hierarchy(d: Draft): Hierarchy {
 }
 
 /** A member that is cut off keeps its role for longer than the sessions of its clients last. */
-function shortSessions(d: Draft): void {
+function shortSessions(d: ScenarioDraft): void {
   const { traits } = d
   traits.sessionTimeoutMs = Math.max(d.pick([1000, 1500]), 2 * traits.tickMs)
   d.settings.syncLimit = Math.ceil((2.5 * traits.sessionTimeoutMs) / traits.tickMs)
 }
 
-function growth(d: Draft): void {
+function growth(d: ScenarioDraft): void {
   d.traits.growsAtMs = 700 + d.below(1000)
   d.firstMs = d.traits.growsAtMs + GROWTH_MS
 }
 
-function initialize(d: Draft): void {
+function initialize(d: ScenarioDraft): void {
   d.settings.initializesAtMs = d.pick([0, 50, 300])
   d.firstMs = d.settings.initializesAtMs + GROWTH_MS
 }
 
-export function slowSnapshots(d: Draft): void {
+export function slowSnapshots(d: ScenarioDraft): void {
   d.scenario.snapCount = d.pick([6, 20])
   d.settings.snapshotPauseMs = d.pick([100, 300, 900])
   // A learner must store its leader's snapshot within `initLimit`, which one node in each delayed slice would exceed.

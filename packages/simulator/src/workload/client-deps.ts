@@ -6,7 +6,7 @@ import type { QueueMonitor } from '../invariants/queue-monitor.ts'
 import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
 import type { Machine } from '../world/machine.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
-import type { CounterWorkloadDeps } from './counting-work.ts'
+import type { CounterWorkloadDeps } from './counter-workload.ts'
 
 export interface WorkloadClientDeps extends CounterWorkloadDeps {
   readonly machine: Machine

@@ -5,21 +5,21 @@ import { type CreateOptions, isZooKeeperError, type NodeValue, type Stat, type W
 import { type RequestBaseline, SessionView } from '../invariants/client-guarantees.ts'
 import type { SeenNode } from '../invariants/node-history.ts'
 import { Violation } from '../invariants/violation.ts'
-import { type Operation, type RoamingStep, SHARED_KEYS } from '../scenario/scenario.ts'
+import { type Operation, type RoamingStep, SHARED_KEY_COUNT } from '../scenario/scenario.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
-import { guard, tryGuarded } from './acl-work.ts'
-import { churn } from './churn-work.ts'
+import { accessProtectedNode, guard } from './acl-workload.ts'
+import { churn } from './churn-workload.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
-import { CountingWork } from './counting-work.ts'
-import { EventFollower } from './event-follower.ts'
-import { GuestWork } from './guest-work.ts'
-import { KeeperWork } from './keeper-work.ts'
-import { endLargeSession } from './large-session-work.ts'
-import { holdLease } from './lease-work.ts'
-import { PipelineWork } from './pipeline-work.ts'
-import { RecipeShelf } from './recipe-shelf.ts'
-import { RoamingWork } from './roaming-work.ts'
-import { TreeWork } from './tree-work.ts'
+import { CounterWorkload } from './counter-workload.ts'
+import { KeeperWorkload } from './keeper-workload.ts'
+import { endLargeSession } from './large-session-workload.ts'
+import { holdLease } from './lease-workload.ts'
+import { MixedWorkload } from './mixed-workload.ts'
+import { PipelineWorkload } from './pipeline-workload.ts'
+import { RecipeFactory } from './recipe-factory.ts'
+import { RoamingWorkload } from './roaming-workload.ts'
+import { TreeWatchClient } from './tree-watch-client.ts'
+import { TreeWorkload } from './tree-workload.ts'
 
 /** The time after which a client gives up an operation, so that it does not hang forever. */
 const DEADLINE_MS = 20_000
@@ -62,12 +62,12 @@ export class WorkloadClient {
   private valueCount = 0
   /** Nodes that only this client uses and that exist, as far as it knows. */
   private readonly created: string[] = []
-  private readonly guest: GuestWork
-  private readonly tree: TreeWork
-  private readonly counting: CountingWork
-  private readonly keeper: KeeperWork
-  private readonly rawSessions: RoamingWork[] = []
-  private pipeline: PipelineWork | null = null
+  private readonly guest: MixedWorkload
+  private readonly tree: TreeWorkload
+  private readonly counting: CounterWorkload
+  private readonly keeper: KeeperWorkload
+  private readonly rawSessions: RoamingWorkload[] = []
+  private pipeline: PipelineWorkload | null = null
 
   constructor(deps: WorkloadClientDeps, plan: readonly Operation[]) {
     this.deps = deps
@@ -75,10 +75,10 @@ export class WorkloadClient {
     this.name = deps.machine.name
     deps.machine.boot()
     this.session = this.newSession()
-    this.tree = new TreeWork(deps.nodes, () => this.newValue())
-    this.counting = new CountingWork(deps, () => this.newValue())
-    this.keeper = new KeeperWork(deps, () => this.newValue())
-    this.guest = new GuestWork(deps, {
+    this.tree = new TreeWorkload(deps.nodes, () => this.newValue())
+    this.counting = new CounterWorkload(deps, () => this.newValue())
+    this.keeper = new KeeperWorkload(deps, () => this.newValue())
+    this.guest = new MixedWorkload(deps, {
       newValue: () => this.newValue(),
       createNode: (path, data, options) => this.createNode(path, data, options),
       setNode: (path) => this.set(this.session, path, -1),
@@ -108,7 +108,7 @@ export class WorkloadClient {
   /** Starts the plan. */
   start(): void {
     // All clients try to create these nodes; the first one succeeds.
-    for (let key = 0; key < SHARED_KEYS; key++) this.zk.create(this.sharedPath(key)).catch(() => {})
+    for (let key = 0; key < SHARED_KEY_COUNT; key++) this.zk.create(this.sharedPath(key)).catch(() => {})
     this.next(0)
   }
 
@@ -163,7 +163,7 @@ export class WorkloadClient {
       if (change.state === 'expired') this.guard(() => this.expired(session))
     })
     zk.connect().catch(() => {})
-    if (deps.isFollowing) new EventFollower(who, deps.nodes).start(zk, (action) => this.guard(action))
+    if (deps.isFollowing) new TreeWatchClient(who, deps.nodes).start(zk, (action) => this.guard(action))
     return session
   }
 
@@ -244,7 +244,7 @@ export class WorkloadClient {
         return endLargeSession(this, this.deps.machine, `/large-${this.newValue().slice(1)}`, operation)
       case 'pipeline':
         if (this.pipeline?.isClosed !== false)
-          this.pipeline = new PipelineWork(this.deps, this.newValue().slice(1), operation.choice % 2 === 0)
+          this.pipeline = new PipelineWorkload(this.deps, this.newValue().slice(1), operation.choice % 2 === 0)
         return this.pipeline.send(operation.choice)
       case 'keeper-burst':
         return this.keeper.burst(operation.choice)
@@ -268,9 +268,9 @@ export class WorkloadClient {
       case 'guard':
         return guard(this.deps, session.zk, operation.choice)
       case 'guarded-get':
-        return tryGuarded(this.deps, session.zk, null)
+        return accessProtectedNode(this.deps, session.zk, null)
       case 'guarded-set':
-        return tryGuarded(this.deps, session.zk, this.newValue())
+        return accessProtectedNode(this.deps, session.zk, this.newValue())
       case 'tree-cycle':
       case 'tree-quota':
       case 'tree-set':
@@ -282,8 +282,8 @@ export class WorkloadClient {
     }
   }
 
-  private roaming({ session = 0 }: RoamingStep): RoamingWork {
-    this.rawSessions[session] ??= new RoamingWork(this.deps, () => this.newValue())
+  private roaming({ session = 0 }: RoamingStep): RoamingWorkload {
+    this.rawSessions[session] ??= new RoamingWorkload(this.deps, () => this.newValue())
     return this.rawSessions[session]
   }
 
@@ -395,7 +395,7 @@ export class WorkloadClient {
 
   private async lock({ zk, view }: Session, holdMs: number): Promise<string> {
     const { locks, machine } = this.deps
-    const lease = await new RecipeShelf().lock(zk, LOCK_PATH).acquire({ deadlineMs: DEADLINE_MS })
+    const lease = await new RecipeFactory().lock(zk, LOCK_PATH).acquire({ deadlineMs: DEADLINE_MS })
     locks.granted(view.who, LOCK_PATH, lease)
     await new Promise<void>((resolve) => {
       machine.after(holdMs, resolve)

@@ -18,7 +18,7 @@ export interface SessionKey {
 
 export const NO_SESSION: SessionKey = { sessionId: 0n, password: new Uint8Array(16) }
 
-export interface RawOptions {
+export interface RawConnectionOptions {
   readonly address: string
   /** The session to resume, or `NO_SESSION`. */
   readonly session: SessionKey
@@ -48,7 +48,7 @@ export class RawConnection {
   xid = 0
   eventCount = 0
   private readonly deps: RawConnectionDeps
-  private readonly options: RawOptions
+  private readonly options: RawConnectionOptions
   private readonly transport: TransportConnection
   /** The requests that wait for a reply, in their order. */
   private readonly waiting: { readonly xid: number; readonly check: Check; readonly done: () => void }[] = []
@@ -58,7 +58,7 @@ export class RawConnection {
   private isRetired = false
   private isLost = false
 
-  constructor(deps: RawConnectionDeps, options: RawOptions) {
+  constructor(deps: RawConnectionDeps, options: RawConnectionOptions) {
     this.deps = deps
     this.options = options
     const { address, session, lastZxidSeen } = options

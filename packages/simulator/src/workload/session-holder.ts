@@ -8,7 +8,7 @@ import {
   type TransportTarget,
   ZooKeeper,
 } from '@tskeeper/client'
-import type { HolderFault, HolderPlan } from '../scenario/scenario.ts'
+import type { SessionHolderFault, SessionHolderPlan } from '../scenario/scenario.ts'
 import { Machine } from '../world/machine.ts'
 import { machineClientRuntime, VirtualTransport } from '../world/machine-client-runtime.ts'
 import { CLIENT_PORT, serverAddress } from '../world/server-node.ts'
@@ -29,9 +29,9 @@ export class SessionHolder {
   private readonly delays = { lookupMs: 0, handshakeMs: 0 }
   private readonly network: VirtualNetwork
   private readonly servers: readonly number[]
-  private readonly plan: HolderPlan
+  private readonly plan: SessionHolderPlan
 
-  constructor(network: VirtualNetwork, servers: readonly number[], index: number, plan: HolderPlan) {
+  constructor(network: VirtualNetwork, servers: readonly number[], index: number, plan: SessionHolderPlan) {
     this.network = network
     this.servers = servers
     this.plan = plan
@@ -54,7 +54,7 @@ export class SessionHolder {
   }
 
   /** Returns a function that ends the fault; null if it has no end. */
-  begin(fault: HolderFault, durationMs: number): (() => void) | null {
+  begin(fault: SessionHolderFault, durationMs: number): (() => void) | null {
     const { machine, network } = this
     switch (fault.kind) {
       case 'slow-lookups':

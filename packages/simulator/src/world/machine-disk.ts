@@ -5,7 +5,7 @@ import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import type { Machine } from './machine.ts'
 
 /** The shortest and longest time of a sync, in milliseconds. */
-export interface DiskPace {
+export interface DiskLatency {
   syncMinMs: number
   syncMaxMs: number
   /** The longest time of any other call. */
@@ -14,14 +14,14 @@ export interface DiskPace {
   blocks: boolean
 }
 
-export const HEALTHY_PACE: Readonly<DiskPace> = { syncMinMs: 0.1, syncMaxMs: 2, callMaxMs: 0.05, blocks: false }
+export const HEALTHY_DISK_LATENCY: Readonly<DiskLatency> = { syncMinMs: 0.1, syncMaxMs: 2, callMaxMs: 0.05, blocks: false }
 
 /** The methods of disks, files and pins that never wait. */
 const NOT_BLOCKING = /[lL]ater$|^(datasync|writeDurably|prefetch|whenFull|guard)$/
 
 export class MachineDisk {
   disk: MemoryDisk = new MemoryDisk()
-  readonly pace: DiskPace = { ...HEALTHY_PACE }
+  readonly pace: DiskLatency = { ...HEALTHY_DISK_LATENCY }
   /** Called at each blocking call of the server. */
   onBlocking: (method: string, path: string) => void = () => {}
   /** The world's times before which no sync and no other call returns. */

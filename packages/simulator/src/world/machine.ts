@@ -2,7 +2,7 @@
 // collection, VM migration) delays all events until it ends.
 
 import type { SeededRandom } from '@tskeeper/core'
-import { type Incarnation, WORLD_BEGINS_MS, type World } from './world.ts'
+import { type Incarnation, WORLD_START_MS, type World } from './world.ts'
 
 export type { Incarnation } from './world.ts'
 
@@ -127,7 +127,7 @@ export class Machine {
   }
 
   wallMs(): number {
-    return Math.floor(WORLD_BEGINS_MS + this.wallOffsetMs + this.world.nowMs * this.clockRate)
+    return Math.floor(WORLD_START_MS + this.wallOffsetMs + this.world.nowMs * this.clockRate)
   }
 
   /** Calls back in the current process, after `delayMs` on the machine's own clock. */

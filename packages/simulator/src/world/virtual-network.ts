@@ -15,7 +15,7 @@ import type { Incarnation, Machine } from './machine.ts'
 import type { World } from './world.ts'
 
 /** The behaviour of the network without faults. */
-export interface NetworkWeather {
+export interface NetworkProfile {
   /** The shortest and longest delay of a message, in milliseconds. */
   latencyMinMs: number
   latencyMaxMs: number
@@ -41,7 +41,7 @@ export interface ConnectionTap {
 }
 
 /** A tap that ignores everything, as a base for one that needs little. */
-export const DEAF_TAP: ConnectionTap = {
+export const NO_OP_TAP: ConnectionTap = {
   clientSent() {},
   serverSent() {},
   clientReceived() {},
@@ -76,7 +76,7 @@ const SEGMENT_MS = 20
 
 export class VirtualNetwork {
   readonly world: World
-  readonly weather: NetworkWeather = {
+  readonly weather: NetworkProfile = {
     latencyMinMs: 0.1,
     latencyMaxMs: 1,
     bytesPerMs: 100_000,

@@ -6,7 +6,7 @@ import { DEFAULT_LIMITS, type Limits } from '@tskeeper/server/internals'
 import { EventQueue, type ScheduledEvent } from './event-queue.ts'
 
 /** The wall clock at the start of every world, in milliseconds since 1970. */
-export const WORLD_BEGINS_MS = 1_750_000_000_000
+export const WORLD_START_MS = 1_750_000_000_000
 
 /** One life of a process, from its start to its end. */
 export interface Incarnation {

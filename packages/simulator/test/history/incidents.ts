@@ -11,9 +11,9 @@ import { readHeartbeat } from '@tskeeper/storage/directory/heartbeat-file'
 import { Invariants } from '../../src/invariants/invariants.ts'
 import type { Transaction } from '../../src/invariants/transaction.ts'
 import { parentOf, type TreeModel } from '../../src/invariants/tree-model.ts'
-import { listenTo } from '../../src/probe/observer.ts'
+import { attachProbe } from '../../src/probe/observer.ts'
 import type { Backup } from '../../src/probe/probe.ts'
-import { Backups } from '../../src/run/backups.ts'
+import { BackupOperator } from '../../src/run/backups.ts'
 import { scenarioWith } from '../../src/scenario/generator.ts'
 import { machineClientRuntime } from '../../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, DATA_DIRECTORY, type ServerNode } from '../../src/world/server-node.ts'
@@ -69,7 +69,7 @@ export class Incidents {
   readonly purgedPastQuarantine = new Set<ServerNode>()
   /** The transactions in `held` that the stopped member does not know to be committed. */
   private unconfirmed: number[] = []
-  private readonly backups: Backups
+  private readonly backups: BackupOperator
   private restoreBackup: ((to: ServerNode) => void) | null = null
   private writer: ZooKeeper | null = null
   private valueCount = 0
@@ -114,8 +114,8 @@ export class Incidents {
       for (const node of this.serving) this.held.get(node)?.add(transaction.zxid)
     }
     for (const node of nodes) this.held.set(node, new Set())
-    this.backups = new Backups({ history, recordEvent: (_, what) => this.recordEvent(what), onError: onViolation })
-    listenTo(world, probe, voters)
+    this.backups = new BackupOperator({ history, recordEvent: (_, what) => this.recordEvent(what), onError: onViolation })
+    attachProbe(world, probe, voters)
   }
 
   get lastZxid(): number {

@@ -15,7 +15,7 @@ import { inlineHistory } from '../../../../tests/integration/inline-history.ts'
 import '../../../cli/src/revert/revert-command.ts'
 import { runCommand } from '../../../cli/src/run-command.ts'
 import { FakeEnvironment } from '../../../cli/test/fake-environment.ts'
-import { stopListening } from '../../src/probe/observer.ts'
+import { detachProbe } from '../../src/probe/observer.ts'
 import { machineClientRuntime } from '../../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, DATA_DIRECTORY, type ServerNode } from '../../src/world/server-node.ts'
 import { type Incidents, SUPER_USER, zxidInName } from './incidents.ts'
@@ -143,7 +143,7 @@ export class Operator {
   }
 
   close(): void {
-    stopListening()
+    detachProbe()
     Object.assign(clientRuntime(), this.realRuntime)
     this.clock.mockRestore()
     for (const listener of this.listeners.values()) listener.close()

@@ -5,7 +5,7 @@
 import { decodeJson, encodeJson, TransactionBuilder, type ZooKeeper } from '@tskeeper/client'
 import { FifoQueue, type Period, ScheduledJob, TakenEntry, textCodec } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
-import { insteadOf } from '../../src/probe/instead-of.ts'
+import { patchMethod } from '../../src/probe/patch-method.ts'
 import type { Machine } from '../../src/world/machine.ts'
 import { serverAddress } from '../../src/world/server-node.ts'
 import { SESSION_MS, Site } from './site.ts'
@@ -174,7 +174,7 @@ test.each(SEEDS)('through all faults no job is lost, and no finished period runs
 
 /** Changes the `set` operations of transactions. */
 function withSet(change: (path: string, data: unknown, options: unknown) => unknown[]): () => void {
-  return insteadOf(TransactionBuilder, 'set', (original) => {
+  return patchMethod(TransactionBuilder, 'set', (original) => {
     return function (this: TransactionBuilder, path: string, data: unknown, options: unknown): unknown {
       return original.apply(this, change(path, data, options))
     }
@@ -189,7 +189,7 @@ const BUGS: readonly (readonly [bug: string, violation: RegExp, plant: () => () 
   [
     'a retry acknowledges the job',
     /were lost/,
-    () => insteadOf(TakenEntry, 'retry', () => Reflect.get(TakenEntry.prototype, 'acknowledge')),
+    () => patchMethod(TakenEntry, 'retry', () => Reflect.get(TakenEntry.prototype, 'acknowledge')),
   ],
   [
     'producers do not notice each other',

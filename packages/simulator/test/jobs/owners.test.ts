@@ -6,7 +6,7 @@ import type { SeededRandom } from '@tskeeper/core'
 import { Group, Partitioner, type Period, ScheduledJob, type ShardWork } from '@tskeeper/recipes'
 import { expect, test, vi } from 'vitest'
 import type { Machine } from '../../src/world/machine.ts'
-import { WORLD_BEGINS_MS } from '../../src/world/world.ts'
+import { WORLD_START_MS } from '../../src/world/world.ts'
 import { SESSION_MS, Site } from './site.ts'
 
 vi.setConfig({ testTimeout: 60_000 })
@@ -80,7 +80,7 @@ class Fleet {
   }
 
   setClocks(wallMs: number): void {
-    this.wallOffsetMs = Math.round(wallMs - WORLD_BEGINS_MS - this.site.world.nowMs)
+    this.wallOffsetMs = Math.round(wallMs - WORLD_START_MS - this.site.world.nowMs)
     for (const machine of this.instances.keys()) machine.wallOffsetMs = this.wallOffsetMs
   }
 }
@@ -217,7 +217,7 @@ test.each(SEEDS.flatMap((seed) => Object.entries(JITTERS).map(([name, jitter]) =
       }
     }
     const { world } = fleet.site
-    const last = Math.ceil((WORLD_BEGINS_MS + world.nowMs) / LENGTH_MS / 4) * 4
+    const last = Math.ceil((WORLD_START_MS + world.nowMs) / LENGTH_MS / 4) * 4
     await world.runUntil(world.nowMs + 300_000, () => done.has(last))
     const first = Math.min(...times.keys())
     const inBoth = Array.from({ length: last - first + 1 }, (_, index) => first + index).filter((period) => period % 4 === 0)
@@ -235,7 +235,7 @@ test.each(SEEDS)('skip starts each period once, though the owner changes during 
   const handler = ({ time }: Period): Promise<never> =>
     hours.push(Math.floor(time.getTime() / HOUR_MS)) % 2 === 0 ? never() : Promise.reject(new Error('a mistake'))
   const instance: Program = (zk, signal) => new ScheduledJob(zk, '/job', { schedule, timeoutMs: 100 }).run(handler, { signal })
-  const first = Math.ceil(WORLD_BEGINS_MS / HOUR_MS) + 1
+  const first = Math.ceil(WORLD_START_MS / HOUR_MS) + 1
   fleet.setClocks((first - 0.5) * HOUR_MS)
   fleet.start(instance)
   await fleet.site.pass(TAKEOVER_MS)
@@ -254,7 +254,7 @@ test.each(SEEDS)('skip starts each period once, though the owner changes during 
 test('after an outage, skip runs a period whose jitter has not ended', async () => {
   const fleet = new Fleet(1)
   const hours: number[] = []
-  const first = Math.ceil(WORLD_BEGINS_MS / HOUR_MS)
+  const first = Math.ceil(WORLD_START_MS / HOUR_MS)
   const schedule = every(HOUR_MS, () => HOUR_MS / 2 - fleet.random.next() * 30_000)
   for (const hour of [0.9, 3.25, 3.5]) {
     fleet.setClocks((first + hour) * HOUR_MS)
@@ -270,7 +270,7 @@ test('after an outage, skip runs a period whose jitter has not ended', async () 
 test('a schedule that moves by the length of its jitter runs no period twice', async () => {
   const fleet = new Fleet(1)
   const seconds: number[] = []
-  const hourMs = Math.ceil(WORLD_BEGINS_MS / HOUR_MS) * HOUR_MS
+  const hourMs = Math.ceil(WORLD_START_MS / HOUR_MS) * HOUR_MS
   const hourly = every(HOUR_MS, () => fleet.random.next() * 4_000)
   for (const shiftMs of [0, 4_000]) {
     fleet.setClocks(hourMs - (shiftMs === 0 ? 60_000 : 1_000))

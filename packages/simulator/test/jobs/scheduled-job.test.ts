@@ -3,15 +3,15 @@
 import { TransactionBuilder, type ZooKeeper } from '@tskeeper/client'
 import { type Period, ScheduledJob, type ScheduledJobOptions } from '@tskeeper/recipes'
 import { expect, test, vi } from 'vitest'
-import { insteadOf } from '../../src/probe/instead-of.ts'
-import { WORLD_BEGINS_MS } from '../../src/world/world.ts'
+import { patchMethod } from '../../src/probe/patch-method.ts'
+import { WORLD_START_MS } from '../../src/world/world.ts'
 import { Site } from './site.ts'
 
 vi.setConfig({ testTimeout: 60_000 })
 
 const HOUR_MS = 3_600_000
 /** A midnight, from which these tests count their hours. */
-const MIDNIGHT_MS = Math.ceil(WORLD_BEGINS_MS / (24 * HOUR_MS)) * 24 * HOUR_MS
+const MIDNIGHT_MS = Math.ceil(WORLD_START_MS / (24 * HOUR_MS)) * 24 * HOUR_MS
 const SHORTLY = 2_000 / HOUR_MS
 
 interface Visit extends ScheduledJobOptions {
@@ -21,7 +21,7 @@ interface Visit extends ScheduledJobOptions {
 
 /** Runs an instance for some seconds from this hour on. Returns the hours of its periods, and how `run` ended before the shutdown. */
 async function visit(site: Site, hour: number, { handler, forMs = 4_000, ...options }: Visit): Promise<(number | string)[]> {
-  const machine = site.addMachine(Math.round(MIDNIGHT_MS + hour * HOUR_MS - WORLD_BEGINS_MS - site.world.nowMs))
+  const machine = site.addMachine(Math.round(MIDNIGHT_MS + hour * HOUR_MS - WORLD_START_MS - site.world.nowMs))
   const [seen, stop] = [[] as (number | string)[], new AbortController()]
   let isOver = false
   site.boot(machine, async (zk) => {
@@ -79,7 +79,7 @@ test('a changed schedule makes up nothing from before the next period of the old
 test('a period beyond the limit of timers runs at its time, also if the clock is set forward meanwhile', async () => {
   const site = new Site(1)
   const [machine, times] = [site.addMachine(), [] as Date[]]
-  const date = new Date(WORLD_BEGINS_MS + 2 ** 33)
+  const date = new Date(WORLD_START_MS + 2 ** 33)
   site.boot(machine, (zk) => {
     const after = vi.spyOn(zk.runtime.timers, 'after')
     const job = new ScheduledJob(zk, '/job', { schedule: (last) => (last < date ? date : null) })
@@ -124,7 +124,7 @@ test('an instance that has lost the lock records nothing, even before it notices
 
   // Without the check of the lock, the same steps record the period.
   runs = 0
-  const restore = insteadOf(
+  const restore = patchMethod(
     TransactionBuilder,
     'check',
     (original) =>

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { simulate } from '../../src/run/simulation.ts'
 import { scenarioWith } from '../../src/scenario/generator.ts'
-import { OUTAGES } from '../../src/scenario/outage-features.ts'
+import { OUTAGE_FEATURES } from '../../src/scenario/outage-features.ts'
 import type { Fault } from '../../src/scenario/scenario.ts'
 
 const LASTING = { atMs: 3000, durationMs: 0, isLasting: true, server: 1 }
@@ -13,7 +13,7 @@ async function run(...faults: Fault[]) {
   return availability ?? expect.unreachable()
 }
 
-test.each(Object.keys(OUTAGES))('runs with %s pass, and some must serve to their end and keep sessions', async (name) => {
+test.each(Object.keys(OUTAGE_FEATURES))('runs with %s pass, and some must serve to their end and keep sessions', async (name) => {
   const reports = []
   for (const seed of [1, 2, 3, 4]) {
     const { failure, availability } = await simulate(scenarioWith(seed, name))

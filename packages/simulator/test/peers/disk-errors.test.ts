@@ -4,7 +4,7 @@
 import { Op, QuorumPacketType } from '@tskeeper/protocol/server'
 import { DiskKeeper } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
-import { insteadOf } from '../../src/probe/instead-of.ts'
+import { patchMethod } from '../../src/probe/patch-method.ts'
 import { serverAddress } from '../../src/world/server-node.ts'
 import { create, RawClient } from '../raw-client.ts'
 import { agree, EPOCH, FakePeers, follow, lead, learnerInfo, sendEpoch, transaction } from './fake-peers.ts'
@@ -85,7 +85,7 @@ test('a member that cannot read its files when a role begins exits with the reas
   await peers.until(() => peers.says('LOOKING'))
   await peers.world.runUntil(peers.world.nowMs + 100)
   // Only a member that knows of no snapshot looks for one.
-  onTestFinished(insteadOf(DiskKeeper, 'snapshot', () => () => null))
+  onTestFinished(patchMethod(DiskKeeper, 'snapshot', () => () => null))
   peers.node.disk.disk.failNext({ operation: 'list', code: 'EIO' })
   peers.answer = follow(1)
   await untilEnded(peers)

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { EXTRAS } from '../../src/cli/variation.ts'
+import { EXTRA_FEATURES } from '../../src/cli/feature-flags.ts'
 import { type RunContext, simulate } from '../../src/run/simulation.ts'
 import { scenarioWith } from '../../src/scenario/generator.ts'
 import { SERVER_EVENTS } from '../../src/scenario/scenario.ts'
@@ -46,7 +46,7 @@ test.each([
 test(
   'a run with all extras passes, and can be repeated',
   async () => {
-    const scenario = scenarioWith(1, 'roaming', ...EXTRAS)
+    const scenario = scenarioWith(1, 'roaming', ...EXTRA_FEATURES)
     const { failure, hash } = await simulate(scenario)
     expect(failure).toBeNull()
     expect((await simulate(scenario)).hash).toBe(hash)

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { simulate } from '../../src/run/simulation.ts'
-import { catchUpScenario } from '../../src/scenario/directed.ts'
 import { scenarioWith } from '../../src/scenario/generator.ts'
+import { catchUpScenario } from '../../src/scenario/large-data-scenarios.ts'
 
 test.each([1, 2, 3, 4])('a member with little memory catches up (seed %i)', { timeout: 60_000 }, async (seed) => {
   expect((await simulate(catchUpScenario(seed))).failure).toBeNull()

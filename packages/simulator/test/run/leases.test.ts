@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { simulate } from '../../src/run/simulation.ts'
 import { scenarioWith } from '../../src/scenario/generator.ts'
-import { LEASE_WAYS } from '../../src/scenario/scenario.ts'
+import { LEASE_KINDS } from '../../src/scenario/scenario.ts'
 
 /** This limit only ends tests that hang. */
 const RUN_LIMIT_MS = 300_000
@@ -17,7 +17,7 @@ test(
       expect(failure).toBe(null)
       lines += transcript.join('\n')
     }
-    for (const way of LEASE_WAYS) expect(lines).toMatch(new RegExp(`lease ${way} .* was held`))
+    for (const way of LEASE_KINDS) expect(lines).toMatch(new RegExp(`lease ${way} .* was held`))
     expect(lines).toContain('was lost')
   },
   RUN_LIMIT_MS,

@@ -1,6 +1,6 @@
 import { PastTree } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
-import { insteadOf } from '../../src/probe/instead-of.ts'
+import { patchMethod } from '../../src/probe/patch-method.ts'
 import { simulate } from '../../src/run/simulation.ts'
 import { scenarioWith } from '../../src/scenario/generator.ts'
 
@@ -19,7 +19,7 @@ test('after crashes and elections the files of a server give the recorded tree a
 
 test('the check detects a replay that goes one transaction too far', async () => {
   onTestFinished(
-    insteadOf(
+    patchMethod(
       PastTree,
       'replay',
       (original) =>

@@ -4,8 +4,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { simulate } from '../../src/run/simulation.ts'
+import { DEFAULT_BASE_SETTINGS } from '../../src/scenario/base-settings.ts'
 import type { Scenario } from '../../src/scenario/scenario.ts'
-import { PLAIN_TRAITS } from '../../src/scenario/traits.ts'
 
 const SCENARIOS = new URL('golden/', import.meta.url)
 /** This limit only ends tests that hang. */
@@ -14,7 +14,7 @@ const RUN_LIMIT_MS = 300_000
 function stored(name: string): Scenario {
   const scenario = JSON.parse(readFileSync(new URL(name, SCENARIOS), 'utf8')) as Scenario
   // A file lacks the traits that are newer than it.
-  return { ...scenario, traits: { ...PLAIN_TRAITS, ...scenario.traits } }
+  return { ...scenario, traits: { ...DEFAULT_BASE_SETTINGS, ...scenario.traits } }
 }
 
 test.each(readdirSync(SCENARIOS))(

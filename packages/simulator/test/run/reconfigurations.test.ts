@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { simulate } from '../../src/run/simulation.ts'
+import { DEFAULT_BASE_SETTINGS } from '../../src/scenario/base-settings.ts'
 import { FEATURES, scenarioOfSeed, scenarioWith } from '../../src/scenario/generator.ts'
-import { PLAIN_TRAITS } from '../../src/scenario/traits.ts'
 
 function withChanges(seed: number, changeCount: number) {
   return scenarioOfSeed(seed, { with: ['reconfigure'], without: FEATURES, changeCount })
@@ -35,7 +35,7 @@ test('a reconfiguration that lasts until all faults end may end local sessions, 
   const change = { kind: 'reconfigure', atMs: 700, durationMs: 1800, server: 3, becomesObserver: true } as const
   for (const seed of [11, 73]) {
     const scenario = scenarioWith(seed)
-    const traits = { ...PLAIN_TRAITS, areSessionsLocal: true }
+    const traits = { ...DEFAULT_BASE_SETTINGS, areSessionsLocal: true }
     const clients = Array.from({ length: 8 }, () => [])
     const silent = {
       voterCount: 3,

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { complaintAbout, conflictsIn, variationOf } from '../../src/cli/variation.ts'
-import { EXCLUSIONS } from '../../src/scenario/exclusions.ts'
+import { featureConflictsIn, featureOverridesOf, validateFeatureNames } from '../../src/cli/feature-flags.ts'
+import { FEATURE_EXCLUSIONS } from '../../src/scenario/feature-exclusions.ts'
 import { FEATURES, featuresOfSeed, scenarioOfSeed, scenarioWith } from '../../src/scenario/generator.ts'
-import { endOf } from '../../src/scenario/scenario.ts'
+import { faultEndMs } from '../../src/scenario/scenario.ts'
 
 const seeds = (length: number): number[] => Array.from({ length }, (_, index) => index + 1)
 
@@ -15,7 +15,7 @@ test('seeds reach every feature, and none has a pair from the table of exclusion
   const drawn = seeds(4000).map((seed) => featuresOfSeed(seed))
   expect(FEATURES.filter((name) => !drawn.some((on) => on.has(name)))).toEqual([])
   expect(new Set(FEATURES).size).toBe(FEATURES.length)
-  for (const [kept, dropped, reason] of EXCLUSIONS) {
+  for (const [kept, dropped, reason] of FEATURE_EXCLUSIONS) {
     expect([...kept, ...dropped].filter((name) => !FEATURES.includes(name))).toEqual([])
     expect(
       drawn.find((on) => [kept, dropped].every((names) => names.some((name) => on.has(name)))),
@@ -28,7 +28,7 @@ test('every scenario has clients, and its faults are over in time', () => {
   for (const seed of seeds(500)) {
     const { clients, burst, faults, calmMs } = scenarioOfSeed(seed)
     expect(clients.length > 0 || burst !== undefined, `seed ${seed}`).toBe(true)
-    expect(faults.filter((fault) => !(fault.atMs >= 0 && endOf(fault) <= calmMs))).toEqual([])
+    expect(faults.filter((fault) => !(fault.atMs >= 0 && faultEndMs(fault) <= calmMs))).toEqual([])
   }
 })
 
@@ -42,15 +42,15 @@ test('a feature that is asked for is on, whatever the dice say', () => {
 
 test('the options of the command switch features, and unknown names are refused', () => {
   const options = { without: 'all', with: 'crash', keeper: true, extras: 'audit', changes: '2' }
-  expect(complaintAbout(options)).toBeNull()
-  expect(scenarioOfSeed(1, variationOf(1, options)).features).toEqual(['audit', 'reconfigure', 'crash', 'keeper'])
-  expect(complaintAbout({ with: 'crash,carsh' })).toMatch(/^--with carsh: some of standalone, /)
+  expect(validateFeatureNames(options)).toBeNull()
+  expect(scenarioOfSeed(1, featureOverridesOf(1, options)).features).toEqual(['audit', 'reconfigure', 'crash', 'keeper'])
+  expect(validateFeatureNames({ with: 'crash,carsh' })).toMatch(/^--with carsh: some of standalone, /)
   expect(() => scenarioWith(1, 'carsh')).toThrow('there is no feature "carsh"')
 })
 
 test('options that exclude each other are reported with the reason', () => {
-  expect(conflictsIn({ with: 'standalone,crash', changes: '2' })).toEqual([
+  expect(featureConflictsIn({ with: 'standalone,crash', changes: '2' })).toEqual([
     'reconfigure stays off with standalone: these need an ensemble',
   ])
-  expect(conflictsIn({ with: 'crash', changes: '2' })).toEqual([])
+  expect(featureConflictsIn({ with: 'crash', changes: '2' })).toEqual([])
 })

@@ -17,7 +17,7 @@ const USERS_ACL = [
   { perms: 1, scheme: 'auth', id: '' },
 ]
 
-export class PipelineWork {
+export class PipelineWorkload {
   isClosed = false
   private readonly deps: WorkloadClientDeps
   private readonly path: string

@@ -3,7 +3,7 @@
 
 import { type SeededRandom, TreeReader } from '@tskeeper/core'
 import { IoConnection, SharedReads, TreeVersionReader } from '@tskeeper/server/internals'
-import { insteadOf } from '../probe/instead-of.ts'
+import { patchMethod } from '../probe/patch-method.ts'
 import type { World } from '../world/world.ts'
 
 const CHANCE = 0.02
@@ -11,7 +11,7 @@ const CHANCE = 0.02
 const DURATION_MAX_MS = 25
 const NODE_ACCESSORS = ['hasPath', 'getInt', 'writeData', 'writeStat', 'writeName']
 
-export class Interruptions {
+export class ThreadPreemption {
   /** The number of reads that I/O threads have answered. */
   answeredCount = 0
   private readonly world: World
@@ -61,8 +61,8 @@ export class Interruptions {
   }
 }
 
-function around(owner: Parameters<typeof insteadOf>[0], name: string, wrap: (call: () => unknown) => unknown): () => void {
-  return insteadOf(
+function around(owner: Parameters<typeof patchMethod>[0], name: string, wrap: (call: () => unknown) => unknown): () => void {
+  return patchMethod(
     owner,
     name,
     (original) =>

@@ -4,7 +4,7 @@
 import { ZooKeeper } from '@tskeeper/client'
 import { silentLogger } from '@tskeeper/server'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
-import { SESSION_TIMEOUT_MS, TICK_MS } from '../scenario/traits.ts'
+import { SESSION_TIMEOUT_MS, TICK_MS } from '../scenario/base-settings.ts'
 import { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import { CLIENT_PORT, ServerNode } from '../world/server-node.ts'
@@ -15,7 +15,7 @@ import type { World } from '../world/world.ts'
 const FIRST_ID = 100
 const WRITE_INTERVAL_MS = 15
 
-export class StrayServer {
+export class StandaloneExMember {
   private readonly node: ServerNode
   private readonly machine: Machine
   private readonly zk: ZooKeeper

@@ -1,14 +1,14 @@
 // The events of the matrix: ordinary failures, operators' commands, and loads that cross a limit. A failure lasts unless its name
 // says otherwise.
 
-import type { Draft } from '../scenario/draft.ts'
-import { HOLDERS, LASTING } from '../scenario/outage-features.ts'
-import type { Aim, Fault, Operation } from '../scenario/scenario.ts'
+import { LASTING_FAULT_TIMING, SESSION_HOLDERS } from '../scenario/outage-features.ts'
+import type { Fault, FaultTrigger, Operation } from '../scenario/scenario.ts'
+import type { ScenarioDraft } from '../scenario/scenario-draft.ts'
 
 /** The members' roles before the first event. `other` is the second follower. */
 export type Role = 'leader' | 'follower' | 'other'
 
-export interface Occurrence {
+export interface EventContext {
   readonly atMs: number
   /** The leader, if the event has no roles. */
   readonly server: number
@@ -31,10 +31,10 @@ export interface MatrixEvent {
   /** It has had no effect unless a later line of the transcript matches. */
   readonly evidence?: RegExp
   /** May also add settings and clients' operations to the draft. */
-  readonly plan: (at: Occurrence, d: Draft) => Fault | readonly Fault[]
+  readonly plan: (at: EventContext, d: ScenarioDraft) => Fault | readonly Fault[]
 }
 
-export const AT_REPLY: Aim = { event: 'reply', withinMs: 8000, delayMs: 0 }
+export const AT_REPLY_TRIGGER: FaultTrigger = { event: 'reply', withinMs: 8000, delayMs: 0 }
 /** After the first leader has been chosen, and before the first event. */
 const PREPARATION_MS = 1800
 /** More than a log has preallocated. */
@@ -124,15 +124,15 @@ const LINKS: Record<string, MatrixEvent> = {
   partition: {
     masks: ['cannot-send', 'cannot-receive', 'slow-links', 'blocked-port'],
     roles: ANY,
-    plan: ({ atMs, server }) => ({ ...LASTING, atMs, kind: 'partition', servers: [server], isOneWay: false }),
+    plan: ({ atMs, server }) => ({ ...LASTING_FAULT_TIMING, atMs, kind: 'partition', servers: [server], isOneWay: false }),
   },
   'cannot-send': {
     roles: ANY,
-    plan: ({ atMs, server }) => ({ ...LASTING, atMs, kind: 'partition', servers: [server], isOneWay: true }),
+    plan: ({ atMs, server }) => ({ ...LASTING_FAULT_TIMING, atMs, kind: 'partition', servers: [server], isOneWay: true }),
   },
   'cannot-receive': {
     roles: ANY,
-    plan: ({ atMs, peers }) => ({ ...LASTING, atMs, kind: 'partition', servers: peers, isOneWay: true }),
+    plan: ({ atMs, peers }) => ({ ...LASTING_FAULT_TIMING, atMs, kind: 'partition', servers: peers, isOneWay: true }),
   },
   'brief-partition': {
     roles: ['leader'],
@@ -142,7 +142,7 @@ const LINKS: Record<string, MatrixEvent> = {
   'cut-peers': {
     concernsPeers: true,
     roles: ANY,
-    plan: ({ atMs, peers: [from = 0, to = 0] }) => ({ ...LASTING, atMs, kind: 'cut', from, to, isOneWay: false }),
+    plan: ({ atMs, peers: [from = 0, to = 0] }) => ({ ...LASTING_FAULT_TIMING, atMs, kind: 'cut', from, to, isOneWay: false }),
   },
   'slow-links': { roles: ANY, plan: (at, d) => ({ ...lasting(at), kind: 'lag', extraMs: d.pick([100, 400]) }) },
   'blocked-port': {
@@ -153,7 +153,7 @@ const LINKS: Record<string, MatrixEvent> = {
     plan: ({ atMs, server, peers }) => peers.map((to) => ({ kind: 'reset', atMs, durationMs: 0, from: server, to })),
   },
   'forgotten-links': { plan: ({ atMs }) => ({ kind: 'forgotten-links', atMs, durationMs: 0 }) },
-  'no-dns': { plan: ({ atMs }, d) => ({ ...LASTING, atMs, kind: 'no-name-server', isHanging: d.chance(0.5) }) },
+  'no-dns': { plan: ({ atMs }, d) => ({ ...LASTING_FAULT_TIMING, atMs, kind: 'no-name-server', isHanging: d.chance(0.5) }) },
 }
 
 const COMMANDS: Record<string, MatrixEvent> = {
@@ -168,7 +168,7 @@ const COMMANDS: Record<string, MatrixEvent> = {
     isCommand: true,
     concernsPeers: true,
     evidence: /asks for {"leaving":\[\d\]/,
-    plan: ({ atMs, server }) => ({ ...LASTING, atMs, kind: 'shrink', servers: [server] }),
+    plan: ({ atMs, server }) => ({ ...LASTING_FAULT_TIMING, atMs, kind: 'shrink', servers: [server] }),
   },
   'shrink-to': {
     roles: ANY,
@@ -176,11 +176,13 @@ const COMMANDS: Record<string, MatrixEvent> = {
     concernsPeers: true,
     evidence: /asks for {"leaving":\[\d,/,
     plan: ({ atMs, peers }, d) => [
-      { ...LASTING, atMs, kind: 'shrink', servers: peers },
+      { ...LASTING_FAULT_TIMING, atMs, kind: 'shrink', servers: peers },
       // The operator may switch the removed members off at once.
       ...d
         .pick([[], peers, peers])
-        .map((server): Fault => ({ ...LASTING, atMs, kind: 'kill', server, staysDown: true, aim: AT_REPLY })),
+        .map(
+          (server): Fault => ({ ...LASTING_FAULT_TIMING, atMs, kind: 'kill', server, staysDown: true, aim: AT_REPLY_TRIGGER }),
+        ),
     ],
   },
   // Until then, the ensemble lacks `other`.
@@ -225,7 +227,7 @@ const LOADS: Record<string, MatrixEvent> = {
     plan: ({ atMs }, d) => {
       const holder = d.below(2)
       return [
-        { ...LASTING, kind: 'narrow-downlink', atMs, holder, bytesPerMs: 20 },
+        { ...LASTING_FAULT_TIMING, kind: 'narrow-downlink', atMs, holder, bytesPerMs: 20 },
         { kind: 'read-burst', atMs, durationMs: 0, holder, count: 800 },
       ]
     },
@@ -236,8 +238,8 @@ const LOADS: Record<string, MatrixEvent> = {
   'failing-clients': {
     fitsStandalone: true,
     plan: ({ atMs }, d) => {
-      const killed = d.below(HOLDERS.length)
-      return HOLDERS.map(({ timeoutMs }, holder) => ({
+      const killed = d.below(SESSION_HOLDERS.length)
+      return SESSION_HOLDERS.map(({ timeoutMs }, holder) => ({
         atMs,
         holder,
         durationMs: timeoutMs / 5,
@@ -247,17 +249,23 @@ const LOADS: Record<string, MatrixEvent> = {
   },
 }
 
-export const EVENTS: Readonly<Record<string, MatrixEvent>> = { ...PROCESSES, ...DISKS, ...LINKS, ...COMMANDS, ...LOADS }
+export const MATRIX_EVENTS: Readonly<Record<string, MatrixEvent>> = { ...PROCESSES, ...DISKS, ...LINKS, ...COMMANDS, ...LOADS }
 
-function lasting({ atMs, server }: Occurrence): typeof LASTING & Omit<Occurrence, 'peers'> {
-  return { ...LASTING, atMs, server }
+function lasting({ atMs, server }: EventContext): typeof LASTING_FAULT_TIMING & Omit<EventContext, 'peers'> {
+  return { ...LASTING_FAULT_TIMING, atMs, server }
 }
 
-function writeLarge(d: Draft, waitMs: number, count: number): void {
+function writeLarge(d: ScenarioDraft, waitMs: number, count: number): void {
   d.clients.push(Array.from({ length: count }, (): Operation => ({ kind: 'create-large', waitMs, bytes: LARGE_BYTES })))
 }
 
 /** Just under the delay up to which a session must survive. */
 function slowReconnects(kind: 'slow-lookups' | 'slow-handshakes', atMs: number): Fault[] {
-  return HOLDERS.map(({ timeoutMs }, holder) => ({ ...LASTING, kind, atMs, holder, extraMs: 0.3 * timeoutMs }))
+  return SESSION_HOLDERS.map(({ timeoutMs }, holder) => ({
+    ...LASTING_FAULT_TIMING,
+    kind,
+    atMs,
+    holder,
+    extraMs: 0.3 * timeoutMs,
+  }))
 }

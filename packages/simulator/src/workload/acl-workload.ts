@@ -24,7 +24,7 @@ export async function guard({ hasLogins, nodes }: WorkloadClientDeps, zk: ZooKee
 }
 
 /** Writes the value, or reads the node if that is null. */
-export async function tryGuarded(deps: WorkloadClientDeps, zk: ZooKeeper, value: string | null): Promise<string> {
+export async function accessProtectedNode(deps: WorkloadClientDeps, zk: ZooKeeper, value: string | null): Promise<string> {
   let [from, to] = [Number(zk.lastZxid), Number.POSITIVE_INFINITY]
   let isAdmitted = true
   try {

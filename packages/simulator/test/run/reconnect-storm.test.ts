@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { stormOfClients } from '../../src/run/client-storm.ts'
+import { runReconnectStorm } from '../../src/run/reconnect-storm.ts'
 
 test.each([1, 2, 3, 4])('storm %i of impatient clients ends within a session timeout', { timeout: 60_000 }, async (seed) => {
-  expect(await stormOfClients(seed)).toBeNull()
+  expect(await runReconnectStorm(seed)).toBeNull()
 })

@@ -30,7 +30,7 @@ interface Write {
   readonly start: (zk: ZooKeeper, options: OperationOptions) => Promise<NodeResult[]>
 }
 
-export class CountingWork {
+export class CounterWorkload {
   private readonly deps: CounterWorkloadDeps
   private readonly newValue: () => string
   /** The nodes that this client has created and not tried to delete. */

@@ -2,8 +2,8 @@
 
 import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { serverLine } from '../run/ensemble.ts'
+import { SESSION_TIMEOUT_MS } from '../scenario/base-settings.ts'
 import type { Scenario } from '../scenario/scenario.ts'
-import { SESSION_TIMEOUT_MS } from '../scenario/traits.ts'
 import type { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import { serverAddress } from '../world/server-node.ts'
@@ -32,7 +32,7 @@ function memberLine(id: number, role: 'participant' | 'observer'): string {
   return `server.${id}=${serverLine(id, role)}`
 }
 
-export class Administrator {
+export class ReconfigClient {
   /** Whether every server has its original role, as far as this administrator knows. */
   isDone = true
   /** The servers that are away or about to return. */

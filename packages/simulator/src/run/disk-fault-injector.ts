@@ -10,11 +10,11 @@ import type { Fault } from '../scenario/scenario.ts'
 import { LOG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { World } from '../world/world.ts'
-import type { PlanConditions } from './conditions.ts'
 import type { Ensemble } from './ensemble.ts'
+import type { PlanConditions } from './fault-conditions.ts'
 import { type CorruptionFault, corruptFiles, corruptionsOf } from './file-corruption.ts'
 import type { ForeignDisks } from './foreign-disks.ts'
-import { StrayServer } from './stray-server.ts'
+import { StandaloneExMember } from './standalone-ex-member.ts'
 
 export type DiskFault =
   | CorruptionFault
@@ -40,7 +40,7 @@ interface Replacement {
   readonly disk: MemoryDisk
 }
 
-export class DiskSteps {
+export class DiskFaultInjector {
   private readonly deps: DiskFaultInjectorDeps
   private readonly random: SeededRandom
 
@@ -136,7 +136,7 @@ export class DiskSteps {
     const { history } = invariants
     // The ensemble may yet commit the proposals that are on the copy.
     const lastShared = Math.max(history.lastCommitted, lastDurable(copy.disk))
-    const stray = new StrayServer(world, network, node.id, copy.disk.clone())
+    const stray = new StandaloneExMember(world, network, node.id, copy.disk.clone())
     return () => {
       const disk = stray.end()
       // Use the standalone server's disk only if the ensemble has committed something else in the meantime. Otherwise the two

@@ -19,7 +19,7 @@ function startWith(node: ServerNode, logDirectory: string | null, restart: Resta
 }
 
 /** Starts the server without the setting, if it has logs. */
-export function forgetLogs(node: ServerNode, restart: Restart): (() => void) | null {
+export function startWithoutLogDirectory(node: ServerNode, restart: Restart): (() => void) | null {
   const { disk } = node.disk
   if (!disk.exists(LOGS) || !disk.list(LOGS).some((name) => name.startsWith('log.'))) return null
   startWith(node, null, restart)
@@ -27,7 +27,7 @@ export function forgetLogs(node: ServerNode, restart: Restart): (() => void) | n
 }
 
 /** Copies the log directory. If the server logs more until the end, it must refuse to start with the copy. */
-export function outdateLogs(
+export function startWithStaleLogs(
   node: ServerNode,
   restart: Restart,
   wasCorrupted: (node: ServerNode) => boolean,

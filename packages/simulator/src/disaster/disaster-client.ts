@@ -33,7 +33,7 @@ interface Beliefs {
   readonly shown: Map<string, string | null>
 }
 
-export class Program {
+export class DisasterClient {
   readonly machine: Machine
   /** The program begins no further step. Its watches continue. */
   isResting = false

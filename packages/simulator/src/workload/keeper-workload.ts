@@ -24,7 +24,7 @@ const ANY_STAT: Stat = {
   ...{ ephemeralOwner: -1n, dataLength: -1, numChildren: -1, pzxid: -1 },
 }
 
-export class KeeperWork {
+export class KeeperWorkload {
   private readonly deps: WorkloadClientDeps
   private readonly newValue: () => string
   private session: KeeperSession | null = null

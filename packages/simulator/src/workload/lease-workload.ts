@@ -4,7 +4,7 @@ import type { ZooKeeper } from '@tskeeper/client'
 import { type Lease, MultiLock, ReadWriteLock } from '@tskeeper/recipes'
 import type { Operation } from '../scenario/scenario.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
-import { RecipeShelf } from './recipe-shelf.ts'
+import { RecipeFactory } from './recipe-factory.ts'
 
 const WAIT = { deadlineMs: 8000 }
 
@@ -30,7 +30,7 @@ export async function holdLease(
   locks.granted(who, lock.path, lease, way === 'read' ? 'shared' : 'exclusive')
   const outcome = await hold(lease)
   if (way !== 'downgrade') return outcome
-  await using reading = await new RecipeShelf().downgrade(zk, lock.path, lease, WAIT.deadlineMs)
+  await using reading = await new RecipeFactory().downgrade(zk, lock.path, lease, WAIT.deadlineMs)
   locks.granted(who, lock.path, reading, 'shared')
   return await hold(reading)
 }

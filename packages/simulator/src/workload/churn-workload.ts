@@ -17,14 +17,14 @@ const FAILURES_MAX = 4
 
 type Builder = ReturnType<ZooKeeper['transaction']>
 
-export interface Churner {
+export interface ChurnClient {
   readonly zk: ZooKeeper
   /** Closes the session, and begins another. */
   renew(): Promise<unknown>
 }
 
 /** Takes `count` steps, one after the other. Each few concern one path, and then leave it alone, so that a wrong replay stays visible. */
-export async function churn(client: Churner, model: TreeModel, choice: number, count: number): Promise<string> {
+export async function churn(client: ChurnClient, model: TreeModel, choice: number, count: number): Promise<string> {
   const random = new SeededRandom(choice)
   const steps = new Steps(client, model, random)
   let path = random.pick(PATHS)
@@ -39,11 +39,11 @@ export async function churn(client: Churner, model: TreeModel, choice: number, c
 }
 
 class Steps {
-  private readonly client: Churner
+  private readonly client: ChurnClient
   private readonly model: TreeModel
   private readonly random: SeededRandom
 
-  constructor(client: Churner, model: TreeModel, random: SeededRandom) {
+  constructor(client: ChurnClient, model: TreeModel, random: SeededRandom) {
     this.client = client
     this.model = model
     this.random = random

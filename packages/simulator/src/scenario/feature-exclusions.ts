@@ -1,9 +1,9 @@
 // The features that never meet in a run, and why. Everything else may.
 
 import { CLIENT_FAULTS, DISK_CHANGES, SERVER_FAULTS } from './fault-features.ts'
-import { LOADS } from './load-features.ts'
-import { OUTAGES } from './outage-features.ts'
-import { SETTINGS } from './setting-features.ts'
+import { LOAD_FEATURES } from './load-features.ts'
+import { OUTAGE_FEATURES } from './outage-features.ts'
+import { SETTING_FEATURES } from './setting-features.ts'
 
 /** If a seed has features of both lists, it loses those of the second. */
 type Exclusion = readonly [kept: readonly string[], dropped: readonly string[], reason: string]
@@ -11,22 +11,22 @@ type Exclusion = readonly [kept: readonly string[], dropped: readonly string[], 
 const DISKS = Object.keys(DISK_CHANGES)
 const FAULTS = [...Object.keys(SERVER_FAULTS), ...DISKS, 'roaming', 'torn-writes', 'churn', 'lasting']
 const STRICT = ['smooth-changes', 'stalls']
-const PAIRS = Object.keys(OUTAGES)
+const PAIRS = Object.keys(OUTAGE_FEATURES)
 const LOCKS = ['locks', 'leases', 'elections', 'queue']
 const READ_ONLY = ['read-only', 'read-only-reads', 'stranded']
 const RECONFIGURING = ['reconfigure', 'failing-config']
 const FOREIGN = ['foreign-disk', 'strayed-disk']
 
 function loadsBut(...names: string[]): string[] {
-  return Object.keys(LOADS).filter((name) => !names.includes(name))
+  return Object.keys(LOAD_FEATURES).filter((name) => !names.includes(name))
 }
 
-export const EXCLUSIONS: readonly Exclusion[] = [
+export const FEATURE_EXCLUSIONS: readonly Exclusion[] = [
   // Runs that expect more than usual.
   [
     ['burst'],
     [
-      ...Object.keys({ ...SETTINGS, ...CLIENT_FAULTS }),
+      ...Object.keys({ ...SETTING_FEATURES, ...CLIENT_FAULTS }),
       ...FAULTS,
       ...STRICT,
       ...PAIRS,

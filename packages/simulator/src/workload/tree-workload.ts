@@ -14,7 +14,7 @@ const PARENT_COUNT = 2
 /** Clients choose paths from this many recent changes. */
 const RECENT_COUNT = 40
 
-export class TreeWork {
+export class TreeWorkload {
   private readonly nodes: NodeHistory
   private readonly newValue: () => string
 

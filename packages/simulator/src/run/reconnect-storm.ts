@@ -5,7 +5,7 @@ import { asError, hexText } from '@tskeeper/protocol/basics'
 import { ErrorCode, Op, writeSetDataRequest } from '@tskeeper/protocol/server'
 import { silentLogger } from '@tskeeper/server'
 import { Violation } from '../invariants/violation.ts'
-import { stopListening } from '../probe/observer.ts'
+import { detachProbe } from '../probe/observer.ts'
 import { scenarioWith } from '../scenario/generator.ts'
 import { NO_SESSION, RawConnection, type RawReply, type SessionKey } from '../workload/raw-connection.ts'
 import { Machine } from '../world/machine.ts'
@@ -21,8 +21,8 @@ const WAIT_TIMEOUT_MS = 1000
 const SYNCS_PER_WRITE_MAX = 6
 
 /** Returns the failure of the storm with this seed, or null. */
-export function stormOfClients(seed: number): Promise<Error | null> {
-  stopListening()
+export function runReconnectStorm(seed: number): Promise<Error | null> {
+  detachProbe()
   return run(new World(seed)).then(() => null, asError)
 }
 

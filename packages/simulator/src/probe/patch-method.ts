@@ -1,7 +1,7 @@
 type Method = (...args: never[]) => unknown
 
 /** The original method; call it with `call` or `apply`. */
-export interface Original {
+export interface OriginalMethod {
   call(self: object, ...args: readonly unknown[]): unknown
   apply(self: object, args: readonly unknown[]): unknown
 }
@@ -16,7 +16,7 @@ interface Class {
  * Replaces a method or getter of a class for all instances. `make` gets the original method and returns the new one. Returns a function
  * that restores the original. Throws if the class has no such method, for example because it was renamed.
  */
-export function insteadOf(owner: Class, name: string, make: (original: Original) => Method): () => void {
+export function patchMethod(owner: Class, name: string, make: (original: OriginalMethod) => Method): () => void {
   const prototype = owner.prototype as Record<string, unknown>
   const descriptor: { readonly get?: unknown } = Object.getOwnPropertyDescriptor(prototype, name) ?? {}
   const getter = descriptor.get

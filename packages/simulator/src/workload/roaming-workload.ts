@@ -15,7 +15,7 @@ interface Visit {
   readonly view: SessionView
 }
 
-export class RoamingWork {
+export class RoamingWorkload {
   private readonly deps: WorkloadClientDeps
   private readonly newValue: () => string
   private session = NO_SESSION

@@ -2,13 +2,18 @@
 
 import type { LargeSession } from '../scenario/scenario.ts'
 import type { Machine } from '../world/machine.ts'
-import type { Churner } from './churn-work.ts'
+import type { ChurnClient } from './churn-workload.ts'
 
 /** A snapshot writes these newer siblings between the parent and the ephemeral nodes. */
 const PERSISTENT_COUNT = 8
 const WRITE_INTERVAL_MS = 15
 
-export async function endLargeSession(client: Churner, machine: Machine, parent: string, plan: LargeSession): Promise<string> {
+export async function endLargeSession(
+  client: ChurnClient,
+  machine: Machine,
+  parent: string,
+  plan: LargeSession,
+): Promise<string> {
   const { zk } = client
   const children = (count: number, mode: 'ephemeral' | 'persistent', pathBytes: number): Promise<string>[] =>
     Array.from({ length: count }, (_, index) => zk.create(`${parent}/${mode}${index}`.padEnd(pathBytes, '-'), '', { mode }))

@@ -10,7 +10,7 @@ import { Violation } from '../invariants/violation.ts'
 const KINDS: Readonly<Record<string, string>> = { created: 'create', changed: 'set', deleted: 'delete' }
 const INVARIANT = 'watches miss nothing'
 
-export class EventFollower {
+export class TreeWatchClient {
   private readonly who: string
   private readonly nodes: NodeHistory
   /** The transaction of the last event; null at the start and after a gap. */

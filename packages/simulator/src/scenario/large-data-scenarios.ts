@@ -1,8 +1,8 @@
 // Scenarios that move megabytes, for the tests and planted bugs of budgets and buffers.
 
 import { SeededRandom } from '@tskeeper/core'
+import { DEFAULT_BASE_SETTINGS } from './base-settings.ts'
 import type { Fault, Operation, Scenario } from './scenario.ts'
-import { PLAIN_TRAITS } from './traits.ts'
 
 const BURST_STREAM = 0x0b0a5700
 /** 8 Mbit/s. */
@@ -30,7 +30,7 @@ export function burstScenario(seed: number): Scenario {
     snapCount: 100_000,
     isSnapshotForced: false,
     isReconfigEnabled: false,
-    traits: { ...PLAIN_TRAITS, tickMs: 2000, sessionTimeoutMs: 6000, threadCount: random.pick([0, 2]) },
+    traits: { ...DEFAULT_BASE_SETTINGS, tickMs: 2000, sessionTimeoutMs: 6000, threadCount: random.pick([0, 2]) },
     settings: { linkBytesPerMs: LINK_BYTES_PER_MS },
     burst: { connectMs: CONNECT_MS, waitMs, servers, writeCount, writeBytes },
     faults: [],
@@ -61,7 +61,7 @@ function plainScenario(seed: number, random: SeededRandom): Scenario {
     snapCount: random.pick([20, 1000]),
     isSnapshotForced: false,
     isReconfigEnabled: false,
-    traits: { ...PLAIN_TRAITS, tickMs: 500, sessionTimeoutMs: 10_000, hasObserverMasters: random.next() < 0.5 },
+    traits: { ...DEFAULT_BASE_SETTINGS, tickMs: 500, sessionTimeoutMs: 10_000, hasObserverMasters: random.next() < 0.5 },
     faults: [],
     clients: [Array.from({ length: 30 }, (_, index) => ({ kind: index % 2 === 0 ? 'set' : 'sync-get', key: 0, waitMs: 150 }))],
     idleMs: 0,

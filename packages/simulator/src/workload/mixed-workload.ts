@@ -8,15 +8,15 @@ import { QUEUE_PATH } from '../invariants/queue-monitor.ts'
 import type { Operation } from '../scenario/scenario.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
-import { RecipeShelf } from './recipe-shelf.ts'
+import { RecipeFactory } from './recipe-factory.ts'
 
 const LEADER_PATH = '/leader'
 const BOARD_PATH = '/board'
 /** The time after which a reader that finds no server gives up. */
 const READER_DEADLINE_MS = 3000
 
-/** The checked operations that the client provides to `GuestWork`. */
-export interface GuestHost {
+/** The checked operations that the client provides to `MixedWorkload`. */
+export interface MixedWorkloadHost {
   newValue(): string
   /** Creates a node, checks the answer and returns its path. */
   createNode(path: string, data: string, options: CreateOptions): Promise<string>
@@ -26,27 +26,27 @@ export interface GuestHost {
 }
 
 /** The client's session in which an operation runs. */
-export interface GuestSession {
+export interface MixedWorkloadSession {
   readonly zk: ZooKeeper
   readonly view: SessionView
   readonly deadlineMs: number
 }
 
-export class GuestWork {
+export class MixedWorkload {
   private readonly deps: WorkloadClientDeps
-  private readonly host: GuestHost
-  private readonly recipes = new RecipeShelf()
+  private readonly host: MixedWorkloadHost
+  private readonly recipes = new RecipeFactory()
   private nodeCount = 0
   /** The containers and TTL nodes that this client has created, the newest last, and their children. */
   private readonly reaped: string[] = []
   private readonly children: string[] = []
 
-  constructor(deps: WorkloadClientDeps, host: GuestHost) {
+  constructor(deps: WorkloadClientDeps, host: MixedWorkloadHost) {
     this.deps = deps
     this.host = host
   }
 
-  carryOut(session: GuestSession, operation: Operation): Promise<string> {
+  carryOut(session: MixedWorkloadSession, operation: Operation): Promise<string> {
     switch (operation.kind) {
       case 'put':
         return this.put(session)
@@ -111,7 +111,7 @@ export class GuestWork {
 
   // --- recipes ------------------------------------------------------------------------------------
 
-  private async put({ zk }: GuestSession): Promise<string> {
+  private async put({ zk }: MixedWorkloadSession): Promise<string> {
     // The value is unique, like all others. So a lost answer can be checked later, even if a consumer has removed the entry
     // meanwhile.
     const path = await this.recipes.queue(zk, QUEUE_PATH).put(this.host.newValue())
@@ -120,7 +120,7 @@ export class GuestWork {
     return path
   }
 
-  private async take({ zk, view }: GuestSession, workMs: number): Promise<string> {
+  private async take({ zk, view }: MixedWorkloadSession, workMs: number): Promise<string> {
     const { queue } = this.deps
     const entry = await this.recipes.queue(zk, QUEUE_PATH).poll()
     if (entry === null) return 'nothing'
@@ -137,7 +137,7 @@ export class GuestWork {
     return entry.path
   }
 
-  private async lead({ zk, view, deadlineMs }: GuestSession, holdMs: number): Promise<string> {
+  private async lead({ zk, view, deadlineMs }: MixedWorkloadSession, holdMs: number): Promise<string> {
     const latch = this.recipes.candidate(zk, LEADER_PATH, view.who)
     try {
       return await this.holdTerm(view, await latch.whenLeading({ deadlineMs }), holdMs)
@@ -146,7 +146,7 @@ export class GuestWork {
     }
   }
 
-  private async select({ zk, view, deadlineMs }: GuestSession, holdMs: number): Promise<string> {
+  private async select({ zk, view, deadlineMs }: MixedWorkloadSession, holdMs: number): Promise<string> {
     const end = new AbortController()
     const deadline = this.deps.machine.after(deadlineMs, () => end.abort())
     let outcome = 'gives up'
@@ -167,7 +167,7 @@ export class GuestWork {
     return `token ${term.fencingToken.toString(16)}`
   }
 
-  private async publish({ zk, deadlineMs }: GuestSession, path: string): Promise<string> {
+  private async publish({ zk, deadlineMs }: MixedWorkloadSession, path: string): Promise<string> {
     // Use a value that is not unique. The recipe may repeat its write, and the checks report a unique value that is written
     // twice.
     await this.recipes.publish(zk, path, 'setting', deadlineMs)
@@ -175,14 +175,14 @@ export class GuestWork {
     return path
   }
 
-  private async lockBelow({ zk, deadlineMs }: GuestSession, parent: string): Promise<string> {
+  private async lockBelow({ zk, deadlineMs }: MixedWorkloadSession, parent: string): Promise<string> {
     const lease = await this.recipes.lock(zk, `${parent}/lock`).acquire({ deadlineMs })
     await lease.release()
     return parent
   }
 
   /** Deletes notices as soon as they appear, possibly before their creators have received the reply to the create. */
-  private async clearBoard({ zk }: GuestSession, holdMs: number, parent = 'kept'): Promise<string> {
+  private async clearBoard({ zk }: MixedWorkloadSession, holdMs: number, parent = 'kept'): Promise<string> {
     const end = new AbortController()
     this.deps.machine.after(holdMs, () => end.abort())
     let count = 0

@@ -14,7 +14,7 @@ export const SESSION_TIMEOUT_MS = 1500
 export const INIT_LIMIT = 10
 export const SYNC_LIMIT = 5
 
-export interface Traits {
+export interface BaseSettings {
   readonly tickMs: number
   readonly sessionTimeoutMs: number
   /** Only the client's server knows a session until the client creates an ephemeral node. */
@@ -50,7 +50,7 @@ export interface Traits {
 }
 
 /** No unusual settings. */
-export const PLAIN_TRAITS: Traits = {
+export const DEFAULT_BASE_SETTINGS: BaseSettings = {
   tickMs: TICK_MS,
   sessionTimeoutMs: SESSION_TIMEOUT_MS,
   areSessionsLocal: false,

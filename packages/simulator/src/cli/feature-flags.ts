@@ -1,12 +1,12 @@
 // The options of `npm run sim` that switch features of the generator on or off.
 
 import { SeededRandom } from '@tskeeper/core'
-import { EXCLUSIONS } from '../scenario/exclusions.ts'
 import { DISK_CHANGES } from '../scenario/fault-features.ts'
-import { FEATURES, type Variation } from '../scenario/generator.ts'
+import { FEATURE_EXCLUSIONS } from '../scenario/feature-exclusions.ts'
+import { FEATURES, type FeatureOverrides } from '../scenario/generator.ts'
 
 /** The features that `--extras` decides on. */
-export const EXTRAS: readonly string[] =
+export const EXTRA_FEATURES: readonly string[] =
   'masters window limits logins audit closing idle-leader snapshots stranded handovers memory abandoned budget narrow'.split(' ')
 const EXTRA_RATE = 0.25
 const OPERATOR_STEPS = [...Object.keys(DISK_CHANGES), 'restore', 'forgotten-logs', 'outdated-logs', 'taken-port', 'growth']
@@ -14,11 +14,11 @@ const OPERATOR_STEPS = [...Object.keys(DISK_CHANGES), 'restore', 'forgotten-logs
 const VALUES = ['with', 'without', 'changes', 'extras'] as const
 const FLAGS = ['operators', 'retries', 'keeper', 'roaming', 'leases'] as const
 
-export type VariationOptions = { readonly [K in (typeof VALUES)[number]]?: string | undefined } & {
+export type FeatureFlags = { readonly [K in (typeof VALUES)[number]]?: string | undefined } & {
   readonly [K in (typeof FLAGS)[number]]?: boolean
 }
 
-export function variationOf(seed: number, options: VariationOptions): Variation {
+export function featureOverridesOf(seed: number, options: FeatureFlags): FeatureOverrides {
   const random = new SeededRandom(seed).fork('options')
   const changeCount = Number(options.changes ?? 0)
   const ofFlag = {
@@ -28,7 +28,7 @@ export function variationOf(seed: number, options: VariationOptions): Variation 
     roaming: ['roaming'],
     leases: ['leases', 'late-replies', 'failing-link'],
   }
-  const extras = EXTRAS.filter((name) =>
+  const extras = EXTRA_FEATURES.filter((name) =>
     options.extras === 'any' ? random.next() < EXTRA_RATE : listOf(options.extras).includes(name),
   )
   return {
@@ -38,15 +38,18 @@ export function variationOf(seed: number, options: VariationOptions): Variation 
       ...FLAGS.flatMap((flag) => (options[flag] ? ofFlag[flag] : [])),
       ...(changeCount > 0 ? ['reconfigure'] : []),
     ],
-    without: options.without === 'all' ? FEATURES : [...listOf(options.without), ...(options.extras === undefined ? [] : EXTRAS)],
+    without:
+      options.without === 'all'
+        ? FEATURES
+        : [...listOf(options.without), ...(options.extras === undefined ? [] : EXTRA_FEATURES)],
     ...(options.changes !== undefined && { changeCount }),
   }
 }
 
 /** What is wrong with the names in the options; null if nothing is. */
-export function complaintAbout(options: VariationOptions): string | null {
-  if (options.extras !== 'any' && listOf(options.extras).some((name) => name !== 'none' && !EXTRAS.includes(name)))
-    return `--extras ${options.extras}: any, none or some of ${EXTRAS.join(', ')} are expected`
+export function validateFeatureNames(options: FeatureFlags): string | null {
+  if (options.extras !== 'any' && listOf(options.extras).some((name) => name !== 'none' && !EXTRA_FEATURES.includes(name)))
+    return `--extras ${options.extras}: any, none or some of ${EXTRA_FEATURES.join(', ')} are expected`
   for (const option of options.without === 'all' ? (['with'] as const) : (['with', 'without'] as const)) {
     const unknown = listOf(options[option]).find((name) => !FEATURES.includes(name))
     if (unknown !== undefined) return `--${option} ${unknown}: some of ${FEATURES.join(', ')} are expected`
@@ -55,11 +58,11 @@ export function complaintAbout(options: VariationOptions): string | null {
 }
 
 /** One line for each requested feature that another one excludes. */
-export function conflictsIn(options: VariationOptions): string[] {
+export function featureConflictsIn(options: FeatureFlags): string[] {
   // These two options choose other features for each seed.
   const fixed = { ...options, operators: false, extras: options.extras === 'any' ? undefined : options.extras }
-  const on = new Set(variationOf(0, fixed).with)
-  return EXCLUSIONS.flatMap(([kept, dropped, reason]) => {
+  const on = new Set(featureOverridesOf(0, fixed).with)
+  return FEATURE_EXCLUSIONS.flatMap(([kept, dropped, reason]) => {
     const cause = kept.find((name) => on.has(name))
     return cause === undefined
       ? []
@@ -68,7 +71,7 @@ export function conflictsIn(options: VariationOptions): string[] {
 }
 
 /** The options as arguments, for the command that repeats a run. */
-export function wordsOf(options: VariationOptions): string[] {
+export function toCommandArguments(options: FeatureFlags): string[] {
   const values = VALUES.flatMap((name) => (options[name] === undefined ? [] : [`--${name}`, options[name]]))
   return [...values, ...FLAGS.filter((name) => options[name]).map((name) => `--${name}`)]
 }

@@ -20,7 +20,7 @@ export interface WorkQueue {
   poll(): Promise<TakenEntry | null>
 }
 
-export class RecipeShelf {
+export class RecipeFactory {
   /** Returns a lock or a write lock, depending on the session. The two kinds must exclude each other. */
   lock(zk: ZooKeeper, path: string): Acquirable {
     return zk.sessionId % 2n === 0n ? new Lock(zk, path) : new ReadWriteLock(zk, path).write

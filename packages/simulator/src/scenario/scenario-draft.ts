@@ -1,14 +1,22 @@
 // A scenario while the generator's features add to it, and the dice that they share.
 
 import { LEADERLESS_TIMEOUT_MS, SeededRandom } from '@tskeeper/core'
-import { type Aim, endOf, type Fault, type Operation, type Scenario, SERVER_EVENTS, type Settings } from './scenario.ts'
-import { INIT_LIMIT, PLAIN_TRAITS, SYNC_LIMIT, type Traits } from './traits.ts'
+import { type BaseSettings, DEFAULT_BASE_SETTINGS, INIT_LIMIT, SYNC_LIMIT } from './base-settings.ts'
+import {
+  type Fault,
+  type FaultTrigger,
+  faultEndMs,
+  type Operation,
+  type Scenario,
+  SERVER_EVENTS,
+  type Settings,
+} from './scenario.ts'
 
 /** A setting, fault or load. `rate` is the chance that a seed of average density switches it on. */
-export type Feature = readonly [rate: number, add: (draft: Draft) => void]
+export type Feature = readonly [rate: number, add: (draft: ScenarioDraft) => void]
 export type Features = Readonly<Record<string, Feature>>
 
-export type When = Pick<Fault, 'atMs' | 'durationMs' | 'aim' | 'target'>
+export type FaultTiming = Pick<Fault, 'atMs' | 'durationMs' | 'aim' | 'target'>
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
 
 /** The default of `leader.silenceLimitMs`. */
@@ -18,9 +26,9 @@ const DEADLINE_MS_MAX = 10_000
 /** An election and a synchronisation usually follow a fault within this time. */
 const AFTERMATH_MS = 500
 
-export class Draft {
+export class ScenarioDraft {
   readonly scenario: Mutable<Scenario>
-  readonly traits: Mutable<Traits> = { ...PLAIN_TRAITS }
+  readonly traits: Mutable<BaseSettings> = { ...DEFAULT_BASE_SETTINGS }
   readonly settings: Mutable<Settings> = { hasSmallLimits: false, isTreeWatched: false }
   readonly faults: Fault[] = []
   /** Until `finish`, the `waitMs` of each operation counts from the start of the run. */
@@ -83,7 +91,7 @@ export class Draft {
 
   /** The time at which the faults so far are over. */
   get endMs(): number {
-    return Math.max(this.firstMs + this.spanMs, this.scenario.calmMs, ...this.faults.map(endOf))
+    return Math.max(this.firstMs + this.spanMs, this.scenario.calmMs, ...this.faults.map(faultEndMs))
   }
 
   /** A time for a fault. Half of them are close to the start or the end of an earlier one. */
@@ -116,7 +124,7 @@ export class Draft {
   }
 
   /** The time, duration and victim of a fault. An aimed one waits for an event that an earlier fault may cause. */
-  when(): When {
+  when(): FaultTiming {
     const durationMs = this.duration()
     if (this.faults.length === 0 || !this.chance(this.aimedShare))
       return { atMs: this.moment(), durationMs, ...(this.chance(0.3) && { target: 'leader' }) }
@@ -125,7 +133,7 @@ export class Draft {
     return { atMs, durationMs, aim: this.aim(), target: this.pick(['subject', 'subject', 'leader']) }
   }
 
-  aim(events: readonly Aim['event'][] = SERVER_EVENTS): Aim {
+  aim(events: readonly FaultTrigger['event'][] = SERVER_EVENTS): FaultTrigger {
     return { event: this.pick(events), withinMs: AFTERMATH_MS, delayMs: this.pick([0, 0, 0, 1, 3]) }
   }
 
