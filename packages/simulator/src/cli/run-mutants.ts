@@ -2,7 +2,7 @@
 
 import type { Mutant } from '../mutants/mutant.ts'
 import { MUTANTS } from '../mutants/mutants.ts'
-import { failureOf, seedsFor } from '../mutants/search.ts'
+import { failureOf, seedsFor } from '../mutants/seed-search.ts'
 import { foreignDisks } from '../run/foreign-disks.ts'
 import { checkNumbers, parseOptions, refuse } from './command-options.ts'
 
@@ -11,7 +11,7 @@ const SEEDS_MAX = 500
 const USAGE = `usage: sim:mutants [options]
 
 Plants each bug in turn into the servers, and searches for the first seed whose run fails. It skips seeds that lack the features
-which src/mutants/search.ts names for the bug.
+which src/mutants/seed-search.ts names for the bug.
 
   --only NAME,... plants only these bugs (all)
   --seeds COUNT   seeds to try for each (${SEEDS_MAX})

@@ -10,7 +10,7 @@ import { type Mutant, mutant } from './mutant.ts'
 
 const nothing = (): (() => void) => () => {}
 
-export const AVAILABILITY: readonly Mutant[] = [
+export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
   mutant(
     'fence-needs-quorum',
     'a new disk gets its data only from a leader that serves',

@@ -18,7 +18,7 @@ interface PipelineFields {
   readonly replication?: { readonly isAlone: boolean; synced(zxid: number): void }
 }
 
-export const BROADCAST: readonly Mutant[] = [
+export const BROADCAST_MUTANTS: readonly Mutant[] = [
   mutant(
     'commit-without-quorum',
     'a leader commits a transaction as soon as its own log has it',

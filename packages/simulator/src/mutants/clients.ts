@@ -7,7 +7,7 @@ import { ChildrenCache, ClientConnection, ForwardedRequests, TouchedSessions, Wr
 import { type OriginalMethod, patchMethod } from '../probe/patch-method.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
-export const CLIENTS: readonly Mutant[] = [
+export const CLIENT_MUTANTS: readonly Mutant[] = [
   mutant(
     'ephemerals-stay',
     'ephemeral nodes are not deleted when their session ends',

@@ -10,7 +10,7 @@ interface Store {
   readonly files: DynamicConfigFiles
 }
 
-export const CONFIG_FILES: readonly Mutant[] = [
+export const CONFIG_FILE_MUTANTS: readonly Mutant[] = [
   mutant(
     'proposal-beside-old-main',
     'after a failed first rewrite of zoo.cfg, a proposed list goes to a file that a start ignores',

@@ -4,7 +4,7 @@ import { Database, EpochSkip, epochToSkip, Leader, type MemberShellInfo } from '
 import { Handshake } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
-export const DISASTERS: readonly Mutant[] = [
+export const DISASTER_MUTANTS: readonly Mutant[] = [
   mutant(
     'restore-skips-no-epochs',
     'a new ensemble serves a backup in its own next epoch',

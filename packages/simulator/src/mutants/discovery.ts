@@ -15,7 +15,7 @@ function skipStore(this: Partial<Record<'leader' | 'learner', { epochStored(): v
   machine?.epochStored()
 }
 
-export const DISCOVERY: readonly Mutant[] = [
+export const DISCOVERY_MUTANTS: readonly Mutant[] = [
   mutant(
     'wrong-vote-order',
     'votes ignore the history: the largest id wins',

@@ -30,7 +30,7 @@ const PASSING_OVER: readonly Method[] = [
   [FastLeaderElection, 'leaderMissed'],
 ]
 
-export const ELECTIONS: readonly Mutant[] = [
+export const ELECTION_MUTANTS: readonly Mutant[] = [
   without('winner-not-passed-over', 'an unreachable winner is elected again and again', PASSING_OVER),
   without('waits-for-silent-winner', 'followers wait for a silent winner until initLimit', [
     [LeaderLivenessCheck, 'awaitLeader'],

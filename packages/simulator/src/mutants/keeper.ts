@@ -5,7 +5,7 @@ import type { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
 import { ContentWalk, ReadHandler } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
-export const KEEPER: readonly Mutant[] = [
+export const KEEPER_MUTANTS: readonly Mutant[] = [
   mutant(
     'stat-of-committed-tree',
     'checkStat ignores pending changes of its node',

@@ -10,7 +10,7 @@ import { type Mutant, mutant } from './mutant.ts'
 
 const XID_AT = 4
 
-export const LEASES: readonly Mutant[] = [
+export const LEASE_MUTANTS: readonly Mutant[] = [
   mutant(
     'ping-confirms-later-ping',
     'the late reply to a ping also confirms the pings that were sent after it',

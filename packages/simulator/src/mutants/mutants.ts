@@ -1,61 +1,61 @@
 // All planted bugs, which test the simulator's checks. Each one replaces methods at run time, so the server's code knows nothing
 // of them.
 
-import { AVAILABILITY } from './availability.ts'
-import { BROADCAST } from './broadcast.ts'
-import { CLIENTS } from './clients.ts'
-import { CONFIG_FILES } from './config-files.ts'
+import { AVAILABILITY_MUTANTS } from './availability.ts'
+import { BROADCAST_MUTANTS } from './broadcast.ts'
+import { CLIENT_MUTANTS } from './clients.ts'
+import { CONFIG_FILE_MUTANTS } from './config-files.ts'
 import { CORRUPTION_MUTANTS } from './corruption.ts'
-import { DELIVERY } from './delivery.ts'
-import { DISASTERS } from './disasters.ts'
-import { DISCOVERY } from './discovery.ts'
-import { ELECTIONS } from './elections.ts'
-import { KEEPER } from './keeper.ts'
-import { LEADER_CHANGES } from './leader-changes.ts'
-import { LEADERSHIP } from './leadership.ts'
-import { LEASES } from './leases.ts'
+import { DELIVERY_ORDER_MUTANTS } from './delivery-order.ts'
+import { DISASTER_MUTANTS } from './disasters.ts'
+import { DISCOVERY_MUTANTS } from './discovery.ts'
+import { EDGE_CASE_MUTANTS } from './edge-cases.ts'
+import { ELECTION_MUTANTS } from './elections.ts'
+import { FAILOVER_MUTANTS } from './failover.ts'
+import { KEEPER_MUTANTS } from './keeper.ts'
+import { LEASE_MUTANTS } from './leases.ts'
 import type { Mutant } from './mutant.ts'
-import { OPERATORS } from './operators.ts'
-import { OVERLOAD } from './overload.ts'
-import { RECIPES } from './recipes.ts'
-import { REPLAY } from './replay.ts'
-import { RETRIES } from './retries.ts'
-import { ROAMING } from './roaming.ts'
-import { SILENCE } from './silence.ts'
-import { SLICES } from './slices.ts'
-import { SYNCHRONISATION } from './synchronisation.ts'
-import { THREADS } from './threads.ts'
-import { TOOLS } from './tools.ts'
-import { UNCOMMITTED } from './uncommitted.ts'
-import { UNUSUAL } from './unusual.ts'
-import { WATCHES } from './watches.ts'
+import { OPERATOR_MUTANTS } from './operator-actions.ts'
+import { OVERLOAD_MUTANTS } from './overload.ts'
+import { PARTITION_MUTANTS } from './partitions.ts'
+import { RECIPE_MUTANTS } from './recipes.ts'
+import { REPLAY_MUTANTS } from './replay.ts'
+import { RETRY_MUTANTS } from './retries.ts'
+import { ROAMING_MUTANTS } from './roaming-clients.ts'
+import { SESSION_IDLE_TIME_MUTANTS } from './session-idle-times.ts'
+import { LEARNER_SYNC_MUTANTS } from './synchronisation.ts'
+import { THREAD_MUTANTS } from './threads.ts'
+import { TIME_SLICING_MUTANTS } from './time-slicing.ts'
+import { TOOL_MUTANTS } from './tools.ts'
+import { UNCOMMITTED_WRITE_MUTANTS } from './uncommitted-writes.ts'
+import { WATCH_MUTANTS } from './watches.ts'
 
 export const MUTANTS: readonly Mutant[] = [
-  ...DISCOVERY,
-  ...SYNCHRONISATION,
-  ...BROADCAST,
-  ...CLIENTS,
-  ...LEADERSHIP,
-  ...LEADER_CHANGES,
-  ...ELECTIONS,
-  ...UNUSUAL,
-  ...THREADS,
-  ...OPERATORS,
+  ...DISCOVERY_MUTANTS,
+  ...LEARNER_SYNC_MUTANTS,
+  ...BROADCAST_MUTANTS,
+  ...CLIENT_MUTANTS,
+  ...PARTITION_MUTANTS,
+  ...FAILOVER_MUTANTS,
+  ...ELECTION_MUTANTS,
+  ...EDGE_CASE_MUTANTS,
+  ...THREAD_MUTANTS,
+  ...OPERATOR_MUTANTS,
   ...CORRUPTION_MUTANTS,
-  ...DISASTERS,
-  ...RECIPES,
-  ...WATCHES,
-  ...SILENCE,
-  ...SLICES,
-  ...UNCOMMITTED,
-  ...RETRIES,
-  ...KEEPER,
-  ...ROAMING,
-  ...TOOLS,
-  ...LEASES,
-  ...REPLAY,
-  ...CONFIG_FILES,
-  ...DELIVERY,
-  ...OVERLOAD,
-  ...AVAILABILITY,
+  ...DISASTER_MUTANTS,
+  ...RECIPE_MUTANTS,
+  ...WATCH_MUTANTS,
+  ...SESSION_IDLE_TIME_MUTANTS,
+  ...TIME_SLICING_MUTANTS,
+  ...UNCOMMITTED_WRITE_MUTANTS,
+  ...RETRY_MUTANTS,
+  ...KEEPER_MUTANTS,
+  ...ROAMING_MUTANTS,
+  ...TOOL_MUTANTS,
+  ...LEASE_MUTANTS,
+  ...REPLAY_MUTANTS,
+  ...CONFIG_FILE_MUTANTS,
+  ...DELIVERY_ORDER_MUTANTS,
+  ...OVERLOAD_MUTANTS,
+  ...AVAILABILITY_MUTANTS,
 ]

@@ -4,7 +4,7 @@ import { SessionTracker } from '@tskeeper/core'
 import { ConnectionState, ConnectQueue, SessionWindow } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
-export const OVERLOAD: readonly Mutant[] = [
+export const OVERLOAD_MUTANTS: readonly Mutant[] = [
   mutant(
     'no-session-window',
     'connect requests and expiries go to the leader without a limit',

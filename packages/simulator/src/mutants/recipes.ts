@@ -3,12 +3,12 @@
 import { type CreateOptions, retries } from '@tskeeper/client'
 import { LeaderLatch, Lock } from '@tskeeper/recipes'
 import { RecipeFactory } from '../workload/recipe-factory.ts'
-import { HandmadeQueue } from './handmade-queue.ts'
 import { type Mutant, mutant } from './mutant.ts'
+import { NaiveQueue } from './naive-queue.ts'
 
 const SELECTOR_DEADLINE_MS = 20_000
 
-export const RECIPES: readonly Mutant[] = [
+export const RECIPE_MUTANTS: readonly Mutant[] = [
   mutant(
     'lock-of-its-own',
     'a client sometimes uses a different lock for the same resource',
@@ -69,8 +69,8 @@ export const RECIPES: readonly Mutant[] = [
     RecipeFactory,
     'queue',
     () =>
-      function (...[zk, path]: Parameters<RecipeFactory['queue']>): HandmadeQueue {
-        return new HandmadeQueue(zk, path, false)
+      function (...[zk, path]: Parameters<RecipeFactory['queue']>): NaiveQueue {
+        return new NaiveQueue(zk, path, false)
       },
   ),
   mutant(
@@ -79,8 +79,8 @@ export const RECIPES: readonly Mutant[] = [
     RecipeFactory,
     'queue',
     () =>
-      function (...[zk, path]: Parameters<RecipeFactory['queue']>): HandmadeQueue {
-        return new HandmadeQueue(zk, path, true)
+      function (...[zk, path]: Parameters<RecipeFactory['queue']>): NaiveQueue {
+        return new NaiveQueue(zk, path, true)
       },
   ),
   mutant(

@@ -40,7 +40,7 @@ function refuseMismatches(): () => void {
   )
 }
 
-export const REPLAY: readonly Mutant[] = [
+export const REPLAY_MUTANTS: readonly Mutant[] = [
   STALE_PZXID,
   {
     name: 'mismatch-refuses-start',

@@ -14,7 +14,7 @@ const XID_AT = 4
 const OP_AT = 8
 const BODY_AT = 12
 
-export const RETRIES: readonly Mutant[] = [
+export const RETRY_MUTANTS: readonly Mutant[] = [
   {
     name: 'asks-without-fence',
     description: 'a client asks for outcomes without a fence, and a server resumes a session before its old writes are applied',

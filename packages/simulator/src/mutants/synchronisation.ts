@@ -20,7 +20,7 @@ interface ReplicaFields {
   reload(): Promise<unknown>
 }
 
-export const SYNCHRONISATION: readonly Mutant[] = [
+export const LEARNER_SYNC_MUTANTS: readonly Mutant[] = [
   mutant(
     'failed-snapshot-ends',
     'a periodic snapshot that does not fit ends the server',

@@ -15,7 +15,7 @@ interface IoThreadFields {
   carryOut: (id: number, kind: number, batch: ByteArea, start: number, end: number) => void
 }
 
-export const THREADS: readonly Mutant[] = [
+export const THREAD_MUTANTS: readonly Mutant[] = [
   mutant(
     'thread-reads-early',
     'a thread answers reads while the main thread has earlier requests of the client',

@@ -3,7 +3,7 @@
 import { SyncJudge } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
-export const TOOLS: readonly Mutant[] = [
+export const TOOL_MUTANTS: readonly Mutant[] = [
   mutant('status-trusts-followers', 'a follower that is cut off counts as in sync', SyncJudge, 'whyDetached', () => () => null),
   mutant(
     'backup-trusts-followers',

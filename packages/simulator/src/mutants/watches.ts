@@ -6,7 +6,7 @@ import { Op } from '@tskeeper/protocol/server'
 import { VirtualTransport } from '../world/machine-client-runtime.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
-export const WATCHES: readonly Mutant[] = [
+export const WATCH_MUTANTS: readonly Mutant[] = [
   mutant(
     'resumes-without-history',
     'a server resumes watches although it lacks some of the missed changes',

@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { Violation } from '../../src/invariants/violation.ts'
 import { MUTANTS } from '../../src/mutants/mutants.ts'
-import { LEADS } from '../../src/mutants/search.ts'
+import { SEED_HINTS } from '../../src/mutants/seed-search.ts'
 import { TARGETED_SCENARIOS } from '../../src/mutants/targeted-scenarios.ts'
 import { simulate } from '../../src/run/simulation.ts'
 import { scenarioWith } from '../../src/scenario/generator.ts'
@@ -22,8 +22,8 @@ test('there are enough planted bugs, and their names are unique', () => {
 
 test('at most 20 bugs have a scenario of their own, and the features for the others can meet in a seed', () => {
   expect(Object.keys(TARGETED_SCENARIOS).length).toBeLessThanOrEqual(20)
-  expect(MUTANTS.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys({ ...TARGETED_SCENARIOS, ...LEADS })))
-  for (const [, ...features] of Object.values(LEADS))
+  expect(MUTANTS.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys({ ...TARGETED_SCENARIOS, ...SEED_HINTS })))
+  for (const [, ...features] of Object.values(SEED_HINTS))
     expect(scenarioWith(1, ...features).features).toEqual(expect.arrayContaining(features))
 })
 

@@ -1,6 +1,6 @@
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { afterEach, expect, test, vi } from 'vitest'
-import { REPLAY } from '../../src/mutants/replay.ts'
+import { REPLAY_MUTANTS } from '../../src/mutants/replay.ts'
 import { FilesOracle } from '../../src/oracles/files.ts'
 import { simulate } from '../../src/run/simulation.ts'
 import { scenarioWith } from '../../src/scenario/generator.ts'
@@ -14,7 +14,7 @@ test.each([
   ['snapshot-misses-session-end', /^replay is exact/],
 ])('a large session that ends during a snapshot shows the bug %s, and passes without it', async (name, verdict) => {
   const failureOf = async (seed: number) => (await simulate(scenarioWith(seed, 'standalone', 'large-session'))).failure
-  const remove = REPLAY.find((mutant) => mutant.name === name)?.plant()
+  const remove = REPLAY_MUTANTS.find((mutant) => mutant.name === name)?.plant()
   let [seed, message] = [0, '']
   while (seed < 30 && !verdict.test(message)) message = (await failureOf(++seed))?.message ?? ''
   remove?.()

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { RECIPE_TABLE } from '../../../recipes/test/table/recipe-table.ts'
-import { RECIPE_PROMISES } from '../../src/mutants/recipe-promises.ts'
+import { RECIPE_GUARANTEE_MUTANTS } from '../../src/mutants/recipe-guarantees.ts'
 import { growthOf } from './cycles.ts'
 import { RECIPE_FAULTS, type RecipeFault } from './faults.ts'
 import { acceptedValues, fillAndDrain, LIMITS } from './limits.ts'
@@ -76,11 +76,11 @@ describe('planted bugs', () => {
   ]
 
   test('each one has a check that finds it', () => {
-    expect(new Set(finders.map(([bug]) => bug))).toEqual(new Set(RECIPE_PROMISES.map(({ name }) => name)))
+    expect(new Set(finders.map(([bug]) => bug))).toEqual(new Set(RECIPE_GUARANTEE_MUTANTS.map(({ name }) => name)))
   })
 
   test.each(finders)('%s is found: %s', async (bug, finding, check) => {
-    onTestFinished(RECIPE_PROMISES.find(({ name }) => name === bug)?.plant() ?? assert.fail())
+    onTestFinished(RECIPE_GUARANTEE_MUTANTS.find(({ name }) => name === bug)?.plant() ?? assert.fail())
     const outcome = await check().then(String, String)
     expect(outcome, outcome).toContain(finding)
   })

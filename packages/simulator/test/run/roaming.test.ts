@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { Violation } from '../../src/invariants/violation.ts'
-import { ROAMING } from '../../src/mutants/roaming.ts'
+import { ROAMING_MUTANTS } from '../../src/mutants/roaming-clients.ts'
 import { simulate } from '../../src/run/simulation.ts'
 import { scenarioWith } from '../../src/scenario/generator.ts'
 
@@ -22,7 +22,7 @@ test(
   'a read after a sync is fresh beside clients that restart their xids, unless members remember abandoned writes',
   async () => {
     expect(await failures()).toEqual([])
-    const removals = ROAMING.map((bug) => bug.plant())
+    const removals = ROAMING_MUTANTS.map((bug) => bug.plant())
     try {
       const invariants = (await failures()).map((failure) => (failure instanceof Violation ? failure.invariant : failure.message))
       expect(invariants).toContain('linearizable sync')

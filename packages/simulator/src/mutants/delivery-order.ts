@@ -7,7 +7,7 @@ import { type Mutant, mutant } from './mutant.ts'
 /** More than the client lets an event wait for the results before it. */
 const LONG_DELAY = 40
 
-export const DELIVERY: readonly Mutant[] = [
+export const DELIVERY_ORDER_MUTANTS: readonly Mutant[] = [
   mutant(
     'event-overtakes-result',
     'a watch event reaches the program before the result of an earlier reply',

@@ -3,7 +3,7 @@
 import { ForwardedRequests } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
-export const ROAMING: readonly Mutant[] = [
+export const ROAMING_MUTANTS: readonly Mutant[] = [
   mutant(
     'remembers-abandoned-writes',
     "a transaction of a session's new connection answers a write of the old one, and releases the syncs before it",

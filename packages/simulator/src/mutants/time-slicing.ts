@@ -45,7 +45,7 @@ const IN_RACES: readonly Mutant[] = [
   ),
 ]
 
-export const SLICES: readonly Mutant[] = [
+export const TIME_SLICING_MUTANTS: readonly Mutant[] = [
   ...IN_RACES.map((one) => ({ ...one, needsRace: true })),
   {
     ...mutant(

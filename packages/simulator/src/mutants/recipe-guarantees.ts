@@ -21,7 +21,7 @@ const repeatBlindly = onError<ZooKeeper>(async (zk, error, [path, data], origina
   return data instanceof Uint8Array ? original.call(zk, path, data) : original.call(zk, path)
 })
 
-export const RECIPE_PROMISES: readonly Mutant[] = [
+export const RECIPE_GUARANTEE_MUTANTS: readonly Mutant[] = [
   mutant(
     'delete-hits-successor',
     'a delete is repeated after a lost reply, whoever has the path',

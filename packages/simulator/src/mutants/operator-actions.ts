@@ -17,7 +17,7 @@ interface LimitFields {
   readonly localLimit: ReturnType<MemberPacketLimits['smallest']>
 }
 
-export const OPERATORS: readonly Mutant[] = [
+export const OPERATOR_MUTANTS: readonly Mutant[] = [
   mutant(
     'new-disk-counts',
     'a member with an empty disk votes and accepts epochs as if it had a history',

@@ -4,7 +4,7 @@ import type { Runtime } from '@tskeeper/server'
 import { ClientSide, Replica } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
-export const UNCOMMITTED: readonly Mutant[] = [
+export const UNCOMMITTED_WRITE_MUTANTS: readonly Mutant[] = [
   mutant(
     'truncates-by-name',
     'a truncation keeps a snapshot that began before its zxid, although the snapshot holds later writes',

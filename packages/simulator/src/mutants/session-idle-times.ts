@@ -5,7 +5,7 @@ import { type Mutant, mutant } from './mutant.ts'
 
 const nothing = (): (() => void) => () => {}
 
-export const SILENCE: readonly Mutant[] = [
+export const SESSION_IDLE_TIME_MUTANTS: readonly Mutant[] = [
   mutant('restarts-timeouts', 'each leader gives a dead session its full timeout', SessionTracker, 'carry', nothing),
   mutant('silence-of-old-member', 'a member that a session has left reports it as silent', SessionIdleTimes, 'forget', nothing),
   mutant('silence-despite-pings', 'a member reports an active session as silent', SessionIdleTimes, 'heard', nothing),

@@ -45,7 +45,7 @@ const HIERARCHICAL = makeQuorumVerifier({
   version: 0,
 }).constructor
 
-export const UNUSUAL: readonly Mutant[] = [
+export const EDGE_CASE_MUTANTS: readonly Mutant[] = [
   mutant(
     'majority-of-voters',
     'weights and groups do not count: a majority is a quorum',

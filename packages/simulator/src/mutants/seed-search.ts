@@ -14,7 +14,7 @@ import { TARGETED_SCENARIOS } from './targeted-scenarios.ts'
  * A seed that has found the bug, and features that make a find likely. The search skips the seeds that lack them, and changes no
  * seed's scenario. So it stays short when a change of the servers has spoilt the recorded seed.
  */
-export const LEADS: Readonly<Record<string, readonly [seed: number, ...features: string[]]>> = {
+export const SEED_HINTS: Readonly<Record<string, readonly [seed: number, ...features: string[]]>> = {
   'wrong-vote-order': [1, 'depose'],
   'same-epoch': [1, 'depose'],
   'leader-without-followers': [34, 'aimed', 'depose'],
@@ -154,7 +154,7 @@ export const LEADS: Readonly<Record<string, readonly [seed: number, ...features:
 
 /** The first `count` seeds that can show the bug. With `isQuick`, the recorded one comes first. */
 export function* seedsFor({ name, fitsSeed = () => true }: Mutant, count: number, isQuick: boolean): Generator<number> {
-  const [recorded, ...features] = LEADS[name] ?? [1]
+  const [recorded, ...features] = SEED_HINTS[name] ?? [1]
   if (isQuick) yield recorded
   for (let seed = 1, left = count; left > 0; seed++) {
     const on = featuresOfSeed(seed)
@@ -168,7 +168,7 @@ export function* seedsFor({ name, fitsSeed = () => true }: Mutant, count: number
 export async function failureOf({ name, needsRace, needsDisaster, needsStorm }: Mutant, seed: number): Promise<Error | null> {
   if (needsStorm === true) return runReconnectStorm(seed)
   if (needsDisaster === true) return (await runDisasterRecovery(seed)).failure
-  const former = name in LEADS ? undefined : FORMER_FAILURES.find(({ mutant }) => mutant === name)
+  const former = name in SEED_HINTS ? undefined : FORMER_FAILURES.find(({ mutant }) => mutant === name)
   if (former !== undefined) return (await simulate(planCell(cellNamed(former.cell), seed).scenario)).failure
   const { failure } = await (needsRace === true
     ? raceThreads(seed)

@@ -3,7 +3,7 @@ import { FifoQueue, type TakenEntry } from '@tskeeper/recipes'
 import type { WorkQueue } from '../workload/recipe-factory.ts'
 
 /** A naive queue whose consumers do not claim their entries. */
-export class HandmadeQueue implements WorkQueue {
+export class NaiveQueue implements WorkQueue {
   private readonly zk: ZooKeeper
   private readonly path: string
   private readonly deletesFirst: boolean

@@ -5,7 +5,7 @@ import { SessionLeases, ThreadConnection } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
-export const LEADERSHIP: readonly Mutant[] = [
+export const PARTITION_MUTANTS: readonly Mutant[] = [
   {
     name: 'no-session-lease',
     description: 'a server answers pings and reads even after its lease has expired',

@@ -18,7 +18,7 @@ interface RequestsFields {
   readonly unanswered: ForwardedRequests['unanswered']
 }
 
-export const LEADER_CHANGES: readonly Mutant[] = [
+export const FAILOVER_MUTANTS: readonly Mutant[] = [
   mutant(
     'closes-at-election',
     'a member closes connections that it could keep',
