@@ -99,7 +99,7 @@ export const GROUPS: Readonly<Record<string, Settings>> = {
 /** What `npm test` runs of each group, in three minutes on two cores: every package, and each main guarantee once. */
 const QUICK: Readonly<Record<string, string[]>> = {
   unit: UNIT,
-  simulation: ['packages/simulator/test/{invariants/*,world/*,leader-change,session-end,run/simulation}.test.ts'],
+  simulation: ['packages/simulator/test/{invariants/*,world/*,failover,session-end,run/simulation}.test.ts'],
   integration: [
     'packages/bench/test/command-line.test.ts',
     'packages/recipes/test/{every-recipe,lock/lock,queue/consumer}.test.ts',

@@ -12,7 +12,7 @@ import { type Acl, ByteReader, type MultiPart, OPEN_ACL, Op } from '@tskeeper/pr
 import { hexText } from '@tskeeper/protocol/basics'
 import type { TreeModel } from '../../packages/core/test/tree/tree-model.ts'
 import { ModelServer, type Outcome } from '../../packages/core/test/txn/model-server.ts'
-import type { Write } from '../../packages/core/test/txn/workbench.ts'
+import type { Write } from '../../packages/core/test/txn/preparer-fixture.ts'
 import {
   type RawMultiOp,
   type RawMultiResult,

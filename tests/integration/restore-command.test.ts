@@ -11,7 +11,7 @@ import { openBackup } from '@tskeeper/server/internal/backup'
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
-import { Workbench } from '../../packages/core/test/txn/workbench.ts'
+import { PreparerFixture } from '../../packages/core/test/txn/preparer-fixture.ts'
 import { ManualClock } from '../../packages/protocol/test/basics/manual-runtime.ts'
 import { NodeDisk } from '../../packages/storage/src/disk/node-disk.ts'
 import { writeSnapshotNow } from '../../packages/storage/src/snapshot/snapshot-writer.ts'
@@ -176,7 +176,7 @@ test('warns if a directory has no logs, as when --logs was forgotten', async () 
 
 /** A directory with a snapshot that Apache's server wrote while the ACL of /late changed. The log with that change is missing. */
 function writeFuzzyDirectory(directory: string): string {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   for (const path of ['/late', '/open']) bench.run(bench.create(path))
   const { lastZxid: zxid } = bench.database
   bench.run(bench.setAcl('/late', [{ perms: 31, scheme: 'ip', id: '127.0.0.1' }]))

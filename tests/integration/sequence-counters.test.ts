@@ -8,7 +8,7 @@ import { silentLogger } from '@tskeeper/protocol/basics'
 import { expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
-import { Workbench } from '../../packages/core/test/txn/workbench.ts'
+import { PreparerFixture } from '../../packages/core/test/txn/preparer-fixture.ts'
 import { ManualClock } from '../../packages/protocol/test/basics/manual-runtime.ts'
 import { NodeDisk } from '../../packages/storage/src/disk/node-disk.ts'
 import { writeSnapshotNow } from '../../packages/storage/src/snapshot/snapshot-writer.ts'
@@ -19,7 +19,7 @@ const HALF = 2 ** 30
 
 /** A backup in which one more create takes the counter of /queue to half of its range. */
 function backupBelowHalf(directory: string): Buffer {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.run(bench.create('/queue'))
   const { tree } = bench.database
   const node = tree.expand(tree.findPath('/queue'))

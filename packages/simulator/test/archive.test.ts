@@ -7,7 +7,7 @@ import { expect, test } from 'vitest'
 import { dataCommandsOf } from '../src/run/backups.ts'
 import { DATA_DIRECTORY, serverAddress } from '../src/world/server-node.ts'
 import { create } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const VOTERS = [1, 2, 3]
 const ARCHIVE = 4
@@ -18,10 +18,10 @@ const MANY = 700
 const SET_ASIDE = `${DATA_DIRECTORY}/set-aside`
 
 class Site {
-  readonly trio: Trio
+  readonly trio: ThreeVoterEnsemble
   private count = 0
 
-  private constructor(trio: Trio) {
+  private constructor(trio: ThreeVoterEnsemble) {
     this.trio = trio
   }
 
@@ -29,7 +29,9 @@ class Site {
     settings: Readonly<Record<string, string>> = {},
     overrides: Readonly<Record<string, string>> = {},
   ): Promise<Site> {
-    const site = new Site(await Trio.start(settings, 1, 0, { 1: LINE, 2: LINE, 3: LINE, 4: { ...OWN, ...overrides } }))
+    const site = new Site(
+      await ThreeVoterEnsemble.start(settings, 1, 0, { 1: LINE, 2: LINE, 3: LINE, 4: { ...OWN, ...overrides } }),
+    )
     await site.write(5)
     if (overrides['server.4'] === undefined) await site.caughtUp()
     return site
@@ -353,7 +355,7 @@ test.each([
   [{ syncEnabled: 'false' }, 'syncEnabled is false for an archive'],
   [{ 'autopurge.purgeInterval': '0' }, 'an archive has autopurge.purgeInterval=0'],
 ])('an archive does not start with %j', async (overrides, message) => {
-  const trio = await Trio.start({}, 1, 0, { 4: { ...OWN, ...overrides } })
+  const trio = await ThreeVoterEnsemble.start({}, 1, 0, { 4: { ...OWN, ...overrides } })
   expect(String(trio.node(ARCHIVE).exitError?.cause)).toContain(message)
 })
 

@@ -10,7 +10,7 @@ import { SnapshotWriter } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { type OriginalMethod, patchMethod } from '../src/probe/patch-method.ts'
 import { create } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const SETTINGS = { tickTime: '2000', snapCount: '10', dataLogDir: '/logs', 'autopurge.purgeInterval': '1m', maxClientCnxns: '0' }
 
@@ -20,7 +20,7 @@ function replace(...args: Parameters<typeof patchMethod>): void {
 
 /** Three members with five snapshots or more. The test looks at a follower, or at the leader. */
 async function scene(isLeader = false) {
-  const trio = await Trio.start(SETTINGS)
+  const trio = await ThreeVoterEnsemble.start(SETTINGS)
   const node = trio.node(isLeader ? trio.leaderId : trio.followerIds[0])
   const { disk } = node.disk
   const { replica } = node.server as unknown as { replica: Replica }

@@ -4,7 +4,7 @@ import { ErrorCode } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { serverAddress } from '../src/world/server-node.ts'
 import { create, exists } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const WRITE_COUNT = 30
 
@@ -13,7 +13,7 @@ test.each([
   ['neither has room', 4e6, 4e6, 'a snapshot', '1 because the data of this server are replaced'],
   ['only the leader has room', 10e6, 2e6, 'the missing transactions', '1 because the transactions that this server has missed'],
 ])('a follower catches up with its leader if %s', async (_, leaderBytes, followerBytes, sent, connections) => {
-  const trio = await Trio.start({ tickTime: '1000' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '1000' })
   for (const node of trio.nodes) {
     const limitBytes = node.id === 1 ? followerBytes : leaderBytes
     node.runtimeExtras = { memory: { read: () => ({ usedBytes: 0, limitBytes, limitedBy: 'a test' }) } }

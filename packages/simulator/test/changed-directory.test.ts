@@ -7,7 +7,7 @@ import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { describe, expect, test } from 'vitest'
 import { allContents, FILE_CHANGES, filesOf, swapDirectory } from '../../server/test/serving/operator.ts'
 import { create, exists } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const DATA = '/data/version-2'
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
@@ -56,17 +56,17 @@ const CHANGES: Readonly<Record<string, (scene: Scene) => void>> = {
     disk.damage(`${DATA}/acceptedEpoch`, utf8Bytes(String(random.between(50, 5000)))),
 }
 
-function serves(trio: Trio, id: number): boolean {
+function serves(trio: ThreeVoterEnsemble, id: number): boolean {
   return typeof trio.node(id).server?.mode === 'string'
 }
 
-async function start(trio: Trio, ...ids: number[]): Promise<void> {
+async function start(trio: ThreeVoterEnsemble, ...ids: number[]): Promise<void> {
   for (const id of ids) trio.world.after(0, () => trio.node(id).start())
   await trio.pass(6000)
   expect(trio.nodes.map(({ exitError }) => exitError)).toEqual([null, null, null])
 }
 
-async function write(trio: Trio, paths: string[]): Promise<void> {
+async function write(trio: ThreeVoterEnsemble, paths: string[]): Promise<void> {
   const path = `/${paths.length}`
   const client = trio.connect(trio.leaderId, 0n, create(1, path))
   await trio.until(() => client.replies[0]?.err === ErrorCode.OK)
@@ -74,14 +74,14 @@ async function write(trio: Trio, paths: string[]): Promise<void> {
   await trio.pass(1500)
 }
 
-async function expectNodes(trio: Trio, id: number, paths: readonly string[]): Promise<void> {
+async function expectNodes(trio: ThreeVoterEnsemble, id: number, paths: readonly string[]): Promise<void> {
   const client = trio.connect(id, 0n, ...paths.map((path, index) => exists(index, path)))
   await trio.until(() => client.replies.length === paths.length)
   expect(client.replies.map(({ err }) => err)).toEqual(paths.map(() => ErrorCode.OK))
 }
 
 /** Both servers fail again as soon as the changed one has given a new promise, if it does. */
-async function interruptHealing(trio: Trio, changedId: number, leaderId: number): Promise<void> {
+async function interruptHealing(trio: ThreeVoterEnsemble, changedId: number, leaderId: number): Promise<void> {
   const promise = (): string => trio.node(changedId).disk.disk.readFile(`${DATA}/acceptedEpoch`).join()
   await start(trio, changedId)
   const before = promise()
@@ -93,7 +93,7 @@ async function interruptHealing(trio: Trio, changedId: number, leaderId: number)
 describe.each(Object.entries(CHANGES))('%s', (_, change) => {
   test.each(SEEDS)('no write is lost, and the member heals within a few elections (seed %i)', async (seed) => {
     const random = new SeededRandom(seed)
-    const trio = await Trio.start({ tickTime: '500' })
+    const trio = await ThreeVoterEnsemble.start({ tickTime: '500' })
     const paths: string[] = []
     await write(trio, paths)
     const earlier = new Map(trio.nodes.map(({ id, disk }) => [id, disk.disk.clone()]))
@@ -138,7 +138,7 @@ const OPERATIONS = { 'another directory takes its place': swapDirectory, ...FILE
 describe.each(Object.entries(OPERATIONS))('under a running member, with an older copy: %s', (_, operate) => {
   test.each(SEEDS.slice(0, SEED_COUNT))('it never votes with the copy, and deletes none of its files (seed %i)', async (seed) => {
     const random = new SeededRandom(seed)
-    const trio = await Trio.start({ tickTime: '500' })
+    const trio = await ThreeVoterEnsemble.start({ tickTime: '500' })
     const paths: string[] = []
     await write(trio, paths)
     const copies = trio.nodes.map(({ disk }) => filesOf(disk.disk, DATA))
@@ -173,7 +173,7 @@ describe.each(Object.entries(OPERATIONS))('under a running member, with an older
 })
 
 test('a member that is killed as soon as it has noticed a swap still knows its epochs, and that it had the last write', async () => {
-  const trio = await Trio.start({ tickTime: '500' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '500' })
   const paths: string[] = []
   await write(trio, paths)
   const [changedId, laggingId] = trio.followerIds
@@ -200,7 +200,7 @@ test('a member that is killed as soon as it has noticed a swap still knows its e
 })
 
 test.each([false, true])('members without a snapshot keep their logs, unless it had nodes (%s)', async (hadNodes) => {
-  const [trio, seed] = [await Trio.start({ tickTime: '500' }), await Trio.start({ tickTime: '500' })]
+  const [trio, seed] = [await ThreeVoterEnsemble.start({ tickTime: '500' }), await ThreeVoterEnsemble.start({ tickTime: '500' })]
   const paths: string[] = []
   if (hadNodes) {
     await write(seed, paths)
@@ -230,7 +230,7 @@ test.each([false, true])('members without a snapshot keep their logs, unless it 
 })
 
 test('a member that waits with an incomplete disk leaves a late volume alone, and its next start uses it', async () => {
-  const trio = await Trio.start({ tickTime: '500' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '500' })
   const paths: string[] = []
   await write(trio, paths)
   for (const node of trio.nodes) node.killProcess()
@@ -249,7 +249,7 @@ test('a member that waits with an incomplete disk leaves a late volume alone, an
 })
 
 test('members with the shorter logs of another installation wait until their records are deleted', async () => {
-  const [trio, other] = [await Trio.start({ tickTime: '500' }), await Trio.start({ tickTime: '500' })]
+  const [trio, other] = [await ThreeVoterEnsemble.start({ tickTime: '500' }), await ThreeVoterEnsemble.start({ tickTime: '500' })]
   const paths: string[] = []
   for (let count = 0; count < 3; count++) await write(trio, paths)
   await other.pass(trio.world.nowMs + 1000)
@@ -272,7 +272,7 @@ test('members with the shorter logs of another installation wait until their rec
 const UNREADABLE = ['accepted', 'current', 'diskRecord', 'accepted|diskRecord', 'current|diskRecord']
 
 test.each(UNREADABLE)('a log from a later epoch than the member knows is refused, although %s is unreadable', async (names) => {
-  const trio = await Trio.start({ tickTime: '500' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '500' })
   const paths: string[] = []
   await write(trio, paths)
   trio.node(1).killProcess()

@@ -7,15 +7,15 @@ import { expect, test, vi } from 'vitest'
 import { text } from '../src/invariants/transaction.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { create, exists } from './raw-client.ts'
-import { ARRIVAL_MS, Trio } from './trio.ts'
+import { ARRIVAL_MS, ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const DATA = '/data/version-2'
 
-function allServe(trio: Trio, ...ids: number[]): Promise<void> {
+function allServe(trio: ThreeVoterEnsemble, ...ids: number[]): Promise<void> {
   return trio.until(() => ids.every((id) => typeof trio.node(id).server?.mode === 'string'))
 }
 
-async function write(trio: Trio, path: string, serverId: number): Promise<void> {
+async function write(trio: ThreeVoterEnsemble, path: string, serverId: number): Promise<void> {
   const { old } = await trio.openSession(serverId, 40_000)
   old.send(create(1, path))
   await trio.until(() => old.replies.length === 1)
@@ -23,7 +23,7 @@ async function write(trio: Trio, path: string, serverId: number): Promise<void> 
 }
 
 test('a leader whose history id has lost a digit does not pass that id on', async () => {
-  const trio = await Trio.start({ tickTime: '2000' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   await write(trio, '/early', 3)
   await trio.pass(1500)
   const ids = (): string[] => trio.nodes.map(({ disk }) => text(disk.disk.readFile(`${DATA}/historyId`)))
@@ -40,7 +40,7 @@ test('a leader whose history id has lost a digit does not pass that id on', asyn
 })
 
 test('a member still checks the content of its log after a truncation', async () => {
-  const trio = await Trio.start({ tickTime: '500' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '500' })
   await write(trio, '/early', 3)
   const { old } = await trio.openSession(3)
   for (const id of [1, 2]) trio.network.cut(serverAddress(3), serverAddress(id))
@@ -64,7 +64,7 @@ test('a member still checks the content of its log after a truncation', async ()
 test.each(['true', 'false'].flatMap((keepConnections) => [1, 499, 700].map((count) => ({ keepConnections, count }))))(
   'a leader without a quorum and its log leads again with $count uncommitted writes (keepConnections=$keepConnections)',
   async ({ keepConnections, count }) => {
-    const trio = await Trio.start({ tickTime: '500', globalOutstandingLimit: '4000', keepConnections })
+    const trio = await ThreeVoterEnsemble.start({ tickTime: '500', globalOutstandingLimit: '4000', keepConnections })
     const { old } = await trio.openSession(3)
     for (const id of [1, 2]) trio.network.cut(serverAddress(3), serverAddress(id))
     old.send(...Array.from({ length: count }, (_, index) => create(index, `/${index}`)))
@@ -84,7 +84,7 @@ test.each(['true', 'false'].flatMap((keepConnections) => [1, 499, 700].map((coun
 )
 
 /** Stops the member, changes its files, and waits until it serves again. */
-async function restart(trio: Trio, id: number, change: (disk: MemoryDisk) => void): Promise<void> {
+async function restart(trio: ThreeVoterEnsemble, id: number, change: (disk: MemoryDisk) => void): Promise<void> {
   const node = trio.node(id)
   node.stop()
   await trio.until(() => !node.machine.isUp)
@@ -95,8 +95,8 @@ async function restart(trio: Trio, id: number, change: (disk: MemoryDisk) => voi
 }
 
 /** Both `/first` and `/second` are the last nodes of their epochs. Member 1 misses the second epoch if `isAway`. */
-async function twoEpochs(isAway: boolean): Promise<Trio> {
-  const trio = await Trio.start({ tickTime: '2000' })
+async function twoEpochs(isAway: boolean): Promise<ThreeVoterEnsemble> {
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   await write(trio, '/first', 1)
   await trio.pass(1500)
   for (const node of trio.nodes) node.killProcess()
@@ -107,7 +107,7 @@ async function twoEpochs(isAway: boolean): Promise<Trio> {
   return trio
 }
 
-async function expectBothNodes(trio: Trio): Promise<void> {
+async function expectBothNodes(trio: ThreeVoterEnsemble): Promise<void> {
   const client = trio.connect(1, 0n, exists(1, '/first'), exists(2, '/second'))
   await trio.until(() => client.replies.length === 2)
   expect(client.replies.map(({ err }) => err)).toEqual([ErrorCode.OK, ErrorCode.OK])
@@ -157,7 +157,7 @@ test('many elections within one log do not push the end of an older log out of t
 const LATER_EPOCHS = {
   'a restart': () => twoEpochs(true),
   async 'an election'() {
-    const trio = await Trio.start({ tickTime: '2000' })
+    const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
     await write(trio, '/first', 1)
     await trio.pass(1500)
     trio.node(1).killProcess()
@@ -225,7 +225,7 @@ test.each([/^(log|snapshot)\./, /^log\.|^snapshot\.0/])(
   "all members start with another ensemble's later files %s",
   async (copied) => {
     const source = (await twoEpochs(false)).node(1).disk.disk.clone()
-    const trio = await Trio.start({ tickTime: '2000' })
+    const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
     for (const path of ['/a', '/b', '/c']) await write(trio, path, 1)
     await trio.pass(1500)
     for (const node of trio.nodes) node.killProcess()
@@ -254,7 +254,7 @@ test.each(['log.300000001', 'snapshot.300000000'])('a copy that broke off at %s 
 })
 
 test.each(Object.entries(LOSSES))('a truncation does not give up a snapshot for an older log that is %s', async (_, lose) => {
-  const trio = await Trio.start({ tickTime: '2000' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   const start = (id: number) => trio.world.after(0, () => trio.node(id).start())
   await write(trio, '/first', 1)
   await trio.pass(1500)
@@ -286,7 +286,7 @@ test.each(Object.entries(LOSSES))('a truncation does not give up a snapshot for 
 })
 
 test("a former leader's uncommitted write does not make the copy of a later epoch look incomplete", async () => {
-  const trio = await Trio.start({ tickTime: '2000' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   const { old } = await trio.openSession(3)
   for (const id of [1, 2]) trio.network.cut(serverAddress(3), serverAddress(id))
   old.send(create(1, '/uncommitted'))
@@ -305,7 +305,7 @@ test("a former leader's uncommitted write does not make the copy of a later epoc
 })
 
 /** Each ends all servers while they write an entry of many sectors. */
-const OUTAGES: Readonly<Record<string, (trio: Trio, send: () => void) => Promise<void>>> = {
+const OUTAGES: Readonly<Record<string, (trio: ThreeVoterEnsemble, send: () => void) => Promise<void>>> = {
   async 'power failure'(trio, send) {
     trio.slowDown()
     send()
@@ -328,7 +328,7 @@ const OUTAGES: Readonly<Record<string, (trio: Trio, send: () => void) => Promise
 
 test.each([1, 2, 3])('no start takes the torn write of an earlier outage for damage (seed %i)', async (seed) => {
   const random = new SeededRandom(seed)
-  const trio = await Trio.start({ tickTime: '2000' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   const rounds = [0, 1, 2, 3, 4]
   for (const round of rounds) {
     await write(trio, `/${round}`, random.between(1, 3))
@@ -350,7 +350,7 @@ test.each([1, 2, 3])('no start takes the torn write of an earlier outage for dam
 })
 
 test('a log that replaces one without entries is not taken for its shrunken remains', async () => {
-  const trio = await Trio.start({ tickTime: '2000' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   await write(trio, '/first', 1)
   trio.node(1).killProcess()
   await restart(trio, 1, (disk) => {

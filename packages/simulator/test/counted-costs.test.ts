@@ -4,19 +4,19 @@ import { MemoryFile } from '@tskeeper/storage/disk/memory-file'
 import { expect, test, vi } from 'vitest'
 import { Stream } from '../src/world/virtual-network.ts'
 import { create, type RawClient } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const SETTINGS = { tickTime: '2000', preAllocSize: '1024' }
 const SESSION_MS = 30_000
 
-async function write(trio: Trio, client: RawClient): Promise<void> {
+async function write(trio: ThreeVoterEnsemble, client: RawClient): Promise<void> {
   const xid = client.replies.length + 1
   client.send(create(xid, `/${xid}`))
   await trio.until(() => client.replies.length === xid)
 }
 
 /** Counts the calls of all members and the client. */
-async function costOf(trio: Trio, work: () => Promise<void>) {
+async function costOf(trio: ThreeVoterEnsemble, work: () => Promise<void>) {
   const spies = (method: 'beginCall' | 'beginSync') => trio.nodes.map(({ disk }) => vi.spyOn(disk.disk, method))
   const [calls, syncs] = [spies('beginCall'), spies('beginSync')]
   const durableWrites = vi.spyOn(MemoryFile.prototype, 'writeDurably')
@@ -38,7 +38,7 @@ test.each([
   ['a follower', 1, { trips: 3, syncs: 3, socketWrites: 9 }],
   ['the leader', 5, { trips: 6, syncs: 3, socketWrites: 8 }],
 ])('a write at %s with syncs of %i ms costs %o', async (where, syncMs, expected) => {
-  const trio = await Trio.start(SETTINGS)
+  const trio = await ThreeVoterEnsemble.start(SETTINGS)
   trio.slowDown(syncMs)
   const { old: client } = await trio.openSession(where === 'the leader' ? trio.leaderId : trio.followerIds[0], SESSION_MS)
   const costs = []
@@ -50,7 +50,7 @@ test.each([
 test('a failover and its first write take few calls, also with many logs', async () => {
   const logCount = 10
   const CALL_MS = 20
-  const trio = await Trio.start({ ...SETTINGS, txnLogSizeLimitInKb: '1' })
+  const trio = await ThreeVoterEnsemble.start({ ...SETTINGS, txnLogSizeLimitInKb: '1' })
   const { old: client } = await trio.openSession(trio.followerIds[0], SESSION_MS)
   for (let round = 0; round < logCount; round++) await write(trio, client)
   // The marks from memory must not reach back to those logs.

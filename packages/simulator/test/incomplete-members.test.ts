@@ -2,29 +2,29 @@ import { ErrorCode } from '@tskeeper/protocol/server'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { expect, test } from 'vitest'
 import { create, exists } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const DATA = '/data/version-2'
 const IDS = [1, 2, 3]
 
-function allServe(trio: Trio, ids: readonly number[]): Promise<void> {
+function allServe(trio: ThreeVoterEnsemble, ids: readonly number[]): Promise<void> {
   return trio.until(() => ids.every((id) => typeof trio.node(id).server?.mode === 'string'))
 }
 
-async function answer(trio: Trio, request: ReturnType<typeof create>): Promise<number | undefined> {
+async function answer(trio: ThreeVoterEnsemble, request: ReturnType<typeof create>): Promise<number | undefined> {
   const client = trio.connect(1, 0n, request)
   await trio.until(() => client.replies.length === 1)
   return client.replies[0]?.err
 }
 
-function filesOf(trio: Trio, id: number): string[] {
+function filesOf(trio: ThreeVoterEnsemble, id: number): string[] {
   const names = trio.node(id).disk.disk.list(DATA)
   return names.filter((name) => /^(log|snapshot)\./.test(name)).sort()
 }
 
 /** All servers are down. `/early` is in their snapshots, and `/late` only in their newest logs. */
-async function stoppedTrio(): Promise<Trio> {
-  const trio = await Trio.start({ tickTime: '2000' })
+async function stoppedTrio(): Promise<ThreeVoterEnsemble> {
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   for (const path of ['/early', '/late']) {
     await allServe(trio, IDS)
     expect(await answer(trio, create(1, path))).toBe(ErrorCode.OK)
@@ -35,13 +35,13 @@ async function stoppedTrio(): Promise<Trio> {
   return trio
 }
 
-function loseNewestLog(trio: Trio, id: number): void {
+function loseNewestLog(trio: ThreeVoterEnsemble, id: number): void {
   trio.world.active = null
   const name = filesOf(trio, id).findLast((each) => each.startsWith('log.'))
   trio.node(id).disk.disk.remove(`${DATA}/${name}`)
 }
 
-function initialize(trio: Trio, ids: readonly number[]): void {
+function initialize(trio: ThreeVoterEnsemble, ids: readonly number[]): void {
   trio.world.active = null
   for (const id of ids) trio.node(id).putFile('/data', '/data/initialize', '')
 }
@@ -94,7 +94,7 @@ test.each(IDS)('two new disks start no empty ensemble beside the incomplete serv
 })
 
 test('a leader that has accepted a loss ends the sessions from before it', async () => {
-  const trio = await Trio.start({ tickTime: '2000' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   const { sessionId } = await trio.openSession(1, 40_000)
   for (const round of [1, 2]) {
     await allServe(trio, IDS)
@@ -116,7 +116,7 @@ test('a leader that has accepted a loss ends the sessions from before it', async
 })
 
 test('a member that serves removes a file initialize, which would accept a later loss', async () => {
-  const trio = await Trio.start({ tickTime: '2000' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   initialize(trio, [1])
 
   await trio.pass(12_000)
@@ -125,7 +125,7 @@ test('a member that serves removes a file initialize, which would accept a later
 })
 
 test("an incomplete member on a full disk gives up its older snapshots for its leader's", async () => {
-  const trio = await Trio.start({ tickTime: '2000', snapCount: '100' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000', snapCount: '100' })
   const paths = Array.from({ length: 450 }, (_, index) => `/${String(index).padStart(1000, 'n')}`)
   const { old: client } = await trio.openSession(1, 40_000)
   for (const [index, path] of paths.entries()) {

@@ -5,10 +5,10 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { IoThread } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { exists } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 /** Returns how long the session has lived after the read was sent. The pause ends `earlyMs` before the unrenewed session is due. */
-async function lifeAfterRead(ensemble: Trio, id: number, tickMs: number, timeoutMs: number, earlyMs: number) {
+async function lifeAfterRead(ensemble: ThreeVoterEnsemble, id: number, tickMs: number, timeoutMs: number, earlyMs: number) {
   const { world } = ensemble
   // The session is due at the first tick after its timeout, so it begins just before a tick.
   await ensemble.pass(2 * tickMs - (world.nowMs % tickMs) - 40)
@@ -27,12 +27,12 @@ async function lifeAfterRead(ensemble: Trio, id: number, tickMs: number, timeout
 }
 
 test.each([20, 400])('a session outlasts the last answer of a follower that wakes %i ms before it is due', async (earlyMs) => {
-  const ensemble = await Trio.start({ ioThreads: '1', tickTime: '2000' })
+  const ensemble = await ThreeVoterEnsemble.start({ ioThreads: '1', tickTime: '2000' })
   expect(await lifeAfterRead(ensemble, ensemble.followerIds[0], 2000, 8000, earlyMs)).toBeGreaterThan(8000)
 })
 
 test('a session outlasts the last answer of a leader whose main thread wakes first from a short pause', async () => {
-  const ensemble = await Trio.start({ ioThreads: '1', tickTime: '500' })
+  const ensemble = await ThreeVoterEnsemble.start({ ioThreads: '1', tickTime: '500' })
   const prototype = IoThread.prototype as unknown as { report(): void }
   const report = Reflect.get(prototype, 'report')
   const late = vi.spyOn(prototype, 'report').mockImplementationOnce(function (this: object) {

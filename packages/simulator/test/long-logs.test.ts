@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { create } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const ARCHIVE = 4
 const LINE = { 'server.4': `${serverAddress(ARCHIVE)}:0:3888:observer` }
@@ -25,7 +25,12 @@ test.each([
     4: { ...LINE, archive: 'true', 'history.retain': '7d', 'autopurge.purgeInterval': '10m' },
   }
   // Without kept connections, the leader's window is as short as after the first seconds of a long scan.
-  const trio = await Trio.start({ snapCount: '300', maxSessionTimeout: '60000', keepConnections: 'false', initLimit }, 1, 0, own)
+  const trio = await ThreeVoterEnsemble.start(
+    { snapCount: '300', maxSessionTimeout: '60000', keepConnections: 'false', initLimit },
+    1,
+    0,
+    own,
+  )
   const archive = trio.node(ARCHIVE)
   const { old: writer } = await trio.openSession(trio.leaderId, 60_000)
   const write = async (count: number, bytes: number): Promise<void> => {

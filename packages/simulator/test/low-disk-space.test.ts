@@ -6,19 +6,19 @@ import { dataCommandsOf } from '../src/run/backups.ts'
 import { simulate } from '../src/run/simulation.ts'
 import { fullDiskScenario } from '../src/scenario/large-data-scenarios.ts'
 import { create } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
-const count = (trio: Trio, text: string): number => trio.log.filter((line) => line.includes(text)).length
+const count = (trio: ThreeVoterEnsemble, text: string): number => trio.log.filter((line) => line.includes(text)).length
 
 /** Starts an ensemble with 50 kB of data. */
-async function start(settings: Record<string, string> = {}): Promise<Trio> {
-  const trio = await Trio.start(settings)
+async function start(settings: Record<string, string> = {}): Promise<ThreeVoterEnsemble> {
+  const trio = await ThreeVoterEnsemble.start(settings)
   trio.connect(trio.leaderId, 0n, create(1, `/${'n'.repeat(50_000)}`))
   await trio.pass(100)
   return trio
 }
 
-function leaveSpace(trio: Trio, ids: readonly number[], bytes: number): void {
+function leaveSpace(trio: ThreeVoterEnsemble, ids: readonly number[], bytes: number): void {
   for (const id of ids) {
     const { disk } = trio.node(id).disk
     disk.capacityBytes = disk.usedBytes() + bytes
@@ -26,7 +26,7 @@ function leaveSpace(trio: Trio, ids: readonly number[], bytes: number): void {
 }
 
 /** Restores a new backup, after which the followers need the leader's snapshot. */
-async function restore(trio: Trio): Promise<string> {
+async function restore(trio: ThreeVoterEnsemble): Promise<string> {
   const data = dataCommandsOf(trio.node(trio.leaderId).server as RunningServer)
   const outcomes: string[] = []
   data
@@ -64,7 +64,7 @@ test("a member without room for its leader's snapshot serves nothing, backs off,
 })
 
 test('set-aside data are not deleted for a snapshot that would not fit anyway', async () => {
-  const trio = await Trio.start({ preAllocSize: '1' })
+  const trio = await ThreeVoterEnsemble.start({ preAllocSize: '1' })
   await trio.openSession(trio.leaderId)
   expect(await restore(trio)).toBe('restored')
   await trio.pass(2000)

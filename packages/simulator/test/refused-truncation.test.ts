@@ -2,13 +2,13 @@ import { ErrorCode } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { serverAddress } from '../src/world/server-node.ts'
 import { create, exists } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 test.each([
   ['beside a quorum', false],
   ['and still counts for a quorum that needs it', true],
 ])("a member that cannot truncate, because its snapshots are compressed, gets the leader's %s", async (_, isNeeded) => {
-  const ensemble = await Trio.start({ tickTime: '2000', 'snapshot.compression.method': 'snappy' })
+  const ensemble = await ThreeVoterEnsemble.start({ tickTime: '2000', 'snapshot.compression.method': 'snappy' })
   const { old } = await ensemble.openSession(3, 40_000)
   old.send(create(1, '/kept'))
   await ensemble.until(() => old.replies.length === 1)

@@ -6,27 +6,27 @@ import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { serverAddress } from '../src/world/server-node.ts'
 import { exists } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const DATA = '/data/version-2'
 
-async function trioWithHistory(): Promise<Trio> {
-  const trio = await Trio.start({ tickTime: '2000' })
+async function trioWithHistory(): Promise<ThreeVoterEnsemble> {
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   await trio.openSession(2, 40_000)
   await trio.pass(500)
   return trio
 }
 
-function servingIds(trio: Trio): number[] {
+function servingIds(trio: ThreeVoterEnsemble): number[] {
   return [1, 2, 3].filter((id) => typeof trio.node(id).server?.mode === 'string')
 }
 
-function empty(trio: Trio, id: number): void {
+function empty(trio: ThreeVoterEnsemble, id: number): void {
   trio.node(id).killProcess()
   trio.node(id).replaceDisk(new MemoryDisk())
 }
 
-function epochOf(trio: Trio, id: number): number {
+function epochOf(trio: ThreeVoterEnsemble, id: number): number {
   return Number(Buffer.from(trio.node(id).disk.disk.readFile(`${DATA}/currentEpoch`)).toString())
 }
 
@@ -154,12 +154,12 @@ test.each([
   expect(client.replies.map(({ err }) => err)).toEqual([ErrorCode.OK])
 })
 
-function clusterIdOf(trio: Trio, id: number): string {
+function clusterIdOf(trio: ThreeVoterEnsemble, id: number): string {
   return Buffer.from(trio.node(id).disk.disk.readFile(`${DATA}/historyId`)).toString()
 }
 
 test('a new disk that leads before it has got the id of the history takes it from a follower that is behind', async () => {
-  const trio = await Trio.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
   await trio.openSession(2, 40_000)
   await trio.pass(500)
   const historyId = clusterIdOf(trio, 3)
@@ -183,7 +183,7 @@ test('a new disk that leads before it has got the id of the history takes it fro
 test.each(['a commit without it', 'an approval'])(
   'an idle leader gives an emptied member its data only after %s (rule commit-before-sync)',
   async (cause) => {
-    const trio = await Trio.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
+    const trio = await ThreeVoterEnsemble.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
     await trio.openSession(2, 40_000)
     await trio.pass(500)
     trio.network.cut(serverAddress(3), serverAddress(1))
@@ -210,7 +210,7 @@ test('an emptied member takes the place of a follower whose disk hangs', async (
 })
 
 /** Server 3 has the data and no quorum. Server 2 is emptied, and no synchronisation of server 1 will end. Both are down. */
-async function trioWithStuckFollower(): Promise<Trio> {
+async function trioWithStuckFollower(): Promise<ThreeVoterEnsemble> {
   const trio = await trioWithHistory()
   const logFlushed = Reflect.get(Learner.prototype, 'logFlushed')
   const spy = vi.spyOn(Learner.prototype, 'logFlushed').mockImplementation(function (this: Learner) {

@@ -1,5 +1,5 @@
 // The counterexamples of `models/requests.pml`, on the real servers. Each test runs with its rule, and then with the rule switched
-// off. The tests of the other rules are in `leader-change.test.ts` and `peers/observer-master.test.ts`.
+// off. The tests of the other rules are in `failover.test.ts` and `peers/observer-master.test.ts`.
 
 import { SessionCheck, SessionTracker, UnansweredRequests } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { create, exists, sync } from './raw-client.ts'
-import { ARRIVAL_MS, Trio } from './trio.ts'
+import { ARRIVAL_MS, ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 /** Long enough for an election, and for the writes that follow it. */
 const SETTLE_MS = 3000
@@ -21,7 +21,7 @@ function plant(...call: Parameters<typeof patchMethod>): void {
 
 /** An ensemble with a session on the follower `from`. */
 async function start() {
-  const ensemble = await Trio.start({ tickTime: '2000' })
+  const ensemble = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   const [from, to] = ensemble.followerIds
   const leader = ensemble.node(ensemble.leaderId)
   const setLink = (id: number, action: 'cut' | 'mend'): void => {

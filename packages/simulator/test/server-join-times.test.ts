@@ -7,25 +7,25 @@ import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
 import { ServerNode, serverAddress } from '../src/world/server-node.ts'
 import { exists, RawClient } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const TIMEOUT_MS = 12_000
 const TICK_MS = 500
 const SETTINGS = { tickTime: `${TICK_MS}`, maxSessionTimeout: `${TIMEOUT_MS}`, syncLimit: '50' }
 const VOTERS = [1, 2, 3]
 
-async function expiryMs(ensemble: Trio, sessionId: bigint) {
+async function expiryMs(ensemble: ThreeVoterEnsemble, sessionId: bigint) {
   await ensemble.until(() => ensemble.log.some((line) => line.startsWith(`Expiring session ${hexText(sessionId)}`)))
   return ensemble.world.nowMs
 }
 
-async function restart(ensemble: Trio, ids: readonly number[]) {
+async function restart(ensemble: ThreeVoterEnsemble, ids: readonly number[]) {
   for (const id of ids) ensemble.node(id).crash()
   for (const id of ids) ensemble.node(id).start()
   await ensemble.until(() => ids.every((id) => ensemble.node(id).server?.mode != null))
 }
 
-function cutOff({ network }: Trio, serverId: number) {
+function cutOff({ network }: ThreeVoterEnsemble, serverId: number) {
   for (const id of VOTERS) {
     network.cut(serverAddress(id), serverAddress(serverId))
     network.cut(serverAddress(serverId), serverAddress(id))
@@ -38,7 +38,7 @@ test.each([
   ['all voters and an observer', SETTINGS, [...VOTERS, 4], 1],
   ['its own follower', SETTINGS, [1], 0],
 ])('all-joined: a dead session ends one timeout after a restart of %s', async (_, settings, ids, observerCount) => {
-  const ensemble = await Trio.start(settings, observerCount)
+  const ensemble = await ThreeVoterEnsemble.start(settings, observerCount)
   const { sessionId } = await ensemble.openSession(1, TIMEOUT_MS)
   await restart(ensemble, ids)
   const joinedMs = ensemble.world.nowMs
@@ -53,11 +53,11 @@ interface Scenario {
   readonly creatorId?: number
   readonly settings?: Readonly<Record<string, string>>
   /** Takes the leader away from the client's server. */
-  readonly before: (ensemble: Trio) => Promise<void>
-  readonly after?: (ensemble: Trio) => Promise<void>
+  readonly before: (ensemble: ThreeVoterEnsemble) => Promise<void>
+  readonly after?: (ensemble: ThreeVoterEnsemble) => Promise<void>
 }
 
-function startUnlisted({ world, network }: Trio) {
+function startUnlisted({ world, network }: ThreeVoterEnsemble) {
   const properties = new Map(Object.entries({ ...SETTINGS, initLimit: '10', 'admin.enableServer': 'false', preAllocSize: '16' }))
   for (const id of [...VOTERS, 5])
     properties.set(`server.${id}`, `${serverAddress(id)}:2888:3888:${id === 5 ? 'observer' : 'participant'}`)
@@ -67,7 +67,7 @@ function startUnlisted({ world, network }: Trio) {
 
 /** Returns how long the session outlives a read that its server answers late in its lease, and never reports. */
 async function lifeAfterAnswer({ id, creatorId = id, settings, before, after }: Scenario) {
-  const ensemble = await Trio.start({ ...SETTINGS, ...settings }, id === 4 ? 1 : 0)
+  const ensemble = await ThreeVoterEnsemble.start({ ...SETTINGS, ...settings }, id === 4 ? 1 : 0)
   const { world } = ensemble
   if (id === 5) startUnlisted(ensemble)
   await ensemble.pass(2000)
@@ -100,7 +100,7 @@ const returning = (id: number, restarted: readonly number[]): Scenario => ({
   },
 })
 
-async function joinAndVanish(ensemble: Trio) {
+async function joinAndVanish(ensemble: ThreeVoterEnsemble) {
   await restart(ensemble, [2, 3])
   await ensemble.pass(500)
   cutOff(ensemble, 1)
@@ -145,7 +145,7 @@ test('third-in-log: a session that has moved to an unlisted server outlasts its 
 })
 
 test('await-observers: a leader awaits an unlisted server that it knows only from an election', async () => {
-  const ensemble = await Trio.start(SETTINGS)
+  const ensemble = await ThreeVoterEnsemble.start(SETTINGS)
   startUnlisted(ensemble)
   await ensemble.pass(2000)
   const { leaderId } = ensemble

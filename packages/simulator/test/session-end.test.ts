@@ -8,18 +8,18 @@ import { LearnerRequests } from '../../server/src/roles/quorum/leader/learner-re
 import { patchMethod } from '../src/probe/patch-method.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { create, exists, RawClient, sync, TIMEOUT_MS } from './raw-client.ts'
-import { ARRIVAL_MS, Trio } from './trio.ts'
+import { ARRIVAL_MS, ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const LOCAL = { localSessionsEnabled: 'true', localSessionsUpgradingEnabled: 'true' }
 
 const ephemeral = (xid: number, path: string) => ({ ...create(xid, path), isEphemeral: true })
 
-function isExpired({ log }: Trio, sessionId: bigint) {
+function isExpired({ log }: ThreeVoterEnsemble, sessionId: bigint) {
   return log.some((line) => line.startsWith(`Expiring session ${hexText(sessionId)}`))
 }
 
 test('a session stays alive while a follower hears from its client', async () => {
-  const ensemble = await Trio.start()
+  const ensemble = await ThreeVoterEnsemble.start()
   const { old, sessionId } = await ensemble.openSession(ensemble.followerIds[0])
   old.send(ephemeral(1, '/alive'))
   for (let ms = 0; ms < 5 * TIMEOUT_MS; ms += TIMEOUT_MS / 3) {
@@ -34,7 +34,7 @@ test('a session stays alive while a follower hears from its client', async () =>
 })
 
 test('with local sessions, a create that arrives after the expiry of its session leaves no ephemeral node', async () => {
-  const ensemble = await Trio.start({ ...LOCAL, syncLimit: '100' })
+  const ensemble = await ThreeVoterEnsemble.start({ ...LOCAL, syncLimit: '100' })
   const [followerId] = ensemble.followerIds
   const { old, sessionId } = await ensemble.openSession(followerId)
   old.send(ephemeral(1, '/first'))
@@ -69,7 +69,7 @@ function renewOnlyByReports() {
 /** A follower, or an observer behind a master. */
 async function startWithLearner(isBehindMaster: boolean) {
   const settings = { tickTime: '1000', ...(isBehindMaster ? { observerMasterPort: '2191' } : {}) }
-  const ensemble = await Trio.start(settings, isBehindMaster ? 1 : 0)
+  const ensemble = await ThreeVoterEnsemble.start(settings, isBehindMaster ? 1 : 0)
   if (isBehindMaster) await ensemble.until(() => ensemble.log.some((line) => line.startsWith('OBSERVING in epoch')))
   return { ensemble, learnerId: isBehindMaster ? 4 : ensemble.followerIds[0] }
 }
@@ -115,7 +115,7 @@ test.each([{ isBehindMaster: false }, { isBehindMaster: true }])(
 )
 
 /** Reads until the server stops answering. Returns how long the session has lived after the last answered read was sent. */
-async function lifeAfterLastAnswer(ensemble: Trio, client: RawClient, sessionId: bigint) {
+async function lifeAfterLastAnswer(ensemble: ThreeVoterEnsemble, client: RawClient, sessionId: bigint) {
   let answeredMs = Number.NaN
   while (!isExpired(ensemble, sessionId)) {
     const sentMs = ensemble.world.nowMs
@@ -128,7 +128,7 @@ async function lifeAfterLastAnswer(ensemble: Trio, client: RawClient, sessionId:
 }
 
 test('a session outlasts the answers of a cut-off server, although an abandoned connection has moved it', async () => {
-  const ensemble = await Trio.start()
+  const ensemble = await ThreeVoterEnsemble.start()
   const [cutId, otherId] = ensemble.followerIds
   const { old, sessionId } = await ensemble.openSession(cutId)
   ensemble.network.cut(serverAddress(cutId), serverAddress(ensemble.leaderId))
@@ -139,7 +139,7 @@ test('a session outlasts the answers of a cut-off server, although an abandoned 
 })
 
 test('a session outlasts the answers of an observer whose reports wait behind writes on a slow link', async () => {
-  const ensemble = await Trio.start({}, 1)
+  const ensemble = await ThreeVoterEnsemble.start({}, 1)
   await ensemble.until(() => ensemble.log.some((line) => line.startsWith('OBSERVING in epoch')))
   const writer = await ensemble.openSession(4)
   const { old, sessionId } = await ensemble.openSession(4)
@@ -152,7 +152,7 @@ test.each([{ isObserver: false }, { isObserver: true }])(
   'a session outlasts the answers of a server whose reports keep arriving but fall behind: %o',
   async ({ isObserver }) => {
     // With this minimum, a learner that has a busy client reports every 5 ms.
-    const ensemble = await Trio.start({ syncLimit: '100', minSessionTimeout: '40' }, 1)
+    const ensemble = await ThreeVoterEnsemble.start({ syncLimit: '100', minSessionTimeout: '40' }, 1)
     await ensemble.until(() => ensemble.log.some((line) => line.startsWith('OBSERVING in epoch')))
     const learnerId = isObserver ? 4 : ensemble.followerIds[0]
     const busy = await ensemble.openSession(learnerId, TIMEOUT_MS)
@@ -174,7 +174,7 @@ test.each([{ isObserver: false }, { isObserver: true }])(
 test.each([{ isObserver: false }, { isObserver: true }])(
   'a silent session gets no extra third on a healthy link, although rounds are in flight at every heartbeat: %o',
   async ({ isObserver }) => {
-    const ensemble = await Trio.start({}, 1)
+    const ensemble = await ThreeVoterEnsemble.start({}, 1)
     await ensemble.until(() => ensemble.log.some((line) => line.startsWith('OBSERVING in epoch')))
     for (const id of ensemble.followerIds) ensemble.network.delay(serverAddress(id), serverAddress(ensemble.leaderId), 10)
     const busy = await ensemble.openSession(ensemble.leaderId)

@@ -5,16 +5,16 @@ import { ErrorCode } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { serverAddress } from '../src/world/server-node.ts'
 import { closeSession, create, exists, sync, TIMEOUT_MS } from './raw-client.ts'
-import { ARRIVAL_MS, Trio } from './trio.ts'
+import { ARRIVAL_MS, ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
-const roles: readonly (readonly [string, (ensemble: Trio) => number])[] = [
+const roles: readonly (readonly [string, (ensemble: ThreeVoterEnsemble) => number])[] = [
   ['the leader', ({ leaderId }) => leaderId],
   ['a follower', ({ followerIds }) => followerIds[0]],
 ]
 
 for (const [name, serverOf] of roles) {
   test(`a read and a sync on a new connection with ${name} are ordered after the writes of the old one`, async () => {
-    const ensemble = await Trio.start()
+    const ensemble = await ThreeVoterEnsemble.start()
     const serverId = serverOf(ensemble)
     const { old, sessionId } = await ensemble.openSession(serverId)
     ensemble.slowDown()
@@ -36,7 +36,7 @@ for (const [name, serverOf] of roles) {
   })
 
   test(`with ${name} the reply to a write of the old connection never answers a write with the same xid on the new one`, async () => {
-    const ensemble = await Trio.start()
+    const ensemble = await ThreeVoterEnsemble.start()
     const serverId = serverOf(ensemble)
     const { old, sessionId } = await ensemble.openSession(serverId)
     ensemble.slowDown()
@@ -52,7 +52,7 @@ for (const [name, serverOf] of roles) {
 }
 
 test('a read on a new connection of a local session is ordered after the writes of the old one', async () => {
-  const ensemble = await Trio.start({ localSessionsEnabled: 'true' })
+  const ensemble = await ThreeVoterEnsemble.start({ localSessionsEnabled: 'true' })
   const [serverId] = ensemble.followerIds
   const { old, sessionId } = await ensemble.openSession(serverId)
   ensemble.slowDown()
@@ -64,7 +64,7 @@ test('a read on a new connection of a local session is ordered after the writes 
 })
 
 test('a read on a new connection of a local session is ordered after a sync of the old one', async () => {
-  const ensemble = await Trio.start({ localSessionsEnabled: 'true' })
+  const ensemble = await ThreeVoterEnsemble.start({ localSessionsEnabled: 'true' })
   const [serverId] = ensemble.followerIds
   const { old, sessionId } = await ensemble.openSession(serverId)
   const { old: other } = await ensemble.openSession(ensemble.leaderId)
@@ -79,7 +79,7 @@ test('a read on a new connection of a local session is ordered after a sync of t
 })
 
 test('a session that moves to the leader sees the writes that it sent through a follower', async () => {
-  const ensemble = await Trio.start()
+  const ensemble = await ThreeVoterEnsemble.start()
   const { old, sessionId } = await ensemble.openSession(ensemble.followerIds[0])
   ensemble.slowDown()
   old.send(create(7, '/a'))
@@ -90,7 +90,7 @@ test('a session that moves to the leader sees the writes that it sent through a 
 })
 
 test('the reply to a write through one follower never answers a write with the same xid through another', async () => {
-  const ensemble = await Trio.start()
+  const ensemble = await ThreeVoterEnsemble.start()
   const [from, to] = ensemble.followerIds
   const { old, sessionId } = await ensemble.openSession(from)
   ensemble.slowDown()
@@ -105,7 +105,7 @@ test('the reply to a write through one follower never answers a write with the s
 })
 
 test('after a follower rejoins its leader, the reply to an earlier write never answers a later write with the same xid', async () => {
-  const ensemble = await Trio.start({ syncLimit: '50' })
+  const ensemble = await ThreeVoterEnsemble.start({ syncLimit: '50' })
   const [serverId] = ensemble.followerIds
   const { old, sessionId } = await ensemble.openSession(serverId)
   // The leader commits when its own disk is ready, long after the follower has returned.
@@ -122,7 +122,7 @@ test('after a follower rejoins its leader, the reply to an earlier write never a
 })
 
 test('a new connection is refused if the old one closes the session while the leader delays the takeover', async () => {
-  const ensemble = await Trio.start()
+  const ensemble = await ThreeVoterEnsemble.start()
   const { old, sessionId } = await ensemble.openSession(ensemble.followerIds[0])
   const { old: witness } = await ensemble.openSession(ensemble.leaderId)
   ensemble.slowDown()
@@ -143,7 +143,7 @@ test('a new connection is refused if the old one closes the session while the le
 })
 
 test('a session that is closed while another server revalidates it is refused there', async () => {
-  const ensemble = await Trio.start()
+  const ensemble = await ThreeVoterEnsemble.start()
   const [from, to] = ensemble.followerIds
   const { old, sessionId } = await ensemble.openSession(from)
   const { old: witness } = await ensemble.openSession(ensemble.leaderId)
@@ -165,7 +165,7 @@ test('a session that is closed while another server revalidates it is refused th
 })
 
 test('a leader without a quorum does not report a session as expired, since the next leader may keep it', async () => {
-  const ensemble = await Trio.start({ syncLimit: '50' })
+  const ensemble = await ThreeVoterEnsemble.start({ syncLimit: '50' })
   const { leaderId, followerIds } = ensemble
   const { sessionId } = await ensemble.openSession(leaderId)
   for (const id of followerIds) {
@@ -179,7 +179,7 @@ test('a leader without a quorum does not report a session as expired, since the 
 })
 
 test('a follower learns that a session is over when its end is committed', async () => {
-  const ensemble = await Trio.start({ syncLimit: '50' })
+  const ensemble = await ThreeVoterEnsemble.start({ syncLimit: '50' })
   const [serverId, otherId] = ensemble.followerIds
   const { sessionId } = await ensemble.openSession(otherId)
   ensemble.nodes.find(({ id }) => id === otherId)?.crash()
@@ -195,7 +195,7 @@ test('a follower learns that a session is over when its end is committed', async
 
 for (const [name, serverOf] of roles) {
   test(`a waiting connection is closed when the role of ${name} ends, and gets nothing from the next role`, async () => {
-    const ensemble = await Trio.start()
+    const ensemble = await ThreeVoterEnsemble.start()
     const serverId = serverOf(ensemble)
     const { old, sessionId } = await ensemble.openSession(serverId)
     ensemble.slowDown(300)
@@ -213,7 +213,7 @@ for (const [name, serverOf] of roles) {
 }
 
 test('a follower answers a sync before the write that was sent after it, although both complete together', async () => {
-  const ensemble = await Trio.start()
+  const ensemble = await ThreeVoterEnsemble.start()
   const { old, sessionId } = await ensemble.openSession(ensemble.followerIds[0])
   expect(sessionId).not.toBe(0n)
   ensemble.slowDown()
@@ -229,7 +229,7 @@ test('a follower answers a sync before the write that was sent after it, althoug
 })
 
 test('a handshake that a later one has overtaken on the same follower forwards no write', async () => {
-  const ensemble = await Trio.start()
+  const ensemble = await ThreeVoterEnsemble.start()
   const [serverId] = ensemble.followerIds
   const { sessionId } = await ensemble.openSession(ensemble.leaderId)
   ensemble.slowDown()

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { QUORUM_PORT } from '../src/run/ensemble.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 import { createVirtualServers } from './virtual-servers.ts'
 
 describe.each([
@@ -59,7 +59,7 @@ test.each([1, 2, 3, 4, 5, 6])('a pause during a connection attempt is not taken 
 test.each([200, 300, 400, 500])(
   'followers that are %i ms apart replace a leader that is ahead, but whose port is mute',
   async (delayMs) => {
-    const trio = await Trio.start({ tickTime: '2000' })
+    const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
     const {
       network,
       world,

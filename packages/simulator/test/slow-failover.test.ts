@@ -2,10 +2,10 @@
 
 import { expect, test } from 'vitest'
 import { create } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
-async function trioWith(syncMs: number, slowIds = [1, 2, 3]): Promise<Trio> {
-  const trio = await Trio.start({ tickTime: '2000' })
+async function trioWith(syncMs: number, slowIds = [1, 2, 3]): Promise<ThreeVoterEnsemble> {
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   await trio.openSession(1, 40_000)
   await trio.pass(3000)
   for (const id of slowIds) Object.assign(trio.node(id).disk.pace, { syncMinMs: syncMs, syncMaxMs: syncMs, blocks: true })
@@ -13,14 +13,14 @@ async function trioWith(syncMs: number, slowIds = [1, 2, 3]): Promise<Trio> {
   return trio
 }
 
-async function timeUntilServing(trio: Trio, ids: readonly number[]): Promise<number> {
+async function timeUntilServing(trio: ThreeVoterEnsemble, ids: readonly number[]): Promise<number> {
   const beganMs = trio.world.nowMs
   await trio.pass(10)
   await trio.until(() => ids.every((id) => typeof trio.node(id).server?.mode === 'string'))
   return trio.world.nowMs - beganMs
 }
 
-const winsIn = (trio: Trio) => trio.log.filter((line) => line.endsWith('this one is leading')).length
+const winsIn = (trio: ThreeVoterEnsemble) => trio.log.filter((line) => line.endsWith('this one is leading')).length
 
 test.each([300, 1000, 2000])('one election replaces a killed leader if every disk takes %i ms', async (syncMs) => {
   const trio = await trioWith(syncMs)

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
 import { type ServerNode, serverAddress } from '../src/world/server-node.ts'
 import { create, exists, type RawClient } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const DEFAULT_TIMES = { tickTime: '2000', initLimit: '10', syncLimit: '5' }
 const SESSION_MS = 40_000
@@ -24,15 +24,15 @@ function plant(...what: Parameters<typeof patchMethod>): void {
 
 class Writer {
   private sentCount = 0
-  private readonly trio: Trio
+  private readonly trio: ThreeVoterEnsemble
   private readonly client: RawClient
 
-  private constructor(trio: Trio, client: RawClient) {
+  private constructor(trio: ThreeVoterEnsemble, client: RawClient) {
     this.trio = trio
     this.client = client
   }
 
-  static async at(trio: Trio, id: number): Promise<Writer> {
+  static async at(trio: ThreeVoterEnsemble, id: number): Promise<Writer> {
     return new Writer(trio, (await trio.openSession(id, SESSION_MS)).old)
   }
 
@@ -55,13 +55,13 @@ class Writer {
   }
 }
 
-const endedRoles = ({ warnings }: Trio): string[] => warnings.filter((line) => line.includes('ING is over'))
+const endedRoles = ({ warnings }: ThreeVoterEnsemble): string[] => warnings.filter((line) => line.includes('ING is over'))
 
 // --- orderings -----------------------------------------------------------------------------------
 
 /** Ends all members at once, again and again, while one of them lags. Throws if a write or a file suffers. */
 async function loseAll(forceSync: string): Promise<void> {
-  const trio = await Trio.start({ ...DEFAULT_TIMES, forceSync, preAllocSize: '8', txnLogSizeLimitInKb: '50' })
+  const trio = await ThreeVoterEnsemble.start({ ...DEFAULT_TIMES, forceSync, preAllocSize: '8', txnLogSizeLimitInKb: '50' })
   for (let round = 0; round < 6; round++) {
     const writer = await Writer.at(trio, trio.leaderId)
     for (const node of trio.nodes) slowDown(node, node.id === 1 + (round % 3) ? 30 : 6, 1)
@@ -122,7 +122,7 @@ test.each([
 
 /** Whether a follower whose link breaks joins again while its log still lacks entries. */
 async function joinsUnwritten(): Promise<boolean> {
-  const trio = await Trio.start(DEFAULT_TIMES)
+  const trio = await ThreeVoterEnsemble.start(DEFAULT_TIMES)
   const [id] = trio.followerIds
   const writer = await Writer.at(trio, trio.leaderId)
   await writer.write(5, 10)
@@ -147,7 +147,7 @@ test('planted bug: a role ends before its log is synced', async () => {
 
 /** What an observer gets that has missed more than the window usually keeps, all of which the leader has yet to write. */
 async function catchUpFromUnwritten(): Promise<string | undefined> {
-  const trio = await Trio.start({ ...DEFAULT_TIMES, keepConnections: 'false', snapshotSizeFactor: '0' }, 1)
+  const trio = await ThreeVoterEnsemble.start({ ...DEFAULT_TIMES, keepConnections: 'false', snapshotSizeFactor: '0' }, 1)
   await trio.until(() => trio.node(4).server?.mode === 'observer')
   const writer = await Writer.at(trio, trio.leaderId)
   await writer.write(5, 10)
@@ -184,7 +184,7 @@ async function overload(role: string, syncMs: number) {
         original.apply(this, args)
       },
   )
-  const trio = await Trio.start(DEFAULT_TIMES, 1)
+  const trio = await ThreeVoterEnsemble.start(DEFAULT_TIMES, 1)
   await trio.until(() => trio.node(4).server?.mode === 'observer')
   const [healthy, follower] = trio.followerIds
   const writer = await Writer.at(trio, healthy)
@@ -216,7 +216,7 @@ test('planted bug: a leader stays although its backlog holds up the writes', asy
 /** All disks are slow, backlogs fill, and new logs begin. */
 async function leadersLostToSlowDisks(callMaxMs: number): Promise<string[]> {
   plant(MemoryGuard, 'windowCapacity', () => () => BACKLOG_BYTES)
-  const trio = await Trio.start({ ...DEFAULT_TIMES, txnLogSizeLimitInKb: '30' })
+  const trio = await ThreeVoterEnsemble.start({ ...DEFAULT_TIMES, txnLogSizeLimitInKb: '30' })
   const writer = await Writer.at(trio, trio.leaderId)
   for (const node of trio.nodes) slowDown(node, callMaxMs)
   expect(await writer.write(1000, callMaxMs / 10, 50)).toBeGreaterThan(0)
@@ -234,7 +234,7 @@ test('planted bug: a leader drops followers that are no slower than itself', asy
 })
 
 test('with forceSync=no, a member that is killed before its first log has a name is not incomplete', async () => {
-  const trio = await Trio.start({ ...DEFAULT_TIMES, forceSync: 'no' })
+  const trio = await ThreeVoterEnsemble.start({ ...DEFAULT_TIMES, forceSync: 'no' })
   await trio.pass(3000)
   const follower = trio.node(trio.followerIds[0])
   const { disk } = follower.disk

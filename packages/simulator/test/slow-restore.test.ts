@@ -6,7 +6,7 @@ import { patchMethod } from '../src/probe/patch-method.ts'
 import { dataCommandsOf } from '../src/run/backups.ts'
 import type { ServerNode } from '../src/world/server-node.ts'
 import { create } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const DEFAULTS = { tickTime: '2000', initLimit: '10', syncLimit: '5' }
 const CHUNK_BYTES = 32
@@ -38,7 +38,7 @@ function blockInSyncs({ machine, disk: { disk } }: ServerNode, syncMs: number): 
 
 /** The backup lacks the last node. */
 async function startSite() {
-  const trio = await Trio.start(DEFAULTS)
+  const trio = await ThreeVoterEnsemble.start(DEFAULTS)
   const command = <T>({ machine, server }: ServerNode, run: (data: ReturnType<typeof dataCommandsOf>) => Promise<T>) => {
     const call: { outcome?: T | string } = {}
     machine.deliver(machine.incarnation, () => {

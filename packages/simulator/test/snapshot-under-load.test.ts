@@ -12,7 +12,7 @@ import { machineClientRuntime } from '../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, type ServerNode, serverAddress } from '../src/world/server-node.ts'
 import type { VirtualNetwork } from '../src/world/virtual-network.ts'
 import { World } from '../src/world/world.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 import { createVirtualServers } from './virtual-servers.ts'
 
 const SERVER_COUNT = 3
@@ -165,12 +165,16 @@ test('a follower that reads a snapshot more slowly than clients write needs only
 })
 
 /** Runs the work of a new client of the leader to its end. */
-async function withClient<T>(trio: Trio, work: (zk: ZooKeeper) => Promise<T>, serverId = trio.leaderId): Promise<T> {
+async function withClient<T>(
+  trio: ThreeVoterEnsemble,
+  work: (zk: ZooKeeper) => Promise<T>,
+  serverId = trio.leaderId,
+): Promise<T> {
   const runtime = machineClientRuntime(trio.machine, trio.network)
   return settled(trio, connect(`${serverAddress(serverId)}:${CLIENT_PORT}`, { runtime }).then(work))
 }
 
-async function settled<T>(trio: Trio, work: Promise<T>): Promise<T> {
+async function settled<T>(trio: ThreeVoterEnsemble, work: Promise<T>): Promise<T> {
   let isSettled = false
   const end = (): void => {
     isSettled = true
@@ -191,8 +195,8 @@ async function* upload(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array
 }
 
 test('after the restore of a backup from a later epoch, a slow follower gets the nodes whose ACL changes during its snapshot', async () => {
-  const dataOf = (trio: Trio) => dataCommandsOf(trio.node(trio.leaderId).server as RunningServer)
-  const source = await Trio.start()
+  const dataOf = (trio: ThreeVoterEnsemble) => dataCommandsOf(trio.node(trio.leaderId).server as RunningServer)
+  const source = await ThreeVoterEnsemble.start()
   const firstLeaderId = source.leaderId
   source.node(firstLeaderId).crash()
   await source.until(() => source.leaderId !== firstLeaderId)
@@ -204,7 +208,7 @@ test('after the restore of a backup from a later epoch, a slow follower gets the
   const backup = await settled(source, dataOf(source).takeSnapshot())
   const chunks = await settled(source, download(backup.read()))
 
-  const trio = await Trio.start()
+  const trio = await ThreeVoterEnsemble.start()
   const [slowId] = trio.followerIds
   const slow = trio.node(slowId)
   trio.network.narrow(serverAddress(trio.leaderId), slow.machine.address, 500)

@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
 import { closeSession, create, exists, sync } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const LATENCY_MS = 5
 const REQUESTS = {
@@ -28,7 +28,7 @@ const conversation = fc.record<Conversation>({
 
 /** Runs the conversation on a new and on a resumed session, at the leader and a follower, and beside each kind of pending request. */
 async function outcomesOf(settings: Record<string, string>, { isPipelined, kinds }: Conversation, splitRate: number) {
-  const trio = await Trio.start(settings)
+  const trio = await ThreeVoterEnsemble.start(settings)
   Object.assign(trio.network.weather, { latencyMinMs: LATENCY_MS, latencyMaxMs: LATENCY_MS, splitRate })
   const requests = [...kinds.map((kind, index) => REQUESTS[kind](index + 1)), closeSession(kinds.length + 1)]
   const outcomes = []

@@ -2,7 +2,7 @@
 
 import { LeaderRole, LearnerRole } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 test.each([
   ['a leader that accepts an old epoch', LeaderRole, 'persistAcceptedEpoch', 'persistAcceptedEpoch'],
@@ -10,7 +10,7 @@ test.each([
   ['a follower that accepts an old epoch', LearnerRole, 'persistAcceptedEpoch', 'persistAcceptedEpoch'],
   ['a follower that adopts an epoch before it has the history', LearnerRole, 'persistAcceptedEpoch', 'persistCurrentEpoch'],
 ] as const)('%s logs an error, stores nothing, and joins again', async (_, role, due, called) => {
-  const trio = await Trio.start()
+  const trio = await ThreeVoterEnsemble.start()
   const epochFiles = () =>
     trio.nodes.flatMap(({ disk }) =>
       ['accepted', 'current'].map((name) => String(disk.disk.readFile(`/data/version-2/${name}Epoch`))),

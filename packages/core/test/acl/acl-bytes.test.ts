@@ -2,7 +2,7 @@ import { ByteReader, ByteWriter, DecodeError } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { OPEN_ACL_BYTES, readAclId, readAclList, skipOpenAcl, writeAclList } from '../../src/acl/acl-bytes.ts'
 import { AclTable, OPEN_ACL_ID } from '../../src/acl/acl-table.ts'
-import { openAcl } from '../txn/workbench.ts'
+import { openAcl } from '../txn/preparer-fixture.ts'
 
 const twoEntries = [
   { perms: 31, scheme: 'digest', id: 'u:h' },

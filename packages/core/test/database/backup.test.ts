@@ -7,19 +7,19 @@ import { beginBackup } from '../../src/database/database-snapshot.ts'
 import { SeededRandom } from '../../src/index.ts'
 import { byteAreaOf } from '../../src/lib/byte-area.ts'
 import { pathsIn, restore, SnapshotInProgress } from '../tree/snapshot-bytes.ts'
-import { describeDatabase, expectSound } from '../tree/tree-description.ts'
-import { openAcl, Workbench } from '../txn/workbench.ts'
+import { describeDatabase, expectConsistent } from '../tree/tree-description.ts'
+import { openAcl, PreparerFixture } from '../txn/preparer-fixture.ts'
 
 const NAMES = ['a', 'b', 'c', 'd']
 const SESSIONS = [1n, 2n, 3n]
 
-function backupOf({ database }: Workbench, allowance: CopyMemoryCheck = () => null): SnapshotInProgress {
+function backupOf({ database }: PreparerFixture, allowance: CopyMemoryCheck = () => null): SnapshotInProgress {
   return new SnapshotInProgress(database, beginBackup(database, allowance))
 }
 
 /** A tree with a quota, and with slices so short that session ends take several steps. */
 class Busy {
-  readonly bench = new Workbench()
+  readonly bench = new PreparerFixture()
   readonly random: SeededRandom
   private sessionCount = 0n
   private readonly sessions = SESSIONS.map(() => this.openSession())
@@ -96,12 +96,12 @@ test('a backup holds the database as it was at the start, in preorder, whatever 
     expect(describeDatabase(restored), `seed ${seed}`).toEqual(expected)
     expect([whole.digest.zxid, restored.digestMismatchCount, restored.pathsWithoutAcl()]).toEqual([lastZxid, 0, []])
     expect(isPreorder(pathsIn(whole.nodes)), `seed ${seed}`).toBe(true)
-    if (seed % 10 === 0) expectSound(restored)
+    if (seed % 10 === 0) expectConsistent(restored)
   }
 })
 
 test('a backup copies a node at most once, and only if it changes before it is written', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   for (const path of ['/late', '/early']) bench.run(bench.create(path))
   let copyCount = 0
   const backup = backupOf(bench, () => {
@@ -115,7 +115,7 @@ test('a backup copies a node at most once, and only if it changes before it is w
 })
 
 test('a backup fails without memory for a copy, but the write that needed the copy succeeds', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.run(bench.create('/large', 'x'.repeat(5000)))
   const backup = backupOf(bench, (_bytes, totalBytes) => (totalBytes > 1000 ? 'the limit is 1000 bytes' : null))
   bench.run(bench.delete('/large'))
@@ -126,7 +126,7 @@ test('a backup fails without memory for a copy, but the write that needed the co
 })
 
 test('nodes whose ACL is missing from a fuzzy snapshot are listed until they get one', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   for (const path of ['/one', '/two', '/open']) bench.run(bench.create(path))
   const snapshot = new SnapshotInProgress(bench.database)
   const changes = ['/one', '/two'].map((path) => {
@@ -146,7 +146,7 @@ test('nodes whose ACL is missing from a fuzzy snapshot are listed until they get
 })
 
 test('a snapshot that is not in preorder keeps all children', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   for (const path of ['/p', '/p/c', '/p/b', '/p/a', '/p/a/x']) bench.run(bench.create(path))
   const source = beginBackup(bench.database, () => null)
   const records = new Map<string, Uint8Array>()

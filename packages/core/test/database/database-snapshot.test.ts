@@ -8,8 +8,8 @@ import { DatabaseRestorer } from '../../src/database/database-snapshot.ts'
 import { STORED_OWNER } from '../../src/nodes/node-fields.ts'
 import { restore, SnapshotInProgress } from '../tree/snapshot-bytes.ts'
 import { createOf, entry } from '../tree/transactions.ts'
-import { describeDatabase, expectSound, statOf } from '../tree/tree-description.ts'
-import { applyEntry, bytesOf, databaseOptions, Workbench } from '../txn/workbench.ts'
+import { describeDatabase, expectConsistent, statOf } from '../tree/tree-description.ts'
+import { applyEntry, bytesOf, databaseOptions, PreparerFixture } from '../txn/preparer-fixture.ts'
 
 interface NodeFields {
   readonly data?: string | null
@@ -44,7 +44,7 @@ function freshRestorer(options: Parameters<typeof databaseOptions>[0] = {}): [Da
 }
 
 test('what was saved is restored: nodes of every kind, null data, ACLs, sessions, versions and counters', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const secret: readonly Acl[] = [{ perms: 31, scheme: 'digest', id: 'u:h' }]
   bench.identities = [{ scheme: 'digest', id: 'u:h' }]
   bench.apply(
@@ -62,13 +62,13 @@ test('what was saved is restored: nodes of every kind, null data, ACLs, sessions
   bench.apply(bench.create('/p/n-', '', 2), bench.create('/é', '€'), bench.create('/c', '', 4))
   const restored = restore(new SnapshotInProgress(bench.database).finish())
   expect(describeDatabase(restored)).toEqual(describeDatabase(bench.database))
-  expectSound(restored)
+  expectConsistent(restored)
   expect(restored.lastZxid).toBe(bench.database.lastZxid)
   expect(restored.acls.size).toBe(bench.database.acls.size)
 })
 
 test('transactions after a snapshot apply with matching digests', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/p'), bench.create('/p/e', 'x', 1, 5n))
   const restored = restore(new SnapshotInProgress(bench.database).finish())
   for (const next of [bench.setData('/p', 'y'), bench.closeSession(5n), bench.delete('/p')]) {
@@ -89,7 +89,7 @@ test('the Stat is restored field by field, and the visible cversion is derived f
     ...{ ephemeralOwner: 77n, dataLength: 3, numChildren: 1, pzxid: 11 },
   })
   expect(statOf(database.tree, database.tree.root)).toMatchObject({ cversion: 2 * 5 - 1, numChildren: 1, pzxid: 12 })
-  expectSound(database)
+  expectConsistent(database)
 })
 
 test('the ephemeralOwner is interpreted according to the settings', () => {
@@ -116,7 +116,7 @@ test('a node of an unknown extended type keeps its owner, in snapshots and in th
   expect(tree.nodes.getLong(database.find('/unknown'), STORED_OWNER)).toBe(unknown)
   expect(statOf(tree, database.find('/unknown')).ephemeralOwner).toBe(0n)
   expect([tree.ephemerals.nodeCount, tree.ttlNodes.size, tree.containers.size]).toEqual([0, 0, 0])
-  expectSound(database)
+  expectConsistent(database)
   const again = restore(new SnapshotInProgress(database).finish())
   expect(again.tree.nodes.getLong(again.find('/unknown'), STORED_OWNER)).toBe(unknown)
 })
@@ -161,7 +161,7 @@ test('the quotas of a snapshot are found, and their usage is counted anew', () =
 })
 
 test('the digest of a non-fuzzy snapshot is checked on loading', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/a'))
   const whole = new SnapshotInProgress(bench.database).finish()
   expect(restore(whole).digestMismatchCount).toBe(0)
@@ -174,7 +174,7 @@ test('the digest of a non-fuzzy snapshot is checked on loading', () => {
 
 test('a digest with zxid 0, or from before the snapshot, is not checked', () => {
   for (const zxid of [0, 1]) {
-    const bench = new Workbench()
+    const bench = new PreparerFixture()
     bench.apply(bench.create('/a'), bench.create('/b'))
     const whole = new SnapshotInProgress(bench.database).finish()
     const database = restore({ ...whole, digest: { zxid, version: 2, digest: 5n } })
@@ -185,7 +185,7 @@ test('a digest with zxid 0, or from before the snapshot, is not checked', () => 
 })
 
 test('a snapshot of the empty tree has four nodes and restores the empty tree', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const whole = new SnapshotInProgress(bench.database).finish()
   expect(whole.source.zxid).toBe(0)
   // No transaction, no digest.

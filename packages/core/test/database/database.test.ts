@@ -18,9 +18,9 @@ import { nextInPreorder } from '../../src/nodes/node-links.ts'
 import { closeSessionOf, createOf, createV0Entry, deleteOf, entry, SESSION, setAclOf, setDataOf } from '../tree/transactions.ts'
 import { statOf } from '../tree/tree-description.ts'
 import { TreeModel } from '../tree/tree-model.ts'
-import { applyEntry, databaseOptions, openAcl, Workbench } from '../txn/workbench.ts'
+import { applyEntry, databaseOptions, openAcl, PreparerFixture } from '../txn/preparer-fixture.ts'
 
-function freshDatabase(options: ConstructorParameters<typeof Workbench>[0] = {}): Database {
+function freshDatabase(options: ConstructorParameters<typeof PreparerFixture>[0] = {}): Database {
   const database = new Database(databaseOptions(options))
   database.createReservedNodes()
   return database

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest'
-import { describeDatabase, expectSound } from '../tree/tree-description.ts'
-import { Workbench } from '../txn/workbench.ts'
+import { describeDatabase, expectConsistent } from '../tree/tree-description.ts'
+import { PreparerFixture } from '../txn/preparer-fixture.ts'
 import { RecordingWatcher, TextWatches } from '../watch/recording-watcher.ts'
 
 const COUNT = 600
 const NODES = Array.from({ length: COUNT }, (_, index) => `/${index % 3 === 0 ? 'a' : 'b'}/n${index}`)
 
 /** Two sessions with interleaved nodes below two parents. */
-function busyBench(): Workbench {
-  const bench = new Workbench()
+function busyBench(): PreparerFixture {
+  const bench = new PreparerFixture()
   bench.database.tree.sliceNodes = COUNT / 3
   bench.apply(bench.createSession(1n), bench.createSession(2n), bench.create('/a'), bench.create('/b'))
   for (const [index, path] of NODES.entries()) {
@@ -26,12 +26,12 @@ test('the tree is consistent after each step, and other sessions keep their node
   const counts: number[] = []
   while (deletion.advance(COUNT / 3)) {
     counts.push(bench.stat('/a').numChildren + bench.stat('/b').numChildren - COUNT / 100)
-    expectSound(database)
+    expectConsistent(database)
   }
   expect(counts).toEqual([400, 200])
   expect(describeDatabase(database).ephemerals).toEqual({ 2: staying })
   expect([database.tree.nodeCount, bench.stat('/a').numChildren]).toEqual([6 + COUNT / 100, bench.children('/a').length])
-  expectSound(database)
+  expectConsistent(database)
 })
 
 test('a step deletes fewer nodes when each of them fires many watches', () => {
@@ -48,7 +48,7 @@ test('the paths of the nodes can be used again, and their parent can be deleted'
   bench.apply(bench.closeSession(1n), bench.closeSession(2n))
   expect([bench.run(bench.delete('/a')), bench.run(bench.create('/b/n1', 'new'))]).toEqual([0, 0])
   expect([bench.children('/'), bench.data('/b/n1'), bench.database.digestMismatchCount]).toEqual([['b', 'zookeeper'], 'new', 0])
-  expectSound(bench.database)
+  expectConsistent(bench.database)
 })
 
 test('requests prepared after a session end no longer see its nodes', () => {

@@ -11,18 +11,18 @@ import { SeededRandom } from '../../src/index.ts'
 import { ACL_ID, CZXID } from '../../src/nodes/node-fields.ts'
 import { nextInPreorder } from '../../src/nodes/node-links.ts'
 import { aclIdsIn, pathsIn, restore, type SnapshotContents, SnapshotInProgress } from '../tree/snapshot-bytes.ts'
-import { describeDatabase, expectSound } from '../tree/tree-description.ts'
+import { describeDatabase, expectConsistent } from '../tree/tree-description.ts'
 import { arbitraryStep, arbitrarySteps, type Step } from '../txn/arbitrary-writes.ts'
-import { applyEntry, openAcl, type Prepared, Workbench } from '../txn/workbench.ts'
+import { applyEntry, openAcl, type PreparedTransaction, PreparerFixture } from '../txn/preparer-fixture.ts'
 
 type Change = Exclude<Step, { readonly kind: 'apply' }>
 
 /** A workbench that keeps its log. */
 class Recorded {
-  readonly bench: Workbench
-  readonly log: Prepared[] = []
+  readonly bench: PreparerFixture
+  readonly log: PreparedTransaction[] = []
 
-  constructor(bench = new Workbench()) {
+  constructor(bench = new PreparerFixture()) {
     this.bench = bench
   }
 
@@ -41,7 +41,7 @@ class Recorded {
     this.record(prepared)
   }
 
-  record(...prepared: Prepared[]): void {
+  record(...prepared: PreparedTransaction[]): void {
     for (const transaction of prepared) {
       this.bench.apply(transaction)
       this.log.push(transaction)
@@ -53,7 +53,7 @@ class Recorded {
   }
 }
 
-function replayed(snapshot: SnapshotContents, log: readonly Prepared[], hasDigest = true): Database {
+function replayed(snapshot: SnapshotContents, log: readonly PreparedTransaction[], hasDigest = true): Database {
   const database = restore(snapshot, {}, hasDigest)
   for (const { entry, header } of log) if (header.zxid > snapshot.source.zxid) applyEntry(database, entry)
   return database
@@ -79,7 +79,7 @@ function expectSame(snapshot: SnapshotContents, recorded: Recorded): void {
   for (let node = tree.root; node !== 0; node = nextInPreorder(tree.nodes, node, tree.root)) {
     expect(tree.nodes.getInt(node, ACL_ID)).not.toBe(MISSING_ACL_ID)
   }
-  expectSound(database)
+  expectConsistent(database)
 }
 
 const changes = (steps: readonly Step[]): Change[] => steps.filter((step): step is Change => step.kind !== 'apply')
@@ -207,7 +207,7 @@ function sessionChurn(recorded: Recorded, random: SeededRandom): () => void {
 test.each([false, true])('replay is exact if sessions end during a snapshot (paths listed: %s)', (isCloseSessionListed) => {
   const property = fc.property(fc.noBias(fc.nat()), (seed) => {
     const random = new SeededRandom(seed)
-    const recorded = new Recorded(new Workbench({}, { isCloseSessionListed }))
+    const recorded = new Recorded(new PreparerFixture({}, { isCloseSessionListed }))
     const change = sessionChurn(recorded, random)
     for (let left = 40; left > 0; left--) change()
     const first = new SnapshotInProgress(recorded.database)
@@ -377,7 +377,7 @@ test('a restored node that gets a new ACL stays in the snapshot, even if a new n
 })
 
 test('changes to an ephemeral node do not stay on its successor, if the end of its session lists no paths', () => {
-  const recorded = new Recorded(new Workbench({}, { isCloseSessionListed: false }))
+  const recorded = new Recorded(new PreparerFixture({}, { isCloseSessionListed: false }))
   const { bench } = recorded
   recorded.record(bench.createSession(1n, 4000), bench.createSession(2n, 4000), bench.create('/e', 'first', 1, 1n))
   const snapshot = new SnapshotInProgress(recorded.database)
@@ -387,7 +387,7 @@ test('changes to an ephemeral node do not stay on its successor, if the end of i
 })
 
 test('a snapshot that has written a parent keeps one of the children that the end of a session deletes, in its place', () => {
-  const recorded = new Recorded(new Workbench({}, { isCloseSessionListed: false }))
+  const recorded = new Recorded(new PreparerFixture({}, { isCloseSessionListed: false }))
   const { bench } = recorded
   recorded.record(bench.createSession(1n, 4000), bench.create('/p'), bench.create('/p/old'))
   recorded.record(bench.create('/p/e1', '', 1), bench.create('/p/e2', '', 1), bench.create('/p/new'))

@@ -6,9 +6,9 @@ import { ByteReader, Op, readAcl, readTransaction } from '@tskeeper/protocol/ser
 import { expect, test } from 'vitest'
 import { Database } from '../../src/database/database.ts'
 import { DatabaseRestorer } from '../../src/database/database-snapshot.ts'
-import { type Description, describeDatabase, describeModel, expectSound } from '../tree/tree-description.ts'
+import { type DatabaseDescription, describeDatabase, describeModel, expectConsistent } from '../tree/tree-description.ts'
 import { TreeModel } from '../tree/tree-model.ts'
-import { applyEntry, databaseOptions } from '../txn/workbench.ts'
+import { applyEntry, databaseOptions } from '../txn/preparer-fixture.ts'
 
 const folder = new URL('../golden/', import.meta.url)
 const servers = ['voter-1', 'voter-3', 'observer']
@@ -57,7 +57,7 @@ test.each(servers)('every digest in the logs of %s is the digest of our tree aft
   expect(database.digestMismatchCount).toBe(0)
   // All stats, child lists, ACLs and sessions, derived in another way from the same records.
   expect(describeDatabase(database)).toEqual(describeModel(model))
-  expectSound(database)
+  expectConsistent(database)
 })
 
 test('the logs have transactions of nearly every type, and multis that failed', () => {
@@ -124,7 +124,7 @@ function restoreGolden(name: string, zxid: number): Database {
 }
 
 /** The configuration is written at the start of an ensemble, without a transaction. */
-function withoutConfig({ nodes, dataBytes: _, ...rest }: Description): unknown {
+function withoutConfig({ nodes, dataBytes: _, ...rest }: DatabaseDescription): unknown {
   return { ...rest, nodes: { ...nodes, '/zookeeper/config': null } }
 }
 
@@ -140,7 +140,7 @@ test.each([
   expect(replayed.lastZxid).toBe(zxid)
   expect(withoutConfig(describeDatabase(restored))).toEqual(withoutConfig(describeDatabase(replayed)))
   expect(restored.digestMismatchCount).toBe(0)
-  expectSound(restored)
+  expectConsistent(restored)
 })
 
 test.each([

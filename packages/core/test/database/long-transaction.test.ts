@@ -5,12 +5,12 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { beginSnapshot } from '../../src/database/database-snapshot.ts'
 import { finishSteps, type Steps, YIELD_TO_EVENT_LOOP } from '../../src/lib/stepwise-work.ts'
-import { describeDatabase, describeNode, expectSound, type NodeDescription } from '../tree/tree-description.ts'
+import { describeDatabase, describeNode, expectConsistent, type NodeDescription } from '../tree/tree-description.ts'
 import { arbitrarySteps, type Step } from '../txn/arbitrary-writes.ts'
-import { areaOf, encodeWrite, type Prepared, Workbench } from '../txn/workbench.ts'
+import { areaOf, encodeWrite, type PreparedTransaction, PreparerFixture } from '../txn/preparer-fixture.ts'
 import { RecordingWatcher, TextWatches } from '../watch/recording-watcher.ts'
 
-function prepare(bench: Workbench, step: Step): Prepared | null {
+function prepare(bench: PreparerFixture, step: Step): PreparedTransaction | null {
   if (step.kind === 'createSession') return bench.createSession(step.sessionId, step.timeoutMs)
   if (step.kind === 'closeSession') return bench.closeSession(step.sessionId)
   if (step.kind !== 'write') return null
@@ -19,7 +19,7 @@ function prepare(bench: Workbench, step: Step): Prepared | null {
 }
 
 /** Null for a request that has no steps. */
-function prepareInSteps(bench: Workbench, step: Step): Uint8Array | null {
+function prepareInSteps(bench: PreparerFixture, step: Step): Uint8Array | null {
   const { preparer, timeMs } = bench
   const out = new ByteWriter()
   if (step.kind === 'closeSession') finishSteps(preparer.prepareCloseSessionInSteps(step.sessionId, ++bench.cxid, timeMs, out))
@@ -31,22 +31,22 @@ function prepareInSteps(bench: Workbench, step: Step): Uint8Array | null {
   return out.toBytes()
 }
 
-function applyInSteps({ database }: Workbench, entry: Uint8Array): Steps {
+function applyInSteps({ database }: PreparerFixture, entry: Uint8Array): Steps {
   return database.applyInSteps(entry, new DataView(entry.buffer), 0, entry.length)
 }
 
-function nodeAt({ database }: Workbench, path: string): NodeDescription | undefined {
+function nodeAt({ database }: PreparerFixture, path: string): NodeDescription | undefined {
   const node = database.find(path)
   return node === 0 ? undefined : describeNode(database.tree, node)
 }
 
-function slicedBench(): Workbench {
-  const bench = new Workbench()
+function slicedBench(): PreparerFixture {
+  const bench = new PreparerFixture()
   bench.database.tree.sliceNodes = 1
   return bench
 }
 
-function watchAll({ database }: Workbench): RecordingWatcher {
+function watchAll({ database }: PreparerFixture): RecordingWatcher {
   const watcher = new RecordingWatcher()
   new TextWatches(database.watches).addPersistent(watcher, '/', true)
   return watcher
@@ -56,7 +56,7 @@ test('applying in steps gives the same results, trees and events, and readable n
   let hiddenCount = 0
   fc.assert(
     fc.property(arbitrarySteps(60), (steps) => {
-      const benches = [new Workbench(), slicedBench()] as const
+      const benches = [new PreparerFixture(), slicedBench()] as const
       const [plain, sliced] = benches
       const { database } = sliced
       const watchers = benches.map(watchAll)
@@ -67,7 +67,7 @@ test('applying in steps gives the same results, trees and events, and readable n
         if (whole === null) continue
         plain.apply(whole)
         const entry = prepareInSteps(sliced, step)
-        if (entry === null) sliced.apply(prepare(sliced, step) as Prepared)
+        if (entry === null) sliced.apply(prepare(sliced, step) as PreparedTransaction)
         else if (whole.header.type === Op.error) sliced.apply({ ...whole, entry })
         else {
           expect(entry).toEqual(whole.entry)
@@ -89,7 +89,7 @@ test('applying in steps gives the same results, trees and events, and readable n
         expect(describeDatabase(database)).toEqual(describeDatabase(plain.database))
       }
       while (database.cleanUp(100));
-      expectSound(database)
+      expectConsistent(database)
       expect([database.digestMismatchCount, sliced.preparer.view.size]).toEqual([0, 0])
       expect(watchers[1]?.take()).toEqual(watchers[0]?.take())
     }),
@@ -98,7 +98,7 @@ test('applying in steps gives the same results, trees and events, and readable n
   expect(hiddenCount).toBeGreaterThan(20)
 }, 60_000)
 
-function benchWithSession(): { bench: Workbench; end: Uint8Array } {
+function benchWithSession(): { bench: PreparerFixture; end: Uint8Array } {
   const bench = slicedBench()
   bench.run(bench.createSession(1n))
   for (const parent of ['/a', '/b', '/c']) {

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { Database } from '../../src/database/database.ts'
 import { MissedEvents } from '../../src/database/missed-events.ts'
 import { closeSessionOf, createOf, deleteOf, entry, SESSION, setAclOf, setDataOf } from '../tree/transactions.ts'
-import { databaseOptions, openAcl } from '../txn/workbench.ts'
+import { databaseOptions, openAcl } from '../txn/preparer-fixture.ts'
 
 const OPEN_SESSION: TxnBody = { type: Op.createSession, txn: { timeoutMs: 1000 } }
 const CLOSED = [{ perms: Perm.all, scheme: 'digest', id: 'owner:hash' }]

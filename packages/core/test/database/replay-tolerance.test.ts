@@ -4,22 +4,22 @@
 import { type Acl, ErrorCode, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { closeSessionOf, createOf, createV0Entry, deleteOf, entry, SESSION, setAclOf, setDataOf } from '../tree/transactions.ts'
-import { describeDatabase, expectSound } from '../tree/tree-description.ts'
-import { applyEntry, Workbench } from '../txn/workbench.ts'
+import { describeDatabase, expectConsistent } from '../tree/tree-description.ts'
+import { applyEntry, PreparerFixture } from '../txn/preparer-fixture.ts'
 
 const secret: readonly Acl[] = [{ perms: 31, scheme: 'digest', id: 'u:h' }]
 const readable: readonly Acl[] = [{ perms: 1, scheme: 'world', id: 'anyone' }]
 
 /** A tree to which these entries were applied. */
-function after(...entries: Uint8Array[]): Workbench {
-  const bench = new Workbench()
+function after(...entries: Uint8Array[]): PreparerFixture {
+  const bench = new PreparerFixture()
   for (const bytes of entries) applyEntry(bench.database, bytes)
   return bench
 }
 
-function replay(bench: Workbench, bytes: Uint8Array): number {
+function replay(bench: PreparerFixture, bytes: Uint8Array): number {
   applyEntry(bench.database, bytes)
-  expectSound(bench.database)
+  expectConsistent(bench.database)
   return bench.database.code
 }
 

@@ -7,8 +7,8 @@ import { beginSnapshot } from '../../src/database/database-snapshot.ts'
 import { finishSteps } from '../../src/lib/stepwise-work.ts'
 import { ephemeralsOwnedBy, nodesBelow, PointInTimeWalk } from '../../src/tree/point-in-time-walk.ts'
 import { WATCH_STANDARD, type Watcher } from '../../src/watch/watcher.ts'
-import { describeDatabase, expectSound } from '../tree/tree-description.ts'
-import { applyEntry, type Prepared, Workbench } from '../txn/workbench.ts'
+import { describeDatabase, expectConsistent } from '../tree/tree-description.ts'
+import { applyEntry, type PreparedTransaction, PreparerFixture } from '../txn/preparer-fixture.ts'
 import { TextWatches } from '../watch/recording-watcher.ts'
 
 const PARENTS = ['/a', '/a/b', '/c']
@@ -36,10 +36,10 @@ function eventText(frame: Uint8Array, length: number): string {
 }
 
 class Side {
-  readonly bench: Workbench
+  readonly bench: PreparerFixture
   readonly watches: TextWatches
   readonly watchers = [new OrderedWatcher(), new OrderedWatcher()]
-  readonly pending: Prepared[] = []
+  readonly pending: PreparedTransaction[] = []
   readonly log: Uint8Array[] = []
   private readonly random: SeededRandom
   session = 1n
@@ -48,7 +48,7 @@ class Side {
 
   constructor(seed: number) {
     this.random = new SeededRandom(seed)
-    this.bench = new Workbench({}, { isCloseSessionListed: seed % 2 === 0 })
+    this.bench = new PreparerFixture({}, { isCloseSessionListed: seed % 2 === 0 })
     this.watches = new TextWatches(this.bench.database.watches)
     for (const name of ['', '/zookeeper_limits', '/zookeeper_stats'])
       this.pending.push(this.bench.create(`/zookeeper/quota/a${name}`))
@@ -71,13 +71,13 @@ class Side {
     }
   }
 
-  private applyInSteps({ entry, header }: Prepared, onStep: () => void): void {
+  private applyInSteps({ entry, header }: PreparedTransaction, onStep: () => void): void {
     const steps = this.bench.database.applyInSteps(entry, new DataView(entry.buffer, entry.byteOffset), 0, entry.length)
     while (steps.next(false).done !== true) onStep()
     this.bench.preparer.view.applied(header.zxid)
   }
 
-  private write(): Prepared {
+  private write(): PreparedTransaction {
     const { bench, random } = this
     const choice = random.below(30)
     if (choice < 13) return bench.create(pick(random, LEAVES), 'e', 1, this.session + BigInt(choice === 0))
@@ -117,7 +117,7 @@ function slicedSide(seed: number): Side {
   return side
 }
 
-function tidyAll({ database }: Workbench): void {
+function tidyAll({ database }: PreparerFixture): void {
   while (database.cleanUp(3));
 }
 
@@ -138,7 +138,7 @@ test('transactions, trees, snapshots and events are the same whether a session e
     expect(sliced.snapshot()).toBe(plain.snapshot())
     expect(Buffer.concat(sliced.log).equals(Buffer.concat(plain.log)), `seed ${seed}`).toBe(true)
     expect(sliced.watchers.map(({ output }) => output)).toEqual(plain.watchers.map(({ output }) => output))
-    expectSound(database)
+    expectConsistent(database)
     expect([database.digestMismatchCount, database.tree.nodes.slabs.usedBytes]).toEqual([
       0,
       plain.bench.database.tree.nodes.slabs.usedBytes,
@@ -198,7 +198,7 @@ test('a frozen walk visits each node that existed at its start exactly once', ()
 })
 
 test('a pending session end has one record for each parent, and later writes see the updated parents', () => {
-  const bench = new Workbench({}, { isCloseSessionListed: true })
+  const bench = new PreparerFixture({}, { isCloseSessionListed: true })
   bench.database.tree.sliceNodes = 8
   const parents = Array.from({ length: 50 }, (_, index) => `/p${index}`)
   for (const parent of parents) {
@@ -210,7 +210,7 @@ test('a pending session end has one record for each parent, and later writes see
   pending.push(bench.delete('/p0'), bench.closeSession(2n), bench.delete('/p0'), bench.delete('/p1'), bench.setData('/p2', 'x'))
   expect(pending.map((prepared) => bench.run(prepared))).toEqual([0, ErrorCode.NOT_EMPTY, 0, 0, 0, 0])
   tidyAll(bench)
-  expectSound(bench.database)
+  expectConsistent(bench.database)
   expect([bench.database.digestMismatchCount, bench.stat('/p2').numChildren, bench.stat('/p3').cversion]).toEqual([0, 0, 4])
 })
 

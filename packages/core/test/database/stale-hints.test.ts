@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { areaOf, Workbench } from '../txn/workbench.ts'
+import { areaOf, PreparerFixture } from '../txn/preparer-fixture.ts'
 
 /** Two paths with the same hash. */
-function collidingPaths({ database }: Workbench): [string, string] {
+function collidingPaths({ database }: PreparerFixture): [string, string] {
   const seen = new Map<number, string>()
   for (let index = 0; ; index++) {
     const path = `/${index.toString(36)}-${Math.imul(index, 2654435761) >>> 0}`
@@ -14,7 +14,7 @@ function collidingPaths({ database }: Workbench): [string, string] {
 }
 
 test.each(['setData', 'delete'])('a %s finds its node although a node with the same hash has taken the hinted record', (kind) => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const [path, other] = collidingPaths(bench)
   bench.run(bench.create(path, 'one'))
   const record = bench.database.find(path)

@@ -13,7 +13,7 @@ import { expect, test } from 'vitest'
 import { MissedEvents } from '../../src/database/missed-events.ts'
 import { finishSteps } from '../../src/lib/stepwise-work.ts'
 import { encode, transaction } from '../tree/transactions.ts'
-import { applyEntry, bytesOf, openAcl, type Prepared, Workbench } from '../txn/workbench.ts'
+import { applyEntry, bytesOf, openAcl, type PreparedTransaction, PreparerFixture } from '../txn/preparer-fixture.ts'
 
 const PAGE_BYTES = 128 * 1024
 const CLOSED = [{ perms: Perm.all, scheme: 'digest', id: 'owner:hash' }]
@@ -24,12 +24,12 @@ const setPart = (path: string) => ({ op: Op.setData, request: { path, data: byte
 
 /** A database with the open sessions 1 and 2, whose requests have reserved xids. */
 function stage(pageCount = 8) {
-  const bench = new Workbench({ recentBytesMax: pageCount * PAGE_BYTES })
+  const bench = new PreparerFixture({ recentBytesMax: pageCount * PAGE_BYTES })
   const { database } = bench
   for (const session of [1n, 2n]) bench.run(bench.createSession(session))
   bench.cxid = KEPT_XID_MIN
   /** Applies a write, and returns its xid. */
-  const run = (prepared: Prepared) => {
+  const run = (prepared: PreparedTransaction) => {
     bench.run(prepared)
     return prepared.header.cxid
   }

@@ -1,9 +1,9 @@
 import { PeerState } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { majorityOf, makeElection, notify, type Subject } from './recording-effects.ts'
+import { type ElectionFixture, majorityOf, makeElection, notify } from './recording-effects.ts'
 
 /** Server 1 of three begins a search in which it passes over server 3. */
-function withoutThree(): Subject {
+function withoutThree(): ElectionFixture {
   const subject = makeElection(1, majorityOf(3), { maxIntervalMs: 1000 })
   subject.election.excludeCandidate(3)
   subject.election.lookForLeader(0, 0, 0)
@@ -11,7 +11,7 @@ function withoutThree(): Subject {
   return subject
 }
 
-function runUntil({ election, effects }: Subject, endMs: number): void {
+function runUntil({ election, effects }: ElectionFixture, endMs: number): void {
   while (effects.dueMs <= endMs) election.timer(effects.dueMs, true)
 }
 

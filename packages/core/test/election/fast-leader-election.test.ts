@@ -3,12 +3,12 @@ import { expect, test } from 'vitest'
 import { INTACT_DISK } from '../../src/election/disk-status.ts'
 import { DiskVotingPolicy } from '../../src/election/disk-voting-policy.ts'
 import { formatMembership } from '../../src/membership/membership.ts'
-import { majorityOf, makeElection, notify, type Subject, verifierOf } from './recording-effects.ts'
+import { type ElectionFixture, majorityOf, makeElection, notify, verifierOf } from './recording-effects.ts'
 
 const { looking: LOOKING, following: FOLLOWING, leading: LEADING, observing: OBSERVING } = PeerState
 
 /** Server 1 of three in its first round, with its recorded output cleared. */
-function lookingServer(serverId = 1, voterCount = 3): Subject {
+function lookingServer(serverId = 1, voterCount = 3): ElectionFixture {
   const subject = makeElection(serverId, majorityOf(voterCount))
   subject.election.lookForLeader(0, 0, 0)
   subject.effects.take()
@@ -16,7 +16,7 @@ function lookingServer(serverId = 1, voterCount = 3): Subject {
 }
 
 /** Server 2 of three. It has led epoch 1 since time 200, elected by itself and server 1. */
-function leadingServer(): Subject {
+function leadingServer(): ElectionFixture {
   const subject = lookingServer(2)
   subject.election.notification(1, notify(2), 0)
   subject.election.timer(200, true)
@@ -429,7 +429,7 @@ test('a server that is only in the proposed configuration is never a candidate',
 // Stalemates.
 
 /** Server 2 of two. Server 1 keeps voting for server 3, which is not a candidate here, so the two never agree in this round. */
-function stalledServer(): Subject {
+function stalledServer(): ElectionFixture {
   const subject = makeElection(2, majorityOf(2, 0, 0x100000001))
   subject.election.lookForLeader(8, 2, 0)
   holdTo3(subject, 0)
@@ -438,7 +438,7 @@ function stalledServer(): Subject {
 }
 
 /** Server 1 keeps resending its vote. */
-function holdTo3({ election }: Subject, nowMs: number, round = 1): void {
+function holdTo3({ election }: ElectionFixture, nowMs: number, round = 1): void {
   election.notification(1, notify(3, { zxid: 9, peerEpoch: 2, electionEpoch: round }), nowMs)
 }
 

@@ -2,11 +2,11 @@
 
 import { PeerState } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { majorityOf, makeElection, notify, type Subject } from './recording-effects.ts'
+import { type ElectionFixture, majorityOf, makeElection, notify } from './recording-effects.ts'
 
 const WAIT_TIMEOUT_MS = 2000
 
-function lookingServer(voterCount = 2, lastZxid = 7): Subject {
+function lookingServer(voterCount = 2, lastZxid = 7): ElectionFixture {
   const subject = makeElection(1, majorityOf(voterCount), { hasOracle: true })
   subject.election.lookForLeader(lastZxid, 1, 0)
   subject.effects.take()
@@ -14,7 +14,7 @@ function lookingServer(voterCount = 2, lastZxid = 7): Subject {
 }
 
 /** Consults the oracle repeatedly between two times, inclusive. */
-function consult({ election }: Subject, isAllowed: boolean, fromMs: number, toMs: number): void {
+function consult({ election }: ElectionFixture, isAllowed: boolean, fromMs: number, toMs: number): void {
   for (let nowMs = fromMs; nowMs <= toMs; nowMs += 500) election.consultOracle(isAllowed, WAIT_TIMEOUT_MS, nowMs)
 }
 

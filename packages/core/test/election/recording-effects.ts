@@ -71,13 +71,17 @@ export function majorityOf(voterCount: number, observerCount = 0, version = 0): 
   return verifierOf(lines, version)
 }
 
-export interface Subject {
+export interface ElectionFixture {
   readonly election: FastLeaderElection
   readonly effects: RecordingEffects
 }
 
 /** Server `serverId` before its first round. */
-export function makeElection(serverId: number, committed: QuorumVerifier, options: Partial<ElectionOptions> = {}): Subject {
+export function makeElection(
+  serverId: number,
+  committed: QuorumVerifier,
+  options: Partial<ElectionOptions> = {},
+): ElectionFixture {
   const effects = new RecordingEffects()
   const election = new FastLeaderElection(
     {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { NodeSet } from '../../src/lib/node-set.ts'
-import { Workbench } from '../txn/workbench.ts'
+import { PreparerFixture } from '../txn/preparer-fixture.ts'
 
 test('each member is counted and listed once', () => {
   const set = new NodeSet()
@@ -22,7 +22,7 @@ test('a member that is deleted during an iteration is not listed afterwards', ()
 })
 
 test.each(['containers', 'ttlNodes'] as const)('a tree can list more than 2^24 %s', (kind) => {
-  const set = new Workbench().database.tree[kind]
+  const set = new PreparerFixture().database.tree[kind]
   for (let node = 0; node <= 2 ** 24; node++) set.add(node)
   expect(set.size).toBe(2 ** 24 + 1)
 })

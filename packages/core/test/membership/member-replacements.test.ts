@@ -9,7 +9,7 @@ import {
 } from '../../src/membership/member-replacements.ts'
 import { parseMembershipText } from '../../src/membership/membership.ts'
 import { makeQuorumVerifier } from '../../src/membership/quorum-verifier.ts'
-import { Workbench } from '../txn/workbench.ts'
+import { PreparerFixture } from '../txn/preparer-fixture.ts'
 
 const VERSION = 0x200000007
 
@@ -72,7 +72,7 @@ test.each(['', 'null', '{', '{"formerAddresses":"zk3:3888","zxid":1}', '{"former
 
 test('the record in a backup holds in its own ensemble, but not in a new one', () => {
   const zxids = [0, VERSION].map((backupZxid) => {
-    const bench = new Workbench({}, { isAclSkipped: true })
+    const bench = new PreparerFixture({}, { isAclSkipped: true })
     bench.apply(bench.create('/zookeeper/replaced-3', JSON.stringify({ formerAddresses: [], zxid: VERSION })))
     markRestored(bench.database, { zxid: VERSION + 1, backupZxid, endsSessions: false, skipsEpochs: false })
     return MemberReplacements.inTree(() => bench.database).diskZxidOf(3, listWith('zk5:2888:3888'), VERSION + 1)

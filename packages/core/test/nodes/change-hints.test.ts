@@ -6,10 +6,10 @@ import { expect, test } from 'vitest'
 import { ChangeHints } from '../../src/nodes/change-hints.ts'
 import { CONTENT_CRC } from '../../src/nodes/node-fields.ts'
 import { describeDatabase } from '../tree/tree-description.ts'
-import { type Prepared, Workbench } from '../txn/workbench.ts'
+import { type PreparedTransaction, PreparerFixture } from '../txn/preparer-fixture.ts'
 
 test('the CRC in a hint equals the one that the tree computes', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const prepared = [
     bench.create('/a', 'x'.repeat(100)),
     bench.setData('/a', 'yy'),
@@ -26,7 +26,7 @@ test('the CRC in a hint equals the one that the tree computes', () => {
 })
 
 test('each create, delete and setData has a hint, also in a multi; failed requests and closeSession have none', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const set = { op: Op.setData, request: { path: '/a', data: null, version: -1 } } as const
   const check = { op: Op.check, request: { path: '/a', version: -1 } } as const
   const missing = { op: Op.check, request: { path: '/missing', version: -1 } } as const
@@ -45,7 +45,7 @@ test('each create, delete and setData has a hint, also in a multi; failed reques
 })
 
 test('a hint has the number of an existing node, and 0 for a pending one', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/old'))
   const { tree } = bench.database
   const place = bench.database.find('/old')
@@ -65,10 +65,10 @@ test('wrong node numbers in hints are ignored', () => {
   const names = ['/a', '/a/b', '/c', '/zookeeper']
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat({ max: 3 }), fc.nat({ max: 3 }), fc.nat({ max: 12 })), { maxLength: 40 }), (steps) => {
-      const [hinted, plain] = [new Workbench(), new Workbench()]
+      const [hinted, plain] = [new PreparerFixture(), new PreparerFixture()]
       for (const [action, name, place] of steps) {
         const path = names[name] as string
-        const run = (bench: Workbench): Prepared =>
+        const run = (bench: PreparerFixture): PreparedTransaction =>
           action === 0 ? bench.create(path, 'x') : action === 1 ? bench.delete(path) : bench.setData(path, `${action}`)
         const [first, second] = [run(hinted), run(plain)]
         const misleading = new ChangeHints()

@@ -31,8 +31,8 @@ import {
   VERSION,
 } from '../../src/nodes/node-fields.ts'
 import { pathsIn, restore, SnapshotInProgress } from '../tree/snapshot-bytes.ts'
-import { childNames, describeDatabase, expectSound } from '../tree/tree-description.ts'
-import { areaOf, bytesOf, openAcl, Workbench } from '../txn/workbench.ts'
+import { childNames, describeDatabase, expectConsistent } from '../tree/tree-description.ts'
+import { areaOf, bytesOf, openAcl, PreparerFixture } from '../txn/preparer-fixture.ts'
 
 const NUMBERS = [CZXID, MZXID, PZXID, CTIME, MTIME]
 const INTEGERS = [VERSION, CVERSION, AVERSION, CHILD_COUNT, PERSISTED_CVERSION, DATA_LENGTH, ACL_ID, PATH_HASH, FIRST_CHILD]
@@ -62,7 +62,7 @@ function everythingOf(database: Database, node: number): unknown {
   }
 }
 
-const isCompactAt = (bench: Workbench, path: string): boolean => isCompact(bench.database.find(path))
+const isCompactAt = (bench: PreparerFixture, path: string): boolean => isCompact(bench.database.find(path))
 
 test('expanding a compact node preserves all fields, and gives the checksums of a node that was always full', () => {
   const name = fc
@@ -71,7 +71,7 @@ test('expanding a compact node preserves all fields, and gives the checksums of 
   const data = fc.oneof(fc.constant(null), fc.constant(''), fc.string({ maxLength: 150 }))
   fc.assert(
     fc.property(name, data, fc.boolean(), fc.integer({ min: 0, max: 2 ** 50 }), (text, content, isBelowRoot, timeMs) => {
-      const bench = new Workbench()
+      const bench = new PreparerFixture()
       bench.timeMs = timeMs
       const path = isBelowRoot ? `/${text}` : `/parent/${text}`
       bench.apply(bench.create('/parent'), bench.create(path, content))
@@ -92,14 +92,14 @@ test('expanding a compact node preserves all fields, and gives the checksums of 
       database.tree.checksums.setPathCrc(full)
       database.tree.checksums.refreshContentCrc(full, byteAreaOf(bytes), 0, content === null ? -1 : bytes.length)
       expect([nodes.getInt(full, PATH_CRC), nodes.getInt(full, CONTENT_CRC)]).toEqual(crcs)
-      expectSound(database)
+      expectConsistent(database)
     }),
     { numRuns: 150 },
   )
 })
 
 test('long, ephemeral, reserved and non-leaf nodes have full records', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const long = 'n'.repeat(256)
   bench.apply(bench.createSession(1n))
   bench.apply(
@@ -123,11 +123,11 @@ test('long, ephemeral, reserved and non-leaf nodes have full records', () => {
   ]
   expect(full.filter((path) => isCompactAt(bench, path))).toEqual([])
   expect(['/parent/child', '/exactly'].filter((path) => !isCompactAt(bench, path))).toEqual([])
-  expectSound(bench.database)
+  expectConsistent(bench.database)
 })
 
 test('every kind of change expands a compact node, and keeps its siblings, the index and the digest consistent', () => {
-  const changes: Record<string, (bench: Workbench) => void> = {
+  const changes: Record<string, (bench: PreparerFixture) => void> = {
     setData: (bench) => bench.apply(bench.setData('/p/b', 'other')),
     'setData to null': (bench) => bench.apply(bench.setData('/p/b', null)),
     setACL: (bench) => bench.apply(bench.setAcl('/p/b', openAcl)),
@@ -142,28 +142,28 @@ test('every kind of change expands a compact node, and keeps its siblings, the i
       ),
   }
   for (const [name, change] of Object.entries(changes)) {
-    const bench = new Workbench()
+    const bench = new PreparerFixture()
     bench.apply(bench.create('/p'), bench.create('/p/a', 'A'), bench.create('/p/b', 'B'), bench.create('/p/c', 'C'))
     expect(isCompactAt(bench, '/p/b'), name).toBe(true)
     change(bench)
     expect(isCompactAt(bench, '/p/b'), name).toBe(false)
     expect(childNames(bench.database.tree, bench.database.find('/p')).sort(), name).toEqual(['a', 'b', 'c'])
     expect(bench.database.digestMismatchCount, name).toBe(0)
-    expectSound(bench.database)
+    expectConsistent(bench.database)
   }
 })
 
 test('a replayed delete of a missing child raises the pzxid of a compact parent', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/p'))
   const path = areaOf('/p/gone')
   expect(bench.database.changes.delete(path, 0, path.bytes.length, 77)).toBe(ErrorCode.NO_NODE)
   expect(bench.stat('/p').pzxid).toBe(77)
-  expectSound(bench.database)
+  expectConsistent(bench.database)
 })
 
 test('the record of a deleted node matches no path, and is reused', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/a'))
   const node = bench.database.find('/a')
   bench.apply(bench.delete('/a'))
@@ -174,7 +174,7 @@ test('the record of a deleted node matches no path, and is reused', () => {
 })
 
 test('a snapshot continues correctly when its next node is expanded', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   for (const name of ['a', 'b', 'c', 'd', 'e']) bench.apply(bench.create(`/${name}`, name))
   const snapshot = new SnapshotInProgress(bench.database)
   // Each slice writes one node, and then the next node is changed.
@@ -191,7 +191,7 @@ test('a snapshot continues correctly when its next node is expanded', () => {
 })
 
 test('a restored node is compact only if it was never changed', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/p'), bench.create('/p/plain', 'x'), bench.create('/p/changed', 'x'), bench.create('/p/acl', 'x'))
   bench.apply(bench.setData('/p/changed', 'y'), bench.setAcl('/p/acl', openAcl), bench.create('/p/null', null))
   const database = restore(new SnapshotInProgress(bench.database).finish())

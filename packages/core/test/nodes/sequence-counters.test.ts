@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Database } from '../../src/database/database.ts'
 import { SEQUENCE_MAX, type SequenceCounter } from '../../src/nodes/sequence-counters.ts'
 import { restore, SnapshotInProgress } from '../tree/snapshot-bytes.ts'
-import { applyEntry, databaseOptions, Workbench } from '../txn/workbench.ts'
+import { applyEntry, databaseOptions, PreparerFixture } from '../txn/preparer-fixture.ts'
 
 const HALF = 2 ** 30
 
@@ -20,7 +20,7 @@ test.each([
   ['between two sixteenths', HALF + 1000, []],
   ['at the end', SEQUENCE_MAX - 2, [SEQUENCE_MAX]],
 ])('five creates %s are reported as expected, also by a server that only applies them', (_name, start, expected) => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const follower = new Database(databaseOptions())
   follower.createReservedNodes()
   const parent = bench.create('/p')
@@ -42,7 +42,7 @@ test.each([
 })
 
 test('high counters are restored from a snapshot, and a deleted node is no longer listed', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   for (const [path, counter] of Object.entries({ '/low': HALF - 1, '/half': HALF, '/end': SEQUENCE_MAX })) {
     bench.run(bench.create(path))
     setCounter(bench.database, path, counter)
@@ -55,7 +55,7 @@ test('high counters are restored from a snapshot, and a deleted node is no longe
 })
 
 test('of very many high counters, only the highest are listed', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const { tree } = bench.database
   for (let index = 0; index < 500; index++) {
     const counter = HALF + ((index * 7) % 500)

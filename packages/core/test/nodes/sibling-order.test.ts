@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import type { Database } from '../../src/database/database.ts'
 import { nextInPreorder } from '../../src/nodes/node-links.ts'
 import { restore, type SnapshotContents, SnapshotInProgress } from '../tree/snapshot-bytes.ts'
-import { Workbench } from '../txn/workbench.ts'
+import { PreparerFixture } from '../txn/preparer-fixture.ts'
 
 /** The size of the fixed fields that follow the path and data of a node. */
 const FIXED_BYTES = 8 + 60
@@ -30,7 +30,7 @@ function reordered(snapshot: SnapshotContents, compare: (left: string, right: st
 }
 
 test('restored children are ordered newest first, whatever their order in the snapshot', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   for (const path of ['/m', '/b', '/z', '/b/2', '/b/3', '/b/1', '/a']) bench.run(bench.create(path))
   bench.run(bench.delete('/m'))
   bench.run(bench.create('/m'))

@@ -7,16 +7,16 @@ import { beginBackup } from '../../src/database/database-snapshot.ts'
 import { SeededRandom } from '../../src/index.ts'
 import type { DataTree } from '../../src/tree/data-tree.ts'
 import { TreeReader } from '../../src/tree/tree-reader.ts'
-import { areaOf, type Prepared, Workbench } from '../txn/workbench.ts'
+import { areaOf, type PreparedTransaction, PreparerFixture } from '../txn/preparer-fixture.ts'
 import { pathsIn, restore, SnapshotInProgress } from './snapshot-bytes.ts'
-import { expectSound } from './tree-description.ts'
+import { expectConsistent } from './tree-description.ts'
 
 const KIB = 1024
 const SEED = 7
 
 /** A tree with small chunks, and a reader of it in another thread. */
 class Compacting {
-  readonly bench = new Workbench({ isShared: true, hashSeed: SEED })
+  readonly bench = new PreparerFixture({ isShared: true, hashSeed: SEED })
   readonly reader = new TreeReader(SEED)
   passCount = 0
   private readonly lengths: Record<string, number[]> = { nodes: [], compact: [], chunks: [] }
@@ -53,7 +53,7 @@ function readingOf(tree: DataTree | TreeReader, path: string): string | null {
   return Buffer.from(out.written()).toString('latin1')
 }
 
-function anyWrite(random: SeededRandom, path: string): (bench: Workbench) => Prepared {
+function anyWrite(random: SeededRandom, path: string): (bench: PreparerFixture) => PreparedTransaction {
   const kind = random.below(12)
   const data = ''.padEnd([0, 5, 30, 300, 700, 3000, 20_000, 70_000][random.below(8)] ?? 0, `${random.below(1000)}.`)
   if (kind < 4) return (bench) => bench.create(path, data, kind === 0 ? CreateMode.ephemeral : CreateMode.persistent)
@@ -71,8 +71,8 @@ test('compaction is invisible to pending writes, snapshots, backups and other th
       const random = new SeededRandom(seed)
       const moving = new Compacting(128 * KIB)
       const { bench } = moving
-      const plain = new Workbench()
-      const waiting: [Prepared, Prepared][] = []
+      const plain = new PreparerFixture()
+      const waiting: [PreparedTransaction, PreparedTransaction][] = []
       const change = (): void => {
         const path = paths[random.below(paths.length)] as string
         const write = anyWrite(random, path)
@@ -144,7 +144,7 @@ test('the pages of full records are released, and their numbers can be reused', 
     bench.run(bench.closeSession(1n))
     moving.cleanUp()
     expect(moving.bytesOf('nodes')).toBe(512 * KIB)
-    expectSound(bench.database)
+    expectConsistent(bench.database)
   }
 })
 

@@ -15,8 +15,8 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Database } from '../../src/database/database.ts'
 import { nextAfterSubtree, nextInPreorder } from '../../src/nodes/node-links.ts'
-import { applyEntry, areaOf, bytesOf, databaseOptions, openAcl, Workbench } from '../txn/workbench.ts'
-import { childNames, describeDatabase, describeModel, expectSound } from './tree-description.ts'
+import { applyEntry, areaOf, bytesOf, databaseOptions, openAcl, PreparerFixture } from '../txn/preparer-fixture.ts'
+import { childNames, describeDatabase, describeModel, expectConsistent } from './tree-description.ts'
 import { TreeModel } from './tree-model.ts'
 
 const path = fc.oneof(
@@ -138,7 +138,7 @@ test('the tree equals the naive model after any sequence of transactions', () =>
         expect(database.tree.digest.toBigInt()).toBe(model.digest())
       }
       expect(describeDatabase(database)).toEqual(describeModel(model))
-      expectSound(database)
+      expectConsistent(database)
     }),
     { numRuns: 80 },
   )
@@ -154,7 +154,7 @@ test('replaying a history over its own result matches the model and keeps the co
         model.apply(transaction)
       }
       expect(describeDatabase(database)).toEqual(describeModel(model))
-      expectSound(database)
+      expectConsistent(database)
     }),
     { numRuns: 60 },
   )
@@ -188,8 +188,8 @@ test('after all nodes are deleted, the slabs, the ACL table and the counters are
 
 // --- finding and walking -----------------------------------------------------------------------
 
-function planted(...paths: string[]): Workbench {
-  const bench = new Workbench()
+function planted(...paths: string[]): PreparerFixture {
+  const bench = new PreparerFixture()
   for (const path of paths) bench.apply(bench.create(path, path))
   return bench
 }
@@ -223,7 +223,7 @@ test('descendants are counted at any depth, including the reserved nodes below t
   const count = (path: string): number => database.tree.countDescendants(database.find(path))
   expect([count('/a'), count('/a/b'), count('/a/d'), count('/ab'), count('/zookeeper')]).toEqual([3, 1, 0, 0, 2])
   expect(count('/')).toBe(8)
-  expect(new Workbench().database.tree.countDescendants(1)).toBe(3)
+  expect(new PreparerFixture().database.tree.countDescendants(1)).toBe(3)
 })
 
 test('a walk visits each node of a subtree once, parents first, and can skip subtrees', () => {
@@ -247,7 +247,7 @@ test('thousands of children can be created, found and deleted in any order', () 
   for (const [index, name] of names.entries()) if (index % 3 !== 0) bench.apply(bench.delete(`/p/${name}`))
   expect(bench.children('/p')).toEqual(names.filter((_, index) => index % 3 === 0).sort())
   expect(bench.stat('/p')).toMatchObject({ numChildren: 1000, cversion: 5000 })
-  expectSound(bench.database)
+  expectConsistent(bench.database)
 })
 
 test('overwriteData changes neither version nor zxids, but updates the digest', () => {
@@ -258,14 +258,14 @@ test('overwriteData changes neither version nor zxids, but updates the digest', 
   tree.overwriteData(bench.database.find('/a'), bytesOf('more than before'))
   expect(bench.stat('/a')).toEqual({ ...stat, dataLength: 16 })
   expect(tree.dataBytes).toBe(dataBytes + 14)
-  expectSound(bench.database)
+  expectConsistent(bench.database)
   const digest = bench.treeDigest()
   tree.overwriteData(bench.database.find('/zookeeper/quota'), bytesOf('x'))
   expect(bench.treeDigest()).toBe(digest)
 })
 
 test('the tree copies the bytes of a transaction, so the buffer can be reused', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const { entry } = bench.create('/path', 'data', 0, 1n, [{ perms: 31, scheme: 'digest', id: 'u:h' }])
   applyEntry(bench.database, entry)
   entry.fill(0xff)

@@ -7,7 +7,7 @@ import { DATA_LENGTH } from '../../src/nodes/node-fields.ts'
 import { nextInPreorder } from '../../src/nodes/node-links.ts'
 import { parseLimits } from '../../src/tree/quota-table.ts'
 import { arbitrarySteps } from '../txn/arbitrary-writes.ts'
-import { type Prepared, Workbench } from '../txn/workbench.ts'
+import { type PreparedTransaction, PreparerFixture } from '../txn/preparer-fixture.ts'
 
 const nothing = { count: -1, bytes: -1, countHardLimit: -1, byteHardLimit: -1 }
 
@@ -29,14 +29,14 @@ test.each(['count', 'count=x', 'count=1.5', '=', 'count= 1'])('the malformed ent
 })
 
 /** Changes a text in a transaction, to get one that only an earlier release would have logged. */
-function patched(prepared: Prepared, from: string, to: string): Prepared {
+function patched(prepared: PreparedTransaction, from: string, to: string): PreparedTransaction {
   const { buffer, byteOffset, length } = prepared.entry
   const entry = Buffer.from(buffer, byteOffset, length)
   entry.write(to, entry.indexOf(from))
   return { ...prepared, hints: null }
 }
 
-function setQuota(bench: Workbench, path: string, limits: string): void {
+function setQuota(bench: PreparerFixture, path: string, limits: string): void {
   let parent = '/zookeeper/quota'
   for (const name of path.split('/').slice(1)) {
     parent += `/${name}`
@@ -45,10 +45,10 @@ function setQuota(bench: Workbench, path: string, limits: string): void {
   bench.apply(bench.create(`${parent}/zookeeper_limits`, limits), bench.create(`${parent}/zookeeper_stats`, ''))
 }
 
-const usage = (bench: Workbench, path: string): string | null => bench.data(`/zookeeper/quota${path}/zookeeper_stats`)
+const usage = (bench: PreparerFixture, path: string): string | null => bench.data(`/zookeeper/quota${path}/zookeeper_stats`)
 
 test('creating the stats node counts the nodes and bytes of the subtree, including its root', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/a', 'xx'), bench.create('/a/b', 'yyy'), bench.create('/a/b/c', null), bench.create('/ab', 'z'))
   setQuota(bench, '/a', 'count=1,bytes=1')
   expect(usage(bench, '/a')).toBe('count=3,bytes=5')
@@ -57,7 +57,7 @@ test('creating the stats node counts the nodes and bytes of the subtree, includi
 })
 
 test('the usage follows creates, deletes and updates, without changing a version, zxid or digest', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/a', 'xx'))
   setQuota(bench, '/a', 'count=100,bytes=100')
   const stat = bench.stat('/zookeeper/quota/a/zookeeper_stats')
@@ -79,7 +79,7 @@ test('the usage follows creates, deletes and updates, without changing a version
 })
 
 test('long limits are parsed once for each change, not for each write below them', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const { tree } = bench.database
   const path = '/zookeeper/quota/a/zookeeper_limits'
   const long = (count: number): string => `${'other=1,'.repeat(1000)}countHardLimit=${count}`
@@ -96,7 +96,7 @@ test('long limits are parsed once for each change, not for each write below them
 })
 
 test('only the deepest quota above a node counts it', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/a'), bench.create('/a/b'))
   setQuota(bench, '/a', 'count=9,bytes=9')
   setQuota(bench, '/a/b', 'count=9,bytes=9')
@@ -106,7 +106,7 @@ test('only the deepest quota above a node counts it', () => {
 })
 
 test('the nearest quota above a node applies, also while other quotas are added and removed', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const paths = ['/a', '/a/b', '/a/b/c/d', '/a/x', '/ab']
   const { quotas } = bench.database.tree
   const nearest = (path: string): string | undefined => quotas.nearest(path)?.path
@@ -125,7 +125,7 @@ test('the nearest quota above a node applies, also while other quotas are added 
 })
 
 test('a quota works on a path of maximum depth', () => {
-  const { tree } = new Workbench().database
+  const { tree } = new PreparerFixture().database
   tree.path = () => `/zookeeper/quota${'/a'.repeat(20_000)}/zookeeper_limits`
   const { quotas } = tree
   quotas.nodeCreated(1)
@@ -135,7 +135,7 @@ test('a quota works on a path of maximum depth', () => {
 })
 
 test('deleting the limits node stops usage updates and removes the quota from the list', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/a'))
   setQuota(bench, '/a', 'count=9,bytes=9')
   const { quotas } = bench.database.tree
@@ -147,7 +147,7 @@ test('deleting the limits node stops usage updates and removes the quota from th
 })
 
 test('without a stats node nothing is counted', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/a'))
   setQuota(bench, '/a', 'count=9,bytes=9')
   bench.apply(bench.delete('/zookeeper/quota/a/zookeeper_stats'))
@@ -156,7 +156,7 @@ test('without a stats node nothing is counted', () => {
 })
 
 test('a stored limits node directly below /zookeeper/quota is ignored, because the root cannot have a quota', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(patched(bench.create('/zookeeper/quota/zookeeper_limitz', 'count=1,bytes=1'), 'limitz', 'limits'))
   expect(bench.exists('/zookeeper/quota/zookeeper_limits')).toBe(true)
   expect(bench.database.tree.quotas.isEmpty()).toBe(true)
@@ -164,7 +164,7 @@ test('a stored limits node directly below /zookeeper/quota is ignored, because t
 })
 
 test('stored limits with a malformed entry do not block writes, and their other entries apply', () => {
-  const bench = new Workbench({}, { isQuotaEnforced: true })
+  const bench = new PreparerFixture({}, { isQuotaEnforced: true })
   bench.apply(bench.create('/a'))
   setQuota(bench, '/a', '')
   bench.apply(patched(bench.setData('/zookeeper/quota/a/zookeeper_limits', 'count=1,countHardLimit=2'), 'count=1', 'count=x'))
@@ -175,7 +175,7 @@ test('stored limits with a malformed entry do not block writes, and their other 
 test('after any changes, the usage equals a fresh count', () => {
   fc.assert(
     fc.property(arbitrarySteps(40), (steps) => {
-      const bench = new Workbench({}, { isQuotaEnforced: false })
+      const bench = new PreparerFixture({}, { isQuotaEnforced: false })
       setQuota(bench, '/a', 'count=1,bytes=1')
       for (const step of steps) {
         if (step.kind === 'write') bench.apply(bench.write(step.write, step.sessionId))

@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
 import { Database, type DatabaseOptions } from '../../src/database/database.ts'
 import { beginSnapshot, DatabaseRestorer } from '../../src/database/database-snapshot.ts'
 import type { SnapshotDigest, SnapshotSource } from '../../src/database/snapshot-io.ts'
-import { databaseOptions } from '../txn/workbench.ts'
+import { databaseOptions } from '../txn/preparer-fixture.ts'
 
 /** Everything that a snapshot's file holds. */
 export interface SnapshotContents {

@@ -10,7 +10,7 @@ import {
   writeTransaction,
   writeTxnHeader,
 } from '@tskeeper/protocol/server'
-import { bytesOf, openAcl } from '../txn/workbench.ts'
+import { bytesOf, openAcl } from '../txn/preparer-fixture.ts'
 
 export const SESSION = 0x0100000000000001n
 

@@ -35,7 +35,7 @@ export interface NodeDescription {
   readonly children: readonly string[]
 }
 
-export interface Description {
+export interface DatabaseDescription {
   readonly nodes: Record<string, NodeDescription>
   readonly sessions: Record<string, number>
   /** Paths by owner, sorted. */
@@ -50,7 +50,7 @@ export interface Description {
 
 const hexOf = (data: Uint8Array | null): string | null => (data === null ? null : Buffer.from(data).toString('hex'))
 
-export function describeDatabase(database: Database): Description {
+export function describeDatabase(database: Database): DatabaseDescription {
   const { tree } = database
   return {
     ...describeTree(tree),
@@ -58,7 +58,7 @@ export function describeDatabase(database: Database): Description {
   }
 }
 
-export function describeTree(tree: DataTree): Omit<Description, 'sessions'> {
+export function describeTree(tree: DataTree): Omit<DatabaseDescription, 'sessions'> {
   const nodes: [string, NodeDescription][] = []
   for (let node = tree.root; node !== 0; node = nextInPreorder(tree.nodes, node, tree.root)) {
     nodes.push([tree.path(node), describeNode(tree, node)])
@@ -117,7 +117,7 @@ const KIND_NAMES: Readonly<Record<number, OwnerName>> = {
   [KIND_TTL]: 'ttl',
 }
 
-export function describeModel(model: TreeModel): Description {
+export function describeModel(model: TreeModel): DatabaseDescription {
   const nodes: [string, NodeDescription][] = []
   const ephemerals = new Map<string, string[]>()
   const containers: string[] = []
@@ -161,7 +161,7 @@ function sorted<T>(entries: [string, T][]): Record<string, T> {
  * Checks the invariants of a database without pending transactions: the links are consistent, the digest is the sum over all
  * nodes, and the ACL table holds exactly the referenced lists.
  */
-export function expectSound(database: Database): void {
+export function expectConsistent(database: Database): void {
   const { tree } = database
   const { nodes } = tree
   const lists = new Set<string>()

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import type { MemoryLayoutChange } from '../../src/lib/page-memory.ts'
 import type { DataTree } from '../../src/tree/data-tree.ts'
 import { TreeReader } from '../../src/tree/tree-reader.ts'
-import { areaOf, Workbench } from '../txn/workbench.ts'
+import { areaOf, PreparerFixture } from '../txn/preparer-fixture.ts'
 
 const SEED = 7
 
@@ -20,7 +20,7 @@ function readingOf(tree: DataTree | TreeReader, path: string): string | null {
 }
 
 test('a reader sees the same nodes as the tree after any changes, whenever it joined', () => {
-  const bench = new Workbench({ isShared: true, hashSeed: SEED })
+  const bench = new PreparerFixture({ isShared: true, hashSeed: SEED })
   const { tree } = bench.database
   const early = new TreeReader(SEED)
   // Like a message to another thread, the copied change refers to the same shared memory.

@@ -3,7 +3,7 @@
 import { type Acl, type MultiPart, Op } from '@tskeeper/protocol/server'
 import fc from 'fast-check'
 import type { Identity } from '../../src/acl/auth-id.ts'
-import { bytesOf, openAcl, type Write } from './workbench.ts'
+import { bytesOf, openAcl, type Write } from './preparer-fixture.ts'
 
 export type Step =
   | { readonly kind: 'write'; readonly write: Write; readonly sessionId: bigint; readonly identities: readonly Identity[] }

@@ -2,15 +2,15 @@
 
 import { ByteReader, readTxnDigest } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { type Prepared, Workbench } from './workbench.ts'
+import { type PreparedTransaction, PreparerFixture } from './preparer-fixture.ts'
 
-const digestOf = ({ entry }: Prepared): bigint => readTxnDigest(new ByteReader(entry.slice(-12))).treeDigest
+const digestOf = ({ entry }: PreparedTransaction): bigint => readTxnDigest(new ByteReader(entry.slice(-12))).treeDigest
 
 test('the digest of each transaction is predicted and equals that of the tree after it', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   expect(bench.treeDigest()).toBe(1371985504n)
   const owner = 0x0100000d7af30000n
-  const steps: [() => Prepared, bigint][] = [
+  const steps: [() => PreparedTransaction, bigint][] = [
     [() => bench.createSession(owner), 1371985504n],
     [() => ((bench.timeMs = 1000), bench.create('/a', 'x')), 2622883378n],
     [() => ((bench.timeMs = 2000), bench.setData('/a', 'yy')), 3567647380n],

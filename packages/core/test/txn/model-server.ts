@@ -5,7 +5,7 @@ import { BlockList, isIPv4 } from 'node:net'
 import { type Acl, ErrorCode, type MultiPart, Op, Perm, type Stat } from '@tskeeper/protocol/server'
 import type { Identity } from '../../src/acl/auth-id.ts'
 import { CONTAINER, freshNode, type ModelNode, ownerName, parentOf, TreeModel, ttlOwner } from '../tree/tree-model.ts'
-import type { Write } from './workbench.ts'
+import type { Write } from './preparer-fixture.ts'
 
 const RESERVED = ['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config']
 /** The root, or names other than "." and ".." without control, surrogate, private or special characters. */

@@ -2,7 +2,7 @@ import { ByteReader, ByteWriter, DecodeError, type MultiPart, Op, writeMultiRequ
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { countMultiOps, requestedOpsOf } from '../../src/txn/multi-layout.ts'
-import { openAcl } from './workbench.ts'
+import { openAcl } from './preparer-fixture.ts'
 
 const path = fc.string({ maxLength: 12 })
 const data = fc.option(fc.uint8Array({ maxLength: 12 }), { nil: null })

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { Workbench } from './workbench.ts'
+import { PreparerFixture } from './preparer-fixture.ts'
 
 test('a prepared change is counted as waiting until it is applied', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const { view } = bench.preparer
   // /a and its parent.
   const created = bench.create('/a')
@@ -16,7 +16,7 @@ test('a prepared change is counted as waiting until it is applied', () => {
 })
 
 test('changes that are rolled back no longer count as waiting', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const { view } = bench.preparer
   view.beginMulti()
   bench.create('/a')

@@ -3,12 +3,12 @@
 import { AssertionError } from '@tskeeper/protocol/basics'
 import { CreateMode, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { type Prepared, transactionOf, Workbench } from './workbench.ts'
+import { type PreparedTransaction, PreparerFixture, transactionOf } from './preparer-fixture.ts'
 
-const digestOf = (prepared: Prepared): bigint | undefined => transactionOf(prepared).digest?.treeDigest
+const digestOf = (prepared: PreparedTransaction): bigint | undefined => transactionOf(prepared).digest?.treeDigest
 
 test('a record stays until the last transaction that touched its node is applied', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const { view } = bench.preparer
   const [first, second, third] = [bench.create('/a'), bench.setData('/a', 'x'), bench.create('/b')] as const
   // The root, /a and /b.
@@ -22,7 +22,7 @@ test('a record stays until the last transaction that touched its node is applied
 })
 
 test('one call of applied releases all transactions up to its zxid', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const prepared = [bench.create('/a'), bench.create('/a/b'), bench.setData('/a', 'x'), bench.delete('/a/b')]
   const { view } = bench.preparer
   for (const transaction of prepared) bench.database.apply(...applyArguments(transaction))
@@ -33,12 +33,12 @@ test('one call of applied releases all transactions up to its zxid', () => {
   expect(bench.treeDigest()).toBe(view.digest.toBigInt())
 })
 
-function applyArguments({ entry }: Prepared): [Uint8Array, DataView, number, number] {
+function applyArguments({ entry }: PreparedTransaction): [Uint8Array, DataView, number, number] {
   return [entry, new DataView(entry.buffer), 0, entry.length]
 }
 
 test('a node that is deleted and recreated while both are pending starts with a fresh Stat', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(
     bench.create('/a', 'old', 1, 5n),
     bench.setData('/a', 'older'),
@@ -52,9 +52,9 @@ test('a node that is deleted and recreated while both are pending starts with a 
 })
 
 test('thousands of pending transactions are visible, and leak nothing once applied', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const usedBytes = bench.database.tree.nodes.slabs.usedBytes
-  const prepared: Prepared[] = [bench.create('/q')]
+  const prepared: PreparedTransaction[] = [bench.create('/q')]
   for (let i = 0; i < 2500; i++) prepared.push(bench.create('/q/n-', 'x', 2), bench.setData('/q', String(i)))
   for (let i = 0; i < 2500; i++) prepared.push(bench.delete(`/q/n-${String(i).padStart(10, '0')}`, 0))
   prepared.push(bench.delete('/q', 2500))
@@ -67,7 +67,7 @@ test('thousands of pending transactions are visible, and leak nothing once appli
 })
 
 test('when nothing is pending the view is the tree, also after a change without a transaction', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/p'), bench.create('/p/e', '', 1, 5n))
   // Startup does this with the ephemeral nodes of sessions that no longer exist.
   bench.database.changes.deleteOwned(5n, bench.database.lastZxid)
@@ -78,7 +78,7 @@ test('when nothing is pending the view is the tree, also after a change without 
 })
 
 test('pending changes of the root are visible', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const prepared = [bench.setData('/', 'x'), bench.setData('/', 'y', 1), bench.create('/n-', '', 2), bench.create('/n-', '', 2)]
   expect(prepared.map(({ code }) => code)).toEqual([0, 0, 0, 0])
   bench.apply(...prepared)
@@ -88,7 +88,7 @@ test('pending changes of the root are visible', () => {
 })
 
 test('a pending ACL stays in the table until its last reference is released', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const { acls } = bench.database
   const list = (id: string) => [{ perms: 31, scheme: 'digest', id }]
   const prepared = [bench.create('/a'), bench.setAcl('/a', list('u:1')), bench.create('/b', '', 0, 1n, list('u:1'))]
@@ -104,7 +104,7 @@ test('a pending ACL stays in the table until its last reference is released', ()
 })
 
 test('multis do not nest, and only one that has begun can end or be undone', () => {
-  const { view } = new Workbench().preparer
+  const { view } = new PreparerFixture().preparer
   expect(() => view.endMulti()).toThrow(AssertionError)
   expect(() => view.undoMulti()).toThrow(AssertionError)
   view.beginMulti()
@@ -113,7 +113,7 @@ test('multis do not nest, and only one that has begun can end or be undone', () 
 })
 
 test('a failed request has no effect on later requests', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/a'))
   const failed = [bench.create('/a/b/c'), bench.setData('/a', 'x', 7), bench.delete('/zookeeper'), bench.create('/a')]
   expect(failed.every(({ code }) => code !== 0)).toBe(true)
@@ -124,7 +124,7 @@ test('a failed request has no effect on later requests', () => {
 })
 
 test('rolling back a delete in a multi frees the path that the delete had copied', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const path = `/${'long-enough-to-be-seen'.repeat(10)}`
   bench.apply(bench.create(path))
   const { slabs } = bench.database.tree.nodes
@@ -141,7 +141,7 @@ test('rolling back a delete in a multi frees the path that the delete had copied
 })
 
 test('an ephemeral node with a pending change is deleted exactly once when its session ends', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const created = bench.create('/e', 'd', CreateMode.ephemeral, 7n)
   const changed = bench.setData('/e', 'later')
   bench.apply(created)
@@ -153,7 +153,7 @@ test('an ephemeral node with a pending change is deleted exactly once when its s
 })
 
 test('a borrowed path stays valid after the node that owned it is deleted', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/a', 'first'))
   const deleted = bench.delete('/a')
   const again = bench.create('/a', 'second')

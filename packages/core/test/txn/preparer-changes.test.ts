@@ -3,14 +3,23 @@
 import { type Acl, ErrorCode, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { ACL_ID } from '../../src/nodes/node-fields.ts'
-import { areaOf, bytesOf, codesOf, openAcl, type Prepared, transactionOf, Workbench, type Write } from './workbench.ts'
+import {
+  areaOf,
+  bytesOf,
+  codesOf,
+  openAcl,
+  type PreparedTransaction,
+  PreparerFixture,
+  transactionOf,
+  type Write,
+} from './preparer-fixture.ts'
 
 const readOnly: readonly Acl[] = [{ perms: 1, scheme: 'world', id: 'anyone' }]
 const nobody: readonly Acl[] = [{ perms: 31, scheme: 'digest', id: 'nobody:hash' }]
 
 /** An open node with a child, a restricted node with a child, an ephemeral node, and a node whose byte quota is used up. */
-function furnished(): Workbench {
-  const bench = new Workbench()
+function furnished(): PreparerFixture {
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/a'), bench.create('/a/b'), bench.create('/closed'), bench.create('/closed/b'))
   bench.apply(bench.setAcl('/closed', nobody), bench.setAcl('/closed/b', nobody), bench.create('/e', '', 1))
   bench.apply(bench.create('/full', 'xxx'), bench.create('/zookeeper/quota/full'))
@@ -147,7 +156,7 @@ test('setData updates mzxid and mtime, and changes of children do not', () => {
 })
 
 test('pzxid and cversion change when a child is created or deleted, but not when it is updated', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/a'))
   const three = ['/a/1', '/a/2', '/a/3'].map((path) => bench.create(path))
   bench.apply(...three)
@@ -170,7 +179,7 @@ test('aversion rises with each change of the ACL, which changes nothing else', (
 })
 
 test('a node has the ACL world:anyone with all permissions unless it was made with another', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/n'), bench.create('/r', '', 0, 1n, readOnly))
   expect(bench.acl('/n')).toEqual([{ perms: 31, scheme: 'world', id: 'anyone' }])
   expect(bench.acl('/r')).toEqual(readOnly)
@@ -223,7 +232,7 @@ test('a node with children is not deleted until they are gone, pending or applie
 })
 
 test('setData on a missing child fails with NONODE, and succeeds once the child exists', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/tasks'), bench.create('/tasks/task-', 'cmd', 2))
   expect(bench.setData('/tasks/task-0000000000/status', 'done').code).toBe(ErrorCode.NO_NODE)
   bench.apply(bench.create('/tasks/task-0000000000/status'))
@@ -231,7 +240,7 @@ test('setData on a missing child fails with NONODE, and succeeds once the child 
 })
 
 test('the data of the root and of /zookeeper can be set, but not that of the config node', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   expect(bench.run(bench.setData('/', 'root'))).toBe(0)
   expect(bench.run(bench.setData('/zookeeper', 'zk'))).toBe(0)
   expect([bench.data('/'), bench.data('/zookeeper')]).toEqual(['root', 'zk'])
@@ -241,7 +250,7 @@ test('the data of the root and of /zookeeper can be set, but not that of the con
 })
 
 test('the record of a replaced machine takes the permission for a reconfiguration', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const codes = (): number[] => [bench.create('/zookeeper/replaced-2').code, bench.delete('/zookeeper/replaced-3').code]
   bench.identities = [{ scheme: 'super', id: '' }]
   expect(bench.run(bench.create('/zookeeper/replaced-3', 'record'))).toBe(0)
@@ -253,7 +262,7 @@ test('the record of a replaced machine takes the permission for a reconfiguratio
 })
 
 test('the ACL of the root protects it like any node', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.identities = [{ scheme: 'digest', id: 'alice:hash' }]
   expect(bench.run(bench.setAcl('/', [{ perms: 31, scheme: 'auth', id: '' }]))).toBe(0)
   bench.identities = []
@@ -263,7 +272,7 @@ test('the ACL of the root protects it like any node', () => {
 })
 
 test('the Stats of a worked example match field by field', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const skipTo = (zxid: number): void => {
     while (bench.preparer.lastZxid < zxid - 1) bench.apply(bench.delete('/none'))
   }
@@ -288,7 +297,7 @@ test('the Stats of a worked example match field by field', () => {
 })
 
 test('the root of a fresh tree shows a cversion of -1, and of 0 after its first child', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const zeros = { czxid: 0, mzxid: 0, ctime: 0, mtime: 0, version: 0, ephemeralOwner: 0n, dataLength: 0, pzxid: 0 }
   expect(bench.stat('/')).toEqual({ ...zeros, cversion: -1, aversion: 0, numChildren: 1 })
   expect(bench.stat('/zookeeper')).toEqual({ ...zeros, cversion: -2, aversion: 0, numChildren: 2 })
@@ -302,10 +311,10 @@ test('the root of a fresh tree shows a cversion of -1, and of 0 after its first 
 
 /** The code of each kind of write on /n and its child, when /n lacks the permission. */
 function codesWithout(perm: number): Record<string, number> {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/n'), bench.create('/n/child'))
   bench.apply(bench.setAcl('/n', [{ perms: 31 & ~perm, scheme: 'world', id: 'anyone' }]))
-  const codes = (prepared: Prepared): number => codesOf(prepared)[0] ?? 0
+  const codes = (prepared: PreparedTransaction): number => codesOf(prepared)[0] ?? 0
   return {
     create: codes(bench.create('/n/new')),
     read: codes(bench.multi({ op: Op.check, request: { path: '/n', version: -1 } })),
@@ -329,14 +338,14 @@ test.each([
 })
 
 test('a node without CREATE and DELETE can be deleted if its parent allows it', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/p'), bench.create('/p/n', '', 0, 1n, readOnly))
   expect(bench.delete('/p/n').code).toBe(0)
   expect(bench.run(bench.setAcl('/p', [{ perms: 31 & ~8, scheme: 'world', id: 'anyone' }]))).toBe(0)
 })
 
 test('auth stores every identity of the session, and is invalid without one', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const auth: readonly Acl[] = [{ perms: 31, scheme: 'auth', id: '' }]
   bench.identities = [{ scheme: 'ip', id: '127.0.0.1' }]
   expect(bench.create('/n', 'x', 0, 1n, auth).code).toBe(ErrorCode.INVALID_ACL)
@@ -353,7 +362,7 @@ test('the super user and a server that skips ACLs pass every check', () => {
   bench.identities = [{ scheme: 'super', id: '' }]
   expect(bench.setData('/closed', '').code).toBe(0)
   expect(bench.delete('/closed/b').code).toBe(0)
-  const lax = new Workbench({}, { isAclSkipped: true })
+  const lax = new PreparerFixture({}, { isAclSkipped: true })
   lax.apply(lax.create('/closed', '', 0, 1n, nobody))
   expect(lax.setAcl('/closed', openAcl).code).toBe(0)
 })
@@ -367,7 +376,7 @@ test('a permission change takes effect with its transaction, even while that is 
 // --- containers and the rest -------------------------------------------------------------------
 
 test('the server deletes an expired container or TTL node without an ACL check', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/c', '', 4), bench.create('/c/x'), bench.createTtl('/t', '', 1))
   expect(bench.deleteContainer('/c').code).toBe(ErrorCode.NOT_EMPTY)
   bench.apply(bench.delete('/c/x'), bench.setAcl('/', nobody))
@@ -416,8 +425,8 @@ test.each([
   ['while it is disabled', false, ErrorCode.RECONFIG_DISABLED],
   ['on a standalone server', true, ErrorCode.UNIMPLEMENTED],
 ])('reconfig is refused %s, but a malformed request is reported first', (_when, isReconfigEnabled, code) => {
-  const bench = new Workbench({}, { isReconfigEnabled })
-  const reconfig = (length: number): Prepared =>
+  const bench = new PreparerFixture({}, { isReconfigEnabled })
+  const reconfig = (length: number): PreparedTransaction =>
     bench.prepare(Op.reconfig, (out) => {
       out.writeString('server.1=a:1:2')
       out.writeString(null)
@@ -430,7 +439,7 @@ test.each([
 })
 
 test('an operation that is not a write returns UNIMPLEMENTED', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   for (const op of [Op.check, Op.getData, Op.deleteContainer, Op.createSession, 99]) {
     expect(bench.prepare(op, () => {}).code).toBe(ErrorCode.UNIMPLEMENTED)
   }

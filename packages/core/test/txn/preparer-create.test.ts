@@ -4,7 +4,7 @@
 import { type Acl, CreateMode, ErrorCode, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { KIND_CONTAINER, KIND_EPHEMERAL, KIND_PERSISTENT, KIND_TTL, STORED_OWNER } from '../../src/nodes/node-fields.ts'
-import { bytesOf, openAcl, type Prepared, transactionOf, Workbench, type Write } from './workbench.ts'
+import { bytesOf, openAcl, type PreparedTransaction, PreparerFixture, transactionOf, type Write } from './preparer-fixture.ts'
 
 const readOnly: readonly Acl[] = [{ perms: 1, scheme: 'world', id: 'anyone' }]
 
@@ -27,8 +27,8 @@ const ttlWrite = (flags: number, ttl: number, path = '/new', acl: readonly Acl[]
 })
 
 /** A tree with an open node, a read-only node, an ephemeral node, and a node whose quota is used up. */
-function furnished(...options: ConstructorParameters<typeof Workbench>): Workbench {
-  const bench = new Workbench(...options)
+function furnished(...options: ConstructorParameters<typeof PreparerFixture>): PreparerFixture {
+  const bench = new PreparerFixture(...options)
   bench.apply(bench.create('/a'), bench.create('/closed', '', 0, 1n, readOnly), bench.create('/e', '', 1))
   bench.apply(bench.create('/zookeeper/quota/e'))
   bench.apply(bench.create('/zookeeper/quota/e/zookeeper_limits', 'count=-1,bytes=-1=;countHardLimit=1'))
@@ -36,11 +36,11 @@ function furnished(...options: ConstructorParameters<typeof Workbench>): Workben
   return bench
 }
 
-const kindOf = (bench: Workbench, path: string): number => bench.database.tree.nodes.kind(bench.database.find(path))
-const ownerOf = (bench: Workbench, path: string): bigint =>
+const kindOf = (bench: PreparerFixture, path: string): number => bench.database.tree.nodes.kind(bench.database.find(path))
+const ownerOf = (bench: PreparerFixture, path: string): bigint =>
   bench.database.tree.nodes.getLong(bench.database.find(path), STORED_OWNER)
 
-function pathOf(prepared: Prepared): string | null {
+function pathOf(prepared: PreparedTransaction): string | null {
   const { body } = transactionOf(prepared)
   return 'txn' in body && body.txn !== null && 'path' in body.txn ? body.txn.path : null
 }
@@ -102,12 +102,12 @@ test.each<[row: string, write: Write, code: number]>([
 })
 
 test('containers need no extended types', () => {
-  const bench = new Workbench({ areExtendedTypesEnabled: false })
+  const bench = new PreparerFixture({ areExtendedTypesEnabled: false })
   expect(bench.run(bench.create('/c', '', 4))).toBe(0)
 })
 
 test('a record that is truncated at any point is malformed, and still takes a zxid', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   let whole: Uint8Array = new Uint8Array(0)
   bench.prepare(Op.createTTL, (out) => {
     const record = { path: '/t', data: bytesOf('x'), acl: [{ perms: 31, scheme: 'digest', id: 'a:b' }], flags: 5, ttl: 1 }
@@ -133,7 +133,7 @@ test('a record that is truncated at any point is malformed, and still takes a zx
 // --- kinds of nodes ----------------------------------------------------------------------------
 
 test('the ephemeralOwner is 0 for persistent nodes and the session for ephemeral ones, sequential or not', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const session = 0x0100000d7af30000n
   bench.apply(bench.create('/q'))
   for (const [flags, prefix, path, owner] of [
@@ -150,7 +150,7 @@ test('the ephemeralOwner is 0 for persistent nodes and the session for ephemeral
 })
 
 test('an ephemeral node shows its session, every other kind of node shows 0', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const session = -0x0123456789abcdefn
   bench.apply(bench.create('/e', '', 1, session), bench.create('/p', '', 0, session), bench.create('/c', '', 4, session))
   bench.apply(bench.createTtl('/t', '', 60000))
@@ -166,7 +166,7 @@ test('an ephemeral node shows its session, every other kind of node shows 0', ()
 })
 
 test('only createContainer makes a container: create with container flags makes a persistent node', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(
     bench.write(createWrite({ path: '/a', flags: 4 })),
     bench.write(createWrite({ op: Op.create2, path: '/b', flags: 4 })),
@@ -177,7 +177,7 @@ test('only createContainer makes a container: create with container flags makes 
 })
 
 test('the shortest and the longest TTL are accepted, with and without a sequence number', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.write(ttlWrite(5, 1, '/short')), bench.write(ttlWrite(6, 1099511627775, '/long')))
   expect(ownerOf(bench, '/short')).toBe(BigInt.asIntN(64, 0xff00000000000001n))
   expect(ownerOf(bench, '/long0000000001')).toBe(BigInt.asIntN(64, 0xff0000ffffffffffn))
@@ -186,7 +186,7 @@ test('the shortest and the longest TTL are accepted, with and without a sequence
 })
 
 test('null data is not empty data, and both have the length 0; other data is counted in bytes', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/null', null), bench.create('/empty', ''), bench.create('/text', 'é€😀'))
   expect([bench.data('/null'), bench.data('/empty'), bench.data('/text')]).toEqual([null, '', 'é€😀'])
   expect([bench.stat('/null').dataLength, bench.stat('/empty').dataLength, bench.stat('/text').dataLength]).toEqual([0, 0, 9])
@@ -201,7 +201,7 @@ test('an ephemeral node may not have children of any kind', () => {
 })
 
 test('ephemeral nodes may be made below containers and TTL nodes', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/c', '', 4), bench.createTtl('/t', '', 1000))
   expect(bench.run(bench.create('/c/e', '', 1))).toBe(0)
   expect(bench.run(bench.create('/t/e', '', 1))).toBe(0)
@@ -214,7 +214,7 @@ test('creating an existing path fails, for any kind of node', () => {
 })
 
 test('the zxids and times of a new node are those of its transaction', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.timeMs = 1700000000123
   bench.apply(bench.create('/first'), bench.create('/n', 'abc'))
   expect(bench.stat('/n')).toEqual({
@@ -224,7 +224,7 @@ test('the zxids and times of a new node are those of its transaction', () => {
 })
 
 test('the transaction holds the final path, the stored ACL, the parent cversion, the session and the time', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.identities = [{ scheme: 'digest', id: 'alice:hash' }]
   bench.timeMs = 77
   const auth = { perms: 31, scheme: 'auth', id: '' }
@@ -242,13 +242,13 @@ test('the transaction holds the final path, the stored ACL, the parent cversion,
 // --- sequence numbers --------------------------------------------------------------------------
 
 test('the suffix is ten digits, padded with zeros, from 0', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/tasks'))
   expect(pathOf(bench.create('/tasks/task-', 'cmd', 2))).toBe('/tasks/task-0000000000')
 })
 
 test('sequence numbers rise with each create under the parent, and deletes do not lower them', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/q'))
   const next = (prefix = '/q/n-'): string | null => {
     const prepared = bench.create(prefix, '', 2)
@@ -265,7 +265,7 @@ test('sequence numbers rise with each create under the parent, and deletes do no
 })
 
 test('pipelined requests get sequence numbers in zxid order', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/q'))
   const prepared = Array.from({ length: 100 }, (_, i) => bench.create('/q/n-', '', i % 2 === 0 ? 2 : 3, BigInt(i)))
   bench.apply(...prepared)
@@ -277,7 +277,7 @@ test('pipelined requests get sequence numbers in zxid order', () => {
 })
 
 test('a refused create does not use up a sequence number', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/q'), bench.create('/q/n-0000000001'))
   expect(bench.create('/q/n-', '', 2).code).toBe(ErrorCode.NODE_EXISTS)
   expect(bench.create('/q/n-', '', 2).code).toBe(ErrorCode.NODE_EXISTS)
@@ -285,7 +285,7 @@ test('a refused create does not use up a sequence number', () => {
 })
 
 test('at the maximum sequence number, only one more node can be created for each name prefix, even while creates are pending', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/q'))
   const { tree } = bench.database
   const node = tree.expand(bench.database.find('/q'))

@@ -13,8 +13,8 @@ import {
   writeCreateRequest,
 } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { describeDatabase, expectSound } from '../tree/tree-description.ts'
-import { applyEntry, codesOf, openAcl, type Prepared, Workbench } from './workbench.ts'
+import { describeDatabase, expectConsistent } from '../tree/tree-description.ts'
+import { applyEntry, codesOf, openAcl, type PreparedTransaction, PreparerFixture } from './preparer-fixture.ts'
 
 const user = (name: string, perms: number = Perm.all): Acl => ({ perms, scheme: 'digest', id: `${name}:hash` })
 const APP = [user('app'), user('reader', Perm.read)]
@@ -23,8 +23,8 @@ const create = (path: string, acl: readonly Acl[] = openAcl): MultiPart => ({
   request: { path, data: null, acl, flags: CreateMode.persistent },
 })
 
-function start(acl: readonly Acl[] = APP): [Workbench, Prepared[]] {
-  const bench = new Workbench({}, { inheritingPaths: ['/app', '/deep/é'], hasKeeperExtensions: true })
+function start(acl: readonly Acl[] = APP): [PreparerFixture, PreparedTransaction[]] {
+  const bench = new PreparerFixture({}, { inheritingPaths: ['/app', '/deep/é'], hasKeeperExtensions: true })
   bench.identities = [{ scheme: 'digest', id: 'app:hash' }]
   const first = [bench.createSession(1n), bench.create('/app', '', 0, 1n, acl)]
   bench.apply(...first)
@@ -49,10 +49,10 @@ test('every kind of create inherits, and a server without the setting gets the s
   const names = ['0000000001', 'container', 'keeper', 'lock-0000000002', 'multi', 'plain', 'stat', 'ttl']
   expect(bench.children('/app')).toEqual(names)
   for (const name of [...names, 'plain/child', 'multi/child']) expect(bench.acl(`/app/${name}`), name).toEqual(APP)
-  const follower = new Workbench()
+  const follower = new PreparerFixture()
   for (const { entry } of [...first, ...writes]) applyEntry(follower.database, entry)
   expect(describeDatabase(follower.database)).toEqual(describeDatabase(bench.database))
-  expectSound(bench.database)
+  expectConsistent(bench.database)
 })
 
 test('only descendants of the paths inherit', () => {
@@ -90,7 +90,7 @@ test('a node inherits the ACL that its parent has in the order of the transactio
     bench.multi(create('/app/p', third), create('/app/p/a')),
   )
   expect(['/app/before', '/app/after', '/app/p/a'].map((path) => bench.acl(path))).toEqual([APP, second, third])
-  expectSound(bench.database)
+  expectConsistent(bench.database)
 })
 
 test("the parent's ACL can lock the creator out", () => {
@@ -124,5 +124,5 @@ test('an inherited ACL counts towards the size and the load of a transaction', (
   expect(codesOf(refused)).toEqual([0, ErrorCode.MARSHALLING_ERROR])
   bench.apply(refused)
   expect(bench.children('/app')).toEqual(['a'])
-  expectSound(bench.database)
+  expectConsistent(bench.database)
 })

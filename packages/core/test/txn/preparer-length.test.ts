@@ -3,17 +3,17 @@
 import { CreateMode, ErrorCode, type MultiPart, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import type { TooLongTransaction } from '../../src/txn/change-preparer.ts'
-import { describeDatabase, expectSound } from '../tree/tree-description.ts'
-import { codesOf, transactionOf, Workbench } from './workbench.ts'
+import { describeDatabase, expectConsistent } from '../tree/tree-description.ts'
+import { codesOf, PreparerFixture, transactionOf } from './preparer-fixture.ts'
 
 const mine = [{ perms: 31, scheme: 'auth', id: '' }]
 const HEADER_BYTES = 32
 const DIGEST_BYTES = 12
 
 /** A workbench whose client has `count` identities, and the list of transactions that it refuses as too long. */
-function benchOf(count: number): { bench: Workbench; refused: TooLongTransaction[] } {
+function benchOf(count: number): { bench: PreparerFixture; refused: TooLongTransaction[] } {
   const refused: TooLongTransaction[] = []
-  const bench = new Workbench({}, { onTooLong: (transaction) => refused.push(transaction) })
+  const bench = new PreparerFixture({}, { onTooLong: (transaction) => refused.push(transaction) })
   bench.identities = Array.from({ length: count }, (_, i) => ({ scheme: 'digest', id: `user-${i}:${'h'.repeat(28)}` }))
   return { bench, refused }
 }
@@ -55,7 +55,7 @@ test('every kind of change is subject to the limit, and a refused one leaves the
   bench.apply(...prepared)
   expect(describeDatabase(bench.database)).toEqual(before)
   expect(bench.preparer.view.size).toBe(0)
-  expectSound(bench.database)
+  expectConsistent(bench.database)
 })
 
 test('a multi fails at the part that makes it too long, and nothing of it is kept', () => {
@@ -77,7 +77,7 @@ test('a multi fails at the part that makes it too long, and nothing of it is kep
   expect(bench.preparer.view.size).toBe(0)
   expect(bench.run(bench.multi(...names.slice(0, failedPart).map(ownedCreate)))).toBe(ErrorCode.OK)
   expect(bench.children('/t')).toHaveLength(failedPart)
-  expectSound(bench.database)
+  expectConsistent(bench.database)
 })
 
 test('a multi that fails near the length limit still reports a result for each part, and stays within the limit', () => {
@@ -134,5 +134,5 @@ test('a closeSession always succeeds: a path list that does not fit is omitted, 
   bench.apply(listed, unlisted, bench.createSession(3n))
   expect(bench.children('/')).toEqual(['zookeeper'])
   expect(bench.database.digestMismatchCount).toBe(0)
-  expectSound(bench.database)
+  expectConsistent(bench.database)
 })

@@ -2,14 +2,14 @@
 
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { Workbench } from './workbench.ts'
+import { PreparerFixture } from './preparer-fixture.ts'
 
 const { SYSTEM_ERROR } = ErrorCode
 
 /** A server whose memory the test can mark as exhausted. */
-function limitedBench(): { readonly bench: Workbench; readonly fill: () => void } {
+function limitedBench(): { readonly bench: PreparerFixture; readonly fill: () => void } {
   let isFull = false
-  const bench = new Workbench({}, { memory: { take: () => !isFull, takeAcl: () => !isFull } })
+  const bench = new PreparerFixture({}, { memory: { take: () => !isFull, takeAcl: () => !isFull } })
   return {
     bench,
     fill: () => {
@@ -19,7 +19,7 @@ function limitedBench(): { readonly bench: Workbench; readonly fill: () => void 
 }
 
 test('the allowance of a full server covers an empty ephemeral node, but no data and no persistent node', () => {
-  const bench = new Workbench({}, { memory: { take: () => false, takeAcl: () => false, takeAllowance: () => true } })
+  const bench = new PreparerFixture({}, { memory: { take: () => false, takeAcl: () => false, takeAllowance: () => true } })
   const codes = [
     bench.run(bench.create('/job', '')),
     bench.run(bench.create('/data', 'x', 1, 5n)),
@@ -80,7 +80,7 @@ test.each([
 })
 
 test('quotas share the part of the heap that ACLs may use, and a deleted quota makes room', () => {
-  const bench = new Workbench({}, { memory: { take: () => true, takeAcl: (bytes, held) => bytes + held <= 600_000 } })
+  const bench = new PreparerFixture({}, { memory: { take: () => true, takeAcl: (bytes, held) => bytes + held <= 600_000 } })
   const limitsOf = (letter: string) => `/zookeeper/quota/${letter.repeat(60_000)}/zookeeper_limits`
   const setQuota = (letter: string) => bench.run(bench.create(limitsOf(letter), 'count=1'))
   for (const letter of 'abc') expect(bench.run(bench.create(`/zookeeper/quota/${letter.repeat(60_000)}`))).toBe(0)

@@ -4,17 +4,17 @@
 import { Op } from '@tskeeper/protocol/server'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { describeDatabase, describeModel, expectSound } from '../tree/tree-description.ts'
+import { describeDatabase, describeModel, expectConsistent } from '../tree/tree-description.ts'
 import { arbitrarySteps, type Step } from './arbitrary-writes.ts'
 import { ModelServer } from './model-server.ts'
-import { codesOf, type Prepared, Workbench } from './workbench.ts'
+import { codesOf, type PreparedTransaction, PreparerFixture } from './preparer-fixture.ts'
 
 /** Runs the steps; `aheadMax` transactions may wait before the oldest is applied. */
-function run(steps: readonly Step[], bench: Workbench, aheadMax: number): number[][] {
-  const waiting: Prepared[] = []
+function run(steps: readonly Step[], bench: PreparerFixture, aheadMax: number): number[][] {
+  const waiting: PreparedTransaction[] = []
   const codes: number[][] = []
   const applyDownTo = (count: number): void => {
-    while (waiting.length > count) bench.apply(waiting.shift() as Prepared)
+    while (waiting.length > count) bench.apply(waiting.shift() as PreparedTransaction)
   }
   for (const step of steps) {
     bench.timeMs += 7
@@ -31,7 +31,7 @@ function run(steps: readonly Step[], bench: Workbench, aheadMax: number): number
   return codes
 }
 
-function prepareStep(bench: Workbench, step: Exclude<Step, { readonly kind: 'apply' }>): Prepared {
+function prepareStep(bench: PreparerFixture, step: Exclude<Step, { readonly kind: 'apply' }>): PreparedTransaction {
   switch (step.kind) {
     case 'write':
       bench.identities = [...step.identities]
@@ -69,12 +69,12 @@ function runModel(steps: readonly Step[], server: ModelServer): number[][] {
 test('codes, tree and digests match sequential execution, however far the preparer runs ahead', () => {
   fc.assert(
     fc.property(arbitrarySteps(60), fc.constantFrom(0, 1, 5, 1000), (steps, aheadMax) => {
-      const bench = new Workbench()
+      const bench = new PreparerFixture()
       const server = new ModelServer()
       const codes = run(steps, bench, aheadMax)
       expect(codes).toEqual(runModel(steps, server))
       expect(describeDatabase(bench.database)).toEqual(describeModel(server.model))
-      expectSound(bench.database)
+      expectConsistent(bench.database)
       // Every predicted digest matched, and no pending record is left.
       expect(bench.database.digestMismatchCount).toBe(0)
       expect(bench.preparer.view.digest.toBigInt()).toBe(bench.treeDigest())
@@ -109,7 +109,7 @@ test('the generated histories cover the intended cases', () => {
 test('without digests the same histories give the same trees, and no digest is written or computed', () => {
   fc.assert(
     fc.property(arbitrarySteps(40), fc.constantFrom(0, 1000), (steps, aheadMax) => {
-      const bench = new Workbench({ isDigestEnabled: false })
+      const bench = new PreparerFixture({ isDigestEnabled: false })
       const server = new ModelServer()
       expect(run(steps, bench, aheadMax)).toEqual(runModel(steps, server))
       expect(describeDatabase(bench.database)).toEqual({ ...describeModel(server.model), digest: 0n })
@@ -121,7 +121,7 @@ test('without digests the same histories give the same trees, and no digest is w
 test('when everything is deleted again, ACL table, slabs and records are as they were in the beginning', () => {
   fc.assert(
     fc.property(arbitrarySteps(60), fc.constantFrom(0, 1000), (steps, aheadMax) => {
-      const bench = new Workbench()
+      const bench = new PreparerFixture()
       const { tree, acls } = bench.database
       const usedBytes = tree.nodes.slabs.usedBytes
       run(steps, bench, aheadMax)

@@ -1,6 +1,6 @@
 import { CreateMode, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { openAcl, transactionOf, Workbench } from './workbench.ts'
+import { openAcl, PreparerFixture, transactionOf } from './preparer-fixture.ts'
 
 /** The part types that Apache's servers write and can replay. */
 const partTypesOfApache: readonly number[] = [
@@ -14,7 +14,7 @@ const partTypesOfApache: readonly number[] = [
 ]
 
 test('the parts of a multi are logged under the types that Apache can replay: create2 becomes create', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const request = { data: null, acl: openAcl, flags: CreateMode.persistent }
   const prepared = bench.multi(
     { op: Op.create2, request: { ...request, path: '/a' } },

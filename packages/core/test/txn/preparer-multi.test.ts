@@ -12,8 +12,8 @@ import {
 } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import type { RequestedOp } from '../../src/database/multi-applier.ts'
-import { describeDatabase, expectSound } from '../tree/tree-description.ts'
-import { bytesOf, codesOf, openAcl, type Prepared, transactionOf, Workbench } from './workbench.ts'
+import { describeDatabase, expectConsistent } from '../tree/tree-description.ts'
+import { bytesOf, codesOf, openAcl, type PreparedTransaction, PreparerFixture, transactionOf } from './preparer-fixture.ts'
 
 const create = (path: string, flags: number = CreateMode.persistent, op: 1 | 15 | 19 = Op.create): MultiPart => ({
   op,
@@ -32,8 +32,8 @@ const check = (path: string, version = -1): MultiPart => ({ op: Op.check, reques
 
 /** Applies the multi and returns the results that its client gets. */
 function resultsOf(
-  bench: Workbench,
-  prepared: Prepared,
+  bench: PreparerFixture,
+  prepared: PreparedTransaction,
   askedParts: readonly RequestedOp[] | null = null,
 ): ReturnType<typeof readMultiResponse> {
   const out = new ByteWriter()
@@ -46,7 +46,7 @@ function resultsOf(
 }
 
 test('a multi with one part that fails changes nothing, and says which one failed', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const before = describeDatabase(bench.database)
   const multi = bench.multi(create('/ok'), check('/ok', 7), create('/never'), deletion('/ok'))
   expect(codesOf(multi)).toEqual([0, ErrorCode.BAD_VERSION, ErrorCode.RUNTIME_INCONSISTENCY, ErrorCode.RUNTIME_INCONSISTENCY])
@@ -59,7 +59,7 @@ test('a multi with one part that fails changes nothing, and says which one faile
 })
 
 test('the transaction of a failed multi keeps the parts before the failure, and has an unchanged digest', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const digest = bench.treeDigest()
   const transaction = transactionOf(bench.multi(create('/ok'), deletion('/none'), create('/never')))
   expect(transaction.header.type).toBe(Op.multi)
@@ -74,7 +74,7 @@ test('the transaction of a failed multi keeps the parts before the failure, and 
 })
 
 test('all parts share one zxid and time, and each sees those before it', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.timeMs = 4711
   const multi = bench.multi(
     create('/p'),
@@ -93,7 +93,7 @@ test('all parts share one zxid and time, and each sees those before it', () => {
 })
 
 test('each result of a successful multi has the Stat as it was right after that part', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const multi = bench.multi(
     create('/a'),
     create('/b', CreateMode.container, Op.createContainer),
@@ -113,7 +113,7 @@ test('each result of a successful multi has the Stat as it was right after that 
 })
 
 test('a create2 part returns the Stat as it was right after that part, although it is logged as create', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const multi = bench.multi(
     create('/plain'),
     create('/a', CreateMode.persistent, Op.create2),
@@ -133,7 +133,7 @@ test('a create2 part returns the Stat as it was right after that part, although 
 })
 
 test('the create2 parts of one multi do not carry over to the next', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.multi(create('/a', CreateMode.persistent, Op.create2), create('/b'))
   expect(bench.preparer.requestedOps).toEqual([{ index: 0, op: Op.create2 }])
   bench.multi(create('/c'))
@@ -141,7 +141,7 @@ test('the create2 parts of one multi do not carry over to the next', () => {
 })
 
 test('an empty multi succeeds, takes a zxid and has no results', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const multi = bench.multi()
   expect(transactionOf(multi)).toMatchObject({ header: { zxid: 1, type: Op.multi }, body: { parts: [] } })
   expect(resultsOf(bench, multi)).toEqual([])
@@ -149,7 +149,7 @@ test('an empty multi succeeds, takes a zxid and has no results', () => {
 })
 
 test('sequence numbers increase within a multi, and a failed multi uses none', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/q'))
   const failed = bench.multi(create('/q/n-', 2), create('/q/n-', 2), deletion('/none'))
   const good = bench.multi(create('/q/n-', 2), create('/q/n-', 3))
@@ -160,7 +160,7 @@ test('sequence numbers increase within a multi, and a failed multi uses none', (
 })
 
 test('a failed multi does not affect earlier pending transactions', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.identities = [{ scheme: 'digest', id: 'u:h' }]
   const mine = [{ perms: 31, scheme: 'auth', id: '' }]
   const pending = [
@@ -198,12 +198,12 @@ test('a failed multi does not affect earlier pending transactions', () => {
   expect(bench.create('/p/gone').code).toBe(0)
   bench.apply(...pending, failed, next, close)
   expect(bench.database.digestMismatchCount).toBe(0)
-  expectSound(bench.database)
+  expectConsistent(bench.database)
   expect(bench.database.acls.copy().map(({ acl }) => acl[0]?.id)).toEqual(['anyone', 'u:h'])
 })
 
 test('consecutive failed multis are rolled back, also between successful ones', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const prepared = [bench.create('/p')]
   for (let round = 0; round < 20; round++) {
     prepared.push(bench.multi(create('/p/x'), change('/p'), deletion('/p/x'), create('/p/y', 1), deletion('/none')))
@@ -216,7 +216,7 @@ test('consecutive failed multis are rolled back, also between successful ones', 
 })
 
 test('hundreds of parts that touch the same nodes are rolled back or applied atomically', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/p'))
   const many = Array.from({ length: 700 }, (_, i) => [create(`/p/${i}`), change('/p', String(i))]).flat()
   const failed = bench.multi(...many, deletion('/none'))
@@ -228,7 +228,7 @@ test('hundreds of parts that touch the same nodes are rolled back or applied ato
 })
 
 test('the flags of a create part decide its kind: a container, or a plain node despite createTTL', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const multi = bench.multi(
     create('/c1', CreateMode.container),
     create('/c2', CreateMode.container, Op.create2),
@@ -259,12 +259,12 @@ test.each<[what: string, part: MultiPart, code: number]>([
   ['a path that is not valid', create('/a/'), ErrorCode.NO_NODE],
   ['an ACL that is not valid', { op: Op.create, request: { path: '/a', data: null, acl: [], flags: 0 } }, ErrorCode.INVALID_ACL],
 ])('a part can fail by itself: %s', (_what, part, code) => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   expect(codesOf(bench.multi(part, create('/x')))).toEqual([code, ErrorCode.RUNTIME_INCONSISTENCY])
 })
 
 test('without extended types only the part with a TTL fails as unimplemented', () => {
-  const bench = new Workbench({ areExtendedTypesEnabled: false })
+  const bench = new PreparerFixture({ areExtendedTypesEnabled: false })
   expect(codesOf(bench.multi(create('/x'), createTtl('/t', 5, 1)))).toEqual([0, ErrorCode.UNIMPLEMENTED])
 })
 
@@ -313,7 +313,7 @@ test.each<[what: string, parts: RawPart[]]>([
   ['a delete of a null path', [header(Op.delete), (out) => out.writeString(null), (out) => out.writeInt(-1)]],
   ['a check of a null path', [header(Op.check), (out) => out.writeString(null), (out) => out.writeInt(-1)]],
 ])('a multi with %s in it is malformed as a whole', (_what, parts) => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const multi = bench.prepare(Op.multi, (out) => {
     for (const part of [goodCreate, ...parts, end]) part(out)
   })
@@ -324,7 +324,7 @@ test.each<[what: string, parts: RawPart[]]>([
 })
 
 test('a multi that is truncated at any point is malformed, and does not affect the next one', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   let whole: Uint8Array = new Uint8Array(0)
   bench.prepare(Op.multi, (out) => {
     goodCreate(out)
@@ -343,7 +343,7 @@ test('a multi that is truncated at any point is malformed, and does not affect t
 })
 
 test('an ACL with null texts fails its part only', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const multi = bench.prepare(Op.multi, (out) => {
     header(Op.create)(out)
     out.writeString('/x')
@@ -360,7 +360,7 @@ test('an ACL with null texts fails its part only', () => {
 })
 
 test('an ACL with a negative number of entries other than -1 is empty, and fails its part only', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const multi = bench.prepare(Op.multi, (out) => {
     header(Op.create)(out)
     rawCreate(out, '/x', -3, 0)

@@ -2,10 +2,10 @@
 
 import { ByteWriter, ErrorCode, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { bytesOf, openAcl, Workbench } from './workbench.ts'
+import { bytesOf, openAcl, PreparerFixture } from './preparer-fixture.ts'
 
 /** A create with a path of these bytes, which need not be UTF-8. */
-function createBytes(bench: Workbench, path: Uint8Array, flags = 0): number {
+function createBytes(bench: PreparerFixture, path: Uint8Array, flags = 0): number {
   return bench.prepare(Op.create, (out: ByteWriter) => {
     out.writeBuffer(path)
     out.writeBuffer(null)
@@ -19,8 +19,8 @@ function createBytes(bench: Workbench, path: Uint8Array, flags = 0): number {
   }).code
 }
 
-function benchWithA(): Workbench {
-  const bench = new Workbench()
+function benchWithA(): PreparerFixture {
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/a'))
   return bench
 }
@@ -111,7 +111,7 @@ test.each([
 })
 
 test('a path of 65,535 bytes is the longest; longer ones are refused, with and without a sequence number', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const longest = `/${'p'.repeat(65534)}`
   expect(bench.run(bench.create(longest, 'x'))).toBe(0)
   expect(bench.data(longest)).toBe('x')

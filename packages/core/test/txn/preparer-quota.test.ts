@@ -3,10 +3,10 @@
 import { ErrorCode, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import type { QuotaViolation } from '../../src/tree/quota-table.ts'
-import { bytesOf, codesOf, openAcl, Workbench } from './workbench.ts'
+import { bytesOf, codesOf, openAcl, PreparerFixture } from './preparer-fixture.ts'
 
 interface Limited {
-  readonly bench: Workbench
+  readonly bench: PreparerFixture
   /** The exceeded limits that were reported, in order. */
   readonly reports: QuotaViolation[]
 }
@@ -14,14 +14,14 @@ interface Limited {
 /** A tree with these limits on /q. The initial usage is /q itself, with two bytes of data. */
 function limited(limits: string, isQuotaEnforced = true): Limited {
   const reports: QuotaViolation[] = []
-  const bench = new Workbench({}, { isQuotaEnforced, onQuotaExcess: (excess) => reports.push(excess) })
+  const bench = new PreparerFixture({}, { isQuotaEnforced, onQuotaExcess: (excess) => reports.push(excess) })
   bench.apply(bench.create('/q', 'xx'), bench.create('/zookeeper/quota/q', null))
   bench.apply(bench.create('/zookeeper/quota/q/zookeeper_limits', limits))
   bench.apply(bench.create('/zookeeper/quota/q/zookeeper_stats', 'count=0,bytes=0'))
   return { bench, reports }
 }
 
-const usage = (bench: Workbench): string | null => bench.data('/zookeeper/quota/q/zookeeper_stats')
+const usage = (bench: PreparerFixture): string | null => bench.data('/zookeeper/quota/q/zookeeper_stats')
 
 test('a soft limit is reported and lets the request pass', () => {
   const { bench, reports } = limited('count=2,bytes=5')
@@ -121,7 +121,7 @@ test.each([null, '', 'count=+1;;other=2,', 'count==1', 'bytes=922337203685477580
 })
 
 test.each(['zookeeper_limits', 'zookeeper_stats'])('%s for the root is refused with BADARGUMENTS', (name) => {
-  expect(new Workbench().create(`/zookeeper/quota/${name}`, 'count=1').code).toBe(ErrorCode.BAD_ARGUMENTS)
+  expect(new PreparerFixture().create(`/zookeeper/quota/${name}`, 'count=1').code).toBe(ErrorCode.BAD_ARGUMENTS)
 })
 
 test('a quota without its limits node or stats node is ignored', () => {

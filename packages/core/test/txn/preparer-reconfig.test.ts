@@ -6,7 +6,7 @@ import { makeQuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 import { LeaderReconfigValidator, type ReconfigValidator } from '../../src/membership/reconfig.ts'
 import type { PreparerOptions } from '../../src/txn/change-preparer.ts'
 import { describeNode } from '../tree/tree-description.ts'
-import { Workbench } from './workbench.ts'
+import { PreparerFixture } from './preparer-fixture.ts'
 
 /** The ensemble from which the expected bytes were captured: three voters and an observer. */
 const CAPTURED =
@@ -32,13 +32,13 @@ function authority(): ReconfigValidator {
   )
 }
 
-function leader(options: Partial<PreparerOptions> = {}): Workbench {
-  const bench = new Workbench({}, { isReconfigEnabled: true, reconfigAuthority: authority(), ...options })
+function leader(options: Partial<PreparerOptions> = {}): PreparerFixture {
+  const bench = new PreparerFixture({}, { isReconfigEnabled: true, reconfigAuthority: authority(), ...options })
   bench.preparer.lastZxid = 0x200000002
   return bench
 }
 
-function prepare(bench: Workbench, fields: Partial<ReconfigRequest>, isSuper = true): { code: number; entry: Uint8Array } {
+function prepare(bench: PreparerFixture, fields: Partial<ReconfigRequest>, isSuper = true): { code: number; entry: Uint8Array } {
   const record = new ByteWriter()
   writeReconfigRequest(record, { joiningServers: null, leavingServers: null, newMembers: null, curConfigId: -1, ...fields })
   const out = new ByteWriter()
@@ -48,7 +48,7 @@ function prepare(bench: Workbench, fields: Partial<ReconfigRequest>, isSuper = t
   return { code, entry: out.toBytes() }
 }
 
-function apply(bench: Workbench, entry: Uint8Array): void {
+function apply(bench: PreparerFixture, entry: Uint8Array): void {
   bench.database.apply(entry, new DataView(entry.buffer, entry.byteOffset, entry.byteLength), 0, entry.length)
 }
 
@@ -101,7 +101,7 @@ test('a refused change gets its zxid and an error transaction', () => {
 
 test('reconfig fails with RECONFIGDISABLED if it is turned off, and with UNIMPLEMENTED without an ensemble', () => {
   expect(prepare(leader({ isReconfigEnabled: false }), { leavingServers: '3' }).code).toBe(ErrorCode.RECONFIG_DISABLED)
-  const alone = new Workbench({}, { isReconfigEnabled: true })
+  const alone = new PreparerFixture({}, { isReconfigEnabled: true })
   expect(prepare(alone, { leavingServers: '3' }).code).toBe(ErrorCode.UNIMPLEMENTED)
 })
 

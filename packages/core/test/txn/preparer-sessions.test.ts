@@ -2,18 +2,18 @@
 
 import { ErrorCode, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { describeDatabase, expectSound } from '../tree/tree-description.ts'
-import { type Prepared, transactionOf, Workbench } from './workbench.ts'
+import { describeDatabase, expectConsistent } from '../tree/tree-description.ts'
+import { type PreparedTransaction, PreparerFixture, transactionOf } from './preparer-fixture.ts'
 
 /** The paths that a closeSession lists, null for one without a list. */
-function listOf(prepared: Prepared): readonly string[] | null {
+function listOf(prepared: PreparedTransaction): readonly string[] | null {
   const { body } = transactionOf(prepared)
   if (body.type !== Op.closeSession) throw new Error(`expected a closeSession, but got a transaction of type ${body.type}`)
   return body.txn?.paths ?? null
 }
 
 test('createSession has its own transaction, with the timeout and cxid 0', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const prepared = bench.createSession(0x0100000d7af30000n, 6000)
   expect(transactionOf(prepared)).toMatchObject({
     header: { clientId: 0x0100000d7af30000n, cxid: 0, zxid: 1, type: Op.createSession },
@@ -25,7 +25,7 @@ test('createSession has its own transaction, with the timeout and cxid 0', () =>
 })
 
 test('closing a session deletes exactly its ephemeral nodes, in creation order', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.createSession(1n), bench.createSession(2n))
   bench.apply(bench.create('/p', '', 0, 1n), bench.create('/z', '', 1, 1n), bench.create('/a', '', 1, 1n))
   bench.apply(bench.create('/other', '', 1, 2n), bench.create('/p/n-', '', 3, 1n))
@@ -39,13 +39,13 @@ test('closing a session deletes exactly its ephemeral nodes, in creation order',
 })
 
 test('a persistent node outlives the session that made it', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.createSession(1n), bench.create('/p'), bench.closeSession(1n))
   expect(bench.exists('/p')).toBe(true)
 })
 
 test('the path list includes pending creates and excludes pending deletes', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/applied', '', 1), bench.create('/deleted', '', 1), bench.create('/changed', '', 1))
   const pending = [
     bench.create('/pending', '', 1),
@@ -64,7 +64,7 @@ test('the path list includes pending creates and excludes pending deletes', () =
 })
 
 test('a node that was recreated by another session, or as persistent, is not deleted with the first session', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/e', '', 1, 1n), bench.create('/f', '', 1, 1n), bench.create('/g', '', 1, 1n))
   const pending = [
     bench.delete('/e'),
@@ -84,7 +84,7 @@ test('a node that was recreated by another session, or as persistent, is not del
 })
 
 test('a closeSession lists each node once, even if only some of its pending changes are applied', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const creates = [bench.create('/a', '', 1), bench.create('/b', '', 1), bench.setData('/a', 'x')]
   // The creates are applied, the change of /a is still pending.
   bench.apply(...creates.slice(0, 2))
@@ -96,7 +96,7 @@ test('a closeSession lists each node once, even if only some of its pending chan
 })
 
 test('the parent of ephemeral nodes can be deleted while the close of their session is pending', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/p'), bench.create('/p/e', '', 1, 2n))
   const [close, deletion] = [bench.closeSession(2n), bench.delete('/p')]
   expect(deletion.code).toBe(ErrorCode.OK)
@@ -105,7 +105,7 @@ test('the parent of ephemeral nodes can be deleted while the close of their sess
 })
 
 test('a close without a list deletes the same nodes, and its digest is right', () => {
-  const bench = new Workbench({}, { isCloseSessionListed: false })
+  const bench = new PreparerFixture({}, { isCloseSessionListed: false })
   bench.apply(bench.createSession(1n), bench.create('/p'), bench.create('/p/e', '', 1), bench.create('/e', '', 1))
   const close = bench.closeSession(1n)
   expect(listOf(close)).toBeNull()
@@ -113,11 +113,11 @@ test('a close without a list deletes the same nodes, and its digest is right', (
   bench.apply(close)
   expect(bench.children('/')).toEqual(['p', 'zookeeper'])
   expect(bench.database.digestMismatchCount).toBe(0)
-  expectSound(bench.database)
+  expectConsistent(bench.database)
 })
 
 test('closing an unknown or already closed session takes a zxid and changes nothing', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.createSession(1n), bench.closeSession(1n))
   const before = describeDatabase(bench.database)
   bench.apply(bench.closeSession(1n), bench.closeSession(77n))
@@ -126,14 +126,14 @@ test('closing an unknown or already closed session takes a zxid and changes noth
 })
 
 test('another session can delete an ephemeral node, which then leaves the list of its owner', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/e', '', 1, 1n), bench.delete('/e'))
   expect(bench.database.tree.ephemerals.size).toBe(0)
   expect(listOf(bench.closeSession(1n))).toEqual([])
 })
 
 test('thousands of nodes of one session are deleted in one transaction', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const count = 3000
   bench.apply(bench.create('/p'))
   const creates = Array.from({ length: count }, (_, i) => bench.create(`/p/${i}`, '', 1))

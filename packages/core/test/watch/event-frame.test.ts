@@ -1,7 +1,7 @@
 import { EventType } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { EventFrame } from '../../src/watch/event-frame.ts'
-import { bytesOf } from '../txn/workbench.ts'
+import { bytesOf } from '../txn/preparer-fixture.ts'
 
 const hexOf = (frame: EventFrame): string => {
   const bytes = frame.encoded()

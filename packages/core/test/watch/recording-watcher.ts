@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { ByteReader, EventType, readReplyHeader, readWatcherEvent } from '@tskeeper/protocol/server'
 import type { WatchTable } from '../../src/watch/watch-table.ts'
 import type { Watcher } from '../../src/watch/watcher.ts'
-import { areaOf } from '../txn/workbench.ts'
+import { areaOf } from '../txn/preparer-fixture.ts'
 
 export interface RecordedWatchEvent {
   readonly type: number

@@ -4,7 +4,7 @@ import { EventType } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { WatchTable } from '../../src/watch/watch-table.ts'
 import { WATCH_RECURSIVE, WATCH_STANDARD, type Watcher } from '../../src/watch/watcher.ts'
-import { areaOf } from '../txn/workbench.ts'
+import { areaOf } from '../txn/preparer-fixture.ts'
 
 const OPEN_ACL_ID = -1
 const SECRET_ACL_ID = 7

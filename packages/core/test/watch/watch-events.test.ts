@@ -3,7 +3,7 @@
 import { type Acl, EventType, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { WATCH_STANDARD } from '../../src/watch/watcher.ts'
-import { areaOf, openAcl, Workbench } from '../txn/workbench.ts'
+import { areaOf, openAcl, PreparerFixture } from '../txn/preparer-fixture.ts'
 import { RecordingWatcher, TextWatches } from './recording-watcher.ts'
 
 type Kind = 'data' | 'child' | 'persistent' | 'recursive'
@@ -11,13 +11,13 @@ type Kind = 'data' | 'child' | 'persistent' | 'recursive'
 const kinds: readonly Kind[] = ['data', 'child', 'persistent', 'recursive']
 
 interface Watched {
-  readonly bench: Workbench
+  readonly bench: PreparerFixture
   readonly watches: TextWatches
 }
 
 /** The tree / - /p - /p/n - /p/n/c, and the watches of its database. */
 function planted(): Watched {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/p'), bench.create('/p/n'), bench.create('/p/n/c'))
   return { bench, watches: new TextWatches(bench.database.watches) }
 }
@@ -30,7 +30,10 @@ function watch(watches: TextWatches, kind: Kind, path: string, watcher = new Rec
 }
 
 /** The events that each kind of watch on /p/n gets for an operation. Each kind is tested in its own database. */
-function toldOf(operate: (bench: Workbench) => void, prepare: (bench: Workbench) => void = () => {}): Record<Kind, string[]> {
+function toldOf(
+  operate: (bench: PreparerFixture) => void,
+  prepare: (bench: PreparerFixture) => void = () => {},
+): Record<Kind, string[]> {
   const entries = kinds.map((kind) => {
     const { bench, watches } = planted()
     prepare(bench)
@@ -41,13 +44,13 @@ function toldOf(operate: (bench: Workbench) => void, prepare: (bench: Workbench)
   return Object.fromEntries(entries) as Record<Kind, string[]>
 }
 
-const run = (bench: Workbench, ...prepared: ReturnType<Workbench['create']>[]): void => {
+const run = (bench: PreparerFixture, ...prepared: ReturnType<PreparerFixture['create']>[]): void => {
   for (const transaction of prepared) expect(transaction.code).toBe(0)
   bench.apply(...prepared)
 }
 
-const emptied = (bench: Workbench): void => run(bench, bench.delete('/p/n/c'))
-const gone = (bench: Workbench): void => run(bench, bench.delete('/p/n/c'), bench.delete('/p/n'))
+const emptied = (bench: PreparerFixture): void => run(bench, bench.delete('/p/n/c'))
+const gone = (bench: PreparerFixture): void => run(bench, bench.delete('/p/n/c'), bench.delete('/p/n'))
 const nothing = { data: [], child: [], persistent: [], recursive: [] }
 
 test('the node is created', () => {
@@ -106,7 +109,7 @@ test('setting the data of a child fires only a recursive watch', () => {
 
 test('a deeper change fires only a recursive watch, and never as a children event', () => {
   const recursive = ['created /p/n/c/d', 'data /p/n/c/d', 'deleted /p/n/c/d']
-  const operate = (bench: Workbench): void =>
+  const operate = (bench: PreparerFixture): void =>
     run(bench, bench.create('/p/n/c/d'), bench.setData('/p/n/c/d', 'x'), bench.delete('/p/n/c/d'))
   expect(toldOf(operate)).toEqual({ ...nothing, recursive })
 })
@@ -114,7 +117,7 @@ test('a deeper change fires only a recursive watch, and never as a children even
 test('setACL, check and failed writes fire no watch', () => {
   expect(toldOf((bench) => run(bench, bench.setAcl('/p/n', openAcl)))).toEqual(nothing)
   expect(toldOf((bench) => run(bench, bench.multi({ op: Op.check, request: { path: '/p/n', version: 0 } })))).toEqual(nothing)
-  const fail = (bench: Workbench): void => {
+  const fail = (bench: PreparerFixture): void => {
     const failed = [bench.delete('/p/n'), bench.setData('/p/n', 'x', 9), bench.create('/p/n')]
     for (const { code } of failed) expect(code).not.toBe(0)
     const multi = bench.multi(
@@ -129,12 +132,12 @@ test('setACL, check and failed writes fire no watch', () => {
 test('expired containers, TTL nodes and ephemeral nodes fire watches like ordinary deletes', () => {
   const all = ['deleted /p/n']
   const every = { data: all, child: all, persistent: all, recursive: all }
-  const container = (bench: Workbench): void => {
+  const container = (bench: PreparerFixture): void => {
     gone(bench)
     run(bench, bench.create('/p/n', '', 4))
   }
   expect(toldOf((bench) => run(bench, bench.deleteContainer('/p/n')), container)).toEqual(every)
-  const ephemeral = (bench: Workbench): void => {
+  const ephemeral = (bench: PreparerFixture): void => {
     gone(bench)
     run(bench, bench.create('/p/n', '', 1, 7n))
   }
@@ -191,7 +194,7 @@ test('a one-shot watch that is set again gets the next event, too', () => {
 })
 
 test('a recursive watch gets the events of all descendants, and a persistent watch only children events', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   const watches = new TextWatches(bench.database.watches)
   bench.apply(bench.create('/w'))
   const [recursive, persistent] = [watch(watches, 'recursive', '/w'), watch(watches, 'persistent', '/w')]
@@ -235,7 +238,7 @@ test('a one-shot watch is used up even if another watch of the connection delive
 // --- order -------------------------------------------------------------------------------------
 
 test('events come in the order of the transactions, and for each: data watches, child watches, the parent’s child watches', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.apply(bench.create('/p'), bench.create('/p/n'))
   const watches = new TextWatches(bench.database.watches)
   const journal: [string, string][] = []
@@ -300,8 +303,8 @@ test('an event is sent after the tree has changed and before the reply to the wr
 const secret: readonly Acl[] = [{ perms: 31, scheme: 'digest', id: 'owner:hash' }]
 
 /** /s and /s/n, readable only by their owner, and a watcher of each kind with another identity. */
-function guarded(path: string): [Workbench, Record<Kind, RecordingWatcher>] {
-  const bench = new Workbench()
+function guarded(path: string): [PreparerFixture, Record<Kind, RecordingWatcher>] {
+  const bench = new PreparerFixture()
   bench.identities = [{ scheme: 'digest', id: 'owner:hash' }]
   run(bench, bench.create('/s', '', 0, 1n, secret), bench.create('/s/n', '', 0, 1n, secret))
   const watches = new TextWatches(bench.database.watches)

@@ -7,7 +7,7 @@ import { hashEnd, hashStep } from '../../src/lib/path-hash.ts'
 import { WatchStore } from '../../src/watch/watch-store.ts'
 import { WatchTable } from '../../src/watch/watch-table.ts'
 import { WATCH_PERSISTENT, WATCH_RECURSIVE, WATCH_STANDARD } from '../../src/watch/watcher.ts'
-import { areaOf } from '../txn/workbench.ts'
+import { areaOf } from '../txn/preparer-fixture.ts'
 import { RecordingWatcher, TextWatches } from './recording-watcher.ts'
 
 const SEED = 5

@@ -5,7 +5,7 @@ import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 import { Leader } from '../../src/zab/leader.ts'
 import { makeConfig } from './configs.ts'
 import { ackEpochBytes, intBytes, learnerInfoBytes } from './learner-packets.ts'
-import { LeaderRecorder, type NamedLink } from './recording.ts'
+import { LeaderRecorder, type NamedLink } from './recording-effects.ts'
 import { sidBytes, zxidOf } from './transactions.ts'
 
 const NO_BYTES = new Uint8Array(0)

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { CommittedWindow } from '../../src/zab/committed-window.ts'
 import { LearnerSync, type SyncOptions } from '../../src/zab/learner-sync.ts'
-import { SyncRecorder } from './recording.ts'
+import { SyncRecorder } from './recording-effects.ts'
 import { zxidOf } from './transactions.ts'
 
 const BYTES = new Uint8Array(4)

@@ -3,7 +3,7 @@
 import { QuorumPacketType as Packet, utf8Bytes } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { Learner } from '../../src/zab/learner.ts'
-import { LearnerRecorder } from './recording.ts'
+import { LearnerRecorder } from './recording-effects.ts'
 import { sidBytes, TYPE_RECONFIG, TYPE_SET_DATA, transactionBytes, zxidOf } from './transactions.ts'
 
 const NO_BYTES = new Uint8Array(0)

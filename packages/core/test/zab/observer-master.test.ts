@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { ObserverMaster } from '../../src/zab/observer-master.ts'
 import { makeConfig } from './configs.ts'
 import { intBytes, learnerInfoBytes } from './learner-packets.ts'
-import { LeaderRecorder, type NamedLink } from './recording.ts'
+import { LeaderRecorder, type NamedLink } from './recording-effects.ts'
 import { zxidOf } from './transactions.ts'
 
 const NO_BYTES = new Uint8Array(0)

@@ -8,14 +8,14 @@ import { finishSteps } from '../../src/lib/stepwise-work.ts'
 import { ADOPTED_EPOCH_MAX } from '../../src/membership/reconfig.ts'
 import { epochForForeignDisk, epochToSkip, isZxidLostByRestore, planRestore } from '../../src/zab/restore-mark.ts'
 import { restore, SnapshotInProgress } from '../tree/snapshot-bytes.ts'
-import { Workbench } from '../txn/workbench.ts'
+import { PreparerFixture } from '../txn/preparer-fixture.ts'
 
 const BACKUP_ZXID = epochStart(3) + 7
 const MARK = { zxid: epochEnd(1003), backupZxid: BACKUP_ZXID, endsSessions: true, skipsEpochs: true }
 
 /** An installation whose only node was created at `timeMs`. */
 function installation(timeMs: number, lastZxid: number): Database {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.timeMs = timeMs
   bench.run(bench.create('/app'))
   bench.database.lastZxid = lastZxid

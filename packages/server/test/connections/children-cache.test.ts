@@ -1,14 +1,14 @@
 import { NodeField, TreeReader } from '@tskeeper/core'
 import { ByteReader, ByteWriter, Op } from '@tskeeper/protocol/server'
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { openAcl, Workbench } from '../../../core/test/txn/workbench.ts'
+import { openAcl, PreparerFixture } from '../../../core/test/txn/preparer-fixture.ts'
 import { ChildrenCache, type ChildrenCacheLimits } from '../../src/connections/children-cache.ts'
 import { createRequest, readRequest, VirtualServer } from '../requests/virtual-server.ts'
 
 const namesOf = (prefix: string): string[] => Array.from({ length: 20 }, (_, index) => `${prefix}${index + 10}`)
 
 class Stage {
-  readonly bench = new Workbench()
+  readonly bench = new PreparerFixture()
   readonly cache: ChildrenCache
   /** The number of cache misses. */
   buildCount = 0

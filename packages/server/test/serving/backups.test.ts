@@ -3,7 +3,7 @@
 import { BackupAbortedError, byteAreaOf, finishSteps } from '@tskeeper/core'
 import { Op } from '@tskeeper/protocol/server'
 import { expect, test, vi } from 'vitest'
-import { openAcl, Workbench } from '../../../core/test/txn/workbench.ts'
+import { openAcl, PreparerFixture } from '../../../core/test/txn/preparer-fixture.ts'
 import { ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { DIRECTORY, emptyDisk } from '../../../storage/test/log/sample-log.ts'
@@ -22,7 +22,7 @@ async function stage() {
     }
     return backup
   }
-  return { ...opened, disk, metrics, finish, bench: new Workbench() }
+  return { ...opened, disk, metrics, finish, bench: new PreparerFixture() }
 }
 
 test('a backup requested during a long transaction begins when the transaction ends', async () => {

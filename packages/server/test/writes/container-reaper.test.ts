@@ -1,14 +1,14 @@
 import { CreateMode } from '@tskeeper/protocol/server'
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
-import { Workbench } from '../../../core/test/txn/workbench.ts'
+import { PreparerFixture } from '../../../core/test/txn/preparer-fixture.ts'
 import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { DEFAULT_LIMITS, Scheduler } from '../../src/runtime/scheduler.ts'
 import { ContainerReaper } from '../../src/writes/container-reaper.ts'
 
 test('the reaper builds one path for each deletion, because the paths of all due nodes may not fit in the heap', () => {
-  const bench = new Workbench()
+  const bench = new PreparerFixture()
   bench.run(bench.create('/a', '', CreateMode.container))
   bench.run(bench.create('/b', '', CreateMode.container))
   bench.run(bench.createTtl('/c', '', 1))
@@ -36,7 +36,7 @@ test('the reaper builds one path for each deletion, because the paths of all due
 
 /** A reaper in virtual time. Its deletes are applied in rounds, like the commits of a disk. */
 class Stage {
-  readonly bench = new Workbench()
+  readonly bench = new PreparerFixture()
   readonly logger = new RecordingLogger()
   readonly metrics = { containerBacklog: 0 }
   readonly pending: (() => void)[] = []

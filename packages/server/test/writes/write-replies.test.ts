@@ -1,7 +1,7 @@
 import { ErrorCode, Op } from '@tskeeper/protocol/server'
 import { expect, test, vi } from 'vitest'
 import { encode, transaction } from '../../../core/test/tree/transactions.ts'
-import { applyEntry, Workbench } from '../../../core/test/txn/workbench.ts'
+import { applyEntry, PreparerFixture } from '../../../core/test/txn/preparer-fixture.ts'
 import { WriteReplies } from '../../src/writes/write-replies.ts'
 
 const moved = { type: Op.error, txn: { err: ErrorCode.SESSION_MOVED } } as const
@@ -10,7 +10,7 @@ test.each([
   ['an error transaction', moved],
   ['the parts of a multi', { type: Op.multi, parts: [moved] } as const],
 ])('SESSION_MOVED in %s closes the connection without a reply', (_, body) => {
-  const { database } = new Workbench()
+  const { database } = new PreparerFixture()
   applyEntry(database, encode(transaction(database.lastZxid + 1, body)))
   vi.spyOn(database.watches, 'catchUp').mockReturnValue()
   const connection = { isOpen: true, destroy: vi.fn(), replies: vi.fn() }

@@ -3,9 +3,9 @@
 
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
 import { FakeEnvironment } from '../../../cli/test/fake-environment.ts'
-import { Incidents } from './incidents.ts'
-import { Inquiry, type Source } from './inquiry.ts'
-import { Operator } from './operator.ts'
+import { CliRunner } from './cli-runner.ts'
+import { QueryChecker, type Source } from './query-checker.ts'
+import { RandomHistory } from './random-history.ts'
 
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
 const HISTORY_COUNT = Number(process.env['TSKEEPER_HISTORIES'] ?? 6)
@@ -42,8 +42,8 @@ test('the histories find a planted bug: revert does not warn that a sequence num
 })
 
 async function checkHistory(seed: number): Promise<void> {
-  const incidents = new Incidents(seed)
-  const operator = new Operator(incidents)
+  const incidents = new RandomHistory(seed)
+  const operator = new CliRunner(incidents)
   try {
     await operator.openPorts()
     await incidents.begin()
@@ -58,7 +58,7 @@ async function checkHistory(seed: number): Promise<void> {
         nodes: asked,
         words: ['--admin', asked.map((node) => operator.adminOf(node)).join()],
       }))
-      const inquiryOf = (source: Source): Inquiry => new Inquiry(incidents, operator, source)
+      const inquiryOf = (source: Source): QueryChecker => new QueryChecker(incidents, operator, source)
       for (const source of [...directories, ...servers]) {
         const inquiry = inquiryOf(source)
         await inquiry.tree()

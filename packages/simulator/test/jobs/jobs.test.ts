@@ -8,7 +8,7 @@ import { expect, test } from 'vitest'
 import { patchMethod } from '../../src/probe/patch-method.ts'
 import type { Machine } from '../../src/world/machine.ts'
 import { serverAddress } from '../../src/world/server-node.ts'
-import { SESSION_MS, Site } from './site.ts'
+import { JobCluster, SESSION_MS } from './job-cluster.ts'
 
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
 const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_JOB_RUNS'] ?? 2) }, (_, index) => FIRST_SEED + index)
@@ -18,7 +18,7 @@ const MODES = ['skip', 'make-up'] as const
 type Mode = (typeof MODES)[number]
 
 class Trial {
-  readonly site: Site
+  readonly site: JobCluster
   /** The jobs whose `put` has succeeded, and those that a handler has completed. */
   private readonly accepted = new Set<string>()
   private readonly done = new Set<string>()
@@ -32,7 +32,7 @@ class Trial {
   private readonly random
 
   constructor(seed: number) {
-    this.site = new Site(seed)
+    this.site = new JobCluster(seed)
     this.random = this.site.world.forkRandom()
   }
 

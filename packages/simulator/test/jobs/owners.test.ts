@@ -7,7 +7,7 @@ import { Group, Partitioner, type Period, ScheduledJob, type ShardWork } from '@
 import { expect, test, vi } from 'vitest'
 import type { Machine } from '../../src/world/machine.ts'
 import { WORLD_START_MS } from '../../src/world/world.ts'
-import { SESSION_MS, Site } from './site.ts'
+import { JobCluster, SESSION_MS } from './job-cluster.ts'
 
 vi.setConfig({ testTimeout: 60_000 })
 
@@ -23,7 +23,7 @@ type Failure = (typeof FAILURES)[number]
 type Program = (zk: ZooKeeper, signal: AbortSignal, machine: Machine) => Promise<unknown>
 
 class Fleet {
-  readonly site: Site
+  readonly site: JobCluster
   readonly random: SeededRandom
   readonly warnings: string[] = []
   /** The running instances, oldest first, with their shutdowns. */
@@ -31,7 +31,7 @@ class Fleet {
   private wallOffsetMs = 0
 
   constructor(seed: number) {
-    this.site = new Site(seed)
+    this.site = new JobCluster(seed)
     this.random = this.site.world.forkRandom()
   }
 

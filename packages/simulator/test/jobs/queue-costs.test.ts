@@ -5,7 +5,7 @@ import { FifoQueue } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { frameSplitter } from '../../../../tests/support/raw-connection.ts'
 import { serverAddress } from '../../src/world/server-node.ts'
-import { Fleet, sleep } from './fleet.ts'
+import { sleep, WorkerFleet } from './worker-fleet.ts'
 
 const [LIST, PING, MULTI, EVENT] = [8, 11, 14, -1]
 
@@ -16,7 +16,7 @@ function framesOf(onFrame: (frame: Buffer) => void): (bytes: Uint8Array) => void
 }
 
 /** Counts the traffic of the clients that connect from now on. */
-function countTraffic({ site }: Fleet) {
+function countTraffic({ site }: WorkerFleet) {
   const counts = { requests: 0, lists: 0, transactions: 0, events: 0, bytes: 0 }
   const ignore = () => {}
   site.network.tap = () => ({
@@ -36,7 +36,7 @@ function countTraffic({ site }: Fleet) {
 
 /** Returns the traffic, and the time in which the workers finish the jobs. `delaysMs` has each worker's distance from the servers. */
 async function drain(jobCount: number, delaysMs: readonly number[]) {
-  const fleet = await Fleet.start(1)
+  const fleet = await WorkerFleet.start(1)
   for (let count = 0; count < jobCount + 100; count++) fleet.put(String(count))
   await fleet.site.pass(1_000)
   const [counts, beganMs] = [countTraffic(fleet), fleet.nowMs]
@@ -65,7 +65,7 @@ test('a distant worker does not set the pace of the line', async () => {
 })
 
 test('an idle worker sends one request a second, and a job wakes few of them', async () => {
-  const fleet = await Fleet.start(1)
+  const fleet = await WorkerFleet.start(1)
   await fleet.site.pass(1_000)
   const counts = countTraffic(fleet)
   for (let count = 0; count < 30; count++) fleet.addWorker(() => {})
@@ -79,7 +79,7 @@ test('an idle worker sends one request a second, and a job wakes few of them', a
 })
 
 test('beside delayed jobs, idle workers do not list the queue for each new job', async () => {
-  const fleet = await Fleet.start(1, 'DelayQueue')
+  const fleet = await WorkerFleet.start(1, 'DelayQueue')
   fleet.put('later', { delayMs: 3_600_000 })
   await fleet.site.pass(1_000)
   const counts = countTraffic(fleet)
@@ -93,7 +93,7 @@ test('beside delayed jobs, idle workers do not list the queue for each new job',
 })
 
 test('after five quiet minutes, one more delayed job makes no idle worker download the others', async () => {
-  const fleet = await Fleet.start(1)
+  const fleet = await WorkerFleet.start(1)
   for (let count = 0; count < 200; count++) fleet.put('later', { delayMs: 3_600_000 })
   await fleet.site.pass(1_000)
   const counts = countTraffic(fleet)
@@ -107,7 +107,7 @@ test('after five quiet minutes, one more delayed job makes no idle worker downlo
 })
 
 test('a put with a key costs few requests and failed transactions among 50 producers', async () => {
-  const fleet = await Fleet.start(1)
+  const fleet = await WorkerFleet.start(1)
   await fleet.site.pass(1_000)
   const [counts, paths] = [countTraffic(fleet), new Set<unknown>()]
   for (let producer = 0; producer < 50; producer++) {
@@ -121,7 +121,7 @@ test('a put with a key costs few requests and failed transactions among 50 produ
 })
 
 test('producers in line leave gaps for one that only races, as those of earlier releases do', async () => {
-  const fleet = await Fleet.start(1)
+  const fleet = await WorkerFleet.start(1)
   const boot = (step: (zk: ZooKeeper, count: number) => Promise<unknown>): void => {
     const machine = fleet.site.addMachine()
     for (const { id } of fleet.site.nodes) fleet.site.network.delay(machine.address, serverAddress(id), 20)

@@ -5,7 +5,7 @@ import { type Period, ScheduledJob, type ScheduledJobOptions } from '@tskeeper/r
 import { expect, test, vi } from 'vitest'
 import { patchMethod } from '../../src/probe/patch-method.ts'
 import { WORLD_START_MS } from '../../src/world/world.ts'
-import { Site } from './site.ts'
+import { JobCluster } from './job-cluster.ts'
 
 vi.setConfig({ testTimeout: 60_000 })
 
@@ -20,7 +20,11 @@ interface Visit extends ScheduledJobOptions {
 }
 
 /** Runs an instance for some seconds from this hour on. Returns the hours of its periods, and how `run` ended before the shutdown. */
-async function visit(site: Site, hour: number, { handler, forMs = 4_000, ...options }: Visit): Promise<(number | string)[]> {
+async function visit(
+  site: JobCluster,
+  hour: number,
+  { handler, forMs = 4_000, ...options }: Visit,
+): Promise<(number | string)[]> {
   const machine = site.addMachine(Math.round(MIDNIGHT_MS + hour * HOUR_MS - WORLD_START_MS - site.world.nowMs))
   const [seen, stop] = [[] as (number | string)[], new AbortController()]
   let isOver = false
@@ -40,7 +44,7 @@ async function visit(site: Site, hour: number, { handler, forMs = 4_000, ...opti
 }
 
 test('after an outage, make-up runs every period in order', async () => {
-  const [site, hourly] = [new Site(1), { schedule: HOUR_MS, missed: 'make-up' } as const]
+  const [site, hourly] = [new JobCluster(1), { schedule: HOUR_MS, missed: 'make-up' } as const]
   expect(await visit(site, 0.5, hourly)).toEqual([])
   expect(await visit(site, 100.5, { ...hourly, forMs: 8_000 })).toEqual(Array.from({ length: 100 }, (_, index) => index + 1))
 })
@@ -48,7 +52,7 @@ test('after an outage, make-up runs every period in order', async () => {
 test.each([HOUR_MS, (after: Date) => (Math.floor(after.getTime() / HOUR_MS) + 1) * HOUR_MS])(
   'skip runs a period that is a little late, but no older one: %s',
   async (schedule) => {
-    const site = new Site(1)
+    const site = new JobCluster(1)
     expect(await visit(site, 1 - SHORTLY, { schedule })).toEqual([1])
     expect(await visit(site, 5.5, { schedule })).toEqual([])
     expect(await visit(site, 9.01, { schedule })).toEqual([9])
@@ -56,13 +60,13 @@ test.each([HOUR_MS, (after: Date) => (Math.floor(after.getTime() / HOUR_MS) + 1)
 )
 
 test('skip runs only the latest of several periods that are due', async () => {
-  const [site, schedule] = [new Site(1), HOUR_MS / 200]
+  const [site, schedule] = [new JobCluster(1), HOUR_MS / 200]
   await visit(site, 0.001, { schedule })
   expect(await visit(site, 0.016, { schedule })).toEqual([0.015])
 })
 
 test('a clock that is behind repeats no period, and the instance says why it waits', async () => {
-  const site = new Site(1)
+  const site = new JobCluster(1)
   expect(await visit(site, 3 - SHORTLY, { schedule: HOUR_MS })).toEqual([3])
   expect(await visit(site, 3 - SHORTLY, { schedule: HOUR_MS })).toEqual([])
   expect(await visit(site, 2 - SHORTLY, { schedule: HOUR_MS })).toEqual([])
@@ -70,14 +74,14 @@ test('a clock that is behind repeats no period, and the instance says why it wai
 })
 
 test('a changed schedule makes up nothing from before the next period of the old one', async () => {
-  const [site, missed] = [new Site(1), 'make-up' as const]
+  const [site, missed] = [new JobCluster(1), 'make-up' as const]
   expect(await visit(site, -SHORTLY, { schedule: 24 * HOUR_MS, missed })).toEqual([0])
   expect(await visit(site, 20 - SHORTLY, { schedule: HOUR_MS, missed })).toEqual([20])
   expect(await visit(site, 49, { schedule: 24 * HOUR_MS, missed })).toEqual([24, 48])
 })
 
 test('a period beyond the limit of timers runs at its time, also if the clock is set forward meanwhile', async () => {
-  const site = new Site(1)
+  const site = new JobCluster(1)
   const [machine, times] = [site.addMachine(), [] as Date[]]
   const date = new Date(WORLD_START_MS + 2 ** 33)
   site.boot(machine, (zk) => {
@@ -96,9 +100,9 @@ test.each(['skip', 'make-up'] as const)(
   'null ends a schedule, and an invalid time rejects after the last run: %s',
   async (missed) => {
     const once = (then: unknown) => (after: Date) => (after.getTime() < MIDNIGHT_MS ? MIDNIGHT_MS : (then as number))
-    expect(await visit(new Site(1), -SHORTLY, { schedule: once(null), missed })).toEqual([0, 'ended'])
+    expect(await visit(new JobCluster(1), -SHORTLY, { schedule: once(null), missed })).toEqual([0, 'ended'])
     for (const then of [MIDNIGHT_MS, undefined, new Date(Number.NaN)]) {
-      const seen = await visit(new Site(1), -SHORTLY, { schedule: once(then), missed })
+      const seen = await visit(new JobCluster(1), -SHORTLY, { schedule: once(then), missed })
       expect(seen).toEqual([0, expect.stringContaining('must return a later time')])
     }
   },
@@ -106,13 +110,13 @@ test.each(['skip', 'make-up'] as const)(
 
 test('a period that throws is logged, and only make-up repeats it, after growing delays', async () => {
   const failing = { schedule: HOUR_MS, handler: () => Promise.reject(null), forMs: 8_000 }
-  const site = new Site(1)
+  const site = new JobCluster(1)
   expect([await visit(site, -SHORTLY, failing), site.errors.length]).toEqual([[0], 1])
   expect((await visit(site, 1, { ...failing, missed: 'make-up' })).join()).toMatch(/^1,1,1,1(,1)?$/)
 })
 
 test('an instance that has lost the lock records nothing, even before it notices', async () => {
-  const site = new Site(1)
+  const site = new JobCluster(1)
   const hourly = { schedule: HOUR_MS, missed: 'make-up' } as const
   let runs = 0
   const handler = async (_: Period, zk: ZooKeeper): Promise<void> => {
@@ -132,11 +136,11 @@ test('an instance that has lost the lock records nothing, even before it notices
         return original.call(this, '/', -1)
       },
   )
-  expect(await visit(new Site(1), -SHORTLY, { ...hourly, handler }).finally(restore)).toEqual([0])
+  expect(await visit(new JobCluster(1), -SHORTLY, { ...hourly, handler }).finally(restore)).toEqual([0])
 })
 
 test('make-up runs each period of a schedule with jitter once, also after an outage', async () => {
-  const site = new Site(1)
+  const site = new JobCluster(1)
   const random = site.world.forkRandom()
   const schedule = (after: Date) => (Math.floor(after.getTime() / HOUR_MS) + 1) * HOUR_MS + random.next() * 60_000
   await visit(site, 0.5, { schedule, missed: 'make-up' })
@@ -148,7 +152,7 @@ test('make-up runs each period of a schedule with jitter once, also after an out
 })
 
 test('each skipped period is logged, and one line stands for those beyond a hundred', async () => {
-  const site = new Site(1)
+  const site = new JobCluster(1)
   const logged = () => site.errors.splice(0).map((line) => (Date.parse(line.split(' ')[2] ?? '') - MIDNIGHT_MS) / HOUR_MS)
   await visit(site, 0.5, { schedule: HOUR_MS })
   expect([await visit(site, 2.5, { schedule: HOUR_MS }), logged()]).toEqual([[], [1, 2]])
@@ -158,7 +162,7 @@ test('each skipped period is logged, and one line stands for those beyond a hund
 })
 
 test('a period that exceeds timeoutMs has failed, and a handler that hangs does not stop the schedule', async () => {
-  const site = new Site(1)
+  const site = new JobCluster(1)
   const reasons: unknown[] = []
   const handler = ({ signal }: Period) =>
     new Promise(() => signal.addEventListener('abort', () => reasons.push(signal.reason.code)))
@@ -171,7 +175,7 @@ test('a period that exceeds timeoutMs has failed, and a handler that hangs does 
 })
 
 test('a schedule with jitter that moves to an earlier hour of today first runs tomorrow', async () => {
-  const site = new Site(1)
+  const site = new JobCluster(1)
   const random = site.world.forkRandom()
   const daily = (hour: number) => (after: Date) =>
     (Math.floor((after.getTime() / HOUR_MS - hour) / 24) * 24 + 24 + hour) * HOUR_MS + random.next() * 60_000
@@ -181,7 +185,7 @@ test('a schedule with jitter that moves to an earlier hour of today first runs t
 })
 
 test('make-up repeats the first period of a changed schedule if it fails', async () => {
-  const [site, missed] = [new Site(1), 'make-up' as const]
+  const [site, missed] = [new JobCluster(1), 'make-up' as const]
   await visit(site, 0.5, { schedule: 24 * HOUR_MS, missed })
   const handler = vi.fn().mockRejectedValueOnce(new Error('bad luck'))
   expect(await visit(site, 1 - SHORTLY, { schedule: HOUR_MS, missed, handler })).toEqual([1, 1])
@@ -192,7 +196,7 @@ test.each([
   { from: 0.25, to: 0, hour: 1.25 - SHORTLY, periods: [1.25] },
   { from: 0, to: 0.25, hour: 1.5, periods: [1.25] },
 ])('make-up runs a period once if a deploy shifts it: %o', async ({ from, to, hour, periods }) => {
-  const [site, missed] = [new Site(1), 'make-up' as const]
+  const [site, missed] = [new JobCluster(1), 'make-up' as const]
   const shifted = (hours: number) => (after: Date) => (Math.floor(after.getTime() / HOUR_MS - hours) + 1 + hours) * HOUR_MS
   await visit(site, from + 0.01, { schedule: shifted(from), missed })
   expect(await visit(site, hour, { schedule: shifted(to), missed })).toEqual(periods)

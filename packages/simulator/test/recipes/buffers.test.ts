@@ -6,7 +6,7 @@ import * as recipes from '@tskeeper/recipes'
 import { describe, expect, test } from 'vitest'
 import { RECIPE_TABLE } from '../../../recipes/test/table/recipe-table.ts'
 import { PATH, until } from '../../../recipes/test/table/roles.ts'
-import { Lab, type Program } from './lab.ts'
+import { type Program, RecipeFixture } from './recipe-fixture.ts'
 
 const [AT_THE_CALL, LATER] = ['at the call', 'overwritten']
 
@@ -109,7 +109,7 @@ test('every recipe that writes bytes has a case', () => {
 
 describe.each(Object.entries(STORES))('%s stores the bytes as they were at the call', (_, stores) => {
   test.each(Object.entries(stores))('%s', async (_, store) => {
-    const lab = new Lab()
+    const lab = new RecipeFixture()
     for (const [condition, prepare] of Object.entries(CONDITIONS)) {
       const stored = await lab.run(async () => {
         const program = await lab.start()

@@ -8,7 +8,7 @@ import type * as Recipes from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { parseAst } from 'vitest/node'
 import { TOP } from '../../../recipes/test/table/roles.ts'
-import { Lab } from './lab.ts'
+import { RecipeFixture } from './recipe-fixture.ts'
 
 const [SMALL, LARGE] = [30, 120]
 /** A cost that grows with the size would be four times as high. The margin is for binary searches. */
@@ -211,7 +211,7 @@ const USES: readonly Use[] = [
 ]
 
 function costsOf(prepare: Use[2], size: number) {
-  const lab = new Lab()
+  const lab = new RecipeFixture()
   return lab.run(async () => {
     const { zk, link } = await lab.start({ sessionTimeoutMs: 60_000 })
     const all: Bulk['all'] = (call) => Promise.all(Array.from({ length: size }, (_, index) => call(index)))
@@ -235,7 +235,7 @@ test.each(USES)('%s: a call costs no more among many', async (_, transactionsMax
 })
 
 test('a worker needs two round trips for each job of a backlog', async () => {
-  const [lab, stop, roundTripMs, starts] = [new Lab(), new AbortController(), 1_000, [] as number[]]
+  const [lab, stop, roundTripMs, starts] = [new RecipeFixture(), new AbortController(), 1_000, [] as number[]]
   await lab.run(async () => {
     const { zk, link } = await lab.start({ sessionTimeoutMs: 60_000 })
     const queue = new recipes.FifoQueue(zk, PATH)

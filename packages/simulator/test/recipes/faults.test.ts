@@ -4,10 +4,10 @@ import assert from 'node:assert/strict'
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { RECIPE_TABLE } from '../../../recipes/test/table/recipe-table.ts'
 import { RECIPE_GUARANTEE_MUTANTS } from '../../src/mutants/recipe-guarantees.ts'
-import { growthOf } from './cycles.ts'
+import { injectAtEachRequest, injectAtOneRequest } from './fault-injection.ts'
 import { RECIPE_FAULTS, type RecipeFault } from './faults.ts'
+import { findLeaks } from './leak-check.ts'
 import { acceptedValues, fillAndDrain, LIMITS } from './limits.ts'
-import { atEachRequest, atOneRequest } from './trial.ts'
 
 /** With this variable, every trouble strikes at every request, with so many seeds. */
 const SEEDS = process.env['TSKEEPER_RECIPE_SEEDS']
@@ -30,12 +30,14 @@ describe.each(Object.entries(RECIPE_TABLE))('%s', (name, { roles, queue, store }
       // Recipes that share code are struck at different requests.
       const request = 1 + ((5 * name.length + title.length) % 16)
       for (let seed = 1; seed <= Number(SEEDS ?? 1); seed++) {
-        expect(await (isThorough ? atEachRequest(role, fault, seed) : atOneRequest(role, fault, request))).toBeGreaterThan(0)
+        expect(
+          await (isThorough ? injectAtEachRequest(role, fault, seed) : injectAtOneRequest(role, fault, request)),
+        ).toBeGreaterThan(0)
       }
     })
 
     test('piles nothing up', { timeout: 60_000 + 500 * CYCLES }, async () => {
-      const growth = await growthOf(role, CYCLES)
+      const growth = await findLeaks(role, CYCLES)
       expect(growth, growth.join('; ')).toEqual([])
     })
   })
@@ -54,8 +56,8 @@ describe.each(Object.entries(RECIPE_TABLE))('%s', (name, { roles, queue, store }
 describe('planted bugs', () => {
   const roleOf = (recipe: string, role: string) => RECIPE_TABLE[recipe]?.roles[role] ?? assert.fail('no such role')
   const strike = (recipe: string, role: string, fault: keyof typeof RECIPE_FAULTS) => () =>
-    atEachRequest(roleOf(recipe, role), RECIPE_FAULTS[fault])
-  const repeat = (recipe: string, role: string) => () => growthOf(roleOf(recipe, role), 2)
+    injectAtEachRequest(roleOf(recipe, role), RECIPE_FAULTS[fault])
+  const repeat = (recipe: string, role: string) => () => findLeaks(roleOf(recipe, role), 2)
   const finders: readonly (readonly [bug: string, finding: string, check: () => Promise<unknown>])[] = [
     ['delete-hits-successor', "successor's node", strike('FifoQueue', 'taker', 'a lost reply')],
     ['delete-hits-successor', "successor's node", strike('Barrier', 'gatekeeper', 'a lost reply')],

@@ -1,11 +1,11 @@
 // The troubles that every role goes through. Each one strikes at every request of the role in turn.
 
-import { type Lab, type Program, SESSION_MS, type Settings } from './lab.ts'
+import { type Program, type RecipeFixture, SESSION_MS, type Settings } from './recipe-fixture.ts'
 
 export interface RecipeFault {
   readonly settings: Settings
   /** Starts just before the request leaves, and resolves when the trouble is over. */
-  strike(lab: Lab, program: Program): Promise<void>
+  strike(lab: RecipeFixture, program: Program): Promise<void>
   /** The error codes that calls may reject with. Without any, the program must not notice the trouble. */
   readonly codes?: readonly string[]
   /** The server refuses writes. A loop may then end, if it reports that. */
@@ -33,7 +33,7 @@ function lostReply(retryWrites: boolean, evicts = false): RecipeFault {
   }
 }
 
-async function cutOff(lab: Lab, { link }: Program): Promise<void> {
+async function cutOff(lab: RecipeFixture, { link }: Program): Promise<void> {
   link.dropsReplies = link.dropsRequests = true
   await lab.pass(1.6 * SESSION_MS)
   link.mend()

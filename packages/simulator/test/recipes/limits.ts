@@ -4,17 +4,17 @@ import assert from 'node:assert/strict'
 import { schemaCodec } from '@tskeeper/recipes'
 import type { RecipeRow } from '../../../recipes/test/table/recipe-table.ts'
 import type { Queue } from '../../../recipes/test/table/roles.ts'
-import { Lab } from './lab.ts'
+import { RecipeFixture } from './recipe-fixture.ts'
 
 export const LIMITS = {
   'a hard quota of nodes': (lab) => lab.setQuota(30, -1),
   'a hard quota of bytes': (lab) => lab.setQuota(-1, 3_000),
   'a full memory': (lab) => lab.fillMemory(),
-} satisfies Record<string, (lab: Lab) => Promise<void>>
+} satisfies Record<string, (lab: RecipeFixture) => Promise<void>>
 
 /** Fills a queue until the server refuses. Another client then releases one job and processes all. Returns their number. */
-export function fillAndDrain(queue: Queue, limit: (lab: Lab) => Promise<void>): Promise<number> {
-  const lab = new Lab()
+export function fillAndDrain(queue: Queue, limit: (lab: RecipeFixture) => Promise<void>): Promise<number> {
+  const lab = new RecipeFixture()
   return lab.run(async () => {
     const [producer, { zk }] = [await lab.start(), await lab.start()]
     let [count, done] = [0, 0]
@@ -34,7 +34,7 @@ export function fillAndDrain(queue: Queue, limit: (lab: Lab) => Promise<void>): 
 
 /** Stores values that JSON turns into null, with a schema that reads null as 0. Returns those that were accepted. */
 export function acceptedValues(store: NonNullable<RecipeRow['store']>): Promise<unknown[]> {
-  const lab = new Lab()
+  const lab = new RecipeFixture()
   const codec = schemaCodec<unknown>({ '~standard': { validate: (value) => ({ value: Number(value) }) } })
   return lab.run(async () => {
     const accepted: unknown[] = []

@@ -4,14 +4,14 @@ import type { ZooKeeper } from '@tskeeper/client'
 import * as recipes from '@tskeeper/recipes'
 import { describe, expect, test } from 'vitest'
 import { PATH, until } from '../../../recipes/test/table/roles.ts'
-import { Lab } from './lab.ts'
+import { RecipeFixture } from './recipe-fixture.ts'
 
 const register = (zk: ZooKeeper) =>
   new recipes.ServiceRegistry(zk, PATH).register('a', { id: 'b', address: 'c', port: 1, payload: null })
 const subscribe = (zk: ZooKeeper) => new recipes.Configuration(zk, PATH, recipes.textCodec).subscribe()
 
 test('a registration behind a dead predecessor warns once, and succeeds when that has expired', async () => {
-  const lab = new Lab()
+  const lab = new RecipeFixture()
   await lab.run(async () => {
     const [dead, next] = [await lab.start(), await lab.start()]
     await register(dead.zk)
@@ -26,7 +26,7 @@ test.each([
   [500, []],
   [5_000, [expect.stringContaining(`${PATH} does not exist`)]],
 ])('ready() warns only if the node stays missing (%i ms)', async (missingMs, warnings) => {
-  const lab = new Lab()
+  const lab = new RecipeFixture()
   await lab.run(async () => {
     const { zk, log } = await lab.start()
     await Promise.all([subscribe(zk).ready(), lab.pass(missingMs).then(() => lab.operator.create(PATH, 'first'))])
@@ -65,7 +65,7 @@ describe.each(Object.entries({ ...OWNERS, ...VIEWS }))('closing a %s during an o
     ['TIMEOUT', { deadlineMs: 100 }],
     ['ABORTED', { signal: AbortSignal.abort() }],
   ])('waits at most until %s, and the cleanup continues', async (code, options) => {
-    const lab = new Lab()
+    const lab = new RecipeFixture()
     await lab.run(async () => {
       const program = await lab.start({ sessionTimeoutMs: 30_000 })
       const recipe = await open(program.zk)

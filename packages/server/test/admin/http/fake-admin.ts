@@ -2,7 +2,7 @@
 
 import { EphemeralChecksums, type Steps } from '@tskeeper/core'
 import { Perm } from '@tskeeper/protocol/server'
-import { Workbench } from '../../../../core/test/txn/workbench.ts'
+import { PreparerFixture } from '../../../../core/test/txn/preparer-fixture.ts'
 import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
 import type { DataControl, DataDescription, SnapshotFile } from '../../../src/admin/data-control.ts'
 import type { AdminContext } from '../../../src/admin/http/admin-context.ts'
@@ -36,7 +36,7 @@ export class FakeData implements DataControl {
   }
 
   ephemeralMarks(): Steps<EphemeralChecksums> {
-    return EphemeralChecksums.of(new Workbench().database)
+    return EphemeralChecksums.of(new PreparerFixture().database)
   }
 
   async takeSnapshot(): Promise<SnapshotFile> {

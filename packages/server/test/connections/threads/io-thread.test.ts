@@ -3,7 +3,7 @@
 import { NodeField } from '@tskeeper/core'
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { Workbench } from '../../../../core/test/txn/workbench.ts'
+import { PreparerFixture } from '../../../../core/test/txn/preparer-fixture.ts'
 import { IoThread } from '../../../src/connections/threads/io-thread.ts'
 import { type MainMessage, type ThreadMessage, ToMain, ToThread } from '../../../src/connections/threads/thread-messages.ts'
 import { RecordWriter, readRecords } from '../../../src/connections/threads/thread-records.ts'
@@ -72,7 +72,7 @@ class ClientSocket implements NetworkConnection {
 
 /** A fake main thread whose tree has the node /a, and an I/O thread with one client. */
 class Stage {
-  readonly bench = new Workbench({ isShared: true, hashSeed: SEED })
+  readonly bench = new PreparerFixture({ isShared: true, hashSeed: SEED })
   readonly client = new ClientSocket()
   /** The requests that were forwarded to the main thread. */
   readonly forwarded: Buffer[] = []

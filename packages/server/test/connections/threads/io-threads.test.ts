@@ -1,7 +1,7 @@
 // The messages that the main thread sends to an I/O thread.
 
 import { expect, test, vi } from 'vitest'
-import { Workbench } from '../../../../core/test/txn/workbench.ts'
+import { PreparerFixture } from '../../../../core/test/txn/preparer-fixture.ts'
 import { IoThreads } from '../../../src/connections/threads/io-threads.ts'
 import {
   handshakeBytes,
@@ -47,11 +47,11 @@ class Stage {
 
 test('the last pages of one tree are sent before the next tree is announced', () => {
   const { threads, told } = new Stage()
-  const first = new Workbench({ isShared: true })
+  const first = new PreparerFixture({ isShared: true })
   threads.serve(first.database)
   threads.beginChange()
   first.run(first.create('/large', 'x'.repeat(5_000_000)))
-  threads.serve(new Workbench({ isShared: true }).database)
+  threads.serve(new PreparerFixture({ isShared: true }).database)
   const later = told.slice(told.findLastIndex(({ kind }) => kind === 'tree'))
   const parts = later.flatMap((message) => (message.kind === 'batch' ? message.structure.map(({ part }) => part) : []))
   expect(parts).toContain('nodes')

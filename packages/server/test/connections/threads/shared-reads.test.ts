@@ -4,7 +4,7 @@
 import { type MemoryLayoutChange, SeededRandom } from '@tskeeper/core'
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { expect, test, vi } from 'vitest'
-import { Workbench } from '../../../../core/test/txn/workbench.ts'
+import { PreparerFixture } from '../../../../core/test/txn/preparer-fixture.ts'
 import { RequestCursor } from '../../../src/connections/listener/request-cursor.ts'
 import { ReadPermit } from '../../../src/connections/threads/read-permit.ts'
 import { SharedReads } from '../../../src/connections/threads/shared-reads.ts'
@@ -18,7 +18,7 @@ const OPS = [Op.getData, Op.exists, Op.getChildren, Op.getChildren2]
 /** The main thread and a reading thread. `interrupt` is called in the middle of a read. */
 class Stage {
   readonly random: SeededRandom
-  readonly bench = new Workbench({ isShared: true, hashSeed: SEED })
+  readonly bench = new PreparerFixture({ isShared: true, hashSeed: SEED })
   readonly reads: SharedReads
   /** For each request, the correct replies at all moments since its read began. */
   private readonly moments: Set<string>[] = []
@@ -159,8 +159,12 @@ test('the test detects a reader that skips the version check', () => {
 })
 
 /** A tree that changes only when the test says so. */
-function quietStage(): { readonly bench: Workbench; readonly reads: SharedReads; readonly change: (action: () => void) => void } {
-  const bench = new Workbench({ isShared: true, hashSeed: SEED })
+function quietStage(): {
+  readonly bench: PreparerFixture
+  readonly reads: SharedReads
+  readonly change: (action: () => void) => void
+} {
+  const bench = new PreparerFixture({ isShared: true, hashSeed: SEED })
   const memory = newTreeVersionMemory()
   const version = new TreeVersion(memory)
   const reads = new SharedReads(new TreeVersionReader(memory), () => {}, 400)

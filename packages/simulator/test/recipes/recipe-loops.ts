@@ -18,7 +18,7 @@ export interface Context {
   readonly isCurrent: (ids: Iterable<string>) => boolean
 }
 
-export interface Routine {
+export interface RecipeLoop {
   /** The program calls this again whenever it returns, or rejects with the handler's error. */
   run(context: Context): Promise<unknown>
   /** Whether an instance with the ephemeral nodes `own` may delay the others. `all` has everybody's, oldest first. */
@@ -33,11 +33,11 @@ const hasPlace = (own: readonly string[]): boolean => own.length > 0
 const isFirst = (own: readonly string[], [first = '']: readonly string[]): boolean => own.includes(first)
 const layoutOf = ({ isNew }: Context): recipes.LayoutOptions => (isNew ? { layout: 'kazoo' } : {})
 
-function locking(make: (context: Context) => Pick<recipes.Lock, 'withLock'>, holds = hasPlace): Routine {
+function locking(make: (context: Context) => Pick<recipes.Lock, 'withLock'>, holds = hasPlace): RecipeLoop {
   return { holds, run: (context) => make(context).withLock(context.handle, { signal: context.signal, deadlineMs: 60_000 }) }
 }
 
-function calling(call: (context: Context) => Promise<unknown>): Routine {
+function calling(call: (context: Context) => Promise<unknown>): RecipeLoop {
   return { run: (context) => call(context).then(context.handle) }
 }
 
@@ -46,7 +46,7 @@ function announcing<T>(
   announce: (context: Context) => AsyncDisposable | Promise<AsyncDisposable>,
   follow: (zk: ZooKeeper) => { changes(options: recipes.FollowOptions): AsyncIterable<T>; close?(): Promise<void> },
   idsOf: (view: T) => Iterable<string>,
-): Routine {
+): RecipeLoop {
   return {
     hasFixedName: true,
     async run(context) {
@@ -71,7 +71,7 @@ async function lead({ signal, handle }: Context, term: AbortSignal): Promise<voi
 }
 
 /** Each key names the recipes that its routine uses. */
-export const ROUTINES: Readonly<Record<string, Routine>> = {
+export const RECIPE_LOOPS: Readonly<Record<string, RecipeLoop>> = {
   Lock: locking((context) => new recipes.Lock(context.zk, PATH, layoutOf(context))),
   MultiLock: locking(({ zk, isNew }) =>
     recipes.MultiLock.of(

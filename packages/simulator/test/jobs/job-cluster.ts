@@ -10,7 +10,7 @@ import { createVirtualServers } from '../virtual-servers.ts'
 
 export const SESSION_MS = 1_000
 
-export class Site {
+export class JobCluster {
   readonly world: World
   readonly network: VirtualNetwork
   readonly nodes: readonly ServerNode[]

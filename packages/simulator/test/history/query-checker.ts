@@ -8,8 +8,8 @@ import { timeText } from '../../../cli/src/text/time-arguments.ts'
 import { FakeEnvironment } from '../../../cli/test/fake-environment.ts'
 import { type ModelNode, parentOf } from '../../src/invariants/tree-model.ts'
 import type { ServerNode } from '../../src/world/server-node.ts'
-import { type Committed, type Incidents, QUEUES } from './incidents.ts'
-import { ENSEMBLE, type Operator, type Outcome } from './operator.ts'
+import { type CliRunner, ENSEMBLE, type Outcome } from './cli-runner.ts'
+import { type Committed, QUEUES, type RandomHistory } from './random-history.ts'
 
 /** The phrases by which an answer admits that it may be incomplete. */
 const DOUBT = /may be incomplete|may not be all|cannot tell why/
@@ -39,14 +39,14 @@ interface Moment {
 
 type Subtree = Record<string, ModelNode>
 
-export class Inquiry {
+export class QueryChecker {
   /** The number of answers that had to be exact. */
   dueCount = 0
-  private readonly incidents: Incidents
-  private readonly operator: Operator
+  private readonly incidents: RandomHistory
+  private readonly operator: CliRunner
   private readonly source: Source
 
-  constructor(incidents: Incidents, operator: Operator, source: Source) {
+  constructor(incidents: RandomHistory, operator: CliRunner, source: Source) {
     this.incidents = incidents
     this.operator = operator
     this.source = source

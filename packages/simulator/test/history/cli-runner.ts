@@ -18,7 +18,7 @@ import { FakeEnvironment } from '../../../cli/test/fake-environment.ts'
 import { detachProbe } from '../../src/probe/observer.ts'
 import { machineClientRuntime } from '../../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, DATA_DIRECTORY, type ServerNode } from '../../src/world/server-node.ts'
-import { type Incidents, SUPER_USER, zxidInName } from './incidents.ts'
+import { type RandomHistory, SUPER_USER, zxidInName } from './random-history.ts'
 
 /** Only the virtual resolver knows this name, so a command can never reach a real server. */
 export const ENSEMBLE = `ensemble.invalid:${CLIENT_PORT}`
@@ -36,19 +36,19 @@ await loadRouteCode(true)
 
 type Http = NonNullable<Runtime['http']>
 
-export class Operator {
+export class CliRunner {
   /** The members whose current copy is damaged. */
   readonly damaged = new Set<ServerNode>()
   /** The damaged members that may have lost the end of an epoch. Only commands that build a tree can notice that. */
   readonly cutShort = new Set<ServerNode>()
-  private readonly incidents: Incidents
+  private readonly incidents: RandomHistory
   private readonly root = mkdtempSync(join(tmpdir(), 'tskeeper-history-'))
   private readonly listeners = new Map<ServerNode, Awaited<ReturnType<Http['listen']>>>()
   private readonly copiedMs = new Map<ServerNode, number>()
   private readonly realRuntime = { ...clientRuntime() }
   private readonly clock
 
-  constructor(incidents: Incidents) {
+  constructor(incidents: RandomHistory) {
     this.incidents = incidents
     const { nodes, clientMachine, network } = incidents.servers
     Object.assign(clientRuntime(), machineClientRuntime(clientMachine, network), {

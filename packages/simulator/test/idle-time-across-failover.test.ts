@@ -4,13 +4,13 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
 import { serverAddress } from '../src/world/server-node.ts'
 import { exists, RawClient } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const TIMEOUT_MS = 9000
 const SETTINGS = { tickTime: '500' }
 const STALL_MS = 1500
 
-async function stall(ensemble: Trio) {
+async function stall(ensemble: ThreeVoterEnsemble) {
   const { leaderId } = ensemble
   ensemble.node(leaderId).machine.pause()
   await ensemble.pass(STALL_MS)
@@ -18,17 +18,17 @@ async function stall(ensemble: Trio) {
   expect(ensemble.leaderId).not.toBe(leaderId)
 }
 
-function isExpired({ log }: Trio, sessionId: bigint) {
+function isExpired({ log }: ThreeVoterEnsemble, sessionId: bigint) {
   return log.some((line) => line.startsWith(`Expiring session ${hexText(sessionId)}`))
 }
 
-async function timeLeft(ensemble: Trio, sessionId: bigint) {
+async function timeLeft(ensemble: ThreeVoterEnsemble, sessionId: bigint) {
   const fromMs = ensemble.world.nowMs
   await ensemble.until(() => isExpired(ensemble, sessionId))
   return ensemble.world.nowMs - fromMs
 }
 
-function cutOff({ network, nodes }: Trio, serverId: number) {
+function cutOff({ network, nodes }: ThreeVoterEnsemble, serverId: number) {
   for (const { id } of nodes) {
     network.cut(serverAddress(id), serverAddress(serverId))
     network.cut(serverAddress(serverId), serverAddress(id))
@@ -38,7 +38,7 @@ function cutOff({ network, nodes }: Trio, serverId: number) {
 test.each([1, 2, 3, 4])(
   'carry-silence: a silent session on member %d ends although no leader lasts for its timeout',
   async (id) => {
-    const ensemble = await Trio.start(SETTINGS, 1)
+    const ensemble = await ThreeVoterEnsemble.start(SETTINGS, 1)
     await ensemble.pass(2000)
     const { sessionId } = await ensemble.openSession(id, TIMEOUT_MS)
     for (let count = 0; count < 3; count++) {
@@ -52,7 +52,7 @@ test.each([1, 2, 3, 4])(
 )
 
 test('only-last-member: the member that a session has left proves nothing, so a restart of the next one costs a full timeout', async () => {
-  const ensemble = await Trio.start(SETTINGS)
+  const ensemble = await ThreeVoterEnsemble.start(SETTINGS)
   const [from, to] = ensemble.followerIds
   const { sessionId } = await ensemble.openSession(from, TIMEOUT_MS)
   await ensemble.pass(6000)
@@ -66,7 +66,7 @@ test('only-last-member: the member that a session has left proves nothing, so a 
 })
 
 test('forget-when-unlogged: a member proves nothing about sessions from before a leader that logged no resumptions', async () => {
-  const ensemble = await Trio.start(SETTINGS, 0, 0, { 3: { keepConnections: 'false' } })
+  const ensemble = await ThreeVoterEnsemble.start(SETTINGS, 0, 0, { 3: { keepConnections: 'false' } })
   expect(ensemble.leaderId).toBe(3)
   const { sessionId } = await ensemble.openSession(1, TIMEOUT_MS)
   await stall(ensemble)
@@ -84,7 +84,7 @@ test.each([
   ['is behind an observer master', { observerMasterPort: '2191' }, false],
   ['has never joined', {}, true],
 ])('a session gets its full timeout while a member %s, whose release the leader cannot know', async (_, settings, isLate) => {
-  const ensemble = await Trio.start({ ...SETTINGS, ...settings }, 1)
+  const ensemble = await ThreeVoterEnsemble.start({ ...SETTINGS, ...settings }, 1)
   if (isLate) {
     for (const node of ensemble.nodes) node.crash()
     for (const node of ensemble.nodes.slice(0, 3)) node.start()
@@ -97,7 +97,7 @@ test.each([
 })
 
 test('answer-within-lease, extra-third: a member that is cut off answers for a third, and the session outlasts that by its timeout', async () => {
-  const ensemble = await Trio.start({ ...SETTINGS, syncLimit: '50' })
+  const ensemble = await ThreeVoterEnsemble.start({ ...SETTINGS, syncLimit: '50' })
   const { old, sessionId } = await ensemble.openSession(1, TIMEOUT_MS)
   cutOff(ensemble, 1)
   await ensemble.pass(TIMEOUT_MS / 3 - 100)
@@ -109,7 +109,7 @@ test('answer-within-lease, extra-third: a member that is cut off answers for a t
 })
 
 test('only-unowned: a member that keeps rejoining its leader does not prolong a session', async () => {
-  const ensemble = await Trio.start(SETTINGS)
+  const ensemble = await ThreeVoterEnsemble.start(SETTINGS)
   const { sessionId } = await ensemble.openSession(1, TIMEOUT_MS)
   const dueMs = ensemble.world.nowMs + (TIMEOUT_MS * 4) / 3 + 1000
   await ensemble.pass(2000)
@@ -121,7 +121,7 @@ test('only-unowned: a member that keeps rejoining its leader does not prolong a 
 })
 
 test('queued reconnects do not prolong the session of another client', async () => {
-  const ensemble = await Trio.start({ ...SETTINGS, maxClientCnxns: '0', syncLimit: '100' })
+  const ensemble = await ThreeVoterEnsemble.start({ ...SETTINGS, maxClientCnxns: '0', syncLimit: '100' })
   const [from, to] = ensemble.followerIds
   const dead = await ensemble.openSession(from, TIMEOUT_MS)
   const live = await ensemble.openSession(from, TIMEOUT_MS)
@@ -137,7 +137,7 @@ test('queued reconnects do not prolong the session of another client', async () 
 })
 
 test('the time in the connect queue of another member is not carried as silence', async () => {
-  const ensemble = await Trio.start({ ...SETTINGS, maxClientCnxns: '0', syncLimit: '100' })
+  const ensemble = await ThreeVoterEnsemble.start({ ...SETTINGS, maxClientCnxns: '0', syncLimit: '100' })
   const [from, to] = ensemble.followerIds
   const { sessionId } = await ensemble.openSession(from, TIMEOUT_MS)
   ensemble.slowDown(TIMEOUT_MS + 500)

@@ -7,8 +7,8 @@ import { describe, expect, test } from 'vitest'
 import { RECIPE_TABLE } from '../../../recipes/test/table/recipe-table.ts'
 import { sleep } from '../../../recipes/test/table/roles.ts'
 import type { Machine } from '../../src/world/machine.ts'
-import { Lab, type Program } from './lab.ts'
-import { type Context, ROUTINES, type Routine } from './routines.ts'
+import { type Program, RecipeFixture } from './recipe-fixture.ts'
+import { type Context, RECIPE_LOOPS, type RecipeLoop } from './recipe-loops.ts'
 
 /** With this variable, each event strikes at many more moments, and sessions have the default timeout. */
 const SEEDS = process.env['TSKEEPER_RECIPE_SEEDS']
@@ -31,14 +31,14 @@ interface Instance {
 }
 
 class Fleet {
-  readonly lab: Lab
+  readonly lab: RecipeFixture
   readonly healthy = new Set<Instance>()
   /** When the ids of silent instances must be gone from all views. */
   readonly expiriesMs = new Map<string, number>()
   longestWaitMs = 0
-  private readonly routine: Routine
+  private readonly routine: RecipeLoop
 
-  constructor(lab: Lab, routine: Routine) {
+  constructor(lab: RecipeFixture, routine: RecipeLoop) {
     this.lab = lab
     this.routine = routine
   }
@@ -175,8 +175,8 @@ const EVENTS: Readonly<Record<string, (fleet: Fleet, victim: Instance) => Promis
 }
 
 /** The moment selects the victim, and the request of the victim at which the event strikes. An idle victim is struck anyway. */
-function longestWaitMs(routine: Routine, event: (typeof EVENTS)[string], moment: number): Promise<number> {
-  const lab = new Lab(1 + moment)
+function longestWaitMs(routine: RecipeLoop, event: (typeof EVENTS)[string], moment: number): Promise<number> {
+  const lab = new RecipeFixture(1 + moment)
   return lab.run(async () => {
     const fleet = new Fleet(lab, routine)
     for (const id of ['a', 'b', 'c']) await fleet.start(id).then(() => lab.pass(50))
@@ -192,12 +192,12 @@ function longestWaitMs(routine: Routine, event: (typeof EVENTS)[string], moment:
 }
 
 test('every recipe has a routine, or rules of its own', () => {
-  const used = Object.keys(ROUTINES).flatMap((title) => title.match(/[A-Z]\w+/g) ?? [])
+  const used = Object.keys(RECIPE_LOOPS).flatMap((title) => title.match(/[A-Z]\w+/g) ?? [])
   const others = ['DelayQueue', 'FifoQueue', 'PriorityQueue', 'Partitioner', 'ScheduledJob']
   expect(new Set([...used, ...others])).toEqual(new Set(Object.keys(RECIPE_TABLE)))
 })
 
-describe.each(Object.entries(ROUTINES))('with %s', (name, routine) => {
+describe.each(Object.entries(RECIPE_LOOPS))('with %s', (name, routine) => {
   describe.each(Object.entries(EVENTS))('the survivors keep working through %s', (title, event) => {
     // Recipes that share code are struck at different moments. An election is struck at its leader and at a candidate.
     const few = routine.hasLeader ? [0, 1] : [(name.length + title.length) % 16]

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { closeSession, create, exists, type RawClient, sync } from './raw-client.ts'
-import { ARRIVAL_MS, Trio } from './trio.ts'
+import { ARRIVAL_MS, ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 /** Allows sessions of 40 s. */
 const USUAL = { tickTime: '2000' }
@@ -21,11 +21,11 @@ function answers({ replies }: RawClient): string[] {
   return replies.map(({ xid, err, path }) => `${xid} ${path ?? err}`)
 }
 
-function cut(ensemble: Trio, from: number, to: number): void {
+function cut(ensemble: ThreeVoterEnsemble, from: number, to: number): void {
   ensemble.network.cut(serverAddress(from), serverAddress(to))
 }
 
-async function move(ensemble: Trio, askedId: number, targetId: number | null): Promise<number | string> {
+async function move(ensemble: ThreeVoterEnsemble, askedId: number, targetId: number | null): Promise<number | string> {
   const outcomes: (number | string)[] = []
   ensemble.node(askedId).moveLeader(targetId, (outcome) => outcomes.push(outcome instanceof Error ? outcome.message : outcome))
   await ensemble.until(() => outcomes.length > 0)
@@ -33,7 +33,7 @@ async function move(ensemble: Trio, askedId: number, targetId: number | null): P
 }
 
 test('requests that the killed leader has logged, lost or never seen are answered once and in order', async () => {
-  const ensemble = await Trio.start(USUAL)
+  const ensemble = await ThreeVoterEnsemble.start(USUAL)
   const { leaderId, followerIds } = ensemble
   const { old: client } = await ensemble.openSession(followerIds[0])
   ensemble.slowDown()
@@ -63,7 +63,7 @@ test('requests that the killed leader has logged, lost or never seen are answere
 
 /** Returns the replies to a lost write whose session has moved, and has used the same xid on its new connection. */
 async function answersAfterReusedXid(): Promise<string[]> {
-  const ensemble = await Trio.start(USUAL)
+  const ensemble = await ThreeVoterEnsemble.start(USUAL)
   const { leaderId, followerIds } = ensemble
   const { old, sessionId } = await ensemble.openSession(followerIds[0], LONG_TIMEOUT_MS)
   cut(ensemble, followerIds[0], leaderId)
@@ -89,7 +89,7 @@ test("an abandoned connection neither writes nor gets the reply to its successor
 
 /** A late write of an abandoned connection has the xid of the write that a sync on the same follower must wait for. */
 async function answersAfterSync(): Promise<string[]> {
-  const ensemble = await Trio.start(USUAL)
+  const ensemble = await ThreeVoterEnsemble.start(USUAL)
   const { leaderId, followerIds } = ensemble
   const { old, sessionId } = await ensemble.openSession(followerIds[0], LONG_TIMEOUT_MS)
   const { old: reader } = await ensemble.openSession(followerIds[0], LONG_TIMEOUT_MS)
@@ -114,7 +114,7 @@ test("a write of a session's next connection releases no sync on the member that
 })
 
 test.for(['follower', 'leader'])('a %s closes an idle connection when its session is resumed elsewhere', async (role) => {
-  const ensemble = await Trio.start(USUAL)
+  const ensemble = await ThreeVoterEnsemble.start(USUAL)
   const { leaderId, followerIds } = ensemble
   const { old, sessionId } = await ensemble.openSession(role === 'leader' ? leaderId : followerIds[0], LONG_TIMEOUT_MS)
   const moved = ensemble.connect(followerIds[1], sessionId, create(1, '/new'))
@@ -123,7 +123,7 @@ test.for(['follower', 'leader'])('a %s closes an idle connection when its sessio
 })
 
 test('a successor whose quorum port is blocked is passed over at the first attempt, and the clients stay connected', async () => {
-  const ensemble = await Trio.start(USUAL)
+  const ensemble = await ThreeVoterEnsemble.start(USUAL)
   expect(await move(ensemble, 1, 1)).toBe(1)
   await ensemble.pass(1000)
   const { old: client } = await ensemble.openSession(2, LONG_TIMEOUT_MS)
@@ -138,7 +138,7 @@ test('a successor whose quorum port is blocked is passed over at the first attem
 })
 
 test('a leader prefers a successor that keeps connections', async () => {
-  const ensemble = await Trio.start(USUAL, 0, 0, { 3: { keepConnections: 'false' } })
+  const ensemble = await ThreeVoterEnsemble.start(USUAL, 0, 0, { 3: { keepConnections: 'false' } })
   expect(await move(ensemble, 1, 1)).toBe(1)
   await ensemble.pass(1000)
   expect(await move(ensemble, 1, null)).toBe(2)
@@ -147,7 +147,7 @@ test('a leader prefers a successor that keeps connections', async () => {
 test.for(['follower', 'leader'])(
   'of two resumptions that commit together, only the later connection outlives the leader, on a %s',
   async (role) => {
-    const ensemble = await Trio.start(USUAL)
+    const ensemble = await ThreeVoterEnsemble.start(USUAL)
     const { leaderId, followerIds } = ensemble
     const { sessionId } = await ensemble.openSession(leaderId, LONG_TIMEOUT_MS)
     ensemble.slowDown()
@@ -167,7 +167,7 @@ test.for(['follower', 'leader'])(
 test.for([{ localSessionsEnabled: 'true' }, { keepConnections: 'false' }])(
   'with %o, the last reply of a leader reaches a distant client before its connection is closed',
   async (settings) => {
-    const ensemble = await Trio.start({ ...USUAL, ...settings })
+    const ensemble = await ThreeVoterEnsemble.start({ ...USUAL, ...settings })
     const { leaderId } = ensemble
     const { old: client } = await ensemble.openSession(leaderId)
     ensemble.network.delay(serverAddress(leaderId), ensemble.machine.address, 20)
@@ -182,7 +182,7 @@ test.for([{ localSessionsEnabled: 'true' }, { keepConnections: 'false' }])(
 )
 
 test("a connection that an observer has kept does not write after its session has moved to the observer's master", async () => {
-  const ensemble = await Trio.start({ ...USUAL, observerMasterPort: '2191' }, 1)
+  const ensemble = await ThreeVoterEnsemble.start({ ...USUAL, observerMasterPort: '2191' }, 1)
   const isObserving = (): boolean => ensemble.node(4).server?.mode === 'observer'
   await ensemble.until(isObserving)
   const { old, sessionId } = await ensemble.openSession(4, LONG_TIMEOUT_MS)
@@ -203,7 +203,7 @@ test("a connection that an observer has kept does not write after its session ha
 
 /** Sends 48 MB of writes to a member without a leader. Returns how many it has accepted by the time that the leader is back. */
 async function acceptedWithoutLeader(): Promise<number> {
-  const ensemble = await Trio.start(USUAL)
+  const ensemble = await ThreeVoterEnsemble.start(USUAL)
   const [serverId, otherId] = ensemble.followerIds
   const { old: client } = await ensemble.openSession(serverId, LONG_TIMEOUT_MS)
   for (const id of [ensemble.leaderId, otherId]) ensemble.node(id).killProcess()
@@ -235,7 +235,7 @@ test('a member without a leader stops reading when its budget for writes is used
 })
 
 async function leaderlessMember(settings: Record<string, string> = {}) {
-  const ensemble = await Trio.start({ ...USUAL, ...settings })
+  const ensemble = await ThreeVoterEnsemble.start({ ...USUAL, ...settings })
   const [serverId, otherId] = ensemble.followerIds
   const { old: client } = await ensemble.openSession(serverId, LONG_TIMEOUT_MS)
   for (const id of [ensemble.leaderId, otherId]) ensemble.node(id).killProcess()
@@ -258,7 +258,7 @@ test('a member without a leader answers reads, refuses new clients, and closes i
 })
 
 test('a member that needs more than 5 s to catch up keeps its connections', async () => {
-  const ensemble = await Trio.start(USUAL)
+  const ensemble = await ThreeVoterEnsemble.start(USUAL)
   const { leaderId, followerIds } = ensemble
   const [slowId] = followerIds
   const [{ old: client }, { old: writer }] = [await ensemble.openSession(slowId, 40_000), await ensemble.openSession(leaderId)]
@@ -287,7 +287,7 @@ test('with keepConnections=false a member closes its connections when it loses i
 })
 
 test("after a change of leader, a kept session expires one timeout after its client's last request", async () => {
-  const ensemble = await Trio.start()
+  const ensemble = await ThreeVoterEnsemble.start()
   const [serverId, successorId] = ensemble.followerIds
   const { old: client } = await ensemble.openSession(serverId, 1800)
   expect(await move(ensemble, serverId, successorId)).toBe(successorId)
@@ -299,7 +299,7 @@ test("after a change of leader, a kept session expires one timeout after its cli
 })
 
 test('any member moves the leader to the chosen voter without an election, and all connections stay', async () => {
-  const ensemble = await Trio.start(USUAL)
+  const ensemble = await ThreeVoterEnsemble.start(USUAL)
   const clients: RawClient[] = []
   for (const { id } of ensemble.nodes) clients.push((await ensemble.openSession(id)).old)
   ensemble.log.length = 0
@@ -321,7 +321,7 @@ test('any member moves the leader to the chosen voter without an election, and a
 })
 
 test.each([1, 2])('the first leader of an ensemble whose members started one by one can hand over to server %i', async (id) => {
-  const ensemble = await Trio.start(USUAL, 0, 3000)
+  const ensemble = await ThreeVoterEnsemble.start(USUAL, 0, 3000)
   const { old: client } = await ensemble.openSession(3)
   expect(await move(ensemble, 3, id)).toBe(id)
   client.send(create(1, '/a'))
@@ -330,7 +330,7 @@ test.each([1, 2])('the first leader of an ensemble whose members started one by 
 })
 
 test('a successor that is paused during the handover follows the next leader when it wakes, and keeps its clients', async () => {
-  const ensemble = await Trio.start(USUAL)
+  const ensemble = await ThreeVoterEnsemble.start(USUAL)
   const [successorId] = ensemble.followerIds
   const { machine } = ensemble.node(successorId)
   const { old: client } = await ensemble.openSession(successorId, LONG_TIMEOUT_MS)
@@ -351,7 +351,7 @@ test('a successor that is paused during the handover follows the next leader whe
 })
 
 test('a move is refused, and nothing changes, if the target is unknown, absent or behind', async () => {
-  const ensemble = await Trio.start(USUAL)
+  const ensemble = await ThreeVoterEnsemble.start(USUAL)
   const { leaderId, followerIds } = ensemble
   const [askedId, targetId] = followerIds
   ensemble.log.length = 0
@@ -367,7 +367,7 @@ test('a move is refused, and nothing changes, if the target is unknown, absent o
 })
 
 test.each(['leader', 'follower'])('a stopping %s answers its accepted writes, and nobody holds an election', async (role) => {
-  const ensemble = await Trio.start(USUAL)
+  const ensemble = await ThreeVoterEnsemble.start(USUAL)
   const serverId = role === 'leader' ? ensemble.leaderId : ensemble.followerIds[0]
   const { old: client } = await ensemble.openSession(serverId)
   ensemble.slowDown()
@@ -382,7 +382,7 @@ test.each(['leader', 'follower'])('a stopping %s answers its accepted writes, an
 })
 
 test.each(['leader', 'follower'])('a %s stops within 2.2 s although the other members hang', async (role) => {
-  const ensemble = await Trio.start(USUAL)
+  const ensemble = await ThreeVoterEnsemble.start(USUAL)
   const serverId = role === 'leader' ? ensemble.leaderId : ensemble.followerIds[0]
   const { old: client } = await ensemble.openSession(serverId)
   for (const { id, machine } of ensemble.nodes) if (id !== serverId) machine.pause()

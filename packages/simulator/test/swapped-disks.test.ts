@@ -4,34 +4,34 @@ import { ErrorCode } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { serverAddress } from '../src/world/server-node.ts'
 import { create, exists } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 
 const DATA = '/data/version-2'
 const LOGS = '/logs/version-2'
 
-function allServe(trio: Trio, ...ids: number[]): Promise<void> {
+function allServe(trio: ThreeVoterEnsemble, ...ids: number[]): Promise<void> {
   return trio.until(() => ids.every((id) => typeof trio.node(id).server?.mode === 'string'))
 }
 
-async function write(trio: Trio, path: string, serverId = 2): Promise<void> {
+async function write(trio: ThreeVoterEnsemble, path: string, serverId = 2): Promise<void> {
   const { old } = await trio.openSession(serverId, 40_000)
   old.send(create(1, path))
   await trio.until(() => old.replies.length === 1)
   expect(old.replies[0]?.err).toBe(ErrorCode.OK)
 }
 
-function currentEpochOf(trio: Trio, id: number): string {
+function currentEpochOf(trio: ThreeVoterEnsemble, id: number): string {
   return Buffer.from(trio.node(id).disk.disk.readFile(`${DATA}/currentEpoch`)).toString()
 }
 
-async function expectToWaitForServer3(trio: Trio): Promise<void> {
+async function expectToWaitForServer3(trio: ThreeVoterEnsemble): Promise<void> {
   await trio.pass(5000)
   expect(trio.node(2).server?.mode).toBeNull()
   trio.node(3).start()
   await expectTheWrite(trio)
 }
 
-async function expectTheWrite(trio: Trio): Promise<void> {
+async function expectTheWrite(trio: ThreeVoterEnsemble): Promise<void> {
   await allServe(trio, 1, 2, 3)
   const reader = trio.connect(2, 0n, exists(1, '/acknowledged'))
   await trio.until(() => reader.replies.length === 1)
@@ -41,7 +41,7 @@ async function expectTheWrite(trio: Trio): Promise<void> {
 test.each(['a recent', 'an old'])(
   "%s copy of another member's disk does not give a replaced leader a quorum again",
   async (age) => {
-    const trio = await Trio.start({ tickTime: '2000' })
+    const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
     await write(trio, '/early')
     const oldCopy = trio.node(1).disk.disk.clone()
     trio.node(2).killProcess()
@@ -70,7 +70,7 @@ test.each(['a recent', 'an old'])(
 )
 
 test('a log disk that is mounted again after the member has run without it counts as new', async () => {
-  const trio = await Trio.start({ tickTime: '2000', dataLogDir: '/logs' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000', dataLogDir: '/logs' })
   await write(trio, '/early')
   const { disk } = trio.node(2).disk
   const mount = (files: readonly (readonly [string, Uint8Array])[]) => {
@@ -99,7 +99,7 @@ test('a log disk that is mounted again after the member has run without it count
 })
 
 test('a copied disk does not give a quorum to a leader that was replaced before it had established its epoch', async () => {
-  const trio = await Trio.start({ tickTime: '2000' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   await write(trio, '/early')
   const oldCopy = trio.node(1).disk.disk.clone()
   trio.node(2).killProcess()
@@ -127,7 +127,7 @@ test('a copied disk does not give a quorum to a leader that was replaced before 
   await expectToWaitForServer3(trio)
 })
 
-function deleteFiles(trio: Trio, id: number, pattern: RegExp): void {
+function deleteFiles(trio: ThreeVoterEnsemble, id: number, pattern: RegExp): void {
   trio.world.active = null
   const { disk } = trio.node(id).disk
   for (const directory of [DATA, LOGS])
@@ -140,7 +140,7 @@ const DELETIONS = [
 ] as const
 
 test.each(DELETIONS)('a member whose %s were deleted counts as new', async (_, pattern) => {
-  const trio = await Trio.start({ tickTime: '2000', dataLogDir: '/logs' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000', dataLogDir: '/logs' })
   trio.node(1).killProcess()
   await write(trio, '/acknowledged')
   await trio.pass(2000)
@@ -153,7 +153,7 @@ test.each(DELETIONS)('a member whose %s were deleted counts as new', async (_, p
 })
 
 test.each(DELETIONS)('a member whose %s were deleted does not win (rule lost-logs-forget-epoch)', async (_, pattern) => {
-  const trio = await Trio.start({ tickTime: '2000', dataLogDir: '/logs' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000', dataLogDir: '/logs' })
   await write(trio, '/acknowledged')
   await trio.pass(2000)
   const before = currentEpochOf(trio, 2)
@@ -169,7 +169,7 @@ test.each(DELETIONS)('a member whose %s were deleted does not win (rule lost-log
 })
 
 test('a member whose logs were deleted does not win although nothing was written in its epoch', async () => {
-  const trio = await Trio.start({ tickTime: '2000', dataLogDir: '/logs' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000', dataLogDir: '/logs' })
   await write(trio, '/acknowledged')
   await trio.pass(2000)
   trio.node(3).killProcess()
@@ -186,7 +186,7 @@ test('a member whose logs were deleted does not win although nothing was written
 })
 
 test('members whose logs and snapshots were all deleted start an empty ensemble only when an operator says so', async () => {
-  const trio = await Trio.start({ tickTime: '2000', dataLogDir: '/logs' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000', dataLogDir: '/logs' })
   await write(trio, '/early')
   for (const id of [1, 2, 3]) trio.node(id).killProcess()
   for (const id of [1, 2, 3]) deleteFiles(trio, id, /^(log|snapshot)\./)
@@ -201,7 +201,7 @@ test('members whose logs and snapshots were all deleted start an empty ensemble 
 })
 
 test('a follower that was paused does not take a voter with a later epoch for one of another installation', async () => {
-  const trio = await Trio.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
   await write(trio, '/early')
   for (const id of [2, 3]) trio.network.cut(serverAddress(id), serverAddress(1))
   for (const id of [2, 3]) trio.network.cut(serverAddress(1), serverAddress(id))
@@ -224,7 +224,7 @@ test('a follower that was paused does not take a voter with a later epoch for on
 })
 
 test('a leader that was paused does not take a voter with a later epoch for one of another installation', async () => {
-  const trio = await Trio.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
+  const trio = await ThreeVoterEnsemble.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
   await write(trio, '/early')
   for (const id of [1, 2]) trio.network.cut(serverAddress(id), serverAddress(3))
   for (const id of [1, 2]) trio.network.cut(serverAddress(3), serverAddress(id))

@@ -4,10 +4,10 @@ import assert from 'node:assert/strict'
 import { getHeapSpaceStatistics, promiseHooks, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Role } from '../../../recipes/test/table/roles.ts'
-import { Lab, type Program, SESSION_MS } from './lab.ts'
+import { type Program, RecipeFixture, SESSION_MS } from './recipe-fixture.ts'
 
 type Cycle = (count: number) => Promise<unknown>
-type Routine = (role: Role, program: Program, lab: Lab) => Promise<Cycle | null>
+type Routine = (role: Role, program: Program, lab: RecipeFixture) => Promise<Cycle | null>
 
 /** The promises of this many cycles are tracked. A leak keeps at least one of each cycle. */
 const TRACKED_CYCLES = 6
@@ -46,12 +46,12 @@ function heapBytes(): number {
 }
 
 /** Returns a line for each thing that grows. */
-export async function growthOf(role: Role, cycles: number): Promise<string[]> {
+export async function findLeaks(role: Role, cycles: number): Promise<string[]> {
   const growth: string[] = []
   const runs = Object.entries(ROUTINES).map(([name, routine]) => ({
     name,
     routine,
-    lab: new Lab(),
+    lab: new RecipeFixture(),
     promises: [] as { count: number; promise: WeakRef<object> }[],
   }))
   for (const { name, routine, lab, promises } of runs) {

@@ -5,26 +5,31 @@ import { inspect } from 'node:util'
 import { isZooKeeperError } from '@tskeeper/client'
 import { type Role, type RunningRecipe, TOP, until } from '../../../recipes/test/table/roles.ts'
 import type { RecipeFault } from './faults.ts'
-import { Lab, type Program, SESSION_MS } from './lab.ts'
+import { type Program, RecipeFixture, SESSION_MS } from './recipe-fixture.ts'
 
 /** Writers keep these nodes for their next call. The cycles check that they do not pile up. */
 const BOOKKEEPING = /\/(_u_|receipts\/)/
 
 /** Lets the trouble strike at the first request, then at the second, until a trial ends before it. Returns the number of strikes. */
-export async function atEachRequest(role: Role, fault: RecipeFault, seed = 1): Promise<number> {
-  const lab = new Lab(seed)
+export async function injectAtEachRequest(role: Role, fault: RecipeFault, seed = 1): Promise<number> {
+  const lab = new RecipeFixture(seed)
   for (let request = 1; ; request++) if ((await play(lab, role, fault, request)) < request) return request - 1
 }
 
 /** Lets the trouble strike once: at `request`, or earlier if the role makes fewer requests. Returns where it struck. */
-export async function atOneRequest(role: Role, fault: RecipeFault, request: number, lab = new Lab()): Promise<number> {
+export async function injectAtOneRequest(
+  role: Role,
+  fault: RecipeFault,
+  request: number,
+  lab = new RecipeFixture(),
+): Promise<number> {
   const count = await play(lab, role, fault, request)
   assert(count > 0, 'the role makes no request')
-  return count >= request ? request : atOneRequest(role, fault, 1 + (request % count), lab)
+  return count >= request ? request : injectAtOneRequest(role, fault, 1 + (request % count), lab)
 }
 
 /** Returns the number of requests that the role has made. */
-async function play(lab: Lab, role: Role, fault: RecipeFault, request: number): Promise<number> {
+async function play(lab: RecipeFixture, role: Role, fault: RecipeFault, request: number): Promise<number> {
   const requests: number[] = []
   try {
     await lab.run(async () => new Trial(lab, role, fault, await lab.start(fault.settings)).play(request, requests))
@@ -45,12 +50,12 @@ function hasCode(error: unknown, codes: readonly string[]): boolean {
 class Trial {
   private striking: Promise<void> | null = null
   private successor: { readonly program: Program; readonly part: RunningRecipe; readonly nodes: Promise<string[]> } | null = null
-  private readonly lab: Lab
+  private readonly lab: RecipeFixture
   private readonly role: Role
   private readonly fault: RecipeFault
   private readonly program: Program
 
-  constructor(lab: Lab, role: Role, fault: RecipeFault, program: Program) {
+  constructor(lab: RecipeFixture, role: Role, fault: RecipeFault, program: Program) {
     this.lab = lab
     this.role = role
     this.fault = fault

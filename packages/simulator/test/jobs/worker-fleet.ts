@@ -3,7 +3,7 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import { DelayQueue, FifoQueue, type JobContext, PriorityQueue, type ProcessOptions, textCodec } from '@tskeeper/recipes'
 import type { Machine } from '../../src/world/machine.ts'
-import { Site } from './site.ts'
+import { JobCluster } from './job-cluster.ts'
 
 export const KINDS = { FifoQueue, PriorityQueue, DelayQueue }
 export type Kind = keyof typeof KINDS
@@ -26,8 +26,8 @@ export function sleep(machine: Machine, delayMs: number): Promise<void> {
   return new Promise((resolve) => machine.after(delayMs, resolve))
 }
 
-export class Fleet {
-  readonly site: Site
+export class WorkerFleet {
+  readonly site: JobCluster
   readonly workers: Worker[] = []
   readonly done = new Set<string>()
   readonly cancelled = new Set<string>()
@@ -38,15 +38,15 @@ export class Fleet {
   private zk!: ZooKeeper
 
   private constructor(seed: number, kind: Kind, sessionMs: number) {
-    this.site = new Site(seed, sessionMs)
+    this.site = new JobCluster(seed, sessionMs)
     this.kind = kind
     this.random = this.site.world.forkRandom()
     this.office = this.site.addMachine()
     this.site.boot(this.office, (zk) => (this.zk = zk).connect())
   }
 
-  static async start(seed: number, kind: Kind = 'FifoQueue', sessionMs = LONG_SESSION_MS): Promise<Fleet> {
-    const fleet = new Fleet(seed, kind, sessionMs)
+  static async start(seed: number, kind: Kind = 'FifoQueue', sessionMs = LONG_SESSION_MS): Promise<WorkerFleet> {
+    const fleet = new WorkerFleet(seed, kind, sessionMs)
     await fleet.until(() => fleet.zk.state === 'connected', 10_000, 'the servers have not started')
     return fleet
   }

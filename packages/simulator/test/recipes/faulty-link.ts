@@ -5,7 +5,7 @@ import type { World } from '../../src/world/world.ts'
 
 const PING = 11
 
-export class Link implements Transport {
+export class FaultyLink implements Transport {
   /** Runs before a request leaves. Of several pings in a row only the first counts: it stands for the idle client. */
   onRequest: (opcode: number) => void = () => {}
   /** The traffic in both directions. */

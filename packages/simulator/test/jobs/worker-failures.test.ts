@@ -5,13 +5,13 @@ import { once } from 'node:events'
 import { AtomicCounter, FifoQueue, type JobContext, Lock, Semaphore } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import type { Machine } from '../../src/world/machine.ts'
-import { Fleet, KINDS, type Kind, LONG_SESSION_MS, sleep, type Worker } from './fleet.ts'
+import { KINDS, type Kind, LONG_SESSION_MS, sleep, type Worker, WorkerFleet } from './worker-fleet.ts'
 
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
 const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_JOB_RUNS'] ?? 2) }, (_, index) => FIRST_SEED + index)
 const KIND_NAMES = Object.keys(KINDS) as Kind[]
 
-const FAILURES: Readonly<Record<string, (fleet: Fleet, victim: Worker, replace: () => void) => void>> = {
+const FAILURES: Readonly<Record<string, (fleet: WorkerFleet, victim: Worker, replace: () => void) => void>> = {
   'a power failure': (_, { machine }) => machine.kill(),
   'an exit without close': ({ site }, { machine }) => site.kill(machine),
   'a blocked event loop': (fleet, victim) => {
@@ -38,7 +38,7 @@ async function work(job: string, { signal, attempt }: JobContext, machine: Machi
 test.each(SEEDS.flatMap((seed) => Object.keys(FAILURES).map((failure, index) => [failure, 4 * seed + index] as const)))(
   'after %s, no job waits beside a free slot, and none starves: seed %i',
   async (failure, seed) => {
-    const fleet = await Fleet.start(seed, KIND_NAMES[seed % 3])
+    const fleet = await WorkerFleet.start(seed, KIND_NAMES[seed % 3])
     const attemptsMax = fleet.oneOf(5, 1_000, Number.POSITIVE_INFINITY)
     const add = () => fleet.addWorker(work, { attemptsMax, concurrency: fleet.oneOf(1, 4, 8), timeoutMs: 3_000, backoff: 300 })
     const victims = Array.from({ length: fleet.oneOf(3, 6, 16) }, add)
@@ -66,7 +66,7 @@ test.each(SEEDS.flatMap((seed) => Object.keys(FAILURES).map((failure, index) => 
 )
 
 test.each(KIND_NAMES)('in a %s, jobs that keep failing share the time with a backlog and with later retries', async (kind) => {
-  const fleet = await Fleet.start(FIRST_SEED, kind)
+  const fleet = await WorkerFleet.start(FIRST_SEED, kind)
   for (let count = 0; count < 4; count++) fleet.put('hangs')
   fleet.put('stumbles 0')
   for (let count = 0; count < 200; count++) fleet.put(`works 20 ${count}`)
@@ -77,7 +77,7 @@ test.each(KIND_NAMES)('in a %s, jobs that keep failing share the time with a bac
 })
 
 test('a handler gets its signal and the time to clean up, however long the event loop was blocked', async () => {
-  const fleet = await Fleet.start(FIRST_SEED)
+  const fleet = await WorkerFleet.start(FIRST_SEED)
   const events: string[] = []
   const handler = async (_: string, { signal, attempt }: JobContext, machine: Machine): Promise<void> => {
     if (attempt > 1) return void events.push('second attempt')
@@ -98,7 +98,7 @@ test('a handler gets its signal and the time to clean up, however long the event
 })
 
 test('workers that exit after each job do not starve first attempts either', async () => {
-  const fleet = await Fleet.start(FIRST_SEED)
+  const fleet = await WorkerFleet.start(FIRST_SEED)
   for (const job of ['fails 50', 'fails 50', 'works 0']) fleet.put(job)
   for (let count = 0; count < 40 && fleet.done.size === 0; count++) {
     const { stop } = fleet.addWorker((...given) => work(...given).finally(() => stop.abort()), { backoff: 1 })
@@ -108,7 +108,7 @@ test('workers that exit after each job do not starve first attempts either', asy
 })
 
 test('urgent jobs that keep failing still precede less urgent ones', async () => {
-  const fleet = await Fleet.start(FIRST_SEED, 'PriorityQueue')
+  const fleet = await WorkerFleet.start(FIRST_SEED, 'PriorityQueue')
   for (const job of ['fails 100', 'fails 100']) fleet.put(job, { priority: 1 })
   fleet.put('works 0', { priority: 2 })
   await fleet.site.pass(200)
@@ -118,7 +118,7 @@ test('urgent jobs that keep failing still precede less urgent ones', async () =>
 })
 
 test("a killed worker's jobs run side by side, also if they wait for jobs of this and another queue", async () => {
-  const fleet = await Fleet.start(FIRST_SEED, 'FifoQueue', 1_000)
+  const fleet = await WorkerFleet.start(FIRST_SEED, 'FifoQueue', 1_000)
   const options = { attemptsMax: 5, concurrency: 4, paths: ['/a', '/b'] }
   for (const path of options.paths) for (const number of [1, 2, 3]) fleet.put(`${path} ${number}`, { path })
   const victim = fleet.addWorker(() => new Promise(() => {}), options)
@@ -135,7 +135,7 @@ test("a killed worker's jobs run side by side, also if they wait for jobs of thi
 test.each(SEEDS.flatMap((seed) => [2, 3, 5].map((attemptsMax) => [attemptsMax, seed] as const)))(
   'with %i attempts, a job that has crashed a worker costs no neighbour its last one: seed %i',
   async (attemptsMax, seed) => {
-    const fleet = await Fleet.start(seed, 'FifoQueue', 1_000)
+    const fleet = await WorkerFleet.start(seed, 'FifoQueue', 1_000)
     const options = { attemptsMax, concurrency: fleet.oneOf(2, 6), paths: ['/a', '/b'], backoff: () => fleet.upTo(600) }
     let crashCount = 0
     const handler = async (job: string, { attempt }: JobContext, machine: Machine): Promise<void> => {
@@ -161,8 +161,8 @@ test.each(SEEDS.flatMap((seed) => [2, 3, 5].map((attemptsMax) => [attemptsMax, s
 )
 
 /** A fleet whose only job, in the queue `/a`, was interrupted once. */
-async function withOrphan(): Promise<Fleet> {
-  const fleet = await Fleet.start(FIRST_SEED, 'FifoQueue', 2_000)
+async function withOrphan(): Promise<WorkerFleet> {
+  const fleet = await WorkerFleet.start(FIRST_SEED, 'FifoQueue', 2_000)
   fleet.put('orphan 0', { path: '/a' })
   const victim = fleet.addWorker(() => new Promise(() => {}), { paths: ['/a'] })
   await fleet.site.pass(500)
@@ -204,7 +204,7 @@ test('a worker that must defer a job leaves the line, because workers of earlier
 })
 
 test('urgent jobs do not use up the turn that failing jobs leave to their equals', async () => {
-  const fleet = await Fleet.start(FIRST_SEED, 'PriorityQueue')
+  const fleet = await WorkerFleet.start(FIRST_SEED, 'PriorityQueue')
   for (const job of ['fails 100', 'fails 100', 'works 0']) fleet.put(job)
   const handler: typeof work = (job, ...rest) => {
     if (job === 'fails 100') for (const urgent of ['urgent 150', 'urgent 0']) fleet.put(urgent, { priority: 1 })
@@ -216,7 +216,7 @@ test('urgent jobs do not use up the turn that failing jobs leave to their equals
 })
 
 test.each(SEEDS)('after a rolling deploy, only the long jobs that it has interrupted twice wait: seed %i', async (seed) => {
-  const fleet = await Fleet.start(seed, KIND_NAMES[seed % 3], 1_000)
+  const fleet = await WorkerFleet.start(seed, KIND_NAMES[seed % 3], 1_000)
   const options = { attemptsMax: fleet.oneOf(3, 5), concurrency: 8, timeoutMs: 60_000 }
   const longJobs = Array.from({ length: fleet.oneOf(3, 5) }, (_, index) => `works 8000 ${index}`)
   for (const job of longJobs) fleet.put(job)
@@ -233,7 +233,7 @@ test.each(SEEDS)('after a rolling deploy, only the long jobs that it has interru
 })
 
 test('a frozen waiter is passed although a cancel and a put leave the number of jobs unchanged', async () => {
-  const fleet = await Fleet.start(FIRST_SEED)
+  const fleet = await WorkerFleet.start(FIRST_SEED)
   fleet.put('tomorrow', { delayMs: 86_400_000 })
   for (let count = 0; count < 2; count++, await fleet.site.pass(1_500)) fleet.addWorker(work)
   fleet.workers[0]?.machine.pause()
@@ -244,7 +244,7 @@ test('a frozen waiter is passed although a cancel and a put leave the number of 
 })
 
 test.each(KIND_NAMES)("a %s's worker honours the delay of every kind of producer", async (workerKind) => {
-  const fleet = await Fleet.start(FIRST_SEED, workerKind)
+  const fleet = await WorkerFleet.start(FIRST_SEED, workerKind)
   for (const kind of KIND_NAMES) fleet.put(`works 0 ${kind}`, { kind, delayMs: 2_000 })
   fleet.addWorker(work)
   await fleet.site.pass(1_900)
@@ -253,7 +253,7 @@ test.each(KIND_NAMES)("a %s's worker honours the delay of every kind of producer
 })
 
 test("recipeTimeoutMs ends a program's calls in an outage, but a job that finishes meanwhile is acknowledged", async () => {
-  const { site } = await Fleet.start(FIRST_SEED)
+  const { site } = await WorkerFleet.start(FIRST_SEED)
   const [machine, events] = [site.addMachine(), [] as string[]]
   const program: Parameters<typeof site.boot>[1] = async (zk) => {
     const queue = new FifoQueue(zk, '/jobs')

@@ -22,7 +22,7 @@ import { CLIENT_PORT, type ServerNode, serverAddress } from '../../src/world/ser
 import type { VirtualNetwork } from '../../src/world/virtual-network.ts'
 import { World } from '../../src/world/world.ts'
 import { createVirtualServers } from '../virtual-servers.ts'
-import { Link } from './link.ts'
+import { FaultyLink } from './faulty-link.ts'
 
 export const SESSION_MS = 1_000
 const ADDRESS = `${serverAddress(1)}:${CLIENT_PORT}`
@@ -34,7 +34,7 @@ export interface Settings extends Pick<ClientOptions, 'renewSession' | 'retryWri
   readonly throws?: boolean
 }
 
-export class Lab {
+export class RecipeFixture {
   readonly world: World
   readonly network: VirtualNetwork
   readonly operator: ZooKeeper
@@ -177,14 +177,14 @@ function oddValue(index: number): unknown {
 
 export class Program {
   readonly zk: ZooKeeper
-  readonly link: Link
+  readonly link: FaultyLink
   readonly stage: RoleContext
   /** The warnings and errors. */
   readonly log: string[] = []
   private readonly timers = new Set<unknown>()
   private readonly listeners = new Set<unknown>()
 
-  constructor(lab: Lab, { throws = false, ...options }: Settings, machine: Machine) {
+  constructor(lab: RecipeFixture, { throws = false, ...options }: Settings, machine: Machine) {
     const runtime = machineClientRuntime(machine, lab.network)
     const fail = (): void => {
       if (throws) throw oddValue(lab.machine.random.next32())
@@ -193,7 +193,7 @@ export class Program {
       this.log.push(message)
       fail()
     }
-    this.link = new Link(lab.world, runtime.transport)
+    this.link = new FaultyLink(lab.world, runtime.transport)
     this.zk = new ZooKeeper(ADDRESS, {
       ...options,
       runtime: { ...runtime, transport: this.link, timers: this.counted(runtime.timers) },

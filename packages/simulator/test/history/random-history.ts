@@ -48,7 +48,7 @@ class CommitProbe extends Invariants {
   }
 }
 
-export class Incidents {
+export class RandomHistory {
   readonly world: World
   readonly random: SeededRandom
   readonly servers: VirtualServers

@@ -50,7 +50,7 @@ export type Write =
   | { readonly op: typeof Op.multi; readonly parts: readonly MultiPart[] }
 
 /** A prepared transaction. */
-export interface Prepared {
+export interface PreparedTransaction {
   readonly code: number
   readonly entry: Uint8Array
   readonly header: TxnHeader
@@ -62,7 +62,7 @@ export function databaseOptions(options: Partial<DatabaseOptions> = {}): Databas
   return { hashSeed: 7, isDigestEnabled: true, areExtendedTypesEnabled: true, hasOldTtlNodes: false, ...options }
 }
 
-export class Workbench {
+export class PreparerFixture {
   readonly database: Database
   readonly preparer: Preparer
   identities: Identity[] = []
@@ -84,7 +84,7 @@ export class Workbench {
   }
 
   /** Prepares a request of a session; `write` makes its record. */
-  prepare(op: number, write: (out: ByteWriter) => void, sessionId = 1n): Prepared {
+  prepare(op: number, write: (out: ByteWriter) => void, sessionId = 1n): PreparedTransaction {
     const request = new ByteWriter()
     write(request)
     const out = new ByteWriter()
@@ -93,37 +93,43 @@ export class Workbench {
     return this.prepared(code, out)
   }
 
-  write(write: Write, sessionId = 1n): Prepared {
+  write(write: Write, sessionId = 1n): PreparedTransaction {
     return this.prepare(write.op, (out) => encodeWrite(out, write), sessionId)
   }
 
-  create(path: string, data: string | null = '', flags: CreateMode = 0, sessionId = 1n, acl: readonly Acl[] = openAcl): Prepared {
+  create(
+    path: string,
+    data: string | null = '',
+    flags: CreateMode = 0,
+    sessionId = 1n,
+    acl: readonly Acl[] = openAcl,
+  ): PreparedTransaction {
     const op = flags === CreateMode.container ? Op.createContainer : Op.create
     return this.write({ op, request: { path, data: data === null ? null : bytesOf(data), acl, flags } }, sessionId)
   }
 
-  createTtl(path: string, data: string, ttl: number): Prepared {
+  createTtl(path: string, data: string, ttl: number): PreparedTransaction {
     return this.write({ op: Op.createTTL, request: { path, data: bytesOf(data), acl: openAcl, flags: 5, ttl } })
   }
 
-  delete(path: string, version = -1): Prepared {
+  delete(path: string, version = -1): PreparedTransaction {
     return this.write({ op: Op.delete, request: { path, version } })
   }
 
-  setData(path: string, data: string | null, version = -1): Prepared {
+  setData(path: string, data: string | null, version = -1): PreparedTransaction {
     return this.write({ op: Op.setData, request: { path, data: data === null ? null : bytesOf(data), version } })
   }
 
-  setAcl(path: string, acl: readonly Acl[], version = -1): Prepared {
+  setAcl(path: string, acl: readonly Acl[], version = -1): PreparedTransaction {
     return this.write({ op: Op.setACL, request: { path, acl, version } })
   }
 
-  multi(...parts: readonly MultiPart[]): Prepared {
+  multi(...parts: readonly MultiPart[]): PreparedTransaction {
     return this.write({ op: Op.multi, parts })
   }
 
   /** Prepares a deleteContainer that expects `mzxid`, by default the node's current one. */
-  deleteContainer(path: string, mzxid = this.mzxid(path)): Prepared {
+  deleteContainer(path: string, mzxid = this.mzxid(path)): PreparedTransaction {
     const out = new ByteWriter()
     return this.prepared(this.preparer.prepareDeleteContainer(bytesOf(path), mzxid, this.timeMs, out), out)
   }
@@ -137,26 +143,26 @@ export class Workbench {
     return node === 0 ? 0 : tree.nodes.getNumber(node, MZXID)
   }
 
-  createSession(sessionId: bigint, timeoutMs = 30000): Prepared {
+  createSession(sessionId: bigint, timeoutMs = 30000): PreparedTransaction {
     const out = new ByteWriter()
     this.preparer.prepareCreateSession(sessionId, timeoutMs, this.timeMs, out)
     return this.prepared(0, out)
   }
 
-  closeSession(sessionId: bigint): Prepared {
+  closeSession(sessionId: bigint): PreparedTransaction {
     const out = new ByteWriter()
     finishSteps(this.preparer.prepareCloseSessionInSteps(sessionId, ++this.cxid, this.timeMs, out))
     return this.prepared(0, out)
   }
 
-  private prepared(code: number, out: ByteWriter): Prepared {
+  private prepared(code: number, out: ByteWriter): PreparedTransaction {
     const entry = out.toBytes()
     const hints = new ChangeHints()
     hints.addAll(this.preparer.hints)
     return { code, entry, header: readTxnHeader(new ByteReader(entry)), hints }
   }
 
-  apply(...transactions: readonly Prepared[]): void {
+  apply(...transactions: readonly PreparedTransaction[]): void {
     for (const { entry, header, hints } of transactions) {
       applyEntry(this.database, entry, hints)
       this.preparer.view.applied(header.zxid)
@@ -164,7 +170,7 @@ export class Workbench {
   }
 
   /** Applies a prepared request at once and returns its code. */
-  run(prepared: Prepared): number {
+  run(prepared: PreparedTransaction): number {
     this.apply(prepared)
     return prepared.code
   }
@@ -229,12 +235,12 @@ export function encodeWrite(out: ByteWriter, write: Write): void {
 }
 
 /** The entry as a decoded transaction. */
-export function transactionOf({ entry }: Prepared): Transaction {
+export function transactionOf({ entry }: PreparedTransaction): Transaction {
   return readTransaction(new ByteReader(entry))
 }
 
 /** The code of a prepared request, or those of a multi's parts, as its client will get them. */
-export function codesOf(prepared: Prepared): number[] {
+export function codesOf(prepared: PreparedTransaction): number[] {
   const { body } = transactionOf(prepared)
   if (body.type === Op.error) return [body.txn.err]
   if (body.type !== Op.multi) return [ErrorCode.OK]

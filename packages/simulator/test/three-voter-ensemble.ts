@@ -15,7 +15,7 @@ const SYNC_MS = 50
 type PerServerProperties = NonNullable<VirtualServersOptions['perServerProperties']>
 
 /** Three voters, one of which leads, and perhaps observers. */
-export class Trio {
+export class ThreeVoterEnsemble {
   readonly world: World = new World(1)
   readonly nodes: readonly ServerNode[]
   readonly network: VirtualNetwork
@@ -52,8 +52,8 @@ export class Trio {
     observerCount = 0,
     firstLateMs = 0,
     overrides: PerServerProperties = {},
-  ): Promise<Trio> {
-    const ensemble = new Trio(settings, observerCount, overrides)
+  ): Promise<ThreeVoterEnsemble> {
+    const ensemble = new ThreeVoterEnsemble(settings, observerCount, overrides)
     for (const node of ensemble.nodes) ensemble.world.after(node.id === 1 ? firstLateMs : 0, () => node.start())
     await ensemble.until(() => ensemble.leaderId > 0 && ensemble.followerCount === 2)
     return ensemble
