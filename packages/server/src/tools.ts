@@ -21,9 +21,9 @@ export {
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { ServerConfig } from './config/server-config.ts'
+import type { LocalErrors } from './offline/startup-checks.ts'
+import type { Verification, VerifyOptions } from './offline/verify.ts'
 import type { LocalTlsOptions, OwnPortSources } from './security/tls/local-tls-options.ts'
-import type { LocalErrors } from './start-warnings.ts'
-import type { Verification, VerifyOptions } from './verify.ts'
 
 export { silentLogger } from '@tskeeper/protocol/basics'
 export { locateDirectories } from '@tskeeper/storage/directory/data-directories'
@@ -86,22 +86,22 @@ export async function whyOwnNameIsRefused(config: ServerConfig, disk: Disk): Pro
 
 export type { Verification }
 
-/** Imports `verify.ts` on demand and calls it. */
+/** Imports `offline/verify.ts` on demand and calls it. */
 export async function verify(options: VerifyOptions): Promise<Verification> {
-  return (await import('./verify.ts')).verify(options)
+  return (await import('./offline/verify.ts')).verify(options)
 }
 
-/** Imports `start-warnings.ts` on demand and calls it. */
+/** Imports `offline/startup-checks.ts` on demand and calls it. */
 export async function logStartWarnings(
   config: ServerConfig,
   variables: Readonly<Record<string, string | undefined>>,
   logger: Logger,
 ): Promise<string[]> {
-  return (await import('./start-warnings.ts')).logStartWarnings(config, variables, logger)
+  return (await import('./offline/startup-checks.ts')).logStartWarnings(config, variables, logger)
 }
 
 export async function localErrors(config: ServerConfig, logger: Logger): Promise<LocalErrors> {
-  return (await import('./start-warnings.ts')).localErrors(config, logger)
+  return (await import('./offline/startup-checks.ts')).localErrors(config, logger)
 }
 
 /** Imports `security/tls/local-tls-options.ts` on demand and calls it. */

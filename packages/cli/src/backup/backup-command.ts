@@ -10,7 +10,7 @@ import {
   missingAclText,
   openBackup,
   UnusableSnapshotError,
-} from '@tskeeper/server/internal/backup'
+} from '@tskeeper/server/internal/offline/backup-reader'
 import { CommandError } from '../command/command-error.ts'
 import { helpText, readCommandLine } from '../command/command-line.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'

@@ -11,7 +11,7 @@ import {
   openBackup,
   StartupError,
   UnusableSnapshotError,
-} from '@tskeeper/server/internal/backup'
+} from '@tskeeper/server/internal/offline/backup-reader'
 import { CommandError } from '../command/command-error.ts'
 import { askConfirmation } from '../command/confirmation.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'

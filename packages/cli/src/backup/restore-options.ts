@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import type { Moment } from '@tskeeper/history/point-in-time'
-import { SKIPPED_EPOCHS, skippedEpochsProblem } from '@tskeeper/server/internal/backup'
+import { SKIPPED_EPOCHS, skippedEpochsProblem } from '@tskeeper/server/internal/offline/backup-reader'
 import { CommandError } from '../command/command-error.ts'
 import { helpText, readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'

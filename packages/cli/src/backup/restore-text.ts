@@ -1,6 +1,6 @@
 // The summary that `tskeeper restore` prints before it asks for confirmation.
 
-import type { Backup } from '@tskeeper/server/internal/backup'
+import type { Backup } from '@tskeeper/server/internal/offline/backup-reader'
 import { timeText } from '../text/time-arguments.ts'
 import type { MemberRestoreStatus, RestoreStatus } from './restore-status.ts'
 

@@ -1,6 +1,6 @@
 // Predicts what a restore does to sessions. The leader decides at the moment of the restore: see `restored-sessions.ts`.
 
-import type { Backup } from '@tskeeper/server/internal/backup'
+import type { Backup } from '@tskeeper/server/internal/offline/backup-reader'
 import { CommandError } from '../command/command-error.ts'
 import type { RestoreArguments } from './restore-options.ts'
 import type { RestoreStatus } from './restore-status.ts'

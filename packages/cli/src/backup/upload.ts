@@ -1,7 +1,7 @@
 // Sends a backup to a server, and finds out what has happened if no clear answer comes.
 
 import { hexText } from '@tskeeper/protocol/basics'
-import type { Backup } from '@tskeeper/server/internal/backup'
+import type { Backup } from '@tskeeper/server/internal/offline/backup-reader'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { type AdminResponse, sendAdminCommand, withProgress } from '../connect/admin-client.ts'

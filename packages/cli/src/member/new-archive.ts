@@ -1,7 +1,7 @@
 // Derives the line and the settings of a new archive: see docs/operating/archive.md.
 
 import { hoursOf } from '@tskeeper/server/internal/config/index'
-import { readDuration } from '@tskeeper/server/internal/time-text'
+import { readDuration } from '@tskeeper/server/internal/offline/time-format'
 import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import type { Settings } from '../init/inherited-settings.ts'

@@ -1,6 +1,6 @@
 // Parses the arguments of `zkCli.sh`: options, optionally followed by one command.
 
-import { readDuration } from '@tskeeper/server/internal/time-text'
+import { readDuration } from '@tskeeper/server/internal/offline/time-format'
 import { withoutSecrets } from '../command/secrets.ts'
 import { ACCESS_OPTIONS, type ConnectOptionValues } from '../connect/options.ts'
 

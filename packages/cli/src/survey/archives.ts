@@ -1,7 +1,7 @@
 // Judges the archives of an ensemble by the leader's report, which also covers one that is stopped or out of this machine's reach.
 
 import { hexText } from '@tskeeper/protocol/basics'
-import { timeText } from '@tskeeper/server/internal/time-text'
+import { timeText } from '@tskeeper/server/internal/offline/time-format'
 import { isArchive } from '@tskeeper/server/internal/tools'
 import { type ArchiveReport, type Diagnosis, type MemberInfo, softwareVersionOf } from './ensemble-info.ts'
 import type { Ensemble } from './query-ensemble.ts'

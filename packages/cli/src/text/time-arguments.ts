@@ -1,7 +1,7 @@
 // Parses and formats durations and moments: times and zxids. Times are in the local time zone unless they specify another.
 
 import type { Moment } from '@tskeeper/history/point-in-time'
-import { readDuration, readTime, TimeError, timeText } from '@tskeeper/server/internal/time-text'
+import { readDuration, readTime, TimeError, timeText } from '@tskeeper/server/internal/offline/time-format'
 import { CommandError } from '../command/command-error.ts'
 
 export { timeText }

@@ -1,4 +1,4 @@
-import type { Backup } from '@tskeeper/server/internal/backup'
+import type { Backup } from '@tskeeper/server/internal/offline/backup-reader'
 import { expect, test } from 'vitest'
 import type { RestoreStatus } from '../../src/backup/restore-status.ts'
 import { predictSessionImpact } from '../../src/backup/session-impact.ts'

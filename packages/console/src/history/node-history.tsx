@@ -1,5 +1,5 @@
 import type { VisitReply, StoryPiece, StoryReply } from '@tskeeper/server/internal/admin/console/api'
-import { readTime, TimeError } from '@tskeeper/server/internal/time-text'
+import { readTime, TimeError } from '@tskeeper/server/internal/offline/time-format'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { DialogButton } from '../layout/dialog-button.tsx'

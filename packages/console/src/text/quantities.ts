@@ -1,6 +1,6 @@
 // Formats numbers for display, with up to three significant digits and a suitable unit.
 
-import { timeText as exactTimeText } from '@tskeeper/server/internal/time-text'
+import { timeText as exactTimeText } from '@tskeeper/server/internal/offline/time-format'
 
 export { exactTimeText }
 

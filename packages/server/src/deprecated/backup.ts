@@ -17,4 +17,4 @@ export {
   StartupError,
   skippedEpochsProblem,
   UnusableSnapshotError,
-} from '../backup.ts'
+} from '../offline/backup-reader.ts'

@@ -3,4 +3,4 @@
  * @packageDocumentation
  */
 
-export { readDuration, readTime, TimeError, timeText } from '../time-text.ts'
+export { readDuration, readTime, TimeError, timeText } from '../offline/time-format.ts'

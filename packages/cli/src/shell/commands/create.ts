@@ -1,6 +1,6 @@
 import { type CreateOptions, isZooKeeperError } from '@tskeeper/client'
 import { parentPath } from '@tskeeper/protocol'
-import { readDuration } from '@tskeeper/server/internal/time-text'
+import { readDuration } from '@tskeeper/server/internal/offline/time-format'
 import { refuseInvalidUtf8, ShellError } from '../../command/shell-error.ts'
 import { TemporaryAccess } from '../../subtree/temporary-access.ts'
 import { readAcl } from '../../text/acl-text.ts'

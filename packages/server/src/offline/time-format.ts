@@ -1,7 +1,7 @@
 // Formats and parses times for the command line and the console. `readTime` accepts every format that any part of the product
 // prints. This module also runs in the browser, and never reads the clock.
 
-import { readDuration } from './config/duration.ts'
+import { readDuration } from '../config/duration.ts'
 
 export { readDuration }
 

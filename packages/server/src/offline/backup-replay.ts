@@ -18,8 +18,8 @@ import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
 import { LogGapError } from '@tskeeper/storage/log/corrupt-log-error'
 import { findTruncatedLogs, selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { isPlausibleSnapshot, listPlausibleSnapshots, snapshotName } from '@tskeeper/storage/snapshot/snapshot-format'
-import { nodeRuntime } from './runtime/node/node-runtime.ts'
-import { WALL_CLOCK } from './runtime/node/wall-clock.ts'
+import { nodeRuntime } from '../runtime/node/node-runtime.ts'
+import { WALL_CLOCK } from '../runtime/node/wall-clock.ts'
 
 /**
  * The largest log entry and node data to accept. The limit is generous, because the settings of the server that wrote the backup

@@ -21,9 +21,9 @@ import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
 import { loadSnapshotStream, UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
+import { isSameDirectory } from '../runtime/node/machine.ts'
+import { nodeRuntime } from '../runtime/node/node-runtime.ts'
 import { continueFile, LENGTH_MAX, type Replayed, replay } from './backup-replay.ts'
-import { isSameDirectory } from './runtime/node/machine.ts'
-import { nodeRuntime } from './runtime/node/node-runtime.ts'
 
 const CHUNK_BYTES = 256 * 1024
 const SLASH = 0x2f

@@ -1,10 +1,10 @@
 import { Op } from '@tskeeper/protocol/server'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { expect, test } from 'vitest'
-import { logBytes, putLog, transaction } from '../../history/test/sample-directory.ts'
-import { DIRECTORY, emptyDisk } from '../../storage/test/log/sample-log.ts'
-import { emptyTree, ListSource, writerOptions } from '../../storage/test/snapshot/sample-snapshot.ts'
-import { continueFile, replay } from '../src/backup-replay.ts'
+import { logBytes, putLog, transaction } from '../../../history/test/sample-directory.ts'
+import { DIRECTORY, emptyDisk } from '../../../storage/test/log/sample-log.ts'
+import { emptyTree, ListSource, writerOptions } from '../../../storage/test/snapshot/sample-snapshot.ts'
+import { continueFile, replay } from '../../src/offline/backup-replay.ts'
 
 test('an empty last log is reported as truncated and stays on the disk, for a directory and for a file in it', async () => {
   const disk = emptyDisk()
