@@ -11,8 +11,8 @@ import { RecordingLogger } from '../../protocol/test/basics/recording-logger.ts'
 import { DIRECTORY, putFile } from '../../storage/test/log/sample-log.ts'
 import { emptyTree, ListSource, writerOptions } from '../../storage/test/snapshot/sample-snapshot.ts'
 import { configFromProperties } from '../src/config/load-config.ts'
+import { loadReplica } from '../src/persistence/load-replica.ts'
 import type { Network } from '../src/runtime/network.ts'
-import { loadReplica } from '../src/serving/replica-start.ts'
 import { ServerMetrics } from '../src/telemetry/metrics/server-metrics.ts'
 
 export const EPOCH: number = 2 ** 32

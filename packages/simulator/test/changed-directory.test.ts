@@ -5,7 +5,7 @@ import { SeededRandom } from '@tskeeper/core'
 import { ErrorCode, utf8Bytes } from '@tskeeper/protocol/server'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { describe, expect, test } from 'vitest'
-import { allContents, FILE_CHANGES, filesOf, swapDirectory } from '../../server/test/serving/operator.ts'
+import { allContents, FILE_CHANGES, filesOf, swapDirectory } from '../../server/test/persistence/directory-changes.ts'
 import { create, exists } from './raw-client.ts'
 import { ThreeVoterEnsemble } from './three-voter-ensemble.ts'
 

@@ -13,8 +13,8 @@ import {
   RestoreRefusedError,
   type SnapshotFile,
 } from '../admin/data-control.ts'
+import type { Replica } from '../persistence/replica.ts'
 import type { Runtime } from '../runtime/runtime.ts'
-import type { Replica } from './replica.ts'
 
 /** The number of bytes of a snapshot to read at a time. */
 const CHUNK_BYTES = 256 * 1024

@@ -13,6 +13,8 @@ import type { ServerConfig } from '../config/server-config.ts'
 import { Whitelist } from '../config/whitelist.ts'
 import { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { ClientListener } from '../connections/listener/client-listener.ts'
+import type { Replica } from '../persistence/replica.ts'
+import { findOpenSystemNodes } from '../persistence/system-node-acls.ts'
 import { countOpenFiles, describeEnvironment, type EnvironmentView, readOpenFilesMax } from '../runtime/node/machine.ts'
 import type { MemoryReading } from '../runtime/process-memory.ts'
 import type { Runtime } from '../runtime/runtime.ts'
@@ -36,8 +38,6 @@ import type {
   SnapshotView,
   WatchTotals,
 } from '../telemetry/server-view.ts'
-import { findOpenSystemNodes } from './open-system-nodes.ts'
-import type { Replica } from './replica.ts'
 import type { ServingStack } from './serving-stack.ts'
 
 /** How long a command waits for a search of the history, and for its own file calls. */

@@ -1,6 +1,6 @@
 import { formatMembership, type MemberRole, processReconfig, type QuorumVerifier, type ReconfigOutcome } from '@tskeeper/core'
+import type { Replica } from '../../persistence/replica.ts'
 import type { Clock } from '../../runtime/runtime.ts'
-import type { Replica } from '../../serving/replica.ts'
 
 /** Stores dynamic configurations on disk. Each change is durable before anything that the member logs or promises later. */
 export interface ConfigurationFiles {

@@ -5,7 +5,7 @@ import { loadEpochs, raiseEpochs, syncEpochFiles, writeEpochFile } from '@tskeep
 import { replaceSector } from '@tskeeper/storage/disk/atomic-file'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, runLater } from '@tskeeper/storage/disk/disk-job'
-import type { RecordKeeper } from '../../serving/record-keeper.ts'
+import type { RecordKeeper } from '../../persistence/disk-record-writer.ts'
 
 /** The accepted and current epoch of a member. The fields change when the new value is durable. */
 export class EpochStore {

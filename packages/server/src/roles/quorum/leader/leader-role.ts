@@ -23,7 +23,7 @@ import {
 import { counterOf, epochOf } from '@tskeeper/protocol/basics'
 import { type TransactionMark } from '@tskeeper/protocol/server'
 import { newClusterId } from '@tskeeper/storage/directory/cluster-id'
-import { OPEN_ROOT_ADVICE } from '../../../serving/replica.ts'
+import { OPEN_ROOT_ADVICE } from '../../../persistence/replica.ts'
 import type { LeaderReadings } from '../../../telemetry/metrics/metric-readings.ts'
 import type { Contact } from '../../../telemetry/server-view.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'

@@ -3,7 +3,7 @@
 import { type Database, initialRootAclOf } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import type { FirstRoot } from '@tskeeper/protocol/server'
-import { OPEN_ROOT_ADVICE } from '../../../serving/replica.ts'
+import { OPEN_ROOT_ADVICE } from '../../../persistence/replica.ts'
 import { store } from '../role.ts'
 import type { LearnerServing } from './learner-serving.ts'
 import type { LearnerMasterConnectorDeps } from './master-search.ts'

@@ -1,5 +1,5 @@
-// Knows whether a server's disk is whole. It judges the files whenever they are loaded, keeps their record (`record-keeper.ts`), and
-// checks them while the server runs (`file-check.ts`).
+// Knows whether a server's disk is whole. It judges the files whenever they are loaded, keeps their record (`disk-record-writer.ts`), and
+// checks them while the server runs (`file-scrubber.ts`).
 //
 // A running server has all data in memory, so it repairs its disk alone: it begins a new log, waits until the tree has every entry of
 // the earlier ones, and writes a snapshot. The record does not change meanwhile, so a start before that finds the disk incomplete.
@@ -41,11 +41,11 @@ import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { localMember } from '../config/local-member.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import { type SnapshotView } from '../telemetry/server-view.ts'
+import { swapError } from './data-directory-errors.ts'
 import { type DatabaseDeps, firstSnapshotWarning, lastTimeOf, recoverDatabase } from './database-loading.ts'
+import { RecordKeeper } from './disk-record-writer.ts'
 import { DiskUsage } from './disk-usage.ts'
-import { FileCheck } from './file-check.ts'
-import { RecordKeeper } from './record-keeper.ts'
-import { swapError } from './refusals.ts'
+import { FileCheck } from './file-scrubber.ts'
 import type { SnapshotService } from './snapshot-service.ts'
 
 const TICK_MS = 1000

@@ -9,9 +9,9 @@ import { checkLogLocation } from '@tskeeper/storage/directory/log-location'
 import { type RecoveryResult } from '@tskeeper/storage/directory/recovery'
 import type { ServerConfig } from '../config/server-config.ts'
 import { MemoryGuard } from '../writes/memory-guard.ts'
-import { DiskKeeper } from './disk-keeper.ts'
+import { incompleteDataError } from './data-directory-errors.ts'
+import { DiskKeeper } from './disk-integrity.ts'
 import { freeSpaceWhenFull } from './disk-space.ts'
-import { incompleteDataError } from './refusals.ts'
 import { Replica, type ReplicaDeps } from './replica.ts'
 
 /**

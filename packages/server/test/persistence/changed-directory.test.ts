@@ -9,8 +9,8 @@ import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.
 import { configFromProperties } from '../../src/config/load-config.ts'
 import { parseLaunchArguments } from '../../src/config/system-properties.ts'
 import { createRequest } from '../requests/virtual-server.ts'
-import { allContents, copyFiles, emptyDirectory, FILE_CHANGES, type Files, filesOf, swapDirectory } from './operator.ts'
-import { type Settings, Site } from './site.ts'
+import { allContents, copyFiles, emptyDirectory, FILE_CHANGES, type Files, filesOf, swapDirectory } from './directory-changes.ts'
+import { type Settings, Site } from './standalone-fixture.ts'
 
 const DATA = '/data/version-2'
 const LOGS = '/logs/version-2'

@@ -1,7 +1,7 @@
 import { freeBytesOf } from '@tskeeper/storage/disk/free-bytes'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test } from 'vitest'
-import { DiskStallMonitor } from '../../src/serving/disk-watch.ts'
+import { DiskStallMonitor } from '../../src/persistence/disk-stall-monitor.ts'
 
 function watched() {
   const pending: { operation: string; path: string; durationMs: number }[] = []

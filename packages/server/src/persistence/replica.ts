@@ -41,9 +41,9 @@ import { MemoryGuard, reserveOf } from '../writes/memory-guard.ts'
 import { ReceivedBatch } from '../writes/received-batch.ts'
 import { readableBytesMax, TooLongReports, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
 import { newDatabase } from './database-loading.ts'
-import { type DiskIntegrityDeps, DiskKeeper } from './disk-keeper.ts'
+import { type DiskIntegrityDeps, DiskKeeper } from './disk-integrity.ts'
 import { freeSpaceForSnapshot } from './disk-space.ts'
-import { HistoryMonitor } from './history-watch.ts'
+import { HistoryMonitor } from './history-monitor.ts'
 import { SnapshotService } from './snapshot-service.ts'
 
 const KIB = 1024

@@ -11,7 +11,7 @@ import { uninterruptible } from '@tskeeper/storage/disk/disk-queue'
 import { readTextIfExists } from '@tskeeper/storage/disk/read-file'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { HistoryReadings } from '../telemetry/metrics/metric-readings.ts'
-import type { DiskIntegrityDeps, DiskKeeper } from './disk-keeper.ts'
+import type { DiskIntegrityDeps, DiskKeeper } from './disk-integrity.ts'
 
 /** The files that are left do not tell a young archive from one that has lost its oldest. This file does. */
 const START_FILE = 'archiveStart'

@@ -1,8 +1,8 @@
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test, vi } from 'vitest'
-import { DiskUsage } from '../../src/serving/disk-usage.ts'
-import { Site } from './site.ts'
+import { DiskUsage } from '../../src/persistence/disk-usage.ts'
+import { Site } from './standalone-fixture.ts'
 
 const DIRECTORY = '/data/version-2'
 

@@ -15,7 +15,7 @@ import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { DIRECTORY } from '../../../storage/test/log/sample-log.ts'
 import { emptyTree, ListSource, writerOptions } from '../../../storage/test/snapshot/sample-snapshot.ts'
-import type { Replica } from '../../src/serving/replica.ts'
+import type { Replica } from '../../src/persistence/replica.ts'
 import type { HistoryReadings } from '../../src/telemetry/metrics/metric-readings.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import { EPOCH, openReplica } from '../replica-bench.ts'

@@ -20,7 +20,7 @@ import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import { closeSystemNodes, findOpenSystemNodes } from './open-system-nodes.ts'
+import { closeSystemNodes, findOpenSystemNodes } from './system-node-acls.ts'
 
 const KIB = 1024
 /** Digests cannot tell these causes apart, so a mismatch refuses no start. */

@@ -5,7 +5,7 @@ import { SeededRandom } from '@tskeeper/core'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test, vi } from 'vitest'
 import { DIRECTORY, putFile } from '../../../storage/test/log/sample-log.ts'
-import { Site } from './site.ts'
+import { Site } from './standalone-fixture.ts'
 
 const SEEDS = [1, 2, 3]
 
