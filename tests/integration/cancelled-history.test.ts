@@ -3,7 +3,7 @@
 import { connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { expect, test } from 'vitest'
-import { exchange } from '../../packages/server/src/admin/console/exchange.ts'
+import { tcpRequest } from '../../packages/server/src/admin/console/tcp-request.ts'
 import { nodeRuntime } from '../../packages/server/src/runtime/node/node-runtime.ts'
 import type { Threads } from '../../packages/server/src/runtime/threads.ts'
 import { until } from '../support/waiting.ts'
@@ -83,7 +83,7 @@ test('a query of the console stops when its caller gives up, as a closed tab or 
   const request = `GET /console/api/story?path=/ HTTP/1.0\r\nHost: ${HOST}:${portOf(server)}\r\nCookie: ${cookie}\r\n\r\n`
   const caller = new AbortController()
   const limits = { timeoutMs: 600_000, replyBytesMax: 1000, ended: caller.signal }
-  const answer = exchange(nodeRuntime(), { host: HOST, port: portOf(server) }, request, limits)
+  const answer = tcpRequest(nodeRuntime(), { host: HOST, port: portOf(server) }, request, limits)
   await until(() => threads.running.size === 1, 'the query runs')
   caller.abort()
   await expect(answer).rejects.toThrow('cancelled')

@@ -176,7 +176,7 @@ export class Endpoints implements WordService {
       log,
       database: () => replica.database,
       connections: () => this.listener.connections,
-      takeClient: (connection, identities) => this.listener.take(connection, identities),
+      acceptClient: (connection, identities) => this.listener.take(connection, identities),
     }
   }
 

@@ -22,7 +22,7 @@ export interface ConsoleAccess {
   readonly database: () => Database
   readonly connections: () => Iterable<ClientConnection>
   /** Attaches an in-process client connection with the given identities. */
-  readonly takeClient: (connection: NetworkConnection, identities: readonly Identity[]) => void
+  readonly acceptClient: (connection: NetworkConnection, identities: readonly Identity[]) => void
 }
 
 /** A random, URL-safe secret. */

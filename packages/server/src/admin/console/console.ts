@@ -6,23 +6,23 @@ import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../runtime/http.ts'
 import { clientAddress } from '../http/admission.ts'
 import type { Refusal } from './api.ts'
-import type { Call, CallHandler, Calls, ConsoleDeps } from './call.ts'
+import type { ApiCall, ApiHandler, ApiHandlers, ConsoleDeps } from './api-call.ts'
 import type { ConsoleSession } from './console-sessions.ts'
-import { EditRequests } from './edit-requests.ts'
+import { EditHandlers } from './edit-handlers.ts'
 import { embeddedPage } from './embedded-page.ts'
-import { historyCalls } from './history/history-calls.ts'
-import { restoreCalls } from './history/restore-calls.ts'
-import { leaderCalls } from './leader-calls.ts'
-import { MemberLink } from './members/member-link.ts'
-import { Members } from './members/members.ts'
-import { Refused } from './refused.ts'
-import { readBody, textOf } from './request-body.ts'
+import { historyHandlers } from './history/history-handlers.ts'
+import { restoreHandlers } from './history/restore-handlers.ts'
+import { leaderHandlers } from './leader-handlers.ts'
+import { MemberQueryClient } from './members/member-query-client.ts'
+import { MemberRpc } from './members/member-rpc.ts'
+import { describeOperatorSession, type OperatorSessionDeps, operatorSessionHandlers } from './operator-session-handlers.ts'
+import { Refused } from './refused-error.ts'
+import { bodyString, readBody } from './request-body.ts'
 import { jsonResponse, response, textResponse } from './responses.ts'
-import { serverCalls } from './server-calls.ts'
+import { serverHandlers } from './server-handlers.ts'
 import { SignIn } from './sign-in.ts'
 import { TokenSigner } from './token-signer.ts'
-import { treeCalls } from './tree-calls.ts'
-import { describeVisit, type VisitParts, visitCalls } from './visit-calls.ts'
+import { treeHandlers } from './tree-handlers.ts'
 
 const CONSOLE_PREFIX = '/console'
 
@@ -41,27 +41,27 @@ const API_PREFIX = 'api/'
 const BODY_BYTES_MAX = 16 * 1024
 
 export class Console {
-  private readonly deps: VisitParts
+  private readonly deps: OperatorSessionDeps
   private readonly entrance: SignIn
-  private readonly link: MemberLink | null
+  private readonly link: MemberRpc | null
   /** The API calls that need a signed-in operator. */
-  readonly calls: Calls
+  readonly calls: ApiHandlers
 
   constructor(deps: ConsoleDeps) {
     const signer = deps.config.consolePassword === null ? null : new TokenSigner(deps.password, deps.runtime.clock)
-    const edits = new EditRequests(deps)
+    const edits = new EditHandlers(deps)
     this.deps = { ...deps, hostName: deps.view.environment().hostName, edits, signer }
     this.entrance = new SignIn(deps, signer)
-    this.link = signer === null ? null : new MemberLink(deps, signer)
-    const members = new Members(deps, this.link)
+    this.link = signer === null ? null : new MemberRpc(deps, signer)
+    const members = new MemberQueryClient(deps, this.link)
     this.calls = {
-      ...visitCalls(this.deps),
-      ...treeCalls(deps),
+      ...operatorSessionHandlers(this.deps),
+      ...treeHandlers(deps),
       ...edits.calls,
-      ...serverCalls(deps, members),
-      ...historyCalls(deps, members),
-      ...restoreCalls(deps, members, edits),
-      ...leaderCalls(deps, edits),
+      ...serverHandlers(deps, members),
+      ...historyHandlers(deps, members),
+      ...restoreHandlers(deps, members, edits),
+      ...leaderHandlers(deps, edits),
     }
   }
 
@@ -93,8 +93,8 @@ export class Console {
     if (name === 'POST member' && this.link !== null) return this.link.answer(request)
     const body = method === 'POST' ? await readBody(request, this.bodyBytesMax(await this.entrance.findSession(request))) : {}
     if (name === 'POST sign-in') {
-      const begun = await this.entrance.signIn(request, textOf(body, 'password'))
-      return jsonResponse(200, describeVisit(this.deps, begun.consoleSession), { 'Set-Cookie': begun.cookie })
+      const begun = await this.entrance.signIn(request, bodyString(body, 'password'))
+      return jsonResponse(200, describeOperatorSession(this.deps, begun.consoleSession), { 'Set-Cookie': begun.cookie })
     }
     // The session may have ended while the body was being read.
     const consoleSession = await this.entrance.findSession(request)
@@ -110,7 +110,7 @@ export class Console {
    * Runs a read call and aborts it when the session ends. If `isPersonal`, it is also aborted when the session's identities are
    * removed.
    */
-  private async whileEntitled(handle: CallHandler, call: Call, isPersonal: boolean): Promise<HttpResponse> {
+  private async whileEntitled(handle: ApiHandler, call: ApiCall, isPersonal: boolean): Promise<HttpResponse> {
     const { consoleSession, ended } = call
     const { consoleSessions } = this.entrance
     const stopped = new AbortController()

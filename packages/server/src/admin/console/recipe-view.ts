@@ -4,8 +4,8 @@ import { NodeField, nodesBelow, PointInTimeWalk } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { nameInData, type RecipeNodeInfo, RecipeReader, type RecipeSource } from '@tskeeper/protocol/recipe-state'
 import type { RecipeReply } from './api.ts'
-import { Refused } from './refused.ts'
-import type { SearchParts } from './tree-search.ts'
+import { Refused } from './refused-error.ts'
+import type { TreeSearchDeps } from './tree-search.ts'
 
 /** The holders that the page lists, and likewise the waiters, the running jobs and the failed jobs. */
 const LISTED_MAX = 50
@@ -15,7 +15,7 @@ const NAMES_MAX = 100_000
 /** The names listed between two pauses: about a millisecond of work. */
 const SLICE_NAMES = 1000
 
-export async function describeRecipe(path: string, nowMs: number, deps: SearchParts): Promise<RecipeReply> {
+export async function describeRecipe(path: string, nowMs: number, deps: TreeSearchDeps): Promise<RecipeReply> {
   const source = new TreeSource(path, deps)
   const reader = new RecipeReader(source, LISTED_MAX)
   const names = (await source.list(path)) ?? []
@@ -35,12 +35,12 @@ class TreeSource implements RecipeSource {
   isPartlyHidden = false
   isTooLarge = false
   private readonly top: string
-  private readonly deps: SearchParts
+  private readonly deps: TreeSearchDeps
   /** The nodes that have been read. */
   private readonly revealed = new Set<string>()
   private listedCount = 0
 
-  constructor(top: string, deps: SearchParts) {
+  constructor(top: string, deps: TreeSearchDeps) {
     this.top = top
     this.deps = deps
   }

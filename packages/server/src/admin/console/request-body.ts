@@ -2,7 +2,7 @@
 
 import { validatePath } from '@tskeeper/protocol/server'
 import { HttpError, type HttpRequest } from '../../runtime/http.ts'
-import { Refused } from './refused.ts'
+import { Refused } from './refused-error.ts'
 
 export type RequestBody = Readonly<Record<string, unknown>>
 
@@ -28,21 +28,21 @@ export async function readBody(request: HttpRequest, lengthMax: number): Promise
   throw new Refused('bad request', 'The body is not a JSON object.')
 }
 
-export function textOf(body: RequestBody, name: string): string {
+export function bodyString(body: RequestBody, name: string): string {
   const value = body[name]
   if (typeof value !== 'string') throw new Refused('bad request', `${name} is missing.`)
   return value
 }
 
-export function numberOf(body: RequestBody, name: string): number {
+export function bodyNumber(body: RequestBody, name: string): number {
   const value = body[name]
   if (typeof value !== 'number' || !Number.isInteger(value)) throw new Refused('bad request', `${name} is missing.`)
   return value
 }
 
 /** Reads a base64 field. */
-export function bytesOf(body: RequestBody, name: string): Uint8Array {
-  return Buffer.from(textOf(body, name), 'base64')
+export function bodyBytesOf(body: RequestBody, name: string): Uint8Array {
+  return Buffer.from(bodyString(body, name), 'base64')
 }
 
 export function checkedPath(path: string): string {

@@ -33,7 +33,7 @@ export function textResponse(status: number, text: string, headers: Headers = {}
 }
 
 /** Server-sent events. */
-export function feedResponse(events: AsyncIterable<string>): HttpResponse {
+export function eventStreamResponse(events: AsyncIterable<string>): HttpResponse {
   // The header stops proxies from buffering the events.
   return { ...response(200, 'text/event-stream', events, { 'X-Accel-Buffering': 'no' }), isEndless: true }
 }

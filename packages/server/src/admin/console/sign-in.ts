@@ -3,9 +3,9 @@
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { HttpRequest } from '../../runtime/http.ts'
 import { WrongPasswords } from '../wrong-passwords.ts'
-import type { ConsoleDeps } from './call.ts'
+import type { ConsoleDeps } from './api-call.ts'
 import { type ConsoleSession, ConsoleSessions, IDLE_MS_MAX } from './console-sessions.ts'
-import { Refused } from './refused.ts'
+import { Refused } from './refused-error.ts'
 import type { TokenSigner } from './token-signer.ts'
 
 /** How long a pass for another member is valid. Browsers use it at once, but the members' clocks may differ. */

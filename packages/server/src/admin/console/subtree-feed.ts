@@ -6,10 +6,10 @@ import { AddWatchMode, ErrorCode, EventType, Op, parentPath, writeAddWatchReques
 import type { Clock, Timers } from '../../runtime/runtime.ts'
 import type { Access } from '../../security/auth/access.ts'
 import type { ChangeKind, ChangesEvent, TreeChange } from './api.ts'
-import { InnerClient, type InnerClientOwner, InnerConnectionLost, type TakeClient } from './inner-client.ts'
+import { type AcceptClient, InnerConnectionLost, InProcessClient, type InProcessClientOwner } from './in-process-client.ts'
 
 export interface SubtreeFeedDeps {
-  readonly takeClient: TakeClient
+  readonly acceptClient: AcceptClient
   readonly database: () => Database
   readonly access: Access
   readonly clock: Clock
@@ -28,9 +28,9 @@ const KINDS: Readonly<Record<number, ChangeKind>> = {
 }
 
 /** Yields server-sent events until `ended` aborts or the session ends. The first event is sent at once and has no changes. */
-export async function* followSubtree(
+export async function* streamSubtreeChanges(
   path: string,
-  who: InnerClientOwner,
+  who: InProcessClientOwner,
   ended: AbortSignal,
   deps: SubtreeFeedDeps,
 ): AsyncGenerator<string> {
@@ -42,12 +42,17 @@ export async function* followSubtree(
   }
 }
 
-async function* follow(path: string, who: InnerClientOwner, ended: AbortSignal, deps: SubtreeFeedDeps): AsyncGenerator<string> {
-  const { takeClient, access, clock, timers } = deps
+async function* follow(
+  path: string,
+  who: InProcessClientOwner,
+  ended: AbortSignal,
+  deps: SubtreeFeedDeps,
+): AsyncGenerator<string> {
+  const { acceptClient, access, clock, timers } = deps
   const waiting: TreeChange[] = []
   let missedCount = 0
   let wake = (): void => {}
-  const client = await InnerClient.open(takeClient, who, timers)
+  const client = await InProcessClient.open(acceptClient, who, timers)
   client.onEvent = ({ type, path: changed }) => {
     const kind = KINDS[type]
     if (kind === undefined || changed === null) return

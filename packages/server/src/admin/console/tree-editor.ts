@@ -36,12 +36,12 @@ import {
 } from '@tskeeper/protocol/server'
 import type { Timers } from '../../runtime/runtime.ts'
 import type { DeletionReply } from './api.ts'
-import { InnerClient, InnerConnectionLost, type InnerReply, type TakeClient } from './inner-client.ts'
-import { Refused } from './refused.ts'
+import { type AcceptClient, InnerConnectionLost, InProcessClient, type InProcessReply } from './in-process-client.ts'
+import { Refused } from './refused-error.ts'
 import type { TreeReader } from './tree-reader.ts'
 
 /** The operator who makes a change. */
-export interface Editor {
+export interface EditAuthor {
   readonly identities: readonly Identity[]
   readonly remoteAddress: string
   /** The user names, for the server's log. */
@@ -49,13 +49,13 @@ export interface Editor {
 }
 
 /** The node as a request names it. Without `czxid`, any node with this version will do. */
-export interface Seen {
+export interface ExpectedNode {
   readonly version: number
   readonly czxid: number | null
 }
 
 export interface TreeEditorDeps {
-  readonly takeClient: TakeClient
+  readonly acceptClient: AcceptClient
   readonly database: () => Database
   readonly timers: Timers
   readonly logger: Logger
@@ -89,7 +89,7 @@ export class TreeEditor {
   }
 
   /** Creates a node with its parent's ACL. Returns its path, including the sequence number of a sequential node. */
-  async create(editor: Editor, path: string, data: Uint8Array, flags: number): Promise<string> {
+  async create(editor: EditAuthor, path: string, data: Uint8Array, flags: number): Promise<string> {
     const { acls, tree } = this.deps.database()
     const parent = tree.findPath(parentPath(path))
     if (parent === 0) throw new Refused('no such node', `The parent node ${parentPath(path)} does not exist.`)
@@ -102,7 +102,7 @@ export class TreeEditor {
   }
 
   /** `version` is the data version that the operator saw. */
-  async setData(editor: Editor, path: string, data: Uint8Array, { version, czxid }: Seen): Promise<void> {
+  async setData(editor: EditAuthor, path: string, data: Uint8Array, { version, czxid }: ExpectedNode): Promise<void> {
     this.refuseReplaced(path, czxid)
     const reply = await this.sendRequest(editor, Op.setData, (out) => writeSetDataRequest(out, { path, data, version }))
     check(reply.code, path)
@@ -110,7 +110,7 @@ export class TreeEditor {
   }
 
   /** `version` is the ACL version that the operator saw. */
-  async setAcl(editor: Editor, path: string, acl: readonly Acl[], { version, czxid }: Seen): Promise<void> {
+  async setAcl(editor: EditAuthor, path: string, acl: readonly Acl[], { version, czxid }: ExpectedNode): Promise<void> {
     this.refuseReplaced(path, czxid)
     const reply = await this.sendRequest(editor, Op.setACL, (out) => writeSetAclRequest(out, { path, acl, version }))
     check(reply.code, path)
@@ -122,7 +122,7 @@ export class TreeEditor {
    * node with the given `acl` and sequence `counter`.
    */
   async restore(
-    editor: Editor,
+    editor: EditAuthor,
     { path, zxid, data }: { readonly path: string; readonly zxid: number; readonly data: Uint8Array | null },
     target:
       | { readonly version: number; readonly czxid: number; readonly aversion: number }
@@ -141,7 +141,7 @@ export class TreeEditor {
   }
 
   /** Keeps the servers from deleting a container or TTL node with its value. Returns false if they refuse that. */
-  async pin(editor: Editor, path: string): Promise<boolean> {
+  async pin(editor: EditAuthor, path: string): Promise<boolean> {
     const { tree } = this.deps.database()
     const node = tree.findPath(path)
     const kind = node === 0 ? null : tree.nodes.kind(node)
@@ -156,7 +156,7 @@ export class TreeEditor {
 
   /** Recreates a node, and raises its own and its parent's sequence counters so that no sequential name is issued twice. */
   private async createAgain(
-    editor: Editor,
+    editor: EditAuthor,
     request: CreateRequest & { readonly path: string },
     counter: number,
     zxid: number,
@@ -197,10 +197,10 @@ export class TreeEditor {
 
   /** Deletes a subtree, provided that its top is the node that the operator saw, and that it still has the confirmed size. */
   async delete(
-    editor: Editor,
+    editor: EditAuthor,
     reader: TreeReader,
     path: string,
-    { count, version, czxid: seenZxid }: Seen & { readonly count: number },
+    { count, version, czxid: seenZxid }: ExpectedNode & { readonly count: number },
   ): Promise<void> {
     const top = reader.find(path)
     const czxid = top === 0 ? 0 : this.deps.database().tree.nodes.getNumber(top, NodeField.CZXID)
@@ -278,7 +278,7 @@ export class TreeEditor {
       check(ErrorCode.BAD_VERSION, path)
   }
 
-  private sendRequest(editor: Editor, op: number, write: Parameters<InnerClient['request']>[1]): Promise<InnerReply> {
+  private sendRequest(editor: EditAuthor, op: number, write: Parameters<InProcessClient['request']>[1]): Promise<InProcessReply> {
     const record = new ByteWriter()
     write(record)
     // The server would close the connection on an oversized request, and the operator would not know the outcome.
@@ -292,10 +292,10 @@ export class TreeEditor {
     return this.connect(editor, (client) => client.request(op, (out) => out.writeBytes(record.written())))
   }
 
-  private async connect<Result>(editor: Editor, act: (client: InnerClient) => Promise<Result>): Promise<Result> {
-    const { takeClient, timers } = this.deps
+  private async connect<Result>(editor: EditAuthor, act: (client: InProcessClient) => Promise<Result>): Promise<Result> {
+    const { acceptClient, timers } = this.deps
     try {
-      return await InnerClient.use(takeClient, editor, timers, act)
+      return await InProcessClient.use(acceptClient, editor, timers, act)
     } catch (error) {
       if (!(error instanceof InnerConnectionLost)) throw error
       throw new Refused(
@@ -305,7 +305,7 @@ export class TreeEditor {
     }
   }
 
-  private logEdit({ name, remoteAddress }: Editor, action: string): void {
+  private logEdit({ name, remoteAddress }: EditAuthor, action: string): void {
     this.deps.logger.info(`Console: ${name} at ${remoteAddress} ${action}`)
   }
 }
@@ -315,7 +315,7 @@ export class TreeEditor {
  * the first error and the index of its part, which is -1 for the guard.
  */
 async function commit(
-  client: InnerClient,
+  client: InProcessClient,
   guard: Guard | null,
   ops: readonly MultiPart[],
 ): Promise<{ code: number; index: number }> {

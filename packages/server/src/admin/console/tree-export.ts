@@ -2,8 +2,8 @@
 
 import { NodeField, TreeWalk } from '@tskeeper/core'
 import { parentPath, ReservedPath } from '@tskeeper/protocol/server'
-import { Refused } from './refused.ts'
-import type { SearchParts } from './tree-search.ts'
+import { Refused } from './refused-error.ts'
+import type { TreeSearchDeps } from './tree-search.ts'
 
 /** The number of characters sent at a time. */
 const CHUNK_LENGTH = 64 * 1024
@@ -14,7 +14,7 @@ const SKIPPED_LENGTH = 32
  * Skips nodes that the operator may not read, and applies backpressure. Throws if read access is revoked during the export, so
  * that the download fails instead of looking complete.
  */
-export async function* exportTree(top: string, { tree, reader, pause, ended }: SearchParts): AsyncGenerator<string> {
+export async function* exportTree(top: string, { tree, reader, pause, ended }: TreeSearchDeps): AsyncGenerator<string> {
   const walk = new TreeWalk(tree, reader.find(top))
   const prefixLength = top === '/' ? 0 : top.length
   try {

@@ -24,8 +24,8 @@ import type {
   WatchesView,
   WatchKind,
 } from './api.ts'
-import { type ChildPage, type ChildPageRequest, pageOfChildren } from './child-page.ts'
-import { Refused } from './refused.ts'
+import { type ChildPage, type ChildPageRequest, pageOfChildren } from './children-pagination.ts'
+import { Refused } from './refused-error.ts'
 
 export interface TreeReaderDeps {
   readonly database: Database

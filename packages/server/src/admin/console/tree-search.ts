@@ -5,7 +5,7 @@ import { type DataTree, NodeField, TreeWalk } from '@tskeeper/core'
 import type { FoundNode, SearchReply } from './api.ts'
 import type { TreeReader } from './tree-reader.ts'
 
-export interface SearchParts {
+export interface TreeSearchDeps {
   readonly tree: DataTree
   readonly reader: TreeReader
   /** Yields to the event loop. */
@@ -23,7 +23,7 @@ const EXCERPT_BEFORE = 40
 const EXCERPT_AFTER = 80
 
 /** The search is case-insensitive. A text with a slash is matched against whole paths instead of names. */
-export async function searchTree(text: string, { tree, reader, pause, ended }: SearchParts): Promise<SearchReply> {
+export async function searchTree(text: string, { tree, reader, pause, ended }: TreeSearchDeps): Promise<SearchReply> {
   const wanted = text.toLowerCase()
   const isPath = text.includes('/')
   const found: FoundNode[] = []

@@ -1,6 +1,6 @@
 import { makeQuorumVerifier, parseMembershipText } from '@tskeeper/core'
 import { expect, test } from 'vitest'
-import { quorumStatus } from '../../../src/admin/console/ensemble-survey.ts'
+import { quorumStatus } from '../../../src/admin/console/ensemble-status.ts'
 
 function statusOf(lines: string, up: readonly number[], unknown: readonly number[] = []): ReturnType<typeof quorumStatus> {
   return quorumStatus(makeQuorumVerifier(parseMembershipText(lines, false)), new Set(up), new Set(unknown))

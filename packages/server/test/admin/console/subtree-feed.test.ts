@@ -12,7 +12,7 @@ import {
 } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { ManualTime } from '../../../../protocol/test/basics/manual-time.ts'
-import { followSubtree } from '../../../src/admin/console/subtree-feed.ts'
+import { streamSubtreeChanges } from '../../../src/admin/console/subtree-feed.ts'
 import { idleHandler, type NetworkConnection } from '../../../src/runtime/network.ts'
 import { SampleTree } from './sample-tree.ts'
 
@@ -65,8 +65,8 @@ test.each([
   const server = new StubServer()
   const { time } = server
   const page = new AbortController()
-  const feed = followSubtree('/a', { identities: [], remoteAddress: '127.0.0.1' }, page.signal, {
-    takeClient: (connection) => server.take(connection, timeoutMs),
+  const feed = streamSubtreeChanges('/a', { identities: [], remoteAddress: '127.0.0.1' }, page.signal, {
+    acceptClient: (connection) => server.take(connection, timeoutMs),
     database: () => sample.database,
     access: sample.readBy().access,
     clock: time,

@@ -9,7 +9,7 @@ test('counting a subtree skips no node if the current node is deleted during a p
   for (let index = 0; index < 2500; index++) tree.add(`/p/n${index}`)
   const editor = new TreeEditor({
     config: { juteMaxBuffer: 0xfffff },
-    takeClient: vi.fn(),
+    acceptClient: vi.fn(),
     database: () => tree.database,
     timers: new ManualTime(),
     logger: silentLogger,

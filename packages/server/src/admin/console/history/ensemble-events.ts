@@ -5,8 +5,8 @@ import type { ServerEntry } from '@tskeeper/history/journal-reader'
 import { incidentsOf, type ServerTrouble } from '@tskeeper/history/server-incidents'
 import { clientsOf, entriesBySession } from '@tskeeper/history/session-clients'
 import type { EndedSession, EventKind, TimelineReply } from '../api.ts'
-import { causeOf } from './expiry-cause.ts'
-import { clientView } from './past-views.ts'
+import { findExpiryCause } from './expiry-cause.ts'
+import { clientView } from './history-views.ts'
 
 export interface EventSources {
   readonly past: EnsemblePast
@@ -128,7 +128,7 @@ function attachExpiredSessions(
     const type = sessionEntries.some((entry) => entry.event === 'expired' && entry.by === 'operator')
       ? 'ended by operator'
       : 'expired'
-    const cause = type === 'expired' ? causeOf({ ...expiry, timeoutMs }, client, surroundings) : null
+    const cause = type === 'expired' ? findExpiryCause({ ...expiry, timeoutMs }, client, surroundings) : null
     const last = drafts.at(-1)
     const isWithLast = last?.kind.type === type && last.timeMs - timeMs < TOGETHER_MS
     if (cause === null && !isWithLast) drafts.push(draft({ type }, timeMs, null))

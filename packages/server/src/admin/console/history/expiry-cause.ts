@@ -5,7 +5,7 @@ import type { Expiry } from '@tskeeper/history/ensemble-events'
 import { isTakenOver, type ServerTrouble } from '@tskeeper/history/server-incidents'
 import type { SessionClient } from '@tskeeper/history/session-clients'
 
-export interface Surroundings {
+export interface ExpiryContext {
   /** Sorted by start time. */
   readonly incidents: readonly ServerTrouble[]
   /** The times at which members joined a leader, in order. */
@@ -19,10 +19,10 @@ const MARGIN_MS = 1000
 const STALL_SHARE_MIN = 1 / 3
 
 /** `client` is the session's last connection, if a journal has it. Returns null if no problem matches. */
-export function causeOf(
+export function findExpiryCause(
   expiry: Expiry,
   client: SessionClient | undefined,
-  { incidents, joins, tickTimeMs }: Surroundings,
+  { incidents, joins, tickTimeMs }: ExpiryContext,
 ): ServerTrouble | null {
   const timeoutMs = expiry.timeoutMs ?? 0
   // Allow one extra tick, because a session expires only at the first tick after its timeout.

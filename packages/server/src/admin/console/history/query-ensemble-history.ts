@@ -1,9 +1,9 @@
 import { combineAnswers, isWhole } from '@tskeeper/history/combine-results'
 import type { Question } from '@tskeeper/history/query'
 import { parseAnswerLine } from '@tskeeper/history/result-json'
-import { type Call, type ConsoleDeps, inquiryOf } from '../call.ts'
-import type { Members } from '../members/members.ts'
-import { type Item, itemOf, queryLocalHistoryOrFailure } from './query-local-history.ts'
+import { type ApiCall, type ConsoleDeps, readOnlyCallOf } from '../api-call.ts'
+import type { MemberQueryClient } from '../members/member-query-client.ts'
+import { type HistoryResultItem, queryLocalHistoryOrFailure, resultItemOf } from './query-local-history.ts'
 
 /**
  * Like `queryLocalHistory`, but also queries the other members if this server's history is incomplete. Each member verifies the
@@ -12,11 +12,11 @@ import { type Item, itemOf, queryLocalHistoryOrFailure } from './query-local-his
  */
 export async function queryEnsembleHistory<Kind extends 'page' | 'version' | 'story'>(
   deps: ConsoleDeps,
-  members: Members,
+  members: MemberQueryClient,
   historyQuery: Question & { readonly ask: Kind },
-  call: Call,
-): Promise<Item<Kind> & { readonly isUnreached: boolean }> {
-  let result = await queryLocalHistoryOrFailure(deps, historyQuery, inquiryOf(call))
+  call: ApiCall,
+): Promise<HistoryResultItem<Kind> & { readonly isUnreached: boolean }> {
+  let result = await queryLocalHistoryOrFailure(deps, historyQuery, readOnlyCallOf(call))
   if (!isWhole(historyQuery, result) && deps.view.ensemble !== null) {
     const query = new URLSearchParams({ question: JSON.stringify(historyQuery) })
     const { answers } = await members.gather('past', { ...call, query }, { skipsSelf: true })
@@ -25,5 +25,5 @@ export async function queryEnsembleHistory<Kind extends 'page' | 'version' | 'st
   const isUnreached = result.some(
     (each) => each.item === 'moment' && (each.moment.missing === 'gap' || each.moment.missing === 'end'),
   )
-  return { ...itemOf(historyQuery.ask, result), isUnreached }
+  return { ...resultItemOf(historyQuery.ask, result), isUnreached }
 }

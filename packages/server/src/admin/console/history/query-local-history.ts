@@ -2,37 +2,40 @@ import { maskAcl } from '@tskeeper/core'
 import type { Answer } from '@tskeeper/history/combine-results'
 import type { AnswerItem, Question } from '@tskeeper/history/query'
 import { formatResultLine, parseAnswerLine } from '@tskeeper/history/result-json'
-import type { ConsoleDeps, Inquiry } from '../call.ts'
-import { Refused } from '../refused.ts'
+import type { ConsoleDeps, ReadOnlyCall } from '../api-call.ts'
+import { Refused } from '../refused-error.ts'
 import { checkedPath } from '../request-body.ts'
-import { requireLogin } from '../visible-tree.ts'
+import { requireLogin } from '../tree-access.ts'
 
-export const PAGE_CHANGES = 50
+export const CHANGES_PER_PAGE = 50
 /** The data bytes sent with each change. That is enough to compare most versions without another call. */
 export const NODE_DATA_BYTES = 4096
 
 /** The kinds of query that are answered with a single item. The item's type has the same name as the query. */
 type SingleItemQueryKind = 'page' | 'version' | 'story' | 'journal' | 'ensemble'
-export type Item<Kind extends SingleItemQueryKind> = Extract<AnswerItem, { readonly item: Kind }>
+export type HistoryResultItem<Kind extends SingleItemQueryKind> = Extract<AnswerItem, { readonly item: Kind }>
 
 /** Queries this server's history with the operator's permissions. Throws `Refused`. */
 export async function queryLocalHistory<Kind extends SingleItemQueryKind>(
   deps: ConsoleDeps,
   historyQuery: Question & { readonly ask: Kind },
-  inquiry: Inquiry,
-): Promise<Item<Kind>> {
-  return itemOf(historyQuery.ask, await queryLocalHistoryOrFailure(deps, historyQuery, inquiry))
+  readOnlyCall: ReadOnlyCall,
+): Promise<HistoryResultItem<Kind>> {
+  return resultItemOf(historyQuery.ask, await queryLocalHistoryOrFailure(deps, historyQuery, readOnlyCall))
 }
 
 /** Answers a history query from another member, as lines. */
-export async function handleMemberHistoryQuery(deps: ConsoleDeps, inquiry: Inquiry): Promise<string[]> {
-  const historyQuery = JSON.parse(inquiry.query.get('question') ?? '') as Question
+export async function handleMemberHistoryQuery(deps: ConsoleDeps, readOnlyCall: ReadOnlyCall): Promise<string[]> {
+  const historyQuery = JSON.parse(readOnlyCall.query.get('question') ?? '') as Question
   if (historyQuery.ask !== 'page' && historyQuery.ask !== 'version' && historyQuery.ask !== 'story')
     throw new Refused('bad request', 'A member may only ask for a page, a version or a story.')
   checkedPath(historyQuery.path)
-  if (historyQuery.ask === 'page' && !(historyQuery.countMax <= PAGE_CHANGES && historyQuery.dataBytesMax <= NODE_DATA_BYTES))
-    throw new Refused('bad request', `A page has at most ${PAGE_CHANGES} changes, with ${NODE_DATA_BYTES} bytes of data each.`)
-  return (await queryLocalHistoryOrFailure(deps, historyQuery, inquiry)).map((each) => formatResultLine(withoutHashes(each)))
+  if (historyQuery.ask === 'page' && !(historyQuery.countMax <= CHANGES_PER_PAGE && historyQuery.dataBytesMax <= NODE_DATA_BYTES))
+    throw new Refused(
+      'bad request',
+      `A page has at most ${CHANGES_PER_PAGE} changes, with ${NODE_DATA_BYTES} bytes of data each.`,
+    )
+  return (await queryLocalHistoryOrFailure(deps, historyQuery, readOnlyCall)).map((each) => formatResultLine(withoutHashes(each)))
 }
 
 /** Removes an ACL that contains password hashes. Knowing the console's password must not be enough to read them. */
@@ -47,7 +50,7 @@ function withoutHashes(item: AnswerItem): AnswerItem {
 export async function queryLocalHistoryOrFailure(
   { historyAdmission, accessControl }: ConsoleDeps,
   historyQuery: Question,
-  { identities, remoteAddress, ended }: Inquiry,
+  { identities, remoteAddress, ended }: ReadOnlyCall,
 ): Promise<Answer> {
   const access = accessControl.of(identities, remoteAddress)
   if (historyQuery.ask !== 'journal' && historyQuery.ask !== 'ensemble') requireLogin(access)
@@ -66,10 +69,10 @@ export async function queryLocalHistoryOrFailure(
   })
 }
 
-export function itemOf<Kind extends SingleItemQueryKind>(ask: Kind, result: Answer): Item<Kind> {
+export function resultItemOf<Kind extends SingleItemQueryKind>(ask: Kind, result: Answer): HistoryResultItem<Kind> {
   const item = result.at(-1)
   if (item?.item === 'failure') throw new Refused('no history', item.message)
   if (item?.item === 'denied') throw new Refused('not allowed', `The ACLs do not let you read the history of ${item.path}.`)
   if (item?.item !== ask) throw new Refused('no history', 'The history query was aborted.')
-  return item as Item<Kind>
+  return item as HistoryResultItem<Kind>
 }

@@ -2,14 +2,14 @@
 
 import type { ServerEntry } from '@tskeeper/history/journal-reader'
 import type { MemberReplies, SessionOrder } from '../api.ts'
-import { type ConsoleDeps, type Inquiry, pathOf } from '../call.ts'
+import { type ConsoleDeps, pathParameter, type ReadOnlyCall } from '../api-call.ts'
 import { handleMemberHistoryQuery, queryLocalHistory } from '../history/query-local-history.ts'
 import { sampleOf } from '../live-feed.ts'
-import { Refused } from '../refused.ts'
+import { Refused } from '../refused-error.ts'
 import { describeSession, findAddresses, listSessions, type SessionListDeps } from '../session-list.ts'
-import { findReadable, requireLogin, treeOf } from '../visible-tree.ts'
+import { findReadable, requireLogin, treeReaderFor } from '../tree-access.ts'
 
-export interface Replies extends MemberReplies {
+export interface MemberQueryReplies extends MemberReplies {
   readonly journal: readonly ServerEntry[]
   /** The lines of the answer to a history query. */
   readonly past: readonly string[]
@@ -20,26 +20,34 @@ const ENTRIES_MAX = 1000
 
 /** The handlers by query name. They may throw `Refused`. */
 export const LOCAL_QUERY_HANDLERS: {
-  readonly [Name in keyof Replies]: (deps: ConsoleDeps, inquiry: Inquiry) => Replies[Name] | Promise<Replies[Name]>
+  readonly [Name in keyof MemberQueryReplies]: (
+    deps: ConsoleDeps,
+    readOnlyCall: ReadOnlyCall,
+  ) => MemberQueryReplies[Name] | Promise<MemberQueryReplies[Name]>
 } = {
   samples: ({ series }) => Array.from(series.all(), sampleOf),
   restorable: ({ view }) => view.readings.histories ?? [],
   log: ({ log }) => ({ lines: log.lines() }),
-  sessions(deps, inquiry) {
-    const { query } = inquiry
-    return listSessions(sessionDeps(deps, inquiry), query.get('filter') ?? '', (query.get('order') ?? 'latency') as SessionOrder)
+  sessions(deps, readOnlyCall) {
+    const { query } = readOnlyCall
+    return listSessions(
+      sessionDeps(deps, readOnlyCall),
+      query.get('filter') ?? '',
+      (query.get('order') ?? 'latency') as SessionOrder,
+    )
   },
-  session: (deps, inquiry) =>
-    describeSession(sessionDeps(deps, inquiry), inquiry.query.get('id') ?? '', () => deps.scheduler.pause()),
-  addresses: (deps, inquiry) => findAddresses(sessionDeps(deps, inquiry), inquiry.query.get('ids')?.split(' ') ?? []),
-  watches(deps, inquiry) {
-    const tree = treeOf(deps, inquiry)
-    const path = pathOf(inquiry.query)
+  session: (deps, readOnlyCall) =>
+    describeSession(sessionDeps(deps, readOnlyCall), readOnlyCall.query.get('id') ?? '', () => deps.scheduler.pause()),
+  addresses: (deps, readOnlyCall) =>
+    findAddresses(sessionDeps(deps, readOnlyCall), readOnlyCall.query.get('ids')?.split(' ') ?? []),
+  watches(deps, readOnlyCall) {
+    const tree = treeReaderFor(deps, readOnlyCall)
+    const path = pathParameter(readOnlyCall.query)
     findReadable(tree, path)
     return tree.watches(path)
   },
-  async top(deps, inquiry) {
-    const { access } = treeOf(deps, inquiry)
+  async top(deps, readOnlyCall) {
+    const { access } = treeReaderFor(deps, readOnlyCall)
     requireLogin(access)
     const report = await (await deps.loadMeter()).report(access)
     if (report === 'too many callers') throw new Refused('busy', 'Too many callers are waiting for a measurement.')
@@ -47,14 +55,14 @@ export const LOCAL_QUERY_HANDLERS: {
     return report
   },
   past: handleMemberHistoryQuery,
-  async journal(deps, inquiry) {
+  async journal(deps, readOnlyCall) {
     if (!deps.config.isJournalKept) throw new Refused('no history', 'It keeps no journal: history.journal=false.')
-    const sessions = inquiry.query.get('sessions')?.split(' ') ?? []
-    return (await queryLocalHistory(deps, { ask: 'journal', sessions, countMax: ENTRIES_MAX }, inquiry)).entries
+    const sessions = readOnlyCall.query.get('sessions')?.split(' ') ?? []
+    return (await queryLocalHistory(deps, { ask: 'journal', sessions, countMax: ENTRIES_MAX }, readOnlyCall)).entries
   },
 }
 
-function sessionDeps(deps: ConsoleDeps, inquiry: Inquiry): SessionListDeps {
+function sessionDeps(deps: ConsoleDeps, readOnlyCall: ReadOnlyCall): SessionListDeps {
   const { view, database, connections } = deps
-  return { view, database: database(), connections: connections(), tree: treeOf(deps, inquiry) }
+  return { view, database: database(), connections: connections(), tree: treeReaderFor(deps, readOnlyCall) }
 }

@@ -3,7 +3,7 @@
 import type { Steps } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import type { HttpResponse } from '../../../runtime/http.ts'
-import { surveyEnsemble } from '../../console/ensemble-survey.ts'
+import { collectEnsembleStatus } from '../../console/ensemble-status.ts'
 import { type CommandContext, commandResponse } from '../command.ts'
 
 /** `hasMarks` adds the `EphemeralChecksums` of the sessions, which take a walk over all ephemeral nodes. */
@@ -12,7 +12,7 @@ export async function restoreForecast(
   hasMarks: boolean,
   isEnabled: boolean,
 ): Promise<HttpResponse> {
-  const { members, quorum } = await surveyEnsemble(view, runtime)
+  const { members, quorum } = await collectEnsembleStatus(view, runtime)
   const marks = hasMarks ? await inSteps(data.ephemeralMarks(), scheduler) : null
   const { sessionIds, restoredAt } = data.describe()
   const { readings, ensemble } = view

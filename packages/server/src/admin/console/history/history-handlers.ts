@@ -8,29 +8,37 @@ import { withJournal } from '@tskeeper/history/node-explanation'
 import { entriesBySession } from '@tskeeper/history/session-clients'
 import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import type { AbsentMember, HistoryReply, StoryReply, TimelineReply } from '../api.ts'
-import { type Call, type Calls, type ConsoleDeps, inquiryOf, json, neededNumber, pathOf } from '../call.ts'
-import type { Members } from '../members/members.ts'
+import {
+  type ApiCall,
+  type ApiHandlers,
+  type ConsoleDeps,
+  jsonHandler,
+  pathParameter,
+  readOnlyCallOf,
+  requiredIntegerParameter,
+} from '../api-call.ts'
+import type { MemberQueryClient } from '../members/member-query-client.ts'
 import { ensembleEvents } from './ensemble-events.ts'
-import { changeView } from './past-views.ts'
+import { changeView } from './history-views.ts'
 import { queryEnsembleHistory } from './query-ensemble-history.ts'
-import { NODE_DATA_BYTES, PAGE_CHANGES, queryLocalHistory } from './query-local-history.ts'
+import { CHANGES_PER_PAGE, NODE_DATA_BYTES, queryLocalHistory } from './query-local-history.ts'
 
 /** The page shows only one line of data for each change in a subtree. */
 const SUBTREE_DATA_BYTES = 256
 
-export function historyCalls(deps: ConsoleDeps, members: Members): Calls {
+export function historyHandlers(deps: ConsoleDeps, members: MemberQueryClient): ApiHandlers {
   return {
-    'GET history': json((call) => readHistory(deps, members, call)),
-    'GET story': json((call) => readExplanation(deps, members, call)),
-    'GET timeline': json((call) => readTimeline(deps, members, call)),
+    'GET history': jsonHandler((call) => readHistory(deps, members, call)),
+    'GET story': jsonHandler((call) => readExplanation(deps, members, call)),
+    'GET timeline': jsonHandler((call) => readTimeline(deps, members, call)),
   }
 }
 
-async function readHistory(deps: ConsoleDeps, members: Members, call: Call): Promise<HistoryReply> {
+async function readHistory(deps: ConsoleDeps, members: MemberQueryClient, call: ApiCall): Promise<HistoryReply> {
   const { query } = call
   const isRecursive = query.get('scope') === 'subtree'
-  const limits = { countMax: PAGE_CHANGES, dataBytesMax: isRecursive ? SUBTREE_DATA_BYTES : NODE_DATA_BYTES }
-  const request = { path: pathOf(query), isRecursive, start: startOf(deps, query), ...limits }
+  const limits = { countMax: CHANGES_PER_PAGE, dataBytesMax: isRecursive ? SUBTREE_DATA_BYTES : NODE_DATA_BYTES }
+  const request = { path: pathParameter(query), isRecursive, start: startOf(deps, query), ...limits }
   const { page, isUnreached } = await queryEnsembleHistory(deps, members, { ask: 'page', ...request }, call)
   const sessions = page.changes.map(({ sessionId }) => hexText(sessionId))
   const { entries, absent } = sessions.length === 0 ? { entries: [], absent: [] } : await gatherJournals(members, call, sessions)
@@ -46,22 +54,27 @@ async function readHistory(deps: ConsoleDeps, members: Members, call: Call): Pro
 }
 
 function startOf({ view, runtime }: ConsoleDeps, query: URLSearchParams): ChangePageRequest['start'] {
-  if (query.has('zxid')) return { zxid: neededNumber(query, 'zxid'), part: neededNumber(query, 'part') }
-  if (query.has('untilMs')) return { timeMs: neededNumber(query, 'untilMs') }
+  if (query.has('zxid')) return { zxid: requiredIntegerParameter(query, 'zxid'), part: requiredIntegerParameter(query, 'part') }
+  if (query.has('untilMs')) return { timeMs: requiredIntegerParameter(query, 'untilMs') }
   // A member without a leader does not know the last zxid of its ensemble.
   if (view.ensemble !== null && view.servingState !== 'serving') return { timeMs: runtime.clock.nowMs() }
   // Stop at the last applied zxid. Later log entries are proposals that may never be committed.
   return { zxid: view.lastZxid }
 }
 
-async function readExplanation(deps: ConsoleDeps, members: Members, call: Call): Promise<StoryReply> {
+async function readExplanation(deps: ConsoleDeps, members: MemberQueryClient, call: ApiCall): Promise<StoryReply> {
   const { query } = call
   const start = startOf(deps, query)
   // The first zxid of an epoch belongs to no transaction, so a query up to it would report a gap in the logs. Query without an
   // end in that case.
   const isNow = 'zxid' in start && !query.has('zxid')
   const until = isNow && isEpochStart(start.zxid) ? null : start
-  const { story, isUnreached } = await queryEnsembleHistory(deps, members, { ask: 'story', path: pathOf(query), until }, call)
+  const { story, isUnreached } = await queryEnsembleHistory(
+    deps,
+    members,
+    { ask: 'story', path: pathParameter(query), until },
+    call,
+  )
   const { entries } = await gatherJournals(members, call, story.session === null ? [] : [hexText(story.session.id)])
   // `entries` already includes this server's journal. Clear the journal data in the story, so that they do not appear twice.
   const pieces = storyPieces(withJournal({ ...story, clients: [], troubles: [] }, entries))
@@ -70,9 +83,9 @@ async function readExplanation(deps: ConsoleDeps, members: Members, call: Call):
   }
 }
 
-async function readTimeline(deps: ConsoleDeps, members: Members, call: Call): Promise<TimelineReply> {
-  const sinceMs = deps.runtime.clock.nowMs() - neededNumber(call.query, 'spanMs')
-  const { past } = await queryLocalHistory(deps, { ask: 'ensemble', sinceMs }, inquiryOf(call))
+async function readTimeline(deps: ConsoleDeps, members: MemberQueryClient, call: ApiCall): Promise<TimelineReply> {
+  const sinceMs = deps.runtime.clock.nowMs() - requiredIntegerParameter(call.query, 'spanMs')
+  const { past } = await queryLocalHistory(deps, { ask: 'ensemble', sinceMs }, readOnlyCallOf(call))
   const { entries, absent } = await gatherJournals(
     members,
     call,
@@ -83,8 +96,8 @@ async function readTimeline(deps: ConsoleDeps, members: Members, call: Call): Pr
 
 /** The journal entries of all members about themselves and about these sessions, sorted by time. */
 async function gatherJournals(
-  members: Members,
-  call: Call,
+  members: MemberQueryClient,
+  call: ApiCall,
   sessions: readonly string[],
 ): Promise<{ entries: ServerEntry[]; absent: readonly AbsentMember[] }> {
   const query = new URLSearchParams({ sessions: [...new Set(sessions)].join(' ') })

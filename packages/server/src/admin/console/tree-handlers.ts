@@ -2,14 +2,22 @@
 
 import type { HttpResponse } from '../../runtime/http.ts'
 import type { ChildrenReply, NodeReply, RecipeReply, SearchReply } from './api.ts'
-import { type Call, type Calls, type ConsoleDeps, inquiryOf, integerOrDefault, json, pathOf } from './call.ts'
+import {
+  type ApiCall,
+  type ApiHandlers,
+  type ConsoleDeps,
+  integerOrDefault,
+  jsonHandler,
+  pathParameter,
+  readOnlyCallOf,
+} from './api-call.ts'
 import { describeRecipe } from './recipe-view.ts'
-import { Refused } from './refused.ts'
-import { feedResponse, response } from './responses.ts'
-import { followSubtree } from './subtree-feed.ts'
+import { Refused } from './refused-error.ts'
+import { eventStreamResponse, response } from './responses.ts'
+import { streamSubtreeChanges } from './subtree-feed.ts'
+import { findReadable, noSuchNode, requireLogin, treeReaderFor } from './tree-access.ts'
 import { exportTree } from './tree-export.ts'
 import { searchTree } from './tree-search.ts'
-import { findReadable, noSuchNode, requireLogin, treeOf } from './visible-tree.ts'
 
 /** The default and maximum number of children on a page. */
 const CHILDREN_MAX = 500
@@ -18,22 +26,22 @@ const DISPLAYED_DATA_BYTES = 64 * 1024
 /** Concurrent searches are limited, because each one takes time from clients. */
 const SEARCHES_MAX = 4
 
-export function treeCalls(deps: ConsoleDeps): Calls {
+export function treeHandlers(deps: ConsoleDeps): ApiHandlers {
   const searches = { count: 0 }
   return {
-    'GET children': json((call) => readChildren(deps, call)),
-    'GET node': json((call) => readNode(deps, call)),
-    'GET recipe': json((call) => readRecipe(deps, call)),
-    'GET search': json((call) => search(deps, call, searches)),
+    'GET children': jsonHandler((call) => readChildren(deps, call)),
+    'GET node': jsonHandler((call) => readNode(deps, call)),
+    'GET recipe': jsonHandler((call) => readRecipe(deps, call)),
+    'GET search': jsonHandler((call) => search(deps, call, searches)),
     'GET changes': (call) => openSubtreeFeed(deps, call),
     'GET export': (call) => download(deps, call),
   }
 }
 
-async function readChildren(deps: ConsoleDeps, call: Call): Promise<ChildrenReply> {
+async function readChildren(deps: ConsoleDeps, call: ApiCall): Promise<ChildrenReply> {
   const { query } = call
-  const tree = treeOf(deps, inquiryOf(call))
-  const path = pathOf(query)
+  const tree = treeReaderFor(deps, readOnlyCallOf(call))
+  const path = pathParameter(query)
   const node = findReadable(tree, path)
   const limit = Math.min(integerOrDefault(query.get('limit'), CHILDREN_MAX), CHILDREN_MAX)
   const request = { after: query.get('after') ?? '', filter: query.get('filter') ?? '', limit }
@@ -52,26 +60,26 @@ async function readChildren(deps: ConsoleDeps, call: Call): Promise<ChildrenRepl
   }
 }
 
-function readNode(deps: ConsoleDeps, call: Call): NodeReply {
+function readNode(deps: ConsoleDeps, call: ApiCall): NodeReply {
   const { query } = call
-  const tree = treeOf(deps, inquiryOf(call))
-  const path = pathOf(query)
+  const tree = treeReaderFor(deps, readOnlyCallOf(call))
+  const path = pathParameter(query)
   return tree.node(path, findReadable(tree, path), integerOrDefault(query.get('bytes'), DISPLAYED_DATA_BYTES))
 }
 
-function readRecipe(deps: ConsoleDeps, call: Call): Promise<RecipeReply> {
-  const reader = treeOf(deps, inquiryOf(call))
-  const path = pathOf(call.query)
+function readRecipe(deps: ConsoleDeps, call: ApiCall): Promise<RecipeReply> {
+  const reader = treeReaderFor(deps, readOnlyCallOf(call))
+  const path = pathParameter(call.query)
   findReadable(reader, path)
   const walking = { tree: deps.database().tree, reader, pause: () => deps.scheduler.pause(), ended: call.ended }
   return describeRecipe(path, deps.runtime.clock.nowMs(), walking)
 }
 
-async function search(deps: ConsoleDeps, call: Call, searches: { count: number }): Promise<SearchReply> {
+async function search(deps: ConsoleDeps, call: ApiCall, searches: { count: number }): Promise<SearchReply> {
   const { query, ended } = call
   const text = query.get('text') ?? ''
   if (text === '') throw new Refused('bad request', 'There is nothing to search for.')
-  const reader = treeOf(deps, inquiryOf(call))
+  const reader = treeReaderFor(deps, readOnlyCallOf(call))
   requireLogin(reader.access)
   if (searches.count >= SEARCHES_MAX) throw new Refused('busy', 'Too many searches are running. Try again in a moment.')
   searches.count++
@@ -82,26 +90,26 @@ async function search(deps: ConsoleDeps, call: Call, searches: { count: number }
   }
 }
 
-function openSubtreeFeed(deps: ConsoleDeps, call: Call): HttpResponse {
+function openSubtreeFeed(deps: ConsoleDeps, call: ApiCall): HttpResponse {
   const { query, remoteAddress, ended } = call
-  const { takeClient, runtime, database } = deps
+  const { acceptClient, runtime, database } = deps
   const { identities } = call.consoleSession
-  const path = pathOf(query)
-  const tree = treeOf(deps, inquiryOf(call))
+  const path = pathParameter(query)
+  const tree = treeReaderFor(deps, readOnlyCallOf(call))
   findReadable(tree, path)
-  const body = followSubtree(path, { identities, remoteAddress }, ended, {
-    takeClient,
+  const body = streamSubtreeChanges(path, { identities, remoteAddress }, ended, {
+    acceptClient,
     database,
     access: tree.access,
     ...runtime,
   })
-  return feedResponse(body)
+  return eventStreamResponse(body)
 }
 
-function download(deps: ConsoleDeps, call: Call): HttpResponse {
+function download(deps: ConsoleDeps, call: ApiCall): HttpResponse {
   const { query, ended } = call
-  const reader = treeOf(deps, inquiryOf(call))
-  const path = pathOf(query)
+  const reader = treeReaderFor(deps, readOnlyCallOf(call))
+  const path = pathParameter(query)
   findReadable(reader, path)
   const name = path.slice(path.lastIndexOf('/') + 1).replace(/[^\w.-]/g, '_') || 'tree'
   const body = exportTree(path, { tree: deps.database().tree, reader, pause: () => deps.scheduler.pause(), ended })

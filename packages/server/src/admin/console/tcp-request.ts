@@ -7,7 +7,7 @@ export interface PortAddress {
   readonly port: number
 }
 
-export interface ExchangeLimits {
+export interface TcpRequestLimits {
   readonly timeoutMs: number
   readonly replyBytesMax: number
   /** Closes the connection, which tells the peer to stop its work. */
@@ -18,11 +18,11 @@ export interface ExchangeLimits {
 export class NoAnswerError extends Error {}
 
 /** Sends `request` and reads until the peer closes the connection. Rejects on a timeout or if the answer is too long. */
-export function exchange(
+export function tcpRequest(
   { network, timers }: Pick<Runtime, 'network' | 'timers'>,
   { host, port }: PortAddress,
   request: string,
-  { timeoutMs, replyBytesMax, ended }: ExchangeLimits,
+  { timeoutMs, replyBytesMax, ended }: TcpRequestLimits,
 ): Promise<string> {
   return new Promise((resolve, reject) => {
     ended?.throwIfAborted()

@@ -11,8 +11,8 @@ import { VERSION_TEXT } from '../../config/version.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { EnsembleView, ServerView } from '../../telemetry/server-view.ts'
 import type { MemberReport, MemberState, MemberStatus, Overview, OwnState, QuorumStatus } from './api.ts'
-import { exchange, NoAnswerError, type PortAddress } from './exchange.ts'
 import { parseSrvrAnswer, softwareName } from './srvr-parser.ts'
+import { NoAnswerError, type PortAddress, tcpRequest } from './tcp-request.ts'
 
 /** The timeout is short: a member that needs longer to answer is too slow for its clients as well. */
 const SRVR_LIMITS = { timeoutMs: 2000, replyBytesMax: 64 * 1024 }
@@ -27,9 +27,9 @@ interface Finding {
   readonly report: Omit<MemberReport, 'lag'> | null
 }
 
-type Outside = Pick<Runtime, 'network' | 'timers'>
+type SurveyRuntime = Pick<Runtime, 'network' | 'timers'>
 
-export async function surveyEnsemble(view: ServerView, outside: Outside): Promise<Overview> {
+export async function collectEnsembleStatus(view: ServerView, outside: SurveyRuntime): Promise<Overview> {
   const { ensemble } = view
   const server = localState(view)
   if (ensemble === null) {
@@ -99,7 +99,7 @@ function lagBehind(leaderZxid: number, zxid: number): number | null {
 const TLS_ADVICE = 'This server cannot ask a TLS port, but tskeeper status can'
 const FOREIGN_TEXT = 'something other than a ZooKeeper server answers there'
 
-async function queryMember(view: ServerView, ensemble: EnsembleView, member: Member, outside: Outside): Promise<Finding> {
+async function queryMember(view: ServerView, ensemble: EnsembleView, member: Member, outside: SurveyRuntime): Promise<Finding> {
   const endpoint = endpointOf(view, ensemble, member)
   const address = endpoint === null || endpoint.port < 0 ? (member.addresses[0]?.host ?? '') : addressText(endpoint)
   if (member.id === ensemble.serverId) return { member, address, state: 'up', problem: null, report: null }
@@ -126,10 +126,10 @@ async function queryMember(view: ServerView, ensemble: EnsembleView, member: Mem
 
 type ProbeResult = Pick<Finding, 'state' | 'isHanging' | 'problem' | 'report'>
 
-async function queryOther(endpoint: PortAddress, outside: Outside): Promise<ProbeResult> {
+async function queryOther(endpoint: PortAddress, outside: SurveyRuntime): Promise<ProbeResult> {
   let text: string
   try {
-    text = await exchange(outside, endpoint, 'srvr', SRVR_LIMITS)
+    text = await tcpRequest(outside, endpoint, 'srvr', SRVR_LIMITS)
   } catch (error) {
     return { state: 'silent', isHanging: error instanceof NoAnswerError, problem: whySilent(error), report: null }
   }

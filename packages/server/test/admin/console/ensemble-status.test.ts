@@ -2,8 +2,8 @@ import { parseMembershipText } from '@tskeeper/core'
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { ManualTimers } from '../../../../protocol/test/basics/manual-runtime.ts'
-import { surveyEnsemble } from '../../../src/admin/console/ensemble-survey.ts'
-import { NoAnswerError } from '../../../src/admin/console/exchange.ts'
+import { collectEnsembleStatus } from '../../../src/admin/console/ensemble-status.ts'
+import { NoAnswerError } from '../../../src/admin/console/tcp-request.ts'
 import type { ConnectionHandler, ConnectOptions, Network, NetworkConnection } from '../../../src/runtime/network.ts'
 import { FakeServerView, fakeEnsemble } from '../fake-server-view.ts'
 
@@ -51,8 +51,8 @@ function viewOf(lines: string): FakeServerView {
   return view
 }
 
-async function survey(lines: string, answers: Readonly<Record<string, string>>): ReturnType<typeof surveyEnsemble> {
-  return surveyEnsemble(viewOf(lines), { network: networkOf(answers), timers: new ManualTimers() })
+async function survey(lines: string, answers: Readonly<Record<string, string>>): ReturnType<typeof collectEnsembleStatus> {
+  return collectEnsembleStatus(viewOf(lines), { network: networkOf(answers), timers: new ManualTimers() })
 }
 
 test("our and Apache's members are queried at their configured addresses and compared with the leader", async () => {
@@ -112,13 +112,13 @@ test.each([
     queueMicrotask(() => ready(new NoAnswerError('no answer in time'), null))
     return { cancel() {} }
   }
-  const { members } = await surveyEnsemble(view, { network: { ...networkOf({}), connect }, timers: new ManualTimers() })
+  const { members } = await collectEnsembleStatus(view, { network: { ...networkOf({}), connect }, timers: new ManualTimers() })
   expect(members[1]).toMatchObject({ state, problem: expect.stringContaining(problem) })
 })
 
 test('a member whose TLS port hangs up does not count as down, unlike one whose port is closed', async () => {
   const view = viewOf('server.1=a:1:2;2281\nserver.2=b:1:2;2281\nserver.3=c:1:2;2281')
   view.secureClientPort = 2281
-  const { members } = await surveyEnsemble(view, { network: networkOf({ 'b:2281': '' }), timers: new ManualTimers() })
+  const { members } = await collectEnsembleStatus(view, { network: networkOf({ 'b:2281': '' }), timers: new ManualTimers() })
   expect(members.map(({ state }) => state)).toEqual(['up', 'unknown', 'silent'])
 })

@@ -7,7 +7,7 @@ import type { AdminContext } from '../http/admin-context.ts'
 import type { WrongPasswords } from '../wrong-passwords.ts'
 import type { ConsoleAccess } from './console-access.ts'
 import type { ConsoleSession } from './console-sessions.ts'
-import { Refused } from './refused.ts'
+import { Refused } from './refused-error.ts'
 import { checkedPath, type RequestBody } from './request-body.ts'
 import { jsonResponse } from './responses.ts'
 
@@ -17,7 +17,7 @@ export interface ConsoleDeps extends ConsoleAccess, Omit<AdminContext, 'console'
   readonly wrongPasswords: WrongPasswords
 }
 
-export interface Call {
+export interface ApiCall {
   readonly consoleSession: ConsoleSession
   readonly query: URLSearchParams
   readonly body: RequestBody
@@ -27,33 +27,33 @@ export interface Call {
 }
 
 /** The parts of a call that a read-only handler needs. */
-export interface Inquiry {
+export interface ReadOnlyCall {
   readonly query: URLSearchParams
   readonly identities: readonly Identity[]
   readonly remoteAddress: string
   readonly ended: AbortSignal
 }
 
-export function inquiryOf({ query, consoleSession, remoteAddress, ended }: Call): Inquiry {
+export function readOnlyCallOf({ query, consoleSession, remoteAddress, ended }: ApiCall): ReadOnlyCall {
   return { query, identities: consoleSession.identities, remoteAddress, ended }
 }
 
-export type CallHandler = (call: Call) => HttpResponse | Promise<HttpResponse>
+export type ApiHandler = (call: ApiCall) => HttpResponse | Promise<HttpResponse>
 
 /** Handlers by method and name, such as `GET node`. They may throw `Refused`. */
-export type Calls = Readonly<Record<string, CallHandler>>
+export type ApiHandlers = Readonly<Record<string, ApiHandler>>
 
 /** Wraps `reply` in a handler that sends its result as JSON. */
-export function json(reply: (call: Call) => unknown): CallHandler {
+export function jsonHandler(reply: (call: ApiCall) => unknown): ApiHandler {
   return async (call) => jsonResponse(200, await reply(call))
 }
 
-export function pathOf(query: URLSearchParams): string {
+export function pathParameter(query: URLSearchParams): string {
   return checkedPath(query.get('path') ?? '/')
 }
 
 /** Reads a required non-negative integer, such as a zxid or a time. Throws `Refused` if it is missing or invalid. */
-export function neededNumber(query: URLSearchParams, name: string): number {
+export function requiredIntegerParameter(query: URLSearchParams, name: string): number {
   const text = query.get(name) ?? ''
   if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text)
   throw new Refused('bad request', `${name} must be a whole number from 0 to ${Number.MAX_SAFE_INTEGER}, not "${text}".`)

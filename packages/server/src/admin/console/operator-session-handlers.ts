@@ -3,39 +3,39 @@
 import { addIdentity, hasScheme, whoAmI } from '@tskeeper/core'
 import { SERVER_VERSION } from '../../config/version.ts'
 import type { PassReply, VisitReply } from './api.ts'
-import { type Call, type Calls, type ConsoleDeps, json } from './call.ts'
+import { type ApiCall, type ApiHandlers, type ConsoleDeps, jsonHandler } from './api-call.ts'
 import type { ConsoleSession } from './console-sessions.ts'
-import type { EditRequests } from './edit-requests.ts'
-import { Refused } from './refused.ts'
-import { textOf } from './request-body.ts'
+import type { EditHandlers } from './edit-handlers.ts'
+import { Refused } from './refused-error.ts'
+import { bodyString } from './request-body.ts'
 import type { TokenSigner } from './token-signer.ts'
 
 const IDENTITIES_MAX = 16
 const CREDENTIALS_LENGTH_MAX = 16 * 1024
 
-export interface VisitParts extends ConsoleDeps {
+export interface OperatorSessionDeps extends ConsoleDeps {
   readonly hostName: string
-  readonly edits: EditRequests
+  readonly edits: EditHandlers
   readonly signer: TokenSigner | null
 }
 
-export function visitCalls(deps: VisitParts): Calls {
+export function operatorSessionHandlers(deps: OperatorSessionDeps): ApiHandlers {
   return {
-    'GET visit': json(({ consoleSession }) => describeVisit(deps, consoleSession)),
-    'GET pass': json(
+    'GET visit': jsonHandler(({ consoleSession }) => describeOperatorSession(deps, consoleSession)),
+    'GET pass': jsonHandler(
       async ({ query }): Promise<PassReply> => ({ pass: (await deps.signer?.write('pass', query.get('host') ?? '')) ?? null }),
     ),
-    'POST identity': json((call) => addUser(deps, call)),
-    'POST forget-identities': json(({ consoleSession }) => {
+    'POST identity': jsonHandler((call) => addUser(deps, call)),
+    'POST forget-identities': jsonHandler(({ consoleSession }) => {
       consoleSession.identities = []
       consoleSession.credentials = []
       for (const call of consoleSession.calls) if (call.isPersonal) call.stop()
-      return describeVisit(deps, consoleSession)
+      return describeOperatorSession(deps, consoleSession)
     }),
   }
 }
 
-export function describeVisit(deps: VisitParts, consoleSession: ConsoleSession): VisitReply {
+export function describeOperatorSession(deps: OperatorSessionDeps, consoleSession: ConsoleSession): VisitReply {
   const { authentication, view } = deps
   return {
     version: SERVER_VERSION,
@@ -50,9 +50,9 @@ export function describeVisit(deps: VisitParts, consoleSession: ConsoleSession):
   }
 }
 
-function addUser(deps: VisitParts, call: Call): VisitReply {
-  const user = textOf(call.body, 'user')
-  const password = textOf(call.body, 'password')
+function addUser(deps: OperatorSessionDeps, call: ApiCall): VisitReply {
+  const user = bodyString(call.body, 'user')
+  const password = bodyString(call.body, 'password')
   const { remoteAddress, consoleSession } = call
   const credentials = `${user}:${password}`
   if (credentials.length > CREDENTIALS_LENGTH_MAX)
@@ -74,5 +74,5 @@ function addUser(deps: VisitParts, call: Call): VisitReply {
   if (identities.length > IDENTITIES_MAX) throw new Refused('bad request', 'Too many users: remove the current ones first.')
   consoleSession.identities = identities
   consoleSession.credentials = [...new Set([...consoleSession.credentials, credentials])]
-  return describeVisit(deps, consoleSession)
+  return describeOperatorSession(deps, consoleSession)
 }

@@ -11,16 +11,16 @@ import type { Network } from '../../../runtime/network.ts'
 import type { Runtime } from '../../../runtime/runtime.ts'
 import { isLoopback } from '../../../security/auth/ip-provider.ts'
 import { WrongPasswords } from '../../wrong-passwords.ts'
-import type { ConsoleDeps } from '../call.ts'
+import type { ConsoleDeps } from '../api-call.ts'
 import { makeSecret } from '../console-access.ts'
-import { exchange, type PortAddress } from '../exchange.ts'
-import { Refused } from '../refused.ts'
-import { readBody, textOf } from '../request-body.ts'
+import { Refused } from '../refused-error.ts'
+import { bodyString, readBody } from '../request-body.ts'
 import { textResponse } from '../responses.ts'
+import { type PortAddress, tcpRequest } from '../tcp-request.ts'
 import type { TokenSigner } from '../token-signer.ts'
-import { LOCAL_QUERY_HANDLERS, type Replies } from './local-query-handlers.ts'
+import { LOCAL_QUERY_HANDLERS, type MemberQueryReplies } from './local-query-handlers.ts'
 
-export interface MemberQuery<Name extends keyof Replies> {
+export interface MemberQuery<Name extends keyof MemberQueryReplies> {
   readonly name: Name
   readonly query: string
   readonly credentials: readonly string[]
@@ -28,7 +28,7 @@ export interface MemberQuery<Name extends keyof Replies> {
   readonly visitorAddress?: string
 }
 
-interface Envelope extends MemberQuery<keyof Replies> {
+interface Envelope extends MemberQuery<keyof MemberQueryReplies> {
   readonly nonce: string
   readonly sentMs: number
 }
@@ -43,7 +43,7 @@ const SLOW_TIMEOUT_MS = 10_000
 /** Limits the time in which a recorded query can be replayed. A replay only causes work: the attacker cannot read the reply. */
 const AGE_MS_MAX = 5 * 60_000
 
-export class MemberLink {
+export class MemberRpc {
   private readonly deps: ConsoleDeps
   private readonly signer: TokenSigner
   private readonly network: AdminNetwork
@@ -58,12 +58,12 @@ export class MemberLink {
   }
 
   /** Rejects with `Refused` if the member refuses the query, and with another error if it cannot be reached. */
-  async sendQuery<Name extends keyof Replies>(
+  async sendQuery<Name extends keyof MemberQueryReplies>(
     id: number,
     address: PortAddress,
     memberQuery: MemberQuery<Name>,
     ended: AbortSignal,
-  ): Promise<Replies[Name]> {
+  ): Promise<MemberQueryReplies[Name]> {
     const { random, clock, timers } = this.deps.runtime
     const envelope: Envelope = { ...memberQuery, nonce: makeSecret(random), sentMs: clock.nowMs() }
     const body = JSON.stringify({ sealed: await this.signer.seal(`question to ${id}`, JSON.stringify(envelope), random) })
@@ -74,18 +74,18 @@ export class MemberLink {
       replyBytesMax: REPLY_BYTES_MAX,
       ended,
     }
-    const text = await this.network.use((network) => exchange({ network, timers }, address, `${head}\r\n\r\n${body}`, limits))
+    const text = await this.network.use((network) => tcpRequest({ network, timers }, address, `${head}\r\n\r\n${body}`, limits))
     const opened = await this.signer.unseal(`reply to ${envelope.nonce}`, text.slice(text.indexOf('\r\n\r\n')).trim())
     if (opened === null)
       throw new Error(STATUS_PROBLEMS[/^HTTP\/1\.\d (\d+)/.exec(text)?.[1] ?? ''] ?? 'no console of this ensemble answers there')
-    const outcome = JSON.parse(opened) as Outcome<Replies[Name]>
+    const outcome = JSON.parse(opened) as Outcome<MemberQueryReplies[Name]>
     if ('refusal' in outcome) throw new Refused('not allowed', outcome.refusal)
     return outcome.reply
   }
 
   async answer(request: HttpRequest): Promise<HttpResponse> {
     const { view, runtime } = this.deps
-    const sealed = textOf(await readBody(request, QUERY_BYTES_MAX), 'sealed')
+    const sealed = bodyString(await readBody(request, QUERY_BYTES_MAX), 'sealed')
     const opened = view.ensemble === null ? null : await this.signer.unseal(`question to ${view.ensemble.serverId}`, sealed)
     const wait = this.wrongPasswords.refusalOf(request.remoteAddress)
     if (wait !== null) throw new Refused('too many attempts', wait)

@@ -22,14 +22,14 @@ import { type ConnectionHandler, idleHandler, type NetworkConnection } from '../
 import type { Timers } from '../../runtime/runtime.ts'
 
 /** Hands a connection to the part of the server that serves clients. */
-export type TakeClient = (connection: NetworkConnection, identities: readonly Identity[]) => void
+export type AcceptClient = (connection: NetworkConnection, identities: readonly Identity[]) => void
 
-export interface InnerClientOwner {
+export interface InProcessClientOwner {
   readonly identities: readonly Identity[]
   readonly remoteAddress: string
 }
 
-export interface InnerReply {
+export interface InProcessReply {
   readonly code: number
   /** The reply after its header. */
   readonly body: ByteReader
@@ -45,7 +45,7 @@ export class InnerConnectionLost extends Error {
 
 const SESSION_TIMEOUT_MS = 30_000
 
-export class InnerClient implements NetworkConnection {
+export class InProcessClient implements NetworkConnection {
   readonly remoteAddress: string
   readonly remotePort: number = 0
   handler: ConnectionHandler = idleHandler
@@ -72,12 +72,12 @@ export class InnerClient implements NetworkConnection {
 
   /** Runs `act` with a new session for the given identities and address, and closes the session afterwards. */
   static async use<Result>(
-    take: TakeClient,
-    who: InnerClientOwner,
+    take: AcceptClient,
+    who: InProcessClientOwner,
     timers: Timers,
-    act: (client: InnerClient) => Promise<Result>,
+    act: (client: InProcessClient) => Promise<Result>,
   ): Promise<Result> {
-    const client = await InnerClient.open(take, who, timers)
+    const client = await InProcessClient.open(take, who, timers)
     try {
       return await act(client)
     } finally {
@@ -86,8 +86,8 @@ export class InnerClient implements NetworkConnection {
   }
 
   /** Opens a session, which the caller must close. Rejects with `InnerConnectionLost`. */
-  static async open(take: TakeClient, who: InnerClientOwner, timers: Timers): Promise<InnerClient> {
-    const client = new InnerClient(who.remoteAddress, timers)
+  static async open(take: AcceptClient, who: InProcessClientOwner, timers: Timers): Promise<InProcessClient> {
+    const client = new InProcessClient(who.remoteAddress, timers)
     take(client, who.identities)
     try {
       await client.connect()
@@ -129,7 +129,7 @@ export class InnerClient implements NetworkConnection {
   }
 
   /** Sends a request. Only one may be outstanding. Rejects with `InnerConnectionLost`. */
-  async request(op: number, writeRecord: (out: ByteWriter) => void): Promise<InnerReply> {
+  async request(op: number, writeRecord: (out: ByteWriter) => void): Promise<InProcessReply> {
     const body = await this.exchange((out) => {
       writeRequestHeader(out, { xid: ++this.lastXid, type: op })
       writeRecord(out)

@@ -1,12 +1,12 @@
 // The API call that makes another member the leader.
 
 import { type LeaderMove, LeaderMoveError, STANDALONE_TEXT } from '../leader-control.ts'
-import type { Calls, ConsoleDeps } from './call.ts'
-import type { EditRequests } from './edit-requests.ts'
-import { Refused } from './refused.ts'
-import { numberOf } from './request-body.ts'
+import type { ApiHandlers, ConsoleDeps } from './api-call.ts'
+import type { EditHandlers } from './edit-handlers.ts'
+import { Refused } from './refused-error.ts'
+import { bodyNumber } from './request-body.ts'
 
-export function leaderCalls({ config, moveLeader, logger }: ConsoleDeps, edits: EditRequests): Calls {
+export function leaderHandlers({ config, moveLeader, logger }: ConsoleDeps, edits: EditHandlers): ApiHandlers {
   return {
     'POST move-leader': edits.edit(async ({ name, remoteAddress }, { body }, { access }): Promise<LeaderMove> => {
       // The console must not allow more than the admin command does.
@@ -14,7 +14,7 @@ export function leaderCalls({ config, moveLeader, logger }: ConsoleDeps, edits: 
         throw new Refused('not allowed', 'Moving the leader is disabled: admin.restore.enabled is false in the configuration.')
       if (!access.mayAdminister())
         throw new Refused('not allowed', 'To move the leader, add a user with all permissions on / under "Reading as".')
-      const id = numberOf(body, 'id')
+      const id = bodyNumber(body, 'id')
       if (id < 0 || !Number.isSafeInteger(id))
         throw new Refused('bad request', `id must be the number of a server, such as 2, not ${id}.`)
       try {

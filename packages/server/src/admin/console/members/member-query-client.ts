@@ -4,13 +4,13 @@
 import type { Member } from '@tskeeper/core'
 import { addressText } from '@tskeeper/protocol/basics'
 import type { AbsentMember, Gathered, MemberAnswer, MemberStatus, Overview } from '../api.ts'
-import { type Call, type ConsoleDeps, inquiryOf } from '../call.ts'
-import { surveyEnsemble } from '../ensemble-survey.ts'
-import type { PortAddress } from '../exchange.ts'
-import { NoAnswerError } from '../exchange.ts'
-import { Refused } from '../refused.ts'
-import { LOCAL_QUERY_HANDLERS, type Replies } from './local-query-handlers.ts'
-import type { MemberLink } from './member-link.ts'
+import { type ApiCall, type ConsoleDeps, readOnlyCallOf } from '../api-call.ts'
+import { collectEnsembleStatus } from '../ensemble-status.ts'
+import { Refused } from '../refused-error.ts'
+import type { PortAddress } from '../tcp-request.ts'
+import { NoAnswerError } from '../tcp-request.ts'
+import { LOCAL_QUERY_HANDLERS, type MemberQueryReplies } from './local-query-handlers.ts'
+import type { MemberRpc } from './member-rpc.ts'
 
 /**
  * A survey is reused for this long. An open page triggers surveys more often than this, so other calls find a recent one and do
@@ -18,18 +18,18 @@ import type { MemberLink } from './member-link.ts'
  */
 const SURVEY_AGE_MS_MAX = 6000
 /** The queries whose replies depend on ACLs. Credentials are sent only with these. */
-const PERSONAL: ReadonlySet<keyof Replies> = new Set(['sessions', 'session', 'watches', 'past', 'top'])
+const PERSONAL: ReadonlySet<keyof MemberQueryReplies> = new Set(['sessions', 'session', 'watches', 'past', 'top'])
 
-type Result<Name extends keyof Replies> = MemberAnswer<Replies[Name]> | AbsentMember
+type Result<Name extends keyof MemberQueryReplies> = MemberAnswer<MemberQueryReplies[Name]> | AbsentMember
 
-export class Members {
+export class MemberQueryClient {
   private readonly deps: ConsoleDeps
   /** Null unless `console.password` is set. */
-  private readonly link: MemberLink | null
+  private readonly link: MemberRpc | null
   private last: { readonly overview: Overview; readonly endedMs: number } | null = null
   private surveying: Promise<Overview> | null = null
 
-  constructor(deps: ConsoleDeps, link: MemberLink | null) {
+  constructor(deps: ConsoleDeps, link: MemberRpc | null) {
     this.deps = deps
     this.link = link
   }
@@ -37,7 +37,7 @@ export class Members {
   /** Surveys the members. Concurrent callers share one survey. */
   survey(): Promise<Overview> {
     const { view, runtime } = this.deps
-    this.surveying ??= surveyEnsemble(view, runtime).then((overview) => {
+    this.surveying ??= collectEnsembleStatus(view, runtime).then((overview) => {
       this.last = { overview, endedMs: runtime.clock.monotonicMs() }
       this.surveying = null
       return overview
@@ -45,11 +45,11 @@ export class Members {
     return this.surveying
   }
 
-  async gather<Name extends keyof Replies>(
+  async gather<Name extends keyof MemberQueryReplies>(
     name: Name,
-    call: Call,
+    call: ApiCall,
     { skipsSelf = false }: { readonly skipsSelf?: boolean } = {},
-  ): Promise<Gathered<Replies[Name]>> {
+  ): Promise<Gathered<MemberQueryReplies[Name]>> {
     const { view, runtime } = this.deps
     const { last } = this
     const isFresh = last !== null && runtime.clock.monotonicMs() - last.endedMs < SURVEY_AGE_MS_MAX
@@ -63,19 +63,19 @@ export class Members {
     return { answers: results.filter((result) => 'reply' in result), absent: results.filter((result) => 'state' in result) }
   }
 
-  private async querySelf<Name extends keyof Replies>(name: Name, call: Call): Promise<Result<Name>> {
+  private async querySelf<Name extends keyof MemberQueryReplies>(name: Name, call: ApiCall): Promise<Result<Name>> {
     const server = this.deps.view.ensemble?.serverId ?? null
     try {
-      return { server, reply: await LOCAL_QUERY_HANDLERS[name](this.deps, inquiryOf(call)) }
+      return { server, reply: await LOCAL_QUERY_HANDLERS[name](this.deps, readOnlyCallOf(call)) }
     } catch (error) {
       if (!(error instanceof Refused) || error.code === 'bad request') throw error
       return { server, state: 'refusing', problem: error.message }
     }
   }
 
-  private async queryOther<Name extends keyof Replies>(
+  private async queryOther<Name extends keyof MemberQueryReplies>(
     name: Name,
-    call: Call,
+    call: ApiCall,
     member: Member,
     status: MemberStatus,
   ): Promise<Result<Name>> {

@@ -7,14 +7,22 @@ import type { NodeShape, NodeVersion } from '@tskeeper/history/node-version'
 import { hexText } from '@tskeeper/protocol/basics'
 import { DELIBERATELY_OPEN_ACL, isOpenAcl, Perm, parentPath, withoutTemporaryEntries } from '@tskeeper/protocol/server'
 import type { ChangePlace, NodeReply, RestorationReply, VersionReply } from '../api.ts'
-import { type Call, type Calls, type ConsoleDeps, inquiryOf, json, neededNumber, pathOf } from '../call.ts'
-import type { EditRequests } from '../edit-requests.ts'
-import type { Members } from '../members/members.ts'
-import { Refused } from '../refused.ts'
-import { checkedPath, numberOf, textOf } from '../request-body.ts'
+import {
+  type ApiCall,
+  type ApiHandlers,
+  type ConsoleDeps,
+  jsonHandler,
+  pathParameter,
+  readOnlyCallOf,
+  requiredIntegerParameter,
+} from '../api-call.ts'
+import type { EditHandlers } from '../edit-handlers.ts'
+import type { MemberQueryClient } from '../members/member-query-client.ts'
+import { Refused } from '../refused-error.ts'
+import { bodyNumber, bodyString, checkedPath } from '../request-body.ts'
+import { findReadable, requireLogin, treeReaderFor } from '../tree-access.ts'
 import { aclView } from '../tree-reader.ts'
-import { findReadable, requireLogin, treeOf } from '../visible-tree.ts'
-import { base64Of } from './past-views.ts'
+import { base64Of } from './history-views.ts'
 import { queryEnsembleHistory } from './query-ensemble-history.ts'
 
 interface VersionLocation extends ChangePlace {
@@ -24,13 +32,13 @@ interface VersionLocation extends ChangePlace {
 const NEW_READERS = 'may show the data to users who could not read this version.'
 const NOT_PINNED = 'The node is now a container or TTL node, and the servers refuse a pin. So they may delete it with its value.'
 
-export function restoreCalls(deps: ConsoleDeps, members: Members, edits: EditRequests): Calls {
+export function restoreHandlers(deps: ConsoleDeps, members: MemberQueryClient, edits: EditHandlers): ApiHandlers {
   return {
-    'GET version': json(async (call): Promise<VersionReply> => {
+    'GET version': jsonHandler(async (call): Promise<VersionReply> => {
       const { data } = await readVersion(deps, members, call, locationOf(call), false)
       return { data: base64Of(data) }
     }),
-    'GET restoration': json(async (call): Promise<RestorationReply> => {
+    'GET restoration': jsonHandler(async (call): Promise<RestorationReply> => {
       const location = locationOf(call)
       const node = presentNode(deps, call, location.path)
       const version = await readVersion(deps, members, call, location, !hasSameAcl(deps, location))
@@ -44,10 +52,10 @@ export function restoreCalls(deps: ConsoleDeps, members: Members, edits: EditReq
     }),
     'POST restore': edits.edit(async (editor, call) => {
       const { body } = call
-      const path = checkedPath(textOf(body, 'path'))
-      const zxid = numberOf(body, 'zxid')
-      const seenZxid = body['mzxid'] === null ? null : numberOf(body, 'mzxid')
-      const location = { path, zxid, part: numberOf(body, 'part') }
+      const path = checkedPath(bodyString(body, 'path'))
+      const zxid = bodyNumber(body, 'zxid')
+      const seenZxid = body['mzxid'] === null ? null : bodyNumber(body, 'mzxid')
+      const location = { path, zxid, part: bodyNumber(body, 'part') }
       const version = await readVersion(deps, members, call, location, seenZxid === null || !hasSameAcl(deps, location))
       const node = presentNode(deps, call, path)
       // Compare the mzxid, because a node that was deleted and recreated can have the same version again.
@@ -77,13 +85,13 @@ function hasSameAcl({ accessControl }: ConsoleDeps, { path, zxid }: VersionLocat
 }
 
 /** Warns if the operator can write the data under an ACL that has, or may have, gained readers since this version. */
-function newReadersWarning(deps: ConsoleDeps, call: Call, location: VersionLocation, { shape }: NodeVersion): string | null {
+function newReadersWarning(deps: ConsoleDeps, call: ApiCall, location: VersionLocation, { shape }: NodeVersion): string | null {
   const { tree, acls } = deps.accessControl.database()
   const node = tree.findPath(location.path)
   if (node === 0)
     return shape?.isOverwritten === true && hasNewReaders(shape.acl, shape.lastAcl ?? []) ? `The last ACL ${NEW_READERS}` : null
   const acl = acls.list(tree.nodes.getInt(node, NodeField.ACL_ID))
-  const mayWrite = !hasSameAcl(deps, location) && treeOf(deps, inquiryOf(call)).access.isGranted(acl, Perm.write)
+  const mayWrite = !hasSameAcl(deps, location) && treeReaderFor(deps, readOnlyCallOf(call)).access.isGranted(acl, Perm.write)
   return mayWrite && hasNewReaders(shape?.acl ?? [], acl) ? `The present ACL ${NEW_READERS}` : null
 }
 
@@ -92,25 +100,29 @@ function wouldInherit({ config }: ConsoleDeps, path: string, { acl }: NodeShape)
 }
 
 /** Warns if `acl.inherit` will close a node that was open. */
-function warningOf(deps: ConsoleDeps, call: Call, path: string, shape: NodeShape): Pick<RestorationReply, 'warning'> {
+function warningOf(deps: ConsoleDeps, call: ApiCall, path: string, shape: NodeShape): Pick<RestorationReply, 'warning'> {
   const { tree, acls } = deps.accessControl.database()
   const parent = tree.findPath(parentPath(path))
   if (parent === 0 || !wouldInherit(deps, path, shape)) return {}
-  const { access } = treeOf(deps, inquiryOf(call))
+  const { access } = treeReaderFor(deps, readOnlyCallOf(call))
   if (access.isGranted(acls.list(tree.nodes.getInt(parent, NodeField.ACL_ID)), Perm.admin)) return {}
   return {
     warning: `The node was open, but stays closed. It inherits the ACL of ${parentPath(path)} (acl.inherit), because you lack the permission admin there.`,
   }
 }
 
-function locationOf({ query }: Call): VersionLocation {
-  return { path: pathOf(query), zxid: neededNumber(query, 'zxid'), part: neededNumber(query, 'part') }
+function locationOf({ query }: ApiCall): VersionLocation {
+  return {
+    path: pathParameter(query),
+    zxid: requiredIntegerParameter(query, 'zxid'),
+    part: requiredIntegerParameter(query, 'part'),
+  }
 }
 
 async function readVersion(
   deps: ConsoleDeps,
-  members: Members,
-  call: Call,
+  members: MemberQueryClient,
+  call: ApiCall,
   location: VersionLocation,
   needsShape: boolean,
 ): Promise<NodeVersion> {
@@ -120,8 +132,8 @@ async function readVersion(
 }
 
 /** Returns null if the node does not exist but its parent does. Throws `Refused` if the parent is missing too. */
-function presentNode(deps: ConsoleDeps, call: Call, path: string): NodeReply | null {
-  const tree = treeOf(deps, inquiryOf(call))
+function presentNode(deps: ConsoleDeps, call: ApiCall, path: string): NodeReply | null {
+  const tree = treeReaderFor(deps, readOnlyCallOf(call))
   requireLogin(tree.access)
   if (tree.find(path) !== 0) return tree.node(path, findReadable(tree, path), Number.POSITIVE_INFINITY)
   if (tree.find(parentPath(path)) === 0)

@@ -1,12 +1,12 @@
 // Access to the tree with an operator's permissions.
 
 import type { Access } from '../../security/auth/access.ts'
-import type { ConsoleDeps, Inquiry } from './call.ts'
-import { Refused } from './refused.ts'
+import type { ConsoleDeps, ReadOnlyCall } from './api-call.ts'
+import { Refused } from './refused-error.ts'
 import { sessionOfWatcher } from './session-list.ts'
 import { TreeReader } from './tree-reader.ts'
 
-export function treeOf(deps: ConsoleDeps, { identities, remoteAddress }: Inquiry): TreeReader {
+export function treeReaderFor(deps: ConsoleDeps, { identities, remoteAddress }: ReadOnlyCall): TreeReader {
   const { view, accessControl, database, connections } = deps
   if (view.servingState === 'not serving')
     throw new Refused('not serving', 'The server has no leader at the moment: its tree may be stale and is not shown.')

@@ -4,14 +4,22 @@ import { type Identity, whoAmI } from '@tskeeper/core'
 import { type Acl, CreateMode, parsePerms, utf8Bytes } from '@tskeeper/protocol/server'
 import { withoutSecretNames } from '../../security/auth/digest-provider.ts'
 import type { CreateNodeReply } from './api.ts'
-import { type Call, type CallHandler, type Calls, type ConsoleDeps, inquiryOf, json, pathOf } from './call.ts'
-import { Refused } from './refused.ts'
-import { bytesOf, checkedPath, numberOf, type RequestBody, textOf } from './request-body.ts'
-import { type Editor, type Seen, TreeEditor } from './tree-editor.ts'
+import {
+  type ApiCall,
+  type ApiHandler,
+  type ApiHandlers,
+  type ConsoleDeps,
+  jsonHandler,
+  pathParameter,
+  readOnlyCallOf,
+} from './api-call.ts'
+import { Refused } from './refused-error.ts'
+import { bodyBytesOf, bodyNumber, bodyString, checkedPath, type RequestBody } from './request-body.ts'
+import { requireLogin, treeReaderFor } from './tree-access.ts'
+import { type EditAuthor, type ExpectedNode, TreeEditor } from './tree-editor.ts'
 import type { TreeReader } from './tree-reader.ts'
-import { requireLogin, treeOf } from './visible-tree.ts'
 
-export class EditRequests {
+export class EditHandlers {
   readonly editor: TreeEditor
   private readonly deps: ConsoleDeps
 
@@ -27,37 +35,37 @@ export class EditRequests {
     return accessControl.areKnown(identities) ? 'on' : 'unknown'
   }
 
-  readonly calls: Calls = {
+  readonly calls: ApiHandlers = {
     'POST create': this.edit(async (editor, { body }): Promise<CreateNodeReply> => {
       const flags = body['isSequential'] === true ? CreateMode.persistentSequential : CreateMode.persistent
-      return { path: await this.editor.create(editor, pathIn(body), bytesOf(body, 'data'), flags) }
+      return { path: await this.editor.create(editor, pathIn(body), bodyBytesOf(body, 'data'), flags) }
     }),
     'POST set-data': this.edit((editor, { body }) =>
-      this.editor.setData(editor, pathIn(body), bytesOf(body, 'data'), seenIn(body)),
+      this.editor.setData(editor, pathIn(body), bodyBytesOf(body, 'data'), seenIn(body)),
     ),
     'POST set-acl': this.edit((editor, call) =>
       this.editor.setAcl(editor, pathIn(call.body), this.aclOf(call), seenIn(call.body)),
     ),
-    'GET deletion': json((call) => {
-      const reader = treeOf(this.deps, inquiryOf(call))
+    'GET deletion': jsonHandler((call) => {
+      const reader = treeReaderFor(this.deps, readOnlyCallOf(call))
       requireLogin(reader.access)
-      return this.editor.forecastDeletion(reader, pathOf(call.query))
+      return this.editor.forecastDeletion(reader, pathParameter(call.query))
     }),
     'POST delete': this.edit((editor, { body }, reader) =>
-      this.editor.delete(editor, reader, pathIn(body), { count: numberOf(body, 'count'), ...seenIn(body) }),
+      this.editor.delete(editor, reader, pathIn(body), { count: bodyNumber(body, 'count'), ...seenIn(body) }),
     ),
   }
 
   /** Wraps `act` in a handler that requires a serving server and an operator who may edit. */
-  edit(act: (editor: Editor, call: Call, reader: TreeReader) => Promise<unknown>): CallHandler {
-    return json(async (call) => {
-      const reader = treeOf(this.deps, inquiryOf(call))
+  edit(act: (editor: EditAuthor, call: ApiCall, reader: TreeReader) => Promise<unknown>): ApiHandler {
+    return jsonHandler(async (call) => {
+      const reader = treeReaderFor(this.deps, readOnlyCallOf(call))
       requireLogin(reader.access)
       return (await act(this.editorOf(call), call, reader)) ?? {}
     })
   }
 
-  private editorOf({ consoleSession: { identities }, remoteAddress }: Call): Editor {
+  private editorOf({ consoleSession: { identities }, remoteAddress }: ApiCall): EditAuthor {
     const state = this.stateFor(identities)
     if (state === 'off')
       throw new Refused('not allowed', 'Editing is disabled: console.edit.enabled is false in the configuration.')
@@ -70,15 +78,15 @@ export class EditRequests {
   }
 
   /** Parses the ACL in a request. An entry with a password is turned into an id with the password's hash. */
-  private aclOf({ body, remoteAddress }: Call): Acl[] {
+  private aclOf({ body, remoteAddress }: ApiCall): Acl[] {
     const entries: unknown = body['acl']
     if (!Array.isArray(entries) || entries.length === 0) throw new Refused('bad request', 'An ACL needs an entry.')
     return entries.map((value: unknown) => {
       if (typeof value !== 'object' || value === null) throw new Refused('bad request', 'Each ACL entry must be an object.')
       const entry = value as RequestBody
-      const scheme = textOf(entry, 'scheme')
-      const id = textOf(entry, 'id')
-      const { perms } = parsePerms(textOf(entry, 'permissions'))
+      const scheme = bodyString(entry, 'scheme')
+      const id = bodyString(entry, 'id')
+      const { perms } = parsePerms(bodyString(entry, 'permissions'))
       if (typeof entry['password'] !== 'string') return { scheme, id, perms }
       const data = utf8Bytes(`${id}:${entry['password']}`)
       const presented = this.deps.authentication.authenticate(scheme, data, { remoteAddress })
@@ -90,9 +98,9 @@ export class EditRequests {
 }
 
 function pathIn(body: RequestBody): string {
-  return checkedPath(textOf(body, 'path'))
+  return checkedPath(bodyString(body, 'path'))
 }
 
-function seenIn(body: RequestBody): Seen {
-  return { version: numberOf(body, 'version'), czxid: body['czxid'] === undefined ? null : numberOf(body, 'czxid') }
+function seenIn(body: RequestBody): ExpectedNode {
+  return { version: bodyNumber(body, 'version'), czxid: body['czxid'] === undefined ? null : bodyNumber(body, 'czxid') }
 }

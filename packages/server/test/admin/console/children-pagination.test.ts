@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type ChildPage, type ChildPageRequest, pageOfChildren } from '../../../src/admin/console/child-page.ts'
+import { type ChildPage, type ChildPageRequest, pageOfChildren } from '../../../src/admin/console/children-pagination.ts'
 import { SampleTree } from './sample-tree.ts'
 
 const FIRST: ChildPageRequest = { after: '', filter: '', limit: 3 }
