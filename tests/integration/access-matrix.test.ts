@@ -269,8 +269,8 @@ describe.each([
 
   test('no four-letter word reveals a protected node, even if the word is whitelisted', async () => {
     const texts: string[] = []
-    for (const { name, extraByteCount } of WORDS)
-      if (name.length === 4 && extraByteCount === 0) texts.push(await ask(stage.server.port, name))
+    for (const { name, argumentByteCount } of WORDS)
+      if (name.length === 4 && argumentByteCount === 0) texts.push(await ask(stage.server.port, name))
     expect(texts.join()).toContain('Sessions with Ephemerals (1)')
     expect(foundIn(texts, [...CLOSED, AUTHOR, ...PASSWORDS])).toEqual([])
   })

@@ -5,16 +5,16 @@
 // the largest frame, so the two cannot be confused.
 
 import type { ServerView } from '../telemetry/server-view.ts'
-import type { PathAccess } from './known-paths.ts'
+import type { FourLetterWord } from './four-letter-word-definition.ts'
+import { dump } from './four-letter-words/dump.ts'
+import { admn, conf, dirs, envi, gtmk, hash, isro, mntr, ruok, stmk, telnetClose } from './four-letter-words/status.ts'
+import { cons, crst, reqs, srst, srvr, stat } from './four-letter-words/traffic.ts'
+import { wchc, wchp, wchs } from './four-letter-words/watches.ts'
+import type { PathAccess } from './path-visibility.ts'
 import { whyNotServing } from './why-not-serving.ts'
-import type { Word } from './word.ts'
-import { dump } from './words/dump.ts'
-import { admn, conf, dirs, envi, gtmk, hash, isro, mntr, ruok, stmk, telnetClose } from './words/status.ts'
-import { cons, crst, reqs, srst, srvr, stat } from './words/traffic.ts'
-import { wchc, wchp, wchs } from './words/watches.ts'
 
 /** All words, in alphabetical order. */
-export const WORDS: readonly Word[] = [
+export const WORDS: readonly FourLetterWord[] = [
   admn,
   conf,
   cons,
@@ -38,10 +38,10 @@ export const WORDS: readonly Word[] = [
   telnetClose,
 ]
 
-const wordsByCode: ReadonlyMap<number, Word> = new Map(WORDS.map((word) => [word.code, word]))
+const wordsByCode: ReadonlyMap<number, FourLetterWord> = new Map(WORDS.map((word) => [word.code, word]))
 
 /** Looks up the first four bytes of a connection, read as a big-endian number. Returns null if they are not a known word. */
-export function lookupWord(int32: number): Word | null {
+export function lookupFourLetterWord(int32: number): FourLetterWord | null {
   return wordsByCode.get(int32 | 0) ?? null
 }
 
@@ -49,8 +49,8 @@ export function lookupWord(int32: number): Word | null {
  * The number of argument bytes to wait for before answering the word; 0 if the word will be refused. If the client closes its
  * side earlier, the word is answered with the bytes received so far.
  */
-export function extraByteCount(word: Word, view: ServerView): number {
-  return isAllowed(word, view) ? word.extraByteCount : 0
+export function argumentByteCount(word: FourLetterWord, view: ServerView): number {
+  return isAllowed(word, view) ? word.argumentByteCount : 0
 }
 
 /**
@@ -58,7 +58,7 @@ export function extraByteCount(word: Word, view: ServerView): number {
  * one sent packet and closes the connection.
  */
 export function executeFourLetterWord(
-  word: Word,
+  word: FourLetterWord,
   view: ServerView,
   extra: Uint8Array,
   access: PathAccess,
@@ -69,11 +69,11 @@ export function executeFourLetterWord(
 }
 
 /** The reason for not serving, as an extra line after the standard text. Replies without a trailing newline get no reason. */
-function reasonFor({ notServingText }: Word, view: ServerView): string {
+function reasonFor({ notServingText }: FourLetterWord, view: ServerView): string {
   const reason = notServingText?.endsWith('\n') === true ? whyNotServing(view) : null
   return reason === null ? '' : `${reason}\n`
 }
 
-function isAllowed(word: Word, view: ServerView): boolean {
+function isAllowed(word: FourLetterWord, view: ServerView): boolean {
   return !word.isGuarded || view.whitelist.allows(word.name)
 }

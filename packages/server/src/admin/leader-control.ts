@@ -12,7 +12,7 @@ export interface LeaderMove {
  */
 export type MoveLeader = (targetId: number | null) => Promise<LeaderMove>
 
-export const STANDALONE_TEXT = 'this server is standalone, and only an ensemble has a leader'
+export const STANDALONE_HAS_NO_LEADER_TEXT = 'this server is standalone, and only an ensemble has a leader'
 
 export class LeaderMoveError extends Error {
   /** The HTTP status: 409 if the request was refused and nothing has changed, 503 if there is no leader or another one than requested. */

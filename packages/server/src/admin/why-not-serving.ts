@@ -1,6 +1,6 @@
 import { participants, serverNames } from '@tskeeper/core'
 import type { EnsembleView, ServerView } from '../telemetry/server-view.ts'
-import { NOT_SERVING_TEXT } from './word.ts'
+import { NOT_SERVING_TEXT } from './four-letter-word-definition.ts'
 
 export const AWAITS_RESTORE_TEXT =
   'No client is admitted until the data is restored: run tskeeper restore. To start without a restore, remove awaitRestore from each zoo.cfg, and restart the members.'
@@ -9,7 +9,7 @@ export const AWAITS_RESTORE_TEXT =
  * The reason why this server would serve no new client, even in read-only mode; null if it would serve one. All readiness checks
  * of the admin port use this function.
  */
-export function whyNoClients(view: ServerView): string | null {
+export function readinessProblem(view: ServerView): string | null {
   if (view.servingState === 'not serving') return whyNotServing(view) ?? NOT_SERVING_TEXT
   if (view.awaitsRestore) return AWAITS_RESTORE_TEXT
   return view.areClientPortsOpen ? null : 'A client port is not open. If that lasts, the log has the reason.'

@@ -5,7 +5,7 @@ import { bracketedHost, type ClientAddress, formatClientEndpoint, isAnyAddress }
 import type { Logger } from '@tskeeper/protocol/basics'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { type ConsoleAccess, consoleUrl, makeSecret } from '../admin/console/console-access.ts'
-import { executeFourLetterWord, extraByteCount, lookupWord } from '../admin/four-letter-words.ts'
+import { argumentByteCount, executeFourLetterWord, lookupFourLetterWord } from '../admin/four-letter-words.ts'
 import { AdminPorts, httpPortCount } from '../admin/http/admin-ports.ts'
 import type { MoveLeader } from '../admin/leader-control.ts'
 import type { LoadMeter } from '../admin/load-meter.ts'
@@ -15,9 +15,9 @@ import type { ClientTls } from '../connections/client-tls.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { ClientListener } from '../connections/listener/client-listener.ts'
 import { descriptorBudget } from '../connections/listener/descriptor-budget.ts'
+import type { FourLetterWordService } from '../connections/listener/four-letter-word-service.ts'
 import { IdleService } from '../connections/listener/idle-service.ts'
 import { StreamedWordReply } from '../connections/listener/streamed-word-reply.ts'
-import type { WordService } from '../connections/listener/word-service.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import { addServedTotals } from '../connections/threads/served-totals.ts'
 import { DiskStallMonitor } from '../persistence/disk-stall-monitor.ts'
@@ -36,8 +36,8 @@ import { PauseDetector } from '../telemetry/metrics/pause-detector.ts'
 import { PercentileWindow } from '../telemetry/metrics/percentile-window.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { ServingState } from '../telemetry/server-view.ts'
-import { LiveDataControl, type RestoreTarget } from './live-data-control.ts'
-import { LiveView } from './live-view.ts'
+import { LiveBackupControl, type RestoreTarget } from './live-backup-control.ts'
+import { LiveServerView } from './live-server-view.ts'
 import type { ServingStack } from './serving-stack.ts'
 
 /** The wildcard address in an ensemble's configuration. */
@@ -56,13 +56,13 @@ export interface EndpointsDeps {
   readonly moveLeader: MoveLeader | null
 }
 
-export class Endpoints implements WordService {
+export class Endpoints implements FourLetterWordService {
   /** The I/O threads that own the client connections; null if there are none. */
   readonly threads: IoThreads | null
   readonly authentication: Authentication
   readonly listener: ClientListener
-  readonly view: LiveView
-  readonly data: LiveDataControl
+  readonly view: LiveServerView
+  readonly data: LiveBackupControl
   private readonly deps: EndpointsDeps
   private readonly accessControl: AccessControl
   private readonly idle: IdleService
@@ -88,7 +88,7 @@ export class Endpoints implements WordService {
     this.percentiles = new PercentileWindow(metrics, runtime.timers)
     this.pauses = pauseDetectorOf(config, runtime, logger, metrics)
     this.diskStallMonitor = new DiskStallMonitor(runtime, logger)
-    this.view = new LiveView({
+    this.view = new LiveServerView({
       config,
       runtime,
       metrics,
@@ -103,7 +103,7 @@ export class Endpoints implements WordService {
       () => replica.isUnloaded,
     )
     this.accessControl = accessControl
-    const data = new LiveDataControl({
+    const data = new LiveBackupControl({
       replica,
       runtime,
       logger,
@@ -351,13 +351,13 @@ export class Endpoints implements WordService {
   // --- four-letter words -----------------------------------------------------------------------
 
   bytesOf(code: number): number {
-    const word = lookupWord(code)
-    if (word !== null) return extraByteCount(word, this.view)
+    const word = lookupFourLetterWord(code)
+    if (word !== null) return argumentByteCount(word, this.view)
     return code < 0 || code > this.deps.config.juteMaxBuffer || foreignProtocol(code) !== null ? 0 : -1
   }
 
   answer(connection: ClientConnection, code: number, rest: Uint8Array): string | SlicedText | null {
-    const word = lookupWord(code)
+    const word = lookupFourLetterWord(code)
     if (word === null) {
       const message = `Closing ${connection.name}: ${this.whyUnknown(code)}`
       this.warnings.warn(foreignProtocol(code) ?? 'length', connection.socket.remoteAddress, message)

@@ -17,7 +17,7 @@ import type { Logger } from '@tskeeper/protocol/basics'
 import type { ServerConfig } from '../config/server-config.ts'
 import { FairShare } from '../connections/fair-share.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
-import type { WordService } from '../connections/listener/word-service.ts'
+import type { FourLetterWordService } from '../connections/listener/four-letter-word-service.ts'
 import { LongReplies } from '../connections/long-replies.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import { ClickHouseReadHandler } from '../requests/clickhouse-keeper/clickhouse-read-handler.ts'
@@ -62,7 +62,7 @@ export interface ServingStackDeps<Writes extends WritePath> {
   /** The number of servers that share the leader. */
   readonly memberCount: () => number
   readonly warnings: CountedWarnings
-  readonly words: WordService
+  readonly words: FourLetterWordService
   /** Null without I/O threads. */
   readonly threads: IoThreads | null
   readonly onEnding: (connection: ClientConnection) => void

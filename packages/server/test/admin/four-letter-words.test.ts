@@ -1,8 +1,8 @@
 // Compares each word's reply with the text captured from Apache's server in the same state.
 
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { executeFourLetterWord, extraByteCount, lookupWord, WORDS } from '../../src/admin/four-letter-words.ts'
-import type { Word } from '../../src/admin/word.ts'
+import type { FourLetterWord } from '../../src/admin/four-letter-word-definition.ts'
+import { argumentByteCount, executeFourLetterWord, lookupFourLetterWord, WORDS } from '../../src/admin/four-letter-words.ts'
 import { SERVER_VERSION, VERSION_TEXT } from '../../src/config/version.ts'
 import { Whitelist } from '../../src/config/whitelist.ts'
 import { recordTraffic } from '../telemetry/metrics/record-traffic.ts'
@@ -18,18 +18,18 @@ test('a word is recognised by the first four bytes, lower-case only', () => {
   for (const name of 'conf cons crst dirs dump envi gtmk hash isro mntr reqs ruok srst srvr stat stmk wchc wchp wchs'.split(
     ' ',
   )) {
-    expect(lookupWord(codeOf(name))?.name).toBe(name)
+    expect(lookupFourLetterWord(codeOf(name))?.name).toBe(name)
   }
-  expect(lookupWord(codeOf('RUOK'))).toBeNull()
-  expect(lookupWord(codeOf('kill'))).toBeNull()
-  expect(lookupWord(44)).toBeNull()
-  expect(lookupWord(0)).toBeNull()
-  expect(lookupWord(-1)).toBeNull()
+  expect(lookupFourLetterWord(codeOf('RUOK'))).toBeNull()
+  expect(lookupFourLetterWord(codeOf('kill'))).toBeNull()
+  expect(lookupFourLetterWord(44)).toBeNull()
+  expect(lookupFourLetterWord(0)).toBeNull()
+  expect(lookupFourLetterWord(-1)).toBeNull()
 })
 
 test('a word is recognised as a signed and as an unsigned number', () => {
-  expect(lookupWord(0xfff4fffd)?.name).toBe('telnet close')
-  expect(lookupWord(0xfff4fffd | 0)?.name).toBe('telnet close')
+  expect(lookupFourLetterWord(0xfff4fffd)?.name).toBe('telnet close')
+  expect(lookupFourLetterWord(0xfff4fffd | 0)?.name).toBe('telnet close')
 })
 
 test('a word that is not in the whitelist gets a refusal that names it and ends with a newline', () => {
@@ -126,7 +126,7 @@ test('isro distinguishes a read-only server from a writable one', () => {
 test('stmk sets the mask to eight big-endian bytes, sign included, and gtmk shows it', () => {
   const view = new FakeServerView()
   const word = found(codeOf('stmk'))
-  expect(extraByteCount(word, view)).toBe(8)
+  expect(argumentByteCount(word, view)).toBe(8)
   expect(executeFourLetterWord(word, view, Uint8Array.of(0, 0, 0, 0, 0, 0, 1, 0x36, 0x0a), EVERY_PATH)).toBe('310')
   expect(view.traceMask).toBe(310n)
   expect(ask(view, 'gtmk')).toBe('310')
@@ -147,9 +147,9 @@ test('stmk with fewer than eight bytes changes nothing and gets an empty reply',
 
 test('the server waits for extra bytes only for an allowed stmk', () => {
   const view = new FakeServerView()
-  for (const word of WORDS) if (word.name !== 'stmk') expect(extraByteCount(word, view), word.name).toBe(0)
+  for (const word of WORDS) if (word.name !== 'stmk') expect(argumentByteCount(word, view), word.name).toBe(0)
   view.whitelist = new Whitelist(null, false)
-  expect(extraByteCount(found(codeOf('stmk')), view)).toBe(0)
+  expect(argumentByteCount(found(codeOf('stmk')), view)).toBe(0)
 })
 
 test('crst clears the counters of the connections', () => {
@@ -491,8 +491,8 @@ function ask(view: FakeServerView, name: string, extra: Uint8Array = NOTHING): s
   return fullReplyText(executeFourLetterWord(found(codeOf(name)), view, extra, EVERY_PATH))
 }
 
-function found(code: number): Word {
-  const word = lookupWord(code)
+function found(code: number): FourLetterWord {
+  const word = lookupFourLetterWord(code)
   if (word === null) throw new Error(`no word has the code ${code}`)
   return word
 }

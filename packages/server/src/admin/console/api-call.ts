@@ -2,9 +2,9 @@
 
 import type { Identity } from '@tskeeper/core'
 import type { HttpResponse } from '../../runtime/http.ts'
-import type { HistoryAdmission } from '../history-admission.ts'
+import type { HistoryQueryGate } from '../history-query-gate.ts'
 import type { AdminContext } from '../http/admin-context.ts'
-import type { WrongPasswords } from '../wrong-passwords.ts'
+import type { PasswordThrottle } from '../password-throttle.ts'
 import type { ConsoleAccess } from './console-access.ts'
 import type { ConsoleSession } from './console-sessions.ts'
 import { Refused } from './refused-error.ts'
@@ -12,9 +12,9 @@ import { checkedPath, type RequestBody } from './request-body.ts'
 import { jsonResponse } from './responses.ts'
 
 export interface ConsoleDeps extends ConsoleAccess, Omit<AdminContext, 'console' | 'data' | 'memory'> {
-  readonly historyAdmission: HistoryAdmission
+  readonly historyQueryGate: HistoryQueryGate
   /** Counts wrong user passwords. Wrong console passwords are counted separately. */
-  readonly wrongPasswords: WrongPasswords
+  readonly passwordThrottle: PasswordThrottle
 }
 
 export interface ApiCall {

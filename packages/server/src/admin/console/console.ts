@@ -4,7 +4,7 @@
 import { fileURLToPath } from 'node:url'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../runtime/http.ts'
-import { clientAddress } from '../http/admission.ts'
+import { clientAddress } from '../http/http-authorizer.ts'
 import type { Refusal } from './api.ts'
 import type { ApiCall, ApiHandler, ApiHandlers, ConsoleDeps } from './api-call.ts'
 import type { ConsoleSession } from './console-sessions.ts'

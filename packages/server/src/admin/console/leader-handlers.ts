@@ -1,6 +1,6 @@
 // The API call that makes another member the leader.
 
-import { type LeaderMove, LeaderMoveError, STANDALONE_TEXT } from '../leader-control.ts'
+import { type LeaderMove, LeaderMoveError, STANDALONE_HAS_NO_LEADER_TEXT } from '../leader-control.ts'
 import type { ApiHandlers, ConsoleDeps } from './api-call.ts'
 import type { EditHandlers } from './edit-handlers.ts'
 import { Refused } from './refused-error.ts'
@@ -18,7 +18,7 @@ export function leaderHandlers({ config, moveLeader, logger }: ConsoleDeps, edit
       if (id < 0 || !Number.isSafeInteger(id))
         throw new Refused('bad request', `id must be the number of a server, such as 2, not ${id}.`)
       try {
-        if (moveLeader === null) throw new LeaderMoveError(409, STANDALONE_TEXT)
+        if (moveLeader === null) throw new LeaderMoveError(409, STANDALONE_HAS_NO_LEADER_TEXT)
         logger.info(`${name} at ${remoteAddress} asks in the console to make server ${id} the leader`)
         return await moveLeader(id)
       } catch (error) {

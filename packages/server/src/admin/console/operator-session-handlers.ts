@@ -60,12 +60,12 @@ function addUser(deps: OperatorSessionDeps, call: ApiCall): VisitReply {
       'bad request',
       `User and password have ${credentials.length} characters; the limit is ${CREDENTIALS_LENGTH_MAX}.`,
     )
-  const { accessControl, authentication, wrongPasswords } = deps
-  const wait = wrongPasswords.refusalOf(remoteAddress)
+  const { accessControl, authentication, passwordThrottle } = deps
+  const wait = passwordThrottle.refusalOf(remoteAddress)
   if (wait !== null) throw new Refused('too many attempts', wait)
   const added = accessControl.logInVisitor(credentials, remoteAddress)
   const isSaslRefused = authentication.sasl !== null && !hasScheme(added, 'sasl') && !accessControl.areKnown(added)
-  if (isSaslRefused || (!hasScheme(added, 'sasl') && accessControl.isWrongPassword(added))) wrongPasswords.record(remoteAddress)
+  if (isSaslRefused || (!hasScheme(added, 'sasl') && accessControl.isWrongPassword(added))) passwordThrottle.record(remoteAddress)
   if (isSaslRefused && authentication.mandatory.schemes.join() === 'sasl')
     throw new Refused('wrong password', 'The server knows no user with this name and password.')
   if (added.length === 0) throw new Refused('bad request', 'This server does not know the scheme digest.')

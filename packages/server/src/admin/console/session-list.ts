@@ -5,7 +5,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { parentPath } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
 import type { ServerView } from '../../telemetry/server-view.ts'
-import { operationWord } from '../operation-words.ts'
+import { opcodeAbbreviation } from '../opcode-abbreviations.ts'
 import type {
   PathsView,
   RequestView,
@@ -65,7 +65,7 @@ export function listSessions(deps: SessionListDeps, filter: string, order: Sessi
     requests: requests.slice(0, REQUESTS_MAX).map(
       ({ sessionId, opcode, path, zxid, ageMs }): RequestView => ({
         session: hexText(sessionId),
-        operation: operationWord(opcode),
+        operation: opcodeAbbreviation(opcode),
         path: path !== null && deps.tree.access.mayKnow(path) ? path : null,
         zxid: zxid > 0 ? zxid : null,
         ageMs,
@@ -161,7 +161,7 @@ function connectionView(connection: ClientConnection, database: Database, view: 
   return {
     address: remoteAddressText(socket.remoteAddress, socket.remotePort).replace(/^\//, ''),
     sinceMs: statistics.establishedMs,
-    lastOperation: isAnswered ? operationWord(statistics.lastOp) : null,
+    lastOperation: isAnswered ? opcodeAbbreviation(statistics.lastOp) : null,
     lastAnswerMs: isAnswered ? Math.round(view.nowMs() - view.monotonicMs() + statistics.lastResponseMs) : null,
     latencyMs: {
       last: statistics.lastLatencyMs,

@@ -2,7 +2,7 @@
 
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { HttpRequest } from '../../runtime/http.ts'
-import { WrongPasswords } from '../wrong-passwords.ts'
+import { PasswordThrottle } from '../password-throttle.ts'
 import type { ConsoleDeps } from './api-call.ts'
 import { type ConsoleSession, ConsoleSessions, IDLE_MS_MAX } from './console-sessions.ts'
 import { Refused } from './refused-error.ts'
@@ -14,12 +14,12 @@ const PASS_MS_MAX = 60_000
 export class SignIn {
   private readonly logger: Logger
   readonly consoleSessions: ConsoleSessions
-  private readonly wrongPasswords: WrongPasswords
+  private readonly passwordThrottle: PasswordThrottle
   /**
    * Forged cookies are another way to guess the password. They are counted separately, so that a stale cookie does not delay
    * sign-in.
    */
-  private readonly wrongCookies: WrongPasswords
+  private readonly wrongCookies: PasswordThrottle
   /** Null unless `console.password` is set. A generated token is valid only for the process that made it. */
   private readonly signer: TokenSigner | null
   private readonly openedMs: number
@@ -29,8 +29,8 @@ export class SignIn {
   constructor({ password, runtime, logger }: ConsoleDeps, signer: TokenSigner | null) {
     this.logger = logger
     this.consoleSessions = new ConsoleSessions(password, runtime.clock, runtime.random)
-    this.wrongPasswords = new WrongPasswords(runtime.clock)
-    this.wrongCookies = new WrongPasswords(runtime.clock)
+    this.passwordThrottle = new PasswordThrottle(runtime.clock)
+    this.wrongCookies = new PasswordThrottle(runtime.clock)
     this.signer = signer
     this.openedMs = runtime.clock.nowMs()
   }
@@ -61,15 +61,15 @@ export class SignIn {
     const { remoteAddress } = request
     const isPass = await this.isPass(request, password)
     // No `await` from here to `record`, or parallel guesses would all pass this check.
-    const wait = this.wrongPasswords.refusalOf(remoteAddress)
+    const wait = this.passwordThrottle.refusalOf(remoteAddress)
     if (wait !== null) throw new Refused('too many attempts', wait)
     const consoleSession = isPass ? this.consoleSessions.add(null) : this.consoleSessions.begin(password)
     if (consoleSession === null) {
-      this.wrongPasswords.record(remoteAddress)
+      this.passwordThrottle.record(remoteAddress)
       this.logger.warn(`A wrong password for the console came from ${remoteAddress}`)
       throw new Refused('wrong password', 'This is not the password.')
     }
-    this.wrongPasswords.forget(remoteAddress)
+    this.passwordThrottle.forget(remoteAddress)
     // A proxy may terminate TLS, so take the scheme from the browser's `Origin`.
     const isEncrypted = request.header('origin')?.startsWith('https:') === true
     const signature = this.signer === null ? '' : `~${await this.signer.write('session', consoleSession.id)}`

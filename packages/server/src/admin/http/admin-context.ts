@@ -5,8 +5,8 @@ import type { Runtime } from '../../runtime/runtime.ts'
 import type { Scheduler } from '../../runtime/scheduler.ts'
 import type { AccessControl } from '../../security/auth/access.ts'
 import type { ServerView } from '../../telemetry/server-view.ts'
+import type { BackupControl } from '../backup-control.ts'
 import type { ConsoleAccess } from '../console/console-access.ts'
-import type { DataControl } from '../data-control.ts'
 import type { MoveLeader } from '../leader-control.ts'
 import type { LoadMeter } from '../load-meter.ts'
 
@@ -18,7 +18,7 @@ export interface AdminContext {
   readonly view: ServerView
   /** Null if the console is disabled. */
   readonly console: ConsoleAccess | null
-  readonly data: DataControl
+  readonly data: BackupControl
   /** Null for a standalone server. */
   readonly moveLeader: MoveLeader | null
   readonly accessControl: AccessControl

@@ -3,7 +3,7 @@ import type { Scheduler } from '../../runtime/scheduler.ts'
 import { SlicedText } from '../../runtime/sliced-text.ts'
 import type { Access } from '../../security/auth/access.ts'
 import type { AdminContext } from './admin-context.ts'
-import { type JsonValue, jsonChunks, jsonText, type LongValue } from './json-text.ts'
+import { type JsonValue, jsonChunks, jsonText, type LazyJsonValue } from './json-format.ts'
 import type { RateLimit } from './rate-limit.ts'
 
 /** The context of a command, with the rate limits for backup and restore. */
@@ -18,7 +18,7 @@ export interface CommandContext extends AdminContext {
 export type CommandFields = Readonly<Record<string, JsonValue>>
 
 /** Like `CommandFields`, but values may be long and are then generated lazily. */
-export type LongFields = Readonly<Record<string, LongValue>>
+export type LazyCommandFields = Readonly<Record<string, LazyJsonValue>>
 
 /** One command of the admin server. Its names and its fields are those of Apache's server. */
 export interface Command {
@@ -34,7 +34,7 @@ export interface Command {
    * Runs before authorisation. Returns a response that refuses every caller, for example when the ACLs may be outdated, or null.
    */
   refuseAll?(context: CommandContext): HttpResponse | null
-  answer(context: CommandContext, request: HttpRequest, access: Access): LongFields | Promise<HttpResponse>
+  answer(context: CommandContext, request: HttpRequest, access: Access): LazyCommandFields | Promise<HttpResponse>
 }
 
 /** Defines a `GET` command that answers synchronously. */
@@ -42,7 +42,7 @@ export function defineCommand(
   name: string,
   aliases: readonly string[],
   summary: string,
-  answer: (context: CommandContext, request: HttpRequest, access: Access) => LongFields,
+  answer: (context: CommandContext, request: HttpRequest, access: Access) => LazyCommandFields,
   options: { readonly isAlwaysReady?: boolean } = {},
 ): Command {
   return { name, aliases, summary, isAlwaysReady: options.isAlwaysReady ?? false, takesPost: false, answer }
@@ -61,7 +61,7 @@ export function commandResponse(
 }
 
 /** Like `commandResponse`, but a long body is streamed in slices. */
-export function longResponse(name: string, fields: LongFields, scheduler: Scheduler): HttpResponse {
+export function streamedCommandResponse(name: string, fields: LazyCommandFields, scheduler: Scheduler): HttpResponse {
   return {
     status: 200,
     headers: JSON_HEADERS,
@@ -69,7 +69,7 @@ export function longResponse(name: string, fields: LongFields, scheduler: Schedu
   }
 }
 
-function lastFields(name: string, fields: LongFields): CommandFields {
+function lastFields(name: string, fields: LazyCommandFields): CommandFields {
   return 'error' in fields ? { command: name } : { command: name, error: null }
 }
 

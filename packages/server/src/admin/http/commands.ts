@@ -1,10 +1,9 @@
 // The commands of the admin server: `GET /commands/ruok`. Their names, aliases and fields are those of Apache's server.
 
 import type { HttpHandler, HttpResponse } from '../../runtime/http.ts'
-import { NOT_SERVING_TEXT } from '../word.ts'
+import { NOT_SERVING_TEXT } from '../four-letter-word-definition.ts'
 import type { AdminContext } from './admin-context.ts'
-import type { Admission, Rule } from './admission.ts'
-import { type Command, commandFailure, longResponse } from './command.ts'
+import { type Command, commandFailure, streamedCommandResponse } from './command.ts'
 import { dump, hash, lastSnapshot, watches, watchesByPath, watchSummary } from './commands/data-commands.ts'
 import { diagnosis } from './commands/diagnosis.ts'
 import { isReadOnly, leader, observerConnectionStatReset, observers, votingView, zabState } from './commands/ensemble-commands.ts'
@@ -25,11 +24,12 @@ import { shedConnections } from './commands/shed-connections.ts'
 import { restore, snapshot } from './commands/snapshot-commands.ts'
 import { top } from './commands/top.ts'
 import { connectionStatReset, connections, monitor, serverStats, statReset, stats } from './commands/traffic-commands.ts'
+import type { AccessRule, HttpAuthorizer } from './http-authorizer.ts'
 import { RateLimit } from './rate-limit.ts'
-import { refuse } from './router.ts'
+import { errorPage } from './router.ts'
 
 /** All commands in alphabetical order, each with the rule that says who may send it. */
-export const COMMAND_RULES: ReadonlyMap<Command, Rule> = new Map([
+export const COMMAND_RULES: ReadonlyMap<Command, AccessRule> = new Map([
   [configuration, 'open'],
   [connectionStatReset, 'open'],
   [connections, 'open'],
@@ -68,13 +68,13 @@ export const COMMAND_RULES: ReadonlyMap<Command, Rule> = new Map([
 
 export const COMMANDS: readonly Command[] = [...COMMAND_RULES.keys()]
 
-const commandsByName: ReadonlyMap<string, { readonly command: Command; readonly rule: Rule }> = new Map(
+const commandsByName: ReadonlyMap<string, { readonly command: Command; readonly rule: AccessRule }> = new Map(
   [...COMMAND_RULES].flatMap(([command, rule]) =>
     [command.name, ...command.aliases].map((name) => [name, { command, rule }] as const),
   ),
 )
 
-export function commandHandler(server: AdminContext, admission: Admission): HttpHandler {
+export function commandHandler(server: AdminContext, admission: HttpAuthorizer): HttpHandler {
   const { commandUrl, rateLimitMs } = server.config.admin
   const context = {
     ...server,
@@ -86,7 +86,7 @@ export function commandHandler(server: AdminContext, admission: Admission): Http
     const name = request.path.slice(commandUrl.length + 1)
     const entry = commandsByName.get(name)
     if (request.method !== 'GET' && !(request.method === 'POST' && entry?.command.takesPost === true))
-      return refuse(405, 'Method Not Allowed')
+      return errorPage(405, 'Method Not Allowed')
     if (name === '') return listOfCommands(commandUrl)
     if (entry === undefined) return commandFailure(name, `Unknown command: ${name}`)
     const { command, rule } = entry
@@ -96,7 +96,7 @@ export function commandHandler(server: AdminContext, admission: Admission): Http
     const access = admission.admit(request, rule)
     if ('error' in access) return commandFailure(command.name, access.error, access.status)
     const answered = command.answer(context, request, access)
-    return answered instanceof Promise ? answered : longResponse(command.name, answered, context.scheduler)
+    return answered instanceof Promise ? answered : streamedCommandResponse(command.name, answered, context.scheduler)
   }
 }
 

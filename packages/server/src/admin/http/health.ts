@@ -8,19 +8,19 @@
 import { formatMembership } from '@tskeeper/core'
 import type { HttpHandler, HttpResponse } from '../../runtime/http.ts'
 import type { ServerView } from '../../telemetry/server-view.ts'
-import { whyNoClients } from '../why-not-serving.ts'
+import { readinessProblem } from '../why-not-serving.ts'
 import type { AdminContext } from './admin-context.ts'
-import { type JsonObject, jsonText } from './json-text.ts'
-import { refuse } from './router.ts'
+import { type JsonObject, jsonText } from './json-format.ts'
+import { errorPage } from './router.ts'
 
 const HEALTH_PATH = '/health'
 
 export function healthHandler({ view, runtime: { intent } }: AdminContext): HttpHandler {
   return ({ method, path }) => {
     const isMember = intent !== undefined && path === `${HEALTH_PATH}/member`
-    if (!isMember && path !== `${HEALTH_PATH}/live` && path !== `${HEALTH_PATH}/ready`) return refuse(404, 'Not Found')
+    if (!isMember && path !== `${HEALTH_PATH}/live` && path !== `${HEALTH_PATH}/ready`) return errorPage(404, 'Not Found')
     // HAProxy checks with `OPTIONS` by default, and needs the same status.
-    if (method !== 'GET' && method !== 'OPTIONS') return refuse(405, 'Method Not Allowed')
+    if (method !== 'GET' && method !== 'OPTIONS') return errorPage(405, 'Method Not Allowed')
     if (isMember) return memberState(view, intent())
     return path.endsWith('live') ? healthResponse(200, { live: true }) : readiness(view)
   }
@@ -41,7 +41,7 @@ function memberState(view: ServerView, intent: string): HttpResponse {
 
 function whyNotReady(view: ServerView): string | null {
   if (view.servingState === 'read-only') return 'The server has no leader and serves only clients that allow read-only mode.'
-  return whyNoClients(view)
+  return readinessProblem(view)
 }
 
 /** The response describes the current moment, so proxies must not cache it. */

@@ -2,8 +2,8 @@
 
 import type { HttpRequest, HttpResponse } from '../../runtime/http.ts'
 import type { Access } from '../../security/auth/access.ts'
-import type { Admission, Rule } from './admission.ts'
 import { commandFailure } from './command.ts'
+import type { AccessRule, HttpAuthorizer } from './http-authorizer.ts'
 
 /** Gets only requests that the route's rule admits. May throw like an `HttpHandler`. */
 export type RouteHandler = (request: HttpRequest, access: Access) => HttpResponse | Promise<HttpResponse>
@@ -12,7 +12,7 @@ export type RouteHandler = (request: HttpRequest, access: Access) => HttpRespons
 export interface Route {
   /** Has no trailing slash, for example `/console`. The prefix `/` matches all paths that no other route matches. */
   readonly prefix: string
-  readonly rule: Rule
+  readonly rule: AccessRule
   /** The router answers `OPTIONS` with these methods. Without them, the handler gets such requests. */
   readonly methods?: string
   readonly load: () => Promise<RouteHandler>
@@ -20,7 +20,7 @@ export interface Route {
 
 export interface RouteTable {
   readonly routes: readonly Route[]
-  readonly admission: Pick<Admission, 'admit'>
+  readonly admission: Pick<HttpAuthorizer, 'admit'>
 }
 
 export class Router {
@@ -35,7 +35,7 @@ export class Router {
   }
 
   async handle(request: HttpRequest): Promise<HttpResponse> {
-    if (request.method === 'TRACE') return refuse(403, 'Forbidden')
+    if (request.method === 'TRACE') return errorPage(403, 'Forbidden')
     const route = this.routes.find(({ prefix }) => isBelow(request.path, prefix))
     if (route === undefined) return notFound(request)
     const access = this.admission.admit(request, route.rule)
@@ -60,11 +60,11 @@ function allow(methods: string): HttpResponse {
 
 /** The answer for a path without a route. Apache's server accepts `OPTIONS` for every path, and HAProxy's checks send that method. */
 export function notFound({ method }: HttpRequest): HttpResponse {
-  return method === 'OPTIONS' ? allow('OPTIONS') : refuse(404, 'Not Found')
+  return method === 'OPTIONS' ? allow('OPTIONS') : errorPage(404, 'Not Found')
 }
 
 /** A minimal HTML error page. */
-export function refuse(status: number, reason: string): HttpResponse {
+export function errorPage(status: number, reason: string): HttpResponse {
   const title = `Error ${status} ${reason}`
   return {
     status,

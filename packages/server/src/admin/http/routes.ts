@@ -1,17 +1,17 @@
 // The routes of the admin server, each with its access rule.
 
 import type { HttpRequest, HttpResponse } from '../../runtime/http.ts'
-import { HistoryAdmission } from '../history-admission.ts'
+import { HistoryQueryGate } from '../history-query-gate.ts'
 import type { AdminContext } from './admin-context.ts'
-import { Admission } from './admission.ts'
+import { HttpAuthorizer } from './http-authorizer.ts'
 import { notFound, type Route, type RouteTable } from './router.ts'
 
 const METHODS = 'GET, HEAD, POST, OPTIONS'
 
 export function adminRoutes(context: AdminContext): RouteTable {
   const { config, console } = context
-  const historyAdmission = new HistoryAdmission(context)
-  const admission = new Admission(context)
+  const historyQueryGate = new HistoryQueryGate(context)
+  const admission = new HttpAuthorizer(context)
   const routes: Route[] = [
     // Each command also has its own rule.
     {
@@ -23,7 +23,7 @@ export function adminRoutes(context: AdminContext): RouteTable {
     {
       prefix: '/history',
       rule: 'reader',
-      load: async () => (await import('./history-page.ts')).historyHandler(historyAdmission),
+      load: async () => (await import('./history-route.ts')).historyHandler(historyQueryGate),
     },
     {
       prefix: '/metrics',
@@ -34,7 +34,7 @@ export function adminRoutes(context: AdminContext): RouteTable {
     { prefix: '/health', rule: 'public', load: async () => (await import('./health.ts')).healthHandler(context) },
   ]
   if (console !== null) {
-    const deps = { ...context, ...console, historyAdmission, wrongPasswords: admission.wrongPasswords }
+    const deps = { ...context, ...console, historyQueryGate, passwordThrottle: admission.passwordThrottle }
     routes.push({
       prefix: '/console',
       rule: 'console',
@@ -52,7 +52,7 @@ export function adminRoutes(context: AdminContext): RouteTable {
  */
 export async function loadRouteCode(hasConsole: boolean): Promise<void> {
   await import('./commands.ts')
-  await import('./history-page.ts')
+  await import('./history-route.ts')
   await import('./metrics-page.ts')
   await import('./health.ts')
   await import('../load-meter.ts')

@@ -4,14 +4,14 @@
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { ClientConnection, ConnectionService } from './client-connection.ts'
+import { type FourLetterWordService, handleFourLetterWord } from './four-letter-word-service.ts'
 import { IDLE_FRAME_LENGTH_MAX } from './input-buffer.ts'
 import { ReplyFlusher } from './reply-flusher.ts'
-import { handleFourLetterWord, type WordService } from './word-service.ts'
 
 export interface NotServingServiceDeps {
   readonly metrics: ServerMetrics
   readonly runtime: Pick<Runtime, 'clock' | 'timers'>
-  readonly words: WordService
+  readonly words: FourLetterWordService
   /** Called when a connect request is refused. */
   readonly onRefused: () => void
   readonly onEnding: (connection: ClientConnection) => void

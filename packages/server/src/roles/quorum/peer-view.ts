@@ -2,7 +2,7 @@
 
 import type { Membership } from '@tskeeper/core'
 import { PeerState } from '@tskeeper/protocol/server'
-import type { RoleView } from '../../serving/live-view.ts'
+import type { RoleView } from '../../serving/live-server-view.ts'
 import type { Contact, EnsemblePhase, EnsembleView } from '../../telemetry/server-view.ts'
 import type { EnsembleMembership } from './ensemble-membership.ts'
 import type { Role } from './role.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { parseSrvrAnswer, softwareName } from '../../../src/admin/console/srvr-parser.ts'
-import { executeFourLetterWord, lookupWord } from '../../../src/admin/four-letter-words.ts'
+import { executeFourLetterWord, lookupFourLetterWord } from '../../../src/admin/four-letter-words.ts'
 import { VERSION_TEXT } from '../../../src/config/version.ts'
 import { FakeServerView, fullReplyText } from '../fake-server-view.ts'
 
@@ -9,7 +9,7 @@ test('the srvr reply of our own server is parsed', () => {
   view.mode = 'follower'
   view.lastZxid = 0x100000007
   view.metrics.requests.latency.record(4)
-  const srvr = lookupWord(0x73727672)
+  const srvr = lookupFourLetterWord(0x73727672)
   if (srvr === null) throw new Error('srvr is a word')
   expect(parseSrvrAnswer(fullReplyText(executeFourLetterWord(srvr, view, new Uint8Array(0), { mayKnow: () => true })))).toEqual({
     kind: 'report',

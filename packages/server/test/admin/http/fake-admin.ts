@@ -4,7 +4,7 @@ import { EphemeralChecksums, type Steps } from '@tskeeper/core'
 import { Perm } from '@tskeeper/protocol/server'
 import { PreparerFixture } from '../../../../core/test/txn/preparer-fixture.ts'
 import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
-import type { DataControl, DataDescription, SnapshotFile } from '../../../src/admin/data-control.ts'
+import type { BackupControl, DataDescription, SnapshotFile } from '../../../src/admin/backup-control.ts'
 import type { AdminContext } from '../../../src/admin/http/admin-context.ts'
 import { Router, type RouteTable } from '../../../src/admin/http/router.ts'
 import { adminRoutes } from '../../../src/admin/http/routes.ts'
@@ -27,7 +27,7 @@ const ROOT_ACL = [
   { perms: Perm.all, scheme: 'ip', id: '10.0.0.7' },
 ]
 
-export class FakeData implements DataControl {
+export class FakeData implements BackupControl {
   restored: string[] = []
   failure: Error | null = null
 

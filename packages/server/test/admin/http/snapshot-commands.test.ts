@@ -1,7 +1,7 @@
 import { Perm } from '@tskeeper/protocol/server'
 import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import { expect, test } from 'vitest'
-import { RestoreRefusedError } from '../../../src/admin/data-control.ts'
+import { RestoreRefusedError } from '../../../src/admin/backup-control.ts'
 import { FakeAdmin, type FakeAdminResponse } from './fake-admin.ts'
 
 const ROOT = { authorization: 'digest root:pw' }

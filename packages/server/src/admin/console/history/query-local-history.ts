@@ -48,13 +48,13 @@ function withoutHashes(item: AnswerItem): AnswerItem {
 
 /** Queries this server. If it cannot answer now, the result is a failure item, so that the caller can try other members. */
 export async function queryLocalHistoryOrFailure(
-  { historyAdmission, accessControl }: ConsoleDeps,
+  { historyQueryGate, accessControl }: ConsoleDeps,
   historyQuery: Question,
   { identities, remoteAddress, ended }: ReadOnlyCall,
 ): Promise<Answer> {
   const access = accessControl.of(identities, remoteAddress)
   if (historyQuery.ask !== 'journal' && historyQuery.ask !== 'ensemble') requireLogin(access)
-  const lines = historyAdmission.submit(historyQuery, { access, isVisitor: true, ended })
+  const lines = historyQueryGate.submit(historyQuery, { access, isVisitor: true, ended })
   if ('error' in lines) {
     const message = `The history is not available: ${lines.error}.`
     if (lines.status === 429) throw new Refused('busy', message)

@@ -10,7 +10,7 @@ import type { HttpRequest, HttpResponse } from '../../../runtime/http.ts'
 import type { Network } from '../../../runtime/network.ts'
 import type { Runtime } from '../../../runtime/runtime.ts'
 import { isLoopback } from '../../../security/auth/ip-provider.ts'
-import { WrongPasswords } from '../../wrong-passwords.ts'
+import { PasswordThrottle } from '../../password-throttle.ts'
 import type { ConsoleDeps } from '../api-call.ts'
 import { makeSecret } from '../console-access.ts'
 import { Refused } from '../refused-error.ts'
@@ -48,12 +48,12 @@ export class MemberRpc {
   private readonly signer: TokenSigner
   private readonly network: AdminNetwork
   /** Separate from the sign-in counter, so that a member with a different password does not lock operators out. */
-  private readonly wrongPasswords: WrongPasswords
+  private readonly passwordThrottle: PasswordThrottle
 
   constructor(deps: ConsoleDeps, signer: TokenSigner) {
     this.deps = deps
     this.signer = signer
-    this.wrongPasswords = new WrongPasswords(deps.runtime.clock)
+    this.passwordThrottle = new PasswordThrottle(deps.runtime.clock)
     this.network = new AdminNetwork(deps.config.admin.tls, deps.runtime)
   }
 
@@ -87,10 +87,10 @@ export class MemberRpc {
     const { view, runtime } = this.deps
     const sealed = bodyString(await readBody(request, QUERY_BYTES_MAX), 'sealed')
     const opened = view.ensemble === null ? null : await this.signer.unseal(`question to ${view.ensemble.serverId}`, sealed)
-    const wait = this.wrongPasswords.refusalOf(request.remoteAddress)
+    const wait = this.passwordThrottle.refusalOf(request.remoteAddress)
     if (wait !== null) throw new Refused('too many attempts', wait)
     if (opened === null) {
-      this.wrongPasswords.record(request.remoteAddress)
+      this.passwordThrottle.record(request.remoteAddress)
       throw new Refused('wrong password', 'Only members with the same console.password may ask this.')
     }
     const envelope = JSON.parse(opened) as Envelope

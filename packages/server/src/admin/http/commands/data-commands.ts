@@ -2,9 +2,9 @@
 
 import { bareHexText } from '@tskeeper/protocol/basics'
 import type { LongList, ServerView } from '../../../telemetry/server-view.ts'
-import { knownPathsBySession, sessionsByKnownPath } from '../../known-paths.ts'
+import { sessionsByVisiblePath, visiblePathsBySession } from '../../path-visibility.ts'
 import { type Command, defineCommand } from '../command.ts'
-import { type JsonValue, LongArray, LongObject } from '../json-text.ts'
+import { type JsonValue, LazyJsonArray, LazyJsonObject } from '../json-format.ts'
 
 /** The version of the digest algorithm. */
 const DIGEST_VERSION = 2
@@ -17,15 +17,17 @@ export const dump: Command = defineCommand(
   'sessions with their expiry times and ephemeral znodes',
   ({ view }, _request, access) => ({
     expiry_time_to_session_ids: expiryTimes(view),
-    session_id_to_ephemeral_paths: groups(knownPathsBySession(view.ephemeralsBySession(), access), String),
+    session_id_to_ephemeral_paths: groups(visiblePathsBySession(view.ephemeralsBySession(), access), String),
   }),
 )
 
 /** Sessions by expiry time, in monotonic milliseconds as in Apache's server. Empty on a learner, which does not track expiry. */
-function expiryTimes(view: ServerView): LongObject {
+function expiryTimes(view: ServerView): LazyJsonObject {
   const expiry = view.sessionExpiry()
   const buckets = expiry.kind === 'tracker' ? expiry.global : []
-  return new LongObject(buckets.map(({ expiresAtMs, members }) => [String(Math.round(expiresAtMs)), new LongArray(members)]))
+  return new LazyJsonObject(
+    buckets.map(({ expiresAtMs, members }) => [String(Math.round(expiresAtMs)), new LazyJsonArray(members)]),
+  )
 }
 
 export const watchSummary: Command = defineCommand(
@@ -43,7 +45,7 @@ export const watches: Command = defineCommand(
   ['wchc'],
   'watched paths, for each session',
   ({ view }, _request, access) => ({
-    session_id_to_watched_paths: groups(knownPathsBySession(view.watchesBySession(), access), String),
+    session_id_to_watched_paths: groups(visiblePathsBySession(view.watchesBySession(), access), String),
   }),
 )
 
@@ -52,7 +54,7 @@ export const watchesByPath: Command = defineCommand(
   ['wchp'],
   'sessions, for each watched path',
   ({ view }, _request, access) => ({
-    path_to_session_ids: groups(sessionsByKnownPath(view.watchesByPath(), access), (path) => path),
+    path_to_session_ids: groups(sessionsByVisiblePath(view.watchesByPath(), access), (path) => path),
   }),
 )
 
@@ -72,15 +74,15 @@ export const lastSnapshot: Command = defineCommand(
 )
 
 /** An array of members for each key. */
-function groups<Key>(entries: LongList<readonly [Key, LongList<JsonValue>]>, nameOf: (key: Key) => string): LongObject {
-  return new LongObject(membersOf(entries, nameOf))
+function groups<Key>(entries: LongList<readonly [Key, LongList<JsonValue>]>, nameOf: (key: Key) => string): LazyJsonObject {
+  return new LazyJsonObject(membersOf(entries, nameOf))
 }
 
 function* membersOf<Key>(
   entries: LongList<readonly [Key, LongList<JsonValue>]>,
   nameOf: (key: Key) => string,
-): Generator<readonly [string, LongArray] | undefined> {
-  for (const entry of entries) yield entry === null ? undefined : [nameOf(entry[0]), new LongArray(itemsOf(entry[1]))]
+): Generator<readonly [string, LazyJsonArray] | undefined> {
+  for (const entry of entries) yield entry === null ? undefined : [nameOf(entry[0]), new LazyJsonArray(itemsOf(entry[1]))]
 }
 
 function* itemsOf(members: LongList<JsonValue>): Generator<JsonValue | undefined> {

@@ -15,10 +15,10 @@ import { loopbackAtStart } from '../../../security/loopback-check.ts'
 import type { HistoryReadings } from '../../../telemetry/metrics/metric-readings.ts'
 import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import type { ServerView } from '../../../telemetry/server-view.ts'
-import { fingerprintOf } from '../../member-sync.ts'
-import { whyNoClients } from '../../why-not-serving.ts'
+import { fingerprintOf } from '../../member-sync-status.ts'
+import { readinessProblem } from '../../why-not-serving.ts'
 import { type Command, type CommandContext, type CommandFields, commandResponse } from '../command.ts'
-import { Double, type JsonObject, type JsonValue } from '../json-text.ts'
+import { Double, type JsonObject, type JsonValue } from '../json-format.ts'
 import { securityChecklist } from './security-checklist.ts'
 
 /** The reply lists at most this many sequence counters, highest first. */
@@ -45,7 +45,7 @@ function infoOf({ config, runtime, view }: CommandContext, access: Access, files
     time: view.nowMs(),
     serving_state: view.areClientPortsOpen ? view.servingState : 'not serving',
     server_state: view.mode,
-    reason: whyNoClients(view),
+    reason: readinessProblem(view),
     // A member without a quorum does not know whether the others have data.
     awaits_restore: view.awaitsRestore && view.mode !== 'read-only',
     leader_id: view.ensemble?.leaderId ?? null,

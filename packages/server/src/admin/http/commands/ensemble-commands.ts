@@ -4,7 +4,7 @@ import { bracketedHost, type Member, type MemberAddress, remoteAddressText } fro
 import { counterOf, epochOf, hexText } from '@tskeeper/protocol/basics'
 import type { ServerView } from '../../../telemetry/server-view.ts'
 import { type Command, type CommandFields, defineCommand } from '../command.ts'
-import type { JsonObject, JsonValue } from '../json-text.ts'
+import type { JsonObject, JsonValue } from '../json-format.ts'
 
 const ANY_ADDRESS = '0.0.0.0'
 

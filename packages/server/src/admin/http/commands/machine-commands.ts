@@ -1,8 +1,8 @@
 // Commands that describe the machine, the process and its configuration.
 
 import { hidePropertySecrets, hideSecrets } from '../../../config/hidden-secrets.ts'
-import { whyNoClients } from '../../why-not-serving.ts'
-import { environmentEntries } from '../../words/status.ts'
+import { environmentEntries } from '../../four-letter-words/status.ts'
+import { readinessProblem } from '../../why-not-serving.ts'
 import { type Command, commandResponse, defineCommand } from '../command.ts'
 
 export const configuration: Command = defineCommand(
@@ -52,7 +52,7 @@ export const dirs: Command = defineCommand('dirs', [], 'bytes of the files in th
 }))
 
 export const ruok: Command = defineCommand('ruok', [], 'no error if the server serves', ({ view }) => {
-  const error = whyNoClients(view)
+  const error = readinessProblem(view)
   return error === null ? {} : { error }
 })
 
@@ -64,7 +64,7 @@ export const ready: Command = {
   isAlwaysReady: true,
   takesPost: false,
   answer: async ({ view }) => {
-    const error = whyNoClients(view)
+    const error = readinessProblem(view)
     const isReady = error === null
     const fields = { ready: isReady, server_state: isReady ? view.mode : null }
     return isReady ? commandResponse('ready', fields) : commandResponse('ready', { ...fields, error }, 503)

@@ -1,11 +1,11 @@
 // `POST /commands/move_leader?id=2` makes server 2 the leader. Without `id`, the leader chooses a follower that is up to date.
 
 import type { HttpResponse } from '../../../runtime/http.ts'
-import { LeaderMoveError, STANDALONE_TEXT } from '../../leader-control.ts'
-import { clientAddress } from '../admission.ts'
+import { LeaderMoveError, STANDALONE_HAS_NO_LEADER_TEXT } from '../../leader-control.ts'
 import { type Command, commandFailure, commandResponse } from '../command.ts'
-import { refuse } from '../router.ts'
-import { refuseOutdated, STATUS_OFF, WITHDRAWN_TEXT } from './snapshot-commands.ts'
+import { clientAddress } from '../http-authorizer.ts'
+import { errorPage } from '../router.ts'
+import { HTTP_STATUS_DISABLED, PERMISSION_REVOKED_TEXT, refuseIfDataStale } from './snapshot-commands.ts'
 
 const NAME = 'move_leader'
 const STATUS_BAD_REQUEST = 400
@@ -20,19 +20,19 @@ export const moveLeader: Command = {
   // The usual reply of a server that is not serving has the status 200, which a script would take for success.
   isAlwaysReady: true,
   takesPost: true,
-  refuseAll: ({ view }) => refuseOutdated(NAME, view),
+  refuseAll: ({ view }) => refuseIfDataStale(NAME, view),
   async answer(context, request, access): Promise<HttpResponse> {
-    if (request.method !== 'POST') return refuse(405, 'Method Not Allowed')
+    if (request.method !== 'POST') return errorPage(405, 'Method Not Allowed')
     // An operator who has turned restores off must not get another way to disturb the ensemble with an upgrade.
-    if (!context.config.admin.isRestoreAllowed) return commandFailure(NAME, 'admin.restore.enabled=false', STATUS_OFF)
+    if (!context.config.admin.isRestoreAllowed) return commandFailure(NAME, 'admin.restore.enabled=false', HTTP_STATUS_DISABLED)
     const { query } = request
     const mistake = mistakeIn(query)
     if (mistake !== null) return commandFailure(NAME, mistake, STATUS_BAD_REQUEST)
     if (await hasBody(request.body(Number.POSITIVE_INFINITY)))
       return commandFailure(NAME, `the request must have no body: name the server in the URL, as in ${FORM}`, STATUS_BAD_REQUEST)
     // The caller can delay the end of its request for any time.
-    if (!access.mayAdminister()) return commandFailure(NAME, WITHDRAWN_TEXT, STATUS_FORBIDDEN)
-    if (context.moveLeader === null) return commandFailure(NAME, STANDALONE_TEXT, STATUS_REFUSED)
+    if (!access.mayAdminister()) return commandFailure(NAME, PERMISSION_REVOKED_TEXT, STATUS_FORBIDDEN)
+    if (context.moveLeader === null) return commandFailure(NAME, STANDALONE_HAS_NO_LEADER_TEXT, STATUS_REFUSED)
     const targetId = query.has('id') ? Number(query.get('id')) : null
     const target = targetId === null ? 'any follower' : `server ${targetId}`
     context.logger.info(`${clientAddress(request, context)} asks to make ${target} the leader (${NAME})`)

@@ -4,7 +4,7 @@
 import { messageOf } from '@tskeeper/protocol/basics'
 import type { HttpRequest, HttpResponse } from '../../../runtime/http.ts'
 import { type Command, commandFailure, commandResponse } from '../command.ts'
-import { refuse } from '../router.ts'
+import { errorPage } from '../router.ts'
 
 const NAME = 'shed_connections'
 const STATUS_BAD_REQUEST = 400
@@ -17,7 +17,7 @@ export const shedConnections: Command = {
   isAlwaysReady: false,
   takesPost: true,
   async answer(context, request): Promise<HttpResponse> {
-    if (request.method !== 'POST') return refuse(405, 'Method Not Allowed')
+    if (request.method !== 'POST') return errorPage(405, 'Method Not Allowed')
     const percentage = percentageIn(await textOf(request))
     if (typeof percentage === 'string') return commandFailure(NAME, percentage, STATUS_BAD_REQUEST)
     const count = context.view.shedConnections(percentage)

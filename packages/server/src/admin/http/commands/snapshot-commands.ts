@@ -7,19 +7,19 @@ import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-strea
 import type { HttpRequest, HttpResponse } from '../../../runtime/http.ts'
 import type { Access } from '../../../security/auth/access.ts'
 import type { ServerView } from '../../../telemetry/server-view.ts'
-import { RestoreRefusedError } from '../../data-control.ts'
-import { NOT_SERVING_TEXT } from '../../word.ts'
+import { RestoreRefusedError } from '../../backup-control.ts'
+import { NOT_SERVING_TEXT } from '../../four-letter-word-definition.ts'
 import type { AdminContext } from '../admin-context.ts'
 import { type Command, commandFailure, commandResponse } from '../command.ts'
 import type { RateLimit } from '../rate-limit.ts'
-import { refuse } from '../router.ts'
+import { errorPage } from '../router.ts'
 
 const STATUS_INVALID = 400
 const STATUS_TOO_MANY = 429
 const STATUS_FAILED = 500
-export const STATUS_OFF = 503
+export const HTTP_STATUS_DISABLED = 503
 const STATUS_NOT_SERVING = 503
-export const WITHDRAWN_TEXT = 'the caller no longer has all permissions on /'
+export const PERMISSION_REVOKED_TEXT = 'the caller no longer has all permissions on /'
 
 export const snapshot: Command = {
   name: 'snapshot',
@@ -29,12 +29,13 @@ export const snapshot: Command = {
   // `refuseAll` answers with 503 instead.
   isAlwaysReady: true,
   takesPost: false,
-  refuseAll: ({ view }) => refuseOutdated('snapshot', view),
+  refuseAll: ({ view }) => refuseIfDataStale('snapshot', view),
   async answer(context, request, access): Promise<HttpResponse> {
     const { config, data, logger, view } = context
     const { snapshots } = view.metrics
-    if (!config.admin.isSnapshotAllowed) return commandFailure('snapshot', 'admin.snapshot.enabled=false', STATUS_OFF)
-    if (view.awaitsRestore) return commandFailure('snapshot', 'the server waits for a restore, and has no data', STATUS_OFF)
+    if (!config.admin.isSnapshotAllowed) return commandFailure('snapshot', 'admin.snapshot.enabled=false', HTTP_STATUS_DISABLED)
+    if (view.awaitsRestore)
+      return commandFailure('snapshot', 'the server waits for a restore, and has no data', HTTP_STATUS_DISABLED)
     if (!config.serializeLastProcessedZxid) {
       snapshots.adminSnapshotErrors++
       return commandFailure('snapshot', 'serializeLastProcessedZxid.enabled=false', STATUS_FAILED)
@@ -49,7 +50,7 @@ export const snapshot: Command = {
       const headers = { last_zxid: hexText(file.zxid), snapshot_size: String(file.sizeBytes) }
       if (isStreamed) {
         const more = { 'Content-Type': 'application/octet-stream', 'Content-Length': String(file.sizeBytes) }
-        const body = whileAllowed(file.read(), access, () => new Error(WITHDRAWN_TEXT))
+        const body = whileAllowed(file.read(), access, () => new Error(PERMISSION_REVOKED_TEXT))
         return { status: 200, headers: { ...headers, ...more }, body }
       }
       file.close()
@@ -68,18 +69,18 @@ export const restore: Command = {
   summary: 'replaces the data of all members with the snapshot in the request body (`POST`)',
   isAlwaysReady: true,
   takesPost: true,
-  refuseAll: ({ view }) => refuseOutdated('restore', view),
+  refuseAll: ({ view }) => refuseIfDataStale('restore', view),
   async answer(context, request, access): Promise<HttpResponse> {
     const { config, data, logger, view } = context
     const { snapshots } = view.metrics
     // `awaitRestore` asks the super user for one restore, which replaces no data.
     const isEnabled = config.admin.isRestoreAllowed || (view.awaitsRestore && hasScheme(access.identities, 'super'))
     if (request.method !== 'POST') {
-      if (request.query.get('forecast') !== 'true') return refuse(405, 'Method Not Allowed')
-      const { restoreForecast } = await import('./restore-forecast.ts')
-      return restoreForecast(context, request.query.get('marks') === 'true', isEnabled)
+      if (request.query.get('forecast') !== 'true') return errorPage(405, 'Method Not Allowed')
+      const { previewRestore } = await import('./restore-preview.ts')
+      return previewRestore(context, request.query.get('marks') === 'true', isEnabled)
     }
-    if (!isEnabled) return commandFailure('restore', 'admin.restore.enabled=false', STATUS_OFF)
+    if (!isEnabled) return commandFailure('restore', 'admin.restore.enabled=false', HTTP_STATUS_DISABLED)
     const requested = request.query.get('end_sessions') ?? 'changed'
     const closePolicy = SESSION_CLOSE_POLICIES.find((each) => each === requested)
     if (closePolicy === undefined)
@@ -118,7 +119,7 @@ export const restore: Command = {
 }
 
 /** Refuses the command `name` while the data, and so the ACL of the root, may be outdated. */
-export function refuseOutdated(name: string, { servingState, ensemble }: ServerView): HttpResponse | null {
+export function refuseIfDataStale(name: string, { servingState, ensemble }: ServerView): HttpResponse | null {
   // A leader has current data even if it is configured not to serve clients.
   const isCurrent = servingState !== 'not serving' || ensemble?.phase === 'broadcast'
   return isCurrent ? null : commandFailure(name, NOT_SERVING_TEXT, STATUS_NOT_SERVING)
@@ -126,7 +127,7 @@ export function refuseOutdated(name: string, { servingState, ensemble }: ServerV
 
 /** The upload has no size limit. */
 function bodyOf(request: HttpRequest, access: Access): AsyncIterable<Uint8Array> {
-  return whileAllowed(request.body(Number.POSITIVE_INFINITY), access, () => new RestoreRefusedError(403, WITHDRAWN_TEXT))
+  return whileAllowed(request.body(Number.POSITIVE_INFINITY), access, () => new RestoreRefusedError(403, PERMISSION_REVOKED_TEXT))
 }
 
 /** Checks the caller's permission for each piece and again at the end, because the client can delay the transfer for any time. */

@@ -5,9 +5,9 @@ import { VERSION_TEXT } from '../../../config/version.ts'
 import { monitorEntries } from '../../../telemetry/metrics/monitor-entries.ts'
 import type { SizeRange } from '../../../telemetry/metrics/summary.ts'
 import type { ConnectionView, ServerView } from '../../../telemetry/server-view.ts'
-import { operationWord } from '../../operation-words.ts'
-import { type Command, type CommandFields, defineCommand, type LongFields } from '../command.ts'
-import { Double, type JsonValue, LongArray } from '../json-text.ts'
+import { opcodeAbbreviation } from '../../opcode-abbreviations.ts'
+import { type Command, type CommandFields, defineCommand, type LazyCommandFields } from '../command.ts'
+import { Double, type JsonValue, LazyJsonArray } from '../json-format.ts'
 
 export const serverStats: Command = defineCommand(
   'server_stats',
@@ -106,10 +106,10 @@ function bufferSizes({ lastBytes, minBytes, maxBytes }: SizeRange): JsonValue {
 }
 
 /** Lists plain and TLS connections separately. */
-function connectionsOf(view: ServerView, describe: (connection: ConnectionView) => CommandFields): LongFields {
+function connectionsOf(view: ServerView, describe: (connection: ConnectionView) => CommandFields): LazyCommandFields {
   return {
-    connections: new LongArray(describeAll(view, false, describe)),
-    secure_connections: new LongArray(describeAll(view, true, describe)),
+    connections: new LazyJsonArray(describeAll(view, false, describe)),
+    secure_connections: new LazyJsonArray(describeAll(view, true, describe)),
   }
 }
 
@@ -135,7 +135,7 @@ function sessionOf({ session }: ConnectionView): CommandFields {
   if (session === null) return {}
   return {
     session_id: session.id,
-    last_operation: operationWord(session.lastOpcode),
+    last_operation: opcodeAbbreviation(session.lastOpcode),
     established: session.establishedAtMs,
     session_timeout: session.timeoutMs,
     last_cxid: session.lastCxid,

@@ -2,8 +2,8 @@
 // received pieces, so only a few are in memory.
 
 import { DecodeError, type QuorumPacketSpan } from '@tskeeper/protocol/server'
-import { RestoreRefusedError } from '../../../admin/data-control.ts'
-import type { LiveDataControl } from '../../../serving/live-data-control.ts'
+import { RestoreRefusedError } from '../../../admin/backup-control.ts'
+import type { LiveBackupControl } from '../../../serving/live-backup-control.ts'
 import {
   BackupPacketType,
   readBackupBegin,
@@ -23,12 +23,12 @@ export class BackupReceiver {
   private wake: () => void = () => {}
 
   /** `packet` describes the `begin` packet in `bytes`. */
-  constructor(link: QuorumLink, data: LiveDataControl, packet: QuorumPacketSpan, bytes: Uint8Array) {
+  constructor(link: QuorumLink, data: LiveBackupControl, packet: QuorumPacketSpan, bytes: Uint8Array) {
     this.link = link
     const { serverId, ...options } = readBackupBegin(dataOf(packet, bytes))
     writeBackupSign(link.out, BackupPacketType.ready)
     link.flushLater()
-    const onInstalled: Parameters<LiveDataControl['restoreHere']>[1]['onInstalled'] = (installed) => {
+    const onInstalled: Parameters<LiveBackupControl['restoreHere']>[1]['onInstalled'] = (installed) => {
       writeBackupInstalled(link.out, installed)
       link.flush()
     }

@@ -13,8 +13,8 @@
 import { SESSION_CLOSE_POLICIES } from '@tskeeper/core'
 import { messageOf } from '@tskeeper/protocol/basics'
 import { type ByteReader, type ByteWriter, beginDataPacket, endDataPacket } from '@tskeeper/protocol/server'
-import { type RestoreOptions, RestoreRefusedError } from '../../../admin/data-control.ts'
-import type { InstalledBackup } from '../../../serving/live-data-control.ts'
+import { type RestoreOptions, RestoreRefusedError } from '../../../admin/backup-control.ts'
+import type { InstalledBackup } from '../../../serving/live-backup-control.ts'
 
 export const BackupPacketType = {
   begin: 0x62_01,

@@ -3,10 +3,10 @@
 
 import type { MemberAddress } from '@tskeeper/core'
 import { ByteReader, ByteWriter, DecodeError, QuorumPacketSpan } from '@tskeeper/protocol/server'
-import { type RestoreOptions, RestoreRefusedError } from '../../../admin/data-control.ts'
+import { type RestoreOptions, RestoreRefusedError } from '../../../admin/backup-control.ts'
 import { type ConnectionHandler, type NetworkConnection } from '../../../runtime/network.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
-import type { InstalledBackup } from '../../../serving/live-data-control.ts'
+import type { InstalledBackup } from '../../../serving/live-backup-control.ts'
 import {
   BackupPacketType,
   readBackupInstalled,

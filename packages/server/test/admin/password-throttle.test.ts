@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
-import { WrongPasswords } from '../../src/admin/wrong-passwords.ts'
+import { PasswordThrottle } from '../../src/admin/password-throttle.ts'
 
 test('each wrong password doubles the delay for its address, up to a minute, without affecting other addresses', () => {
   const clock = new ManualClock()
-  const wrong = new WrongPasswords(clock)
+  const wrong = new PasswordThrottle(clock)
   const fail = (): number => {
     wrong.record('10.0.0.1')
     expect(wrong.refusalOf('10.0.0.2')).toBeNull()

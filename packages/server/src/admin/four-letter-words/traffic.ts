@@ -5,9 +5,9 @@ import { bareHexText, hexText, shownText } from '@tskeeper/protocol/basics'
 import { VERSION_TEXT } from '../../config/version.ts'
 import { doubleText } from '../../telemetry/metrics/number-text.ts'
 import type { ConnectionSessionView, ConnectionView, OutstandingRequestView, ServerView } from '../../telemetry/server-view.ts'
-import type { PathAccess } from '../known-paths.ts'
-import { operationWord } from '../operation-words.ts'
-import { defineWord, type Word } from '../word.ts'
+import { defineFourLetterWord, type FourLetterWord } from '../four-letter-word-definition.ts'
+import { opcodeAbbreviation } from '../opcode-abbreviations.ts'
+import type { PathAccess } from '../path-visibility.ts'
 
 /**
  * The server's state:
@@ -24,8 +24,10 @@ import { defineWord, type Word } from '../word.ts'
  * ```
  * A leader adds `Proposal sizes last/min/max: 92/48/92`.
  */
-export const srvr: Word = defineWord('srvr', 'version, latency, packets, connections, zxid, mode, number of znodes', (view) =>
-  [...versionLines(view), ...stateLines(view), ''].join('\n'),
+export const srvr: FourLetterWord = defineFourLetterWord(
+  'srvr',
+  'version, latency, packets, connections, zxid, mode, number of znodes',
+  (view) => [...versionLines(view), ...stateLines(view), ''].join('\n'),
 )
 
 /**
@@ -36,7 +38,9 @@ export const srvr: Word = defineWord('srvr', 'version, latency, packets, connect
  *
  * ```
  */
-export const stat: Word = defineWord('stat', 'the answer to `srvr`, and a line for each connection', (view) => statText(view))
+export const stat: FourLetterWord = defineFourLetterWord('stat', 'the answer to `srvr`, and a line for each connection', (view) =>
+  statText(view),
+)
 
 function* statText(view: ServerView): Generator<string> {
   yield [...versionLines(view), 'Clients:', ''].join('\n')
@@ -81,8 +85,10 @@ function stateLines(view: ServerView): string[] {
  *
  * ```
  */
-export const cons: Word = defineWord('cons', 'a line for each connection: packets, session, last operation, latency', (view) =>
-  connectionLines(view),
+export const cons: FourLetterWord = defineFourLetterWord(
+  'cons',
+  'a line for each connection: packets, session, last operation, latency',
+  (view) => connectionLines(view),
 )
 
 function* connectionLines(view: ServerView): Generator<string> {
@@ -99,7 +105,7 @@ function sessionFields(session: ConnectionSessionView): string {
   const lastCxid = session.lastCxid < 0 ? '' : `,lcxid=${hexText(session.lastCxid)}`
   return [
     `,sid=${hexText(session.id)}`,
-    `lop=${operationWord(session.lastOpcode)}`,
+    `lop=${opcodeAbbreviation(session.lastOpcode)}`,
     `est=${session.establishedAtMs}`,
     `to=${session.timeoutMs}${lastCxid}`,
     `lzxid=${hexText(session.lastZxid)}`,
@@ -121,24 +127,32 @@ function sessionFields(session: ConnectionSessionView): string {
  * `zxid` is omitted until the request has one. `path` is omitted if the request has no single path or the caller may not see it.
  * The age is in milliseconds.
  */
-export const reqs: Word = defineWord('reqs', 'requests that the server has not answered yet', (view, _extra, access) => {
-  const lines = Array.from(view.outstandingRequests(), (request) => requestLine(request, access))
-  return [`Outstanding requests: ${lines.length}`, ...lines, ''].join('\n')
-})
+export const reqs: FourLetterWord = defineFourLetterWord(
+  'reqs',
+  'requests that the server has not answered yet',
+  (view, _extra, access) => {
+    const lines = Array.from(view.outstandingRequests(), (request) => requestLine(request, access))
+    return [`Outstanding requests: ${lines.length}`, ...lines, ''].join('\n')
+  },
+)
 
 function requestLine(request: OutstandingRequestView, access: PathAccess): string {
   const zxid = request.zxid > 0 ? `,zxid=${hexText(request.zxid)}` : ''
   const path = request.path === null || !access.mayKnow(request.path) ? '' : `,path=${shownText(request.path)}`
-  const name = `sid=${hexText(request.sessionId)},op=${operationWord(request.opcode)},cxid=${hexText(request.cxid)}`
+  const name = `sid=${hexText(request.sessionId)},op=${opcodeAbbreviation(request.opcode)},cxid=${hexText(request.cxid)}`
   return `${name}${zxid},age=${Math.round(request.ageMs)}${path}`
 }
 
-export const crst: Word = defineWord('crst', 'clears the counters of all connections', (view) => {
+export const crst: FourLetterWord = defineFourLetterWord('crst', 'clears the counters of all connections', (view) => {
   view.resetConnectionStats()
   return 'Connection stats reset.\n'
 })
 
-export const srst: Word = defineWord('srst', 'clears latency, packet counters and sizes of replies', (view) => {
-  view.metrics.resetServerStats()
-  return 'Server stats reset.\n'
-})
+export const srst: FourLetterWord = defineFourLetterWord(
+  'srst',
+  'clears latency, packet counters and sizes of replies',
+  (view) => {
+    view.metrics.resetServerStats()
+    return 'Server stats reset.\n'
+  },
+)

@@ -5,13 +5,13 @@ import type { Moment } from '@tskeeper/history/point-in-time'
 import type { Question } from '@tskeeper/history/query'
 import { validatePath } from '@tskeeper/protocol/server'
 import type { HttpResponse } from '../../runtime/http.ts'
-import type { HistoryAdmission } from '../history-admission.ts'
+import type { HistoryQueryGate } from '../history-query-gate.ts'
 import { commandFailure } from './command.ts'
 import type { RouteHandler } from './router.ts'
 
 const NAME = 'history'
 
-export function historyHandler(admission: HistoryAdmission): RouteHandler {
+export function historyHandler(admission: HistoryQueryGate): RouteHandler {
   return (request, access): HttpResponse => {
     const historyQuery = parseQuestion(request.query.get('question') ?? '')
     if (historyQuery === null)

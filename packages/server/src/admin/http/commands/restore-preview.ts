@@ -7,7 +7,7 @@ import { collectEnsembleStatus } from '../../console/ensemble-status.ts'
 import { type CommandContext, commandResponse } from '../command.ts'
 
 /** `hasMarks` adds the `EphemeralChecksums` of the sessions, which take a walk over all ephemeral nodes. */
-export async function restoreForecast(
+export async function previewRestore(
   { view, runtime, data, scheduler, restoreLimit }: CommandContext,
   hasMarks: boolean,
   isEnabled: boolean,

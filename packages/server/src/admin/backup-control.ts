@@ -27,7 +27,7 @@ export interface RestoreOptions extends RestoreRequest {
   readonly isAnew: boolean
 }
 
-export interface DataControl {
+export interface BackupControl {
   describe(): DataDescription
   ephemeralMarks(): Steps<EphemeralChecksums>
   /**

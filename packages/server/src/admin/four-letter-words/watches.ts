@@ -2,8 +2,8 @@
 
 import { hexText, shownText } from '@tskeeper/protocol/basics'
 import type { LongList } from '../../telemetry/server-view.ts'
-import { knownPathsBySession, sessionsByKnownPath } from '../known-paths.ts'
-import { defineWord, type Word } from '../word.ts'
+import { defineFourLetterWord, type FourLetterWord } from '../four-letter-word-definition.ts'
+import { sessionsByVisiblePath, visiblePathsBySession } from '../path-visibility.ts'
 
 /**
  * The totals:
@@ -12,7 +12,7 @@ import { defineWord, type Word } from '../word.ts'
  * Total watches:2
  * ```
  */
-export const wchs: Word = defineWord('wchs', 'number of watches', (view) => {
+export const wchs: FourLetterWord = defineFourLetterWord('wchs', 'number of watches', (view) => {
   const { connectionCount, pathCount, watchCount } = view.watchTotals()
   return `${connectionCount} connections watching ${pathCount} paths\nTotal watches:${watchCount}\n`
 })
@@ -27,13 +27,17 @@ export const wchs: Word = defineWord('wchs', 'number of watches', (view) => {
  * ```
  * The indent is one tab.
  */
-export const wchc: Word = defineWord('wchc', 'watched paths by session (large when there are many)', (view, _extra, access) =>
-  groupText(knownPathsBySession(view.watchesBySession(), access), hexText, shownText),
+export const wchc: FourLetterWord = defineFourLetterWord(
+  'wchc',
+  'watched paths by session (large when there are many)',
+  (view, _extra, access) => groupText(visiblePathsBySession(view.watchesBySession(), access), hexText, shownText),
 )
 
 /** Sessions by path, in the same format as `wchc`. */
-export const wchp: Word = defineWord('wchp', 'watching sessions by path (large when there are many)', (view, _extra, access) =>
-  groupText(sessionsByKnownPath(view.watchesByPath(), access), shownText, hexText),
+export const wchp: FourLetterWord = defineFourLetterWord(
+  'wchp',
+  'watching sessions by path (large when there are many)',
+  (view, _extra, access) => groupText(sessionsByVisiblePath(view.watchesByPath(), access), shownText, hexText),
 )
 
 function* groupText<Key, Member>(

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
-import { Admission, RULES } from '../../../src/admin/http/admission.ts'
 import { COMMAND_RULES } from '../../../src/admin/http/commands.ts'
+import { ACCESS_RULES, HttpAuthorizer } from '../../../src/admin/http/http-authorizer.ts'
 import type { HttpRequest } from '../../../src/runtime/http.ts'
 import { FakeAdmin } from './fake-admin.ts'
 
@@ -17,7 +17,7 @@ const targets = (admin: FakeAdmin) => [
 test('each route and command declares a rule, and the router enforces it', async () => {
   const admin = new FakeAdmin()
   for (const { path, rule } of targets(admin)) {
-    expect(RULES, path).toContain(rule)
+    expect(ACCESS_RULES, path).toContain(rule)
     const needsLogin = rule === 'reader' || rule === 'administrator'
     expect((await admin.ask(path)).status === 401, path).toBe(needsLogin)
   }
@@ -79,7 +79,7 @@ test.each(['digest root:stale', 'digest u:two words', 'digest  root:pw', 'sasl n
 
 test('at a route with an optional login, a rate-limited address gets the same reply for a right and a wrong password', () => {
   const clock = new ManualClock()
-  const admission = new Admission(new FakeAdmin('', { clock }).context)
+  const admission = new HttpAuthorizer(new FakeAdmin('', { clock }).context)
   const isSuper = (password: string): boolean => {
     const header = (name: string): string | null => (name === 'authorization' ? `digest super:${password}` : null)
     const access = admission.admit({ method: 'GET', remoteAddress: '127.0.0.1', header } as HttpRequest, 'filtered')

@@ -7,14 +7,14 @@ import type { LongList } from '../telemetry/server-view.ts'
 export type PathAccess = Pick<Access, 'mayKnow'>
 
 /** Filters each session's paths. A session stays in the list even if none remain. */
-export function* knownPathsBySession(
+export function* visiblePathsBySession(
   sessions: LongList<readonly [bigint, LongList<string>]>,
   access: PathAccess,
 ): LongList<readonly [bigint, LongList<string>]> {
   for (const entry of sessions) yield entry === null ? null : [entry[0], knownPaths(entry[1], access)]
 }
 
-export function* sessionsByKnownPath(
+export function* sessionsByVisiblePath(
   paths: LongList<readonly [string, LongList<bigint>]>,
   access: PathAccess,
 ): LongList<readonly [string, LongList<bigint>]> {

@@ -27,7 +27,7 @@ export class Double {
 }
 
 /** An array whose items are generated lazily. An `undefined` item prints nothing and lets the caller yield. */
-export class LongArray {
+export class LazyJsonArray {
   readonly items: Iterable<JsonValue | undefined>
 
   constructor(items: Iterable<JsonValue | undefined>) {
@@ -35,16 +35,16 @@ export class LongArray {
   }
 }
 
-/** An object whose members are generated lazily, like the items of a `LongArray`. */
-export class LongObject {
-  readonly members: Iterable<readonly [name: string, value: LongValue] | undefined>
+/** An object whose members are generated lazily, like the items of a `LazyJsonArray`. */
+export class LazyJsonObject {
+  readonly members: Iterable<readonly [name: string, value: LazyJsonValue] | undefined>
 
-  constructor(members: Iterable<readonly [name: string, value: LongValue] | undefined>) {
+  constructor(members: Iterable<readonly [name: string, value: LazyJsonValue] | undefined>) {
     this.members = members
   }
 }
 
-export type LongValue = JsonValue | LongArray | LongObject
+export type LazyJsonValue = JsonValue | LazyJsonArray | LazyJsonObject
 
 const INDENT = '  '
 /** The `lineStart` of the outermost object: no indentation. */
@@ -55,17 +55,17 @@ export function jsonText(value: JsonValue): string {
 }
 
 /** Like `jsonText`, but yields the text in pieces, for an object with long members. */
-export function jsonChunks(members: Readonly<Record<string, LongValue>>): Iterable<string> {
+export function jsonChunks(members: Readonly<Record<string, LazyJsonValue>>): Iterable<string> {
   return objectChunks(Object.entries(members), FIRST_LINE)
 }
 
-function* chunksOf(value: LongValue, lineStart: string): Generator<string> {
-  if (value instanceof LongArray) yield* arrayChunks(value.items, lineStart)
-  else if (value instanceof LongObject) yield* objectChunks(value.members, lineStart)
+function* chunksOf(value: LazyJsonValue, lineStart: string): Generator<string> {
+  if (value instanceof LazyJsonArray) yield* arrayChunks(value.items, lineStart)
+  else if (value instanceof LazyJsonObject) yield* objectChunks(value.members, lineStart)
   else yield textOf(value, lineStart)
 }
 
-function* arrayChunks(items: LongArray['items'], lineStart: string): Generator<string> {
+function* arrayChunks(items: LazyJsonArray['items'], lineStart: string): Generator<string> {
   let separator = '[ '
   for (const item of items) {
     yield item === undefined ? '' : separator + textOf(item, lineStart)
@@ -74,7 +74,7 @@ function* arrayChunks(items: LongArray['items'], lineStart: string): Generator<s
   yield separator === '[ ' ? '[ ]' : ' ]'
 }
 
-function* objectChunks(members: LongObject['members'], lineStart: string): Generator<string> {
+function* objectChunks(members: LazyJsonObject['members'], lineStart: string): Generator<string> {
   const innerStart = lineStart + INDENT
   let separator = '{'
   for (const member of members) {

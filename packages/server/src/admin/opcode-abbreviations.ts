@@ -36,6 +36,6 @@ const WORDS: ReadonlyMap<number, string> = new Map<number, string>([
 ])
 
 /** The abbreviation of an operation; `NA` for null (no operation yet) and for codes without one. */
-export function operationWord(opcode: number | null): string {
+export function opcodeAbbreviation(opcode: number | null): string {
   return (opcode === null ? undefined : WORDS.get(standsFor(opcode))) ?? 'NA'
 }

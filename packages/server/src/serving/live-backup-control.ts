@@ -7,12 +7,12 @@ import { missingAclText } from '@tskeeper/storage/snapshot/missing-acls'
 import type { SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import {
-  type DataControl,
+  type BackupControl,
   type DataDescription,
   type RestoreOptions,
   RestoreRefusedError,
   type SnapshotFile,
-} from '../admin/data-control.ts'
+} from '../admin/backup-control.ts'
 import type { Replica } from '../persistence/replica.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 
@@ -59,7 +59,7 @@ export interface LiveBackupControlDeps {
   readonly nodeLengthMax: number
 }
 
-export class LiveDataControl implements DataControl {
+export class LiveBackupControl implements BackupControl {
   private readonly deps: LiveBackupControlDeps
   private isRestoring = false
   private restored: RestoredBackup | null = null

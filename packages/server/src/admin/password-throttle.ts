@@ -10,7 +10,7 @@ const MEMORY_MS = 15 * 60_000
 /** Beyond this number, the oldest addresses are dropped. */
 const ADDRESSES_MAX = 1024
 
-export class WrongPasswords {
+export class PasswordThrottle {
   private readonly clock: Clock
   private readonly failures = new Map<string, { readonly count: number; readonly untilMs: number }>()
 

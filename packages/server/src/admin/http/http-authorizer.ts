@@ -4,7 +4,7 @@
 import type { Identity } from '@tskeeper/core'
 import type { HttpRequest } from '../../runtime/http.ts'
 import type { Access } from '../../security/auth/access.ts'
-import { WrongPasswords } from '../wrong-passwords.ts'
+import { PasswordThrottle } from '../password-throttle.ts'
 import type { AdminContext } from './admin-context.ts'
 import { isAllowedHost, isFromBrowser, isSameOrigin } from './host-header-check.ts'
 
@@ -16,10 +16,10 @@ import { isAllowedHost, isFromBrowser, isSameOrigin } from './host-header-check.
  * - `administrator`: the caller must be allowed to download and replace all data.
  * - `console`: every client must use a known host name. The console has its own sign-in.
  */
-export const RULES = ['public', 'open', 'filtered', 'reader', 'administrator', 'console'] as const
-export type Rule = (typeof RULES)[number]
+export const ACCESS_RULES = ['public', 'open', 'filtered', 'reader', 'administrator', 'console'] as const
+export type AccessRule = (typeof ACCESS_RULES)[number]
 
-export interface Refusal {
+export interface AccessDenial {
   readonly status: 401 | 403 | 429
   readonly error: string
 }
@@ -27,24 +27,24 @@ export interface Refusal {
 /** A caller may need two logins: the SASL login that the server requires, and the user named in the ACLs. */
 const LOGINS_MAX = 2
 
-export class Admission {
+export class HttpAuthorizer {
   /** Counts wrong user passwords, both at the admin routes and in the console. */
-  readonly wrongPasswords: WrongPasswords
+  readonly passwordThrottle: PasswordThrottle
   /**
    * Counts wrong passwords at routes that need no login. They are kept separate so that a monitor with an outdated password does
    * not block backups from the same address.
    */
-  private readonly wrongOptionalPasswords: WrongPasswords
+  private readonly wrongOptionalPasswords: PasswordThrottle
   private readonly context: AdminContext
   private hostName: string | null = null
 
   constructor(context: AdminContext) {
     this.context = context
-    this.wrongPasswords = new WrongPasswords(context.runtime.clock)
-    this.wrongOptionalPasswords = new WrongPasswords(context.runtime.clock)
+    this.passwordThrottle = new PasswordThrottle(context.runtime.clock)
+    this.wrongOptionalPasswords = new PasswordThrottle(context.runtime.clock)
   }
 
-  admit(request: HttpRequest, rule: Rule): Access | Refusal {
+  admit(request: HttpRequest, rule: AccessRule): Access | AccessDenial {
     const refusal = this.refusalOfSender(request, rule)
     if (refusal !== null) return refusal
     switch (rule) {
@@ -60,7 +60,7 @@ export class Admission {
     }
   }
 
-  private refusalOfSender(request: HttpRequest, rule: Rule): Refusal | null {
+  private refusalOfSender(request: HttpRequest, rule: AccessRule): AccessDenial | null {
     const host = request.header('host') ?? ''
     const needsAllowedHost = rule === 'console' || (rule !== 'public' && isFromBrowser(request))
     if (needsAllowedHost && !this.isAllowedHost(host)) {
@@ -92,19 +92,19 @@ export class Admission {
     return this.accessOf('error' in proven ? [] : proven, address)
   }
 
-  private logIn(request: HttpRequest, rule: 'reader' | 'administrator'): Access | Refusal {
+  private logIn(request: HttpRequest, rule: 'reader' | 'administrator'): Access | AccessDenial {
     const { accessControl } = this.context
     const address = clientAddress(request, this.context)
     const header = loginsIn(request)
     if (header === '') return { status: 401, error: 'Auth info is missing for the command' }
-    const proven = this.identitiesIn(header, address, this.wrongPasswords)
+    const proven = this.identitiesIn(header, address, this.passwordThrottle)
     if ('error' in proven) return proven
     const access = this.accessOf(proven, address)
     if (rule === 'reader' ? access.missingLogin === null : access.mayAdminister()) return access
     const passwords = proven.filter(({ scheme }) => scheme === 'digest')
     // `identitiesIn` has already counted a wrong password of a known user.
     if (passwords.length > 0 && !accessControl.areKnown(passwords) && !accessControl.isWrongPassword(passwords))
-      this.countWrong(address, this.wrongPasswords)
+      this.countWrong(address, this.passwordThrottle)
     return access.missingLogin === null
       ? { status: 403, error: 'Not authorized' }
       : { status: 401, error: loginAdvice(access.missingLogin) }
@@ -115,28 +115,28 @@ export class Admission {
     return accessControl.of([...proven, ...(accessControl.logIn('ip', null, address) ?? [])], address)
   }
 
-  private identitiesIn(header: string, address: string, wrongPasswords: WrongPasswords): readonly Identity[] | Refusal {
+  private identitiesIn(header: string, address: string, passwordThrottle: PasswordThrottle): readonly Identity[] | AccessDenial {
     const { accessControl } = this.context
-    const notAuthenticated: Refusal = { status: 401, error: 'Not authenticated' }
+    const notAuthenticated: AccessDenial = { status: 401, error: 'Not authenticated' }
     const words = header.split(' ')
     if (words.length > 2 * LOGINS_MAX || (words.length > 1 && words.length % 2 === 1)) return notAuthenticated
     const identities: Identity[] = []
     for (let at = 0; at < words.length; at += 2) {
       const [scheme = '', data = null] = words.slice(at)
       const hasPassword = scheme === 'digest' || scheme === 'sasl'
-      const wait = hasPassword ? wrongPasswords.refusalOf(address) : null
+      const wait = hasPassword ? passwordThrottle.refusalOf(address) : null
       if (wait !== null) return { status: 429, error: wait }
       const added = accessControl.logIn(scheme, data, address) ?? []
       // As at the client port, a wrong `digest` password is not an error. It just grants nothing.
-      if (hasPassword && (added.length === 0 || accessControl.isWrongPassword(added))) this.countWrong(address, wrongPasswords)
+      if (hasPassword && (added.length === 0 || accessControl.isWrongPassword(added))) this.countWrong(address, passwordThrottle)
       if (added.length === 0) return notAuthenticated
       identities.push(...added)
     }
     return identities
   }
 
-  private countWrong(address: string, wrongPasswords: WrongPasswords): void {
-    wrongPasswords.record(address)
+  private countWrong(address: string, passwordThrottle: PasswordThrottle): void {
+    passwordThrottle.record(address)
     this.context.logger.warn(`A wrong password for the admin server came from ${address}`)
   }
 }

@@ -30,7 +30,7 @@ interface Turn {
   failure: string | null
 }
 
-export class HistoryQueue {
+export class HistoryQueryQueue {
   private readonly timers: Timers
   private readonly memory: RequestMemory
   /** The first entry is the running query. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { Double, jsonText } from '../../../src/admin/http/json-text.ts'
+import { Double, jsonText } from '../../../src/admin/http/json-format.ts'
 
 test('objects have one member per line, and arrays stay on one line', () => {
   expect(

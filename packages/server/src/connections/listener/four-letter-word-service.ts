@@ -3,7 +3,7 @@ import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { ClientConnection } from './client-connection.ts'
 
 /** Answers four-letter words, which operators send instead of a connect request. */
-export interface WordService {
+export interface FourLetterWordService {
   /**
    * `word` is the connection's first four bytes as an int. Returns the length of the word's argument, or -1 if they may be the
    * length of a connect request. Any other beginning counts as an unknown word.
@@ -17,7 +17,7 @@ export interface WordService {
 
 /** Answers a word and ends the connection. `rest` is the input after the word. */
 export function handleFourLetterWord(
-  words: WordService,
+  words: FourLetterWordService,
   { connections }: ServerMetrics,
   connection: ClientConnection,
   word: number,

@@ -88,7 +88,7 @@ const ROOT_ALIAS_COUNT = 1
 /** The size of the second root path, "/". */
 const ROOT_ALIAS_BYTES = 1
 
-export class LiveView implements ServerView, MetricReadings {
+export class LiveServerView implements ServerView, MetricReadings {
   readonly whitelist: Whitelist
   servingState: ServingState = 'not serving'
   role: RoleView = STANDALONE

@@ -6,7 +6,7 @@ import type { Question } from '@tskeeper/history/query'
 import type { ListInForce } from '@tskeeper/history/readable-changes'
 import { Perm, parentPath } from '@tskeeper/protocol/server'
 import type { Access } from '../security/auth/access.ts'
-import { HistoryQueue } from './history-queue.ts'
+import { HistoryQueryQueue } from './history-query-queue.ts'
 import type { HistoryOrder, LiveReader } from './history-thread.ts'
 import type { AdminContext } from './http/admin-context.ts'
 
@@ -35,13 +35,13 @@ export interface HistoryCaller {
   readonly ended: AbortSignal
 }
 
-export class HistoryAdmission {
+export class HistoryQueryGate {
   private readonly context: AdminContext
-  private readonly queue: HistoryQueue
+  private readonly queue: HistoryQueryQueue
 
   constructor(context: AdminContext) {
     this.context = context
-    this.queue = new HistoryQueue(context.runtime.timers, context.memory)
+    this.queue = new HistoryQueryQueue(context.runtime.timers, context.memory)
   }
 
   /** Returns the answer in batches of lines, or a refusal. */

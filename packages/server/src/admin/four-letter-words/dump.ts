@@ -2,8 +2,8 @@ import { remoteAddressText } from '@tskeeper/core'
 import { javaDateText } from '@tskeeper/history/java-date'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
 import type { ExpiryBucket, ServerView, SessionExpiryView } from '../../telemetry/server-view.ts'
-import { knownPathsBySession, type PathAccess } from '../known-paths.ts'
-import { defineWord, type Word } from '../word.ts'
+import { defineFourLetterWord, type FourLetterWord } from '../four-letter-word-definition.ts'
+import { type PathAccess, visiblePathsBySession } from '../path-visibility.ts'
 
 /**
  * Sessions, ephemeral nodes and connections. `(3)/(2)` means 3 expiry buckets with 2 entries in total.
@@ -26,7 +26,7 @@ import { defineWord, type Word } from '../word.ts'
  * ```
  * The indent is one tab. A learner lists the timeouts of the global sessions instead of their expiry.
  */
-export const dump: Word = defineWord(
+export const dump: FourLetterWord = defineFourLetterWord(
   'dump',
   'sessions and their expiry times, ephemeral znodes, connections',
   (view, _extra, access) => dumpText(view, access),
@@ -59,7 +59,7 @@ function* sessionLines(view: ServerView, expiry: SessionExpiryView): Generator<s
 
 function* ephemeralLines(view: ServerView, access: PathAccess): Generator<string> {
   yield `Sessions with Ephemerals (${view.ephemeralOwnerCount}):\n`
-  for (const owner of knownPathsBySession(view.ephemeralsBySession(), access)) {
+  for (const owner of visiblePathsBySession(view.ephemeralsBySession(), access)) {
     if (owner === null) continue
     const [sessionId, paths] = owner
     yield `${hexText(sessionId)}:\n`

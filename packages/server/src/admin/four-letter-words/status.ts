@@ -4,7 +4,7 @@ import { bareHexText } from '@tskeeper/protocol/basics'
 import { VERSION_TEXT } from '../../config/version.ts'
 import type { EnvironmentView } from '../../runtime/node/machine.ts'
 import { entryText, monitorEntries } from '../../telemetry/metrics/monitor-entries.ts'
-import { defineWord, NOT_SERVING_TEXT, type Word } from '../word.ts'
+import { defineFourLetterWord, type FourLetterWord, NOT_SERVING_TEXT } from '../four-letter-word-definition.ts'
 
 const NOT_AVAILABLE = '<NA>'
 const BYTES_PER_MEGABYTE = 1024 * 1024
@@ -19,7 +19,7 @@ const BYTES_PER_MEGABYTE = 1024 * 1024
  * java.version=20.20.2
  * ```
  */
-export const envi: Word = defineWord(
+export const envi: FourLetterWord = defineFourLetterWord(
   'envi',
   'version, host, operating system, user, memory',
   (view) => ['Environment:', ...environmentEntries(view.environment()).map(([key, value]) => `${key}=${value}`), ''].join('\n'),
@@ -67,7 +67,9 @@ function megabytes(sizeBytes: number): string {
  * dataDir=/var/lib/zk/version-2
  * ```
  */
-export const conf: Word = defineWord('conf', 'the effective configuration', (view) => view.configurationText())
+export const conf: FourLetterWord = defineFourLetterWord('conf', 'the effective configuration', (view) =>
+  view.configurationText(),
+)
 
 /**
  * ```
@@ -75,7 +77,7 @@ export const conf: Word = defineWord('conf', 'the effective configuration', (vie
  * logdir_size: 67109358
  * ```
  */
-export const dirs: Word = defineWord(
+export const dirs: FourLetterWord = defineFourLetterWord(
   'dirs',
   'bytes of the files in the data and log directories, preallocated space included',
   (view) => `datadir_size: ${view.dataDirectorySizeBytes()}\nlogdir_size: ${view.logDirectorySizeBytes()}\n`,
@@ -88,8 +90,8 @@ export const dirs: Word = defineWord(
  * {"instance":"kP3x...","admin":{"port":8080,"schemes":["http"],"path":"/commands"}}
  * ```
  */
-export const admn: Word = {
-  ...defineWord(
+export const admn: FourLetterWord = {
+  ...defineFourLetterWord(
     'admn',
     'the admin port as JSON, for `tskeeper status` and other commands; specific to tskeeper, and always allowed',
     (view) => `${JSON.stringify({ instance: view.instanceId, admin: view.adminEndpoint })}\n`,
@@ -99,10 +101,12 @@ export const admn: Word = {
 }
 
 /** `imok`, without a newline. It means that the process is running, not that it is serving. */
-export const ruok: Word = defineWord('ruok', '`imok` if the process is alive', () => 'imok', { notServingText: null })
+export const ruok: FourLetterWord = defineFourLetterWord('ruok', '`imok` if the process is alive', () => 'imok', {
+  notServingText: null,
+})
 
 /** `rw`, `ro` or `null` (not serving), without a newline. Clients in read-only mode use it to find a writable server. */
-export const isro: Word = defineWord(
+export const isro: FourLetterWord = defineFourLetterWord(
   'isro',
   '`rw` if clients may write, `ro` if they may only read, `null` while not serving',
   (view) => (view.servingState === 'read-only' ? 'ro' : 'rw'),
@@ -117,7 +121,7 @@ export const isro: Word = defineWord(
  * zk_avg_latency  0.7013
  * ```
  */
-export const mntr: Word = defineWord('mntr', 'all metrics', (view) => {
+export const mntr: FourLetterWord = defineFourLetterWord('mntr', 'all metrics', (view) => {
   const { mode, peerState, observerMasterId, metrics, readings } = view
   const entries = monitorEntries({ version: VERSION_TEXT, mode, peerState, observerMasterId, metrics, readings })
   return entries.map((entry) => `zk_${entry.name}\t${entryText(entry)}\n`).join('')
@@ -130,7 +134,7 @@ export const mntr: Word = defineWord('mntr', 'all metrics', (view) => {
  * 80: 10970780714
  * ```
  */
-export const hash: Word = defineWord(
+export const hash: FourLetterWord = defineFourLetterWord(
   'hash',
   'digests of the tree by zxid, to compare servers',
   (view) => Array.from(view.digestHistory(), ({ zxid, digest }) => `${bareHexText(zxid)}: ${digest}\n`).join(''),
@@ -143,10 +147,12 @@ export const hash: Word = defineWord(
 const MASK_BYTES = 8
 
 /** The mask in decimal, without a line end: `306`. */
-export const gtmk: Word = defineWord('gtmk', 'the trace mask', (view) => view.traceMask.toString(), { notServingText: null })
+export const gtmk: FourLetterWord = defineFourLetterWord('gtmk', 'the trace mask', (view) => view.traceMask.toString(), {
+  notServingText: null,
+})
 
 /** Sets the mask to the signed 64-bit number that follows the word, and returns it. The reply is empty if bytes are missing. */
-export const stmk: Word = defineWord(
+export const stmk: FourLetterWord = defineFourLetterWord(
   'stmk',
   'sets the trace mask to the 8 bytes that follow (big-endian)',
   (view, extra) => {
@@ -154,15 +160,15 @@ export const stmk: Word = defineWord(
     view.traceMask = new DataView(extra.buffer, extra.byteOffset, MASK_BYTES).getBigInt64(0)
     return view.traceMask.toString()
   },
-  { extraByteCount: MASK_BYTES, notServingText: null },
+  { argumentByteCount: MASK_BYTES, notServingText: null },
 )
 
 /** The bytes that telnet sends when the user interrupts it. The server closes the connection without a reply. */
-export const telnetClose: Word = {
+export const telnetClose: FourLetterWord = {
   name: 'telnet close',
   code: 0xfff4fffd | 0,
   meaning: 'closes the connection; telnet sends these bytes (ff f4 ff fd) when the user interrupts it',
-  extraByteCount: 0,
+  argumentByteCount: 0,
   isGuarded: false,
   notServingText: null,
   answer: () => '',
