@@ -37,7 +37,7 @@ export { parseSrvrAnswer, type SrvrAnswer, softwareName } from './admin/console/
 export type { SecurityChecklist, SecurityItem } from './admin/http/commands/security-checklist.ts'
 export { fingerprintOf, SyncJudge, type SyncReport } from './admin/member-sync-status.ts'
 export { AWAITS_RESTORE_TEXT } from './admin/why-not-serving.ts'
-export { sharedLimits } from './config/shared-limits.ts'
+export { sharedLimits } from './config/ensemble-wide-limits.ts'
 export { BUILT_ON, COMPATIBLE_RELEASE, SERVER_VERSION } from './config/version.ts'
 export { EXTRA_AUTHORITIES } from './runtime/node/default-authorities.ts'
 export { directHandle, writeDirectly } from './runtime/node/direct-write.ts'

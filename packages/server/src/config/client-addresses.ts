@@ -19,7 +19,7 @@ interface ListenerAddresses {
   readonly secureHost: string
 }
 
-export function readListener(settings: Settings, logger: Logger): ListenerAddresses {
+export function readListenerAddresses(settings: Settings, logger: Logger): ListenerAddresses {
   const secure = settings.port('secureClientPort')
   // 0 means any free port, as in Apache's server. Together with a TLS port, it means no plain port.
   const plain = secure === null ? settings.anyPort('clientPort') : settings.port('clientPort')
@@ -62,9 +62,13 @@ export function withUsablePorts(local: Member, hasKeys: () => boolean, logger: L
 }
 
 /** Turns the admin server off if a committed line claims its port, because only a client can correct that line. */
-export function yieldingToClients(admin: AdminSettings, clients: readonly ListenAddress[], logger: Logger): AdminSettings {
+export function disableAdminOnPortConflict(
+  admin: AdminSettings,
+  clients: readonly ListenAddress[],
+  logger: Logger,
+): AdminSettings {
   const local = { port: admin.port, host: isAnyAddress(admin.address) ? '' : admin.address }
-  if (!admin.isEnabled || admin.port === 0 || !clients.some((client) => overlaps(client, local))) return admin
+  if (!admin.isEnabled || admin.port === 0 || !clients.some((client) => listenersConflict(client, local))) return admin
   logger.warn(`The admin server stays off: the committed list of members gives its port ${admin.port} to clients`)
   return { ...admin, isEnabled: false }
 }
@@ -73,12 +77,12 @@ export function yieldingToClients(admin: AdminSettings, clients: readonly Listen
  * The client address can be set in the main file, in this server's `server.N` line, or in both. If both are set they must agree,
  * but the main file may use the wildcard address.
  */
-export function agreeOnClientAddress(listener: ListenAddress, local: Member | null): ListenAddress {
+export function reconcileClientAddress(listener: ListenAddress, local: Member | null): ListenAddress {
   return agreeOnAddress({ port: listener.port, host: listener.host }, local, local?.client ?? null, 'client')
 }
 
-/** Like `agreeOnClientAddress`, for the TLS port. */
-export function agreeOnSecureAddress({ securePort, secureHost }: ListenerAddresses, local: Member | null): ListenAddress {
+/** Like `reconcileClientAddress`, for the TLS port. */
+export function reconcileSecureAddress({ securePort, secureHost }: ListenerAddresses, local: Member | null): ListenAddress {
   return agreeOnAddress({ port: securePort, host: secureHost }, local, local?.secureClient ?? null, 'secureClient')
 }
 
@@ -102,7 +106,7 @@ function agreeOnAddress(
 }
 
 /** Whether two listeners would conflict. */
-export function overlaps(one: ListenAddress, other: ListenAddress): boolean {
+export function listenersConflict(one: ListenAddress, other: ListenAddress): boolean {
   return one.port !== null && one.port === other.port && (one.host === '' || other.host === '' || sameHost(one.host, other.host))
 }
 

@@ -126,6 +126,6 @@ export function setting(key: string, type: SettingType, doc: string, options: Se
 }
 
 /** Creates `no effect` rows for settings of Apache components that this server does not have. */
-export function withoutEffect(note: string, keys: readonly string[], doc: string): ConfigEntry[] {
+export function noEffectSettings(note: string, keys: readonly string[], doc: string): ConfigEntry[] {
   return keys.map((key) => setting(key, 'text', doc, { property: true, importance: 'rare', status: 'no effect', note }))
 }

@@ -16,8 +16,8 @@ import type { Disk } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import { readTextAsBytes } from '@tskeeper/storage/disk/text-file'
-import { mayHoldSecret } from './hidden-secrets.ts'
-import { formatProperty, readWrittenLines, type WrittenProperty } from './properties-file.ts'
+import { formatProperty, type PropertyWithSource, readPropertiesWithSource } from './properties-file.ts'
+import { mayHoldSecret } from './secret-redaction.ts'
 
 export interface DynamicConfigFilesOptions {
   readonly disk: Disk
@@ -73,7 +73,7 @@ export class DynamicConfigFiles {
   /** Rereads the main file, so that edits since the start are kept, and replaces only the lines that the ensemble manages. */
   private *rewriteMainFile(dynamicPath: string, local: Member | null): DiskJob {
     const { disk, configPath } = this.options
-    const written = readWrittenLines(readTextAsBytes(yield* io(disk, 'readFile', configPath), configPath), configPath)
+    const written = readPropertiesWithSource(readTextAsBytes(yield* io(disk, 'readFile', configPath), configPath), configPath)
     const lastOfEach = new Map(written.map((line) => [line.key, line]))
     const retained = [...lastOfEach.values()].filter(({ key }) => !isDecidedByEnsemble(key, local))
     const lines = [...retained.map(rewrittenLine), formatProperty('dynamicConfigFile', dynamicPath)]
@@ -102,7 +102,7 @@ function fileText(lines: readonly string[]): string {
  * Formats a line for the rewritten file. Lines with non-ASCII bytes are copied unchanged, and all others stay ASCII, so the
  * rewrite never mixes encodings or changes a value such as `dataDir`.
  */
-function rewrittenLine({ key, value, text }: WrittenProperty): string {
+function rewrittenLine({ key, value, text }: PropertyWithSource): string {
   // Remove a trailing backslash, which would join this line with the next.
   return /[\x80-\xff]/.test(text) ? text.replace(/(?<!\\)((?:\\\\)*)\\$/, '$1') : formatProperty(key, value)
 }

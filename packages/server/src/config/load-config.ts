@@ -12,29 +12,29 @@ import { resolvePath } from '@tskeeper/storage/disk/file-names'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { isSameDirectory } from '../runtime/node/machine.ts'
+import { parseAclInheritPaths } from './acl-inherit.ts'
 import { readAdminSettings, readMetricsEndpoint } from './admin-settings.ts'
 import { checkArchive, checkEnsemble } from './check-ensemble.ts'
 import {
-  agreeOnClientAddress,
-  agreeOnSecureAddress,
-  overlaps,
-  readListener,
+  disableAdminOnPortConflict,
+  listenersConflict,
+  readListenerAddresses,
+  reconcileClientAddress,
+  reconcileSecureAddress,
   withoutAddressesOf,
   withUsablePorts,
-  yieldingToClients,
 } from './client-addresses.ts'
 import { entryOfFileKey } from './config-table.ts'
+import { type DuplicateKey, findDuplicateKeys, rejectAccidentalSingleVoter, warnOfDuplicateKeys } from './duplicate-keys.ts'
 import { formerMember } from './former-member.ts'
-import { shownLine } from './hidden-secrets.ts'
-import { refuseIgnoredProtections, warnOfIdleProtections } from './ignored-protections.ts'
-import { parseInheritingPaths } from './inheriting-paths.ts'
+import { rejectIgnoredSecuritySettings, warnOfIneffectiveSecuritySettings } from './ignored-security-settings.ts'
 import { logFormatOf } from './log-format.ts'
-import { recordInForce } from './membership-record.ts'
-import { lastOfEach, type Property, readLines } from './properties-file.ts'
+import { activeMembershipRecord } from './membership-record.ts'
+import { lastValueByKey, type Property, readPropertyLines } from './properties-file.ts'
 import { readQuorumSettings } from './quorum-settings.ts'
 import { checkDistributed, readMembership } from './read-membership.ts'
-import { findRepeatedLines, type RepeatedLine, refuseLoneServer, warnOfRepeatedLines } from './repeated-lines.ts'
 import { readSaslSettings } from './sasl-settings.ts'
+import { shownLine } from './secret-redaction.ts'
 import { type ServerConfig, type SnapshotCompression } from './server-config.ts'
 import { Settings } from './settings.ts'
 import { readClientTls, readPeerTls } from './tls-settings.ts'
@@ -63,9 +63,13 @@ export function loadConfig(path: string, sources: ConfigSources): ServerConfig {
     }
     const bytes = sources.disk.readFile(absolutePath)
     const text = readText(bytes, path)
-    const lines = readLines(text, path)
+    const lines = readPropertyLines(text, path)
     warnOfStrayText(lines, path, sources.logger)
-    return makeConfig(lastOfEach(lines), { name: path, path: absolutePath, text, repeated: findRepeatedLines(lines) }, sources)
+    return makeConfig(
+      lastValueByKey(lines),
+      { name: path, path: absolutePath, text, repeated: findDuplicateKeys(lines) },
+      sources,
+    )
   } catch (cause) {
     throw new StartupError(`Error processing ${path}`, EXIT_BAD_CONFIG, { cause })
   }
@@ -84,16 +88,16 @@ interface Origin {
   readonly name: string
   readonly path: string | null
   readonly text: string
-  readonly repeated: readonly RepeatedLine[]
+  readonly repeated: readonly DuplicateKey[]
 }
 
 function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: ConfigSources): ServerConfig {
   const { logger, disk, workingDirectory } = sources
   const settings = new Settings(file, origin.name, sources.properties, logger)
-  warnOfRepeatedLines(origin.repeated, origin.name, logger)
+  warnOfDuplicateKeys(origin.repeated, origin.name, logger)
   checkKeysOfEnsemble(settings)
   const directories = readDirectories(settings, sources)
-  const configured = readListener(settings, logger)
+  const configured = readListenerAddresses(settings, logger)
   const times = readTimes(settings)
   const metricsEndpoint = readMetricsEndpoint(settings)
   logger.info(`metricsProvider.className is ${settings.textOrDefault('metricsProvider.className')}`)
@@ -114,10 +118,10 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
       logger,
     }),
   )
-  const record = recordInForce(listed.membership, directories.dataDir, disk, logger)
+  const record = activeMembershipRecord(listed.membership, directories.dataDir, disk, logger)
   const membership = record?.committed ?? listed.membership
   const lastSeen = record === null ? listed.lastSeen : record.proposed
-  refuseLoneServer([...origin.repeated, ...listed.repeated], membership)
+  rejectAccidentalSingleVoter([...origin.repeated, ...listed.repeated], membership)
   const isDistributed = checkDistributed(membership, standaloneEnabled, logger)
   const myId = readMyId(disk, directories.dataDir)
   const localMember = myId === null ? null : (membership?.members.get(myId) ?? null)
@@ -128,12 +132,12 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   const isCommitted = membership !== null && membership.version > 0
   const hasKeys = (): boolean => configured.securePort !== null || readClientTls(settings, false).keyStore.path !== null
   const line = isCommitted && localMember !== null ? withUsablePorts(localMember, hasKeys, logger) : localMember
-  const named = agreeOnClientAddress(listener, line ?? (listener.port === null ? former : null))
-  const secure = agreeOnSecureAddress(listener, line)
-  const isLineForTls = listener.port === null && overlaps(named, secure)
+  const named = reconcileClientAddress(listener, line ?? (listener.port === null ? former : null))
+  const secure = reconcileSecureAddress(listener, line)
+  const isLineForTls = listener.port === null && listenersConflict(named, secure)
   if (isLineForTls) logger.info(`The line server.${myId} names the TLS port ${secure.port}, so there is no plain client port`)
   const client = isLineForTls ? listener : named
-  const peerRole = agreeOnRole(parseRole(settings.textOrDefault('peerType')), localMember, logger)
+  const peerRole = reconcileRole(parseRole(settings.textOrDefault('peerType')), localMember, logger)
   const initLimit = settings.optionalInteger('initLimit') ?? 0
   const syncLimit = settings.optionalInteger('syncLimit') ?? 0
   const areExtendedTypesEnabled = settings.boolean('extendedTypesEnabled')
@@ -202,7 +206,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     containerMaxNeverUsedIntervalMs: settings.long('znode.container.maxNeverUsedIntervalMs'),
     fourLetterWordWhitelist: settings.list('4lw.commands.whitelist'),
     skipAcl: settings.yesNo('skipACL'),
-    inheritingPaths: parseInheritingPaths(settings.list('acl.inherit'), settings.originOf('acl.inherit')),
+    inheritingPaths: parseAclInheritPaths(settings.list('acl.inherit'), settings.originOf('acl.inherit')),
     isDigestAuthEnabled: settings.boolean('DigestAuthenticationProvider.enabled'),
     digestAlgorithm: settings.textOrDefault('DigestAuthenticationProvider.digestAlg'),
     superDigest: emptyAsNull(settings.text('DigestAuthenticationProvider.superDigest')),
@@ -234,7 +238,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     syncLimit,
     quorum,
     peerTls: isDistributed ? readPeerTls(settings) : null,
-    admin: yieldingToClients(readAdminSettings(settings, isDistributed), isCommitted ? [client, secure] : [], logger),
+    admin: disableAdminOnPortConflict(readAdminSettings(settings, isDistributed), isCommitted ? [client, secure] : [], logger),
     metricsEndpoint,
     isPauseMonitorEnabled: settings.boolean('jvm.pause.monitor'),
     pauseMonitorSleepTimeMs: settings.long('jvm.pause.sleep.time.ms'),
@@ -242,8 +246,8 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     pauseWarnThresholdMs: settings.long('jvm.pause.warn-threshold.ms'),
   }
   settings.checkUnread()
-  refuseIgnoredProtections(settings, config)
-  warnOfIdleProtections(settings, config, logger)
+  rejectIgnoredSecuritySettings(settings, config)
+  warnOfIneffectiveSecuritySettings(settings, config, logger)
   checkArchive(config, logger)
   return config
 }
@@ -410,7 +414,7 @@ function findFormerMember(
   return formerMember(myId, { disk, configPath, dynamicPath, isMultiAddressEnabled })
 }
 
-function agreeOnRole(configured: MemberRole, local: Member | null, logger: Logger): MemberRole {
+function reconcileRole(configured: MemberRole, local: Member | null, logger: Logger): MemberRole {
   if (local === null || local.role === configured) return configured
   logger.warn(
     `Peer type from servers list (${local.role.toUpperCase()}) doesn't match peerType (${configured.toUpperCase()}). Defaulting to servers list.`,

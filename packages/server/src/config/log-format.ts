@@ -6,7 +6,7 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import { ConsoleLogger, type LogFormat } from '../runtime/node/console-logger.ts'
 import { isRegularFile } from '../runtime/node/machine.ts'
 import { WALL_CLOCK } from '../runtime/node/wall-clock.ts'
-import { lastOfEach, readLines } from './properties-file.ts'
+import { lastValueByKey, readPropertyLines } from './properties-file.ts'
 
 /** Formats the messages of a program that starts the server and shares its log. */
 export interface LauncherLog {
@@ -37,7 +37,7 @@ function valueIn(path: string): string | null {
     const lines = readText(new NodeDisk().readFile(path), path)
       .split(/[\r\n]/)
       .filter((line) => line.includes(KEY))
-    return lastOfEach(readLines(lines.join('\n'), path)).get(KEY) ?? null
+    return lastValueByKey(readPropertyLines(lines.join('\n'), path)).get(KEY) ?? null
   } catch {
     // Loading the configuration reports the reason.
     return null

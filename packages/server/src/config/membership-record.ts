@@ -17,7 +17,7 @@ export function recordPath(dataDir: string): string {
   return `${dataDir}/membership.json`
 }
 
-export function isSameList(one: Membership, other: Membership): boolean {
+export function isSameMemberList(one: Membership, other: Membership): boolean {
   return formatMembership(one) === formatMembership(other)
 }
 
@@ -25,12 +25,12 @@ export function isSameList(one: Membership, other: Membership): boolean {
  * False if an operator has edited the list. A write that failed halfway may have left the committed list in the files, or one that was
  * committed before it. An edit keeps the version or drops it.
  */
-export function isInForce({ inFiles, committed }: MembershipRecord, listed: Membership): boolean {
+export function isRecordActive({ inFiles, committed }: MembershipRecord, listed: Membership): boolean {
   const isBetween = inFiles.version < listed.version && listed.version < committed.version
-  return isBetween || isSameList(listed, inFiles) || isSameList(listed, committed)
+  return isBetween || isSameMemberList(listed, inFiles) || isSameMemberList(listed, committed)
 }
 
-export function writeRecord(disk: Disk, dataDir: string, { inFiles, committed, proposed }: MembershipRecord): DiskJob {
+export function writeMembershipRecord(disk: Disk, dataDir: string, { inFiles, committed, proposed }: MembershipRecord): DiskJob {
   const texts = {
     inFiles: formatMembership(inFiles),
     committed: formatMembership(committed),
@@ -40,7 +40,7 @@ export function writeRecord(disk: Disk, dataDir: string, { inFiles, committed, p
 }
 
 /** Throws `ConfigError` for a damaged file: a member that ignored it could count the wrong quorum. */
-export function readRecord(disk: Pick<Disk, 'exists' | 'readFile'>, dataDir: string): MembershipRecord | null {
+export function readMembershipRecord(disk: Pick<Disk, 'exists' | 'readFile'>, dataDir: string): MembershipRecord | null {
   const path = recordPath(dataDir)
   if (!disk.exists(path)) return null
   const text = Buffer.from(disk.readFile(path)).toString()
@@ -57,11 +57,16 @@ export function readRecord(disk: Pick<Disk, 'exists' | 'readFile'>, dataDir: str
 }
 
 /** The change of members that the configuration files lack, unless an operator has edited their list since. */
-export function recordInForce(listed: Membership | null, dataDir: string, disk: Disk, logger: Logger): MembershipRecord | null {
+export function activeMembershipRecord(
+  listed: Membership | null,
+  dataDir: string,
+  disk: Disk,
+  logger: Logger,
+): MembershipRecord | null {
   if (listed === null) return null
-  const record = readRecord(disk, dataDir)
+  const record = readMembershipRecord(disk, dataDir)
   if (record === null) return null
-  if (isInForce(record, listed)) {
+  if (isRecordActive(record, listed)) {
     logger.warn(`The members are read from ${recordPath(dataDir)}, because the configuration could not be written`)
     return record
   }

@@ -15,7 +15,14 @@ import type { BackgroundTaskMonitor } from '../runtime/background-task-monitor.t
 import type { TimerHandle, Timers } from '../runtime/runtime.ts'
 import { portClashOf } from './check-ensemble.ts'
 import { DynamicConfigFiles, type DynamicConfigFilesOptions } from './dynamic-config-files.ts'
-import { isInForce, isSameList, type MembershipRecord, readRecord, recordPath, writeRecord } from './membership-record.ts'
+import {
+  isRecordActive,
+  isSameMemberList,
+  type MembershipRecord,
+  readMembershipRecord,
+  recordPath,
+  writeMembershipRecord,
+} from './membership-record.ts'
 import { parseProperties } from './properties-file.ts'
 import { readMembership } from './read-membership.ts'
 
@@ -57,7 +64,7 @@ export class MembershipStore {
     this.committed = committed
     this.next = next
     this.mayHaveNext = next !== null || deps.disk.exists(this.files.nextPath)
-    this.record = readRecord(deps.disk, deps.dataDir)
+    this.record = readMembershipRecord(deps.disk, deps.dataDir)
     this.inFiles = this.record === null ? committed : (runNow(this.listInFiles()) ?? this.record.inFiles)
   }
 
@@ -133,7 +140,7 @@ export class MembershipStore {
     }
     const record = { inFiles: yield* this.supersededList(), committed: this.committed, proposed: this.next }
     const listed = this.record === null ? null : yield* this.listInFiles()
-    const isEdited = listed !== null && !isInForce(record, listed)
+    const isEdited = listed !== null && !isRecordActive(record, listed)
     const failure = isEdited ? 'its list was edited' : yield* failureOf(this.record === null ? writeChange : this.catchUp())
     if (failure === null) return
     // The first leader only gives the configured list a version. A record of that would overrule the operator's next list.
@@ -141,7 +148,7 @@ export class MembershipStore {
       this.deps.logger.warn(`${this.deps.configPath} cannot be written (${failure}). The server keeps running`)
       return
     }
-    yield* writeRecord(this.deps.disk, this.deps.dataDir, record)
+    yield* writeMembershipRecord(this.deps.disk, this.deps.dataDir, record)
     this.record = record
     this.failed(failure)
   }
@@ -152,8 +159,8 @@ export class MembershipStore {
     if (record !== null && (next ?? committed).version <= (record.proposed ?? record.committed).version) return record.inFiles
     const listed = yield* this.listInFiles()
     // After a failed sync, the files may show a committed list and still lose it.
-    if (record !== null && listed !== null && isInForce(record, listed)) return record.inFiles
-    return listed === null || isSameList(listed, committed) ? this.inFiles : listed
+    if (record !== null && listed !== null && isRecordActive(record, listed)) return record.inFiles
+    return listed === null || isSameMemberList(listed, committed) ? this.inFiles : listed
   }
 
   private *backUp(): DiskJob {
@@ -166,7 +173,7 @@ export class MembershipStore {
     // A start ignores the proposal while the main file lists the members itself. It does after a failed first rewrite, and if the
     // members change before this one has first joined.
     const isJoiningLate = this.committed.version === 0 && counterOf(config.version) !== 0
-    if (isJoiningLate || !isSameList(this.inFiles, this.committed)) yield* this.writeCommitted()
+    if (isJoiningLate || !isSameMemberList(this.inFiles, this.committed)) yield* this.writeCommitted()
   }
 
   private *writeCommitted(): DiskJob {
@@ -195,7 +202,7 @@ export class MembershipStore {
     if (this.record === null) return
     const listed = yield* this.listInFiles()
     // Never overwrite an operator's edit, finished or not.
-    if (listed === null || !isInForce(this.record, listed)) {
+    if (listed === null || !isRecordActive(this.record, listed)) {
       this.retryLater()
       return
     }

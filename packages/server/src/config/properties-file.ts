@@ -12,20 +12,20 @@ export interface Property {
 
 /** Keys and values, trimmed, in the order in which the keys first occur. Throws `TextError` and `ConfigError`. */
 export function parseProperties(bytes: Uint8Array, name = 'the file'): Map<string, string> {
-  return lastOfEach(readLines(readText(bytes, name), name))
+  return lastValueByKey(readPropertyLines(readText(bytes, name), name))
 }
 
 /** Builds a map in which the last line of each key wins. */
-export function lastOfEach(lines: readonly Property[]): Map<string, string> {
+export function lastValueByKey(lines: readonly Property[]): Map<string, string> {
   return new Map(lines.map(({ key, value }) => [key, value]))
 }
 
 /** Parses all lines in order, with keys and values trimmed. Throws `ConfigError`. */
-export function readLines(text: string, name: string): readonly Property[] {
-  return readWrittenLines(text, name).map(({ key, value }) => ({ key, value }))
+export function readPropertyLines(text: string, name: string): readonly Property[] {
+  return readPropertiesWithSource(text, name).map(({ key, value }) => ({ key, value }))
 }
 
-export interface WrittenProperty extends Property {
+export interface PropertyWithSource extends Property {
   /** The line as written, including continuation lines, without the final line ending. */
   readonly text: string
   /** False if the key is followed by whitespace instead of `=` or `:`. */
@@ -35,8 +35,8 @@ export interface WrittenProperty extends Property {
 /** Matches a line, other than a comment, with an incomplete `\u` escape. */
 const BROKEN_ESCAPE = /^(?!\s*[#!]).*?(?<!\\)(?:\\\\)*\\u(?![\da-fA-F]{4})/
 
-/** Like `readLines`, but also returns the original text of each line. */
-export function readWrittenLines(text: string, name = 'the file'): readonly WrittenProperty[] {
+/** Like `readPropertyLines`, but also returns the original text of each line. */
+export function readPropertiesWithSource(text: string, name = 'the file'): readonly PropertyWithSource[] {
   try {
     // Get a list, not an object: an object would lose `__proto__` and reorder numeric keys.
     return new Properties(text).getProperties().map(({ key, value, rawLines, separatorChar }) => ({

@@ -8,9 +8,9 @@ import { type DiskJob, io } from '@tskeeper/storage/disk/disk-job'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { entryOfFileKey } from './config-table.ts'
-import { shownValue } from './hidden-secrets.ts'
-import { lastOfEach, readLines } from './properties-file.ts'
-import { findRepeatedLines, type RepeatedLine, warnOfRepeatedLines } from './repeated-lines.ts'
+import { type DuplicateKey, findDuplicateKeys, warnOfDuplicateKeys } from './duplicate-keys.ts'
+import { lastValueByKey, readPropertyLines } from './properties-file.ts'
+import { shownValue } from './secret-redaction.ts'
 
 /** The membership found in the configuration files. */
 export interface MembershipFiles {
@@ -20,7 +20,7 @@ export interface MembershipFiles {
    */
   readonly lastSeen: Membership | null
   /** The repeated keys in the dynamic file. */
-  readonly repeated: readonly RepeatedLine[]
+  readonly repeated: readonly DuplicateKey[]
 }
 
 export interface MembershipSources {
@@ -57,7 +57,7 @@ export function* readMembership(sources: MembershipSources): DiskJob<MembershipF
   const path = resolvePath(sources.workingDirectory, sources.dynamicConfigFile)
   const { membership, repeated } = yield* readDynamicFile(sources, path, false)
   refuseCutFile(membership, path, sources.isStandaloneEnabled)
-  warnOfRepeatedLines(repeated, path, sources.logger)
+  warnOfDuplicateKeys(repeated, path, sources.logger)
   const nextPath = sources.configPath === null ? null : `${sources.configPath}.dynamic.next`
   const hasNext = nextPath !== null && (yield* io(sources.disk, 'exists', nextPath))
   const next = hasNext ? (yield* readDynamicFile(sources, nextPath, true)).membership : null
@@ -113,7 +113,7 @@ export function checkDistributed(membership: Membership | null, standaloneEnable
 
 interface DynamicFile {
   readonly membership: Membership
-  readonly repeated: readonly RepeatedLine[]
+  readonly repeated: readonly DuplicateKey[]
 }
 
 function* readDynamicFile(sources: MembershipSources, path: string, hasVersionInside: boolean): DiskJob<DynamicFile> {
@@ -121,8 +121,8 @@ function* readDynamicFile(sources: MembershipSources, path: string, hasVersionIn
     throw new ConfigError(`Error processing ${path}`, 'the file is missing; dynamicConfigFile names it')
   const bytes = yield* io(sources.disk, 'readFile', path)
   // A power failure can leave a file of zeros.
-  const lines = bytes.every((byte) => byte === 0) ? [] : readLines(readText(bytes, path), path)
-  const properties = lastOfEach(lines)
+  const lines = bytes.every((byte) => byte === 0) ? [] : readPropertyLines(readText(bytes, path), path)
+  const properties = lastValueByKey(lines)
   for (const key of properties.keys()) {
     if (isMembershipKey(key) || (hasVersionInside && key === 'version')) continue
     if (key === 'version') {
@@ -138,7 +138,7 @@ function* readDynamicFile(sources: MembershipSources, path: string, hasVersionIn
   }
   const versionText = hasVersionInside ? (properties.get('version') ?? '0') : path.slice(path.lastIndexOf('.') + 1)
   const membership = parseMembership(properties, parseVersion(versionText), sources.isMultiAddressEnabled)
-  return { membership, repeated: findRepeatedLines(lines) }
+  return { membership, repeated: findDuplicateKeys(lines) }
 }
 
 /** Parses a hexadecimal version. Any other text means version 0. */

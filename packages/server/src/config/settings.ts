@@ -13,8 +13,8 @@ import {
   PROPERTIES_OF_LAUNCHERS,
   propertyNames,
 } from './config-table.ts'
-import { HIDDEN, isKeySafeToDisplay, redactFlagName, shownValue, usedValue } from './hidden-secrets.ts'
-import { hoursOf } from './hours.ts'
+import { hoursOf } from './parse-hours.ts'
+import { effectiveValue, isKeySafeToDisplay, REDACTED, redactFlagName, shownValue } from './secret-redaction.ts'
 
 /** A setting as the user wrote it. */
 interface Given {
@@ -57,7 +57,7 @@ export class Settings {
     const patterned = new Map<string, Map<string, string>>()
     const systemProperties = new Map(properties)
     const take = (entry: ConfigEntry, name: string, written: string, isFromFile: boolean, origin: string): void => {
-      const text = usedValue(entry, written)
+      const text = effectiveValue(entry, written)
       if (entry.type === 'pattern') {
         const values = patterned.get(entry.key) ?? new Map<string, string>()
         const key = isFromFile ? name : name.slice(PROPERTY_PREFIX.length)
@@ -91,7 +91,7 @@ export class Settings {
       if (entry !== null) location = `after ${key}`
       if (entry === null || isMembershipKey(key)) this.written.set(key, text)
       if (isMembershipKey(key)) continue
-      const displayedKey = isKeySafeToDisplay({ key, value: text }) ? key : `${HIDDEN} ${location}`
+      const displayedKey = isKeySafeToDisplay({ key, value: text }) ? key : `${REDACTED} ${location}`
       if (isIgnored(entry)) this.ignored.push({ name: key, text, origin: `${displayedKey} in ${fileName}`, isFromFile: true })
       if (entry === null) this.warnAboutUnknownKey(key, displayedKey, fileName)
       else take(entry, key, text, true, `${key}=${shownValue(entry, text)} in ${fileName}`)

@@ -8,7 +8,7 @@ import { checkLogLocation } from '@tskeeper/storage/directory/log-location'
 import { checkForMisplacedData } from '@tskeeper/storage/directory/misplaced-data'
 import { errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
-import { overlaps } from '../config/client-addresses.ts'
+import { listenersConflict } from '../config/client-addresses.ts'
 import { listeningPorts } from '../config/listening-ports.ts'
 import { localMember } from '../config/local-member.ts'
 import { hasClientTls, type ServerConfig } from '../config/server-config.ts'
@@ -147,7 +147,7 @@ async function checkPorts(config: ServerConfig): Promise<void> {
   const ports = listeningPorts(config)
   for (const configured of ports) {
     const { setting, host, port } = configured
-    const other = ports.find((each) => each !== configured && overlaps(each, configured))
+    const other = ports.find((each) => each !== configured && listenersConflict(each, configured))
     const isPeer = setting.startsWith('server.')
     if (other && !isPeer) throw new Error(`${setting} and ${other.setting} are both ${port}: each needs a port of its own`)
     const isOptional = isPeer ? config.quorum.isMultiAddressEnabled : setting === 'admin.serverPort' && !config.admin.isNeeded

@@ -1,4 +1,4 @@
-import { type ConfigEntry, type ConfigSection, type SettingOptions, setting, withoutEffect } from '../config-entry.ts'
+import { type ConfigEntry, type ConfigSection, noEffectSettings, type SettingOptions, setting } from '../config-entry.ts'
 
 const off = { property: true, default: 'false' } as const
 
@@ -254,7 +254,7 @@ function tls(): ConfigEntry[] {
     }),
     ...tlsTwin('ssl.', 'clients'),
     ...tlsTwin('ssl.quorum.', 'peers and HTTPS'),
-    ...withoutEffect(
+    ...noEffectSettings(
       "The server always uses the runtime's own TLS library.",
       ['ssl.sslProvider', 'fips-mode'],
       "Provider of Apache's TLS.",
@@ -268,12 +268,12 @@ function tls(): ConfigEntry[] {
         default: '-1',
       },
     ),
-    ...withoutEffect(
+    ...noEffectSettings(
       'The server always refuses such connections before the handshake.',
       ['netty.server.earlyDropSecureConnectionHandshakes'],
       'Refuse connections above the connection limit before their TLS handshake.',
     ),
-    ...withoutEffect(
+    ...noEffectSettings(
       'The server always stops reading from a client that does not read its replies.',
       ['netty.advancedFlowControl.enabled'],
       "Flow control of Apache's network layer for Netty.",

@@ -1,4 +1,4 @@
-import { type ConfigEntry, type ConfigSection, setting, withoutEffect } from '../config-entry.ts'
+import { type ConfigEntry, type ConfigSection, noEffectSettings, setting } from '../config-entry.ts'
 
 const ensemble = { status: 'ensemble' } as const
 const rare = { status: 'ensemble', importance: 'rare' } as const
@@ -192,12 +192,12 @@ export const ensembleSettings: ConfigSection = {
       default: '1000',
       unit: 'transactions',
     }),
-    ...withoutEffect(
+    ...noEffectSettings(
       'The server always writes to connections and closes them without blocking.',
       ['leader.closeSocketAsync', 'learner.closeSocketAsync', 'learner.asyncSending'],
       'Close or write connections between peers in the background.',
     ),
-    ...withoutEffect(
+    ...noEffectSettings(
       'The server always sends packets to peers at once.',
       ['leader.nodelay', 'follower.nodelay'],
       'Send small packets between peers at once (TCP_NODELAY).',
@@ -220,7 +220,7 @@ export const ensembleSettings: ConfigSection = {
       default: '200',
       unit: 'ms',
     }),
-    ...withoutEffect(
+    ...noEffectSettings(
       "This is a shortcut inside Apache's server.",
       ['forward_learner_requests_to_commit_processor_disabled', 'follower.skipLearnerRequestToNextProcessor'],
       'How requests of learners travel inside a server.',

@@ -1,4 +1,4 @@
-import { type ConfigEntry, type ConfigSection, setting, withoutEffect } from '../config-entry.ts'
+import { type ConfigEntry, type ConfigSection, noEffectSettings, setting } from '../config-entry.ts'
 
 const ONE_THREAD = 'One event loop serves all sockets and requests.'
 
@@ -115,7 +115,7 @@ export const limitSettings: ConfigSection = {
       unit: 'bytes',
       importance: 'rare',
     }),
-    ...withoutEffect(
+    ...noEffectSettings(
       'The server writes replies straight from the tree and has no reply cache.',
       ['maxResponseCacheSize'],
       'Size of a cache of serialized replies.',
@@ -141,12 +141,12 @@ export const limitSettings: ConfigSection = {
         min: 1,
       },
     ),
-    ...withoutEffect(
+    ...noEffectSettings(
       ONE_THREAD,
       ['nio.numSelectorThreads', 'nio.numWorkerThreads', 'nio.directBufferBytes', 'nio.shutdownTimeout'],
       "Threads and buffers of Apache's network layer.",
     ),
-    ...withoutEffect(
+    ...noEffectSettings(
       ONE_THREAD,
       [
         'commitProcessor.numWorkerThreads',
@@ -157,7 +157,7 @@ export const limitSettings: ConfigSection = {
       ],
       "Threads and batches of Apache's request processors.",
     ),
-    ...withoutEffect(
+    ...noEffectSettings(
       'There is one kind of watch table, and the server removes dead watches at once.',
       [
         'watchManagerName',
@@ -169,7 +169,7 @@ export const limitSettings: ConfigSection = {
       ],
       "Kind and cleanup of Apache's watch tables.",
     ),
-    ...withoutEffect('Buffers grow as needed.', ['intBufferStartingSizeBytes'], 'Initial size of a buffer for replies.'),
+    ...noEffectSettings('Buffers grow as needed.', ['intBufferStartingSizeBytes'], 'Initial size of a buffer for replies.'),
     setting('clientTcpKeepAlive', 'boolean', 'Let the system probe idle client connections (SO_KEEPALIVE).', {
       property: true,
       default: 'false',
@@ -179,7 +179,7 @@ export const limitSettings: ConfigSection = {
       default: 'false',
       status: 'ensemble',
     }),
-    ...withoutEffect(
+    ...noEffectSettings(
       "This is a debugging aid of Apache's server. Use the metrics instead.",
       [
         'pathStats.enabled',

@@ -1,6 +1,6 @@
 // Commands that describe the machine, the process and its configuration.
 
-import { hidePropertySecrets, hideSecrets } from '../../../config/hidden-secrets.ts'
+import { hidePropertySecrets, hideSecrets } from '../../../config/secret-redaction.ts'
 import { environmentEntries } from '../../four-letter-words/status.ts'
 import { readinessProblem } from '../../why-not-serving.ts'
 import { type Command, commandResponse, defineCommand } from '../command.ts'

@@ -1,7 +1,7 @@
 // Checks this server against docs/operating/security.md, for `tskeeper doctor --security`. The result names no user, and no node that a client has made.
 
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
-import { mayHoldSecret } from '../../../config/hidden-secrets.ts'
+import { mayHoldSecret } from '../../../config/secret-redaction.ts'
 import { hasSuperUser, type ServerConfig } from '../../../config/server-config.ts'
 import { isRunningAsRoot, isWorldReadable } from '../../../runtime/node/machine.ts'
 import { readAuthOptions, remoteBackupCommands } from '../../../security/auth/auth-options.ts'

@@ -4,9 +4,9 @@
 
 import type { ConfigEntry } from './config-entry.ts'
 import { entryOfFileKey, entryOfProperty, PROPERTIES_OF_LAUNCHERS } from './config-table.ts'
-import { type Property, readWrittenLines } from './properties-file.ts'
+import { type Property, readPropertiesWithSource } from './properties-file.ts'
 
-export const HIDDEN = '(hidden)'
+export const REDACTED = '(hidden)'
 
 /** Properties that are not in the table of settings, but common and harmless. */
 const HARMLESS_PROPERTIES: ReadonlySet<string> = new Set([
@@ -26,7 +26,7 @@ const JOINED_SECRET = /\.(?:password|superDigest)\s*=/i
 /** The value with any secrets hidden. `entry` is null for an unknown key. */
 export function shownValue(entry: ConfigEntry | null, value: string): string {
   // These keys are meant for other programs, so we cannot tell whether they hold secrets.
-  if (entry === null || entry.isSecret || (entry.type === 'pattern' && entry.status === 'no effect')) return HIDDEN
+  if (entry === null || entry.isSecret || (entry.type === 'pattern' && entry.status === 'no effect')) return REDACTED
   return upToStrayText(value, entry.key === 'X509AuthenticationProvider.superUser' ? STRAY_TEXT_IN_SUBJECT : STRAY_TEXT)
 }
 
@@ -34,7 +34,7 @@ export function shownValue(entry: ConfigEntry | null, value: string): string {
  * The value that the server uses. If stray text makes the value invalid, that text is cut off, because the error message would
  * quote it and it may be a secret. Data directories are never altered, because any name is valid.
  */
-export function usedValue(entry: ConfigEntry, value: string): string {
+export function effectiveValue(entry: ConfigEntry, value: string): string {
   if (entry.isSecret || entry.key === 'dataDir' || entry.key === 'dataLogDir') return value
   const isFreeText = entry.choices === null && ['text', 'path', 'address', 'pattern'].includes(entry.type)
   return upToStrayText(value, isFreeText ? JOINED_SECRET : STRAY_TEXT)
@@ -53,15 +53,15 @@ export function redactFlagName(name: string): string {
 /** Formats a configuration line with any secrets hidden. */
 export function shownLine({ key, value }: Property): string {
   const entry = entryOfFileKey(key)
-  return entry !== null || isKeySafeToDisplay({ key, value }) ? `${key}=${shownValue(entry, value)}` : HIDDEN
+  return entry !== null || isKeySafeToDisplay({ key, value }) ? `${key}=${shownValue(entry, value)}` : REDACTED
 }
 
 /** The text of a configuration file without comments and secrets. Harmless lines stay as they were written. */
 export function hideSecrets(text: string): string {
-  const lines = readWrittenLines(text).map((line) => {
+  const lines = readPropertiesWithSource(text).map((line) => {
     if (!mayHoldSecret(line)) return line.text
     // A line without a separator may be a passphrase whose first word was parsed as the key.
-    return line.hasSeparator || entryOfFileKey(line.key) !== null ? shownLine(line) : HIDDEN
+    return line.hasSeparator || entryOfFileKey(line.key) !== null ? shownLine(line) : REDACTED
   })
   return lines.join('\n') + (text.endsWith('\n') ? '\n' : '')
 }
@@ -85,5 +85,5 @@ export function mayHoldSecret({ key, value }: Property): boolean {
 
 function upToStrayText(value: string, stray: RegExp): string {
   const match = stray.exec(value)
-  return match === null ? value : value.slice(0, match.index + match[0].length) + HIDDEN
+  return match === null ? value : value.slice(0, match.index + match[0].length) + REDACTED
 }

@@ -3,10 +3,10 @@
 
 import { ConfigError, type Membership, participants } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
-import { shownLine } from './hidden-secrets.ts'
 import type { Property } from './properties-file.ts'
+import { shownLine } from './secret-redaction.ts'
 
-export interface RepeatedLine {
+export interface DuplicateKey {
   /** The key, with leading zeros removed from a server id: `server.01` equals `server.1`. */
   readonly name: string
   /** The line that wins, with secrets hidden. */
@@ -15,13 +15,13 @@ export interface RepeatedLine {
 }
 
 /** The keys with conflicting values, in order of first appearance. */
-export function findRepeatedLines(lines: readonly Property[]): RepeatedLine[] {
+export function findDuplicateKeys(lines: readonly Property[]): DuplicateKey[] {
   const byName = new Map<string, Property[]>()
   for (const line of lines) {
     const name = line.key.replace(/^server\.0+(?=\d)/, 'server.')
     byName.set(name, [...(byName.get(name) ?? []), line])
   }
-  const repeated: RepeatedLine[] = []
+  const repeated: DuplicateKey[] = []
   for (const [name, same] of byName) {
     const last = same.at(-1)
     const others = same.filter(({ value }) => value !== last?.value)
@@ -31,13 +31,13 @@ export function findRepeatedLines(lines: readonly Property[]): RepeatedLine[] {
   return repeated
 }
 
-export function warnOfRepeatedLines(repeated: readonly RepeatedLine[], fileName: string, logger: Logger): void {
+export function warnOfDuplicateKeys(repeated: readonly DuplicateKey[], fileName: string, logger: Logger): void {
   for (const { name, counting, dropped } of repeated)
     logger.warn(`${fileName} has several lines ${name}. The last one counts: ${counting}. Ignored: ${dropped.join(', ')}`)
 }
 
 /** Throws `ConfigError` if duplicate server ids leave a single voter, which would accept writes that no other server sees. */
-export function refuseLoneServer(repeated: readonly RepeatedLine[], membership: Membership | null): void {
+export function rejectAccidentalSingleVoter(repeated: readonly DuplicateKey[], membership: Membership | null): void {
   const servers = repeated.find(({ name }) => name.startsWith('server.'))
   if (servers === undefined || membership === null || participants(membership).length > 1) return
   throw new ConfigError(

@@ -7,7 +7,7 @@ import { validatePath } from '@tskeeper/protocol/server'
  * Validates the paths of the setting, and returns them sorted and without those that another one covers. So two settings with the
  * same effect are equal. `origin` names the setting in a `ConfigError`.
  */
-export function parseInheritingPaths(paths: readonly string[], origin: string): string[] {
+export function parseAclInheritPaths(paths: readonly string[], origin: string): string[] {
   for (const path of paths) {
     const problem = problemOf(path)
     if (problem !== null)

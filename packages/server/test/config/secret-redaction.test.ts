@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { hidePropertySecrets, hideSecrets } from '../../src/config/hidden-secrets.ts'
+import { hidePropertySecrets, hideSecrets } from '../../src/config/secret-redaction.ts'
 import { load } from './sources.ts'
 
 test('a configuration is shown as written, without secrets and comments', () => {

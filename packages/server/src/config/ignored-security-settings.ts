@@ -43,14 +43,14 @@ const SECURITY_WORDS =
   /sasl|kerberos|(trust|key) ?store|\b(ssl|m?tls|https|x ?509|cert(ificate)?s?|ciphers?|crl|ocsp|secure|security|auth|auth[nz]|authenticat\w+|authoriz\w+|login|jaas|krb5?|gssapi)\b/
 
 /** Throws `ConfigError` for the first such line or flag. */
-export function refuseIgnoredProtections(settings: Settings, config: ServerConfig): void {
+export function rejectIgnoredSecuritySettings(settings: Settings, config: ServerConfig): void {
   for (const ignored of settings.ignored) checkIgnoredKey(ignored, settings, config)
   checkSwitches(settings, config)
   checkJavaSettings(settings, config)
 }
 
 /** Warns of each valid protection that another setting, or the lack of one, leaves without effect. */
-export function warnOfIdleProtections(settings: Settings, config: ServerConfig, logger: Logger): void {
+export function warnOfIneffectiveSecuritySettings(settings: Settings, config: ServerConfig, logger: Logger): void {
   const { admin, clientTls, metricsEndpoint, peerTls, isDistributed } = config
   const hasClientTls = isInUse('ssl.', config)
   const cases: Idleness[] = [

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { hoursOf } from '../../src/config/hours.ts'
+import { hoursOf } from '../../src/config/parse-hours.ts'
 
 test.each([
   ['36', 36],
