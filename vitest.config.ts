@@ -68,7 +68,7 @@ const SIMULATIONS = [
   'packages/simulator/test/**/*.test.ts',
   'packages/client/test/**/{delete-tree,hostile-server,types}.test.ts',
   'packages/core/test/**/{backup,compaction,fuzzy-snapshot,long-transaction,session-end}.test.ts',
-  'packages/server/test/**/{changed-directory,container-reaper,corrupt-files,long-*,local-history,request-memory,write-budget}.test.ts',
+  'packages/server/test/**/{changed-directory,container-reaper,corrupt-files,incremental-*,long-*,local-history,request-memory,write-budget}.test.ts',
   'packages/storage/test/log/txn-log-crash.test.ts',
   'tests/integration/parser-fuzz.test.ts',
   'tests/unit/public-surface.test.ts',

@@ -3,7 +3,7 @@
 
 import { type ByteArea, byteAreaOf, type DataTree, NodeField, nodesBelow, type TreeReader } from '@tskeeper/core'
 import type { ByteWriter } from '@tskeeper/protocol/server'
-import { LongList } from './long-list.ts'
+import { IncrementalList } from './incremental-list.ts'
 
 /** Shorter lists are not cached, because building them is as fast as looking them up. */
 const CHILD_COUNT_MIN = 16
@@ -31,7 +31,7 @@ interface CachedList {
   // is exhausted. The pzxid rises with every delete.
   readonly cversion: number
   readonly pzxid: number
-  readonly names: Uint8Array | LongList
+  readonly names: Uint8Array | IncrementalList
   /** Counted in `ChildrenCache.byteCount`. */
   byteCount: number
 }
@@ -67,13 +67,13 @@ export class ChildrenCache {
   }
 
   /** Like `write`, for the main thread. A list that takes several turns to build or send is returned instead of appended. */
-  writeOrDefer(tree: DataTree, node: number, out: ByteWriter): LongList | null {
+  writeOrDefer(tree: DataTree, node: number, out: ByteWriter): IncrementalList | null {
     const count = tree.nodes.getInt(node, NodeField.CHILD_COUNT)
     const begin = out.position
     if (count <= tree.sliceNodes) this.write(node, out)
     if (out.position > begin) return null
     const cached = this.find(node)
-    if (!(cached instanceof LongList) || cached.isGivenUp) return this.beginLongList(tree, node)
+    if (!(cached instanceof IncrementalList) || cached.isGivenUp) return this.beginLongList(tree, node)
     if (!cached.isComplete || cached.byteCount > COPIED_BYTES_MAX) return cached
     for (const chunk of cached.chunks) out.writeBytes(chunk)
     return null
@@ -85,7 +85,7 @@ export class ChildrenCache {
     this.lists.delete(node)
   }
 
-  private find(node: number): Uint8Array | LongList | null {
+  private find(node: number): Uint8Array | IncrementalList | null {
     const list = this.lists.get(node)
     return list !== undefined && this.isCurrent(node, list) ? list.names : null
   }
@@ -100,9 +100,9 @@ export class ChildrenCache {
     )
   }
 
-  private beginLongList(tree: DataTree, node: number): LongList {
+  private beginLongList(tree: DataTree, node: number): IncrementalList {
     const prefixLength = tree.nodes.pathLength(node) + 1
-    const names = new LongList(tree, nodesBelow(tree, node, false), (child, out) => {
+    const names = new IncrementalList(tree, nodesBelow(tree, node, false), (child, out) => {
       tree.nodes.writeName(child, prefixLength, out)
       return true
     })
@@ -116,7 +116,7 @@ export class ChildrenCache {
     return names
   }
 
-  private add(node: number, names: Uint8Array | LongList): CachedList {
+  private add(node: number, names: Uint8Array | IncrementalList): CachedList {
     const { nodes } = this.tree
     const list: CachedList = {
       path: byteAreaOf(nodes.pathBytes(node)),

@@ -10,8 +10,8 @@ import { CertificateMonitor } from '../security/tls/certificate-monitor.ts'
 import { KeyRenewal } from '../security/tls/key-renewal.ts'
 import { loadListenerKeys, openSecureNetwork, type TlsPurpose } from '../security/tls/open-network.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import { ClientHandshakes } from './listener/client-handshakes.ts'
 import type { ClientListener } from './listener/client-listener.ts'
+import { TlsHandshakeLimiter } from './listener/tls-handshake-limiter.ts'
 
 const FOR_CLIENTS: TlsPurpose = { name: 'TLS for clients', need: 'clients are to be served over TLS', settings: 'ssl.*' }
 
@@ -37,7 +37,12 @@ export class ClientTls {
 
   /** Rejects with a `StartupError` if the settings, keys or certificates are invalid. */
   static async open({ settings, runtime, logger, warnings, metrics, listener }: ClientTlsDeps): Promise<ClientTls> {
-    const handshakes = new ClientHandshakes({ listener, warnings, metrics: metrics.security, countMax: settings.handshakesMax })
+    const handshakes = new TlsHandshakeLimiter({
+      listener,
+      warnings,
+      metrics: metrics.security,
+      countMax: settings.handshakesMax,
+    })
     const { network, options } = await openSecureNetwork(settings, FOR_CLIENTS, runtime, handshakes)
     const watch = new CertificateMonitor({ use: 'clients', settings, ...runtime, logger, metrics: metrics.security })
     watch.watch(options)

@@ -3,13 +3,13 @@
 
 import { type DataTree, type LongRead, NodeField } from '@tskeeper/core'
 import { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
-import { CHUNK_BYTES } from '../connections/long-list.ts'
-import type { LateList, LongPart } from '../connections/long-replies.ts'
+import { CHUNK_BYTES } from '../connections/incremental-list.ts'
+import type { DeferredList, IncrementalReplyPart } from '../connections/incremental-replies.ts'
 import { HELD_BYTES_MIN, type RequestMemory } from '../runtime/process-memory.ts'
 import { MultiReadOpCursor, opsPerSlice, STAT_BYTES } from './multi-read-format.ts'
 
 /** Appends the answer to one part. If the answer ends with a long list, that list is returned instead of appended. */
-export type MultiReadOpHandler = (part: MultiReadOpCursor, out: ByteWriter, isEarly: boolean) => LateList | null
+export type MultiReadOpHandler = (part: MultiReadOpCursor, out: ByteWriter, isEarly: boolean) => DeferredList | null
 
 export interface MultiReadBounds {
   /** Reading stops once the answers exceed this. */
@@ -25,10 +25,10 @@ const COPIED_BYTES_MAX = 4096
 
 interface EarlyResult {
   readonly bytes: Uint8Array
-  readonly late: LateList | null
+  readonly late: DeferredList | null
 }
 
-export class LongMultiRead implements LongPart, LongRead {
+export class LongMultiRead implements IncrementalReplyPart, LongRead {
   readonly chunks: Uint8Array[] = []
   isComplete = false
   isOutOfMemory = false
@@ -43,7 +43,7 @@ export class LongMultiRead implements LongPart, LongRead {
   private out = new ByteWriter()
   private chunksBytes = 0
   /** The long list of the latest part, while it is being built. */
-  private late: LateList | null = null
+  private late: DeferredList | null = null
   /** Built when the tree first changes. */
   private index: OpIndex | null = null
   /** The early answers, by the position of their part in the request. */
@@ -87,14 +87,14 @@ export class LongMultiRead implements LongPart, LongRead {
     if (this.isComplete || this.late !== null || out.position >= CHUNK_BYTES) this.endChunk()
   }
 
-  private answer(part: MultiReadOpCursor, out: ByteWriter, isEarly: boolean): LateList | null {
+  private answer(part: MultiReadOpCursor, out: ByteWriter, isEarly: boolean): DeferredList | null {
     const late = this.handleOp(part, out, isEarly)
     late?.list.use()
     return late
   }
 
   /** Builds more of the list. Returns true once it is complete and has been added to `chunks`. */
-  private continueList({ list, onComplete }: LateList): boolean {
+  private continueList({ list, onComplete }: DeferredList): boolean {
     if (!list.isComplete) {
       list.step()
       return false
@@ -164,7 +164,7 @@ export class LongMultiRead implements LongPart, LongRead {
     return this.earlyBytes + dataBytes < HELD_BYTES_MIN || this.memory.takeSpare(2 * (dataBytes + STAT_BYTES))
   }
 
-  private takeEarly(at: number): LateList | null {
+  private takeEarly(at: number): DeferredList | null {
     const { bytes, late } = this.early.get(at) as EarlyResult
     this.early.delete(at)
     this.earlyBytes -= bytes.length

@@ -1,5 +1,5 @@
 // Answers the requests that change nothing except watches. The reply is copied from the tree straight into the connection's
-// output buffer, and paths are looked up in place, so a typical read allocates nothing. `LongReplies` completes replies that take
+// output buffer, and paths are looked up in place, so a typical read allocates nothing. `IncrementalReplies` completes replies that take
 // long.
 
 import {
@@ -36,11 +36,11 @@ import {
 } from '@tskeeper/protocol/server'
 import type { ServerConfig } from '../config/server-config.ts'
 import { ChildrenCache, SHORT_LIST_BYTES_MAX } from '../connections/children-cache.ts'
+import { CHUNK_BYTES, IncrementalList } from '../connections/incremental-list.ts'
+import type { DeferredList, IncrementalReplies } from '../connections/incremental-replies.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { REPLY_HEADER_SIZE } from '../connections/listener/reply-frame.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
-import { CHUNK_BYTES, LongList } from '../connections/long-list.ts'
-import type { LateList, LongReplies } from '../connections/long-replies.ts'
 import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { NamespaceTraffic } from '../telemetry/metrics/namespace-traffic.ts'
 import type { OversizedList } from '../telemetry/oversized-lists.ts'
@@ -76,11 +76,11 @@ export interface MultiReadDialect extends MultiReadBounds {
     limit: PayloadLimit | null,
     out: ByteWriter,
     isEarly: boolean,
-  ) => LateList | null
+  ) => DeferredList | null
 }
 
 export class ReadHandler {
-  readonly long: LongReplies
+  readonly long: IncrementalReplies
   protected readonly limits: ReadLimits
   protected readonly multiReadBytesMax: number
   protected readonly database: Database
@@ -98,7 +98,7 @@ export class ReadHandler {
     isAclSkipped: boolean,
     childrenCacheSize: number,
     traffic: NamespaceTraffic,
-    long: LongReplies,
+    long: IncrementalReplies,
     limits: ReadLimits,
     onOversized: (list: OversizedList) => void,
   ) {
@@ -236,7 +236,7 @@ export class ReadHandler {
     length: number,
     otherBytes: number,
     out: ByteWriter,
-  ): LateList | null {
+  ): DeferredList | null {
     const begin = out.position
     const list = this.childrenCache.writeOrDefer(this.database.tree, node, out)
     if (list !== null) return this.childrenLater(node, list, length, otherBytes)
@@ -244,7 +244,7 @@ export class ReadHandler {
     return null
   }
 
-  private childrenLater(node: number, list: LongList, pathLength: number, otherBytes: number): LateList {
+  private childrenLater(node: number, list: IncrementalList, pathLength: number, otherBytes: number): DeferredList {
     const path = this.database.tree.path(node)
     const { bytes, view } = byteAreaOf(utf8Bytes(path))
     const onComplete = (): void => {
@@ -285,7 +285,7 @@ export class ReadHandler {
     if (!this.mayRead(node, connection.identities)) return ErrorCode.NO_AUTH
     const count = tree.countDescendants(node, tree.sliceNodes)
     if (count >= 0) out.writeInt(count)
-    else this.long.leaveGap(out, new LongList(tree, nodesBelow(tree, node, true), () => true))
+    else this.long.leaveGap(out, new IncrementalList(tree, nodesBelow(tree, node, true), () => true))
     return ErrorCode.OK
   }
 
@@ -304,7 +304,7 @@ export class ReadHandler {
     const owned = tree.ephemerals.numbersOf(owner)
     const addPathBytes = (sum: number, node: number): number => (node === 0 ? sum : sum + tree.nodes.pathLength(node))
     if (owned.length <= tree.sliceNodes && owned.reduce(addPathBytes, 0) <= SHORT_LIST_BYTES_MAX) writeList(owned, write, out)
-    else this.long.leaveGap(out, new LongList(tree, ephemeralsOwnedBy(tree, owner), write))
+    else this.long.leaveGap(out, new IncrementalList(tree, ephemeralsOwnedBy(tree, owner), write))
     return ErrorCode.OK
   }
 
@@ -366,7 +366,7 @@ export class ReadHandler {
     identities: readonly Identity[],
     limit: PayloadLimit | null,
     out: ByteWriter,
-  ): LateList | null {
+  ): DeferredList | null {
     const { op, view, pathStart: start, pathLength: length } = part
     const { tree } = this.database
     const node = tree.find(view, start, length)

@@ -4,13 +4,13 @@
 
 import { assert, type Session, type SessionTracker } from '@tskeeper/core'
 import { isWriteOp, mayBeKeeperMultiRead, standsFor } from '@tskeeper/protocol/server'
-import type { FairShare } from '../connections/fair-share.ts'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
 import { type FourLetterWordService, handleFourLetterWord } from '../connections/listener/four-letter-word-service.ts'
 import { PauseReason, READ_AHEAD_BYTES } from '../connections/listener/read-pause.ts'
 import type { ReplyFlusher } from '../connections/listener/reply-flusher.ts'
 import { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { RequestQueue } from '../connections/listener/request-queue.ts'
+import type { RequestTimeBudget } from '../connections/request-time-budget.ts'
 import type { ServedReads } from '../runtime/network.ts'
 import type { Clock } from '../runtime/runtime.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
@@ -36,7 +36,7 @@ export interface RequestReaderDeps {
   readonly clock: Clock
   readonly metrics: ServerMetrics
   readonly words: FourLetterWordService
-  readonly share: FairShare
+  readonly share: RequestTimeBudget
   readonly gate: TransactionGate
   readonly leases: SessionLeases
   readonly tracker: SessionTracker<ClientConnection>

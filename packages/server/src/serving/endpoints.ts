@@ -16,10 +16,10 @@ import type { ClientConnection } from '../connections/listener/client-connection
 import { ClientListener } from '../connections/listener/client-listener.ts'
 import { descriptorBudget } from '../connections/listener/descriptor-budget.ts'
 import type { FourLetterWordService } from '../connections/listener/four-letter-word-service.ts'
-import { IdleService } from '../connections/listener/idle-service.ts'
+import { NotServingService } from '../connections/listener/not-serving-service.ts'
 import { StreamedWordReply } from '../connections/listener/streamed-word-reply.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
-import { addServedTotals } from '../connections/threads/served-totals.ts'
+import { addThreadReadMetrics } from '../connections/threads/thread-read-metrics.ts'
 import { DiskStallMonitor } from '../persistence/disk-stall-monitor.ts'
 import type { Replica } from '../persistence/replica.ts'
 import { CountedWarnings } from '../runtime/counted-warnings.ts'
@@ -65,7 +65,7 @@ export class Endpoints implements FourLetterWordService {
   readonly data: LiveBackupControl
   private readonly deps: EndpointsDeps
   private readonly accessControl: AccessControl
-  private readonly idle: IdleService
+  private readonly idle: NotServingService
   readonly warnings: CountedWarnings
   private readonly percentiles: PercentileWindow
   private readonly pauses: PauseDetector | null
@@ -83,7 +83,7 @@ export class Endpoints implements FourLetterWordService {
     this.deps = deps
     this.threads = deps.threads
     const { config, runtime, logger, metrics, replica } = deps
-    if (this.threads !== null) this.threads.onTotals = (records, start) => addServedTotals(records, start, metrics)
+    if (this.threads !== null) this.threads.onTotals = (records, start) => addThreadReadMetrics(records, start, metrics)
     this.authentication = new Authentication(readAuthOptions(config), logger, metrics.security, deps.sasl?.clients ?? null)
     this.percentiles = new PercentileWindow(metrics, runtime.timers)
     this.pauses = pauseDetectorOf(config, runtime, logger, metrics)
@@ -155,9 +155,9 @@ export class Endpoints implements FourLetterWordService {
     })
   }
 
-  private wordsOnly(onRefused: () => void): IdleService {
+  private wordsOnly(onRefused: () => void): NotServingService {
     const { metrics, runtime } = this.deps
-    return new IdleService({
+    return new NotServingService({
       metrics,
       runtime,
       words: this,

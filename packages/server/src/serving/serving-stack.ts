@@ -15,10 +15,10 @@ import {
 import type { Journal } from '@tskeeper/history/journal'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { ServerConfig } from '../config/server-config.ts'
-import { FairShare } from '../connections/fair-share.ts'
+import { IncrementalReplies } from '../connections/incremental-replies.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { FourLetterWordService } from '../connections/listener/four-letter-word-service.ts'
-import { LongReplies } from '../connections/long-replies.ts'
+import { RequestTimeBudget } from '../connections/request-time-budget.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import { ClickHouseReadHandler } from '../requests/clickhouse-keeper/clickhouse-read-handler.ts'
 import { ClientService } from '../requests/client-service.ts'
@@ -196,14 +196,14 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     if (threads !== null) this.sessions.afterReports = (done) => threads.afterReports(done)
     const { maxGetChildrenResponseCacheSize, skipAcl } = config
     const { readTraffic, oversizedLists } = metrics.requests
-    const longReplies = new LongReplies(scheduler, logger)
+    const incrementalReplies = new IncrementalReplies(scheduler, logger)
     const readDeps = [
       database,
       authentication.schemes,
       skipAcl,
       maxGetChildrenResponseCacheSize,
       readTraffic,
-      longReplies,
+      incrementalReplies,
       config,
       (list: OversizedList): void => {
         if (oversizedLists.record(list, clock.monotonicMs())) logger.warn(oversizedListWarning(list))
@@ -230,7 +230,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       syncs: deps.syncsOf === null ? null : deps.syncsOf(this.writes),
       words: deps.words,
       warnings: deps.warnings,
-      share: new FairShare(scheduler),
+      share: new RequestTimeBudget(scheduler),
       gate: new TransactionGate(database, scheduler),
       leases,
       lastZxid: () => database.lastZxid,

@@ -1,7 +1,7 @@
 // Bugs of servers that are cut off from the quorum.
 
 import { Broadcast, ConfirmationRounds } from '@tskeeper/core'
-import { SessionLeases, ThreadConnection } from '@tskeeper/server/internals'
+import { IoConnectionProxy, SessionLeases } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
@@ -21,7 +21,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
   mutant(
     'thread-ignores-lease',
     'an I/O thread answers after the end of the lease',
-    ThreadConnection,
+    IoConnectionProxy,
     'leaseReads',
     (original) =>
       function (this: object): void {

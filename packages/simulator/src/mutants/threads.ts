@@ -2,7 +2,7 @@
 
 import { type ByteArea, byteAreaOf, type MemoryLayoutChange, TreeReader } from '@tskeeper/core'
 import type { Timers } from '@tskeeper/server'
-import { ClientConnection, IoConnection, IoThread, ReadPermit, TreeVersionReader } from '@tskeeper/server/internals'
+import { ClientConnection, IoConnection, IoThread, ReadPermit, TreeSeqlockReader } from '@tskeeper/server/internals'
 import { hasSmallChunks } from '../run/small-limits.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
@@ -58,7 +58,7 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
   mutant(
     'thread-memory-reused',
     'a thread trusts memory that the main thread has reused during the read',
-    TreeVersionReader,
+    TreeSeqlockReader,
     'isStill',
     () => () => true,
   ),

@@ -2,7 +2,7 @@
 // continue.
 
 import { type SeededRandom, TreeReader } from '@tskeeper/core'
-import { IoConnection, SharedReads, TreeVersionReader } from '@tskeeper/server/internals'
+import { IoConnection, SharedTreeReader, TreeSeqlockReader } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
 import type { World } from '../world/world.ts'
 
@@ -27,8 +27,8 @@ export class ThreadPreemption {
     const nodeTable = new TreeReader(0).nodes.constructor
     this.removals = [
       ...NODE_ACCESSORS.map((name) => around(nodeTable, name, (access) => this.access(access))),
-      ...['current', 'isStill'].map((name) => around(TreeVersionReader, name, (access) => this.access(access))),
-      around(SharedReads, 'answer', (answer) => this.read(answer)),
+      ...['current', 'isStill'].map((name) => around(TreeSeqlockReader, name, (access) => this.access(access))),
+      around(SharedTreeReader, 'answer', (answer) => this.read(answer)),
       ...['onData', 'onDrain', 'onEnd', 'onClose', 'onTurn', 'continueInput'].map((name) =>
         around(IoConnection, name, (event) => this.inTurn(event)),
       ),

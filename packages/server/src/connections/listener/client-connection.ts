@@ -15,7 +15,7 @@ import { ClientOutput, OutputSlot } from './client-output.ts'
 import type { ConnectionList } from './connection-list.ts'
 import { ConnectionStatistics } from './connection-statistics.ts'
 import { InputBuffer } from './input-buffer.ts'
-import { type OutputReason, PauseReason, ReadPause } from './read-pause.ts'
+import { type OutputPauseReason, PauseReason, ReadPause } from './read-pause.ts'
 import type { ReplyFlusher } from './reply-flusher.ts'
 import { RequestQueue } from './request-queue.ts'
 
@@ -97,7 +97,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   /** The sizes last reported to the memory guard; 0 while they are small. */
   private reportedBufferBytes = 0
   private reportedWatchBytes = 0
-  /** Events that wait in the queue of `SharedEvent`. They precede all other output. */
+  /** Events that wait in the queue of `WatchEventFanOut`. They precede all other output. */
   sharedEvents: Uint8Array | null = null
 
   /** Unhandled input: an incomplete frame, or complete frames that must wait. */
@@ -285,7 +285,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
    * Holds back all further output, including events. The I/O thread must not answer reads or pings meanwhile: its reply could
    * reveal a change, or the change's zxid, before the client has received the event.
    */
-  private block(reason: OutputReason): void {
+  private block(reason: OutputPauseReason): void {
     if (!this.areReadsHeld) this.socket.holdReads?.(true)
     this.areReadsHeld = true
     this.pause.setOutputReason(reason)

@@ -204,7 +204,7 @@ export class ClientOutput {
 }
 
 /** The connection to which a slot belongs. */
-export interface SlotOwner {
+export interface OutputSlotOwner {
   readonly isOpen: boolean
   /** Called when a slot has been closed. */
   continueOutput(): void
@@ -217,9 +217,9 @@ export class OutputSlot {
   isClosed = false
   /** The sources of the pieces, for memory accounting. Several connections may share one. */
   parts: readonly { readonly byteCount: number }[] = []
-  private readonly owner: SlotOwner
+  private readonly owner: OutputSlotOwner
 
-  constructor(owner: SlotOwner) {
+  constructor(owner: OutputSlotOwner) {
     this.owner = owner
   }
 

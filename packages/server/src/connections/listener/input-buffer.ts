@@ -1,10 +1,10 @@
 import { type ByteArea, byteAreaOf } from '@tskeeper/core'
 import { NO_BYTES, NO_VIEW } from '@tskeeper/protocol/basics'
 import { ByteWriter } from '@tskeeper/protocol/server'
-import { SpareBuffers } from './spare-buffers.ts'
+import { LargeBufferPool } from './large-buffer-pool.ts'
 
 /** The longest frame that is buffered while the server takes no sessions. It is enough for a connect request. */
-export const IDLE_FRAME_LENGTH_MAX: number = 64 * 1024
+export const NOT_SERVING_FRAME_LENGTH_MAX: number = 64 * 1024
 
 const BYTES_MIN = 1024
 const REUSED_BYTES_MIN = 32 * 1024
@@ -21,12 +21,12 @@ export class InputBuffer {
   view: DataView = NO_VIEW
   start = 0
   private end = 0
-  private readonly spares: InputSpares
+  private readonly spares: InputBufferPool
   /** The owner of `bytes`, if they were borrowed from `spares`. */
   private borrowed: ByteWriter | null = null
 
   /** Other connections reuse the memory, so no view of `bytes` may be kept across `append` or `release`. */
-  constructor(spares: InputSpares = threadSpares) {
+  constructor(spares: InputBufferPool = threadSpares) {
     this.spares = spares
   }
 
@@ -103,11 +103,11 @@ export class InputBuffer {
  * Reusable input buffers for large requests, by capacity. Allocating one per request would leave tens of megabytes of garbage in
  * an I/O thread. Glibc keeps that memory in the thread's arena, where the tree cannot use it.
  */
-export class InputSpares {
-  private readonly byCapacity = new Map<number, SpareBuffers>()
+export class InputBufferPool {
+  private readonly byCapacity = new Map<number, LargeBufferPool>()
 
   take(capacity: number): ByteWriter {
-    if (!this.byCapacity.has(capacity)) this.byCapacity.set(capacity, new SpareBuffers())
+    if (!this.byCapacity.has(capacity)) this.byCapacity.set(capacity, new LargeBufferPool())
     return this.byCapacity.get(capacity)?.take() ?? new ByteWriter(capacity)
   }
 
@@ -116,4 +116,4 @@ export class InputSpares {
   }
 }
 
-const threadSpares: InputSpares = new InputSpares()
+const threadSpares: InputBufferPool = new InputBufferPool()

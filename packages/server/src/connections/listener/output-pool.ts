@@ -1,5 +1,5 @@
 import { ByteWriter } from '@tskeeper/protocol/server'
-import { SpareBuffers } from './spare-buffers.ts'
+import { LargeBufferPool } from './large-buffer-pool.ts'
 
 /** The initial size of an output buffer. The replies to one chunk of input nearly always fit. */
 const FRESH_BYTES = 64 * 1024
@@ -13,7 +13,7 @@ const RETAINED_COUNT_MAX = 64
  */
 export class OutputPool {
   private readonly free: ByteWriter[] = []
-  private readonly large = new SpareBuffers()
+  private readonly large = new LargeBufferPool()
 
   /** `expectedBytes` is a guess, such as the length of the connection's last output. */
   take(expectedBytes: number): ByteWriter {

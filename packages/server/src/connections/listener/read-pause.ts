@@ -18,7 +18,7 @@ export const PauseReason = {
   SLOT_OPEN: 32,
   /** The next request is a write, and it waits for its turn because the server's `WriteBudget` is used up. */
   WRITE_BUDGET: 64,
-  /** The connection waits in the queue of `FairShare`, and further input has arrived. */
+  /** The connection waits in the queue of `RequestTimeBudget`, and further input has arrived. */
   TURN_FULL: 128,
 
   // An I/O thread uses `REPLIES_UNREAD`, `TURN_FULL` and the following reasons.
@@ -33,7 +33,7 @@ export const PauseReason = {
   MEMORY_UNAPPROVED: 2048,
 } as const
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason]
-export type OutputReason = typeof PauseReason.REPLIES_UNREAD | typeof PauseReason.SLOT_OPEN
+export type OutputPauseReason = typeof PauseReason.REPLIES_UNREAD | typeof PauseReason.SLOT_OPEN
 
 /** A connection that cannot get replies is still read until this much input is buffered, because its pings keep its session alive. */
 export const READ_AHEAD_BYTES: number = 64 * 1024
@@ -52,7 +52,7 @@ const HOLDS_REQUESTS = BLOCKS_OUTPUT | PauseReason.WRITE_WAITS | PauseReason.REQ
  */
 export class ReadPause {
   isPaused = false
-  /** The connection waits in the queue of `FairShare`. That alone does not pause its socket. */
+  /** The connection waits in the queue of `RequestTimeBudget`. That alone does not pause its socket. */
   isQueued = false
   private reasons = 0
 
@@ -88,7 +88,7 @@ export class ReadPause {
   }
 
   /** Replaces the reason for which the output is blocked. 0 means that it is no longer blocked. */
-  setOutputReason(reason: OutputReason | 0): void {
+  setOutputReason(reason: OutputPauseReason | 0): void {
     this.reasons = (this.reasons & ~BLOCKS_OUTPUT) | reason
   }
 

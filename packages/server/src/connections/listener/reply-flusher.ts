@@ -6,7 +6,7 @@ import type { TimerHandle, Timers } from '../../runtime/runtime.ts'
 import { type EventLoop, Scheduler } from '../../runtime/scheduler.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import { OutputPool } from './output-pool.ts'
-import { SharedEvent } from './shared-event.ts'
+import { WatchEventFanOut } from './watch-event-fan-out.ts'
 
 /** The longest that `flushSoon` holds replies back. */
 const REPLY_HELD_MS_MAX = 4
@@ -23,7 +23,7 @@ interface Flushable {
 export class ReplyFlusher {
   readonly buffers: OutputPool = new OutputPool()
   /** Sends events that have thousands of recipients; null to write them to each connection separately. */
-  readonly sharedEvent: SharedEvent | null
+  readonly sharedEvent: WatchEventFanOut | null
   /** The length of the unsent events of all blocked clients. `ClientOutput` updates it. */
   eventBytesOwed = 0
   private readonly metrics: ServerMetrics
@@ -37,7 +37,7 @@ export class ReplyFlusher {
   constructor(metrics: ServerMetrics, loop: EventLoop, fanOut: FanOut | null) {
     this.metrics = metrics
     this.timers = loop.timers
-    this.sharedEvent = fanOut === null ? null : new SharedEvent(fanOut, Scheduler.of(loop), this.flushNow)
+    this.sharedEvent = fanOut === null ? null : new WatchEventFanOut(fanOut, Scheduler.of(loop), this.flushNow)
   }
 
   get isOwedTooMuch(): boolean {

@@ -7,18 +7,18 @@ import { foreignProtocol } from '../../runtime/foreign-protocols.ts'
 import type { ConnectionHandler, NetworkConnection } from '../../runtime/network.ts'
 import { HELD_BYTES_MIN } from '../../runtime/process-memory.ts'
 import type { Clock } from '../../runtime/runtime.ts'
-import type { FairShare } from '../fair-share.ts'
-import { IDLE_FRAME_LENGTH_MAX, InputBuffer } from '../listener/input-buffer.ts'
+import { InputBuffer, NOT_SERVING_FRAME_LENGTH_MAX } from '../listener/input-buffer.ts'
 import type { OutputPool } from '../listener/output-pool.ts'
 import { PauseReason, ReadPause } from '../listener/read-pause.ts'
 import { RequestCursor } from '../listener/request-cursor.ts'
+import type { RequestTimeBudget } from '../request-time-budget.ts'
+import { ConnectionReadStats } from './connection-read-stats.ts'
 import { IoOutput } from './io-output.ts'
 import { ReadPermit } from './read-permit.ts'
-import { ReadsTally } from './reads-tally.ts'
-import type { SharedGarbage } from './shared-garbage.ts'
-import { isSharedRead, type SharedReads } from './shared-reads.ts'
-import { INPUT_PORTION_BYTES, ToMain } from './thread-messages.ts'
-import type { RecordWriter } from './thread-records.ts'
+import type { RecordWriter } from './record-batches.ts'
+import type { SharedMemoryGcTrigger } from './shared-memory-gc.ts'
+import { isSharedRead, type SharedTreeReader } from './shared-tree-reader.ts'
+import { INPUT_PORTION_BYTES, ToMainRecordKind } from './thread-messages.ts'
 
 /** The xid of watch events. */
 const EVENT_XID = -1
@@ -47,16 +47,16 @@ type State = (typeof State)[keyof typeof State]
 
 /** The state that all connections of a thread share. */
 export interface IoConnectionDeps {
-  readonly reads: SharedReads
+  readonly reads: SharedTreeReader
   /** The clock that all threads share, for leases. */
   readonly nowMs: () => number
   /** The clock of `share`. */
   readonly clock: Clock
-  readonly share: FairShare
+  readonly share: RequestTimeBudget
   readonly buffers: OutputPool
   /** The sum of what the connections have reported with `HOLDS`. */
   readonly held: { bytes: number }
-  readonly garbage: SharedGarbage
+  readonly garbage: SharedMemoryGcTrigger
   readonly toMain: RecordWriter
   /** Longest frame that the server accepts. */
   readonly frameLengthMax: number
@@ -102,7 +102,7 @@ export class IoConnection implements ConnectionHandler {
   /** The number of growth reports (`HOLDS`) that the main thread has not acknowledged. */
   private unaccountedCount = 0
   /** The reads that this thread has answered but not yet reported. */
-  private readonly reads = new ReadsTally()
+  private readonly reads = new ConnectionReadStats()
   /** The client has been active, and the main thread does not know it yet. */
   private isReportDue = false
 
@@ -212,7 +212,7 @@ export class IoConnection implements ConnectionHandler {
       // Forwarded input shows the activity itself. A later report would only delay a dead client's expiry.
       this.isReportDue = this.reads.count > 0
       this.reportReads()
-      this.send(ToMain.INPUT, bytes, forwardFrom, forwardTo)
+      this.send(ToMainRecordKind.INPUT, bytes, forwardFrom, forwardTo)
     }
     return at
   }
@@ -224,7 +224,7 @@ export class IoConnection implements ConnectionHandler {
   private bytesToAnnounce(view: DataView, at: number, end: number): number {
     if (end - at < 4) return 0
     const length = view.getInt32(at)
-    const mayBeRefused = length > this.deps.frameLengthMax || (length > IDLE_FRAME_LENGTH_MAX && !this.permit.isGiven)
+    const mayBeRefused = length > this.deps.frameLengthMax || (length > NOT_SERVING_FRAME_LENGTH_MAX && !this.permit.isGiven)
     return mayBeRefused ? Math.min(end - at, HEADER_BYTES) : 0
   }
 
@@ -240,7 +240,7 @@ export class IoConnection implements ConnectionHandler {
     const out = this.output.buffer()
     if (!reads.answer(request, out, this.permit)) {
       if (reads.lacksGrant)
-        this.send(ToMain.REQUEST_GRANT, request.record.bytes, reads.pathStart, reads.pathStart + reads.pathLength)
+        this.send(ToMainRecordKind.REQUEST_GRANT, request.record.bytes, reads.pathStart, reads.pathStart + reads.pathLength)
       return false
     }
     this.recordActivity()
@@ -263,7 +263,7 @@ export class IoConnection implements ConnectionHandler {
    * right last operation. It is also called before closing, because the main thread ignores later reports.
    */
   reportReads(): void {
-    if (this.isReportDue) this.send(ToMain.READS, this.reads.take())
+    if (this.isReportDue) this.send(ToMainRecordKind.READS, this.reads.take())
     this.isReportDue = false
   }
 
@@ -289,7 +289,7 @@ export class IoConnection implements ConnectionHandler {
     this.input.drop()
     this.output.drop()
     this.deps.garbage.add(this.reportedBytes)
-    this.send(ToMain.CLOSED)
+    this.send(ToMainRecordKind.CLOSED)
     this.deps.closed(this)
   }
 
@@ -352,7 +352,7 @@ export class IoConnection implements ConnectionHandler {
     if (this.state === State.CLOSED || this.isHandling) return
     this.output.flush()
     if (!this.output.isBlocked) {
-      if (this.isConfirmationDue) this.send(ToMain.TAKEN)
+      if (this.isConfirmationDue) this.send(ToMainRecordKind.TAKEN)
       this.isConfirmationDue = false
       if (this.isEndDue && !this.hasYielded && !this.readPause.isQueued) this.reportEnd()
       if (this.state === State.ENDING) this.socket.end()
@@ -370,13 +370,13 @@ export class IoConnection implements ConnectionHandler {
     this.reportedBytes = bytes
     const record = new DataView(new ArrayBuffer(8))
     record.setFloat64(0, bytes)
-    this.send(ToMain.HOLDS, new Uint8Array(record.buffer))
+    this.send(ToMainRecordKind.HOLDS, new Uint8Array(record.buffer))
   }
 
   private reportEnd(): void {
     this.isEndDue = false
     this.reportReads()
-    this.send(ToMain.ENDED)
+    this.send(ToMainRecordKind.ENDED)
   }
 
   private updatePause(): void {

@@ -3,13 +3,19 @@
 import { assert } from '@tskeeper/core'
 import type { Listener, Network, NetworkConnection } from '../../runtime/network.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions, TlsRuntime } from '../../runtime/tls.ts'
-import { handshakeBytes, type ListenOrder, type MessageWay, type ThreadMessage, ToMain } from './thread-messages.ts'
+import {
+  encodeHandshakeResult,
+  type ListenCommand,
+  type MessageSender,
+  type ThreadMessage,
+  ToMainRecordKind,
+} from './thread-messages.ts'
 
 export interface IoListenersDeps {
   readonly network: Network
   /** Without it, TLS is unavailable. */
   readonly tls?: TlsRuntime
-  readonly toMain: MessageWay<ThreadMessage>
+  readonly toMain: MessageSender<ThreadMessage>
   /** Adds a record for the main thread. */
   readonly notifyMain: (id: number, kind: number, bytes: Uint8Array) => void
   readonly accept: (listener: number, socket: NetworkConnection) => void
@@ -28,9 +34,9 @@ export class IoListeners {
       new Promise((resolve) => {
         this.lastQueryId = (this.lastQueryId + 1) | 0
         this.pendingQueries.set(this.lastQueryId, resolve)
-        this.deps.notifyMain(this.lastQueryId, ToMain.REQUEST_HANDSHAKE, handshakeBytes(address, null))
+        this.deps.notifyMain(this.lastQueryId, ToMainRecordKind.REQUEST_HANDSHAKE, encodeHandshakeResult(address, null))
       }),
-    end: (address, error) => this.deps.notifyMain(0, ToMain.HANDSHAKE, handshakeBytes(address, error)),
+    end: (address, error) => this.deps.notifyMain(0, ToMainRecordKind.HANDSHAKE, encodeHandshakeResult(address, error)),
   }
 
   constructor(deps: IoListenersDeps) {
@@ -51,7 +57,7 @@ export class IoListeners {
     this.pendingQueries.delete(queryId)
   }
 
-  listen(order: ListenOrder): void {
+  listen(order: ListenCommand): void {
     if (order.encryption === 'never') {
       this.open(order, this.deps.network)
       return
@@ -63,7 +69,7 @@ export class IoListeners {
     })
   }
 
-  private open({ listener, ...options }: ListenOrder, network: Network): void {
+  private open({ listener, ...options }: ListenCommand, network: Network): void {
     const opened = network.listen(
       { ...options, isShared: true },
       (socket) => this.deps.accept(listener, socket),

@@ -7,15 +7,15 @@ import type { Timers } from '../../runtime/runtime.ts'
 import type { Scheduler } from '../../runtime/scheduler.ts'
 import type { ThreadEngine } from '../../runtime/threads.ts'
 import { PathSampler } from '../../telemetry/top/path-sampler.ts'
-import { FairShare } from '../fair-share.ts'
 import { OutputPool } from '../listener/output-pool.ts'
+import { RequestTimeBudget } from '../request-time-budget.ts'
 import { IoConnection, type IoConnectionDeps } from './io-connection.ts'
 import { IoListeners, type IoListenersDeps } from './io-listeners.ts'
-import { SharedGarbage } from './shared-garbage.ts'
-import { SharedReads } from './shared-reads.ts'
-import { type MainMessage, openedBytes, ToMain, ToThread } from './thread-messages.ts'
-import { RecordWriter, readRecords, returnBatch } from './thread-records.ts'
-import { TreeVersionReader } from './tree-version.ts'
+import { RecordWriter, readRecords, returnBatch } from './record-batches.ts'
+import { SharedMemoryGcTrigger } from './shared-memory-gc.ts'
+import { SharedTreeReader } from './shared-tree-reader.ts'
+import { encodeConnectionOpened, type MainMessage, ToMainRecordKind, ToThreadRecordKind } from './thread-messages.ts'
+import { TreeSeqlockReader } from './tree-seqlock.ts'
 
 /**
  * The bytes "aaaa" as an int. A length field of at least this value is treated as a four-letter word, even if `jute.maxbuffer` is
@@ -48,17 +48,17 @@ export class IoThread {
   private readonly connections: Map<number, IoConnection> = new Map()
   private readonly listeners: IoListeners
   private readonly records = new RecordWriter()
-  private readonly reads: SharedReads
-  private readonly garbage: SharedGarbage
+  private readonly reads: SharedTreeReader
+  private readonly garbage: SharedMemoryGcTrigger
   private readonly unreported: IoConnection[] = []
   private lastId = 0
   private isPosting = false
 
   constructor(deps: IoThreadDeps) {
     this.deps = deps
-    const version = new TreeVersionReader(deps.version)
-    this.reads = new SharedReads(version, () => this.catchUp(), deps.childrenCacheSize, deps.scheduler.limits.sliceNodes)
-    this.garbage = new SharedGarbage(deps.engine.collectSoon)
+    const version = new TreeSeqlockReader(deps.version)
+    this.reads = new SharedTreeReader(version, () => this.catchUp(), deps.childrenCacheSize, deps.scheduler.limits.sliceNodes)
+    this.garbage = new SharedMemoryGcTrigger(deps.engine.collectSoon)
     this.listeners = new IoListeners({
       ...deps,
       notifyMain: (id, kind, bytes) => this.notifyMain(id, kind, bytes),
@@ -68,7 +68,7 @@ export class IoThread {
       reads: this.reads,
       nowMs: deps.engine.nowMs,
       clock: deps.scheduler.clock,
-      share: new FairShare(deps.scheduler),
+      share: new RequestTimeBudget(deps.scheduler),
       buffers: new OutputPool(),
       held: { bytes: 0 },
       garbage: this.garbage,
@@ -96,7 +96,7 @@ export class IoThread {
 
   private setSampling(isOn: boolean): void {
     // A message for each sample would be expensive, so samples wait for the next report.
-    const sink = (path: string, reads: number): void => this.records.add(reads, ToMain.SAMPLE, utf8Bytes(path))
+    const sink = (path: string, reads: number): void => this.records.add(reads, ToMainRecordKind.SAMPLE, utf8Bytes(path))
     this.reportOnRequest(() => {
       this.reads.pathSampler = isOn ? new PathSampler(sink) : null
     })
@@ -106,7 +106,7 @@ export class IoThread {
     const report = (): void => {
       prepare?.()
       this.report()
-      this.notifyMain(0, ToMain.REPORTED)
+      this.notifyMain(0, ToMainRecordKind.REPORTED)
     }
     // The main thread expires the sessions that the report omits, so pings in the sockets and in the queue go first. This turn's poll
     // may have preceded a pause of the process. Only the next turn's is certain to follow the request.
@@ -124,8 +124,8 @@ export class IoThread {
       this.garbage.record(change)
     }
     readRecords(records, (id, kind, start, end, batch) => {
-      if (kind === ToThread.ALLOW_HANDSHAKE || kind === ToThread.REFUSE_HANDSHAKE)
-        this.listeners.handshakeDecided(id, kind === ToThread.ALLOW_HANDSHAKE)
+      if (kind === ToThreadRecordKind.ALLOW_HANDSHAKE || kind === ToThreadRecordKind.REFUSE_HANDSHAKE)
+        this.listeners.handshakeDecided(id, kind === ToThreadRecordKind.ALLOW_HANDSHAKE)
       else this.carryOut(id, kind, batch, start, end)
     })
     returnBatch(records, this.deps.toMain)
@@ -135,17 +135,18 @@ export class IoThread {
     const connection = this.connections.get(id)
     // The connection has closed, and the main thread does not know it yet.
     if (connection === undefined) return
-    if (kind === ToThread.OUTPUT) connection.deliver(batch, start, end)
-    else if (kind === ToThread.CONFIRM) connection.confirmOutput()
-    else if (kind === ToThread.SERVE_READS) connection.permit.isGiven = true
-    else if (kind === ToThread.HOLD_READS) connection.permit.isGiven = false
-    else if (kind === ToThread.LEASE) connection.permit.leaseEndMs = batch.view.getFloat64(start)
-    else if (kind === ToThread.GRANT) connection.permit.grant(batch.view.getInt32(start))
-    else if (kind === ToThread.PAUSE || kind === ToThread.RESUME) connection.pause(kind === ToThread.PAUSE)
-    else if (kind === ToThread.ACCOUNTED) connection.accounted()
-    else if (kind === ToThread.INPUT_READ) connection.inputRead()
-    else if (kind === ToThread.END) connection.end()
-    else if (kind === ToThread.DESTROY) connection.destroy()
+    if (kind === ToThreadRecordKind.OUTPUT) connection.deliver(batch, start, end)
+    else if (kind === ToThreadRecordKind.CONFIRM) connection.confirmOutput()
+    else if (kind === ToThreadRecordKind.SERVE_READS) connection.permit.isGiven = true
+    else if (kind === ToThreadRecordKind.HOLD_READS) connection.permit.isGiven = false
+    else if (kind === ToThreadRecordKind.LEASE) connection.permit.leaseEndMs = batch.view.getFloat64(start)
+    else if (kind === ToThreadRecordKind.GRANT) connection.permit.grant(batch.view.getInt32(start))
+    else if (kind === ToThreadRecordKind.PAUSE || kind === ToThreadRecordKind.RESUME)
+      connection.pause(kind === ToThreadRecordKind.PAUSE)
+    else if (kind === ToThreadRecordKind.ACCOUNTED) connection.accounted()
+    else if (kind === ToThreadRecordKind.INPUT_READ) connection.inputRead()
+    else if (kind === ToThreadRecordKind.END) connection.end()
+    else if (kind === ToThreadRecordKind.DESTROY) connection.destroy()
   }
 
   /** Revokes all permits, because the next tree has other watches and other ACL ids. */
@@ -161,7 +162,7 @@ export class IoThread {
     while (this.connections.has(this.lastId))
     const id = this.lastId
     this.connections.set(id, new IoConnection(id, socket, this.connectionDeps))
-    this.notifyMain(id, ToMain.OPENED, openedBytes(listener, socket))
+    this.notifyMain(id, ToMainRecordKind.OPENED, encodeConnectionOpened(listener, socket))
   }
 
   /** Stops accepting, and closes all connections. */
@@ -199,6 +200,6 @@ export class IoThread {
   private report(): void {
     for (const connection of this.unreported) connection.reportReads()
     this.unreported.length = 0
-    this.notifyMain(0, ToMain.TOTALS, this.reads.totals.take())
+    this.notifyMain(0, ToMainRecordKind.TOTALS, this.reads.totals.take())
   }
 }

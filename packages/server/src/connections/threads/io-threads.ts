@@ -19,21 +19,21 @@ import { Scheduler } from '../../runtime/scheduler.ts'
 import type { Thread, ThreadLauncher } from '../../runtime/threads.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions, TlsRuntime } from '../../runtime/tls.ts'
 import type { SampleSink } from '../../telemetry/top/path-sampler.ts'
+import { IoConnectionProxy } from './io-connection-proxy.ts'
 import type { IoThreadData } from './io-thread.ts'
-import { SharedGarbage } from './shared-garbage.ts'
+import { RecordWriter, readRecords, returnBatch } from './record-batches.ts'
 import { SharedListeners } from './shared-listeners.ts'
-import { ThreadConnection } from './thread-connection.ts'
+import { SharedMemoryGcTrigger } from './shared-memory-gc.ts'
 import {
-  type ListenOrder,
+  decodeConnectionOpened,
+  decodeHandshakeResult,
+  type ListenCommand,
   type MainMessage,
-  readHandshake,
-  readOpened,
   type ThreadMessage,
-  ToMain,
-  ToThread,
+  ToMainRecordKind,
+  ToThreadRecordKind,
 } from './thread-messages.ts'
-import { RecordWriter, readRecords, returnBatch } from './thread-records.ts'
-import { newTreeVersionMemory, TreeVersion } from './tree-version.ts'
+import { newTreeSeqlockMemory, TreeSeqlock } from './tree-seqlock.ts'
 
 /** How long connections may take to close after the server has stopped. */
 const CLOSE_WAIT_MS = 2000
@@ -58,7 +58,7 @@ export interface IoThreadsDeps {
 /** The main thread's state for one I/O thread. */
 interface ThreadState {
   readonly thread: Thread
-  readonly connections: Map<number, ThreadConnection>
+  readonly connections: Map<number, IoConnectionProxy>
   readonly records: RecordWriter
   structure: MemoryLayoutChange[]
   /** The timer that terminates the thread; set when the server stops. */
@@ -70,9 +70,9 @@ interface ThreadState {
 export class IoThreads implements Network {
   private readonly deps: IoThreadsDeps
   private readonly threads: readonly ThreadState[]
-  private readonly version: TreeVersion
+  private readonly version: TreeSeqlock
   private readonly listeners: SharedListeners
-  private readonly garbage: SharedGarbage
+  private readonly garbage: SharedMemoryGcTrigger
   /**
    * Converts a time on the main thread's clock to the I/O threads' clock. The threads' clock is read first, so a pause between
    * the two readings makes the result earlier. A converted lease can therefore end too early, but never too late.
@@ -86,16 +86,16 @@ export class IoThreads implements Network {
   private database: Database | null = null
   private gate: HandshakeGate | null = null
   private sampleSink: SampleSink | null = null
-  /** Receives a thread's encoded `ServedTotals`, which begin at `start`. */
+  /** Receives a thread's encoded `ThreadReadMetrics`, which begin at `start`. */
   onTotals: (records: Uint8Array, start: number) => void = () => {}
 
   constructor(deps: IoThreadsDeps) {
     this.deps = deps
     this.batchBytesMax = Scheduler.of(deps).limits.threadBatchBytes
-    const version = newTreeVersionMemory()
-    this.version = new TreeVersion(version)
+    const version = newTreeSeqlockMemory()
+    this.version = new TreeSeqlock(version)
     const { engine } = deps.launcher
-    this.garbage = new SharedGarbage(engine.collectSoon)
+    this.garbage = new SharedMemoryGcTrigger(engine.collectSoon)
     this.listeners = new SharedListeners(deps.network, deps.count, (message) => this.broadcast(message))
     const { frameLengthMax, hasKeeperExtensions = false, childrenCacheSize, reportIntervalMs } = deps
     const data: IoThreadData = { version, frameLengthMax, hasKeeperExtensions, childrenCacheSize, reportIntervalMs }
@@ -184,7 +184,7 @@ export class IoThreads implements Network {
     options: ListenOptions,
     accept: (connection: NetworkConnection) => void,
     ready: (error: Error | null, port: number) => void,
-    encryption: ListenOrder['encryption'] = 'never',
+    encryption: ListenCommand['encryption'] = 'never',
   ): Listener {
     return this.listeners.listen(options, accept, ready, encryption)
   }
@@ -226,22 +226,23 @@ export class IoThreads implements Network {
 
   private takeBatch(from: ThreadState, records: Uint8Array): void {
     readRecords(records, (id, kind, start, end, batch) => {
-      if (kind === ToMain.REQUEST_HANDSHAKE) void this.decideHandshake(from, id, readHandshake(records, start).address)
-      else if (kind === ToMain.HANDSHAKE) this.handshakeEnded(records, start)
-      else if (kind === ToMain.TOTALS) this.onTotals(records, start)
-      else if (kind === ToMain.SAMPLE) this.sampleSink?.(utf8Read(records, start, end), id, 0)
-      else if (kind === ToMain.REPORTED) from.onReported.shift()?.()
-      else if (kind === ToMain.OPENED) this.open(from, id, records, start)
-      else if (kind === ToMain.REQUEST_GRANT) this.grant(from.connections.get(id), batch.view, start, end)
+      if (kind === ToMainRecordKind.REQUEST_HANDSHAKE)
+        void this.decideHandshake(from, id, decodeHandshakeResult(records, start).address)
+      else if (kind === ToMainRecordKind.HANDSHAKE) this.handshakeEnded(records, start)
+      else if (kind === ToMainRecordKind.TOTALS) this.onTotals(records, start)
+      else if (kind === ToMainRecordKind.SAMPLE) this.sampleSink?.(utf8Read(records, start, end), id, 0)
+      else if (kind === ToMainRecordKind.REPORTED) from.onReported.shift()?.()
+      else if (kind === ToMainRecordKind.OPENED) this.open(from, id, records, start)
+      else if (kind === ToMainRecordKind.REQUEST_GRANT) this.grant(from.connections.get(id), batch.view, start, end)
       else from.connections.get(id)?.take(kind, batch, start, end)
-      if (kind === ToMain.CLOSED) from.connections.delete(id)
+      if (kind === ToMainRecordKind.CLOSED) from.connections.delete(id)
     })
     returnBatch(records, from.thread)
     this.endIfIdle(from)
   }
 
   /** The I/O thread sends a path instead of an ACL id, because the node's ACL may have changed since the thread read it. */
-  private grant(connection: ThreadConnection | undefined, path: DataView, start: number, end: number): void {
+  private grant(connection: IoConnectionProxy | undefined, path: DataView, start: number, end: number): void {
     if (this.database === null) return
     const { tree } = this.database
     const node = tree.find(path, start, end - start)
@@ -250,18 +251,18 @@ export class IoThreads implements Network {
 
   private async decideHandshake(from: ThreadState, queryId: number, address: string): Promise<void> {
     const isAllowed = await this.gate?.begin(address)
-    from.records.add(queryId, isAllowed === true ? ToThread.ALLOW_HANDSHAKE : ToThread.REFUSE_HANDSHAKE)
+    from.records.add(queryId, isAllowed === true ? ToThreadRecordKind.ALLOW_HANDSHAKE : ToThreadRecordKind.REFUSE_HANDSHAKE)
     this.postSoon(from)
   }
 
   private handshakeEnded(records: Uint8Array, start: number): void {
-    const { address, error } = readHandshake(records, start)
+    const { address, error } = decodeHandshakeResult(records, start)
     this.gate?.end(address, error)
   }
 
   private open(from: ThreadState, id: number, records: Uint8Array, start: number): void {
-    const opened = readOpened(records, start)
-    const connection = new ThreadConnection(
+    const opened = decodeConnectionOpened(records, start)
+    const connection = new IoConnectionProxy(
       id,
       opened,
       from.records,

@@ -1,12 +1,12 @@
 // The main thread's view of the ports on which all I/O threads listen.
 
 import type { Listener, ListenOptions, Network, NetworkConnection } from '../../runtime/network.ts'
-import type { ListenOrder, MainMessage } from './thread-messages.ts'
+import type { ListenCommand, MainMessage } from './thread-messages.ts'
 
 interface SharedListener {
   readonly accept: (connection: NetworkConnection) => void
   readonly ready: (error: Error | null, port: number) => void
-  readonly options: Omit<ListenOrder, 'listener'>
+  readonly options: Omit<ListenCommand, 'listener'>
   id: number
   port: number
   /** The number of threads that have not yet reported whether they are listening. */
@@ -33,7 +33,7 @@ export class SharedListeners {
     options: ListenOptions,
     accept: SharedListener['accept'],
     ready: SharedListener['ready'],
-    encryption: ListenOrder['encryption'],
+    encryption: ListenCommand['encryption'],
   ): Listener {
     const listener = { accept, ready, options: { ...options, encryption }, id: 0, port: 0, missingCount: 0 }
     this.open(listener)
@@ -59,7 +59,7 @@ export class SharedListeners {
    * Checks that the port is free by binding it exclusively. The threads bind with SO_REUSEPORT, so they would get no error if
    * another server with I/O threads already used the port.
    */
-  private probe(order: ListenOrder): void {
+  private probe(order: ListenCommand): void {
     const probe = this.network.listen(
       order,
       (connection) => connection.destroy(),

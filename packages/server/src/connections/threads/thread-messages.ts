@@ -6,7 +6,7 @@ import type { ConnectionEncryption, ListenOptions, NetworkConnection } from '../
 import type { TlsOptions } from '../../runtime/tls.ts'
 
 /** The kinds of record that the main thread sends about a connection. */
-export const ToThread = {
+export const ToThreadRecordKind = {
   /** Bytes for the client. Events are complete, but a reply may be split anywhere after its header. */
   OUTPUT: 1,
   /** The thread answers `TAKEN` when the socket has accepted all output. */
@@ -36,19 +36,19 @@ export const ToThread = {
 export const INPUT_PORTION_BYTES: number = 512 * 1024
 
 /** The kinds of record that an I/O thread sends about a connection. */
-export const ToMain = {
-  /** A client has connected. Payload: see `Opened`. */
+export const ToMainRecordKind = {
+  /** A client has connected. Payload: see `ConnectionOpenedPayload`. */
   OPENED: 1,
   INPUT: 2,
   /** The client has half-closed the connection. */
   ENDED: 3,
   CLOSED: 4,
   TAKEN: 5,
-  /** The thread has answered reads, or has buffered input: see `ReadsTally`. */
+  /** The thread has answered reads, or has buffered input: see `ConnectionReadStats`. */
   READS: 6,
   /** A TLS handshake has ended. Payload: the client's address, and the error message or null. */
   HANDSHAKE: 7,
-  /** The thread's metrics for all its clients: see `ServedTotals`. */
+  /** The thread's metrics for all its clients: see `ThreadReadMetrics`. */
   TOTALS: 8,
   /** Asks whether the client may read the node at this path. The answer is `GRANT`; a refusal is not sent. */
   REQUEST_GRANT: 9,
@@ -64,21 +64,21 @@ export const ToMain = {
   REPORTED: 13,
 } as const
 
-export interface ListenOrder extends ListenOptions {
+export interface ListenCommand extends ListenOptions {
   readonly listener: number
   /** Whether TLS is required, optional or unavailable. */
   readonly encryption: 'always' | 'unified' | 'never'
 }
 
 /** Returns the buffer of a large batch to its sender for reuse. */
-export interface SpareMessage {
+export interface BufferReturnMessage {
   readonly kind: 'spare'
   readonly buffer: ArrayBuffer
 }
 
 export type MainMessage =
-  | SpareMessage
-  | { readonly kind: 'listen'; readonly order: ListenOrder }
+  | BufferReturnMessage
+  | { readonly kind: 'listen'; readonly order: ListenCommand }
   | { readonly kind: 'close'; readonly listener: number }
   /** The TLS options for new connections. */
   | { readonly kind: 'tls'; readonly options: TlsOptions }
@@ -93,24 +93,27 @@ export type MainMessage =
   | { readonly kind: 'batch'; readonly structure: readonly MemoryLayoutChange[]; readonly records: Uint8Array }
 
 export type ThreadMessage =
-  | SpareMessage
+  | BufferReturnMessage
   | { readonly kind: 'closed' }
   | { readonly kind: 'listening'; readonly listener: number; readonly port: number; readonly error: Error | null }
   | { readonly kind: 'batch'; readonly records: Uint8Array }
 
 /** The sending end of a channel between threads. */
-export interface MessageWay<Message> {
+export interface MessageSender<Message> {
   post(message: Message, moved: readonly ArrayBuffer[]): void
 }
 
-export function handshakeBytes(address: string, error: Error | null): Uint8Array {
+export function encodeHandshakeResult(address: string, error: Error | null): Uint8Array {
   const out = new ByteWriter(64)
   out.writeString(address)
   out.writeString(error?.message ?? null)
   return out.toBytes()
 }
 
-export function readHandshake(records: Uint8Array, start: number): { readonly address: string; readonly error: Error | null } {
+export function decodeHandshakeResult(
+  records: Uint8Array,
+  start: number,
+): { readonly address: string; readonly error: Error | null } {
   const input = new ByteReader(records)
   input.position = start
   const address = input.readString() ?? ''
@@ -119,14 +122,17 @@ export function readHandshake(records: Uint8Array, start: number): { readonly ad
 }
 
 /** The payload of `OPENED`. */
-export interface Opened {
+export interface ConnectionOpenedPayload {
   readonly listener: number
   readonly remoteAddress: string
   readonly remotePort: number
   readonly encryption: ConnectionEncryption | null
 }
 
-export function openedBytes(listener: number, { remoteAddress, remotePort, encryption }: NetworkConnection): Uint8Array {
+export function encodeConnectionOpened(
+  listener: number,
+  { remoteAddress, remotePort, encryption }: NetworkConnection,
+): Uint8Array {
   const out = new ByteWriter(64)
   out.writeInt(listener)
   out.writeString(remoteAddress)
@@ -136,7 +142,7 @@ export function openedBytes(listener: number, { remoteAddress, remotePort, encry
   return out.toBytes()
 }
 
-export function readOpened(records: Uint8Array, start: number): Opened {
+export function decodeConnectionOpened(records: Uint8Array, start: number): ConnectionOpenedPayload {
   const input = new ByteReader(records)
   input.position = start
   const listener = input.readInt()

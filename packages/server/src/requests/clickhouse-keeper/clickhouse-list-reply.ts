@@ -3,8 +3,8 @@
 
 import { type DataTree, NodeField, nodesBelow, PointInTimeWalk } from '@tskeeper/core'
 import { ByteWriter, ErrorCode, KeeperOp, ListFilter, Op } from '@tskeeper/protocol/server'
-import { CHUNK_BYTES } from '../../connections/long-list.ts'
-import type { LongPart } from '../../connections/long-replies.ts'
+import { CHUNK_BYTES } from '../../connections/incremental-list.ts'
+import type { IncrementalReplyPart } from '../../connections/incremental-replies.ts'
 import { HELD_BYTES_MIN, type RequestMemory } from '../../runtime/process-memory.ts'
 import { type MultiReadOpCursor, type PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-format.ts'
 
@@ -56,7 +56,7 @@ export class ContentWalk extends PointInTimeWalk {
   }
 }
 
-export class KeeperList implements LongPart {
+export class KeeperList implements IncrementalReplyPart {
   readonly chunks: Uint8Array[] = []
   byteCount = 0
   isComplete = false

@@ -14,8 +14,8 @@ import {
   Op,
   utf8Read,
 } from '@tskeeper/protocol/server'
+import type { DeferredList } from '../../connections/incremental-replies.ts'
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
-import type { LateList } from '../../connections/long-replies.ts'
 import { MultiReadOpCursor, PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-format.ts'
 import { ReadHandler } from '../read-handler.ts'
 import { type ClickHouseListReplyDeps, KeeperList, ListBudget } from './clickhouse-list-reply.ts'
@@ -142,7 +142,7 @@ export class ClickHouseReadHandler extends ReadHandler {
     { budget, limit }: Pick<ClickHouseListReplyDeps, 'budget' | 'limit'>,
     out: ByteWriter,
     isEarly: boolean,
-  ): LateList | null {
+  ): DeferredList | null {
     const { op, view, pathStart, pathLength } = part
     const { tree } = this.database
     const node = tree.find(view, pathStart, pathLength)
@@ -195,7 +195,7 @@ export class ClickHouseReadHandler extends ReadHandler {
   }
 
   /** Appends a complete list, and returns any other. Counts it as read traffic. */
-  private writeList(list: KeeperList, { view, pathStart, pathLength }: MultiReadOpCursor, out: ByteWriter): LateList | null {
+  private writeList(list: KeeperList, { view, pathStart, pathLength }: MultiReadOpCursor, out: ByteWriter): DeferredList | null {
     if (!list.isComplete) {
       const path = new DataView(new Uint8Array(view.buffer, view.byteOffset + pathStart, pathLength).slice().buffer)
       return { list, onComplete: () => this.traffic.record(path, 0, pathLength, pathLength + list.byteCount) }

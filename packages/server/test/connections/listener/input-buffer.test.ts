@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { InputBuffer, InputSpares } from '../../../src/connections/listener/input-buffer.ts'
+import { InputBuffer, InputBufferPool } from '../../../src/connections/listener/input-buffer.ts'
 
 test('input that is appended in pieces and consumed from the front keeps its order', () => {
   const step = fc.record({ added: fc.uint8Array({ maxLength: 3_000 }), taken: fc.nat(4_000) })
@@ -47,7 +47,7 @@ test('only complete, unconsumed frames with a valid length are counted', () => {
 })
 
 test('large requests reuse the buffers of earlier ones, but never one that is in use', () => {
-  const spares = new InputSpares()
+  const spares = new InputBufferPool()
   const buffers = new Set<Uint8Array>()
   const inputs = [new InputBuffer(spares), new InputBuffer(spares)]
   for (let round = 0; round < 10; round++) {

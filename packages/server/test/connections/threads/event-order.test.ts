@@ -2,7 +2,7 @@
 
 import { Op, Xid } from '@tskeeper/protocol/server'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { RecordWriter } from '../../../src/connections/threads/thread-records.ts'
+import { RecordWriter } from '../../../src/connections/threads/record-batches.ts'
 import {
   bareRequest,
   createRequest,

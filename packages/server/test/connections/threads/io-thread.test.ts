@@ -5,9 +5,14 @@ import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { PreparerFixture } from '../../../../core/test/txn/preparer-fixture.ts'
 import { IoThread } from '../../../src/connections/threads/io-thread.ts'
-import { type MainMessage, type ThreadMessage, ToMain, ToThread } from '../../../src/connections/threads/thread-messages.ts'
-import { RecordWriter, readRecords } from '../../../src/connections/threads/thread-records.ts'
-import { newTreeVersionMemory, TreeVersion } from '../../../src/connections/threads/tree-version.ts'
+import { RecordWriter, readRecords } from '../../../src/connections/threads/record-batches.ts'
+import {
+  type MainMessage,
+  type ThreadMessage,
+  ToMainRecordKind,
+  ToThreadRecordKind,
+} from '../../../src/connections/threads/thread-messages.ts'
+import { newTreeSeqlockMemory, TreeSeqlock } from '../../../src/connections/threads/tree-seqlock.ts'
 import { type ConnectionHandler, idleHandler, type NetworkConnection } from '../../../src/runtime/network.ts'
 import { Scheduler } from '../../../src/runtime/scheduler.ts'
 
@@ -76,7 +81,7 @@ class Stage {
   readonly client = new ClientSocket()
   /** The requests that were forwarded to the main thread. */
   readonly forwarded: Buffer[] = []
-  readonly version: TreeVersion
+  readonly version: TreeSeqlock
   /** The kinds of all records for the main thread. */
   readonly kinds: number[] = []
   /** Just before 32 bits overflow. */
@@ -89,8 +94,8 @@ class Stage {
   private readonly later: (() => void)[] = []
 
   constructor(frameLengthMax = 2 ** 31 - 1) {
-    const memory = newTreeVersionMemory()
-    this.version = new TreeVersion(memory)
+    const memory = newTreeSeqlockMemory()
+    this.version = new TreeSeqlock(memory)
     const engine = { nowMs: () => (this.nowMs += this.msPerClockRead), collectSoon: () => void this.collectionCount++ }
     const timers = { soon: (action: () => void) => void this.later.push(action), after: () => ({ cancel: () => {} }) }
     this.front = new IoThread({
@@ -122,14 +127,14 @@ class Stage {
       order: { listener: 1, host: '', port: 1, backlog: -1, keepAlive: false, encryption: 'never' },
     })
     this.lease(this.nowMs + LEASE_MS)
-    this.tell(ToThread.SERVE_READS)
+    this.tell(ToThreadRecordKind.SERVE_READS)
     this.turn()
   }
 
   lease(endMs: number): void {
     const bytes = new Uint8Array(8)
     new DataView(bytes.buffer).setFloat64(0, endMs)
-    this.tell(ToThread.LEASE, bytes)
+    this.tell(ToThreadRecordKind.LEASE, bytes)
   }
 
   get forwardedXids(): number[] {
@@ -141,7 +146,7 @@ class Stage {
     const { records } = message
     readRecords(records, (_id, kind, start, end) => {
       this.kinds.push(kind)
-      if (kind === ToMain.INPUT) this.forwarded.push(Buffer.from(records.slice(start, end)))
+      if (kind === ToMainRecordKind.INPUT) this.forwarded.push(Buffer.from(records.slice(start, end)))
     })
   }
 
@@ -166,7 +171,7 @@ test('the client receives the event for a change before it can read the changed 
   const { client } = stage
   stage.version.begin()
   stage.bench.run(stage.bench.setData('/a', 'two'))
-  stage.tell(ToThread.OUTPUT, EVENT)
+  stage.tell(ToThreadRecordKind.OUTPUT, EVENT)
   stage.version.end(2)
   client.ask(get(5))
   expect(client.received).toEqual([-1, 5])
@@ -176,7 +181,7 @@ test('an event that arrives while a request is parsed reaches the client, even i
   const stage = new Stage()
   const { client } = stage
   stage.version.begin()
-  stage.tell(ToThread.OUTPUT, EVENT)
+  stage.tell(ToThreadRecordKind.OUTPUT, EVENT)
   stage.version.end(2)
   client.ask(frameOf(5, Op.getData, '/zookeeper/config'))
   stage.turn()
@@ -191,12 +196,12 @@ test('after a forwarded request, later ones are forwarded too, until the main th
   stage.turn()
   expect(client.received).toEqual([1])
   expect(stage.forwardedXids).toEqual([2, 3])
-  stage.tell(ToThread.OUTPUT, frameOf(2))
+  stage.tell(ToThreadRecordKind.OUTPUT, frameOf(2))
   stage.turn()
   client.ask(get(4))
   stage.turn()
   expect(stage.forwardedXids).toEqual([2, 3, 4])
-  stage.tell(ToThread.OUTPUT, frameOf(3), EVENT, frameOf(4))
+  stage.tell(ToThreadRecordKind.OUTPUT, frameOf(3), EVENT, frameOf(4))
   stage.turn()
   client.ask(get(5))
   expect(client.received).toEqual([1, 2, 3, -1, 4, 5])
@@ -236,7 +241,7 @@ test('a connection that has used its time budget continues in a later turn, and 
   expect([client.received, client.isPaused]).toEqual([xids.slice(0, 64), true])
   for (let turn = 0; turn < 2; turn++) stage.turn()
   expect([client.received, client.isPaused, stage.forwardedXids]).toEqual([xids, false, [101]])
-  expect(stage.kinds.slice(-2)).toEqual([ToMain.INPUT, ToMain.ENDED])
+  expect(stage.kinds.slice(-2)).toEqual([ToMainRecordKind.INPUT, ToMainRecordKind.ENDED])
 })
 
 test('input that is not a frame is forwarded unchanged', () => {
@@ -252,7 +257,7 @@ test.each(['HOLD_READS', 'END', 'DESTROY'] as const)(
   (kind) => {
     const stage = new Stage()
     stage.version.begin()
-    stage.tell(ToThread[kind])
+    stage.tell(ToThreadRecordKind[kind])
     stage.version.end(2)
     stage.client.ask(get(1))
     expect(stage.client.received).toEqual([])
@@ -273,9 +278,9 @@ test('after a client uses the xid reserved for events, its replies stay in order
   const stage = new Stage()
   stage.client.ask(set(-1), get(1), frameOf(2, Op.setData, 'x'.repeat(2_000_000)))
   expect(stage.client.isPaused).toBe(true)
-  stage.tell(ToThread.INPUT_READ)
-  stage.tell(ToThread.INPUT_READ)
-  stage.tell(ToThread.OUTPUT, frameOf(-1), frameOf(1), frameOf(2))
+  stage.tell(ToThreadRecordKind.INPUT_READ)
+  stage.tell(ToThreadRecordKind.INPUT_READ)
+  stage.tell(ToThreadRecordKind.OUTPUT, frameOf(-1), frameOf(1), frameOf(2))
   stage.turn()
   expect(stage.client.received).toEqual([-1, 1, 2])
   expect(stage.client.isPaused).toBe(false)
@@ -290,7 +295,7 @@ test('the end of the input is reported after the waiting requests and the answer
   client.handler.onEnd()
   client.handler.onDrain()
   stage.turn()
-  expect(stage.kinds).toEqual([ToMain.OPENED, ToMain.READS, ToMain.INPUT, ToMain.ENDED])
+  expect(stage.kinds).toEqual([ToMainRecordKind.OPENED, ToMainRecordKind.READS, ToMainRecordKind.INPUT, ToMainRecordKind.ENDED])
 })
 
 test('the thread requests a garbage collection when large nodes have left much unused shared memory', () => {
@@ -303,7 +308,7 @@ test('the thread requests a garbage collection when large nodes have left much u
 test('a reply of the thread is never inserted between the pieces of a reply from the main thread', () => {
   const stage = new Stage()
   stage.client.ask(set(1))
-  stage.tell(ToThread.OUTPUT, frameOf(1, 0, 'a long reply').subarray(0, 20))
+  stage.tell(ToThreadRecordKind.OUTPUT, frameOf(1, 0, 'a long reply').subarray(0, 20))
   stage.turn()
   stage.client.ask(get(2))
   stage.turn()
@@ -317,9 +322,9 @@ test('a thread answers for a node with an ACL once that ACL is granted', () => {
   tree.nodes.setInt(tree.root, NodeField.ACL_ID, aclId)
   stage.client.ask(frameOf(1, Op.getData, '/'))
   stage.turn()
-  expect(stage.kinds).toEqual([ToMain.OPENED, ToMain.REQUEST_GRANT, ToMain.INPUT])
-  stage.tell(ToThread.GRANT, Uint8Array.of(0, 0, 0, aclId))
-  stage.tell(ToThread.OUTPUT, frameOf(1))
+  expect(stage.kinds).toEqual([ToMainRecordKind.OPENED, ToMainRecordKind.REQUEST_GRANT, ToMainRecordKind.INPUT])
+  stage.tell(ToThreadRecordKind.GRANT, Uint8Array.of(0, 0, 0, aclId))
+  stage.tell(ToThreadRecordKind.OUTPUT, frameOf(1))
   stage.turn()
   stage.client.ask(frameOf(2, Op.getData, '/'))
   expect(stage.client.received).toEqual([1, 2])
@@ -338,10 +343,10 @@ test.each([
     stage.turn()
     return Buffer.concat(stage.forwarded)
   }
-  stage.tell(ToThread[permit])
+  stage.tell(ToThreadRecordKind[permit])
   expect(forwardedAfter(frame.subarray(0, 4))).toHaveLength(4)
   expect(forwardedAfter(frame.subarray(4, 12))).toHaveLength(12)
-  stage.tell(ToThread.SERVE_READS)
+  stage.tell(ToThreadRecordKind.SERVE_READS)
   forwardedAfter(frame.subarray(12, 100))
   expect(forwardedAfter(Buffer.concat([frame.subarray(100), get(2)])).equals(Buffer.concat([frame, get(2)]))).toBe(true)
   expect(stage.client.received).toEqual([])
@@ -359,7 +364,7 @@ test('in a full turn requests wait, a client that keeps sending is paused, and i
   stage.turn()
   stage.turn()
   expect([client.received.length, stage.forwardedXids, client.isPaused]).toEqual([xid, [xid + 1], false])
-  expect(stage.kinds.slice(-2)).toEqual([ToMain.INPUT, ToMain.ENDED])
+  expect(stage.kinds.slice(-2)).toEqual([ToMainRecordKind.INPUT, ToMainRecordKind.ENDED])
 })
 
 test('a report for the expiry of sessions includes the requests that are queued', () => {
@@ -374,13 +379,13 @@ test('a report for the expiry of sessions includes the requests that are queued'
   stage.turn()
   stage.turn()
   stage.turn()
-  expect(stage.kinds.slice(-3)).toEqual([ToMain.INPUT, ToMain.TOTALS, ToMain.REPORTED])
+  expect(stage.kinds.slice(-3)).toEqual([ToMainRecordKind.INPUT, ToMainRecordKind.TOTALS, ToMainRecordKind.REPORTED])
 })
 
 test.each([
-  ['answers', () => {}, ToMain.READS],
-  ['forwards', (stage: Stage) => stage.lease(0), ToMain.INPUT],
-  ['buffers behind unread output', (stage: Stage) => stage.tell(ToThread.OUTPUT, EVENT), ToMain.READS],
+  ['answers', () => {}, ToMainRecordKind.READS],
+  ['forwards', (stage: Stage) => stage.lease(0), ToMainRecordKind.INPUT],
+  ['buffers behind unread output', (stage: Stage) => stage.tell(ToThreadRecordKind.OUTPUT, EVENT), ToMainRecordKind.READS],
 ])('a report waits for the next poll, and includes a ping that the thread then %s', (_, prepare, kind) => {
   const stage = new Stage()
   stage.client.isReading = false
@@ -390,7 +395,7 @@ test.each([
   stage.client.ask(frameOf(-2, Op.ping))
   stage.turn()
   stage.turn()
-  expect(stage.kinds.slice(-3)).toEqual([kind, ToMain.TOTALS, ToMain.REPORTED])
+  expect(stage.kinds.slice(-3)).toEqual([kind, ToMainRecordKind.TOTALS, ToMainRecordKind.REPORTED])
 })
 
 test('a slow reader is still read, up to 64 KiB, while the memory guard has not approved its output', () => {
@@ -398,9 +403,9 @@ test('a slow reader is still read, up to 64 KiB, while the memory guard has not 
   const reply = Buffer.alloc(17 * 1024 * 1024)
   reply.writeInt32BE(reply.length - 4)
   stage.client.isReading = false
-  stage.tell(ToThread.OUTPUT, reply)
+  stage.tell(ToThreadRecordKind.OUTPUT, reply)
   stage.turn()
-  expect([stage.kinds.at(-1), stage.client.isPaused]).toEqual([ToMain.HOLDS, false])
+  expect([stage.kinds.at(-1), stage.client.isPaused]).toEqual([ToMainRecordKind.HOLDS, false])
   stage.client.ask(frameOf(1, Op.getData, '/'.padEnd(64 * 1024, 'x')))
   expect(stage.client.isPaused).toBe(true)
 })

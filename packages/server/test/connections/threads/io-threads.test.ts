@@ -3,14 +3,14 @@
 import { expect, test, vi } from 'vitest'
 import { PreparerFixture } from '../../../../core/test/txn/preparer-fixture.ts'
 import { IoThreads } from '../../../src/connections/threads/io-threads.ts'
+import { RecordWriter, readRecords } from '../../../src/connections/threads/record-batches.ts'
 import {
-  handshakeBytes,
+  encodeHandshakeResult,
   type MainMessage,
   type ThreadMessage,
-  ToMain,
-  ToThread,
+  ToMainRecordKind,
+  ToThreadRecordKind,
 } from '../../../src/connections/threads/thread-messages.ts'
-import { RecordWriter, readRecords } from '../../../src/connections/threads/thread-records.ts'
 import type { Network } from '../../../src/runtime/network.ts'
 import type { TlsOptions } from '../../../src/runtime/tls.ts'
 
@@ -72,11 +72,11 @@ test('the main thread applies the server-wide limits to the handshakes of an I/O
   const { threads, told, receive } = new Stage()
   await threads.secure({} as TlsOptions, { begin: (address) => address === '::1', end: () => {} })
   const records = new RecordWriter()
-  records.add(1, ToMain.REQUEST_HANDSHAKE, handshakeBytes('::1', null))
-  records.add(2, ToMain.REQUEST_HANDSHAKE, handshakeBytes('127.0.0.1', null))
+  records.add(1, ToMainRecordKind.REQUEST_HANDSHAKE, encodeHandshakeResult('::1', null))
+  records.add(2, ToMainRecordKind.REQUEST_HANDSHAKE, encodeHandshakeResult('127.0.0.1', null))
   receive({ kind: 'batch', records: records.take() })
   const batch = await vi.waitUntil(() => told.find((message) => message.kind === 'batch'))
   const answers: number[] = []
   readRecords(batch.records, (question, kind) => answers.push(question, kind))
-  expect(answers).toEqual([1, ToThread.ALLOW_HANDSHAKE, 2, ToThread.REFUSE_HANDSHAKE])
+  expect(answers).toEqual([1, ToThreadRecordKind.ALLOW_HANDSHAKE, 2, ToThreadRecordKind.REFUSE_HANDSHAKE])
 })

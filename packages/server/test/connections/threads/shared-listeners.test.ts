@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { SharedListeners } from '../../../src/connections/threads/shared-listeners.ts'
-import type { ListenOrder } from '../../../src/connections/threads/thread-messages.ts'
+import type { ListenCommand } from '../../../src/connections/threads/thread-messages.ts'
 import type { Network } from '../../../src/runtime/network.ts'
 
 const TAKEN = new Error('listen EADDRINUSE: address already in use')
@@ -15,7 +15,7 @@ test.each([
     queueMicrotask(() => bound(null, chosen))
     return { port: chosen, close: (done) => done() }
   }
-  const answer = (order: ListenOrder) => listeners.answered(order.listener, order.port, order.port === 40_000 ? TAKEN : null)
+  const answer = (order: ListenCommand) => listeners.answered(order.listener, order.port, order.port === 40_000 ? TAKEN : null)
   const listeners: SharedListeners = new SharedListeners({ listen } as Network, 2, (message) => {
     for (let thread = 0; thread < 2; thread++)
       queueMicrotask(() => (message.kind === 'listen' ? answer(message.order) : listeners.closed()))

@@ -8,8 +8,8 @@ import { ChildrenCache, type ChildrenCacheLimits } from '../children-cache.ts'
 import { beginReply, endReply, REPLY_HEADER_SIZE } from '../listener/reply-frame.ts'
 import type { RequestCursor } from '../listener/request-cursor.ts'
 import type { ReadPermit } from './read-permit.ts'
-import { ServedTotals } from './served-totals.ts'
-import type { TreeVersionReader } from './tree-version.ts'
+import { ThreadReadMetrics } from './thread-read-metrics.ts'
+import type { TreeSeqlockReader } from './tree-seqlock.ts'
 
 /** The maximum number of attempts at one read. An attempt fails if the tree changes during it. */
 const ATTEMPTS_MAX = 3
@@ -24,8 +24,8 @@ const RESERVED = new TextEncoder().encode('/zookeeper')
 /** The main thread may answer for this node although the tree lacks it. */
 const KEEPER_FLAGS = new TextEncoder().encode(KEEPER_FLAGS_PATH)
 
-export class SharedReads {
-  private readonly version: TreeVersionReader
+export class SharedTreeReader {
+  private readonly version: TreeSeqlockReader
   private readonly catchUp: () => void
   private tree = new TreeReader(0)
   /** The main thread lists more children than this, in slices. */
@@ -34,7 +34,7 @@ export class SharedReads {
   private children: ChildrenCache
   /** The node whose children the current read has cached, or 0. */
   private cachedNode = 0
-  readonly totals: ServedTotals = new ServedTotals()
+  readonly totals: ThreadReadMetrics = new ThreadReadMetrics()
   /** Zxid of the last reply. */
   lastZxid = 0
   lastReplyBytes = 0
@@ -50,7 +50,7 @@ export class SharedReads {
 
   /** `catchUp` processes all pending messages of the main thread, so that clients get events before they can read the changes. */
   constructor(
-    version: TreeVersionReader,
+    version: TreeSeqlockReader,
     catchUp: () => void,
     childrenCacheSize: number,
     childCountMax: number = NODES_PER_SLICE,
@@ -153,7 +153,7 @@ export class SharedReads {
   }
 }
 
-/** Whether `SharedReads` can answer this operation. */
+/** Whether `SharedTreeReader` can answer this operation. */
 export function isSharedRead(op: number): boolean {
   return op === Op.getData || op === Op.exists || op === Op.ping || op === Op.getChildren || op === Op.getChildren2
 }

@@ -9,7 +9,7 @@ import { SizeRange } from '../../telemetry/metrics/summary.ts'
 const LENGTH_BYTES = 4
 const OPS = [Op.ping, Op.getData, Op.exists, Op.getChildren, Op.getChildren2]
 
-export class ServedTotals {
+export class ThreadReadMetrics {
   private readonly counts = new Map<number, number>(OPS.map((op) => [op, 0]))
   private readonly sizes = new SizeRange()
   private sentBytes = 0
@@ -53,7 +53,11 @@ export class ServedTotals {
 }
 
 /** Adds a report to the metrics. */
-export function addServedTotals(records: Uint8Array, start: number, { connections, requests, throttle }: ServerMetrics): void {
+export function addThreadReadMetrics(
+  records: Uint8Array,
+  start: number,
+  { connections, requests, throttle }: ServerMetrics,
+): void {
   const input = new ByteReader(records)
   input.position = start
   let total = 0

@@ -2,19 +2,19 @@ import { type ByteArea, byteAreaOf } from '@tskeeper/core'
 import { ByteWriter } from '@tskeeper/protocol/server'
 import { type ConnectionEncryption, type ConnectionHandler, idleHandler, type NetworkConnection } from '../../runtime/network.ts'
 import type { Timers } from '../../runtime/runtime.ts'
-import { ReadsTally } from './reads-tally.ts'
-import { INPUT_PORTION_BYTES, type Opened, ToMain, ToThread } from './thread-messages.ts'
-import type { RecordWriter } from './thread-records.ts'
+import { ConnectionReadStats } from './connection-read-stats.ts'
+import type { RecordWriter } from './record-batches.ts'
+import { type ConnectionOpenedPayload, INPUT_PORTION_BYTES, ToMainRecordKind, ToThreadRecordKind } from './thread-messages.ts'
 
 /** After this much output, the main thread waits until the I/O thread confirms that the socket has accepted it. */
 const UNCONFIRMED_BYTES_MAX = 128 * 1024
 /** Handlers expect input at the start of an array. Copying a short request here is cheaper than creating two views of it. */
 const SHORT_INPUT = byteAreaOf(new Uint8Array(256))
 const LEASE_END = byteAreaOf(new Uint8Array(8))
-const REPORTED = new ReadsTally()
+const REPORTED = new ConnectionReadStats()
 
 /** The main thread's proxy for a client connection whose socket is in an I/O thread. */
-export class ThreadConnection implements NetworkConnection {
+export class IoConnectionProxy implements NetworkConnection {
   readonly remoteAddress: string
   readonly remotePort: number
   readonly encryption?: ConnectionEncryption
@@ -40,7 +40,7 @@ export class ThreadConnection implements NetworkConnection {
 
   constructor(
     id: number,
-    { remoteAddress, remotePort, encryption }: Opened,
+    { remoteAddress, remotePort, encryption }: ConnectionOpenedPayload,
     toThread: RecordWriter,
     timers: Timers,
     changed: () => void,
@@ -60,12 +60,12 @@ export class ThreadConnection implements NetworkConnection {
 
   take(kind: number, batch: ByteArea, start: number, end: number): void {
     if (this.isOver) return
-    if (kind === ToMain.INPUT) this.received(batch.bytes, start, end)
-    else if (kind === ToMain.READS) this.handler.onReads?.(REPORTED.read(batch.view, start))
-    else if (kind === ToMain.HOLDS) this.holds(batch.view.getFloat64(start))
-    else if (kind === ToMain.TAKEN) this.confirmed()
-    else if (kind === ToMain.ENDED) this.inputEnded()
-    else if (kind === ToMain.CLOSED) this.closed()
+    if (kind === ToMainRecordKind.INPUT) this.received(batch.bytes, start, end)
+    else if (kind === ToMainRecordKind.READS) this.handler.onReads?.(REPORTED.read(batch.view, start))
+    else if (kind === ToMainRecordKind.HOLDS) this.holds(batch.view.getFloat64(start))
+    else if (kind === ToMainRecordKind.TAKEN) this.confirmed()
+    else if (kind === ToMainRecordKind.ENDED) this.inputEnded()
+    else if (kind === ToMainRecordKind.CLOSED) this.closed()
   }
 
   private received(bytes: Uint8Array, start: number, end: number): void {
@@ -91,14 +91,14 @@ export class ThreadConnection implements NetworkConnection {
 
   private countRead(length: number): void {
     for (this.readBytes += length; this.readBytes >= INPUT_PORTION_BYTES; this.readBytes -= INPUT_PORTION_BYTES)
-      this.order(ToThread.INPUT_READ)
+      this.order(ToThreadRecordKind.INPUT_READ)
   }
 
   private holds(bytes: number): void {
     const hasGrown = bytes > this.threadBytes
     this.threadBytes = bytes
     this.handler.onHeld?.()
-    if (hasGrown) this.order(ToThread.ACCOUNTED)
+    if (hasGrown) this.order(ToThreadRecordKind.ACCOUNTED)
   }
 
   private confirmed(): void {
@@ -112,7 +112,7 @@ export class ThreadConnection implements NetworkConnection {
     if (!this.isReadable || this.handler.mayRead?.(aclId) !== true) return
     const out = new ByteWriter(4)
     out.writeInt(aclId)
-    this.toThread.add(this.id, ToThread.GRANT, out.bytes)
+    this.toThread.add(this.id, ToThreadRecordKind.GRANT, out.bytes)
     this.changed()
   }
 
@@ -149,37 +149,37 @@ export class ThreadConnection implements NetworkConnection {
     if (this.isOver) return true
     this.unconfirmedBytes += length
     const isFull = this.unconfirmedBytes > UNCONFIRMED_BYTES_MAX
-    this.toThread.add(this.id, ToThread.OUTPUT, bytes, 0, length)
-    if (isFull) this.toThread.add(this.id, ToThread.CONFIRM)
+    this.toThread.add(this.id, ToThreadRecordKind.OUTPUT, bytes, 0, length)
+    if (isFull) this.toThread.add(this.id, ToThreadRecordKind.CONFIRM)
     this.changed()
     return !isFull
   }
 
   serveReads(): void {
     this.isReadable = true
-    if (!this.areReadsHeld) this.order(ToThread.SERVE_READS)
+    if (!this.areReadsHeld) this.order(ToThreadRecordKind.SERVE_READS)
   }
 
   leaseReads(endMs: number): void {
     if (this.isOver) return
     LEASE_END.view.setFloat64(0, this.toThreadTime(endMs))
-    this.toThread.add(this.id, ToThread.LEASE, LEASE_END.bytes)
+    this.toThread.add(this.id, ToThreadRecordKind.LEASE, LEASE_END.bytes)
     this.changed()
   }
 
   holdReads(areHeld: boolean): void {
     this.areReadsHeld = areHeld
-    if (this.isReadable) this.order(areHeld ? ToThread.HOLD_READS : ToThread.SERVE_READS)
+    if (this.isReadable) this.order(areHeld ? ToThreadRecordKind.HOLD_READS : ToThreadRecordKind.SERVE_READS)
   }
 
   pause(): void {
     this.isPaused = true
-    this.order(ToThread.PAUSE)
+    this.order(ToThreadRecordKind.PAUSE)
   }
 
   resume(): void {
     this.isPaused = false
-    this.order(ToThread.RESUME)
+    this.order(ToThreadRecordKind.RESUME)
     // Deferred, so that the handler is not re-entered from its own call of `resume`.
     if (this.held.length > 0) this.timers.soon(() => this.releaseHeld())
   }
@@ -193,12 +193,12 @@ export class ThreadConnection implements NetworkConnection {
 
   end(): void {
     this.stopReads()
-    this.order(ToThread.END)
+    this.order(ToThreadRecordKind.END)
   }
 
   destroy(): void {
     this.stopReads()
-    this.order(ToThread.DESTROY)
+    this.order(ToThreadRecordKind.DESTROY)
   }
 
   private order(kind: number): void {

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest'
 import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
-import { FairShare } from '../../src/connections/fair-share.ts'
 import { ReadPause } from '../../src/connections/listener/read-pause.ts'
+import { RequestTimeBudget } from '../../src/connections/request-time-budget.ts'
 import { Priority, Scheduler, type TaskSteps } from '../../src/runtime/scheduler.ts'
 
 /** Each request comes from another connection, and takes 1 ms. */
 function setUp(wait: 'enqueue' | 'resumeLater' = 'enqueue') {
   const [clock, timers] = [new ManualClock(), new ManualTimers()]
   const scheduler = Scheduler.of({ clock, timers })
-  const share = new FairShare(scheduler)
+  const share = new RequestTimeBudget(scheduler)
   const served: number[] = []
   let nextId = 0
   const receive = (count: number, chunkBytes = 20): void => {

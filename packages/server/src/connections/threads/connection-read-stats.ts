@@ -11,7 +11,7 @@ const SENT_BYTES = 28
 const REPORT = byteAreaOf(new Uint8Array(36))
 
 /** The reads that an I/O thread has answered for one connection since its last report. */
-export class ReadsTally implements ServedReads {
+export class ConnectionReadStats implements ServedReads {
   count = 0
   receivedBytes = 0
   sentBytes = 0

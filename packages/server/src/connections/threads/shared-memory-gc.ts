@@ -6,7 +6,7 @@ import type { MemoryLayoutChange } from '@tskeeper/core'
 const GARBAGE_BYTES_MAX = 32 * 1024 * 1024
 
 /** Counts the shared memory that this thread no longer uses, and requests a collection when there is enough of it. */
-export class SharedGarbage {
+export class SharedMemoryGcTrigger {
   private readonly collect: () => void
   /** The lengths of the tree's chunks and large blocks, by their numbers. */
   private lengths = { chunks: [] as number[], large: [] as number[] }

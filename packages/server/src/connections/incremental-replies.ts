@@ -10,7 +10,7 @@ import type { OutputSlot } from './listener/client-output.ts'
 import { REPLY_HEADER_SIZE } from './listener/reply-frame.ts'
 
 /** A part of a reply that is built in slices. */
-export interface LongPart {
+export interface IncrementalReplyPart {
   /** The part's bytes; final once it `isComplete`. */
   readonly chunks: readonly Uint8Array[]
   /** The length so far. */
@@ -25,14 +25,14 @@ export interface LongPart {
   leave(): void
 }
 
-export interface LateList {
-  readonly list: LongPart
+export interface DeferredList {
+  readonly list: IncrementalReplyPart
   /** Called when its reply is about to be sent. */
   readonly onComplete: (() => void) | null
 }
 
 /** A part, and the position in the connection's buffer at which it must be inserted. */
-interface Gap extends LateList {
+interface Gap extends DeferredList {
   readonly at: number
 }
 
@@ -41,7 +41,7 @@ const FRAME_BYTES_MAX = 0x7fffffff
 /** The header of a reply without the frame's length field. */
 const HEADER_BYTES = REPLY_HEADER_SIZE - 4
 
-export class LongReplies {
+export class IncrementalReplies {
   /** The current reply has gaps or remaining work, so the caller must call `finishLater`. */
   isDue = false
   /** Limits the current reply. Receives the size of its body so far, and returns OK or the error that replaces the reply. */
@@ -59,7 +59,7 @@ export class LongReplies {
   }
 
   /** Inserts the list into the current reply, at the current end of `out`. */
-  leaveGap(out: ByteWriter, list: LongPart, onComplete: (() => void) | null = null): void {
+  leaveGap(out: ByteWriter, list: IncrementalReplyPart, onComplete: (() => void) | null = null): void {
     list.use()
     this.gaps.push({ at: out.position, list, onComplete })
     this.isDue = true

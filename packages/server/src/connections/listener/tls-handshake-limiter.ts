@@ -12,7 +12,7 @@ export interface TlsHandshakeLimiterDeps {
 }
 
 /** Limits TLS handshakes. A handshake is expensive, so a client that would be refused afterwards is refused before it. */
-export class ClientHandshakes implements HandshakeGate {
+export class TlsHandshakeLimiter implements HandshakeGate {
   private readonly deps: TlsHandshakeLimiterDeps
   private readonly countByAddress: Map<string, number> = new Map()
 

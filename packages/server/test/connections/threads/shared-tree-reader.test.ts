@@ -7,8 +7,8 @@ import { expect, test, vi } from 'vitest'
 import { PreparerFixture } from '../../../../core/test/txn/preparer-fixture.ts'
 import { RequestCursor } from '../../../src/connections/listener/request-cursor.ts'
 import { ReadPermit } from '../../../src/connections/threads/read-permit.ts'
-import { SharedReads } from '../../../src/connections/threads/shared-reads.ts'
-import { newTreeVersionMemory, TreeVersion, TreeVersionReader } from '../../../src/connections/threads/tree-version.ts'
+import { SharedTreeReader } from '../../../src/connections/threads/shared-tree-reader.ts'
+import { newTreeSeqlockMemory, TreeSeqlock, TreeSeqlockReader } from '../../../src/connections/threads/tree-seqlock.ts'
 
 const SEED = 7
 const PERMIT = Object.assign(new ReadPermit(), { isGiven: true })
@@ -19,26 +19,26 @@ const OPS = [Op.getData, Op.exists, Op.getChildren, Op.getChildren2]
 class Stage {
   readonly random: SeededRandom
   readonly bench = new PreparerFixture({ isShared: true, hashSeed: SEED })
-  readonly reads: SharedReads
+  readonly reads: SharedTreeReader
   /** For each request, the correct replies at all moments since its read began. */
   private readonly moments: Set<string>[] = []
-  private readonly version: TreeVersion
+  private readonly version: TreeSeqlock
   private readonly sent: MemoryLayoutChange[] = []
-  private readonly taken: Map<SharedReads, number> = new Map()
+  private readonly taken: Map<SharedTreeReader, number> = new Map()
   private isInterrupting = false
   /** Computes the correct replies, and is never interrupted. */
-  private readonly probe: SharedReads
+  private readonly probe: SharedTreeReader
   /** The request that is being answered. */
   private request: RequestCursor | null = null
 
-  constructor(seed: number, reader: (memory: SharedArrayBuffer) => TreeVersionReader) {
+  constructor(seed: number, reader: (memory: SharedArrayBuffer) => TreeSeqlockReader) {
     this.random = new SeededRandom(seed)
-    const memory = newTreeVersionMemory()
-    this.version = new TreeVersion(memory)
+    const memory = newTreeSeqlockMemory()
+    this.version = new TreeSeqlock(memory)
     const { tree } = this.bench.database
     tree.share((change) => this.sent.push(structuredClone(change)))
-    this.reads = new SharedReads(reader(memory), () => this.catchUp(this.reads), 400)
-    this.probe = new SharedReads(new TreeVersionReader(memory), () => {}, 0)
+    this.reads = new SharedTreeReader(reader(memory), () => this.catchUp(this.reads), 400)
+    this.probe = new SharedTreeReader(new TreeSeqlockReader(memory), () => {}, 0)
     for (const each of [this.reads, this.probe]) each.replaceTree(SEED)
     this.version.end(1)
     // Enough changes that most of the paths have a node.
@@ -46,7 +46,7 @@ class Stage {
     this.interruptReads()
   }
 
-  private catchUp(reads: SharedReads): void {
+  private catchUp(reads: SharedTreeReader): void {
     const from = this.taken.get(reads) ?? 0
     for (const change of this.sent.slice(from)) reads.reader.adopt(change)
     this.taken.set(reads, this.sent.length)
@@ -137,7 +137,7 @@ function cursorOf(bytes: Uint8Array): RequestCursor {
 test('a reply matches the tree at one moment, whatever changes during the read', () => {
   let answered = 0
   for (let seed = 1; seed <= 20; seed++) {
-    const stage = new Stage(seed, (memory) => new TreeVersionReader(memory))
+    const stage = new Stage(seed, (memory) => new TreeSeqlockReader(memory))
     for (let count = 0; count < 300; count++) {
       if (stage.random.next() < 0.3) stage.change()
       if (stage.read()) answered++
@@ -147,7 +147,7 @@ test('a reply matches the tree at one moment, whatever changes during the read',
 })
 
 test('the test detects a reader that skips the version check', () => {
-  class Careless extends TreeVersionReader {
+  class Careless extends TreeSeqlockReader {
     override isStill(): boolean {
       return true
     }
@@ -161,13 +161,13 @@ test('the test detects a reader that skips the version check', () => {
 /** A tree that changes only when the test says so. */
 function quietStage(): {
   readonly bench: PreparerFixture
-  readonly reads: SharedReads
+  readonly reads: SharedTreeReader
   readonly change: (action: () => void) => void
 } {
   const bench = new PreparerFixture({ isShared: true, hashSeed: SEED })
-  const memory = newTreeVersionMemory()
-  const version = new TreeVersion(memory)
-  const reads = new SharedReads(new TreeVersionReader(memory), () => {}, 400)
+  const memory = newTreeSeqlockMemory()
+  const version = new TreeSeqlock(memory)
+  const reads = new SharedTreeReader(new TreeSeqlockReader(memory), () => {}, 400)
   reads.replaceTree(SEED)
   bench.database.tree.share((change) => reads.reader.adopt(change))
   version.end(1)

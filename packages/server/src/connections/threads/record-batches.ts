@@ -5,8 +5,8 @@
 import { type ByteArea, byteAreaOf } from '@tskeeper/core'
 import { NO_BYTES } from '@tskeeper/protocol/basics'
 import { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
-import { SpareBuffers } from '../listener/spare-buffers.ts'
-import type { MessageWay, SpareMessage } from './thread-messages.ts'
+import { LargeBufferPool } from '../listener/large-buffer-pool.ts'
+import type { BufferReturnMessage, MessageSender } from './thread-messages.ts'
 
 const HEADER_BYTES = 9
 /**
@@ -18,7 +18,7 @@ const LONG_BATCH_CAPACITY = 512 * 1024
 
 export class RecordWriter {
   private readonly small = new ByteWriter(4096)
-  private readonly spares = new SpareBuffers()
+  private readonly spares = new LargeBufferPool()
   private out = this.small
 
   get isEmpty(): boolean {
@@ -50,7 +50,7 @@ export class RecordWriter {
     return records as Uint8Array<ArrayBuffer>
   }
 
-  reuse({ buffer }: SpareMessage): void {
+  reuse({ buffer }: BufferReturnMessage): void {
     this.spares.give(Object.assign(new ByteWriter(0), byteAreaOf(new Uint8Array(buffer))))
   }
 }
@@ -72,7 +72,7 @@ export function readRecords(
 }
 
 /** Returns the buffer of a transferred batch to its sender. Call it after reading the batch. */
-export function returnBatch(records: Uint8Array, sender: MessageWay<SpareMessage>): void {
+export function returnBatch(records: Uint8Array, sender: MessageSender<BufferReturnMessage>): void {
   if (records.length <= COPIED_BYTES_MAX) return
   const buffer = records.buffer as ArrayBuffer
   sender.post({ kind: 'spare', buffer }, [buffer])

@@ -4,7 +4,7 @@ import type { ByteWriter } from '@tskeeper/protocol/server'
  * Keeps large buffers for reuse. Allocating one per large reply would leave 100 MB of garbage in each thread before V8 collects
  * it. The references are weak, so the memory is freed once there are no more large replies.
  */
-export class SpareBuffers {
+export class LargeBufferPool {
   private readonly spares: WeakRef<ByteWriter>[] = []
 
   take(): ByteWriter | null {

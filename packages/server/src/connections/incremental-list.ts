@@ -1,6 +1,6 @@
 import { type DataTree, type NodeRange, PointInTimeWalk } from '@tskeeper/core'
 import { ByteWriter } from '@tskeeper/protocol/server'
-import type { LongPart } from './long-replies.ts'
+import type { IncrementalReplyPart } from './incremental-replies.ts'
 
 /** A slice ends when it has produced this many bytes. */
 export const CHUNK_BYTES: number = 240 * 1024
@@ -11,7 +11,7 @@ const NODES_PER_ENTRY = 2
  * A part of a reply that is built in slices: a count of nodes, followed by an entry for each. It shows the tree as it was when
  * the list was created. Several replies may share one list.
  */
-export class LongList implements LongPart {
+export class IncrementalList implements IncrementalReplyPart {
   readonly chunks: Uint8Array[] = []
   byteCount = 0
   count = 0

@@ -18,7 +18,7 @@ interface Recipient {
   sharedEventsOffered(): void
 }
 
-export class SharedEvent {
+export class WatchEventFanOut {
   private readonly fanOut: FanOut
   private readonly scheduler: Scheduler
   /** Writes the output buffers of all connections to their sockets. */

@@ -5,7 +5,7 @@ import type { Runtime } from '../../runtime/runtime.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { ClientConnection, ConnectionService } from './client-connection.ts'
 import { type FourLetterWordService, handleFourLetterWord } from './four-letter-word-service.ts'
-import { IDLE_FRAME_LENGTH_MAX } from './input-buffer.ts'
+import { NOT_SERVING_FRAME_LENGTH_MAX } from './input-buffer.ts'
 import { ReplyFlusher } from './reply-flusher.ts'
 
 export interface NotServingServiceDeps {
@@ -18,7 +18,7 @@ export interface NotServingServiceDeps {
   readonly onClosed: (connection: ClientConnection) => void
 }
 
-export class IdleService implements ConnectionService {
+export class NotServingService implements ConnectionService {
   readonly isInLongTransaction = false
   readonly flusher: ReplyFlusher
   private readonly deps: NotServingServiceDeps
@@ -46,7 +46,7 @@ export class IdleService implements ConnectionService {
       if (!isCut && size - 4 < wordBytes) return
       handleFourLetterWord(words, metrics, connection, first, bytes.slice(start + 4, limit))
       this.flusher.flushAll()
-    } else if (first < 0 || first > IDLE_FRAME_LENGTH_MAX) {
+    } else if (first < 0 || first > NOT_SERVING_FRAME_LENGTH_MAX) {
       connection.destroy()
     } else if (size - 4 >= first) {
       this.deps.onRefused()

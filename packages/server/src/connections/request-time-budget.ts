@@ -19,7 +19,7 @@ const FULL_CHUNK_BYTES = 16_000
 /** A chunk counts as this many quick requests, because of its system calls. */
 const CHUNK_WORK = 4
 
-export class FairShare {
+export class RequestTimeBudget {
   private readonly scheduler: Scheduler
   private readonly requestsPerClockRead: number
   /** The connection whose last chunk was full: its next chunk may follow in the same turn. */

@@ -12,14 +12,14 @@ const VERSION = 0
 const BARRIER = 1
 const ZXID_OFFSET = 8
 
-export function newTreeVersionMemory(): SharedArrayBuffer {
+export function newTreeSeqlockMemory(): SharedArrayBuffer {
   const memory = new SharedArrayBuffer(16)
   new Int32Array(memory)[VERSION] = 1
   return memory
 }
 
 /** The main thread's side. */
-export class TreeVersion {
+export class TreeSeqlock {
   private readonly numbers: Int32Array
   private readonly zxid: Float64Array
 
@@ -47,7 +47,7 @@ export class TreeVersion {
 }
 
 /** An I/O thread's side. */
-export class TreeVersionReader {
+export class TreeSeqlockReader {
   private readonly numbers: Int32Array
   private readonly zxid: Float64Array
   private readonly barrier = new Int32Array(new SharedArrayBuffer(8))
