@@ -2,7 +2,7 @@
 
 import { Leader } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { LeaderDiskCheck, LogSyncs, MemoryGuard, OpenLog, TxnLog } from '@tskeeper/server/internals'
+import { LeaderDiskCheck, LogSyncScheduler, MemoryGuard, OpenLog, TxnLog } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { patchMethod } from '../src/probe/patch-method.ts'
 import { type ServerNode, serverAddress } from '../src/world/server-node.ts'
@@ -140,7 +140,7 @@ test('a member takes a new role only when its log is synced', async () => {
 })
 
 test('planted bug: a role ends before its log is synced', async () => {
-  plant(LogSyncs, 'isBusy', () => () => false)
+  plant(LogSyncScheduler, 'isBusy', () => () => false)
   plant(TxnLog, 'isSyncing', () => () => false)
   expect(await joinsUnwritten()).toBe(true)
 })

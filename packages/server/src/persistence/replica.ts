@@ -37,9 +37,9 @@ import { formatSpaceShortage, snapshotBytesOf } from '@tskeeper/storage/snapshot
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
-import { MemoryGuard, reserveOf } from '../writes/memory-guard.ts'
+import { MemoryGuard, memoryReserveOf } from '../writes/memory-guard.ts'
 import { ReceivedBatch } from '../writes/received-batch.ts'
-import { readableBytesMax, TooLongReports, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
+import { OversizedTxnWarnings, readableBytesMax, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
 import { newDatabase } from './database-loading.ts'
 import { type DiskIntegrityDeps, DiskKeeper } from './disk-integrity.ts'
 import { freeSpaceForSnapshot } from './disk-space.ts'
@@ -102,7 +102,7 @@ export class Replica {
   private isLoading = false
   private unloadedDigest = 0n
   private extensionTimer: TimerHandle | null = null
-  readonly tooLongReports: TooLongReports
+  readonly oversizedTxnWarnings: OversizedTxnWarnings
   readonly memory: MemoryGuard
 
   constructor(
@@ -122,7 +122,7 @@ export class Replica {
     this.log = this.openLog()
     window.readableZxid = () => this.log.readableZxid
     const { runtime, config, logger, metrics, onFailure } = deps
-    this.tooLongReports = new TooLongReports(runtime.clock, logger)
+    this.oversizedTxnWarnings = new OversizedTxnWarnings(runtime.clock, logger)
     this.memory = memory
     this.history = new HistoryMonitor(deps, this)
     this.snapshots = new SnapshotService({
@@ -279,7 +279,7 @@ export class Replica {
       },
       onTooLong: (refused) => {
         metrics.prep.tooLong++
-        this.tooLongReports.refused(refused)
+        this.oversizedTxnWarnings.refused(refused)
       },
     })
     preparer.transactionBytesMax = transactionBytesMaxOf(readableBytesMax(config))
@@ -328,7 +328,7 @@ export class Replica {
   private hasMemoryForTwoTrees(): boolean {
     const { config, runtime } = this.deps
     const reading = runtime.memory?.read(config.memoryLimitBytes > 0 ? config.memoryLimitBytes : null)
-    return reading === undefined || reading.usedBytes <= reserveOf(reading.limitBytes)
+    return reading === undefined || reading.usedBytes <= memoryReserveOf(reading.limitBytes)
   }
 
   private get treeDigest(): bigint {

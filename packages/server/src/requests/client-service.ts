@@ -13,7 +13,7 @@ import type { Clock, Timers } from '../runtime/runtime.ts'
 import { RequestLimits, type RequestLimitsDeps } from './request-limits.ts'
 import { RequestReader, type RequestReaderDeps } from './request-reader.ts'
 import { RequestRouter, type RequestRouterDeps } from './request-router.ts'
-import { RequestTimes } from './request-times.ts'
+import { RequestTimestamps } from './request-timestamps.ts'
 import { StaleRequests, type StaleRequestsDeps } from './stale-requests.ts'
 
 export interface ClientServiceDeps extends RequestReaderDeps, RequestRouterDeps, RequestLimitsDeps, StaleRequestsDeps {
@@ -39,7 +39,7 @@ export interface TreeSharing {
 export class ClientService implements ConnectionService {
   readonly flusher: ReplyFlusher
   private readonly deps: ClientServiceDeps
-  private readonly times: RequestTimes
+  private readonly times: RequestTimestamps
   private readonly limits: RequestLimits
   private readonly stale: StaleRequests
   private readonly router: RequestRouter
@@ -48,7 +48,7 @@ export class ClientService implements ConnectionService {
   constructor(deps: ClientServiceDeps) {
     this.deps = deps
     this.flusher = new ReplyFlusher(deps.metrics, deps, deps.fanOut)
-    this.times = new RequestTimes(deps.clock, deps.metrics)
+    this.times = new RequestTimestamps(deps.clock, deps.metrics)
     this.limits = new RequestLimits(deps, (connection, ended) => this.reader.continue(connection, ended))
     this.stale = new StaleRequests(deps)
     this.router = new RequestRouter(deps, this.limits, this.times)

@@ -6,7 +6,7 @@ import { type ClientConnection, ConnectionState } from '../connections/listener/
 import { ConnectionList } from '../connections/listener/connection-list.ts'
 import { Priority, type Scheduler, type Task, type TaskSteps } from '../runtime/scheduler.ts'
 import type { WritePath } from '../writes/write-path.ts'
-import { SessionWindow } from './session-window.ts'
+import { SessionOpLimiter } from './session-op-limiter.ts'
 
 /**
  * The newest request goes first, because the client of the oldest is about to give up. One in this many is the oldest, so that a
@@ -67,7 +67,7 @@ class Lane extends ConnectionList<Entry> {
 export class ConnectQueue {
   private readonly scheduler: Scheduler
   private readonly deps: ConnectQueueDeps
-  private readonly window: SessionWindow
+  private readonly window: SessionOpLimiter
   /** The lanes take turns, so that neither kind of client can keep the other out. */
   private readonly returning = new Lane()
   private readonly newcomers = new Lane()
@@ -89,7 +89,7 @@ export class ConnectQueue {
   constructor(scheduler: Scheduler, deps: ConnectQueueDeps) {
     this.scheduler = scheduler
     this.deps = deps
-    this.window = new SessionWindow(
+    this.window = new SessionOpLimiter(
       deps.writes,
       () => this.windowSize,
       () => this.wake(),

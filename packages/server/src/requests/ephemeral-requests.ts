@@ -16,7 +16,7 @@ import {
 } from '@tskeeper/protocol/server'
 
 /** Whether the request whose record is at `input` creates an ephemeral node. False for a malformed request. */
-export function makesEphemeral(op: number, input: ByteReader): boolean {
+export function createsEphemeral(op: number, input: ByteReader): boolean {
   if (standsFor(op) !== Op.create && op !== Op.create2 && op !== Op.multi) return false
   try {
     if (op === Op.multi) return firstEphemeralOpIndex(input) >= 0

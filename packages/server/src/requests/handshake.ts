@@ -29,7 +29,7 @@ type OlderRequests = Pick<WritePath, 'inProcess' | 'whenApplied'>
 /** A connection that waits for the leader's answer about its session. */
 interface PendingRevalidation {
   readonly connection: ClientConnection
-  /** See `SessionWaits.addStandIn`. Its lease holds only if the leader finds the session valid. */
+  /** See `WaitingSessionKeepalive.addStandIn`. Its lease holds only if the leader finds the session valid. */
   readonly standIn: Session<ClientConnection>
   olderRequests: OlderRequests
 }

@@ -8,21 +8,21 @@ import type { Clock, Timers } from '../runtime/runtime.ts'
 import { SessionExpiry } from './session-expiry.ts'
 
 /** When a local session creates an ephemeral node, the server refuses it, upgrades the session, or treats the request like any write. */
-export type EphemeralRule = 'refuse' | 'upgrade' | 'pass'
+export type LocalEphemeralPolicy = 'refuse' | 'upgrade' | 'pass'
 
 export interface LocalSessionsDeps {
   readonly tickMs: number
   readonly clock: Clock
   readonly timers: Timers
   readonly logger: Logger
-  readonly ephemerals: EphemeralRule
+  readonly ephemerals: LocalEphemeralPolicy
   /** Called after a session has expired. */
   readonly onExpired: () => void
 }
 
 export class LocalSessions {
   readonly tracker: SessionTracker<ClientConnection>
-  readonly ephemerals: EphemeralRule
+  readonly ephemerals: LocalEphemeralPolicy
   private readonly deps: LocalSessionsDeps
   private readonly expiry: SessionExpiry
 

@@ -45,7 +45,7 @@ import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { NamespaceTraffic } from '../telemetry/metrics/namespace-traffic.ts'
 import type { OversizedList } from '../telemetry/oversized-lists.ts'
 import { syncReplyOf } from '../writes/sync-reply.ts'
-import { LongMultiRead, type MultiReadBounds, type MultiReadOpHandler } from './long-multi-read.ts'
+import { IncrementalMultiRead, type MultiReadBounds, type MultiReadOpHandler } from './incremental-multi-read.ts'
 import {
   countMultiReadOps,
   MultiReadOpCursor,
@@ -55,7 +55,7 @@ import {
   writeMultiHeader,
 } from './multi-read-format.ts'
 import { costOfRead } from './read-costs.ts'
-import { countWatchedPaths, WatchRenewal } from './watch-renewal.ts'
+import { countWatchedPaths, SetWatchesHandler } from './set-watches-handler.ts'
 
 /** A pseudo-operation for a request that is refused because it has waited too long. */
 export const OP_THROTTLED = -127
@@ -354,9 +354,9 @@ export class ReadHandler {
     limit: PayloadLimit | null,
     memory: RequestMemory,
     dialect: MultiReadDialect,
-  ): LongMultiRead {
+  ): IncrementalMultiRead {
     const answer: MultiReadOpHandler = (part, out, isEarly) => dialect.answer(part, identities, limit, out, isEarly)
-    const rest = new LongMultiRead(this.database.tree, input, answer, dialect, memory)
+    const rest = new IncrementalMultiRead(this.database.tree, input, answer, dialect, memory)
     rest.readsChildren = dialect.readsChildren
     return rest
   }
@@ -434,10 +434,11 @@ export class ReadHandler {
     if (hasPersistent) this.keepChangesFor(connection)
     const sliceCount = Math.ceil(database.tree.sliceNodes / NODES_PER_CHANGE)
     // If a later write is already queued, set all watches at once: they must exist before that write is applied.
-    if (count <= sliceCount || connection.queue.writeCount > 0) new WatchRenewal(database, connection, input, count).step(count)
+    if (count <= sliceCount || connection.queue.writeCount > 0)
+      new SetWatchesHandler(database, connection, input, count).step(count)
     else {
       const copy = new ByteReader(new Uint8Array(input.bytes.subarray(input.position, input.end)))
-      const renewal = new WatchRenewal(database, connection, copy, count)
+      const renewal = new SetWatchesHandler(database, connection, copy, count)
       this.long.leaveWork(() => renewal.step(sliceCount))
     }
     return ErrorCode.OK

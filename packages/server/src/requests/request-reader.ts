@@ -15,13 +15,13 @@ import type { ServedReads } from '../runtime/network.ts'
 import type { Clock } from '../runtime/runtime.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { LocalSessions } from './local-sessions.ts'
+import type { LongTransactionGate } from './long-transaction-gate.ts'
 import { areReadsTooCostly, LARGE_READS_MAX } from './read-costs.ts'
 import type { RequestLimits } from './request-limits.ts'
 import type { RequestRouter } from './request-router.ts'
-import type { RequestTimes } from './request-times.ts'
+import type { RequestTimestamps } from './request-timestamps.ts'
 import type { SessionLeases } from './session-leases.ts'
 import type { StaleRequests } from './stale-requests.ts'
-import type { TransactionGate } from './transaction-gate.ts'
 
 /** Once the buffered replies exceed this size, they are written to the socket before more requests are handled. */
 const OUTPUT_FLUSH_BYTES = 256 * 1024
@@ -37,7 +37,7 @@ export interface RequestReaderDeps {
   readonly metrics: ServerMetrics
   readonly words: FourLetterWordService
   readonly share: RequestTimeBudget
-  readonly gate: TransactionGate
+  readonly gate: LongTransactionGate
   readonly leases: SessionLeases
   readonly tracker: SessionTracker<ClientConnection>
   /** Null if local sessions are disabled. */
@@ -51,7 +51,7 @@ export class RequestReader {
   private readonly router: RequestRouter
   private readonly limits: RequestLimits
   private readonly stale: StaleRequests
-  private readonly times: RequestTimes
+  private readonly times: RequestTimestamps
   private readonly flusher: ReplyFlusher
   /** Reused cursors: one for the current request, and one for a read that has waited behind a write. */
   private readonly request = new RequestCursor()
@@ -62,7 +62,7 @@ export class RequestReader {
     router: RequestRouter,
     limits: RequestLimits,
     stale: StaleRequests,
-    times: RequestTimes,
+    times: RequestTimestamps,
     flusher: ReplyFlusher,
   ) {
     this.deps = deps

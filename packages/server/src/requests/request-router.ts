@@ -11,14 +11,14 @@ import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { AuditTrail } from '../writes/audit/audit-trail.ts'
 import type { SyncPath, WritePath } from '../writes/write-path.ts'
 import { ClientAuthentication } from './client-authentication.ts'
-import { makesEphemeral } from './ephemeral-requests.ts'
+import { createsEphemeral } from './ephemeral-requests.ts'
 import type { Handshake } from './handshake.ts'
 import type { LocalSessions } from './local-sessions.ts'
 import { OP_THROTTLED, type ReadHandler } from './read-handler.ts'
 import type { ReadReplies } from './read-replies.ts'
 import { readRepliesOf } from './read-traces.ts'
 import type { RequestLimits } from './request-limits.ts'
-import type { RequestTimes } from './request-times.ts'
+import type { RequestTimestamps } from './request-timestamps.ts'
 import type { SessionJournal } from './session-journal.ts'
 import type { SessionService } from './session-service.ts'
 import type { WatchResumption } from './watch-resumption.ts'
@@ -48,7 +48,7 @@ export interface RequestRouterDeps {
 export class RequestRouter {
   private readonly deps: RequestRouterDeps
   private readonly limits: RequestLimits
-  private readonly times: RequestTimes
+  private readonly times: RequestTimestamps
   private readonly authentication: ClientAuthentication
   private readonly readReplies: ReadReplies
   private readonly lateAfterMs: number
@@ -56,7 +56,7 @@ export class RequestRouter {
   private readonly forwardedSync: number
   private isServing = true
 
-  constructor(deps: RequestRouterDeps, limits: RequestLimits, times: RequestTimes) {
+  constructor(deps: RequestRouterDeps, limits: RequestLimits, times: RequestTimestamps) {
     this.deps = deps
     this.limits = limits
     this.times = times
@@ -219,7 +219,7 @@ export class RequestRouter {
     const { local, sessions } = this.deps
     if (request.op !== Op.closeSession) {
       const rule = local?.ephemerals ?? 'pass'
-      const isEphemeral = rule !== 'pass' && makesEphemeral(request.op, request.record)
+      const isEphemeral = rule !== 'pass' && createsEphemeral(request.op, request.record)
       request.rewind()
       if (!isEphemeral) return false
       if (rule === 'upgrade') {

@@ -11,8 +11,8 @@ import type { WritePath } from '../writes/write-path.ts'
 import { type ConnectAttempt, ConnectQueue, type ConnectQueueDeps } from './connect-queue.ts'
 import { SessionExpiry } from './session-expiry.ts'
 import type { SessionJournal } from './session-journal.ts'
-import { SessionWaits, type WaitingSessionKeepaliveDeps } from './session-waits.ts'
-import { SessionWindow } from './session-window.ts'
+import { SessionOpLimiter } from './session-op-limiter.ts'
+import { WaitingSessionKeepalive, type WaitingSessionKeepaliveDeps } from './waiting-session-keepalive.ts'
 
 /** The leader's interface for a learner's questions about sessions. */
 export interface SessionAuthority {
@@ -37,9 +37,9 @@ export interface SessionServiceDeps extends WaitingSessionKeepaliveDeps, Connect
 }
 
 export class SessionService {
-  readonly waits: SessionWaits
+  readonly waits: WaitingSessionKeepalive
   readonly connects: ConnectQueue
-  private readonly expiries: SessionWindow
+  private readonly expiries: SessionOpLimiter
   private readonly deps: SessionServiceDeps
   /** The leader of a learner. Null if this server tracks all sessions itself, or has no leader. */
   authority: SessionAuthority | null = null
@@ -52,12 +52,12 @@ export class SessionService {
     const { writes, sessionsPerCommit } = deps
     this.connects = new ConnectQueue(Scheduler.of(deps), deps)
     // Expiries must keep up with the new sessions of all members, whose clients may all have left.
-    this.expiries = new SessionWindow(
+    this.expiries = new SessionOpLimiter(
       writes,
       () => sessionsPerCommit,
       () => this.reschedule(),
     )
-    this.waits = new SessionWaits(deps, this.connects, (attempts) => this.keepAlive(attempts))
+    this.waits = new WaitingSessionKeepalive(deps, this.connects, (attempts) => this.keepAlive(attempts))
     this.expiry = new SessionExpiry(
       deps.tracker,
       deps.clock,

@@ -23,7 +23,7 @@ import { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { ServerMode } from '../telemetry/server-view.ts'
 import { ContainerReaper } from '../writes/container-reaper.ts'
 import { ProposingPipeline } from '../writes/proposing-pipeline.ts'
-import { aloneReplication } from '../writes/replication.ts'
+import { standaloneReplication } from '../writes/replication.ts'
 
 /** The server id of every standalone server. */
 const STANDALONE_SERVER_ID = 1
@@ -52,7 +52,7 @@ function ensureClusterId({ disk, random }: Runtime, directory: string): void {
 }
 
 /** The objects that serve clients. A restore replaces them along with the database. */
-interface Serving {
+interface ServingComponents {
   readonly stack: ServingStack<ProposingPipeline>
   readonly reaper: ContainerReaper
 }
@@ -65,7 +65,7 @@ class StandaloneServer implements RunningServer {
   private readonly replica: Replica
   private readonly recovery: RecoveryResult<Database>
   private readonly endpoints: Endpoints
-  private serving: Serving
+  private serving: ServingComponents
   private stopping: Promise<void> | null = null
   /** True once the server was asked to stop. It then waits no longer for room to save its tree. */
   private isStopRequested = false
@@ -92,16 +92,16 @@ class StandaloneServer implements RunningServer {
       replaceDatabase: (database, request, onInstalled) => this.replaceDatabase(database, request, onInstalled),
     }
     this.endpoints = new Endpoints({ config, ...options, metrics, replica, restoreTarget, moveLeader: null })
-    this.serving = this.makeServing()
+    this.serving = this.makeServingComponents()
   }
 
-  private makeServing(): Serving {
+  private makeServingComponents(): ServingComponents {
     const { config, metrics, replica, endpoints } = this
     const { runtime, logger, auditLog, journal } = this.options
     const { clock, timers } = runtime
     const { database } = replica
     const { authentication, listener } = endpoints
-    metrics.stateObserver?.beganAlone(replica)
+    metrics.stateObserver?.standaloneStarted(replica)
     const preparer = replica.newPreparer(authentication)
     const stack: ServingStack<ProposingPipeline> = new ServingStack({
       config,
@@ -115,7 +115,7 @@ class StandaloneServer implements RunningServer {
       serverId: STANDALONE_SERVER_ID,
       local: null,
       isReadOnly: false,
-      syncsOf: null,
+      syncPathOf: null,
       outstandingLimit: () => config.globalOutstandingLimit,
       writeCapacity: () => replica.memory.writeCapacity(),
       memberCount: () => 1,
@@ -124,13 +124,13 @@ class StandaloneServer implements RunningServer {
       threads: endpoints.threads,
       onEnding: (connection) => listener.ended(connection),
       onClosed: (connection) => listener.closed(connection),
-      makeWrites: (commits) =>
+      makeWritePath: (commits) =>
         new ProposingPipeline({
           database,
           preparer,
           commits,
           log: replica.log,
-          replication: aloneReplication(metrics.stateObserver, (zxid, nowMs) => stack.writes.commit(zxid, nowMs)),
+          replication: standaloneReplication(metrics.stateObserver, (zxid, nowMs) => stack.writes.commit(zxid, nowMs)),
           clock,
           timers,
           metrics,
@@ -250,7 +250,7 @@ class StandaloneServer implements RunningServer {
     await new Promise<void>((resolve) => replica.snapshots.writeNow(resolve))
     if (this.stopping !== null) return
     onInstalled(zxid)
-    this.serving = this.makeServing()
+    this.serving = this.makeServingComponents()
     this.prepareToServe()
     this.startTimers()
     options.logger.info(`Serving again, last zxid 0x${zxid.toString(16)}, ${database.tree.nodeCount} nodes`)

@@ -25,11 +25,11 @@ import { ClientService } from '../requests/client-service.ts'
 import { ConnectionThrottle } from '../requests/connection-throttle.ts'
 import { Handshake, type HandshakeDeps } from '../requests/handshake.ts'
 import type { LocalSessions } from '../requests/local-sessions.ts'
+import { LongTransactionGate } from '../requests/long-transaction-gate.ts'
 import { ReadHandler } from '../requests/read-handler.ts'
 import { SessionJournal } from '../requests/session-journal.ts'
 import { NO_LEADER, SessionLeases } from '../requests/session-leases.ts'
 import { SessionService } from '../requests/session-service.ts'
-import { TransactionGate } from '../requests/transaction-gate.ts'
 import { WatchResumption } from '../requests/watch-resumption.ts'
 import type { CountedWarnings } from '../runtime/counted-warnings.ts'
 import type { Runtime } from '../runtime/runtime.ts'
@@ -92,9 +92,9 @@ export interface ServingStackDeps<Writes extends WritePath> {
   /** For a member of an ensemble: whether its leader has Keeper's extensions. */
   readonly hasKeeperLeader?: () => boolean
   /** Returns the handler of sync requests. Null if syncs are answered like reads. */
-  readonly syncsOf: ((writes: Writes) => SyncPath) | null
+  readonly syncPathOf: ((writes: Writes) => SyncPath) | null
   /** Creates the write path, which applies committed transactions with the given stage. */
-  readonly makeWrites: (commits: CommitStage) => Writes
+  readonly makeWritePath: (commits: CommitStage) => Writes
 }
 
 export class ServingStack<Writes extends WritePath = WritePath> {
@@ -144,7 +144,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
         this.cleanup.wake()
       },
     })
-    this.writes = deps.makeWrites(this.commits)
+    this.writes = deps.makeWritePath(this.commits)
     const recordCurrent = (timeMs: number): void =>
       deps.journal?.recordCurrent({
         zxid: Math.max(database.lastZxid, deps.receivedZxid?.() ?? 0),
@@ -227,11 +227,11 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       handshake: this.handshake,
       resumption: new WatchResumption(database, authentication.schemes, skipAcl, () => deps.isBehindObserverMaster?.() !== true),
       local: deps.local,
-      syncs: deps.syncsOf === null ? null : deps.syncsOf(this.writes),
+      syncs: deps.syncPathOf === null ? null : deps.syncPathOf(this.writes),
       words: deps.words,
       warnings: deps.warnings,
       share: new RequestTimeBudget(scheduler),
-      gate: new TransactionGate(database, scheduler),
+      gate: new LongTransactionGate(database, scheduler),
       leases,
       lastZxid: () => database.lastZxid,
       removeWatcher: (connection) => {

@@ -35,7 +35,7 @@ export interface StateObserver extends DatabaseObserver {
   /** The log is durable up to `zxid`. */
   synced(zxid: number): void
   /** A standalone server has loaded its data and is about to serve. */
-  beganAlone(replica: ObservedReplica): void
+  standaloneStarted(replica: ObservedReplica): void
   /** A leader has a quorum for its epoch. */
   established(replica: ObservedReplica, epoch: number): void
   /** A leader proposes a batch. A standalone server reports epoch 0. */

@@ -66,7 +66,7 @@ export interface CommitStageDeps {
 }
 
 export class CommitStage {
-  /** The most work that may be applied in one turn of the event loop: see `loadOf`. */
+  /** The most work that may be applied in one turn of the event loop: see `writeLoadOf`. */
   readonly loadMax: number
   /** True from the start of a long transaction until its reply is written. */
   isBusy = false

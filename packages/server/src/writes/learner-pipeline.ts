@@ -12,10 +12,10 @@ import type { TxnLog } from '@tskeeper/storage/log/txn-log'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { type CommitStage, CommittedTransaction } from './commit-stage.ts'
 import type { ForwardedRequest, ForwardedRequests } from './forwarded-requests.ts'
-import { type LearnerTimes } from './learner-times.ts'
-import { LogSyncs } from './log-syncs.ts'
+import { type LearnerLatencyMetrics } from './learner-latency-metrics.ts'
+import { LogSyncScheduler } from './log-sync-scheduler.ts'
 import { ReceivedBatch } from './received-batch.ts'
-import { loadOf } from './write-load.ts'
+import { writeLoadOf } from './write-load.ts'
 import { traceForwarded } from './write-traces.ts'
 
 /** The exit status of a server that cannot apply a committed transaction. */
@@ -26,7 +26,7 @@ const SPARES_MAX = 32
 const SPARE_BYTES_MAX = 256 * 1024
 
 /** Flow control for the packets from the leader. */
-export interface PacketFlow {
+export interface PacketFlowControl {
   /** False during the synchronisation. Pauses exist to serve clients, and the learner has none yet. */
   readonly mayPause: boolean
   /** Stops the delivery of packets after the current one, except those that keep leases alive. */
@@ -47,8 +47,8 @@ export interface LearnerPipelineDeps {
   /** The requests that this server has forwarded for its clients. */
   readonly requests: ForwardedRequests
   readonly metrics: ServerMetrics
-  readonly times: LearnerTimes
-  readonly flow: PacketFlow
+  readonly times: LearnerLatencyMetrics
+  readonly flow: PacketFlowControl
   /** False for observers: the leader does not wait for their acknowledgements. */
   readonly isAcknowledging: boolean
   /** False for observers that keep no log. */
@@ -71,12 +71,12 @@ export class LearnerPipeline {
   private receivedCount = 0
   /** The number of transactions at the log cursor that must be appended to the log. */
   private toLogCount = 0
-  private readonly syncs: LogSyncs
+  private readonly syncs: LogSyncScheduler
   /** The zxids that are logged but not acknowledged, and the timestamps of their transactions. */
   private readonly unacknowledged: number[] = []
   private readonly unacknowledgedCreatedMs: number[] = []
   private unacknowledgedFrom = 0
-  /** The work applied since the last pause: see `loadOf`. */
+  /** The work applied since the last pause: see `writeLoadOf`. */
   private load = 0
   private readonly transaction = new CommittedTransaction()
   /** The forwarded request that `transaction` answers, if there is one. */
@@ -93,7 +93,7 @@ export class LearnerPipeline {
     this.received.push(deps.unapplied)
     this.receivedCount = deps.unapplied.count
     this.toLog.position = this.receivedCount
-    this.syncs = new LogSyncs({
+    this.syncs = new LogSyncScheduler({
       log: deps.log,
       metrics: deps.metrics.log,
       onSynced: (zxid) => this.synced(zxid),
@@ -260,7 +260,7 @@ export class LearnerPipeline {
     const index = this.toApply.index - 1
     const { view } = batch.entries
     const start = batch.starts[index] as number
-    const load = loadOf(txnType(view, start), changeCountOf(database.tree, view, start))
+    const load = writeLoadOf(txnType(view, start), changeCountOf(database.tree, view, start))
     // `takeAnswered` may answer syncs, and the reads behind them.
     commits.begin(nowMs)
     const request = requests.takeAnswered(view, start)
@@ -412,7 +412,7 @@ export class LearnerPipeline {
 }
 
 /** Applies the end of the log that earlier roles have left, without a pause, and answers the `requests` in it. */
-export function applyEndOfLog(
+export function applyLogTail(
   batch: ReceivedBatch,
   commits: CommitStage,
   requests: ForwardedRequests | null,

@@ -273,13 +273,13 @@ export class MemoryGuard implements MemoryHeadroom, RequestMemory {
     const { limitBytes, meter } = this.deps
     assert(meter !== undefined, 'measuring the memory requires a meter')
     const reading = meter.read(limitBytes === 0 ? null : limitBytes)
-    const reserveBytes = reserveOf(reading.limitBytes)
+    const reserveBytes = memoryReserveOf(reading.limitBytes)
     return { ...reading, reserveBytes, freeBytes: reading.limitBytes - reserveBytes - reading.usedBytes }
   }
 }
 
 /** Returns the size of the reserve for a memory limit. */
-export function reserveOf(limitBytes: number): number {
+export function memoryReserveOf(limitBytes: number): number {
   return Math.min(RESERVE_MAX, limitBytes * RESERVE_SHARE_MAX, Math.max(RESERVE_MIN, limitBytes * RESERVE_SHARE))
 }
 

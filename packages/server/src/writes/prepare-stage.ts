@@ -19,9 +19,9 @@ import type { Clock } from '../runtime/runtime.ts'
 import type { Scheduler } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { WriteBatch } from './write-batch.ts'
-import { aclLoadOf, loadOf } from './write-load.ts'
+import { aclLoadOf, writeLoadOf } from './write-load.ts'
 import type { NewSessionInfo } from './write-path.ts'
-import { type LongPreparation, type WaitingWrite, WriteQueue } from './write-queue.ts'
+import { type IncrementalPreparation, type WaitingWrite, WriteQueue } from './write-queue.ts'
 
 /** The smallest size of one part of a multi: a header, a one-byte path and a version. */
 const OP_BYTES_MIN = 18
@@ -31,7 +31,7 @@ export interface PrepareStageDeps {
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly metrics: ServerMetrics
-  /** The most work that may be prepared but not yet applied: see `loadOf`. */
+  /** The most work that may be prepared but not yet applied: see `writeLoadOf`. */
   readonly loadMax: number
   /** Called after a write is added to the current batch. */
   readonly onAdded: () => void
@@ -129,7 +129,11 @@ export class PrepareStage {
     else this.wait(info, prepare)
   }
 
-  private wait({ sessionId, op, xid, arrivedMs }: WriteInfo, prepare: () => void, long: LongPreparation | null = null): void {
+  private wait(
+    { sessionId, op, xid, arrivedMs }: WriteInfo,
+    prepare: () => void,
+    long: IncrementalPreparation | null = null,
+  ): void {
     const largeBytes = this.nextLargeBytes
     this.nextLargeBytes = 0
     this.queue.add({ sessionId, op, xid, arrivedMs, largeBytes, prepare, long })
@@ -196,7 +200,7 @@ export class PrepareStage {
     gathering.add(connection, op, xid, txnStart, entries.position - 1, preparer.lastZxid, arrivedMs, preparer.hints)
     const changeCount = changeCountOf(this.tree, entries.view, txnStart)
     const aclLoad = aclLoadOf(preparer.takeExpandedAclEntries())
-    const load = isLongWrite ? queue.loadMax : loadOf(op, changeCount) + aclLoad
+    const load = isLongWrite ? queue.loadMax : writeLoadOf(op, changeCount) + aclLoad
     gathering.isExclusive = isLongWrite
     gathering.load += load
     queue.load += load

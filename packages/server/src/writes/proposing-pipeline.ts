@@ -20,12 +20,12 @@ import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { OutstandingRequestView } from '../telemetry/server-view.ts'
 import { AppliedWaiters } from './applied-waiters.ts'
 import { type CommitStage, CommittedTransaction } from './commit-stage.ts'
-import { LogSyncs, LoneWriteDetector } from './log-syncs.ts'
+import { LogSyncScheduler, SerialWriterDetector } from './log-sync-scheduler.ts'
 import { PrepareStage } from './prepare-stage.ts'
-import { ProposalTimes } from './proposal-times.ts'
+import { ProposalMetrics } from './proposal-metrics.ts'
 import { ReceivedBatch } from './received-batch.ts'
 import type { Replication } from './replication.ts'
-import { outstandingOf, WriteBatch } from './write-batch.ts'
+import { outstandingRequestsOf, WriteBatch } from './write-batch.ts'
 import type { NewSessionInfo, WritePath } from './write-path.ts'
 
 /** The maximum number of empty batches that are kept for reuse. */
@@ -63,9 +63,9 @@ export class ProposingPipeline implements WritePath {
   private proposedZxid: number
   /** Monotonic time of the last commit. */
   private committedMs = 0
-  private readonly syncs: LogSyncs
-  private readonly loneWrites = new LoneWriteDetector()
-  private readonly times: ProposalTimes
+  private readonly syncs: LogSyncScheduler
+  private readonly loneWrites = new SerialWriterDetector()
+  private readonly times: ProposalMetrics
   private readonly transaction = new CommittedTransaction()
   private readonly appliedWaiters = new AppliedWaiters()
   private isFlushScheduled = false
@@ -94,13 +94,13 @@ export class ProposingPipeline implements WritePath {
       onAdded: () => this.scheduleFlush(),
       seal: () => this.seal(),
     })
-    this.syncs = new LogSyncs({
+    this.syncs = new LogSyncScheduler({
       log: deps.log,
       metrics: deps.metrics.log,
       onSynced: (zxid) => this.synced(zxid),
       onFailure: (error) => this.fail(error),
     })
-    this.times = new ProposalTimes(deps.metrics, deps.clock, !deps.replication.isAlone)
+    this.times = new ProposalMetrics(deps.metrics, deps.clock, !deps.replication.isAlone)
   }
 
   /** The zxid that the last submitted write has, or will have. */
@@ -133,7 +133,7 @@ export class ProposingPipeline implements WritePath {
 
   *outstanding(): Generator<OutstandingRequestView> {
     const nowMs = this.deps.clock.monotonicMs()
-    for (const batch of [...this.proposed, ...this.sealed, this.prepare.gathering]) yield* outstandingOf(batch, nowMs)
+    for (const batch of [...this.proposed, ...this.sealed, this.prepare.gathering]) yield* outstandingRequestsOf(batch, nowMs)
     yield* this.prepare.queue.outstanding(nowMs)
   }
 
@@ -269,7 +269,7 @@ export class ProposingPipeline implements WritePath {
     replication.propose(batch)
     // The leader must log its proposal even if the role has just ended, unless the server has failed.
     if (this.hasFailed || !this.append(batch)) return
-    const isSynced = replication.isAlone && this.isLone(batch) && mayBlock && this.syncs.syncIfQuick()
+    const isSynced = replication.isAlone && this.isSerialWrite(batch) && mayBlock && this.syncs.syncIfQuick()
     if (!isSynced) this.sync()
     if (this.hasFailed) return
     times.logged(batch)
@@ -291,8 +291,8 @@ export class ProposingPipeline implements WritePath {
   }
 
   /** True if the server has nothing to do but wait for this batch's sync. */
-  private isLone(batch: WriteBatch): boolean {
-    return this.loneWrites.isLone(batch.count, this.deps.metrics.connections.packetsReceived) && this.proposed.length === 1
+  private isSerialWrite(batch: WriteBatch): boolean {
+    return this.loneWrites.isSerialWrite(batch.count, this.deps.metrics.connections.packetsReceived) && this.proposed.length === 1
   }
 
   private sync(): void {

@@ -30,7 +30,10 @@ export interface Replication {
 }
 
 /** The replication of a standalone server: each sync commits. It has no epochs, so its counter carries into the upper half of the zxid. */
-export function aloneReplication(observer: StateObserver | null, commit: (zxid: number, nowMs: number) => void): Replication {
+export function standaloneReplication(
+  observer: StateObserver | null,
+  commit: (zxid: number, nowMs: number) => void,
+): Replication {
   return {
     isAlone: true,
     zxidMax: Number.POSITIVE_INFINITY,

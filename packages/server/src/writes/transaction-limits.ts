@@ -25,7 +25,7 @@ export function transactionBytesMaxOf(readableBytes: number): number {
 }
 
 /** Logs rate-limited warnings about requests that were refused because their transactions would be too large. */
-export class TooLongReports {
+export class OversizedTxnWarnings {
   private readonly clock: Clock
   private readonly logger: Logger
   private nextMs = Number.NEGATIVE_INFINITY

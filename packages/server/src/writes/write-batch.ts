@@ -38,7 +38,7 @@ export class WriteBatch {
   syncedMs = -1
   /** The total size of the large requests in the batch. */
   largeRequestBytes = 0
-  /** The work needed to apply the batch: see `loadOf`. */
+  /** The work needed to apply the batch: see `writeLoadOf`. */
   load = 0
   /** The batch holds one write that was prepared in steps. No other write is in process, so it may also be applied in steps. */
   isExclusive = false
@@ -110,7 +110,7 @@ export class WriteBatch {
 }
 
 /** Describes the writes of a batch for the admin commands. */
-export function* outstandingOf(batch: WriteBatch, nowMs: number): Generator<OutstandingRequestView> {
+export function* outstandingRequestsOf(batch: WriteBatch, nowMs: number): Generator<OutstandingRequestView> {
   for (let i = 0; i < batch.count; i++) {
     yield {
       sessionId: batch.connections[i]?.session?.id ?? 0n,

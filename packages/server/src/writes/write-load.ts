@@ -18,6 +18,6 @@ export function aclLoadOf(expandedEntries: number): number {
 }
 
 /** The load of a write. `changeCount` is the number of parts of a multi, or of ephemeral nodes of a closing session. */
-export function loadOf(op: number, changeCount: number): number {
+export function writeLoadOf(op: number, changeCount: number): number {
   return changeCount + (op === Op.createSession || op === Op.closeSession ? SESSION_LOAD : 1)
 }

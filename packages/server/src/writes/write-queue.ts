@@ -9,7 +9,7 @@ import { assert, type Preparer, Ring, type Steps } from '@tskeeper/core'
 import { Priority, type Scheduler, type Task } from '../runtime/scheduler.ts'
 import type { OutstandingRequestView } from '../telemetry/server-view.ts'
 
-/** The total load of the short writes to prepare in one step: see `loadOf`. */
+/** The total load of the short writes to prepare in one step: see `writeLoadOf`. */
 const LOAD_PER_STEP = 128
 
 export interface WaitingWrite {
@@ -22,11 +22,11 @@ export interface WaitingWrite {
   /** Prepares the write at once. It takes exactly one zxid. */
   readonly prepare: () => void
   /** Null if the write is always short. */
-  readonly long: LongPreparation | null
+  readonly long: IncrementalPreparation | null
 }
 
 /** The alternative to `WaitingWrite.prepare` for a write that may be long. */
-export interface LongPreparation {
+export interface IncrementalPreparation {
   /**
    * Whether the write is long. Called only when the write reaches the head of the queue, because earlier writes can still add
    * ephemeral nodes to a closing session.
@@ -36,7 +36,7 @@ export interface LongPreparation {
 }
 
 export class WriteQueue {
-  /** The total work of the writes that are prepared but not applied: see `loadOf`. */
+  /** The total work of the writes that are prepared but not applied: see `writeLoadOf`. */
   load = 0
   readonly loadMax: number
   largeBytes = 0

@@ -3,7 +3,7 @@ import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import type { MemoryReading } from '../../src/runtime/process-memory.ts'
 import { PrepMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
-import { MemoryGuard, reserveOf } from '../../src/writes/memory-guard.ts'
+import { MemoryGuard, memoryReserveOf } from '../../src/writes/memory-guard.ts'
 import { guardOf, MIB, meterOf } from '../fake-memory.ts'
 
 /** A fake process whose memory use is slightly more than it has allocated. */
@@ -34,7 +34,7 @@ test('new data is refused before the memory runs out, and accepted again when th
   const server = new Process()
   while (server.take(10_000));
   const freeBytes = 1000 * MIB - server.usedBytes
-  expect(freeBytes / reserveOf(1000 * MIB)).toBeCloseTo(1, 1)
+  expect(freeBytes / memoryReserveOf(1000 * MIB)).toBeCloseTo(1, 1)
   expect(server.metrics.outOfMemory).toBe(1)
   server.usedBytes -= 200 * MIB
   expect(server.take(10_000)).toBe(false)
@@ -65,13 +65,13 @@ test('memory is measured once for many writes, and not for each refused write', 
 test('a configured limit replaces the limit of the system, and a negative one disables the guard', () => {
   const small = new Process(200 * MIB)
   while (small.take(MIB));
-  expect(small.usedBytes).toBeLessThan(200 * MIB - reserveOf(200 * MIB) + 5 * MIB)
+  expect(small.usedBytes).toBeLessThan(200 * MIB - memoryReserveOf(200 * MIB) + 5 * MIB)
   const free = new Process(-1)
   expect([free.take(10_000 * MIB), free.take(10_000 * MIB), free.looks]).toEqual([true, true, 0])
 })
 
 test('the reserve is a fraction of the limit, with a lower and an upper bound', () => {
-  expect([64, 200, 1000, 100_000].map((mib) => reserveOf(mib * MIB) / MIB)).toEqual([16, 48, 150, 1024])
+  expect([64, 200, 1000, 100_000].map((mib) => memoryReserveOf(mib * MIB) / MIB)).toEqual([16, 48, 150, 1024])
 })
 
 test('garbage is collected before a request is refused, but not for every refusal', () => {

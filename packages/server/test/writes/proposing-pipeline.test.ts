@@ -23,10 +23,10 @@ import { DEFAULT_LIMITS, Scheduler } from '../../src/runtime/scheduler.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import { CommitStage } from '../../src/writes/commit-stage.ts'
 import { ForwardedRequests } from '../../src/writes/forwarded-requests.ts'
-import { applyEndOfLog, LearnerPipeline, type LearnerPipelineDeps } from '../../src/writes/learner-pipeline.ts'
+import { applyLogTail, LearnerPipeline, type LearnerPipelineDeps } from '../../src/writes/learner-pipeline.ts'
 import { ProposingPipeline } from '../../src/writes/proposing-pipeline.ts'
 import { ReceivedBatch } from '../../src/writes/received-batch.ts'
-import { aloneReplication, type Replication } from '../../src/writes/replication.ts'
+import { type Replication, standaloneReplication } from '../../src/writes/replication.ts'
 
 const EPOCH_START = 2 ** 32
 const SESSION = 7n
@@ -105,7 +105,7 @@ class Workbench {
       preparer: this.preparer,
       commits: this.commits,
       log,
-      replication: isLeader ? this.replication() : aloneReplication(null, (zxid) => this.pipeline.commit(zxid)),
+      replication: isLeader ? this.replication() : standaloneReplication(null, (zxid) => this.pipeline.commit(zxid)),
       clock,
       timers: this.timers,
       metrics,
@@ -303,7 +303,7 @@ test.each(['leader', 'learner'])('a new %s sets the time before it answers a syn
   const unapplied = new ReceivedBatch()
   unapplied.add(EPOCH_START + 1, refusal, 0, refusal.length)
 
-  if (role === 'leader') applyEndOfLog(unapplied, commits, requests, 1500, () => {})
+  if (role === 'leader') applyLogTail(unapplied, commits, requests, 1500, () => {})
   else {
     const idle = { window: { commit() {} }, times: { applied() {} }, flow: { mayPause: false } }
     const deps = { ...idle, database, commits, metrics, requests, unapplied } as unknown as LearnerPipelineDeps

@@ -2,12 +2,12 @@ import { Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
-import { TooLongReports } from '../../src/writes/transaction-limits.ts'
+import { OversizedTxnWarnings } from '../../src/writes/transaction-limits.ts'
 
 test('refused requests are logged at once, and then no more than once in ten seconds', () => {
   const clock = new ManualClock()
   const logger = new RecordingLogger()
-  const reports = new TooLongReports(clock, logger)
+  const reports = new OversizedTxnWarnings(clock, logger)
   const refused = { op: Op.multi, sessionId: 0xabcn, bytes: 5000, bytesMax: 4096 }
   for (let i = 0; i < 4; i++) reports.refused(refused)
   expect(logger.lines).toHaveLength(1)

@@ -1,14 +1,14 @@
 // Bugs that show in a storm of impatient clients.
 
 import { SessionTracker } from '@tskeeper/core'
-import { ConnectionState, ConnectQueue, SessionWindow } from '@tskeeper/server/internals'
+import { ConnectionState, ConnectQueue, SessionOpLimiter } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
 export const OVERLOAD_MUTANTS: readonly Mutant[] = [
   mutant(
     'no-session-window',
     'connect requests and expiries go to the leader without a limit',
-    SessionWindow,
+    SessionOpLimiter,
     'add',
     () => () => {},
   ),

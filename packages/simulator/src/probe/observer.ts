@@ -118,7 +118,7 @@ export const stateObserver: StateObserver = {
   judged: (lastZxid, loss) => report((probe, server) => probe.judged(server, lastZxid, loss)),
   repairing: (problem) => report((probe, server) => probe.repairing(server, problem)),
   synced: (zxid) => report((probe, server) => probe.synced(server, zxid)),
-  beganAlone: (replica) => reportServing(replica, (probe, server) => probe.beganAlone(server, replica.database.lastZxid)),
+  standaloneStarted: (replica) => reportServing(replica, (probe, server) => probe.beganAlone(server, replica.database.lastZxid)),
   established: (replica, epoch) => reportServing(replica, (probe, server) => probe.established(server, epoch, replica.lastZxid)),
   proposed(epoch, batch): void {
     const { bytes, view } = batch.entries

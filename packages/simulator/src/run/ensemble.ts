@@ -1,7 +1,7 @@
 // Creates the servers of a run.
 
 import type { Logger, Runtime } from '@tskeeper/server'
-import { reserveOf } from '@tskeeper/server/internals'
+import { memoryReserveOf } from '@tskeeper/server/internals'
 import { INIT_LIMIT, SYNC_LIMIT } from '../scenario/base-settings.ts'
 import { hasOperation, type Scenario } from '../scenario/scenario.ts'
 import { CLIENT_PORT, ServerNode, serverAddress } from '../world/server-node.ts'
@@ -128,7 +128,7 @@ function rareProperties({ settings = {} }: Scenario): Map<string, string> {
 
 export function memoryMeter(freeBytes: () => number): Pick<Runtime, 'memory'> {
   const limitBytes = MEMORY_LIMIT_BYTES
-  const dataBytesMax = limitBytes - reserveOf(limitBytes)
+  const dataBytesMax = limitBytes - memoryReserveOf(limitBytes)
   return { memory: { read: () => ({ usedBytes: dataBytesMax - freeBytes(), limitBytes, limitedBy: 'memoryLimit' }) } }
 }
 

@@ -88,7 +88,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   hasKeeperFlags: boolean | null = null
   /** The monotonic time of the client's latest activity. */
   lastHeardMs: number
-  /** The monotonic time at which `SessionWaits` last found the client waiting. */
+  /** The monotonic time at which `WaitingSessionKeepalive` last found the client waiting. */
   lastWaitMs: number = Number.NEGATIVE_INFINITY
   /** This array is replaced but never modified, because pending requests may refer to it. */
   identities: readonly Identity[]

@@ -56,7 +56,7 @@ export class ContentWalk extends PointInTimeWalk {
   }
 }
 
-export class KeeperList implements IncrementalReplyPart {
+export class ClickHouseListReply implements IncrementalReplyPart {
   readonly chunks: Uint8Array[] = []
   byteCount = 0
   isComplete = false

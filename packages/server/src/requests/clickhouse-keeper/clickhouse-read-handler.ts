@@ -18,7 +18,7 @@ import type { DeferredList } from '../../connections/incremental-replies.ts'
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
 import { MultiReadOpCursor, PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-format.ts'
 import { ReadHandler } from '../read-handler.ts'
-import { type ClickHouseListReplyDeps, KeeperList, ListBudget } from './clickhouse-list-reply.ts'
+import { ClickHouseListReply, type ClickHouseListReplyDeps, ListBudget } from './clickhouse-list-reply.ts'
 
 /** The numbers that ClickHouse gives to the features. Flag n is the bit 0x80 >> (n % 8) of byte n / 8. */
 const FEATURES = {
@@ -182,10 +182,10 @@ export class ClickHouseReadHandler extends ReadHandler {
     identities: readonly Identity[],
     shared: Pick<ClickHouseListReplyDeps, 'budget' | 'limit' | 'opType'>,
     isEarly: boolean,
-  ): KeeperList {
+  ): ClickHouseListReply {
     const { tree } = this.database
     shared.limit?.addOp(part.op !== Op.getChildren)
-    const list = new KeeperList(node, part, { ...shared, tree, mayRead: (child) => this.mayRead(child, identities) })
+    const list = new ClickHouseListReply(node, part, { ...shared, tree, mayRead: (child) => this.mayRead(child, identities) })
     const countMax = isEarly ? tree.sliceNodes : tree.sliceNodes / LISTS_PER_SLICE
     const count = tree.nodes.getInt(node, NodeField.CHILD_COUNT)
     if (count <= countMax) list.completeNow(isEarly)
@@ -195,7 +195,11 @@ export class ClickHouseReadHandler extends ReadHandler {
   }
 
   /** Appends a complete list, and returns any other. Counts it as read traffic. */
-  private writeList(list: KeeperList, { view, pathStart, pathLength }: MultiReadOpCursor, out: ByteWriter): DeferredList | null {
+  private writeList(
+    list: ClickHouseListReply,
+    { view, pathStart, pathLength }: MultiReadOpCursor,
+    out: ByteWriter,
+  ): DeferredList | null {
     if (!list.isComplete) {
       const path = new DataView(new Uint8Array(view.buffer, view.byteOffset + pathStart, pathLength).slice().buffer)
       return { list, onComplete: () => this.traffic.record(path, 0, pathLength, pathLength + list.byteCount) }

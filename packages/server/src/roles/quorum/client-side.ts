@@ -11,13 +11,13 @@ import {
 } from '@tskeeper/core'
 import { type ClientConnection, ConnectionState } from '../../connections/listener/client-connection.ts'
 import type { OutputSlot } from '../../connections/listener/client-output.ts'
-import { answerPingsEarly } from '../../requests/early-pings.ts'
+import { answerPingsEarly } from '../../requests/out-of-order-pings.ts'
 import type { LeaseGrantor } from '../../requests/session-leases.ts'
 import type { SessionAuthority } from '../../requests/session-service.ts'
 import type { TimerHandle } from '../../runtime/runtime.ts'
 import { ServingStack } from '../../serving/serving-stack.ts'
 import { ForwardedRequests, type RequestSender } from '../../writes/forwarded-requests.ts'
-import { applyEndOfLog } from '../../writes/learner-pipeline.ts'
+import { applyLogTail } from '../../writes/learner-pipeline.ts'
 import { localSessionsOf, type MemberDeps, outstandingLimitOf, stackDepsOf } from './member-deps.ts'
 
 /** The longest time for which a stopping member waits for its clients to close their side. */
@@ -96,8 +96,8 @@ export class ClientSide {
       local: areLocalSessionsEnabled ? localSessionsOf(deps, areLocalSessionsUpgraded ? 'upgrade' : 'refuse') : null,
       isReadOnly: false,
       outstandingLimit: () => outstandingLimitOf(deps),
-      syncsOf: (writes) => writes,
-      makeWrites: (commits) => new ForwardedRequests(commits, deps.runtime.clock, deps.metrics.slowRequests),
+      syncPathOf: (writes) => writes,
+      makeWritePath: (commits) => new ForwardedRequests(commits, deps.runtime.clock, deps.metrics.slowRequests),
     })
   }
 
@@ -232,7 +232,7 @@ export class ClientSide {
   applyUnapplied(): void {
     const { replica, runtime, onFailure } = this.deps
     const { commits, writes } = this.stack
-    applyEndOfLog(replica.takeUnapplied(), commits, writes, runtime.clock.monotonicMs(), onFailure)
+    applyLogTail(replica.takeUnapplied(), commits, writes, runtime.clock.monotonicMs(), onFailure)
   }
 
   /** Serves the clients under this leader, whose history the member has applied. */

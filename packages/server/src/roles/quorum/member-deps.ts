@@ -2,7 +2,7 @@ import type { Journal } from '@tskeeper/history/journal'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { Replica } from '../../persistence/replica.ts'
-import { type EphemeralRule, LocalSessions } from '../../requests/local-sessions.ts'
+import { type LocalEphemeralPolicy, LocalSessions } from '../../requests/local-sessions.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { Endpoints } from '../../serving/endpoints.ts'
 import type { ServingStackDeps } from '../../serving/serving-stack.ts'
@@ -28,7 +28,10 @@ export interface MemberDeps {
 }
 
 /** Creates the store for sessions that only this server knows. */
-export function localSessionsOf({ config, runtime, logger, metrics }: MemberDeps, ephemerals: EphemeralRule): LocalSessions {
+export function localSessionsOf(
+  { config, runtime, logger, metrics }: MemberDeps,
+  ephemerals: LocalEphemeralPolicy,
+): LocalSessions {
   const { clock, timers } = runtime
   return new LocalSessions({
     tickMs: config.tickTimeMs,
@@ -45,7 +48,7 @@ export function localSessionsOf({ config, runtime, logger, metrics }: MemberDeps
 /** Returns the dependencies of a `ServingStack` that are the same in read-only mode. */
 export function stackDepsOf(
   deps: MemberDeps,
-): Omit<ServingStackDeps<WritePath>, 'outstandingLimit' | 'local' | 'isReadOnly' | 'syncsOf' | 'makeWrites'> {
+): Omit<ServingStackDeps<WritePath>, 'outstandingLimit' | 'local' | 'isReadOnly' | 'syncPathOf' | 'makeWritePath'> {
   const { config, runtime, logger, metrics, replica, endpoints, auditLog, journal, serverId } = deps
   const { authentication, listener } = endpoints
   return {

@@ -2,7 +2,7 @@
 // again.
 
 import { ServingStack } from '../../serving/serving-stack.ts'
-import { applyEndOfLog } from '../../writes/learner-pipeline.ts'
+import { applyLogTail } from '../../writes/learner-pipeline.ts'
 import { ReadOnlyPath } from '../../writes/read-only-path.ts'
 import { localSessionsOf, stackDepsOf } from './member-deps.ts'
 import type { RoleDeps } from './role.ts'
@@ -23,12 +23,12 @@ export class ReadOnlyService {
       local: localSessionsOf(deps, 'pass'),
       isReadOnly: true,
       outstandingLimit: () => config.globalOutstandingLimit,
-      syncsOf: (path) => path,
-      makeWrites: (commits) => new ReadOnlyPath(commits, runtime.clock),
+      syncPathOf: (path) => path,
+      makeWritePath: (commits) => new ReadOnlyPath(commits, runtime.clock),
     })
     // Clients of this mode accept data that may never be committed, and may already have seen the end of the log on another server.
     // These transactions have no outcome yet, so they answer no request and are not audited.
-    applyEndOfLog(deps.replica.takeUnapplied(), this.stack.commits, null, runtime.clock.monotonicMs(), deps.onFailure)
+    applyLogTail(deps.replica.takeUnapplied(), this.stack.commits, null, runtime.clock.monotonicMs(), deps.onFailure)
     endpoints.serve(this.stack, 'read-only')
     // Tools wait for this line, which Apache's server logs.
     logger.info('Read-only server started')

@@ -16,7 +16,7 @@ import { ByteReader, ErrorCode, Op, TXN_HEADER_SIZE, txnSessionId, txnType, utf8
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../../connections/listener/request-cursor.ts'
 import { withoutSecretNames } from '../../security/auth/digest-provider.ts'
-import { type AuditedChange, type AuditedOperation, changesOf, isAudited } from './audited-request.ts'
+import { type AuditedChange, type AuditedOperation, auditedChangesOf, isAudited } from './audited-request.ts'
 
 const EPHEMERAL_DELETION: AuditedOperation = {
   operation: 'ephemeralZNodeDeletionOnSessionCloseOrExpire',
@@ -77,7 +77,7 @@ export class AuditTrail {
   requested(connection: ClientConnection, { op, xid, record }: RequestCursor): void {
     if (!isAudited(op)) return
     const trail = this.trailOf(connection)
-    trail.requests.push({ op, xid, client: trail.client, changes: changesOf(op, record) })
+    trail.requests.push({ op, xid, client: trail.client, changes: auditedChangesOf(op, record) })
   }
 
   private trailOf(connection: ClientConnection): ConnectionTrail {

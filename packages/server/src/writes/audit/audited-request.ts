@@ -59,7 +59,7 @@ export function isAudited(op: number): boolean {
  * Decodes the changes from the request record in `input`. A multi has one for each part, with null for parts that change nothing.
  * Any other request has exactly one, even if it is malformed.
  */
-export function changesOf(op: number, input: ByteReader): Iterable<AuditedChange | null> {
+export function auditedChangesOf(op: number, input: ByteReader): Iterable<AuditedChange | null> {
   if (op === Op.multi) return opsOf(new ByteReader(new Uint8Array(input.bytes.subarray(input.position, input.end))))
   try {
     return [changeOf(standsFor(op), input)]

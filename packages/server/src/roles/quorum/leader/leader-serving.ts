@@ -262,8 +262,8 @@ export class LeaderServing {
       logger.info(`Transactions of up to ${transactionBytesMaxOf(localBytes)} bytes are accepted again`)
     this.limit = limit
     this.preparer.transactionBytesMax = transactionBytesMaxOf(limit.bytes)
-    replica.tooLongReports.limitedBy = limit.owner
-    replica.tooLongReports.advice = limit.isAnnounced ? null : packetLimitAdvice(limit)
+    replica.oversizedTxnWarnings.limitedBy = limit.owner
+    replica.oversizedTxnWarnings.advice = limit.isAnnounced ? null : packetLimitAdvice(limit)
   }
 
   /** Takes over the existing sessions; none expires before `expiresFromMs`, in monotonic milliseconds. */

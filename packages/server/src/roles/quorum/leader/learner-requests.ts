@@ -12,7 +12,7 @@ import {
 import { ByteReader, DecodeError, ErrorCode, Op, type QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import { RequestCursor } from '../../../connections/listener/request-cursor.ts'
-import { makesEphemeral } from '../../../requests/ephemeral-requests.ts'
+import { createsEphemeral } from '../../../requests/ephemeral-requests.ts'
 import type { Clock } from '../../../runtime/runtime.ts'
 import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import type { ProposingPipeline } from '../../../writes/proposing-pipeline.ts'
@@ -118,7 +118,7 @@ export class LearnerRequests {
   private mayBeFromLocalSession({ sessionId, op, record }: RequestCursor): boolean {
     if (!this.deps.mayBeLocalElsewhere(sessionId)) return false
     const { position } = record
-    const isEphemeral = makesEphemeral(op, record)
+    const isEphemeral = createsEphemeral(op, record)
     record.position = position
     return !isEphemeral
   }

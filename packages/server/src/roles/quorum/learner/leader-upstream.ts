@@ -142,7 +142,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   }
 
   tooLong(sessionId: bigint, op: number, bytes: number): void {
-    this.deps.replica.tooLongReports.notForwarded(sessionId, op, bytes, this.requestBytesMax)
+    this.deps.replica.oversizedTxnWarnings.notForwarded(sessionId, op, bytes, this.requestBytesMax)
   }
 
   submitCreateSession(_connection: ClientConnection | null, { id, createdTimeoutMs }: NewSessionInfo): void {

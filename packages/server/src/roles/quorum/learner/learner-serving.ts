@@ -5,8 +5,8 @@ import { type QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/serv
 import type { Timers } from '../../../runtime/runtime.ts'
 import type { ServingStack } from '../../../serving/serving-stack.ts'
 import type { ForwardedRequests } from '../../../writes/forwarded-requests.ts'
-import { LearnerPipeline, type PacketFlow } from '../../../writes/learner-pipeline.ts'
-import { LearnerTimes } from '../../../writes/learner-times.ts'
+import { LearnerLatencyMetrics } from '../../../writes/learner-latency-metrics.ts'
+import { LearnerPipeline, type PacketFlowControl } from '../../../writes/learner-pipeline.ts'
 import { LEASE_PROBE_SESSION_ID, TouchedSessions } from '../link/learner-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 import type { ObserverMasterService } from '../sync/observer-master-service.ts'
@@ -18,12 +18,12 @@ export class LearnerServing {
   readonly flow: LinkFlow
   readonly touched: TouchedSessions = new TouchedSessions()
   private readonly deps: LearnerMasterConnectorDeps
-  private readonly times: LearnerTimes
+  private readonly times: LearnerLatencyMetrics
 
   constructor(deps: LearnerMasterConnectorDeps, learner: Learner, link: QuorumLink) {
     const { config, runtime, metrics, replica, isObserver } = deps
     this.deps = deps
-    this.times = new LearnerTimes(metrics, runtime.clock)
+    this.times = new LearnerLatencyMetrics(metrics, runtime.clock)
     this.flow = new LinkFlow(link, runtime.timers)
     this.stack = deps.clients.stack
     this.pipeline = new LearnerPipeline({
@@ -82,7 +82,7 @@ function isLeaseTraffic({ type, dataStart, dataLength }: QuorumPacketSpan, view:
 }
 
 /** Pauses the delivery of the leader's packets while a learner serves its clients or applies a long transaction. */
-class LinkFlow implements PacketFlow {
+class LinkFlow implements PacketFlowControl {
   mayPause = false
   /** While true, unread packets may be waiting in the link, so silence does not mean that the leader has failed. */
   isPaused = false

@@ -13,7 +13,7 @@ import {
   writeMultiRequest,
 } from '@tskeeper/protocol/server'
 import { afterEach, expect, test, vi } from 'vitest'
-import { LongMultiRead } from '../../src/requests/long-multi-read.ts'
+import { IncrementalMultiRead } from '../../src/requests/incremental-multi-read.ts'
 import { Priority, Scheduler } from '../../src/runtime/scheduler.ts'
 import { bareRequest, createRequest, type VirtualClient, VirtualServer } from './virtual-server.ts'
 
@@ -106,8 +106,8 @@ test.each([
   ['cannot wait', true],
 ])('a sliced multiRead shows the tree as of its arrival, if the end of a large session %s', async (_, isHurried) => {
   if (isHurried) hurryTransactions()
-  const early = vi.spyOn(LongMultiRead.prototype, 'beforeChange')
-  const allEarly = vi.spyOn(LongMultiRead.prototype, 'beforeAnyChange')
+  const early = vi.spyOn(IncrementalMultiRead.prototype, 'beforeChange')
+  const allEarly = vi.spyOn(IncrementalMultiRead.prototype, 'beforeAnyChange')
   const created = vi.spyOn(Database.prototype, 'createReservedNodes')
   const server = await VirtualServer.start({})
   const { tree } = created.mock.contexts.at(-1) as Database
@@ -141,7 +141,7 @@ test.each([
 })
 
 test('a multiRead whose client has disconnected adds no work to later writes', async () => {
-  const early = vi.spyOn(LongMultiRead.prototype, 'beforeChange')
+  const early = vi.spyOn(IncrementalMultiRead.prototype, 'beforeChange')
   const server = await VirtualServer.startSliced()
   const [reader, writer] = [server.connect(), server.connect()]
   const ops = LEAVES.map((path) => ({ op: Op.getData, request: { path, watch: false } }))

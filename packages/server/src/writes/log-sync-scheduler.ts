@@ -16,7 +16,7 @@ export interface LogSyncSchedulerDeps {
  * Group commit: each sync covers all transactions that were appended before it began. A second sync overlaps the first only if it covers
  * at least as many transactions. Otherwise the groups would become smaller and smaller.
  */
-export class LogSyncs {
+export class LogSyncScheduler {
   /** The last zxid that was appended to the log; -1 before the first. */
   appendedZxid = -1
   /** The last zxid that is durable. Never above `appendedZxid`. */
@@ -110,12 +110,12 @@ const LONE_STREAK_MIN = 32
  * Detects a single client that waits for each reply before it sends the next request. On a fast disk, handing a sync to another thread
  * takes nearly as long as the sync itself. While no other client is active, a blocking sync is faster.
  */
-export class LoneWriteDetector {
+export class SerialWriterDetector {
   private streak = 0
   private received = 0
 
   /** Call for each batch, with its `count` of writes. `received` is the number of requests since the server started, including these. */
-  isLone(count: number, received: number): boolean {
+  isSerialWrite(count: number, received: number): boolean {
     const isAlone = count === 1 && received - this.received <= LONE_REQUESTS_MAX
     this.received = received
     this.streak = isAlone ? this.streak + 1 : 0

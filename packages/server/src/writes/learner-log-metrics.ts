@@ -5,7 +5,7 @@ import type { LogMetrics } from '../telemetry/metrics/server-metrics.ts'
  * Measures how long the leader's transactions take to become durable on a learner. They are written on arrival, wait for a sync
  * to begin, and then for it to end. The clock is read once for each write and each sync.
  */
-export class LearnerLogTimes {
+export class LearnerLogMetrics {
   private readonly log: LogMetrics
   private readonly clock: Clock
   /** For each write to the log: its monotonic start time, and its number of transactions. */

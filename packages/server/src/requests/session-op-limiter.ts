@@ -4,7 +4,7 @@ import type { WritePath } from '../writes/write-path.ts'
  * Counts the connect requests or expiries in process. They come in thousands at once, and no write budget covers them. One leaves the
  * window when the leader has done its work, not when its client gives up.
  */
-export class SessionWindow {
+export class SessionOpLimiter {
   private readonly writes: Pick<WritePath, 'whenApplied'>
   private readonly size: () => number
   private readonly onCapacity: () => void

@@ -10,7 +10,7 @@ import { Priority, type Scheduler, type Task } from '../runtime/scheduler.ts'
 
 const RELEASED_PER_STEP = 64
 
-export class TransactionGate {
+export class LongTransactionGate {
   private readonly database: Database
   private readonly scheduler: Scheduler
   private readonly waiting = new Ring<OutputSlot>()

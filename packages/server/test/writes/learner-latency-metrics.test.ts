@@ -3,13 +3,13 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import type { Summary } from '../../src/telemetry/metrics/summary.ts'
-import { LearnerTimes } from '../../src/writes/learner-times.ts'
+import { LearnerLatencyMetrics } from '../../src/writes/learner-latency-metrics.ts'
 import { ReceivedBatch } from '../../src/writes/received-batch.ts'
 
 interface Bench {
   readonly clock: ManualClock
   readonly metrics: ServerMetrics
-  readonly times: LearnerTimes
+  readonly times: LearnerLatencyMetrics
   /** A batch of transactions with these ages. */
   batch(...agesMs: readonly number[]): ReceivedBatch
   /** Commits the whole batch. The first transactions answer local clients, whose requests arrived at these times. */
@@ -19,7 +19,7 @@ interface Bench {
 function bench(isLive = true): Bench {
   const clock = new ManualClock()
   const metrics = new ServerMetrics()
-  const times = new LearnerTimes(metrics, clock)
+  const times = new LearnerLatencyMetrics(metrics, clock)
   if (isLive) times.begin()
   return {
     clock,

@@ -11,7 +11,7 @@ import type { QuorumMetrics, ServerMetrics } from '../telemetry/metrics/server-m
 import type { WriteBatch } from './write-batch.ts'
 import { recordSyncTime, traceBatch } from './write-traces.ts'
 
-export class ProposalTimes {
+export class ProposalMetrics {
   private readonly metrics: ServerMetrics
   private readonly clock: Clock
   private readonly isLeader: boolean

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
 import { LogFixture } from '../../../storage/test/log/sample-log.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
-import { LogSyncs, LoneWriteDetector } from '../../src/writes/log-syncs.ts'
+import { LogSyncScheduler, SerialWriterDetector } from '../../src/writes/log-sync-scheduler.ts'
 
 test('a second sync starts during the first once it covers at least as many transactions, and each sync reports its last zxid', () => {
   const fixture = new LogFixture()
   const synced: number[] = []
-  const syncs = new LogSyncs({
+  const syncs = new LogSyncScheduler({
     log: fixture.log,
     metrics: new ServerMetrics().log,
     onSynced: (zxid) => synced.push(zxid),
@@ -37,9 +37,9 @@ test('a second sync starts during the first once it covers at least as many tran
 
 /** Returns the result of `isLone` after 100 batches of `count` writes, with `requestsEach` requests per batch. */
 function afterMany(requestsEach: number, count: number): boolean {
-  const writes = new LoneWriteDetector()
+  const writes = new SerialWriterDetector()
   let isLone = false
-  for (let i = 1; i <= 100; i++) isLone = writes.isLone(count, i * requestsEach)
+  for (let i = 1; i <= 100; i++) isLone = writes.isSerialWrite(count, i * requestsEach)
   return isLone
 }
 
@@ -54,9 +54,9 @@ test('a writer does not count as alone while other clients read or write', () =>
 })
 
 test('after a burst of requests, a writer counts as alone again only after 32 more writes', () => {
-  const writes = new LoneWriteDetector()
+  const writes = new SerialWriterDetector()
   let received = 0
-  const write = (requests: number): boolean => writes.isLone(1, (received += requests))
+  const write = (requests: number): boolean => writes.isSerialWrite(1, (received += requests))
   for (let i = 0; i < 100; i++) write(1)
   expect(write(1)).toBe(true)
   expect(write(50)).toBe(false)

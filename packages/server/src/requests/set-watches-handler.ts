@@ -8,7 +8,7 @@ const LISTS = ['data', 'exists', 'children', 'persistent', 'recursive'] as const
  * Handles setWatches after a reconnect. A watch whose node has changed since the client's last zxid fires at once; the others are
  * set.
  */
-export class WatchRenewal {
+export class SetWatchesHandler {
   private readonly database: Database
   private readonly watcher: Watcher
   private readonly input: ByteReader

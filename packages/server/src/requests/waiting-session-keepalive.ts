@@ -26,7 +26,7 @@ export interface WaitingSessionKeepaliveDeps {
   readonly timers: Timers
 }
 
-export class SessionWaits {
+export class WaitingSessionKeepalive {
   private readonly deps: WaitingSessionKeepaliveDeps
   private readonly connects: ConnectQueue
   private readonly onQueued: (attempts: readonly ConnectAttempt[]) => void

@@ -28,7 +28,7 @@ interface EarlyResult {
   readonly late: DeferredList | null
 }
 
-export class LongMultiRead implements IncrementalReplyPart, LongRead {
+export class IncrementalMultiRead implements IncrementalReplyPart, LongRead {
   readonly chunks: Uint8Array[] = []
   isComplete = false
   isOutOfMemory = false

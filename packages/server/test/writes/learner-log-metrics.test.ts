@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
 import { LogMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
-import { LearnerLogTimes } from '../../src/writes/learner-log-times.ts'
+import { LearnerLogMetrics } from '../../src/writes/learner-log-metrics.ts'
 
 /** Sets up a sync of two transactions that has been running for a millisecond. */
-function twoInSync(): { readonly clock: ManualClock; readonly log: LogMetrics; readonly times: LearnerLogTimes } {
+function twoInSync(): { readonly clock: ManualClock; readonly log: LogMetrics; readonly times: LearnerLogMetrics } {
   const clock = new ManualClock()
   const log = new LogMetrics()
-  const times = new LearnerLogTimes(log, clock)
+  const times = new LearnerLogMetrics(log, clock)
   times.writing(2)
   times.syncing()
   clock.advance(1)

@@ -6,12 +6,12 @@ import { txnTimeMs } from '@tskeeper/protocol/server'
 import type { Clock } from '../runtime/runtime.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { SummaryRun } from '../telemetry/metrics/summary.ts'
-import { LearnerLogTimes } from './learner-log-times.ts'
-import { recordCommitTimes } from './proposal-times.ts'
+import { LearnerLogMetrics } from './learner-log-metrics.ts'
+import { recordCommitTimes } from './proposal-metrics.ts'
 import type { ReceivedBatch } from './received-batch.ts'
 
-export class LearnerTimes {
-  readonly log: LearnerLogTimes
+export class LearnerLatencyMetrics {
+  readonly log: LearnerLogMetrics
   private readonly metrics: ServerMetrics
   private readonly clock: Clock
   /** False during the synchronisation, whose old transactions would distort the metrics. */
@@ -29,7 +29,7 @@ export class LearnerTimes {
 
   constructor(metrics: ServerMetrics, clock: Clock) {
     const { quorum } = metrics
-    this.log = new LearnerLogTimes(metrics.log, clock)
+    this.log = new LearnerLogMetrics(metrics.log, clock)
     this.metrics = metrics
     this.clock = clock
     this.proposalAges = new SummaryRun(quorum.proposalLatencyMs)

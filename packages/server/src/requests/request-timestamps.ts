@@ -2,7 +2,7 @@ import type { Clock } from '../runtime/runtime.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 
 /** The timestamps of the requests being handled. All requests of a chunk share one clock reading. */
-export class RequestTimes {
+export class RequestTimestamps {
   /** The monotonic time of the current chunk or batch. */
   nowMs = 0
   /** How long the requests waited before they were handled; usually 0. */
