@@ -4,7 +4,7 @@ import { ZooKeeper } from '@tskeeper/client'
 import type { FastHeartbeats } from '@tskeeper/core'
 import { ErrorCode, Xid } from '@tskeeper/protocol/server'
 import { type Runtime, silentLogger } from '@tskeeper/server'
-import { ClientSide, LeaderRole } from '@tskeeper/server/internals'
+import { ClientFrontend, LeaderRole } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { TappedFrameSplitter } from '../src/invariants/client-connections.ts'
 import { patchMethod } from '../src/probe/patch-method.ts'
@@ -230,7 +230,7 @@ test.each(SHRINKS)('the remaining members serve without the removed ones: %j', a
 })
 
 test('planted bug: a member answers a reconfig at its commit', async () => {
-  onTestFinished(patchMethod(ClientSide, 'holdReply', () => () => {}))
+  onTestFinished(patchMethod(ClientFrontend, 'holdReply', () => () => {}))
   expect(await servesAfter({ size: 3, leaving: [1, 2], asked: 0, syncMs: 100, end: 'crash' })).toBe(false)
 })
 

@@ -1,4 +1,4 @@
-// `tskeeper restore`: restores a backup to all members. The server replaces the data (see `data-replacement.ts`). This command
+// `tskeeper restore`: restores a backup to all members. The server replaces the data (see `ensemble-restore.ts`). This command
 // validates the backup, shows what it would replace, asks for confirmation, and finally compares the members.
 
 import { existsSync, statSync } from 'node:fs'

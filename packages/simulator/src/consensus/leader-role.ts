@@ -14,7 +14,7 @@ import {
 import type { TimerHandle } from '@tskeeper/protocol/basics'
 import { QuorumPacketType, utf8Bytes } from '@tskeeper/protocol/server'
 import type { Listener, NetworkConnection } from '@tskeeper/server'
-import { DisloyalVoters, Heartbeats } from '@tskeeper/server/internals'
+import { Heartbeats, LookingVoterTracker } from '@tskeeper/server/internals'
 import { contains, EMPTY_HISTORY, encode, type Transaction } from './history.ts'
 import { SimulatedLearnerSync } from './learner-sync.ts'
 import { check } from './safety-checker.ts'
@@ -33,7 +33,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
   acceptsWrites = false
   private readonly host: RoleHost
   private readonly fastHeartbeats: FastHeartbeats<SimulatedLink>
-  private readonly disloyalVoters: DisloyalVoters
+  private readonly disloyalVoters: LookingVoterTracker
   private readonly wires = new Set<SimulatedLink>()
   private readonly proposals: { readonly transaction: Transaction; readonly quorums: readonly QuorumVerifier[] }[] = []
   /** For each pending sync, what was committed anywhere when it began. */
@@ -70,7 +70,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
       this.leader.heartbeat()
     })
     const { backoff } = host.lifecycle
-    this.disloyalVoters = new DisloyalVoters(
+    this.disloyalVoters = new LookingVoterTracker(
       runtime.clock,
       config.quorum.epochWaitMs,
       backoff.joinLimitMs(id),

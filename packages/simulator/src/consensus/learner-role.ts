@@ -17,7 +17,7 @@ import {
   writeLearnerInfo,
 } from '@tskeeper/protocol/server'
 import type { NetworkConnection } from '@tskeeper/server'
-import { Heartbeats, LeaderLivenessCheck, MasterSearch, ProposedConfigs } from '@tskeeper/server/internals'
+import { Heartbeats, LeaderLivenessCheck, LearnerMasterConnector, ProposedConfigs } from '@tskeeper/server/internals'
 import { contains, EMPTY_HISTORY, encode, type Transaction } from './history.ts'
 import { check } from './safety-checker.ts'
 import type { RoleHost } from './shared-context.ts'
@@ -30,7 +30,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
   isUnstored = false
   private readonly host: RoleHost
   private readonly learner: Learner
-  private readonly search: MasterSearch
+  private readonly search: LearnerMasterConnector
   private readonly liveness: LeaderLivenessCheck
   private readonly joining: JoinContext
   private readonly isObserver: boolean
@@ -56,7 +56,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
         throw error
       },
     })
-    this.search = new MasterSearch({ config, runtime, logger, membership, leaderId, isObserver }, 'LEARNING', {
+    this.search = new LearnerMasterConnector({ config, runtime, logger, membership, leaderId, isObserver }, 'LEARNING', {
       found: (connection) => this.connected(connection),
       failed: (reason) => {
         host.lifecycle.joinFailed()

@@ -17,7 +17,7 @@ import {
 import type { Logger, TimerHandle } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
 import type { Runtime, ServerConfig } from '@tskeeper/server'
-import { ElectionService, EnsembleMembership, electionSettingsOf, JoinState, LeadingPort } from '@tskeeper/server/internals'
+import { ElectionService, EnsembleMembership, electionSettingsOf, JoinState, QuorumPortGuard } from '@tskeeper/server/internals'
 import { contains, type Disk, type Transaction } from './history.ts'
 import { SimulatedLeaderRole } from './leader-role.ts'
 import { SimulatedLearnerRole } from './learner-role.ts'
@@ -60,7 +60,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
   readonly restore: MemberShellInfo['restore'] = { zxid: 0, backupZxid: 0, endsSessions: false, skipsEpochs: false }
   readonly pauseMs = 0
   readonly lastSyncMs = 0
-  readonly port: LeadingPort
+  readonly port: QuorumPortGuard
   refusedTruncation: JoinContext | null = null
   visibleTree: Transaction | null = null
   role: SimulatedLeaderRole | SimulatedLearnerRole | null = null
@@ -82,7 +82,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
     const found = { hasDatabase: true, awaitsLeader: disk.isEmptied, hasReplayed: false }
     this.lifecycle = new MemberLifecycle({ serverId: id, config: this.config, random: runtime.random, found }, this, this)
     this.membership = this.makeMembership()
-    this.port = new LeadingPort({
+    this.port = new QuorumPortGuard({
       runtime,
       logger,
       serverId: id,

@@ -3,7 +3,7 @@
 import type { JoinContext, MemberLifecycle, MemberReplacements, Replacement } from '@tskeeper/core'
 import type { Logger, SeededRandom } from '@tskeeper/protocol/basics'
 import type { Runtime, ServerConfig } from '@tskeeper/server'
-import type { ElectionService, EnsembleMembership, LeadingPort } from '@tskeeper/server/internals'
+import type { ElectionService, EnsembleMembership, QuorumPortGuard } from '@tskeeper/server/internals'
 import type { Disk, Transaction, Transactions } from './history.ts'
 import type { Replica } from './replica.ts'
 import type { SafetyChecker } from './safety-checker.ts'
@@ -56,7 +56,7 @@ export interface RoleHost {
   readonly election: ElectionService
   readonly replacements: MemberReplacements
   readonly lifecycle: MemberLifecycle
-  readonly port: LeadingPort
+  readonly port: QuorumPortGuard
   readonly isFavouredByOracle: boolean
   /** The tree when the member last served. Clients can have stayed only if it is unchanged. */
   readonly visibleTree: Transaction | null

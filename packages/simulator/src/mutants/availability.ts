@@ -3,7 +3,7 @@
 import { type FastHeartbeats, FastLeaderElection, Leader, MemberLifecycle, ReplacedDiskFence } from '@tskeeper/core'
 import type { NetworkConnection, Runtime } from '@tskeeper/server'
 import { PauseReason, ReadPause } from '@tskeeper/server/internal/connections/listener/read-pause'
-import { ClientSide, LeaderRole } from '@tskeeper/server/internals'
+import { ClientFrontend, LeaderRole } from '@tskeeper/server/internals'
 import { SessionHolder } from '../workload/session-holder.ts'
 import { DATA_DIRECTORY } from '../world/server-node.ts'
 import { type Mutant, mutant } from './mutant.ts'
@@ -54,7 +54,13 @@ export const AVAILABILITY_MUTANTS: readonly Mutant[] = [
     'yieldLeadership',
     nothing,
   ),
-  mutant('reply-before-activation', 'a member answers reconfig before it has stored the list', ClientSide, 'holdReply', nothing),
+  mutant(
+    'reply-before-activation',
+    'a member answers reconfig before it has stored the list',
+    ClientFrontend,
+    'holdReply',
+    nothing,
+  ),
   mutant(
     'replies-hide-pings',
     'a server reads no ping while replies back up',

@@ -3,7 +3,7 @@
 import { Learner, RetainedConnections, UnansweredRequests } from '@tskeeper/core'
 import {
   ClientConnection,
-  ClientSide,
+  ClientFrontend,
   ForwardedRequests,
   Handshake,
   LeaderRole,
@@ -29,7 +29,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
   mutant(
     'snapshot-for-stray',
     'a former leader with an uncommitted proposal gets a snapshot',
-    ClientSide,
+    ClientFrontend,
     'hasClients',
     () => () => false,
   ),
@@ -57,7 +57,7 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
     LeaderRole,
     'stopPipeline',
     (original) =>
-      function (this: { readonly deps: { readonly clients: ClientSide } }, serving: unknown, done: () => void): void {
+      function (this: { readonly deps: { readonly clients: ClientFrontend } }, serving: unknown, done: () => void): void {
         original.call(this, serving, () => {
           this.deps.clients.applyUnapplied()
           done()

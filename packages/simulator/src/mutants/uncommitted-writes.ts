@@ -1,7 +1,7 @@
 // Bugs that leave traces of writes that were never committed.
 
 import type { Runtime } from '@tskeeper/server'
-import { ClientSide, Replica } from '@tskeeper/server/internals'
+import { ClientFrontend, Replica } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
 export const UNCOMMITTED_WRITE_MUTANTS: readonly Mutant[] = [
@@ -28,10 +28,10 @@ export const UNCOMMITTED_WRITE_MUTANTS: readonly Mutant[] = [
   mutant(
     'audits-uncommitted',
     'a member that enters read-only mode audits the end of its log as if it were committed',
-    ClientSide,
+    ClientFrontend,
     'closeAll',
     (original) =>
-      function (this: ClientSide, reason: string): void {
+      function (this: ClientFrontend, reason: string): void {
         original.call(this, reason)
         if (reason === 'readOnly') this.applyUnapplied()
       },

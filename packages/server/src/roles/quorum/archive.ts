@@ -23,7 +23,7 @@ const LONGEST_PAUSE_MS = 30_000
 /** All that an archive does differently from other members. */
 export type MemberPolicy = Readonly<Pick<Archive, keyof Archive>>
 
-export const ORDINARY_MEMBER: MemberPolicy = {
+export const DEFAULT_MEMBER_POLICY: MemberPolicy = {
   servesClients: true,
   waitingFor: null,
   pauseMs: 0,

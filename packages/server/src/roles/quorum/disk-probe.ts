@@ -8,7 +8,7 @@ import { type DiskJob, io, orNull, runLater } from '@tskeeper/storage/disk/disk-
 import type { Runtime, TimerHandle } from '../../runtime/runtime.ts'
 
 /** The deadline for a command that can succeed without this disk. */
-export const PROBE_MS = 1000
+export const DISK_PROBE_TIMEOUT_MS = 1000
 
 export class DiskProbe {
   /** Why the latest test write has failed, or null. */

@@ -24,7 +24,7 @@ export interface EnsembleMembershipDeps {
   readonly replica: { readonly database: Pick<Replica['database'], 'setConfig'> }
   readonly clock: Clock
   readonly currentLeader: () => number | null
-  /** See `ClientSide.changeTree`. */
+  /** See `ClientFrontend.changeTree`. */
   readonly changeTree: (change: () => void) => void
   /** Called after a configuration change, to apply its effects other than updating the files and the tree. */
   readonly onChanged: (outcome: ReconfigOutcome) => void

@@ -2,7 +2,7 @@
 
 import { FastHeartbeats, type Leader } from '@tskeeper/core'
 import type { TimerHandle } from '../../runtime/runtime.ts'
-import { writeFastHeartbeat } from './link/master-packets.ts'
+import { writeFastHeartbeat } from './link/learner-master-packets.ts'
 import type { QuorumLink } from './link/quorum-link.ts'
 import type { RoleDeps } from './role.ts'
 

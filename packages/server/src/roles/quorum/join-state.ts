@@ -6,7 +6,7 @@ import type { Logger } from '@tskeeper/protocol/basics'
 import { acceptLossInstruction, formatDataLoss } from '@tskeeper/storage/directory/disk-inspection'
 import type { Timers } from '../../runtime/runtime.ts'
 import type { ElectionService } from './election/election-service.ts'
-import type { LeadingPort } from './leader/leading-port.ts'
+import type { QuorumPortGuard } from './leader/quorum-port-guard.ts'
 import type { NewDiskPermission } from './new-disk-permission.ts'
 import type { Role } from './role.ts'
 
@@ -21,7 +21,7 @@ export interface JoinStateDeps {
   readonly logger: Logger
   readonly dataDir: string
   readonly permission: Pick<NewDiskPermission, 'isGranted' | 'path'>
-  readonly port: LeadingPort
+  readonly port: QuorumPortGuard
   readonly election: () => ElectionService
   readonly member: MemberLifecycle
 }

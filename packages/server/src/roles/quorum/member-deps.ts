@@ -60,7 +60,7 @@ export function stackDepsOf(
     auditLog,
     journal,
     database: replica.database,
-    serverId: idByteOf(serverId),
+    serverId: sessionIdPrefixOf(serverId),
     writeCapacity: () => replica.memory.writeCapacity(),
     memberCount: () => deps.membership.committed.membership.members.size,
     warnings: endpoints.warnings,
@@ -80,6 +80,6 @@ export function outstandingLimitOf({ config, membership }: MemberDeps): number {
 }
 
 /** The first byte of a server's session ids. */
-export function idByteOf(serverId: number): number {
+export function sessionIdPrefixOf(serverId: number): number {
   return ((serverId % 256) + 256) % 256
 }

@@ -25,22 +25,22 @@ import type { Runtime } from '../../runtime/runtime.ts'
 import { Endpoints } from '../../serving/endpoints.ts'
 import type { ServerDeps } from '../../serving/running-server.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
-import { Archive, type MemberPolicy, ORDINARY_MEMBER } from './archive.ts'
-import { ClientSide } from './client-side.ts'
+import { Archive, DEFAULT_MEMBER_POLICY, type MemberPolicy } from './archive.ts'
+import { ClientFrontend } from './client-frontend.ts'
 import { DiskProbe } from './disk-probe.ts'
 import { type ElectionOracle, ElectionService, electionAddressesOf, electionSettingsOf } from './election/election-service.ts'
 import { Oracle } from './election/oracle.ts'
 import { EnsembleMembership } from './ensemble-membership.ts'
 import { EpochStore } from './epoch-store.ts'
 import { JoinState } from './join-state.ts'
-import { LeadingPort } from './leader/leading-port.ts'
+import { QuorumPortGuard } from './leader/quorum-port-guard.ts'
 import { type LeaderTransferHost, LeaderTransferTracker } from './leader-transfer-tracker.ts'
 import { AuthenticatedNetwork } from './link/authenticated-network.ts'
-import { MemberAddresses } from './link/member-addresses.ts'
+import { ResolvingNetwork } from './link/resolving-network.ts'
 import { LocalHistory } from './local-history.ts'
 import type { MemberDeps } from './member-deps.ts'
 import { NewDiskPermission } from './new-disk-permission.ts'
-import { DataReplacement } from './restore/data-replacement.ts'
+import { EnsembleRestore } from './restore/ensemble-restore.ts'
 import type { Role, RoleDeps } from './role.ts'
 import { MemberPacketLimits } from './sync/member-packet-limits.ts'
 
@@ -51,7 +51,7 @@ import { MemberPacketLimits } from './sync/member-packet-limits.ts'
 const LONE_TIMEOUT_TICKS = 2
 
 /** The state of a member when its process starts. */
-export interface PeerStart {
+export interface PeerInitialState {
   readonly config: ServerConfig
   readonly options: ServerDeps
   readonly metrics: ServerMetrics
@@ -76,7 +76,7 @@ export class PeerComponents implements MemberShellInfo {
   readonly replica: Replica
   readonly serverId: number
   readonly endpoints: Endpoints
-  readonly clients: ClientSide
+  readonly clients: ClientFrontend
   readonly moves: LeaderTransferTracker
   readonly membership: EnsembleMembership
   readonly membershipStore: MembershipStore | null
@@ -84,23 +84,23 @@ export class PeerComponents implements MemberShellInfo {
   readonly localHistory: LocalHistory
   readonly policy: MemberPolicy
   readonly joinState: JoinState
-  readonly leadingPort: LeadingPort
+  readonly leadingPort: QuorumPortGuard
   readonly newDiskPermission: NewDiskPermission
   readonly election: ElectionService
   /** Replaces the data of the ensemble with a backup. */
-  readonly replacement: DataReplacement
-  private readonly start: PeerStart
+  readonly replacement: EnsembleRestore
+  private readonly start: PeerInitialState
   private readonly host: PeerHost
   private readonly diskProbe: DiskProbe
   private readonly limits: MemberPacketLimits
   private readonly oracle: Oracle | null
-  private readonly addresses: MemberAddresses
+  private readonly addresses: ResolvingNetwork
   /** For elections: connections to other servers are encrypted, if the configuration says so. */
   private readonly peerRuntime: Runtime
   /** For roles: their connections are authenticated as well, if the configuration says so. */
   private readonly linkRuntime: Runtime
 
-  constructor(start: PeerStart, host: PeerHost) {
+  constructor(start: PeerInitialState, host: PeerHost) {
     this.start = start
     this.host = host
     const { config, options, metrics, replica, recovery } = start
@@ -110,7 +110,7 @@ export class PeerComponents implements MemberShellInfo {
     const member = localMember(config)
     this.serverId = member.id
     const { lookUp } = runtime.network
-    this.addresses = new MemberAddresses({ ...runtime, network: peerTls?.network ?? runtime.network, lookUp }, logger)
+    this.addresses = new ResolvingNetwork({ ...runtime, network: peerTls?.network ?? runtime.network, lookUp }, logger)
     this.peerRuntime = { ...runtime, network: this.addresses }
     this.linkRuntime = this.makeLinkRuntime()
     this.limits = new MemberPacketLimits(config)
@@ -131,10 +131,10 @@ export class PeerComponents implements MemberShellInfo {
       entryLengthMax: config.juteMaxBuffer + config.juteMaxBufferExtraSize,
       logger,
     })
-    this.policy = config.quorum.isArchive ? new Archive(this.makeMemberDeps(), this.localHistory) : ORDINARY_MEMBER
+    this.policy = config.quorum.isArchive ? new Archive(this.makeMemberDeps(), this.localHistory) : DEFAULT_MEMBER_POLICY
     const isApproved = start.isNewDiskApproved || isLossAccepted(replica, config)
     this.newDiskPermission = new NewDiskPermission(runtime.disk, directories, logger, isApproved)
-    this.leadingPort = new LeadingPort({
+    this.leadingPort = new QuorumPortGuard({
       runtime: this.linkRuntime,
       logger,
       serverId: this.serverId,
@@ -164,7 +164,7 @@ export class PeerComponents implements MemberShellInfo {
       restoreTarget: this.replacement,
       moveLeader: (targetId) => this.moves.move(targetId),
     })
-    this.clients = new ClientSide({ ...this.makeMemberDeps(), endpoints: this.endpoints })
+    this.clients = new ClientFrontend({ ...this.makeMemberDeps(), endpoints: this.endpoints })
     const { oraclePath } = config.quorum
     this.oracle = oraclePath === null ? null : new Oracle(oraclePath, runtime.disk, logger)
     this.election = this.makeElection()
@@ -288,10 +288,10 @@ export class PeerComponents implements MemberShellInfo {
     })
   }
 
-  private makeReplacement(): DataReplacement {
+  private makeReplacement(): EnsembleRestore {
     const { host } = this
     const { config } = this.start
-    return new DataReplacement({
+    return new EnsembleRestore({
       ...this.makeMemberDeps(),
       epochs: this.epochs,
       packetLengthMax: config.juteMaxBuffer,
@@ -348,7 +348,7 @@ export class PeerComponents implements MemberShellInfo {
 
 /** Returns null, so that no files are written, if reconfiguration is disabled or the configuration did not come from a file. */
 function membershipStoreOf(
-  { config, options, metrics, replica }: PeerStart,
+  { config, options, metrics, replica }: PeerInitialState,
   serverId: number,
   host: PeerHost,
 ): MembershipStore | null {

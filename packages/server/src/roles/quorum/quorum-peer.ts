@@ -24,10 +24,10 @@ import { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { ServerMode } from '../../telemetry/server-view.ts'
 import { LeaderRole } from './leader/leader-role.ts'
 import { LearnerRole } from './learner/learner-role.ts'
-import { PeerComponents, type PeerHost, type PeerStart } from './peer-components.ts'
+import { PeerComponents, type PeerHost, type PeerInitialState } from './peer-components.ts'
 import { peerViewOf } from './peer-view.ts'
 import { ReadOnlyService } from './read-only-service.ts'
-import { orFail, type Role, reportViolation, SERVER_STOPS, store } from './role.ts'
+import { type Role, reportViolation, runOrFailServer, SHUTDOWN_REASON, storeOrFailServer } from './role.ts'
 
 /** The delay before a server without a leader enters read-only mode, if that is enabled. It is at least one tick. */
 const READ_ONLY_DELAY_MS = 2000
@@ -76,7 +76,7 @@ class QuorumPeer implements RunningServer, PeerHost {
   private settleStopped: () => void = () => {}
   private settleClosed: (error: Error | null) => void = () => {}
 
-  constructor(start: PeerStart) {
+  constructor(start: PeerInitialState) {
     const { config, options, metrics, replica } = start
     this.config = config
     this.options = options
@@ -152,7 +152,7 @@ class QuorumPeer implements RunningServer, PeerHost {
 
   /** Returns false if the write has failed, which stops the server. A start throws instead. */
   private store(write: () => void): boolean {
-    if (!this.member.isStarting) return store({ onFailure: (error) => this.fail(error) }, write)
+    if (!this.member.isStarting) return storeOrFailServer({ onFailure: (error) => this.fail(error) }, write)
     write()
     return true
   }
@@ -244,7 +244,8 @@ class QuorumPeer implements RunningServer, PeerHost {
     // It may move the client port, which must be open by then. The first election brings the configuration again.
     if (!this.config.reconfigEnabled || this.member.isStarting) return false
     const config = makeQuorumVerifier(membership)
-    if (!orFail({ onFailure: (error) => this.fail(error) }, () => this.components.membership.adopt(config), false)) return false
+    if (!runOrFailServer({ onFailure: (error) => this.fail(error) }, () => this.components.membership.adopt(config), false))
+      return false
     this.member.configurationAdopted()
     return true
   }
@@ -268,7 +269,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     const deps = this.components.makeRoleDeps()
     const isObserver = state === PeerState.observing
     const make = (): Role => (isLeading ? new LeaderRole(deps) : new LearnerRole({ ...deps, leaderId, isObserver }))
-    this.role = orFail(deps, make, null)
+    this.role = runOrFailServer(deps, make, null)
     this.endpoints.view.role = this.roleView(state)
     this.role?.start()
   }
@@ -365,7 +366,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     const { role } = this
     const { clients, election } = this.components
     if (role !== null) {
-      const timeoutTimer = this.options.runtime.timers.after(STOP_TIMEOUT_MS, () => role.end(SERVER_STOPS))
+      const timeoutTimer = this.options.runtime.timers.after(STOP_TIMEOUT_MS, () => role.end(SHUTDOWN_REASON))
       await new Promise<void>((resolve) => {
         this.settleStopped = resolve
         role.finish()

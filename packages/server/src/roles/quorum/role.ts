@@ -4,11 +4,11 @@ import { DecodeError } from '@tskeeper/protocol/server'
 import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
 import type { Contact, EnsemblePhase } from '../../telemetry/server-view.ts'
 import type { MemberPolicy } from './archive.ts'
-import type { ClientSide } from './client-side.ts'
+import type { ClientFrontend } from './client-frontend.ts'
 import type { DiskProbe } from './disk-probe.ts'
 import type { Oracle } from './election/oracle.ts'
 import type { EpochStore } from './epoch-store.ts'
-import { LinkQueue } from './link/link-metrics.ts'
+import { LinkQueueMetrics } from './link/link-metrics.ts'
 import type { LocalHistory } from './local-history.ts'
 import type { MemberDeps } from './member-deps.ts'
 import type { NewDiskPermission } from './new-disk-permission.ts'
@@ -18,7 +18,7 @@ import type { ObserverLink } from './sync/observer-link.ts'
 /** The dependencies of a role. */
 export interface RoleDeps extends MemberDeps {
   readonly member: MemberLifecycle
-  readonly clients: ClientSide
+  readonly clients: ClientFrontend
   readonly policy: MemberPolicy
   /** Null unless an oracle may allow one server to lead without a majority. */
   readonly oracle: Oracle | null
@@ -49,7 +49,7 @@ export interface RoleDeps extends MemberDeps {
 }
 
 /** The reason for the end of a role when its server stops. */
-export const SERVER_STOPS = 'the server stops'
+export const SHUTDOWN_REASON = 'the server stops'
 
 /** The part of a role that only a leader has. */
 export interface Leadership {
@@ -104,7 +104,7 @@ export interface Role {
  * Runs a disk operation. If it throws, the server fails and this function returns `otherwise`. A `DecodeError` is rethrown,
  * because malformed bytes are the fault of the peer that sent them.
  */
-export function orFail<T>(deps: Pick<RoleDeps, 'onFailure'>, action: () => T, otherwise: T): T {
+export function runOrFailServer<T>(deps: Pick<RoleDeps, 'onFailure'>, action: () => T, otherwise: T): T {
   try {
     return action()
   } catch (error) {
@@ -114,9 +114,9 @@ export function orFail<T>(deps: Pick<RoleDeps, 'onFailure'>, action: () => T, ot
   }
 }
 
-/** Like `orFail`, for a write without a result. Returns false if it has failed, which has ended the role. */
-export function store(deps: Pick<RoleDeps, 'onFailure'>, write: () => void): boolean {
-  return orFail(deps, write, null) !== null
+/** Like `runOrFailServer`, for a write without a result. Returns false if it has failed, which has ended the role. */
+export function storeOrFailServer(deps: Pick<RoleDeps, 'onFailure'>, write: () => void): boolean {
+  return runOrFailServer(deps, write, null) !== null
 }
 
 /** Stores an epoch without blocking. `stored` follows even if the role has ended, unless the disk has failed. */
@@ -127,7 +127,7 @@ export function storeEpoch(
   stored: () => void,
   onProgress: () => void = () => {},
 ): void {
-  store(deps, () =>
+  storeOrFailServer(deps, () =>
     deps.epochs.storeLater(name, epoch, onProgress, (error) => (error === null ? stored() : deps.onFailure(error))),
   )
 }
@@ -141,7 +141,7 @@ export function reportViolation({ metrics, logger }: Pick<RoleDeps, 'metrics' | 
 }
 
 /** Creates the queue metrics for the link to the learner `sid`. */
-export function learnerQueueOf({ metrics, runtime }: RoleDeps, sid: number | null): LinkQueue {
+export function learnerQueueMetricsOf({ metrics, runtime }: RoleDeps, sid: number | null): LinkQueueMetrics {
   const key = String(sid)
-  return new LinkQueue(runtime.clock, metrics.quorum.learnerQueueSize.get(key), metrics.quorum.learnerQueueTimeMs.get(key))
+  return new LinkQueueMetrics(runtime.clock, metrics.quorum.learnerQueueSize.get(key), metrics.quorum.learnerQueueTimeMs.get(key))
 }

@@ -9,9 +9,9 @@ import {
   readBackupBegin,
   writeBackupInstalled,
   writeBackupRefused,
-  writeBackupSign,
+  writeBackupSignal,
 } from '../link/backup-packets.ts'
-import { dataOf } from '../link/leader-transfer-packets.ts'
+import { packetDataReader } from '../link/leader-transfer-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 
 export class BackupReceiver {
@@ -25,8 +25,8 @@ export class BackupReceiver {
   /** `packet` describes the `begin` packet in `bytes`. */
   constructor(link: QuorumLink, data: LiveBackupControl, packet: QuorumPacketSpan, bytes: Uint8Array) {
     this.link = link
-    const { serverId, ...options } = readBackupBegin(dataOf(packet, bytes))
-    writeBackupSign(link.out, BackupPacketType.ready)
+    const { serverId, ...options } = readBackupBegin(packetDataReader(packet, bytes))
+    writeBackupSignal(link.out, BackupPacketType.ready)
     link.flushLater()
     const onInstalled: Parameters<LiveBackupControl['restoreHere']>[1]['onInstalled'] = (installed) => {
       writeBackupInstalled(link.out, installed)
@@ -77,6 +77,6 @@ export class BackupReceiver {
 }
 
 /** The error for a backup that is incomplete when the leader's role ends. */
-export function leaderGone(): RestoreRefusedError {
+export function leadershipLostError(): RestoreRefusedError {
   return new RestoreRefusedError(503, 'the leader has changed while the backup was on its way: try again')
 }

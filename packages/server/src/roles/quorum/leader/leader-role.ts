@@ -1,5 +1,5 @@
 // The leader's role. It owns the links to the learners (learner-connections.ts) and, once a quorum follows, the write pipeline
-// (leader-serving.ts).
+// (active-leader.ts).
 //
 // The state machine in the core makes the decisions. This class carries out its effects; `LeaderEffects` lists the few inputs that
 // are allowed during one. The end of the role stops the state machine, so no effect follows it, with one exception: an ended
@@ -27,27 +27,35 @@ import { OPEN_ROOT_ADVICE } from '../../../persistence/replica.ts'
 import type { LeaderReadings } from '../../../telemetry/metrics/metric-readings.ts'
 import type { Contact } from '../../../telemetry/server-view.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
-import { PROBE_MS } from '../disk-probe.ts'
+import { DISK_PROBE_TIMEOUT_MS } from '../disk-probe.ts'
 import { makeFastHeartbeats } from '../fast-heartbeats.ts'
 import { Heartbeats } from '../heartbeats.ts'
-import { writeLeaderInfo, writeNewLeader, writePing, writeSyncReply, writeUpToDate } from '../link/master-packets.ts'
-import { type QuorumLink, TRUSTED_LENGTH_MAX } from '../link/quorum-link.ts'
-import { type Leadership, type Role, type RoleDeps, reportViolation, SERVER_STOPS, store, storeEpoch } from '../role.ts'
+import { writeLeaderInfo, writeNewLeader, writePing, writeSyncReply, writeUpToDate } from '../link/learner-master-packets.ts'
+import { MEMBER_PACKET_LENGTH_MAX, type QuorumLink } from '../link/quorum-link.ts'
+import {
+  type Leadership,
+  type Role,
+  type RoleDeps,
+  reportViolation,
+  SHUTDOWN_REASON,
+  storeEpoch,
+  storeOrFailServer,
+} from '../role.ts'
 import type { ObserverLink } from '../sync/observer-link.ts'
 import { beginSynchronisation, recordSyncs } from '../sync/sync-sender.ts'
-import { LeaderServing } from './leader-serving.ts'
-import { DisloyalVoters } from './leader-timeouts.ts'
+import { ActiveLeader } from './active-leader.ts'
 import { LearnerConnections } from './learner-connections.ts'
+import { LookingVoterTracker } from './looking-voter-tracker.ts'
 
 /** The phases of the role, in their order. */
 type Phase =
   /** Until the quorum port is bound. */
   | { readonly name: 'binding'; readonly serving: null }
   /** Until a quorum has this server's history. */
-  | { readonly name: 'gathering'; readonly serving: null; readonly disloyalVoters: DisloyalVoters }
+  | { readonly name: 'gathering'; readonly serving: null; readonly disloyalVoters: LookingVoterTracker }
   /** `sinceMs` is a monotonic time. */
-  | { readonly name: 'serving'; readonly serving: LeaderServing; readonly sinceMs: number }
-  | { readonly name: 'over'; readonly serving: LeaderServing | null }
+  | { readonly name: 'serving'; readonly serving: ActiveLeader; readonly sinceMs: number }
+  | { readonly name: 'over'; readonly serving: ActiveLeader | null }
 
 export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   readonly localHistory: LocalHistoryView
@@ -98,7 +106,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     this.links = new LearnerConnections(deps, this.leader, this.fastHeartbeats, this)
   }
 
-  get serving(): LeaderServing | null {
+  get serving(): ActiveLeader | null {
     return this.phase.serving
   }
 
@@ -168,7 +176,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const { diskProbe } = this.deps
     if (this.phase.name !== 'serving') return refuse('the leader is not serving')
     // If the role ends meanwhile, the asking member reports the next leader.
-    diskProbe.run(PROBE_MS, () => {
+    diskProbe.run(DISK_PROBE_TIMEOUT_MS, () => {
       if (this.phase.name === 'serving') this.phase.serving.leaderTransfer.move(targetId, refuse, diskProbe.problem)
     })
   }
@@ -176,8 +184,8 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   finish(): void {
     // The handover commits and answers the accepted writes of all members.
     this.deps.clients.finishRequests(() => {})
-    if (this.phase.name !== 'serving') this.end(SERVER_STOPS)
-    else this.phase.serving.leaderTransfer.begin(SERVER_STOPS, true)
+    if (this.phase.name !== 'serving') this.end(SHUTDOWN_REASON)
+    else this.phase.serving.leaderTransfer.begin(SHUTDOWN_REASON, true)
   }
 
   start(): void {
@@ -187,7 +195,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   listening(): void {
     const { runtime, config, joinLimitMs, member, serverId } = this.deps
     const backoff = member.backoff.backoffOf(serverId)
-    const disloyalVoters = new DisloyalVoters(runtime.clock, config.quorum.epochWaitMs, joinLimitMs, backoff)
+    const disloyalVoters = new LookingVoterTracker(runtime.clock, config.quorum.epochWaitMs, joinLimitMs, backoff)
     this.phase = { name: 'gathering', serving: null, disloyalVoters }
     this.heartbeats.start()
     if (this.leader.expectEmptyDisks(this.deps.newDiskIds()))
@@ -224,7 +232,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     else this.stopPipeline(serving, () => this.deps.onEnded())
   }
 
-  private stopPipeline({ pipeline }: LeaderServing, done: () => void): void {
+  private stopPipeline({ pipeline }: ActiveLeader, done: () => void): void {
     pipeline.stop((unapplied) => {
       this.deps.replica.keepUnapplied(unapplied)
       done()
@@ -297,7 +305,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const isDue = this.phase.name === 'gathering' && epoch === epochs.accepted
     if (!this.holds(isDue, 'a leader adopts the epoch that it has accepted, before it serves')) return
     // An operator may have let a server lead that was waiting for a leader's data. To a restart, an epoch without a snapshot is a loss.
-    if (!store(this.deps, () => replica.hasSnapshot() || replica.snapshots.writeFirst())) return
+    if (!storeOrFailServer(this.deps, () => replica.hasSnapshot() || replica.snapshots.writeFirst())) return
     const stored = (): void => {
       clients.retained.adopt(this.termOf(epoch))
       this.leader.epochStored()
@@ -312,7 +320,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       'This server lacks the data folder of "tskeeper init", which another member has. The root is closed on all members',
     )
     restrictInitialRootAcl(database)
-    store(this.deps, () => snapshots.writeFirst())
+    storeOrFailServer(this.deps, () => snapshots.writeFirst())
   }
 
   private termOf(epoch: number): LeaderTerm {
@@ -321,7 +329,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   adoptLastSeen(config: QuorumVerifier): void {
-    store(this.deps, () => this.deps.membership.keepProposed(config))
+    storeOrFailServer(this.deps, () => this.deps.membership.keepProposed(config))
   }
 
   sendLeaderInfo(link: QuorumLink, zxid: number): void {
@@ -341,7 +349,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const isVoter = this.leader.committed.voters.has(this.leader.sidOf(link) ?? -1)
     const clusterId = isVoter || this.phase.name === 'serving' ? this.localHistory.id : 0
     writeLeaderInfo(link.out, zxid, {
-      readableBytes: TRUSTED_LENGTH_MAX,
+      readableBytes: MEMBER_PACKET_LENGTH_MAX,
       lastTransaction,
       aclInherit,
       historyId: clusterId,
@@ -425,7 +433,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   activate(config: QuorumVerifier, designatedLeader: number): void {
-    store(this.deps, () => this.deps.membership.activate(config, designatedLeader, config.version))
+    storeOrFailServer(this.deps, () => this.deps.membership.activate(config, designatedLeader, config.version))
   }
 
   established(zxid: number): void {
@@ -448,10 +456,12 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const sinceMs = runtime.clock.monotonicMs()
     if (
       localHistory.id === 0 &&
-      !store(this.deps, () => localHistory.adoptClusterId(this.leader.learnersClusterId || newClusterId(runtime.random)))
+      !storeOrFailServer(this.deps, () =>
+        localHistory.adoptClusterId(this.leader.learnersClusterId || newClusterId(runtime.random)),
+      )
     )
       return
-    const serving = new LeaderServing(
+    const serving = new ActiveLeader(
       this.deps,
       this.leader,
       zxid,
@@ -492,7 +502,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   commitReconfig(zxid: number, config: QuorumVerifier, designatedLeader: number): void {
     this.deps.metrics.stateObserver?.committed(zxid)
-    store(this.deps, () => this.deps.membership.activate(config, designatedLeader, zxid))
+    storeOrFailServer(this.deps, () => this.deps.membership.activate(config, designatedLeader, zxid))
     this.serving?.broadcast.commitReconfig(zxid, designatedLeader)
     this.serving?.commit(zxid)
     if (designatedLeader !== this.deps.serverId && this.phase.name === 'serving')

@@ -5,19 +5,19 @@ import type { CommittedWindow } from '@tskeeper/core'
 import { ByteWriter, QuorumPacketType, writeBarePacket, writeDataPacket } from '@tskeeper/protocol/server'
 import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
-import { writeActivation, writeInform } from '../link/master-packets.ts'
+import { writeCommitAndActivate, writeInform } from '../link/learner-master-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 
 const COMMIT_PACKET_SIZE = 20
 
 /** The current followers and observers. */
-export interface BroadcastAudience {
+export interface BroadcastRecipients {
   readonly forwarding: readonly QuorumLink[]
   readonly observing: readonly QuorumLink[]
 }
 
 export interface LearnerBroadcastDeps {
-  readonly audience: BroadcastAudience
+  readonly audience: BroadcastRecipients
   readonly window: CommittedWindow
   readonly metrics: ServerMetrics
   /** True if proposals will be sent at the end of this turn. Commits can then be sent in the same socket write. */
@@ -61,7 +61,7 @@ export class LearnerBroadcast {
   /** Announces the commit of the reconfiguration `zxid`. All earlier commits must already have been announced. */
   commitReconfig(zxid: number, designatedLeader: number): void {
     this.shared.reset()
-    writeActivation(this.shared, zxid, designatedLeader)
+    writeCommitAndActivate(this.shared, zxid, designatedLeader)
     this.send(this.deps.audience.forwarding, 1)
     this.sendInforms(zxid, designatedLeader)
     this.sentCommit = zxid

@@ -7,15 +7,15 @@ import type { Listener, NetworkConnection } from '../../../runtime/network.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
 import { ARCHIVE_REPORT } from '../link/archive-packets.ts'
 import { BackupPacketType } from '../link/backup-packets.ts'
-import { dataOf, LeaderTransferPacketType, sendTransferRefusal } from '../link/leader-transfer-packets.ts'
+import { LeaderTransferPacketType, packetDataReader, sendTransferRefusal } from '../link/leader-transfer-packets.ts'
 import { AcknowledgementProbe, LinkTraffic } from '../link/link-metrics.ts'
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
-import { learnerQueueOf, type Role, type RoleDeps } from '../role.ts'
+import { learnerQueueMetricsOf, type Role, type RoleDeps } from '../role.ts'
 import { isLearnerInfoPacket } from '../sync/member-packet-limits.ts'
 import type { ObserverLink } from '../sync/observer-link.ts'
 import type { PacketLimitProbe } from '../sync/packet-limit-probe.ts'
-import { BackupReceiver, leaderGone } from './backup-receiver.ts'
-import type { LeaderServing } from './leader-serving.ts'
+import type { ActiveLeader } from './active-leader.ts'
+import { BackupReceiver, leadershipLostError } from './backup-receiver.ts'
 
 /** The state that a leader keeps for each link. */
 interface LinkState {
@@ -38,7 +38,7 @@ interface LinkState {
 }
 
 interface OwningRole extends Pick<Role, 'moveLeader' | 'end'> {
-  readonly serving: LeaderServing | null
+  readonly serving: ActiveLeader | null
   listening(): void
 }
 
@@ -127,7 +127,7 @@ export class LearnerConnections implements LinkHost {
     const { metrics, runtime } = this.deps
     const linkState = this.links.get(link)
     const sid = this.leader.sidOf(link)
-    link.queue = learnerQueueOf(this.deps, sid)
+    link.queue = learnerQueueMetricsOf(this.deps, sid)
     if (linkState?.isObserver === false)
       linkState.probe = new AcknowledgementProbe(runtime.clock, metrics.quorum.ackLatencyMs.get(String(sid)))
   }
@@ -158,7 +158,7 @@ export class LearnerConnections implements LinkHost {
   }
 
   closeAll(): void {
-    for (const backup of this.backups.values()) backup.fail(leaderGone())
+    for (const backup of this.backups.values()) backup.fail(leadershipLostError())
     for (const link of this.links.keys()) link.close()
     this.links.clear()
   }
@@ -187,12 +187,12 @@ export class LearnerConnections implements LinkHost {
       link.traffic = new LinkTraffic(this.deps.runtime.clock.nowMs())
     }
     if (type === LeaderTransferPacketType.move && this.leader.isInBroadcast(link)) {
-      const data = dataOf(packet, bytes)
+      const data = packetDataReader(packet, bytes)
       this.role.moveLeader(data.remaining() === 0 ? null : data.readNumber(), (reason) => sendTransferRefusal(link, reason))
       return
     }
     if (type === ARCHIVE_REPORT && link.learnerId !== null && this.leader.isInBroadcast(link)) {
-      this.role.serving?.archives.reported(link.learnerId, zxid, dataOf(packet, bytes))
+      this.role.serving?.archives.reported(link.learnerId, zxid, packetDataReader(packet, bytes))
       return
     }
     if (type === BackupPacketType.begin) {

@@ -16,8 +16,8 @@ import { createsEphemeral } from '../../../requests/ephemeral-requests.ts'
 import type { Clock } from '../../../runtime/runtime.ts'
 import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import type { ProposingPipeline } from '../../../writes/proposing-pipeline.ts'
-import { isWaitingReport, LEASE_PROBE_SESSION_ID } from '../link/learner-packets.ts'
-import { NOT_VALID, sendRevalidationReply } from '../link/master-packets.ts'
+import { FAILED_REVALIDATION, sendRevalidationReply } from '../link/learner-master-packets.ts'
+import { isWaitingSessionsReport, LEASE_PROBE_SESSION_ID } from '../link/learner-packets.ts'
 import { QuorumLink } from '../link/quorum-link.ts'
 
 /** Size of an entry for an active session: long id, int timeout. */
@@ -166,11 +166,11 @@ export class LearnerRequests {
     const resumptionZxid = pipeline.lastZxid
     this.deps.onTouched()
     pipeline.whenApplied(() => {
-      if (session === null) reply(NOT_VALID)
+      if (session === null) reply(FAILED_REVALIDATION)
       else if (!session.isClosing) reply({ isValid: true, resumptionZxid })
       // The session's end may be proposed but not committed. The learner must not learn of it before the commit, because another
       // leader could still discard it.
-      else pipeline.whenApplied(() => reply(NOT_VALID))
+      else pipeline.whenApplied(() => reply(FAILED_REVALIDATION))
     })
   }
 
@@ -200,7 +200,7 @@ export class LearnerRequests {
     const { tracker, clock } = this.deps
     const nowMs = clock.monotonicMs()
     this.deps.onReport?.(link)
-    const isWaiting = isWaitingReport(this.reader)
+    const isWaiting = isWaitingSessionsReport(this.reader)
     while (this.reader.remaining() >= TOUCH_SIZE) {
       const session = tracker.get(this.reader.readLong())
       const timeoutMs = this.reader.readInt()

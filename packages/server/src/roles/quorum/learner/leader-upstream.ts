@@ -13,7 +13,7 @@ import { sendTransferRequest } from '../link/leader-transfer-packets.ts'
 import {
   LEASE_PROBE_SESSION_ID,
   TouchedSessions,
-  WAITING_REPORT,
+  WAITING_SESSIONS_MARKER,
   writeIntRequest,
   writeRequest,
   writeRevalidation,
@@ -23,8 +23,8 @@ import {
 import type { QuorumLink } from '../link/quorum-link.ts'
 import type { ObserverMasterService, ObserverUpstream } from '../sync/observer-master-service.ts'
 import type { PacketLimitProbe } from '../sync/packet-limit-probe.ts'
-import type { LearnerServing } from './learner-serving.ts'
-import type { LearnerMasterConnectorDeps } from './master-search.ts'
+import type { ActiveLearner } from './active-learner.ts'
+import type { LearnerMasterConnectorDeps } from './learner-master-connector.ts'
 
 /** Connect requests arrive one in a turn. A socket write for each would slow down the accepting of the next. */
 const WAITING_REPORT_DELAY_MS = 20
@@ -32,7 +32,7 @@ const WAITING_REPORT_DELAY_MS = 20
 /** A live view of the learner's state. */
 export interface UpstreamLearner {
   readonly link: QuorumLink | null
-  readonly serving: LearnerServing | null
+  readonly serving: ActiveLearner | null
   /** Null unless this server is an observer master. */
   readonly observers: ObserverMasterService | null
 }
@@ -200,7 +200,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     if (link === null) return
     const { sessions } = this.deps.replica.database
     const report = new TouchedSessions()
-    report.add(WAITING_REPORT, 0)
+    report.add(WAITING_SESSIONS_MARKER, 0)
     // A leader that reads an ordinary report adopts the timeout, which must not undercut the lease of an older connection.
     for (const { sessionId, timeoutMs } of attempts) report.add(sessionId, Math.max(timeoutMs, sessions.get(sessionId) ?? 0))
     writeSessionReport(link.out, 0, report)

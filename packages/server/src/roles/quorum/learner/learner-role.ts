@@ -1,5 +1,5 @@
 // The role of a follower or observer. It owns the link to the leader, and the objects that apply the leader's transactions
-// (learner-serving.ts).
+// (active-learner.ts).
 //
 // The state machine in the core makes the decisions. This class reports events to it and carries out its effects. While the state
 // machine waits for a slow effect, the link is paused. The end of the role stops the state machine, so no effect follows it.
@@ -11,23 +11,23 @@ import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { NetworkConnection } from '../../../runtime/network.ts'
 import type { Contact } from '../../../telemetry/server-view.ts'
 import { Heartbeats } from '../heartbeats.ts'
-import { dataOf, LeaderTransferPacketType } from '../link/leader-transfer-packets.ts'
+import { LeaderTransferPacketType, packetDataReader } from '../link/leader-transfer-packets.ts'
+import { isFastHeartbeat, reportsLearnerSilent } from '../link/learner-master-packets.ts'
 import { writeSessionReport } from '../link/learner-packets.ts'
-import { LinkQueue } from '../link/link-metrics.ts'
-import { isFastHeartbeat, reportsLearnerSilent } from '../link/master-packets.ts'
+import { LinkQueueMetrics } from '../link/link-metrics.ts'
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
 import { SnapshotReceiver } from '../link/snapshot-stream.ts'
-import { type Role, reportViolation, SERVER_STOPS, store, storeEpoch } from '../role.ts'
+import { type Role, reportViolation, SHUTDOWN_REASON, storeEpoch, storeOrFailServer } from '../role.ts'
 import type { ObserverLink } from '../sync/observer-link.ts'
 import { ObserverMasterService } from '../sync/observer-master-service.ts'
+import { ActiveLearner } from './active-learner.ts'
 import { LeaderLivenessCheck } from './leader-liveness-check.ts'
 import { LeaderUpstream, type UpstreamLearner } from './leader-upstream.ts'
-import { installSnapshot, settleData } from './learner-data.ts'
-import { LearnerIntroduction } from './learner-introduction.ts'
-import { LearnerServing } from './learner-serving.ts'
-import { type LearnerMasterConnectorDeps, MasterSearch } from './master-search.ts'
+import { LearnerHistoryReporter } from './learner-history-reporter.ts'
+import { LearnerMasterConnector, type LearnerMasterConnectorDeps } from './learner-master-connector.ts'
 import { ProposedConfigs } from './proposed-configs.ts'
-import { refusalOf, unknownTypeOf } from './transaction-types.ts'
+import { findUnknownTxnType, unknownTxnTypeError } from './transaction-types.ts'
+import { installSnapshot, syncAndReloadData } from './tree-replacement.ts'
 
 /** The phases of the role, in their order. `serving` exists from the first transaction of the synchronisation. */
 type Phase =
@@ -38,12 +38,12 @@ type Phase =
   | { readonly name: 'loading'; readonly serving: null; readonly receiver: SnapshotReceiver }
   | { readonly name: 'truncating'; readonly serving: null }
   /** Until UPTODATE. */
-  | { readonly name: 'syncing'; readonly serving: LearnerServing; hasWrittenSnapshot: boolean }
+  | { readonly name: 'syncing'; readonly serving: ActiveLearner; hasWrittenSnapshot: boolean }
   /** The clients wait for the answer to a sync: see `UnansweredRequests.hasWritesAt`. */
-  | { readonly name: 'awaitingWrites'; readonly serving: LearnerServing }
+  | { readonly name: 'awaitingWrites'; readonly serving: ActiveLearner }
   /** `observers` is set if this follower is an observer master, which feeds observers in the leader's place. */
-  | { readonly name: 'serving'; readonly serving: LearnerServing; observers: ObserverMasterService | null }
-  | { readonly name: 'over'; readonly serving: LearnerServing | null; readonly hasJoined: boolean }
+  | { readonly name: 'serving'; readonly serving: ActiveLearner; observers: ObserverMasterService | null }
+  | { readonly name: 'over'; readonly serving: ActiveLearner | null; readonly hasJoined: boolean }
 
 export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLearner {
   readonly configs: ProposedConfigs
@@ -54,8 +54,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   private readonly deps: LearnerMasterConnectorDeps
   private readonly name: string
   private readonly learner: Learner
-  private readonly search: MasterSearch
-  private readonly introduction: LearnerIntroduction
+  private readonly search: LearnerMasterConnector
+  private readonly introduction: LearnerHistoryReporter
   private readonly upstream: LeaderUpstream
   private readonly liveness: LeaderLivenessCheck
   private readonly heartbeats: Heartbeats
@@ -73,8 +73,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.name = deps.isObserver ? 'OBSERVING' : 'FOLLOWING'
     const { config, epochs, replica } = deps
     this.upstream = new LeaderUpstream(deps, this)
-    this.introduction = new LearnerIntroduction(deps)
-    this.search = new MasterSearch(deps, this.name, {
+    this.introduction = new LearnerHistoryReporter(deps)
+    this.search = new LearnerMasterConnector(deps, this.name, {
       found: (connection) => this.connected(connection),
       failed: (reason) => {
         deps.member.joinFailed()
@@ -123,7 +123,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     if (this.phase.name !== 'over') this.phase = phase
   }
 
-  get serving(): LearnerServing | null {
+  get serving(): ActiveLearner | null {
     return this.phase.serving
   }
 
@@ -184,7 +184,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   finish(): void {
-    this.deps.clients.finishRequests(() => this.deps.runtime.timers.soon(() => this.end(SERVER_STOPS)))
+    this.deps.clients.finishRequests(() => this.deps.runtime.timers.soon(() => this.end(SHUTDOWN_REASON)))
   }
 
   start(): void {
@@ -195,7 +195,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   private connected(connection: NetworkConnection): void {
     const { config, runtime, metrics } = this.deps
     this.link = new QuorumLink(connection, this, runtime.timers, config.juteMaxBuffer + config.juteMaxBufferExtraSize)
-    this.link.queue = new LinkQueue(runtime.clock, metrics.quorum.learnerRequestQueueSize, null)
+    this.link.queue = new LinkQueueMetrics(runtime.clock, metrics.quorum.learnerRequestQueueSize, null)
     this.heartbeats.start()
     this.connectedMs = runtime.clock.monotonicMs()
     this.learner.start()
@@ -210,7 +210,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     const { name } = this.phase
     this.closeAll()
     // During a truncation, `cut` finishes the role later.
-    if (name !== 'truncating') settleData(this.deps, this.serving, this.isDatabaseBroken)
+    if (name !== 'truncating') syncAndReloadData(this.deps, this.serving, this.isDatabaseBroken)
   }
 
   abandon(): void {
@@ -247,7 +247,11 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       return
     }
     if (type === QuorumPacketType.commit && !this.hasJoined) this.liveness.heard()
-    if (type > QuorumPacketType.informAndActivate && this.hasJoined && this.leaderTransferPacket(type, dataOf(packet, bytes)))
+    if (
+      type > QuorumPacketType.informAndActivate &&
+      this.hasJoined &&
+      this.leaderTransferPacket(type, packetDataReader(packet, bytes))
+    )
       return
     if (type === QuorumPacketType.leaderInfo && !this.leaderGreeted(new ByteReader(bytes.subarray(dataStart, dataEnd)))) return
     this.learner.packet(type, zxid, bytes, dataStart, dataEnd)
@@ -356,7 +360,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     if (
       localHistory.id !== 0 &&
       this.leadersHistoryId !== 0 &&
-      !store(this.deps, () => localHistory.adoptClusterId(this.leadersHistoryId))
+      !storeOrFailServer(this.deps, () => localHistory.adoptClusterId(this.leadersHistoryId))
     )
       return
     storeEpoch(this.deps, 'currentEpoch', epoch, () => {
@@ -434,7 +438,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.enter({ name: 'greeted', serving: null })
     this.isDatabaseBroken = false
     if (!isCut) this.deps.localHistory.refusedTruncation = this.introduction.joining
-    if (this.phase.name === 'over') settleData(this.deps, null, false)
+    if (this.phase.name === 'over') syncAndReloadData(this.deps, null, false)
     else if (!isCut) {
       this.leaveForSnapshot(
         `the leader requested a truncation after 0x${zxid.toString(16)}, but the remaining files cannot reproduce that state`,
@@ -454,7 +458,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   adoptClusterId(clusterId: number): void {
-    store(this.deps, () => this.deps.localHistory.adoptClusterId(clusterId))
+    storeOrFailServer(this.deps, () => this.deps.localHistory.adoptClusterId(clusterId))
   }
 
   reportForeignDisk(leaderEpoch: number): void {
@@ -507,7 +511,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     )
     const { zxids } = this.deps.replica.unapplied
     this.deps.membership.writeConfigNode()
-    const serving = new LearnerServing(this.deps, this.learner, this.openedLink())
+    const serving = new ActiveLearner(this.deps, this.learner, this.openedLink())
     this.enter({ name: 'syncing', serving, hasWrittenSnapshot: false })
     return zxids
   }
@@ -516,9 +520,9 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     if (!this.deps.isObserver) this.deps.metrics.quorum.learnerProposalsReceived++
     // The buffers of a long difference are too many to be reused.
     if (!this.hasJoined) this.deps.replica.memory.dropped(end - start)
-    const unknownType = unknownTypeOf(bytes, start, end)
+    const unknownType = findUnknownTxnType(bytes, start, end)
     if (unknownType === null) this.serving?.pipeline.receive(zxid, bytes, start, end)
-    else this.deps.onFailure(refusalOf(zxid, unknownType))
+    else this.deps.onFailure(unknownTxnTypeError(zxid, unknownType))
   }
 
   log(): void {
@@ -586,7 +590,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     else this.serveClients(serving)
   }
 
-  private serveClients(serving: LearnerServing): void {
+  private serveClients(serving: ActiveLearner): void {
     const { clients, logger, replica } = this.deps
     const { upstream, learner } = this
     const phase: Phase = { name: 'serving', serving, observers: null }

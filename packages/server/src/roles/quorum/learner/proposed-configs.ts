@@ -1,6 +1,6 @@
 import { type ConfigEffects, ConfigError, makeQuorumVerifier, parseMembershipText, type QuorumVerifier } from '@tskeeper/core'
 import { ByteReader, DecodeError, TXN_HEADER_SIZE, utf8Read } from '@tskeeper/protocol/server'
-import { orFail, type RoleDeps, store } from '../role.ts'
+import { type RoleDeps, runOrFailServer, storeOrFailServer } from '../role.ts'
 
 type ConfigDeps = Pick<RoleDeps, 'config' | 'membership' | 'onFailure'>
 
@@ -29,7 +29,7 @@ export class ProposedConfigs implements ConfigEffects {
     this.fromNewLeader = config
     let newest = config
     for (const proposed of this.byZxid.values()) if (proposed.version > newest.version) newest = proposed
-    if (this.keep(config)) store(this.deps, () => this.deps.membership.dropProposed(newest))
+    if (this.keep(config)) storeOrFailServer(this.deps, () => this.deps.membership.dropProposed(newest))
   }
 
   /**
@@ -51,12 +51,15 @@ export class ProposedConfigs implements ConfigEffects {
     const config = this.byZxid.get(zxid)
     this.byZxid.delete(zxid)
     this.designatedLeader = designatedLeader
-    return config !== undefined && orFail(this.deps, () => this.deps.membership.activate(config, designatedLeader, zxid), true)
+    return (
+      config !== undefined &&
+      runOrFailServer(this.deps, () => this.deps.membership.activate(config, designatedLeader, zxid), true)
+    )
   }
 
   activateLastSeen(): boolean {
     const config = this.fromNewLeader
-    return config !== null && orFail(this.deps, () => this.deps.membership.activate(config, null, config.version), true)
+    return config !== null && runOrFailServer(this.deps, () => this.deps.membership.activate(config, null, config.version), true)
   }
 
   /** Call for each applied transaction. Returns the leader that it designates, or null unless it is a reconfiguration. */
@@ -78,6 +81,6 @@ export class ProposedConfigs implements ConfigEffects {
 
   private keep(config: QuorumVerifier): boolean {
     const { membership } = this.deps
-    return config.version <= membership.lastSeen.version || store(this.deps, () => membership.keepProposed(config))
+    return config.version <= membership.lastSeen.version || storeOrFailServer(this.deps, () => membership.keepProposed(config))
   }
 }

@@ -8,7 +8,7 @@ const EXIT_UNKNOWN_TRANSACTION = 1
  * Returns the first unknown type in the transaction `bytes[start, end)` or its parts, or null if all are known. Throws
  * `DecodeError` for a truncated multi.
  */
-export function unknownTypeOf(bytes: Uint8Array, start: number, end: number): number | null {
+export function findUnknownTxnType(bytes: Uint8Array, start: number, end: number): number | null {
   const type = readInt(bytes, start + TXN_TYPE_AT)
   if (type === Op.multi) return unknownOpOf(bytes, start + TXN_HEADER_SIZE, end)
   const isKnown = isMultiOpType(type) || type === Op.createSession || type === Op.closeSession || type === Op.error
@@ -19,7 +19,7 @@ export function unknownTypeOf(bytes: Uint8Array, start: number, end: number): nu
  * The error that stops the server before it logs a transaction that it cannot apply. A restart could not replay that
  * transaction, and the leader would rely on its acknowledgement.
  */
-export function refusalOf(zxid: number, unknownType: number): StartupError {
+export function unknownTxnTypeError(zxid: number, unknownType: number): StartupError {
   const message = `the leader proposes a transaction, 0x${zxid.toString(16)}, of the type ${unknownType}, which this release does not know. It was not logged. If the leader runs a newer release, upgrade this server, or let a server of this release lead`
   return new StartupError(message, EXIT_UNKNOWN_TRANSACTION)
 }

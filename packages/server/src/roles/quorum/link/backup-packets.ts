@@ -53,7 +53,7 @@ export function writeBackupChunk(out: ByteWriter, bytes: Uint8Array): void {
 }
 
 /** Writes `end` or `ready`, which have no data. */
-export function writeBackupSign(out: ByteWriter, type: typeof BackupPacketType.end | typeof BackupPacketType.ready): void {
+export function writeBackupSignal(out: ByteWriter, type: typeof BackupPacketType.end | typeof BackupPacketType.ready): void {
   endDataPacket(out, begin(out, type))
 }
 

@@ -7,7 +7,7 @@ import { type ConnectionAttempt, idleHandler, type NetworkConnection } from '../
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
 
 /** The pauses between the attempts on one address. */
-export interface AttemptPauses {
+export interface ConnectRetryDelays {
   readonly longestMs: number
   /** Number of pauses; 0: only one attempt. */
   readonly count: number
@@ -23,7 +23,7 @@ const FRESH_ATTEMPT_MS = 2000
 export class LeaderConnection {
   private readonly runtime: Runtime
   private readonly deadlineMs: number
-  private readonly pauses: AttemptPauses
+  private readonly pauses: ConnectRetryDelays
   private readonly done: (error: Error | null, connection: NetworkConnection | null) => void
   private readonly attempts = new Set<ConnectionAttempt>()
   private readonly waiting = new Set<TimerHandle>()
@@ -35,7 +35,7 @@ export class LeaderConnection {
     runtime: Runtime,
     addresses: readonly MemberAddress[],
     limitMs: number,
-    pauses: AttemptPauses,
+    pauses: ConnectRetryDelays,
     done: (error: Error | null, connection: NetworkConnection | null) => void,
   ) {
     this.runtime = runtime

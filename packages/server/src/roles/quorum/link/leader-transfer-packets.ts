@@ -39,6 +39,6 @@ function send(link: QuorumLink, type: number, writeData: (out: ByteWriter) => vo
 }
 
 /** A reader for the data of a packet. */
-export function dataOf({ dataStart, dataLength }: QuorumPacketSpan, bytes: Uint8Array): ByteReader {
+export function packetDataReader({ dataStart, dataLength }: QuorumPacketSpan, bytes: Uint8Array): ByteReader {
   return new ByteReader(bytes.subarray(dataStart, dataStart + Math.max(dataLength, 0)))
 }

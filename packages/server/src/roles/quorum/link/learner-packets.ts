@@ -63,10 +63,10 @@ export function writeSessionReport(out: ByteWriter, zxid: number, touched: Touch
  * A report that begins with this session id lists the sessions of queued connect requests: see `SessionTracker.touchWaiting`. No
  * session has the id, so Apache's leader and earlier releases skip it, and read an ordinary report.
  */
-export const WAITING_REPORT = 0n
+export const WAITING_SESSIONS_MARKER = 0n
 
-export function isWaitingReport(report: ByteReader): boolean {
-  return report.remaining() >= 8 && report.view.getBigInt64(report.position) === WAITING_REPORT
+export function isWaitingSessionsReport(report: ByteReader): boolean {
+  return report.remaining() >= 8 && report.view.getBigInt64(report.position) === WAITING_SESSIONS_MARKER
 }
 
 /** Writes a client's request. The remaining bytes of `input` are its record; `input` is null if it has none. */

@@ -56,7 +56,7 @@ export class LinkTraffic {
  * Measures how long packets wait to be sent on a link. Callers pass in the number of packets, because they write many at a time.
  * A packet that is sent in the turn in which it was written has a wait of zero, so the clock is read only under backpressure.
  */
-export class LinkQueue {
+export class LinkQueueMetrics {
   private readonly clock: Clock
   private readonly size: Summary
   private readonly timeMs: Summary | null

@@ -13,7 +13,7 @@ import { addressText, NO_BYTES, NO_VIEW } from '@tskeeper/protocol/basics'
 import { ByteWriter, DecodeError, QuorumPacketSpan } from '@tskeeper/protocol/server'
 import type { ConnectionHandler, NetworkConnection } from '../../../runtime/network.ts'
 import type { TimerHandle, Timers } from '../../../runtime/runtime.ts'
-import type { LinkQueue, LinkTraffic } from './link-metrics.ts'
+import type { LinkQueueMetrics, LinkTraffic } from './link-metrics.ts'
 
 /** The owner of a link, which receives its events. */
 export interface LinkHost {
@@ -56,7 +56,7 @@ const EMPTY_CHUNK_MS = 1
  * logged transactions above this server's own limit, and a learner that refused them could never follow. The leader answers
  * oversized requests with an error.
  */
-export const TRUSTED_LENGTH_MAX: number = 1024 * 1024 * 1024
+export const MEMBER_PACKET_LENGTH_MAX: number = 1024 * 1024 * 1024
 
 export class QuorumLink implements ConnectionHandler {
   readonly connection: NetworkConnection
@@ -69,7 +69,7 @@ export class QuorumLink implements ConnectionHandler {
   /** Counts the packets of an observer; null for all other links. */
   traffic: LinkTraffic | null = null
   /** Null unless the waiting time of outgoing packets is measured. */
-  queue: LinkQueue | null = null
+  queue: LinkQueueMetrics | null = null
   /** Set on a link to a learner, whose backlog must fit into this server's memory. */
   window: CommittedWindow | null = null
   private readonly host: LinkHost
@@ -251,7 +251,7 @@ export class QuorumLink implements ConnectionHandler {
     const next = span.end
     this.traffic?.received(span.type)
     this.host.linkPacket(this, span, bytes, view)
-    this.lengthMax = TRUSTED_LENGTH_MAX
+    this.lengthMax = MEMBER_PACKET_LENGTH_MAX
     return next
   }
 

@@ -13,7 +13,7 @@ import {
   readBackupRefused,
   writeBackupBegin,
   writeBackupChunk,
-  writeBackupSign,
+  writeBackupSignal,
 } from '../link/backup-packets.ts'
 import { LeaderConnection } from '../link/leader-connection.ts'
 
@@ -27,7 +27,7 @@ const CHUNK_BYTES_MAX = 64 * 1024
 const GONE_SHOWS_MS = 500
 const WATCH_INTERVAL_MS = 1000
 
-export interface BackupSending {
+export interface SendBackupOptions {
   readonly runtime: Runtime
   readonly serverId: number
   readonly leaderId: number
@@ -40,7 +40,7 @@ export interface BackupSending {
 }
 
 /** Settles when the leader has put the data in place. Rejects with `RestoreRefusedError`, or with the leader's error about the backup. */
-export async function sendBackup(sending: BackupSending): Promise<InstalledBackup> {
+export async function sendBackup(sending: SendBackupOptions): Promise<InstalledBackup> {
   const { runtime, leaderId, isFollowed, serverId, options, chunks, packetLengthMax } = sending
   const connection = await connect(sending)
   const sender = new BackupSender(connection)
@@ -59,7 +59,7 @@ export async function sendBackup(sending: BackupSending): Promise<InstalledBacku
       }
       if (sender.isOver) break
     }
-    if (!sender.isOver) sender.write((out) => writeBackupSign(out, BackupPacketType.end))
+    if (!sender.isOver) sender.write((out) => writeBackupSignal(out, BackupPacketType.end))
     const installed = await sender.outcome
     if (installed === null) throw leaderLost(leaderId)
     return installed
@@ -73,7 +73,7 @@ export async function sendBackup(sending: BackupSending): Promise<InstalledBacku
  * Calls `gone` when this server stops following the leader. This check is needed because the backup's connection stays open if
  * the leader becomes unreachable.
  */
-function watchLeader({ runtime, isFollowed }: BackupSending, gone: () => void): TimerHandle {
+function watchLeader({ runtime, isFollowed }: SendBackupOptions, gone: () => void): TimerHandle {
   const check = (): void => {
     timer = isFollowed() ? runtime.timers.after(WATCH_INTERVAL_MS, check) : runtime.timers.after(GONE_SHOWS_MS, gone)
   }
@@ -81,7 +81,7 @@ function watchLeader({ runtime, isFollowed }: BackupSending, gone: () => void): 
   return { cancel: () => timer.cancel() }
 }
 
-function connect({ runtime, addresses, leaderId }: BackupSending): Promise<NetworkConnection> {
+function connect({ runtime, addresses, leaderId }: SendBackupOptions): Promise<NetworkConnection> {
   return new Promise((resolve, reject) => {
     const done = (error: Error | null, connection: NetworkConnection | null): void => {
       if (connection !== null) resolve(connection)

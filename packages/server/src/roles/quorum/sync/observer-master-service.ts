@@ -22,10 +22,8 @@ import {
   txnType,
 } from '@tskeeper/protocol/server'
 import type { Listener, NetworkConnection } from '../../../runtime/network.ts'
-import { isWaitingReport, LEASE_PROBE_SESSION_ID } from '../link/learner-packets.ts'
-import { LinkTraffic } from '../link/link-metrics.ts'
 import {
-  NOT_VALID,
+  FAILED_REVALIDATION,
   sendRevalidationReply,
   writeInform,
   writeLeaderInfo,
@@ -33,9 +31,11 @@ import {
   writePing,
   writeSyncReply,
   writeUpToDate,
-} from '../link/master-packets.ts'
+} from '../link/learner-master-packets.ts'
+import { isWaitingSessionsReport, LEASE_PROBE_SESSION_ID } from '../link/learner-packets.ts'
+import { LinkTraffic } from '../link/link-metrics.ts'
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
-import { learnerQueueOf, type RoleDeps } from '../role.ts'
+import { learnerQueueMetricsOf, type RoleDeps } from '../role.ts'
 import { isLearnerInfoPacket } from './member-packet-limits.ts'
 import type { ObserverLink } from './observer-link.ts'
 import { beginSynchronisation, recordSyncs } from './sync-sender.ts'
@@ -182,7 +182,7 @@ export class ObserverMasterService implements LinkHost, ObserverMasterEffects<Qu
     const reader = new ByteReader(bytes)
     reader.reset(bytes, view, dataStart, dataEnd)
     if (type === QuorumPacketType.ping) {
-      if (isWaitingReport(reader)) this.upstream.forward(bytes.subarray(packet.start, end))
+      if (isWaitingSessionsReport(reader)) this.upstream.forward(bytes.subarray(packet.start, end))
       else this.touched(link, reader)
       return
     }
@@ -228,7 +228,7 @@ export class ObserverMasterService implements LinkHost, ObserverMasterEffects<Qu
   /** Handles an observer's revalidation of a session. Returns true if the follower must forward it. */
   private awaitReply(link: QuorumLink, sessionId: bigint, zxid: number): boolean {
     if (sessionId === LEASE_PROBE_SESSION_ID) {
-      this.upstream.requestLeases(() => sendRevalidationReply(link, zxid, sessionId, NOT_VALID))
+      this.upstream.requestLeases(() => sendRevalidationReply(link, zxid, sessionId, FAILED_REVALIDATION))
       return false
     }
     this.deps.metrics.quorum.revalidationsForLearners++
@@ -283,7 +283,7 @@ export class ObserverMasterService implements LinkHost, ObserverMasterEffects<Qu
   }
 
   sendNewLeader(link: QuorumLink, zxid: number, config: QuorumVerifier): void {
-    link.queue = learnerQueueOf(this.deps, this.master.sidOf(link))
+    link.queue = learnerQueueMetricsOf(this.deps, this.master.sidOf(link))
     writeNewLeader(link.out, zxid, config)
     link.flushLater()
   }

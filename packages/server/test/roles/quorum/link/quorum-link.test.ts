@@ -5,7 +5,7 @@ import { ByteWriter, type QuorumPacketSpan, QuorumPacketType, writeBarePacket, w
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../../../protocol/test/basics/manual-runtime.ts'
-import { LinkQueue } from '../../../../src/roles/quorum/link/link-metrics.ts'
+import { LinkQueueMetrics } from '../../../../src/roles/quorum/link/link-metrics.ts'
 import { type LinkHost, QuorumLink } from '../../../../src/roles/quorum/link/quorum-link.ts'
 import { Summary } from '../../../../src/telemetry/metrics/summary.ts'
 import { MemoryConnection, MemoryWorld } from '../memory-world.ts'
@@ -247,7 +247,7 @@ test('the queue metrics count packets when they are sent, and record a wait only
   const { link, connection } = linkToSleeper(new RecordingHost())
   const clock = new ManualClock()
   const [size, timeMs] = [new Summary(), new Summary()]
-  const queue = new LinkQueue(clock, size, timeMs)
+  const queue = new LinkQueueMetrics(clock, size, timeMs)
   link.queue = queue
   queue.add(2)
   writeBytes(link, 40)

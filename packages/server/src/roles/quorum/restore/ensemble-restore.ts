@@ -35,7 +35,7 @@ import { Priority, Scheduler, type TaskSteps } from '../../../runtime/scheduler.
 import type { RestoreTarget } from '../../../serving/live-backup-control.ts'
 import type { EpochStore } from '../epoch-store.ts'
 import type { MemberDeps } from '../member-deps.ts'
-import { type Leadership, orFail, type Role } from '../role.ts'
+import { type Leadership, type Role, runOrFailServer } from '../role.ts'
 import { sendBackup } from './backup-sender.ts'
 
 /** The interval at which the leader checks whether its followers have answered. */
@@ -58,7 +58,7 @@ const NO_SPACE = 'the disk of the leader has no room for the backup in addition 
 const LOST = 'the members elected another leader meanwhile, and kept their previous data: try again'
 
 /** The member whose data is replaced. The methods return its current state. */
-export interface ReplacedMember extends Omit<MemberDeps, 'endpoints'> {
+export interface RestoreHost extends Omit<MemberDeps, 'endpoints'> {
   readonly epochs: EpochStore
   /** The largest packet data, in bytes. */
   readonly packetLengthMax: number
@@ -95,13 +95,13 @@ interface Expectation {
   readonly settle: (error: Error | null) => void
 }
 
-export class DataReplacement implements RestoreTarget {
-  private readonly member: ReplacedMember
+export class EnsembleRestore implements RestoreTarget {
+  private readonly member: RestoreHost
   private pendingRestore: PendingRestore | null = null
   private readonly expectations = new Set<Expectation>()
   private isStopped = false
 
-  constructor(member: ReplacedMember) {
+  constructor(member: RestoreHost) {
     this.member = member
   }
 
@@ -223,7 +223,7 @@ export class DataReplacement implements RestoreTarget {
     const { replica, epochs, membership } = member
     const zxid = database.restoredAt
     this.pendingRestore = null
-    const isInstalled = orFail(
+    const isInstalled = runOrFailServer(
       member,
       () => {
         if (file === null) return false

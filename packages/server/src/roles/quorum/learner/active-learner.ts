@@ -10,9 +10,9 @@ import { LearnerPipeline, type PacketFlowControl } from '../../../writes/learner
 import { LEASE_PROBE_SESSION_ID, TouchedSessions } from '../link/learner-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 import type { ObserverMasterService } from '../sync/observer-master-service.ts'
-import type { LearnerMasterConnectorDeps } from './master-search.ts'
+import type { LearnerMasterConnectorDeps } from './learner-master-connector.ts'
 
-export class LearnerServing {
+export class ActiveLearner {
   readonly stack: ServingStack<ForwardedRequests>
   readonly pipeline: LearnerPipeline
   readonly flow: LinkFlow

@@ -4,22 +4,26 @@ import { type Database, initialRootAclOf } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import type { FirstRoot } from '@tskeeper/protocol/server'
 import { OPEN_ROOT_ADVICE } from '../../../persistence/replica.ts'
-import { store } from '../role.ts'
-import type { LearnerServing } from './learner-serving.ts'
-import type { LearnerMasterConnectorDeps } from './master-search.ts'
+import { storeOrFailServer } from '../role.ts'
+import type { ActiveLearner } from './active-learner.ts'
+import type { LearnerMasterConnectorDeps } from './learner-master-connector.ts'
 
 export function installSnapshot(deps: LearnerMasterConnectorDeps, database: Database, formerRoot: FirstRoot | undefined): void {
   // The snapshot is fuzzy: it contains parts of transactions that this server has yet to receive. Digests cannot match before
   // those are applied.
   database.compareDigestsFrom(Number.POSITIVE_INFINITY)
-  store(deps, () => deps.replica.replaceDatabase(database))
+  storeOrFailServer(deps, () => deps.replica.replaceDatabase(database))
   deps.logger.info(`Took the leader's snapshot of 0x${database.lastZxid.toString(16)}`)
   if (formerRoot === 'closed' && initialRootAclOf(database) === 'open')
     deps.logger.warn(`The leader's tree replaces the closed root of "tskeeper init". ${OPEN_ROOT_ADVICE}`)
 }
 
 /** Syncs the log, reloads a database that does not match it, and reports the end of the role. */
-export function settleData(deps: LearnerMasterConnectorDeps, serving: LearnerServing | null, isDatabaseBroken: boolean): void {
+export function syncAndReloadData(
+  deps: LearnerMasterConnectorDeps,
+  serving: ActiveLearner | null,
+  isDatabaseBroken: boolean,
+): void {
   const { replica } = deps
   const finish = isDatabaseBroken || replica.isUnloaded ? (): void => reload(deps) : deps.onEnded
   if (serving === null) finish()

@@ -1,6 +1,6 @@
 import { makeQuorumVerifier, parseMembershipText } from '@tskeeper/core'
 import { expect, test } from 'vitest'
-import { LeadingPort } from '../../../../src/roles/quorum/leader/leading-port.ts'
+import { QuorumPortGuard } from '../../../../src/roles/quorum/leader/quorum-port-guard.ts'
 import type { ListenOptions, Network } from '../../../../src/runtime/network.ts'
 import type { Timers } from '../../../../src/runtime/runtime.ts'
 
@@ -24,7 +24,7 @@ test('a port that cannot be bound is tried every second, and the server stands f
   const warnings: string[] = []
   let freeCount = 0
   const logger = { debug() {}, info() {}, error() {}, warn: (text: string) => void warnings.push(text), isDebugEnabled: false }
-  const port = new LeadingPort({
+  const port = new QuorumPortGuard({
     runtime: { network, timers },
     logger: logger as never,
     serverId: 1,

@@ -40,7 +40,7 @@ interface Name {
 }
 
 /** A network for the links between members. */
-export class MemberAddresses implements Network {
+export class ResolvingNetwork implements Network {
   private readonly runtime: AddressRuntime
   private readonly logger: Logger
   private readonly names = new Map<string, Name>()

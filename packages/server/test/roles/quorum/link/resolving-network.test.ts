@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { RecordingLogger } from '../../../../../protocol/test/basics/recording-logger.ts'
-import { MemberAddresses } from '../../../../src/roles/quorum/link/member-addresses.ts'
+import { ResolvingNetwork } from '../../../../src/roles/quorum/link/resolving-network.ts'
 import { idleHandler, type LookUp, type Network } from '../../../../src/runtime/network.ts'
 import { nodeRuntime } from '../../../../src/runtime/node/node-runtime.ts'
 import { MemoryWorld } from '../memory-world.ts'
@@ -20,7 +20,7 @@ function setUp() {
   } satisfies Pick<Network, 'connect'>
   const logger = new RecordingLogger()
   const lookUp: LookUp = (_name, done) => void lookups.push(done)
-  const addresses = new MemberAddresses({ ...world.runtime, network: network as unknown as Network, lookUp }, logger)
+  const addresses = new ResolvingNetwork({ ...world.runtime, network: network as unknown as Network, lookUp }, logger)
   const connect = () => addresses.connect(TARGET, idleHandler, (error) => outcomes.push(String(error?.message)))
   return { world, lookups, outcomes, logger, addresses, connect }
 }
@@ -70,7 +70,7 @@ test('a server can wait until its name resolves', async () => {
 
 test('real sockets listen and connect at the cached address when a name no longer resolves', async () => {
   const lookUp: LookUp = (_name, done) => done(null, ['127.0.0.1'])
-  const addresses = new MemberAddresses({ ...nodeRuntime(), lookUp }, new RecordingLogger())
+  const addresses = new ResolvingNetwork({ ...nodeRuntime(), lookUp }, new RecordingLogger())
   const peer = await new Promise((resolve, reject) => {
     const listener = addresses.listen(
       { host: TARGET.host, port: 0, backlog: -1, keepAlive: false },

@@ -26,9 +26,9 @@ import { ProposingPipeline } from '../../../writes/proposing-pipeline.ts'
 import type { Replication } from '../../../writes/replication.ts'
 import { readableBytesMax, transactionBytesMaxOf } from '../../../writes/transaction-limits.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
-import { PROBE_MS } from '../disk-probe.ts'
+import { DISK_PROBE_TIMEOUT_MS } from '../disk-probe.ts'
 import { QuorumLink } from '../link/quorum-link.ts'
-import { idByteOf } from '../member-deps.ts'
+import { sessionIdPrefixOf } from '../member-deps.ts'
 import type { RoleDeps } from '../role.ts'
 import { type MemberPacketLimit, packetLimitAdvice } from '../sync/member-packet-limits.ts'
 import { ArchiveMonitor } from './archive-monitor.ts'
@@ -44,7 +44,7 @@ const NEEDED_DISK_MS = 3000
  * The parts of a leader that exist only while a quorum follows it: the write pipeline, its entrances for learners and for the leader's own
  * clients, and the reaper of containers and TTL nodes.
  */
-export class LeaderServing {
+export class ActiveLeader {
   readonly stack: ServingStack<ForwardedRequests>
   readonly pipeline: ProposingPipeline
   readonly broadcast: LearnerBroadcast
@@ -138,7 +138,7 @@ export class LeaderServing {
       },
       onResumed: (session) => void this.logResumption(session),
       mayBeLocalElsewhere: (sessionId) =>
-        config.quorum.areLocalSessionsEnabled && creatorOf(sessionId) !== idByteOf(deps.serverId),
+        config.quorum.areLocalSessionsEnabled && creatorOf(sessionId) !== sessionIdPrefixOf(deps.serverId),
       onTouched: () => stack.sessions.reschedule(),
     })
     this.reaper = new ContainerReaper({
@@ -221,7 +221,8 @@ export class LeaderServing {
   private unlistedCreatorIds(): Set<number> {
     const ids = new Set<number>()
     for (const sessionId of this.deps.replica.database.sessions.keys()) ids.add(creatorOf(sessionId))
-    for (const member of this.leader.lastSeen.membership.members.values()) if (!isArchive(member)) ids.delete(idByteOf(member.id))
+    for (const member of this.leader.lastSeen.membership.members.values())
+      if (!isArchive(member)) ids.delete(sessionIdPrefixOf(member.id))
     return ids
   }
 
@@ -362,7 +363,9 @@ export class LeaderServing {
     const { diskProbe, replica } = this.deps
     if (!this.preparer.mayReconfigure(request)) return false
     if (this.skipsEpochs()) return true
-    const limitMs = this.needsLocalDisk(request) ? Math.min(NEEDED_DISK_MS + replica.log.lastSyncMs, HUNG_THRESHOLD_MS) : PROBE_MS
+    const limitMs = this.needsLocalDisk(request)
+      ? Math.min(NEEDED_DISK_MS + replica.log.lastSyncMs, HUNG_THRESHOLD_MS)
+      : DISK_PROBE_TIMEOUT_MS
     // Later writes wait too, because each member expects its writes in order.
     diskProbe.run(limitMs, this.pipeline.pause())
     return false

@@ -1,5 +1,5 @@
 // The client side of an ensemble member: its connections with their sessions, watches and unanswered requests. It outlives the member's
-// roles, which supply only a `ClientLeader`. Without one, writes and syncs wait, and reads go on while their session's lease lasts.
+// roles, which supply only a `LeaderRoute`. Without one, writes and syncs wait, and reads go on while their session's lease lasts.
 // `RetainedConnections` decides which connections stay.
 
 import {
@@ -27,7 +27,7 @@ const CLOSE_CHECK_MS = 5
 const HUNG_CALL_MS = 2500
 
 /** What a role supplies while it serves. */
-export interface ClientLeader {
+export interface LeaderRoute {
   readonly term: LeaderTerm
   readonly sender: RequestSender
   readonly grantor: LeaseGrantor
@@ -37,12 +37,12 @@ export interface ClientLeader {
   readonly receivedZxid?: () => number
 }
 
-export class ClientSide {
+export class ClientFrontend {
   readonly retained: RetainedConnections
   private readonly deps: MemberDeps
   /** Null until a role needs it, and after the database was replaced. */
   private current: ServingStack<ForwardedRequests> | null = null
-  private leader: ClientLeader | null = null
+  private leader: LeaderRoute | null = null
   private postponedChange: (() => void) | null = null
   private isStopping = false
   private leaderlessTimer: TimerHandle | null = null
@@ -118,7 +118,7 @@ export class ClientSide {
    * A removed member asks its leader, which confirms only after storing. Any other waits for its own disk. So does a removed one whose
    * role ends, because it may never have a leader again.
    */
-  private awaitActivation(slot: OutputSlot, connection: ClientConnection, { grantor }: ClientLeader): void {
+  private awaitActivation(slot: OutputSlot, connection: ClientConnection, { grantor }: LeaderRoute): void {
     const { membership, serverId, runtime } = this.deps
     const release = (): void => {
       const reason = this.awaitingDisk.get(connection)
@@ -236,7 +236,7 @@ export class ClientSide {
   }
 
   /** Serves the clients under this leader, whose history the member has applied. */
-  attach(leader: ClientLeader): void {
+  attach(leader: LeaderRoute): void {
     const { config, endpoints, metrics, replica, runtime } = this.deps
     const { stack } = this
     const { authority, grantor, sender, term } = leader

@@ -11,12 +11,12 @@ import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { readableBytesMax } from '../../../writes/transaction-limits.ts'
 import { writeAckEpoch, writeLearnerInfo } from '../link/learner-packets.ts'
 import { type QuorumLink } from '../link/quorum-link.ts'
-import type { LearnerMasterConnectorDeps } from './master-search.ts'
+import type { LearnerMasterConnectorDeps } from './learner-master-connector.ts'
 
 type Comparison = Pick<HistoryFacts, 'agreement' | 'marks'>
 
 /** Describes a learner and its data to its leader, so that the leader can check that both have the same lineage. */
-export class LearnerIntroduction {
+export class LearnerHistoryReporter {
   /** The root of this server before the synchronisation. */
   readonly firstRoot: FirstRoot | undefined
   readonly joining: JoinContext

@@ -11,7 +11,7 @@ const DISLOYALTY_MS = 500
  * Tracks the voters that keep looking for a leader while the elected one waits for a quorum. They are unlikely to join. So the
  * leader gives up as soon as the remaining voters are too few for a quorum, instead of waiting for `initLimit`.
  */
-export class DisloyalVoters {
+export class LookingVoterTracker {
   private readonly clock: Clock
   /**
    * After the leader has waited this long for a quorum, it gives up as soon as any voter is looking. A negative value disables

@@ -17,7 +17,7 @@ export interface QuorumPortGuardDeps {
   readonly onFree: () => void
 }
 
-export class LeadingPort {
+export class QuorumPortGuard {
   /** The reason why this server is not a candidate in elections, or null. */
   problem: string | null = null
   private readonly deps: QuorumPortGuardDeps

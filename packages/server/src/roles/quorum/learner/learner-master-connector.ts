@@ -25,25 +25,25 @@ export interface LearnerMasterConnectorDeps extends RoleDeps {
 
 type SearchDeps = Pick<LearnerMasterConnectorDeps, 'config' | 'runtime' | 'logger' | 'membership' | 'leaderId' | 'isObserver'>
 
-/** For each search, `MasterSearch` calls either `found` or `failed`. */
-export interface MasterSearchOutcome {
+/** For each search, `LearnerMasterConnector` calls either `found` or `failed`. */
+export interface LearnerMasterCallbacks {
   found(connection: NetworkConnection): void
   failed(reason: string): void
 }
 
-export class MasterSearch {
+export class LearnerMasterConnector {
   /** The server to which the learner has connected, -1 before. */
   masterId = -1
   private readonly deps: SearchDeps
   /** The name of the role, for logs. */
   private readonly name: string
-  private readonly outcome: MasterSearchOutcome
+  private readonly outcome: LearnerMasterCallbacks
   private connecting: LeaderConnection | null = null
   /** The timer of a delay before connecting. */
   private pause: TimerHandle | null = null
   private earlyEnds = 0
 
-  constructor(deps: SearchDeps, name: string, outcome: MasterSearchOutcome) {
+  constructor(deps: SearchDeps, name: string, outcome: LearnerMasterCallbacks) {
     this.deps = deps
     this.name = name
     this.outcome = outcome

@@ -84,7 +84,7 @@ export function writeSyncReply(out: ByteWriter): void {
   writeBarePacket(out, QuorumPacketType.sync, 0)
 }
 
-export const NOT_VALID: SessionRevalidation = { isValid: false, resumptionZxid: 0 }
+export const FAILED_REVALIDATION: SessionRevalidation = { isValid: false, resumptionZxid: 0 }
 
 /** Answers a REVALIDATE packet, echoing its zxid. Apache's learners and earlier releases ignore the fields that they do not know. */
 export function sendRevalidationReply(
@@ -125,7 +125,7 @@ export function writeInform(
 }
 
 /** The commit of a reconfiguration. */
-export function writeActivation(out: ByteWriter, zxid: number, designatedLeader: number): void {
+export function writeCommitAndActivate(out: ByteWriter, zxid: number, designatedLeader: number): void {
   const start = beginDataPacket(out, QuorumPacketType.commitAndActivate, zxid)
   out.writeNumber(designatedLeader)
   endDataPacket(out, start)
