@@ -1,7 +1,7 @@
 // `TSKEEPER_TEST_THREADS=2` gives I/O threads to the servers that tests start, which by default need TLS and three processors.
 
 import type { Runtime } from '@tskeeper/server'
-import { hasSharedPorts } from '../../packages/server/src/runtime/node/engine.ts'
+import { supportsReusePort } from '../../packages/server/src/runtime/node/engine-tuning.ts'
 
 /** The value for `ioThreads`; null if the run does not ask for one. */
 export const TEST_THREADS: number | null = readThreadCount(process.env['TSKEEPER_TEST_THREADS'] ?? '')
@@ -23,7 +23,7 @@ function readThreadCount(text: string): number | null {
   if (text === '') return null
   if (!/^\d+$/.test(text)) throw new Error(`TSKEEPER_TEST_THREADS=${text}: a number of threads is expected, such as 2`)
   const count = Number(text)
-  if (count > 0 && !hasSharedPorts())
+  if (count > 0 && !supportsReusePort())
     throw new Error(
       `TSKEEPER_TEST_THREADS=${text}: I/O threads need Linux and Node 22.12 or newer, not ${process.platform} and ${process.version}`,
     )

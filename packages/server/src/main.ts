@@ -22,12 +22,12 @@ import {
 } from './config/system-properties.ts'
 import { SERVER_VERSION, VERSION_TEXT } from './config/version.ts'
 import { ConsoleLogger, type LogFormat, type LogLevel } from './runtime/node/console-logger.ts'
-import { hasSharedPorts, permissionObstacle, tuneEngine, usualThreadCount } from './runtime/node/engine.ts'
+import { defaultIoThreadCount, permissionModelProblem, supportsReusePort, tuneV8 } from './runtime/node/engine-tuning.ts'
 import { explainListenError } from './runtime/node/listen-errors.ts'
-import { countProcessors } from './runtime/node/machine.ts'
 import { nodeRuntime } from './runtime/node/node-runtime.ts'
 import { nodeClock } from './runtime/node/node-timers.ts'
 import { ProcessOutput } from './runtime/node/process-output.ts'
+import { countProcessors } from './runtime/node/system-info.ts'
 import type { Runtime } from './runtime/runtime.ts'
 import { LOOPBACK_REMEDY, loopbackAtStart, whyOnLoopbackOnly } from './security/loopback-check.ts'
 import { startServer } from './server.ts'
@@ -103,7 +103,7 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
     if (config === null) return refuseArguments(launch.rest, logger)
     // A configuration from a pipe is known only now.
     if (!isExplanation && config.logFormat === 'json') useJson(logger)
-    const obstacle = permissionObstacle()
+    const obstacle = permissionModelProblem()
     if (obstacle !== null) throw new StartupError(obstacle, EXIT_BAD_ARGUMENTS)
     if (isExplanation) {
       print(STDOUT, explainConfig(config).join('\n'))
@@ -117,7 +117,7 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
       loopbackAtStart.reason = reason
       if (reason !== null) logger.warn(`${reason} ${LOOPBACK_REMEDY}`)
     })
-    tuneEngine()
+    tuneV8()
     const server = await startServer(withThreads(config), { runtime, logger })
     if (isQuickstart) greet(config, server)
     stopWaitingForHost(logger)
@@ -135,7 +135,7 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
 
 /** Applies the default of `ioThreads`. Embedded servers do not get it, because they share the processors with their program. */
 function withThreads(config: ServerConfig): ServerConfig {
-  const usualCount = hasSharedPorts() ? usualThreadCount(hasClientTls(config), countProcessors()) : 0
+  const usualCount = supportsReusePort() ? defaultIoThreadCount(hasClientTls(config), countProcessors()) : 0
   return { ...config, ioThreads: config.ioThreads ?? usualCount }
 }
 
@@ -253,7 +253,7 @@ function greet(config: ServerConfig, server: RunningServer): void {
  */
 async function notifyServiceManager(logger: ConsoleLogger): Promise<void> {
   if (!process.env['NOTIFY_SOCKET']) return
-  const { notifySystemdReady } = await import('./runtime/node/service-manager.ts')
+  const { notifySystemdReady } = await import('./runtime/node/systemd-notify.ts')
   notifySystemdReady((error) => logger.warn('Cannot notify systemd that the server is ready, so systemd will stop it', { error }))
 }
 

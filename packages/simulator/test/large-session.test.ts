@@ -3,7 +3,7 @@
 
 import { ZooKeeper } from '@tskeeper/client'
 import { Database, LongTransaction } from '@tskeeper/core'
-import { DEFAULT_LIMITS, QuorumLink } from '@tskeeper/server/internals'
+import { DEFAULT_SCHEDULER_LIMITS, QuorumLink } from '@tskeeper/server/internals'
 import { afterEach, expect, test, vi } from 'vitest'
 import { machineClientRuntime } from '../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, serverAddress } from '../src/world/server-node.ts'
@@ -18,7 +18,7 @@ afterEach(() => vi.restoreAllMocks())
 /** Runs the scenario and returns the violations that the clients saw. Long node names make an I/O thread confirm its output. */
 async function play(seed: number, threadCount: number, nameLength = 2): Promise<string[]> {
   const world = new World(seed)
-  world.limits = { ...DEFAULT_LIMITS, stepsPerTurn: 4, sliceNodes: 8, sliceDelaysMs: [1, 0.5, 0.5] }
+  world.limits = { ...DEFAULT_SCHEDULER_LIMITS, stepsPerTurn: 4, sliceNodes: 8, sliceDelaysMs: [1, 0.5, 0.5] }
   const random = world.forkRandom()
   const { network, nodes, clientMachine } = createVirtualServers(world, 3, {
     properties: { tickTime: '2000', ioThreads: String(threadCount) },
@@ -107,7 +107,7 @@ test('the check finds an I/O thread that reads between two steps of the deletion
 /** Ends a large session so slowly that leases would end, and the leader would resign, if followers were silent meanwhile. Returns the longest read of another node, on any member. */
 async function longestOtherReadMs(threadCount: number): Promise<number> {
   const world = new World(1)
-  world.limits = { ...DEFAULT_LIMITS, stepsPerTurn: 1, sliceNodes: 8, sliceDelaysMs: [100, 0.5, 0.5] }
+  world.limits = { ...DEFAULT_SCHEDULER_LIMITS, stepsPerTurn: 1, sliceNodes: 8, sliceDelaysMs: [100, 0.5, 0.5] }
   const { network, nodes, clientMachine } = createVirtualServers(world, 3, {
     properties: { tickTime: '2000', ioThreads: String(threadCount) },
   })

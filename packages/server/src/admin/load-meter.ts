@@ -12,7 +12,7 @@ import type { Access, AccessControl } from '../security/auth/access.ts'
 import { withoutSecretNames } from '../security/auth/digest-provider.ts'
 import type { ServerView } from '../telemetry/server-view.ts'
 import { PathSampler, type SampleSink } from '../telemetry/top/path-sampler.ts'
-import { byRequests, bySize, type SubtreeFigures, SubtreeTally } from '../telemetry/top/subtree-tally.ts'
+import { type SubtreeFigures, SubtreeTally, weighByRequests, weighBySize } from '../telemetry/top/subtree-tally.ts'
 import { ClientTally, type TopReport } from '../telemetry/top/top-view.ts'
 import { countGrowth, countSizes, SUBTREES_MAX } from '../telemetry/top/tree-sizes.ts'
 
@@ -106,7 +106,7 @@ export class LoadMeter {
     const { runtime, view, accessControl, listener, threads } = this.deps
     const { metrics } = view
     const database = accessControl.database()
-    const busy = SubtreeTally.ofPaths(byRequests)
+    const busy = SubtreeTally.ofPaths(weighByRequests)
     const sink: SampleSink = (path, reads, writes) => busy.add(path, reads, writes)
     await threads?.samplePaths(sink)
     metrics.pathSampler = new PathSampler(sink)
@@ -194,7 +194,7 @@ export class LoadMeter {
 
   /** Replaces each path by its nearest existing ancestor, because only an existing node has an ACL that says who may see it. */
   private async existing(figures: readonly SubtreeFigures[], database: Database): Promise<SubtreeFigures[]> {
-    const tally = SubtreeTally.ofPaths(byRequests)
+    const tally = SubtreeTally.ofPaths(weighByRequests)
     for (const [index, [path, first, second]] of figures.entries()) {
       tally.add(deepestExisting(path ?? '/', database), first, second)
       if (index % PATHS_PER_STEP === PATHS_PER_STEP - 1) await this.scheduler.pause()
@@ -206,7 +206,7 @@ export class LoadMeter {
   private async refreshSizes(tree: DataTree): Promise<void> {
     const { clock } = this.deps.runtime
     const overdueMs = clock.monotonicMs() - (this.sizes?.dueMs ?? Number.NEGATIVE_INFINITY)
-    const total = bySize(tree.nodeCount, tree.dataBytes)
+    const total = weighBySize(tree.nodeCount, tree.dataBytes)
     const isNewCaller = clock.monotonicMs() - this.endedMs > NEW_CALLER.pauseMs
     const hasChanged = Math.abs(total - (this.sizes?.total ?? 0)) > NEW_CALLER.changeShare * total
     if (this.isWalking || (overdueMs < 0 && !(isNewCaller && hasChanged))) return

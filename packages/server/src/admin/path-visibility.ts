@@ -2,25 +2,25 @@
 // words use it.
 
 import type { Access } from '../security/auth/access.ts'
-import type { LongList } from '../telemetry/server-view.ts'
+import type { LazyList } from '../telemetry/server-view.ts'
 
 export type PathAccess = Pick<Access, 'mayKnow'>
 
 /** Filters each session's paths. A session stays in the list even if none remain. */
 export function* visiblePathsBySession(
-  sessions: LongList<readonly [bigint, LongList<string>]>,
+  sessions: LazyList<readonly [bigint, LazyList<string>]>,
   access: PathAccess,
-): LongList<readonly [bigint, LongList<string>]> {
+): LazyList<readonly [bigint, LazyList<string>]> {
   for (const entry of sessions) yield entry === null ? null : [entry[0], knownPaths(entry[1], access)]
 }
 
 export function* sessionsByVisiblePath(
-  paths: LongList<readonly [string, LongList<bigint>]>,
+  paths: LazyList<readonly [string, LazyList<bigint>]>,
   access: PathAccess,
-): LongList<readonly [string, LongList<bigint>]> {
+): LazyList<readonly [string, LazyList<bigint>]> {
   for (const entry of paths) yield entry !== null && access.mayKnow(entry[0]) ? entry : null
 }
 
-function* knownPaths(paths: LongList<string>, access: PathAccess): LongList<string> {
+function* knownPaths(paths: LazyList<string>, access: PathAccess): LazyList<string> {
   for (const path of paths) yield path !== null && access.mayKnow(path) ? path : null
 }

@@ -4,7 +4,7 @@
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { ConsoleLogger, type LogFormat } from '../runtime/node/console-logger.ts'
-import { isRegularFile } from '../runtime/node/machine.ts'
+import { isRegularFile } from '../runtime/node/system-info.ts'
 import { WALL_CLOCK } from '../runtime/node/wall-clock.ts'
 import { lastValueByKey, readPropertyLines } from './properties-file.ts'
 

@@ -1,6 +1,6 @@
 import { delimiter, sep } from 'node:path'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
-import { processUser } from '../runtime/node/machine.ts'
+import { processUser } from '../runtime/node/system-info.ts'
 import type { Settings } from './settings.ts'
 
 /** The SASL settings. They have no effect without a JAAS login file. */

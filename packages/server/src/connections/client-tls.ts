@@ -3,7 +3,7 @@
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { ClientTlsSettings } from '../config/tls-settings.ts'
-import type { CountedWarnings } from '../runtime/counted-warnings.ts'
+import type { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { SecureNetwork } from '../runtime/tls.ts'
 import { CertificateMonitor } from '../security/tls/certificate-monitor.ts'
@@ -19,7 +19,7 @@ export interface ClientTlsDeps {
   readonly settings: ClientTlsSettings
   readonly runtime: Runtime
   readonly logger: Logger
-  readonly warnings: CountedWarnings
+  readonly warnings: RateLimitedWarnings
   readonly metrics: ServerMetrics
   readonly listener: ClientListener
 }

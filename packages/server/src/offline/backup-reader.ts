@@ -21,8 +21,8 @@ import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
 import { loadSnapshotStream, UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-stream-loader'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
-import { isSameDirectory } from '../runtime/node/machine.ts'
 import { nodeRuntime } from '../runtime/node/node-runtime.ts'
+import { isSameDirectory } from '../runtime/node/system-info.ts'
 import { continueFile, LENGTH_MAX, type Replayed, replay } from './backup-replay.ts'
 
 const CHUNK_BYTES = 256 * 1024

@@ -15,9 +15,9 @@ import { hasClientTls, type ServerConfig } from '../config/server-config.ts'
 import { logLevelOf, parseLaunchArguments, warnOfJavaAgents, warnOfJavaLogging } from '../config/system-properties.ts'
 import { outgoingTls, type TlsSettings } from '../config/tls-settings.ts'
 import { threadLauncherOf } from '../connections/threads/io-threads.ts'
-import { isForeignAddress } from '../runtime/node/listen-errors.ts'
-import { requireWritable } from '../runtime/node/machine.ts'
+import { isNonLocalAddress } from '../runtime/node/listen-errors.ts'
 import { nodeRuntime } from '../runtime/node/node-runtime.ts'
+import { requireWritable } from '../runtime/node/system-info.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { readAuthOptions } from '../security/auth/auth-options.ts'
 import { Authentication } from '../security/auth/authentication.ts'
@@ -154,7 +154,7 @@ async function checkPorts(config: ServerConfig): Promise<void> {
     if (host === '' || isOptional) continue
     const addresses = await lookUp(host)
     // A member's own name may resolve only after its start, as in Kubernetes.
-    if (addresses.every(isForeignAddress) && (addresses.length > 0 || !isPeer))
+    if (addresses.every(isNonLocalAddress) && (addresses.length > 0 || !isPeer))
       throw new Error(`${setting} cannot listen on ${host}, which is not an address of this machine`)
   }
 }

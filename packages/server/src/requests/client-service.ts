@@ -7,8 +7,8 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import type { ClientConnection, ConnectionService } from '../connections/listener/client-connection.ts'
 import { ReplyFlusher } from '../connections/listener/reply-flusher.ts'
-import type { CountedWarnings } from '../runtime/counted-warnings.ts'
 import type { FanOut, ServedReads } from '../runtime/network.ts'
+import type { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
 import type { Clock, Timers } from '../runtime/runtime.ts'
 import { RequestLimits, type RequestLimitsDeps } from './request-limits.ts'
 import { RequestReader, type RequestReaderDeps } from './request-reader.ts'
@@ -19,7 +19,7 @@ import { StaleRequests, type StaleRequestsDeps } from './stale-requests.ts'
 export interface ClientServiceDeps extends RequestReaderDeps, RequestRouterDeps, RequestLimitsDeps, StaleRequestsDeps {
   readonly clock: Clock
   readonly timers: Timers
-  readonly warnings: CountedWarnings
+  readonly warnings: RateLimitedWarnings
   /** Sends events that have thousands of recipients; null to write them to each connection separately. */
   readonly fanOut: FanOut | null
   /** The I/O threads, which must be told when the tree changes; null if there are none. */

@@ -16,8 +16,8 @@ import {
 import { hexText } from '@tskeeper/protocol/basics'
 import { type ByteReader, Op, writeConnectResponse } from '@tskeeper/protocol/server'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
-import type { CountedWarnings } from '../runtime/counted-warnings.ts'
-import { RefusedZxids } from '../telemetry/refused-zxids.ts'
+import type { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
+import { FutureZxidRefusals } from '../telemetry/future-zxid-refusals.ts'
 import type { WritePath } from '../writes/write-path.ts'
 import type { ConnectAttempt } from './connect-queue.ts'
 import type { ConnectionThrottle } from './connection-throttle.ts'
@@ -35,7 +35,7 @@ interface PendingRevalidation {
 }
 
 export interface HandshakeDeps extends SessionServiceDeps {
-  readonly warnings: CountedWarnings
+  readonly warnings: RateLimitedWarnings
   /** The longest timeout that each session has had. */
   readonly loggedTimeouts: ReadonlyMap<bigint, number>
   /** The server's number, the top byte of its session ids. */
@@ -60,7 +60,7 @@ const EXTENSION_WARNING_INTERVAL_MS = 60_000
 const PASSWORD_LENGTH_AT = 24
 
 export class Handshake {
-  readonly refusedZxids: RefusedZxids = new RefusedZxids()
+  readonly refusedZxids: FutureZxidRefusals = new FutureZxidRefusals()
   private readonly deps: HandshakeDeps
   private readonly sessions: SessionService
   private readonly ids: SessionIdSource

@@ -12,7 +12,7 @@
 // it follows a longer round trip or a slower sync, but not a backlog.
 
 import { Ring } from '@tskeeper/core'
-import { LargestWrite, type WriteFlow } from '../telemetry/metrics/write-flow.ts'
+import { LargestWrite, type WritePipelineStats } from '../telemetry/metrics/write-pipeline-stats.ts'
 
 /** What a write costs apart from its frame: the headers of its proposal and of its commit. */
 const WRITE_OVERHEAD_BYTES = 128
@@ -38,7 +38,7 @@ abstract class Window {
   sent = 0
   passed = 0
   baseMs = 0
-  protected readonly flow: WriteFlow
+  protected readonly flow: WritePipelineStats
   protected readonly marks = new Ring<Mark>()
   protected lastCost = 0
   private fromMs = 0
@@ -48,7 +48,7 @@ abstract class Window {
   protected measuredLimit = 0
   private measuredMs = 0
 
-  constructor(flow: WriteFlow) {
+  constructor(flow: WritePipelineStats) {
     this.flow = flow
   }
 
@@ -208,7 +208,7 @@ class CommitWindow extends Window {
   private memoryBytes = UNANSWERED_BYTES_MAX
   private readonly writeCapacity: () => number
 
-  constructor(flow: WriteFlow, firstCeiling: number, writeCapacity: () => number) {
+  constructor(flow: WritePipelineStats, firstCeiling: number, writeCapacity: () => number) {
     super(flow)
     this.writeCapacity = writeCapacity
     this.firstCeiling = firstCeiling
@@ -294,7 +294,7 @@ export class WriteBudget {
   private roundEnd = 0
 
   /** `writeCapacity` returns the bytes of writes for which the server has memory. */
-  constructor(flow: WriteFlow, hasLinks: boolean, writeCapacity: () => number) {
+  constructor(flow: WritePipelineStats, hasLinks: boolean, writeCapacity: () => number) {
     // The first bursts of all members add up.
     this.commits = new CommitWindow(flow, hasLinks ? BATCH_BYTES / 2 : BATCH_BYTES, writeCapacity)
     this.links = hasLinks ? new LinkWindow(flow) : null

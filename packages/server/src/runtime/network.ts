@@ -105,7 +105,7 @@ export interface ConnectionHandler {
 }
 
 /** Ignores all events. A connection has this handler until its owner sets one, and again after it has closed. */
-export const idleHandler: ConnectionHandler = {
+export const noopConnectionHandler: ConnectionHandler = {
   onData(): void {},
   onDrain(): void {},
   onEnd(): void {},

@@ -1,6 +1,6 @@
 import { totalmem } from 'node:os'
-import { readSystemFile } from './node/control-groups.ts'
-import { readMemoryMaxBytes } from './node/machine.ts'
+import { readSystemFile } from './node/cgroup-limits.ts'
+import { readMemoryMaxBytes } from './node/system-info.ts'
 
 /** The memory use of the process, and its limit. */
 export interface MemoryReading {

@@ -23,7 +23,7 @@ export const Priority = {
 export type Priority = (typeof Priority)[keyof typeof Priority]
 
 /** How much work a thread does at a time. The simulator uses tiny values, so that its small trees take the code paths of large ones. */
-export interface Limits {
+export interface SchedulerLimits {
   /** The time budget of all tasks per turn. A connection may handle requests for the same time before it yields. */
   readonly turnMs: number
   /** The step budget of all tasks per turn. It bounds work that the clock misses, such as the callbacks of closed sockets. */
@@ -51,7 +51,7 @@ export interface Limits {
   readonly epochLength: number
 }
 
-export const DEFAULT_LIMITS: Limits = {
+export const DEFAULT_SCHEDULER_LIMITS: SchedulerLimits = {
   turnMs: 3,
   stepsPerTurn: 64,
   sliceDelaysMs: [0, 0, 0],
@@ -76,7 +76,7 @@ const ADMISSION_BUDGET = 0.25
 export type TaskSteps = Generator<typeof YIELD_TO_EVENT_LOOP | number | undefined, void, boolean>
 
 /** Called around each slice. A slice is the steps that a task takes in one turn. */
-export interface SliceFrame {
+export interface SliceHooks {
   before(nowMs: number): void
   after(): void
 }
@@ -102,7 +102,7 @@ export interface EventLoop {
 const schedulers = new WeakMap<Timers, WeakMap<Clock, Scheduler>>()
 
 export class Scheduler {
-  readonly limits: Limits
+  readonly limits: SchedulerLimits
   readonly clock: Clock
   /** Work for operators. It counts as one task, so that many admin requests cannot slow down a snapshot. */
   readonly adminQueue: ActionQueue = new ActionQueue(this, Priority.LOW)
@@ -122,21 +122,21 @@ export class Scheduler {
   private stepsLeft = 0
 
   /** The scheduler of this event loop. The first call creates it, with the given limits. */
-  static of(loop: EventLoop, limits: Limits = DEFAULT_LIMITS): Scheduler {
+  static of(loop: EventLoop, limits: SchedulerLimits = DEFAULT_SCHEDULER_LIMITS): Scheduler {
     const byClock = schedulers.get(loop.timers) ?? new WeakMap<Clock, Scheduler>()
     const scheduler = byClock.get(loop.clock) ?? new Scheduler(loop, limits)
     schedulers.set(loop.timers, byClock.set(loop.clock, scheduler))
     return scheduler
   }
 
-  private constructor({ clock, timers }: EventLoop, limits: Limits) {
+  private constructor({ clock, timers }: EventLoop, limits: SchedulerLimits) {
     this.clock = clock
     this.timers = timers
     this.limits = limits
   }
 
   /** Starts a task. Its first step runs in a later turn. */
-  run(steps: TaskSteps, priority: Priority, frame: SliceFrame | null = null): Task {
+  run(steps: TaskSteps, priority: Priority, frame: SliceHooks | null = null): Task {
     const task = new ScheduledTask(steps, priority, frame, this.clock)
     this.enqueue(task)
     return task
@@ -237,11 +237,11 @@ class ScheduledTask implements Task {
   /** The timer of the task's latest sleep. */
   timer: TimerHandle | null = null
   private readonly steps: TaskSteps
-  private readonly frame: SliceFrame | null
+  private readonly frame: SliceHooks | null
   private readonly clock: Clock
   private isInStep = false
 
-  constructor(steps: TaskSteps, priority: Priority, frame: SliceFrame | null, clock: Clock) {
+  constructor(steps: TaskSteps, priority: Priority, frame: SliceHooks | null, clock: Clock) {
     this.steps = steps
     this.priority = priority
     this.frame = frame

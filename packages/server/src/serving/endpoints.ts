@@ -22,8 +22,8 @@ import type { IoThreads } from '../connections/threads/io-threads.ts'
 import { addThreadReadMetrics } from '../connections/threads/thread-read-metrics.ts'
 import { DiskStallMonitor } from '../persistence/disk-stall-monitor.ts'
 import type { Replica } from '../persistence/replica.ts'
-import { CountedWarnings } from '../runtime/counted-warnings.ts'
-import { foreignProtocol, startText } from '../runtime/foreign-protocols.ts'
+import { detectForeignProtocol, formatFirstBytes } from '../runtime/protocol-detection.ts'
+import { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import { SlicedText } from '../runtime/sliced-text.ts'
@@ -66,7 +66,7 @@ export class Endpoints implements FourLetterWordService {
   private readonly deps: EndpointsDeps
   private readonly accessControl: AccessControl
   private readonly idle: NotServingService
-  readonly warnings: CountedWarnings
+  readonly warnings: RateLimitedWarnings
   private readonly percentiles: PercentileWindow
   private readonly pauses: PauseDetector | null
   private readonly diskStallMonitor: DiskStallMonitor
@@ -134,7 +134,7 @@ export class Endpoints implements FourLetterWordService {
       descriptors.httpMax,
     )
     this.idle = this.wordsOnly(() => metrics.connections.closedWhileNotServing++)
-    this.warnings = new CountedWarnings(logger, runtime.timers)
+    this.warnings = new RateLimitedWarnings(logger, runtime.timers)
     this.listener = new ClientListener({
       runtime,
       logger,
@@ -353,14 +353,14 @@ export class Endpoints implements FourLetterWordService {
   bytesOf(code: number): number {
     const word = lookupFourLetterWord(code)
     if (word !== null) return argumentByteCount(word, this.view)
-    return code < 0 || code > this.deps.config.juteMaxBuffer || foreignProtocol(code) !== null ? 0 : -1
+    return code < 0 || code > this.deps.config.juteMaxBuffer || detectForeignProtocol(code) !== null ? 0 : -1
   }
 
   answer(connection: ClientConnection, code: number, rest: Uint8Array): string | SlicedText | null {
     const word = lookupFourLetterWord(code)
     if (word === null) {
       const message = `Closing ${connection.name}: ${this.whyUnknown(code)}`
-      this.warnings.warn(foreignProtocol(code) ?? 'length', connection.socket.remoteAddress, message)
+      this.warnings.warn(detectForeignProtocol(code) ?? 'length', connection.socket.remoteAddress, message)
       return null
     }
     this.deps.logger.debug(`Processing ${word.name} command from ${connection.name}`)
@@ -384,12 +384,12 @@ export class Endpoints implements FourLetterWordService {
   /** Explains the first four bytes of a connection that are neither a word nor the length of a connect request. */
   private whyUnknown(code: number): string {
     const { secureClientPort, ports } = this
-    const protocol = foreignProtocol(code)
+    const protocol = detectForeignProtocol(code)
     switch (protocol) {
       case null:
         return `a frame of ${code} bytes is not allowed; the limit (jute.maxbuffer) is ${this.deps.config.juteMaxBuffer}`
       case 'plain text':
-        return `it sent plain text that begins with ${JSON.stringify(startText(code))}, which is not a known four-letter word`
+        return `it sent plain text that begins with ${JSON.stringify(formatFirstBytes(code))}, which is not a known four-letter word`
       case 'TLS':
         return `it sent a TLS handshake, but this port is not encrypted. ${secureClientPort < 0 ? 'For TLS, set secureClientPort or client.portUnification' : `The TLS port is ${secureClientPort}`}`
       case 'HTTP':

@@ -15,13 +15,13 @@ import { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { ClientListener } from '../connections/listener/client-listener.ts'
 import type { Replica } from '../persistence/replica.ts'
 import { findOpenSystemNodes } from '../persistence/system-node-acls.ts'
-import { countOpenFiles, describeEnvironment, type EnvironmentView, readOpenFilesMax } from '../runtime/node/machine.ts'
+import { countOpenFiles, describeEnvironment, type EnvironmentView, readOpenFilesMax } from '../runtime/node/system-info.ts'
 import type { MemoryReading } from '../runtime/process-memory.ts'
 import type { Runtime } from '../runtime/runtime.ts'
+import type { FutureZxidRefusal } from '../telemetry/future-zxid-refusals.ts'
 import type { LeaderReadings, MetricReadings, NamespaceQuota, ServerHistory } from '../telemetry/metrics/metric-readings.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { OversizedList } from '../telemetry/oversized-lists.ts'
-import type { RefusedZxid } from '../telemetry/refused-zxids.ts'
 import type {
   AdminPlace,
   ConnectionView,
@@ -283,7 +283,7 @@ export class LiveServerView implements ServerView, MetricReadings {
     return this.deps.replica.database.tree.sequences.high()
   }
 
-  refusedZxid(): RefusedZxid | null {
+  refusedZxid(): FutureZxidRefusal | null {
     return this.stack?.handshake.refusedZxids.current(this.monotonicMs()) ?? null
   }
 

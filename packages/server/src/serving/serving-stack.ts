@@ -31,9 +31,9 @@ import { SessionJournal } from '../requests/session-journal.ts'
 import { NO_LEADER, SessionLeases } from '../requests/session-leases.ts'
 import { SessionService } from '../requests/session-service.ts'
 import { WatchResumption } from '../requests/watch-resumption.ts'
-import type { CountedWarnings } from '../runtime/counted-warnings.ts'
+import type { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
 import type { Runtime } from '../runtime/runtime.ts'
-import { Priority, Scheduler, type SliceFrame, type Task } from '../runtime/scheduler.ts'
+import { Priority, Scheduler, type SliceHooks, type Task } from '../runtime/scheduler.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { type OversizedList, oversizedListWarning } from '../telemetry/oversized-lists.ts'
@@ -61,7 +61,7 @@ export interface ServingStackDeps<Writes extends WritePath> {
   readonly writeCapacity: () => number
   /** The number of servers that share the leader. */
   readonly memberCount: () => number
-  readonly warnings: CountedWarnings
+  readonly warnings: RateLimitedWarnings
   readonly words: FourLetterWordService
   /** Null without I/O threads. */
   readonly threads: IoThreads | null
@@ -116,7 +116,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     const audit = deps.auditLog?.follow(database, authentication.schemes) ?? null
     const sessionJournal = deps.journal === null ? null : new SessionJournal(deps.journal, authentication.schemes, clock)
     this.local = deps.local
-    const changing: SliceFrame = { before: (nowMs) => this.service.committing(nowMs), after: () => this.service.committed() }
+    const changing: SliceHooks = { before: (nowMs) => this.service.committing(nowMs), after: () => this.service.committed() }
     this.cleanup = new Cleanup(database, scheduler, changing)
     database.watches.deferred.onWaiting = () => this.cleanup.wake()
     database.tree.quotas.finishCounts()
@@ -293,10 +293,10 @@ function connectionThrottleOf(config: ServerConfig, { clock, random }: Runtime):
 class Cleanup {
   private readonly database: Database
   private readonly scheduler: Scheduler
-  private readonly frame: SliceFrame
+  private readonly frame: SliceHooks
   private task: Task | null = null
 
-  constructor(database: Database, scheduler: Scheduler, frame: SliceFrame) {
+  constructor(database: Database, scheduler: Scheduler, frame: SliceHooks) {
     this.database = database
     this.scheduler = scheduler
     this.frame = frame

@@ -6,7 +6,7 @@
 import type { Membership } from '@tskeeper/core'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import type { Whitelist } from '../config/whitelist.ts'
-import type { EnvironmentView } from '../runtime/node/machine.ts'
+import type { EnvironmentView } from '../runtime/node/system-info.ts'
 import type { MetricReadings } from './metrics/metric-readings.ts'
 import type { ServerMetrics } from './metrics/server-metrics.ts'
 
@@ -20,7 +20,7 @@ export type ServerMode = 'standalone' | 'leader' | 'follower' | 'observer' | 're
  * A lazy list of possibly millions of items. The consumer may pause while the server changes: an item that exists throughout is
  * yielded exactly once. A null is a step without an item, at which the consumer can pause.
  */
-export type LongList<Item> = Iterable<Item | null>
+export type LazyList<Item> = Iterable<Item | null>
 
 export interface OpenSystemNodes {
   /** Everyone has all permissions on the root, and may therefore back up and restore. */
@@ -87,18 +87,18 @@ export interface ServerView {
   /** The newest snapshot on disk. */
   lastSnapshot(): SnapshotView | null
   environment(): EnvironmentView
-  connections(): LongList<ConnectionView>
+  connections(): LazyList<ConnectionView>
   sessionExpiry(): SessionExpiryView
   connectionExpiry(): readonly ExpiryBucket<ExpiringConnection>[]
   /** The number of sessions that own ephemeral nodes. */
   readonly ephemeralOwnerCount: number
   /** The paths of each session's ephemeral nodes. */
-  ephemeralsBySession(): LongList<readonly [bigint, LongList<string>]>
+  ephemeralsBySession(): LazyList<readonly [bigint, LazyList<string>]>
   /** Counts data, exists and persistent watches, but not child watches. */
   watchTotals(): WatchTotals
   /** The watches that `watchTotals` counts, grouped by session and by path. */
-  watchesBySession(): LongList<readonly [bigint, LongList<string>]>
-  watchesByPath(): LongList<readonly [string, LongList<bigint>]>
+  watchesBySession(): LazyList<readonly [bigint, LazyList<string>]>
+  watchesByPath(): LazyList<readonly [string, LazyList<bigint>]>
   /** Digests of the tree that were kept, oldest first. */
   digestHistory(): Iterable<DigestRecord>
   /** See `Database` for these two. */
@@ -120,7 +120,7 @@ export interface EnsembleView {
   /** The leader's id, which may be this server's own; null during an election. */
   readonly leaderId: number | null
   readonly phase: EnsemblePhase
-  readonly contact?: Contact | null
+  readonly contact?: SyncedLearners | null
   /** Why this member is not serving yet, with advice for the operator; null when it serves. */
   readonly waitingFor: string | null
   /** The observers connected to this server. */
@@ -130,7 +130,7 @@ export interface EnsembleView {
 }
 
 /** The epoch in which a member serves, and the learners that it has synchronised and is in contact with. */
-export interface Contact {
+export interface SyncedLearners {
   readonly epoch: number
   /** The leader or observer master that feeds it; null for the leader. */
   readonly masterId: number | null

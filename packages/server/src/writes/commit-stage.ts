@@ -18,7 +18,7 @@ import { assert } from '@tskeeper/protocol/basics'
 import { ErrorCode, Op, RESUMPTION_CXID, txnCxid } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { Clock } from '../runtime/runtime.ts'
-import { Priority, type Scheduler, type SliceFrame, type Task } from '../runtime/scheduler.ts'
+import { Priority, type Scheduler, type SliceHooks, type Task } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { AuditTrail } from './audit/audit-trail.ts'
 import { type ReplyContext, WriteReplies } from './write-replies.ts'
@@ -52,7 +52,7 @@ export interface CommitStageDeps {
   readonly audit: AuditTrail | null
   readonly scheduler: Scheduler
   /** Begins and ends a change of the tree. */
-  readonly frame: SliceFrame
+  readonly frame: SliceHooks
   /** Called when a transaction has left background work for `Database.cleanUp`. */
   readonly onCleanupDue: () => void
   /** Called when a createSession is applied, so that its client can be answered. */

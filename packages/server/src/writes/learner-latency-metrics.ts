@@ -5,7 +5,7 @@
 import { txnTimeMs } from '@tskeeper/protocol/server'
 import type { Clock } from '../runtime/runtime.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import { SummaryRun } from '../telemetry/metrics/summary.ts'
+import { SummaryBatcher } from '../telemetry/metrics/summary.ts'
 import { LearnerLogMetrics } from './learner-log-metrics.ts'
 import { recordCommitTimes } from './proposal-metrics.ts'
 import type { ReceivedBatch } from './received-batch.ts'
@@ -22,20 +22,20 @@ export class LearnerLatencyMetrics {
   private commitCount = 0
   private localCount = 0
   private hasInformed = false
-  private readonly proposalAges: SummaryRun
-  private readonly acknowledgementAges: SummaryRun
-  private readonly commitAges: SummaryRun
-  private readonly waitsForCommit: SummaryRun
+  private readonly proposalAges: SummaryBatcher
+  private readonly acknowledgementAges: SummaryBatcher
+  private readonly commitAges: SummaryBatcher
+  private readonly waitsForCommit: SummaryBatcher
 
   constructor(metrics: ServerMetrics, clock: Clock) {
     const { quorum } = metrics
     this.log = new LearnerLogMetrics(metrics.log, clock)
     this.metrics = metrics
     this.clock = clock
-    this.proposalAges = new SummaryRun(quorum.proposalLatencyMs)
-    this.acknowledgementAges = new SummaryRun(quorum.proposalAckCreationLatencyMs)
-    this.commitAges = new SummaryRun(quorum.commitPropagationLatencyMs)
-    this.waitsForCommit = new SummaryRun(quorum.writeCommitStageTimeMs)
+    this.proposalAges = new SummaryBatcher(quorum.proposalLatencyMs)
+    this.acknowledgementAges = new SummaryBatcher(quorum.proposalAckCreationLatencyMs)
+    this.commitAges = new SummaryBatcher(quorum.commitPropagationLatencyMs)
+    this.waitsForCommit = new SummaryBatcher(quorum.writeCommitStageTimeMs)
   }
 
   /** Starts measuring. Call when the synchronisation is complete. */

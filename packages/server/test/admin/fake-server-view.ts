@@ -1,7 +1,7 @@
 import { parseMembershipText } from '@tskeeper/core'
 import { type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
 import { Whitelist } from '../../src/config/whitelist.ts'
-import type { EnvironmentView } from '../../src/runtime/node/machine.ts'
+import type { EnvironmentView } from '../../src/runtime/node/system-info.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import type {
   ConnectionSessionView,

@@ -1,6 +1,6 @@
 import { unfinishedName } from '@tskeeper/storage/disk/file-names'
 import { expect, test } from 'vitest'
-import { DEFAULT_LIMITS } from '../../src/runtime/scheduler.ts'
+import { DEFAULT_SCHEDULER_LIMITS } from '../../src/runtime/scheduler.ts'
 import { createRequest, setDataRequest, VirtualServer } from '../requests/virtual-server.ts'
 
 const SNAP_COUNT = 10
@@ -74,7 +74,7 @@ test('a pause in the writes starts no snapshot unless one is due', async () => {
 })
 
 test('a snapshot that nobody waits for sleeps between its slices', async () => {
-  const limits = { ...DEFAULT_LIMITS, snapshotSliceBytes: 1 }
+  const limits = { ...DEFAULT_SCHEDULER_LIMITS, snapshotSliceBytes: 1 }
   const server = await VirtualServer.start({ snapCount: SNAP_COUNT, forceSync: 'no' }, 0, undefined, undefined, limits)
   const unfinished = (): string[] =>
     server.disk.list('/data/version-2').filter((name) => name.startsWith(unfinishedName('snapshot')))

@@ -24,7 +24,7 @@ import type {
   NetworkConnection,
 } from '../../src/runtime/network.ts'
 import type { MemoryMeter } from '../../src/runtime/process-memory.ts'
-import { DEFAULT_LIMITS, type Limits, Scheduler } from '../../src/runtime/scheduler.ts'
+import { DEFAULT_SCHEDULER_LIMITS, Scheduler, type SchedulerLimits } from '../../src/runtime/scheduler.ts'
 import type { ThreadLauncher } from '../../src/runtime/threads.ts'
 import { startServer } from '../../src/server.ts'
 import type { RunningServer } from '../../src/serving/running-server.ts'
@@ -190,7 +190,7 @@ export class VirtualServer {
   }
 
   static startOn(disk: MemoryDisk, settings: Readonly<Record<string, string | number>>): Promise<VirtualServer> {
-    return VirtualServer.start(settings, 0, undefined, undefined, DEFAULT_LIMITS, disk)
+    return VirtualServer.start(settings, 0, undefined, undefined, DEFAULT_SCHEDULER_LIMITS, disk)
   }
 
   /** `settings` are as in zoo.cfg. Every random number is `chance`. */
@@ -199,7 +199,7 @@ export class VirtualServer {
     chance = 0,
     fanOut?: FanOut,
     memory?: MemoryMeter,
-    limits: Limits = DEFAULT_LIMITS,
+    limits: SchedulerLimits = DEFAULT_SCHEDULER_LIMITS,
     files: MemoryDisk = new MemoryDisk(),
   ): Promise<VirtualServer> {
     const server = new VirtualServer(files)
@@ -234,7 +234,7 @@ export class VirtualServer {
 
   /** A server that divides work on more than eight nodes into slices. */
   static startSliced(settings: Readonly<Record<string, string | number>> = {}): Promise<VirtualServer> {
-    return VirtualServer.start(settings, 0, undefined, undefined, { ...DEFAULT_LIMITS, sliceNodes: 8 })
+    return VirtualServer.start(settings, 0, undefined, undefined, { ...DEFAULT_SCHEDULER_LIMITS, sliceNodes: 8 })
   }
 
   /**

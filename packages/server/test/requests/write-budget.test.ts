@@ -5,8 +5,8 @@ import { Op } from '@tskeeper/protocol/server'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ConnectionStatistics } from '../../src/connections/listener/connection-statistics.ts'
 import { WriteBudget } from '../../src/requests/write-budget.ts'
-import { DEFAULT_LIMITS } from '../../src/runtime/scheduler.ts'
-import { LargestWrite, WriteFlow } from '../../src/telemetry/metrics/write-flow.ts'
+import { DEFAULT_SCHEDULER_LIMITS } from '../../src/runtime/scheduler.ts'
+import { LargestWrite, WritePipelineStats } from '../../src/telemetry/metrics/write-pipeline-stats.ts'
 import { MIB, meterOf } from '../fake-memory.ts'
 import { createRequest, existsRequest, readRequest, setDataRequest, VirtualServer } from './virtual-server.ts'
 
@@ -28,7 +28,7 @@ const REPORTED_MS = 10_000
 
 /** Keeps the budgets of members full, in front of a common bottleneck. They begin 5 s apart. Reports on the end of the flood. */
 function saturate({ cost, bytesPerMs, baseMs, isLink = false, memberCount = 1 }: Path) {
-  const flow = new WriteFlow()
+  const flow = new WritePipelineStats()
   const budgets = Array.from({ length: memberCount }, () => new WriteBudget(flow, isLink, () => Number.POSITIVE_INFINITY))
   const flying = new Ring<{ dueMs: number; arrive: (nowMs: number) => void }>()
   let [freeMs, bytes, longestMs] = [0, 0, 0]
@@ -200,7 +200,7 @@ test('above `globalOutstandingLimit`, a connection is read again as soon as its 
 })
 
 test('above `globalOutstandingLimit`, a connection is still read if only its reads are unanswered', async () => {
-  const limits = { ...DEFAULT_LIMITS, turnMs: 0, requestsPerClockRead: 2 }
+  const limits = { ...DEFAULT_SCHEDULER_LIMITS, turnMs: 0, requestsPerClockRead: 2 }
   const server = await VirtualServer.start({ globalOutstandingLimit: 100 }, 0, undefined, undefined, limits)
   onTestFinished(() => server.stop())
   const [reader, ...writers] = [server.connect(), ...Array.from({ length: 55 }, () => server.connect())] as const

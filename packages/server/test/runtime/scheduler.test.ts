@@ -1,14 +1,14 @@
 import { YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import { expect, test, vi } from 'vitest'
 import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
-import { ActionQueue, DEFAULT_LIMITS, Priority, Scheduler, type TaskSteps } from '../../src/runtime/scheduler.ts'
+import { ActionQueue, DEFAULT_SCHEDULER_LIMITS, Priority, Scheduler, type TaskSteps } from '../../src/runtime/scheduler.ts'
 
 const { HIGH, NORMAL, LOW } = Priority
 
 /** A scheduler with a budget of 3 ms and 5 steps per turn. */
 function setUp() {
   const [clock, timers] = [new ManualClock(), new ManualTimers()]
-  const scheduler = Scheduler.of({ clock, timers }, { ...DEFAULT_LIMITS, turnMs: 3, stepsPerTurn: 5 })
+  const scheduler = Scheduler.of({ clock, timers }, { ...DEFAULT_SCHEDULER_LIMITS, turnMs: 3, stepsPerTurn: 5 })
   const log: string[] = []
   function* work(name: string, count: number, stepMs = 1, yielded?: typeof YIELD_TO_EVENT_LOOP | number): TaskSteps {
     for (let step = 1; step <= count; step++) {

@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest'
 import { PreparerFixture } from '../../../core/test/txn/preparer-fixture.ts'
 import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
-import { DEFAULT_LIMITS, Scheduler } from '../../src/runtime/scheduler.ts'
+import { DEFAULT_SCHEDULER_LIMITS, Scheduler } from '../../src/runtime/scheduler.ts'
 import { ContainerReaper } from '../../src/writes/container-reaper.ts'
 
 test('the reaper builds one path for each deletion, because the paths of all due nodes may not fit in the heap', () => {
@@ -58,7 +58,7 @@ class Stage {
       pending.push(() => bench.run(bench.deleteContainer(new TextDecoder().decode(path), mzxid)))
     }
     const runtime = { clock, timers: { after, soon: (callback: () => void) => after(turnMs, callback) } }
-    Scheduler.of(runtime, { ...DEFAULT_LIMITS, stepsPerTurn: 1 })
+    Scheduler.of(runtime, { ...DEFAULT_SCHEDULER_LIMITS, stepsPerTurn: 1 })
     new ContainerReaper({
       database: bench.database,
       writes: { submitDeleteContainer, whenApplied: (done) => pending.push(done) },

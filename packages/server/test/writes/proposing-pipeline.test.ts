@@ -19,7 +19,7 @@ import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.
 import type { ClientConnection } from '../../src/connections/listener/client-connection.ts'
 import { RequestCursor } from '../../src/connections/listener/request-cursor.ts'
 import { LearnerRequests } from '../../src/roles/quorum/leader/learner-requests.ts'
-import { DEFAULT_LIMITS, Scheduler } from '../../src/runtime/scheduler.ts'
+import { DEFAULT_SCHEDULER_LIMITS, Scheduler } from '../../src/runtime/scheduler.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import { CommitStage } from '../../src/writes/commit-stage.ts'
 import { ForwardedRequests } from '../../src/writes/forwarded-requests.ts'
@@ -86,7 +86,7 @@ class Workbench {
     this.commits = new CommitStage({
       onCleanupDue: () => {},
       clock,
-      scheduler: Scheduler.of(this, { ...DEFAULT_LIMITS, stepsPerTurn: 1 }),
+      scheduler: Scheduler.of(this, { ...DEFAULT_SCHEDULER_LIMITS, stepsPerTurn: 1 }),
       database: this.database,
       metrics,
       audit: null,
@@ -131,7 +131,7 @@ class Workbench {
   private replication(): Replication {
     return {
       isAlone: false,
-      zxidMax: EPOCH_START + DEFAULT_LIMITS.epochLength,
+      zxidMax: EPOCH_START + DEFAULT_SCHEDULER_LIMITS.epochLength,
       answering: () => {},
       checkSession: () => ErrorCode.OK,
       propose: (batch) => {

@@ -1,7 +1,7 @@
 // Shrinks the servers' limits, so that the small trees of a run exercise the code for large ones.
 
 import { CommittedWindow, RecentChanges, TreeReader } from '@tskeeper/core'
-import { DEFAULT_LIMITS, Replica, WriteBudget } from '@tskeeper/server/internals'
+import { DEFAULT_SCHEDULER_LIMITS, Replica, WriteBudget } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
 import type { World } from '../world/world.ts'
 
@@ -19,7 +19,7 @@ const SMALL_PAGE_BYTES = 300
  */
 export function shrinkLimits(world: World, sliceIntervalMs = 10, replyIntervalMs: number = sliceIntervalMs): () => void {
   world.limits = {
-    ...DEFAULT_LIMITS,
+    ...DEFAULT_SCHEDULER_LIMITS,
     turnMs: 0,
     sliceDelaysMs: [sliceIntervalMs, replyIntervalMs, sliceIntervalMs, 1],
     requestsPerClockRead: 1,
@@ -38,7 +38,7 @@ export function shrinkLimits(world: World, sliceIntervalMs = 10, replyIntervalMs
  * session expires before its first write.
  */
 export function restoreInFlightWriteLimit(world: World): void {
-  const { loadMax, auditedLoadMax } = DEFAULT_LIMITS
+  const { loadMax, auditedLoadMax } = DEFAULT_SCHEDULER_LIMITS
   world.limits = { ...world.limits, loadMax, auditedLoadMax }
 }
 

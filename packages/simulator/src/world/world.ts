@@ -2,7 +2,7 @@
 // clock jumps from one event to the next.
 
 import { SeededRandom } from '@tskeeper/core'
-import { DEFAULT_LIMITS, type Limits } from '@tskeeper/server/internals'
+import { DEFAULT_SCHEDULER_LIMITS, type SchedulerLimits } from '@tskeeper/server/internals'
 import { EventQueue, type ScheduledEvent } from './event-queue.ts'
 
 /** The wall clock at the start of every world, in milliseconds since 1970. */
@@ -38,7 +38,7 @@ export class World {
   /** True during `interrupt`, while the I/O threads are suspended. */
   isInterrupted = false
   /** The limits of the servers that start from now on. */
-  limits: Limits = DEFAULT_LIMITS
+  limits: SchedulerLimits = DEFAULT_SCHEDULER_LIMITS
   private readonly queue = new EventQueue()
   private readonly random: SeededRandom
   /** The exception of an event; it ends the run. */

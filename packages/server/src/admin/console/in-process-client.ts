@@ -18,7 +18,7 @@ import {
   writeRequestHeader,
   Xid,
 } from '@tskeeper/protocol/server'
-import { type ConnectionHandler, idleHandler, type NetworkConnection } from '../../runtime/network.ts'
+import { type ConnectionHandler, type NetworkConnection, noopConnectionHandler } from '../../runtime/network.ts'
 import type { Timers } from '../../runtime/runtime.ts'
 
 /** Hands a connection to the part of the server that serves clients. */
@@ -48,7 +48,7 @@ const SESSION_TIMEOUT_MS = 30_000
 export class InProcessClient implements NetworkConnection {
   readonly remoteAddress: string
   readonly remotePort: number = 0
-  handler: ConnectionHandler = idleHandler
+  handler: ConnectionHandler = noopConnectionHandler
   /** Called for each watch event. */
   onEvent: (event: WatcherEvent) => void = () => {}
   /** Called when the connection closes. */

@@ -2,8 +2,8 @@
 
 import { bareHexText } from '@tskeeper/protocol/basics'
 import { VERSION_TEXT } from '../../config/version.ts'
-import type { EnvironmentView } from '../../runtime/node/machine.ts'
-import { entryText, monitorEntries } from '../../telemetry/metrics/monitor-entries.ts'
+import type { EnvironmentView } from '../../runtime/node/system-info.ts'
+import { entryText, monitorEntries } from '../../telemetry/metrics/mntr-entries.ts'
 import { defineFourLetterWord, type FourLetterWord, NOT_SERVING_TEXT } from '../four-letter-word-definition.ts'
 
 const NOT_AVAILABLE = '<NA>'

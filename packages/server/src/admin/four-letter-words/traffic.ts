@@ -3,7 +3,7 @@
 import { remoteAddressText } from '@tskeeper/core'
 import { bareHexText, hexText, shownText } from '@tskeeper/protocol/basics'
 import { VERSION_TEXT } from '../../config/version.ts'
-import { doubleText } from '../../telemetry/metrics/number-text.ts'
+import { doubleText } from '../../telemetry/metrics/number-format.ts'
 import type { ConnectionSessionView, ConnectionView, OutstandingRequestView, ServerView } from '../../telemetry/server-view.ts'
 import { defineFourLetterWord, type FourLetterWord } from '../four-letter-word-definition.ts'
 import { opcodeAbbreviation } from '../opcode-abbreviations.ts'

@@ -1,7 +1,7 @@
 // The words that list watches. They include data, exists and persistent watches, but not child watches.
 
 import { hexText, shownText } from '@tskeeper/protocol/basics'
-import type { LongList } from '../../telemetry/server-view.ts'
+import type { LazyList } from '../../telemetry/server-view.ts'
 import { defineFourLetterWord, type FourLetterWord } from '../four-letter-word-definition.ts'
 import { sessionsByVisiblePath, visiblePathsBySession } from '../path-visibility.ts'
 
@@ -41,7 +41,7 @@ export const wchp: FourLetterWord = defineFourLetterWord(
 )
 
 function* groupText<Key, Member>(
-  groups: LongList<readonly [Key, LongList<Member>]>,
+  groups: LazyList<readonly [Key, LazyList<Member>]>,
   keyText: (key: Key) => string,
   memberText: (member: Member) => string,
 ): Generator<string> {

@@ -5,9 +5,9 @@ import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { listeningPorts } from '../../config/listening-ports.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { HttpTlsSettings } from '../../config/tls-settings.ts'
-import { CountedWarnings } from '../../runtime/counted-warnings.ts'
 import type { HttpListener, HttpTls } from '../../runtime/http.ts'
 import { explainListenError } from '../../runtime/node/listen-errors.ts'
+import { RateLimitedWarnings } from '../../runtime/rate-limited-warnings.ts'
 import type { HttpUse } from '../../security/tls/http-tls.ts'
 import type { AdminContext } from './admin-context.ts'
 import { Router, type RouteTable } from './router.ts'
@@ -122,7 +122,7 @@ export class AdminPorts {
       import('../../security/tls/certificate-monitor.ts'),
       import('../../security/tls/key-renewal.ts'),
     ])
-    const warnings = new CountedWarnings(logger, runtime.timers)
+    const warnings = new RateLimitedWarnings(logger, runtime.timers)
     const https = httpTls(use, settings, runtime.disk, warnings)
     const network = await this.listen(address, port, https, routes)
     if (network === null) return null

@@ -9,7 +9,7 @@
 //     }
 
 import { shownText } from '@tskeeper/protocol/basics'
-import { doubleText } from '../../telemetry/metrics/number-text.ts'
+import { doubleText } from '../../telemetry/metrics/number-format.ts'
 
 /** A `number` is an integer; use `Double` for fractions. 64-bit integers are bigints and are printed exactly. */
 export type JsonValue = null | boolean | string | number | bigint | Double | readonly JsonValue[] | JsonObject

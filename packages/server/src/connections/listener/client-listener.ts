@@ -2,9 +2,9 @@
 
 import type { Identity } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
-import type { CountedWarnings } from '../../runtime/counted-warnings.ts'
 import type { DescriptorCeiling, Listener, Network, NetworkConnection } from '../../runtime/network.ts'
 import type { RequestMemory } from '../../runtime/process-memory.ts'
+import type { RateLimitedWarnings } from '../../runtime/rate-limited-warnings.ts'
 import type { Runtime, TimerHandle } from '../../runtime/runtime.ts'
 import type { Authentication } from '../../security/auth/authentication.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
@@ -16,7 +16,7 @@ import type { DescriptorBudget } from './descriptor-budget.ts'
 export interface ClientListenerDeps {
   readonly runtime: Runtime
   readonly logger: Logger
-  readonly warnings: CountedWarnings
+  readonly warnings: RateLimitedWarnings
   readonly metrics: ServerMetrics
   readonly authentication: Authentication
   readonly memory: RequestMemory

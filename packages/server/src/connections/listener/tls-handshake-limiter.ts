@@ -1,4 +1,4 @@
-import type { CountedWarnings } from '../../runtime/counted-warnings.ts'
+import type { RateLimitedWarnings } from '../../runtime/rate-limited-warnings.ts'
 import type { HandshakeGate } from '../../runtime/tls.ts'
 import type { SecurityMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { ClientListener } from './client-listener.ts'
@@ -6,7 +6,7 @@ import type { ClientListener } from './client-listener.ts'
 export interface TlsHandshakeLimiterDeps {
   readonly listener: Pick<ClientListener, 'admits'>
   readonly metrics: SecurityMetrics
-  readonly warnings: CountedWarnings
+  readonly warnings: RateLimitedWarnings
   /** The most concurrent handshakes. 0 or less means no limit. */
   readonly countMax: number
 }

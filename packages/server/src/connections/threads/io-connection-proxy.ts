@@ -1,6 +1,11 @@
 import { type ByteArea, byteAreaOf } from '@tskeeper/core'
 import { ByteWriter } from '@tskeeper/protocol/server'
-import { type ConnectionEncryption, type ConnectionHandler, idleHandler, type NetworkConnection } from '../../runtime/network.ts'
+import {
+  type ConnectionEncryption,
+  type ConnectionHandler,
+  type NetworkConnection,
+  noopConnectionHandler,
+} from '../../runtime/network.ts'
 import type { Timers } from '../../runtime/runtime.ts'
 import { ConnectionReadStats } from './connection-read-stats.ts'
 import type { RecordWriter } from './record-batches.ts'
@@ -18,7 +23,7 @@ export class IoConnectionProxy implements NetworkConnection {
   readonly remoteAddress: string
   readonly remotePort: number
   readonly encryption?: ConnectionEncryption
-  handler: ConnectionHandler = idleHandler
+  handler: ConnectionHandler = noopConnectionHandler
   /** The memory that the I/O thread last reported with `HOLDS`. */
   private threadBytes = 0
   private readonly id: number
@@ -129,7 +134,7 @@ export class IoConnectionProxy implements NetworkConnection {
   private closed(): void {
     const { handler } = this
     this.isOver = true
-    this.handler = idleHandler
+    this.handler = noopConnectionHandler
     this.held.length = 0
     handler.onClose(null)
   }

@@ -3,9 +3,9 @@
 
 import type { ByteArea } from '@tskeeper/core'
 import { mayBeKeeperMultiRead } from '@tskeeper/protocol/server'
-import { foreignProtocol } from '../../runtime/foreign-protocols.ts'
 import type { ConnectionHandler, NetworkConnection } from '../../runtime/network.ts'
 import { HELD_BYTES_MIN } from '../../runtime/process-memory.ts'
+import { detectForeignProtocol } from '../../runtime/protocol-detection.ts'
 import type { Clock } from '../../runtime/runtime.ts'
 import { InputBuffer, NOT_SERVING_FRAME_LENGTH_MAX } from '../listener/input-buffer.ts'
 import type { OutputPool } from '../listener/output-pool.ts'
@@ -187,7 +187,7 @@ export class IoConnection implements ConnectionHandler {
       const isTooLong =
         length > this.deps.frameLengthMax && !(this.deps.hasKeeperExtensions && mayBeKeeperMultiRead(view, at, end))
       // With a very high `jute.maxbuffer`, the beginning of another protocol would pass as a length.
-      this.isRaw = length < 0 || isTooLong || (!this.permit.isGiven && foreignProtocol(length) !== null)
+      this.isRaw = length < 0 || isTooLong || (!this.permit.isGiven && detectForeignProtocol(length) !== null)
       if (this.isRaw || next > end) break
       // Without a permit, frames are only forwarded. So a connect request does not wait here.
       if (this.deps.share.isTurnFull && this.permit.isGiven) {

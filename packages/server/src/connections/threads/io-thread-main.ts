@@ -1,11 +1,11 @@
 // The entry point of an I/O thread.
 
 import { assert, setNativeCopy } from '@tskeeper/core'
+import { lazyNodeTls } from '../../runtime/node/lazy-node-tls.ts'
 import { NodeNetwork } from '../../runtime/node/node-network.ts'
 import { copyWithBuffer, nodeThreadEngine } from '../../runtime/node/node-thread-engine.ts'
 import { parentChannel } from '../../runtime/node/node-threads.ts'
 import { nodeScheduler, nodeTimers } from '../../runtime/node/node-timers.ts'
-import { nodeTlsWhenNeeded } from '../../runtime/node/node-tls-when-needed.ts'
 import { IoThread, type IoThreadData } from './io-thread.ts'
 import type { MainMessage } from './thread-messages.ts'
 
@@ -15,7 +15,7 @@ setNativeCopy(copyWithBuffer)
 const thread = new IoThread({
   ...(parent.data as IoThreadData),
   network: new NodeNetwork(),
-  tls: nodeTlsWhenNeeded,
+  tls: lazyNodeTls,
   timers: nodeTimers,
   scheduler: nodeScheduler,
   engine: nodeThreadEngine,

@@ -3,7 +3,7 @@
 import type { Membership } from '@tskeeper/core'
 import { PeerState } from '@tskeeper/protocol/server'
 import type { RoleView } from '../../serving/live-server-view.ts'
-import type { Contact, EnsemblePhase, EnsembleView } from '../../telemetry/server-view.ts'
+import type { EnsemblePhase, EnsembleView, SyncedLearners } from '../../telemetry/server-view.ts'
 import type { EnsembleMembership } from './ensemble-membership.ts'
 import type { Role } from './role.ts'
 import { observerViewOf } from './sync/observer-link.ts'
@@ -55,7 +55,7 @@ function ensembleViewOf({ serverId, isArchive, membership, role, leaderId, waiti
     get phase(): EnsemblePhase {
       return role?.progress ?? 'election'
     },
-    get contact(): Contact | null {
+    get contact(): SyncedLearners | null {
       return role?.contact ?? null
     },
     get waitingFor(): string | null {

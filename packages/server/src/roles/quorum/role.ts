@@ -2,7 +2,7 @@ import type { DiskAdmission, Epochs, MemberLifecycle, SyncKind } from '@tskeeper
 import { asError } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
-import type { Contact, EnsemblePhase } from '../../telemetry/server-view.ts'
+import type { EnsemblePhase, SyncedLearners } from '../../telemetry/server-view.ts'
 import type { MemberPolicy } from './archive.ts'
 import type { ClientFrontend } from './client-frontend.ts'
 import type { DiskProbe } from './disk-probe.ts'
@@ -75,7 +75,7 @@ export interface Role {
   /** Null for a learner. */
   readonly leadership: Leadership | null
   /** Null unless the role serves. */
-  readonly contact: Contact | null
+  readonly contact: SyncedLearners | null
   /** Why the role does not serve, for operators; null when it serves or has no explanation. */
   readonly obstacle: string | null
   readonly progress: Exclude<EnsemblePhase, 'election'>

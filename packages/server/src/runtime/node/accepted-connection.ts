@@ -7,10 +7,10 @@
 // The handles are undocumented. `stream-binding.ts` decides when the server uses `net.Socket` instead.
 
 import type { Server } from 'node:net'
-import { type ConnectionHandler, idleHandler, type NetworkConnection, peerAddress } from '../network.ts'
+import { type ConnectionHandler, type NetworkConnection, noopConnectionHandler, peerAddress } from '../network.ts'
 import type { ActionQueue } from '../scheduler.ts'
 import { writeDirectly } from './direct-write.ts'
-import { sharedBytes, sharedView } from './shared-input-socket.ts'
+import { sharedInputBytes, sharedInputView } from './shared-input-socket.ts'
 import type { ShutdownRequest, StreamBinding, StreamHandle } from './stream-binding.ts'
 
 /** The native handle of a TCP connection. */
@@ -51,7 +51,7 @@ export class AcceptedConnection implements NetworkConnection {
 
   readonly remoteAddress: string
   readonly remotePort: number
-  handler: ConnectionHandler = idleHandler
+  handler: ConnectionHandler = noopConnectionHandler
   /** Null after closing, so that remaining references to the connection do not keep the handle in memory. */
   private handle: TcpHandle | null
   private readonly binding: StreamBinding
@@ -80,7 +80,7 @@ export class AcceptedConnection implements NetworkConnection {
     handle.setNoDelay(true)
     // A delay of 0 keeps the system's default.
     if (hasKeepAlive) handle.setKeepAlive(true, 0)
-    handle.useUserBuffer(sharedBytes)
+    handle.useUserBuffer(sharedInputBytes)
     handle.onread = () => this.received()
     handle.readStart()
   }
@@ -93,7 +93,7 @@ export class AcceptedConnection implements NetworkConnection {
 
   private received(): void {
     const count = this.binding.streamBaseState[this.binding.kReadBytesOrError] as number
-    if (count > 0) this.handler.onData(sharedBytes, sharedView, count)
+    if (count > 0) this.handler.onData(sharedInputBytes, sharedInputView, count)
     else if (count === UV_EOF) this.inputEnded()
     else if (count < 0) this.close(systemError('read', count))
   }
@@ -159,7 +159,7 @@ export class AcceptedConnection implements NetworkConnection {
 
   private closed(error: Error | null): void {
     const { handler } = this
-    this.handler = idleHandler
+    this.handler = noopConnectionHandler
     handler.onClose(error)
     this.gone()
   }
@@ -174,7 +174,7 @@ interface InsideServer {
  * Passes the new connections of a listening `server` to `accept` instead of its `connection` event. If Node's internals do not
  * have the expected shape, the event keeps firing.
  */
-export function takeConnections(server: Server, accept: (handle: TcpHandle) => void): void {
+export function interceptConnections(server: Server, accept: (handle: TcpHandle) => void): void {
   const { _handle: listening } = server as unknown as InsideServer
   if (typeof listening !== 'object' || listening === null) return
   const { onconnection: acceptSocket } = listening

@@ -14,7 +14,7 @@ import { truncateMiddle } from '@tskeeper/history/truncate-text'
 import { escapeControls, hexText, type LogFields, type Logger, shownLines, shownText } from '@tskeeper/protocol/basics'
 import type { WarningLayout } from '@tskeeper/storage/disk/stall-detector'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
-import { LogTime } from '../log-text.ts'
+import { LogTimestampFormatter } from '../log-timestamp.ts'
 import type { Clock } from '../runtime.ts'
 
 /** Ordered from most to least verbose. */
@@ -49,7 +49,7 @@ export class ConsoleLogger implements Logger {
       write: options.write,
       format: options.format ?? 'text',
       myId: null,
-      time: new LogTime(),
+      time: new LogTimestampFormatter(),
       lostLineCount: 0,
     }
     this.component = options.component ?? 'server'
@@ -168,7 +168,7 @@ interface SharedState {
   readonly write: LogSink
   format: LogFormat
   myId: number | null
-  readonly time: LogTime
+  readonly time: LogTimestampFormatter
   lostLineCount: number
 }
 

@@ -2,7 +2,7 @@
 
 import { networkInterfaces } from 'node:os'
 import { addressText } from '@tskeeper/protocol/basics'
-import { readSystemFile } from './control-groups.ts'
+import { readSystemFile } from './cgroup-limits.ts'
 
 /** A configured port, and the name of its setting. */
 export interface ConfiguredPort {
@@ -64,7 +64,7 @@ export function isUsedByConnection(port: number): boolean {
 }
 
 /** True if listening on this address would fail. It judges only IPv4, whose addresses have one spelling. */
-export function isForeignAddress(address: string): boolean {
+export function isNonLocalAddress(address: string): boolean {
   if (/^127\.|:/.test(address) || readSystemFile('/proc/sys/net/ipv4/ip_nonlocal_bind').trim() === '1') return false
   // Node omits the interfaces that have no carrier.
   const routes = readSystemFile('/proc/net/fib_trie').replace(/\s+/g, ' ')

@@ -17,8 +17,8 @@ import { HELD_BYTES_MIN, type MemoryHolder, type RequestMemory } from '../proces
 import { Priority, type Task, type TaskSteps } from '../scheduler.ts'
 import type { TlsOptions } from '../tls.ts'
 import { HttpConnections, type RunningRequest } from './http-connections.ts'
+import { MultiAddressServer } from './multi-address-server.ts'
 import { nodeScheduler, nodeTimers } from './node-timers.ts'
-import { ServerGroup } from './server-group.ts'
 import type { TlsAcceptor } from './tls-acceptor.ts'
 
 /** Tells browsers that connected over TLS to keep using it for a day, as Apache's server does. */
@@ -38,7 +38,7 @@ export const nodeHttp: HttpNetwork = {
 class NodeHttpListener implements HttpListener {
   private readonly options: HttpListenOptions
   private readonly handle: HttpHandler
-  private readonly acceptors: ServerGroup
+  private readonly acceptors: MultiAddressServer
   private readonly connections: HttpConnections
   private readonly queue = new HttpQueue(1)
   private readonly probeQueue = new HttpQueue(PROBES_PER_TURN)
@@ -54,7 +54,7 @@ class NodeHttpListener implements HttpListener {
     this.connections = new HttpConnections(options.connectionsMax)
     // The options that `node:http` uses for its own sockets.
     const socketOptions = { allowHalfOpen: true, noDelay: true, pauseOnConnect: true }
-    this.acceptors = new ServerGroup(() => createServer(socketOptions, (socket) => this.accept(socket)))
+    this.acceptors = new MultiAddressServer(() => createServer(socketOptions, (socket) => this.accept(socket)))
   }
 
   /** Rejects if the TLS options are invalid. */

@@ -7,21 +7,21 @@ import {
   type ConnectOptions,
   type DescriptorCeiling,
   type FanOut,
-  idleHandler,
   type Listener,
   type ListenOptions,
   type LookUp,
   type Network,
   type NetworkConnection,
+  noopConnectionHandler,
   peerAddress,
 } from '../network.ts'
 import { ActionQueue, Priority } from '../scheduler.ts'
-import { AcceptedConnection, type TcpHandle, takeConnections } from './accepted-connection.ts'
+import { AcceptedConnection, interceptConnections, type TcpHandle } from './accepted-connection.ts'
 import { directHandle, writeDirectly } from './direct-write.ts'
-import { nodeLookUp } from './node-names.ts'
+import { MultiAddressServer } from './multi-address-server.ts'
+import { nodeLookUp } from './node-dns.ts'
 import { nodeScheduler } from './node-timers.ts'
-import { ServerGroup } from './server-group.ts'
-import { connectSharing, receiveEvents } from './shared-input-socket.ts'
+import { connectWithSharedBuffer, forwardDataEvents } from './shared-input-socket.ts'
 import { type StreamBinding, streamBinding } from './stream-binding.ts'
 
 /** Implements `Network` with `node:net`. */
@@ -35,9 +35,9 @@ export class NodeNetwork implements Network {
   ): Listener {
     const { keepAlive, ceiling } = options
     // Half-open sockets stay open: a client may close its sending side and still read its replies.
-    const group = new ServerGroup(() =>
+    const group = new MultiAddressServer(() =>
       createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true, keepAlive }, (socket) => {
-        if (!closeIfAbove(ceiling, socket)) accept(connectionOver(socket))
+        if (!closeIfDescriptorReserved(ceiling, socket)) accept(wrapAcceptedSocket(socket))
       }),
     )
     const listener = new NodeListener(group)
@@ -49,7 +49,7 @@ export class NodeNetwork implements Network {
       const binding = streamBinding
       if (binding !== null)
         for (const server of group.servers)
-          takeConnections(server, (handle) => {
+          interceptConnections(server, (handle) => {
             nodeScheduler.recordNewClient()
             if (isRefused(ceiling, handle.fd)) handle.close(() => {})
             else accept(listener.open(handle, binding, keepAlive))
@@ -72,7 +72,7 @@ export class NodeNetwork implements Network {
  * Closes a newly accepted socket whose descriptor is reserved, and returns whether it did. This looks at the undocumented handle on
  * every runtime, because it only reads a number: without one, the socket stays open.
  */
-export function closeIfAbove(ceiling: DescriptorCeiling | undefined, socket: Socket): boolean {
+export function closeIfDescriptorReserved(ceiling: DescriptorCeiling | undefined, socket: Socket): boolean {
   const { _handle: handle } = socket as unknown as { _handle?: Partial<TcpHandle> | null }
   if (!isRefused(ceiling, handle?.fd ?? -1)) return false
   socket.destroy()
@@ -86,10 +86,10 @@ function isRefused(ceiling: DescriptorCeiling | undefined, descriptor: number): 
 }
 
 /** Wraps a paused socket that has just been accepted. */
-export function connectionOver(socket: Socket): NetworkConnection {
+export function wrapAcceptedSocket(socket: Socket): NetworkConnection {
   nodeScheduler.recordNewClient()
   const connection: NodeConnection = new NodeConnection(
-    receiveEvents(socket, (bytes, view, length) => connection.handler.onData(bytes, view, length)),
+    forwardDataEvents(socket, (bytes, view, length) => connection.handler.onData(bytes, view, length)),
   )
   return connection
 }
@@ -115,7 +115,7 @@ class NodeAttempt implements ConnectionAttempt {
     const { host, port, timeoutMs } = options
     this.handler = handler
     this.ready = ready
-    this.socket = connectSharing(options, (bytes, view, length) => this.connection?.handler.onData(bytes, view, length))
+    this.socket = connectWithSharedBuffer(options, (bytes, view, length) => this.connection?.handler.onData(bytes, view, length))
     // This listener is never removed: an error after the attempt was abandoned would otherwise end the process.
     this.socket.on('error', (error) => this.fail(error))
     this.socket.once('connect', () => this.succeed())
@@ -149,7 +149,7 @@ class NodeAttempt implements ConnectionAttempt {
 }
 
 class NodeListener implements Listener {
-  private readonly group: ServerGroup
+  private readonly group: MultiAddressServer
   /** The number of open connections on native handles. `net.Server` does not count those. */
   private openCount = 0
   /** Each port has its own queue, so that ensemble members do not wait behind clients. */
@@ -161,7 +161,7 @@ class NodeListener implements Listener {
     this.finishIfEmpty()
   }
 
-  constructor(group: ServerGroup) {
+  constructor(group: MultiAddressServer) {
     this.group = group
   }
 
@@ -196,7 +196,7 @@ class NodeListener implements Listener {
 class NodeConnection implements NetworkConnection {
   readonly remoteAddress: string
   readonly remotePort: number
-  handler: ConnectionHandler = idleHandler
+  handler: ConnectionHandler = noopConnectionHandler
   /** Null after closing. */
   private socket: Socket | null
   private isWaitingForDrain = false
@@ -257,7 +257,7 @@ class NodeConnection implements NetworkConnection {
   private closed(): void {
     const { handler, error } = this
     this.socket = null
-    this.handler = idleHandler
+    this.handler = noopConnectionHandler
     handler.onClose(error)
   }
 }

@@ -3,13 +3,13 @@ import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import type { HttpNetwork } from '../http.ts'
 import { processMemory } from '../process-memory.ts'
 import type { OpenFiles, Random, Runtime } from '../runtime.ts'
-import { countOpenFiles, readOpenFilesMax } from './machine.ts'
-import { canonicalName } from './node-names.ts'
+import { lazyNodeTls } from './lazy-node-tls.ts'
+import { canonicalName } from './node-dns.ts'
 import { descriptorOf, NodeFanOut, NodeNetwork } from './node-network.ts'
 import { findPackage, importPackage } from './node-packages.ts'
 import { nodeThreads } from './node-threads.ts'
 import { nodeClock, nodeTimers } from './node-timers.ts'
-import { nodeTlsWhenNeeded } from './node-tls-when-needed.ts'
+import { countOpenFiles, readOpenFilesMax } from './system-info.ts'
 
 /** The runtime for real servers: Node's clock, timers, random numbers, sockets and files. */
 export function nodeRuntime(): Runtime {
@@ -20,7 +20,7 @@ export function nodeRuntime(): Runtime {
     network: new NodeNetwork(),
     disk: new NodeDisk(),
     http: nodeHttpWhenNeeded,
-    tls: nodeTlsWhenNeeded,
+    tls: lazyNodeTls,
     threads: nodeThreads,
     findPackage,
     importPackage,
@@ -29,7 +29,7 @@ export function nodeRuntime(): Runtime {
     memory: processMemory,
     openFiles,
     fanOut: new NodeFanOut(descriptorOf),
-    clientThreads: async (program) => (await import('./node-client-threads.ts')).threadLauncher(program),
+    clientThreads: async (program) => (await import('./io-thread-launcher.ts')).threadLauncher(program),
   }
 }
 

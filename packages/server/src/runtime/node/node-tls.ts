@@ -12,20 +12,20 @@ import {
   type ConnectionEncryption,
   type ConnectionHandler,
   type ConnectOptions,
-  idleHandler,
   type Listener,
   type ListenOptions,
   type Network,
   type NetworkConnection,
+  noopConnectionHandler,
   peerAddress,
 } from '../network.ts'
 import { ActionQueue, Priority } from '../scheduler.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions } from '../tls.ts'
-import { lookupOption } from './node-names.ts'
-import { closeIfAbove, connectionOver } from './node-network.ts'
+import { MultiAddressServer } from './multi-address-server.ts'
+import { lookupOption } from './node-dns.ts'
+import { closeIfDescriptorReserved, wrapAcceptedSocket } from './node-network.ts'
 import { nodeScheduler } from './node-timers.ts'
-import { ServerGroup } from './server-group.ts'
-import { checkName, contextOptions, PeerTrust, TlsAcceptor } from './tls-acceptor.ts'
+import { PeerTrust, secureContextOptions, TlsAcceptor, verifyPeerHostname } from './tls-acceptor.ts'
 
 // In a single-file bundle, a static import would load `node:tls` at every start.
 const { connect: connectTls, createSecureContext } = process.getBuiltinModule('node:tls')
@@ -51,12 +51,12 @@ export class NodeSecureNetwork implements SecureNetwork {
   constructor(options: TlsOptions, gate: HandshakeGate) {
     this.options = options
     this.gate = gate
-    this.context = createSecureContext(contextOptions(options))
+    this.context = createSecureContext(secureContextOptions(options))
     this.trust = new PeerTrust(options, 'server')
   }
 
   renew(options: TlsOptions): void {
-    this.context = createSecureContext(contextOptions(options))
+    this.context = createSecureContext(secureContextOptions(options))
     this.trust = new PeerTrust(options, 'server')
     this.options = options
     for (const acceptor of this.acceptors) acceptor.renew(options)
@@ -72,7 +72,7 @@ export class NodeSecureNetwork implements SecureNetwork {
       options: this.options,
       gate: this.gate,
       acceptSecure: (socket, certificate) => accept(new SecureConnection(socket, certificate, endings)),
-      acceptPlain: isPlainAccepted ? (socket) => accept(connectionOver(socket)) : null,
+      acceptPlain: isPlainAccepted ? (socket) => accept(wrapAcceptedSocket(socket)) : null,
     })
     this.acceptors.add(acceptor)
     return new SecureListener(options, acceptor, ready, () => this.acceptors.delete(acceptor))
@@ -85,7 +85,7 @@ export class NodeSecureNetwork implements SecureNetwork {
 
 class SecureListener implements Listener {
   private readonly acceptor: TlsAcceptor
-  private readonly acceptors: ServerGroup
+  private readonly acceptors: MultiAddressServer
   private readonly closed: () => void
 
   /** `closed` is called when the listener stops accepting. */
@@ -93,9 +93,9 @@ class SecureListener implements Listener {
     this.acceptor = acceptor
     this.closed = closed
     const { keepAlive, ceiling } = options
-    this.acceptors = new ServerGroup(() =>
+    this.acceptors = new MultiAddressServer(() =>
       createServer({ noDelay: true, keepAlive, pauseOnConnect: true }, (socket) => {
-        if (!closeIfAbove(ceiling, socket)) acceptor.take(socket)
+        if (!closeIfDescriptorReserved(ceiling, socket)) acceptor.take(socket)
       }),
     )
     this.acceptors.listen(options, (error) => ready(error, this.port))
@@ -161,7 +161,7 @@ class SecureAttempt implements ConnectionAttempt {
     const certificate = this.socket.getPeerX509Certificate()
     if (certificate === undefined) throw new Error('the server shows no certificate')
     trust.check(this.socket, certificate)
-    if (tls.isServerNameChecked) await checkName(certificate, host, peerAddress(this.socket.remoteAddress), tls)
+    if (tls.isServerNameChecked) await verifyPeerHostname(certificate, host, peerAddress(this.socket.remoteAddress), tls)
     return certificate
   }
 
@@ -194,7 +194,7 @@ class SecureConnection implements NetworkConnection {
   readonly remoteAddress: string
   readonly remotePort: number
   readonly encryption: ConnectionEncryption
-  handler: ConnectionHandler = idleHandler
+  handler: ConnectionHandler = noopConnectionHandler
   private socket: TLSSocket | null
   private readonly endings: ActionQueue
   /** Set by `destroy`. The socket itself is destroyed later, from the `endings` queue. */
@@ -254,7 +254,7 @@ class SecureConnection implements NetworkConnection {
   private closed(): void {
     const { handler, error } = this
     this.socket = null
-    this.handler = idleHandler
+    this.handler = noopConnectionHandler
     handler.onClose(error)
   }
 }

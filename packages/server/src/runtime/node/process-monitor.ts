@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs'
 import { constants, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
 import { residentSetBytes } from '../process-memory.ts'
-import { readMemoryMaxBytes } from './machine.ts'
 import type { GarbageCollectionReading, ProcessReadings } from './process-readings.ts'
+import { readMemoryMaxBytes } from './system-info.ts'
 
 const MICROSECONDS = 1e6
 /** The names of the kinds of garbage collection, by Node's constants. */

@@ -6,12 +6,12 @@ import { isIP, type Socket } from 'node:net'
 import { clearTimeout, setTimeout } from 'node:timers'
 import type { SecureContextOptions, TLSSocket, Server as TlsServer } from 'node:tls'
 import { type CertificateRole, CertificateTrust } from '../certificates/certificate-trust.ts'
-import { insteadOfTls } from '../foreign-protocols.ts'
 import { peerAddress } from '../network.ts'
+import { describeNonTlsInput } from '../protocol-detection.ts'
 import type { HandshakeGate, TlsOptions } from '../tls.ts'
-import { defaultAuthorities } from './default-authorities.ts'
+import { defaultCaCertificates } from './default-ca-certificates.ts'
 import { HandshakeQueue } from './handshake-queue.ts'
-import { namesOfAddress } from './node-names.ts'
+import { namesOfAddress } from './node-dns.ts'
 
 // In a single-file bundle, a static import would load `node:tls` at every start.
 const { createServer: createTlsServer, getCiphers } = process.getBuiltinModule('node:tls')
@@ -47,7 +47,7 @@ export class TlsAcceptor {
     const { options } = deps
     this.trust = new PeerTrust(options, 'client')
     this.server = createTlsServer({
-      ...contextOptions(options),
+      ...secureContextOptions(options),
       handshakeTimeout: options.handshakeTimeoutMs,
       requestCert: options.clientCertificate !== 'none',
       // `admit` verifies the certificate instead, and can report the reason for a rejection.
@@ -68,7 +68,7 @@ export class TlsAcceptor {
 
   /** Replaces the keys and certificates for new handshakes. */
   renew(options: TlsOptions): void {
-    this.server.setSecureContext(contextOptions(options))
+    this.server.setSecureContext(secureContextOptions(options))
     this.trust = new PeerTrust(options, 'client')
   }
 
@@ -130,7 +130,7 @@ export class TlsAcceptor {
 
   private begin(socket: Socket, input: Buffer): void {
     // OpenSSL would report every other protocol as a wrong version number.
-    const sent = insteadOfTls(input)
+    const sent = describeNonTlsInput(input)
     if (sent === null) this.server.emit('connection', socket)
     else socket.destroy(new Error(`the client sent ${sent}, but this port expects TLS`))
   }
@@ -155,7 +155,7 @@ export class TlsAcceptor {
     } else {
       this.trust.check(socket, certificate)
       const address = peerAddress(socket.remoteAddress)
-      if (options.isClientNameChecked) await checkName(certificate, null, address, options)
+      if (options.isClientNameChecked) await verifyPeerHostname(certificate, null, address, options)
     }
     this.conclude(endpointOf(socket), null)
     if (this.isClosed) socket.destroy()
@@ -217,9 +217,9 @@ function endpointOf(socket: Socket): string {
 }
 
 /** Throws if a cipher suite is unknown. */
-export function contextOptions(options: TlsOptions): SecureContextOptions {
+export function secureContextOptions(options: TlsOptions): SecureContextOptions {
   const { identity, revocationLists, ciphers, versionMin, versionMax } = options
-  const authorities = options.authorities ?? defaultAuthorities()
+  const authorities = options.authorities ?? defaultCaCertificates()
   const known = ciphers.length === 0 ? [] : getCiphers()
   for (const cipher of ciphers) {
     // Node supports the DHE suites, but does not list them.
@@ -240,7 +240,7 @@ export function contextOptions(options: TlsOptions): SecureContextOptions {
 }
 
 /** Throws unless the certificate matches the peer. `host` is the name that was dialled, or null for an incoming connection. */
-export async function checkName(
+export async function verifyPeerHostname(
   certificate: X509Certificate,
   host: string | null,
   address: string,

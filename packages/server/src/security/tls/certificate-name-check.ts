@@ -5,8 +5,8 @@ import { isAnyAddress } from '@tskeeper/core'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { ServerConfig } from '../../config/server-config.ts'
 import { outgoingTls, type TlsSettings } from '../../config/tls-settings.ts'
-import { nodeLookUp } from '../../runtime/node/node-names.ts'
-import { checkName } from '../../runtime/node/tls-acceptor.ts'
+import { nodeLookUp } from '../../runtime/node/node-dns.ts'
+import { verifyPeerHostname } from '../../runtime/node/tls-acceptor.ts'
 import { loadTlsOptions } from './key-material.ts'
 
 /** Returns the reason for a refusal, or null. Throws a `StartupError` if a store is unusable. */
@@ -38,7 +38,7 @@ async function whyRefused(
   const certificate = new (process.getBuiltinModule('node:crypto').X509Certificate)(options.identity.certificates)
   const failures = await Promise.all(
     addresses.map((address) =>
-      checkName(certificate, host, address, options).then(
+      verifyPeerHostname(certificate, host, address, options).then(
         () => null,
         (error: Error) => error.message,
       ),

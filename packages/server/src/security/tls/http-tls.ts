@@ -2,8 +2,8 @@
 
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { HttpTlsSettings } from '../../config/tls-settings.ts'
-import type { CountedWarnings } from '../../runtime/counted-warnings.ts'
 import type { HttpTls } from '../../runtime/http.ts'
+import type { RateLimitedWarnings } from '../../runtime/rate-limited-warnings.ts'
 import { loadListenerKeys, type TlsPurpose } from './open-network.ts'
 
 /** The kind of port, which determines the settings that supply its keys. */
@@ -15,7 +15,7 @@ const PURPOSES: Readonly<Record<HttpUse, TlsPurpose>> = {
 }
 
 /** Throws a `StartupError` for unusable keys or certificates. */
-export function httpTls(use: HttpUse, settings: HttpTlsSettings, disk: Disk, warnings: CountedWarnings): HttpTls {
+export function httpTls(use: HttpUse, settings: HttpTlsSettings, disk: Disk, warnings: RateLimitedWarnings): HttpTls {
   return {
     options: loadListenerKeys(settings, PURPOSES[use], disk),
     isPlainAccepted: settings.isPlainAccepted,

@@ -5,7 +5,7 @@ import { silentLogger } from '@tskeeper/protocol/basics'
 import { type ConfigSources, loadConfig } from '../../config/load-config.ts'
 import { parseLaunchArguments } from '../../config/system-properties.ts'
 import { outgoingTls } from '../../config/tls-settings.ts'
-import { contextOptions } from '../../runtime/node/tls-acceptor.ts'
+import { secureContextOptions } from '../../runtime/node/tls-acceptor.ts'
 import { loadTlsOptions } from './key-material.ts'
 
 export interface OwnPortSources extends Pick<ConfigSources, 'disk' | 'workingDirectory'> {
@@ -16,7 +16,7 @@ export interface OwnPortSources extends Pick<ConfigSources, 'disk' | 'workingDir
 }
 
 /** Options for `tls.connect`. */
-export type LocalTlsOptions = ReturnType<typeof contextOptions>
+export type LocalTlsOptions = ReturnType<typeof secureContextOptions>
 
 /** Throws a `StartupError` if the configuration or its keys cannot be used. */
 export function localTlsOptions(sources: OwnPortSources): LocalTlsOptions {
@@ -24,5 +24,5 @@ export function localTlsOptions(sources: OwnPortSources): LocalTlsOptions {
   const { properties } = parseLaunchArguments([], environment)
   const { clientTls } = loadConfig(configPath, { disk, workingDirectory, properties, logger: silentLogger })
   const { keyStore } = isClientKeyPreferred ? outgoingTls(clientTls) : clientTls
-  return contextOptions(loadTlsOptions({ ...clientTls, keyStore }, disk))
+  return secureContextOptions(loadTlsOptions({ ...clientTls, keyStore }, disk))
 }

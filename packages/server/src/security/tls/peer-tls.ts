@@ -9,8 +9,8 @@
 
 import type { Logger } from '@tskeeper/protocol/basics'
 import { outgoingTls, type PeerTlsSettings } from '../../config/tls-settings.ts'
-import { CountedWarnings } from '../../runtime/counted-warnings.ts'
 import type { Network } from '../../runtime/network.ts'
+import { RateLimitedWarnings } from '../../runtime/rate-limited-warnings.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions } from '../../runtime/tls.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
@@ -38,7 +38,7 @@ interface Side {
 interface PeerTlsDeps {
   readonly runtime: Runtime
   readonly logger: Logger
-  readonly warnings: CountedWarnings
+  readonly warnings: RateLimitedWarnings
   /** Two if outgoing connections have their own stores, otherwise one. */
   readonly sides: readonly Side[]
 }
@@ -56,7 +56,7 @@ export class PeerTls {
 
   /** Rejects with a `StartupError` if the settings or files are unusable. */
   static async open(settings: PeerTlsSettings, runtime: Runtime, logger: Logger): Promise<PeerTls> {
-    const warnings = new CountedWarnings(logger, runtime.timers)
+    const warnings = new RateLimitedWarnings(logger, runtime.timers)
     const gate = new PeerHandshakes(warnings)
     const openSide = async (use: CertificateUse, settings: PeerTlsSettings): Promise<Side> => ({
       use,
@@ -94,10 +94,10 @@ export class PeerTls {
 }
 
 class PeerHandshakes implements HandshakeGate {
-  private readonly warnings: CountedWarnings
+  private readonly warnings: RateLimitedWarnings
   private count = 0
 
-  constructor(warnings: CountedWarnings) {
+  constructor(warnings: RateLimitedWarnings) {
     this.warnings = warnings
   }
 

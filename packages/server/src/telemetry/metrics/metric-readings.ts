@@ -3,8 +3,8 @@
 import type { SequenceCounter } from '@tskeeper/core'
 import type { HistoryGap } from '@tskeeper/history/restorable-range'
 import type { MemoryReading } from '../../runtime/process-memory.ts'
+import type { FutureZxidRefusal } from '../future-zxid-refusals.ts'
 import type { OversizedList } from '../oversized-lists.ts'
-import type { RefusedZxid } from '../refused-zxids.ts'
 
 /** Values that are read each time the metrics are requested. */
 export interface MetricReadings {
@@ -45,7 +45,7 @@ export interface MetricReadings {
   /** The lists of children that clients have read, and that are too long for Apache's Java client. */
   oversizedLists(): readonly OversizedList[]
   /** Null unless clients were recently refused for their zxid. */
-  refusedZxid(): RefusedZxid | null
+  refusedZxid(): FutureZxidRefusal | null
   /** The number of voters; null for a standalone server. */
   readonly quorumSize: number | null
   readonly isArchive?: boolean

@@ -5,7 +5,7 @@
 
 import { hasSameBytes } from '@tskeeper/core'
 import { utf8Read } from '@tskeeper/protocol/server'
-import { KEY_LENGTH_MAX, OVERFLOW_KEY, SET_KEYS_MAX, SummarySet } from './keyed-set.ts'
+import { KEY_LENGTH_MAX, OVERFLOW_KEY, SET_KEYS_MAX, SummarySet } from './keyed-metrics.ts'
 import type { Summary } from './summary.ts'
 
 const SLASH = 0x2f

@@ -3,7 +3,7 @@ import { METRICS } from './metric-table.ts'
 import type { ServerMetrics } from './server-metrics.ts'
 
 /** The rotation interval. Percentiles cover the current and the previous interval: five to ten minutes. */
-export const PERCENTILE_TURN_MS: number = 5 * 60 * 1000
+export const PERCENTILE_ROTATION_MS: number = 5 * 60 * 1000
 
 /** Rotates all summaries, which drops the values recorded before the previous call. */
 export function rotatePercentiles(metrics: ServerMetrics): void {
@@ -27,7 +27,7 @@ export class PercentileWindow {
   }
 
   start(): void {
-    this.timer = this.timers.after(PERCENTILE_TURN_MS, () => {
+    this.timer = this.timers.after(PERCENTILE_ROTATION_MS, () => {
       rotatePercentiles(this.metrics)
       this.start()
     })

@@ -12,7 +12,7 @@ import type { ProcessReadings } from '../../runtime/node/process-readings.ts'
 import type { MetricDefinition, MetricFamily, MetricSample, SummaryLevel } from './metric-definition.ts'
 import type { MetricReadings } from './metric-readings.ts'
 import { METRICS } from './metric-table.ts'
-import { processFamilies } from './process-families.ts'
+import { processMetricFamilies } from './process-metrics.ts'
 import type { ServerMetrics } from './server-metrics.ts'
 import type { Summary } from './summary.ts'
 
@@ -50,7 +50,7 @@ function* families(metrics: ServerMetrics, readings: MetricReadings, process: Pr
     const family = familyOf(metric, metrics, readings)
     if (family.samples.length > 0) yield family
   }
-  if (process !== null) yield* processFamilies(process, readings)
+  if (process !== null) yield* processMetricFamilies(process, readings)
 }
 
 /**

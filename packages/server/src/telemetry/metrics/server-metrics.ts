@@ -11,10 +11,10 @@ import { OversizedLists } from '../oversized-lists.ts'
 import type { ObservedRuntime, StateObserver } from '../state-observer.ts'
 import type { PathSampler } from '../top/path-sampler.ts'
 import type { SlowRequests } from '../tracing/slow-requests.ts'
-import { CounterSet, SummarySet } from './keyed-set.ts'
+import { CounterSet, SummarySet } from './keyed-metrics.ts'
 import { NamespaceTraffic } from './namespace-traffic.ts'
 import { LatencyRange, SizeRange, Summary } from './summary.ts'
-import { WriteFlow } from './write-flow.ts'
+import { WritePipelineStats } from './write-pipeline-stats.ts'
 
 /** Opcodes range from -11 to 107. */
 const LOWEST = -16
@@ -243,7 +243,7 @@ export class ServerMetrics {
   readonly security: SecurityMetrics = new SecurityMetrics()
   readonly requests: RequestMetrics = new RequestMetrics()
   readonly throttle: ThrottleMetrics = new ThrottleMetrics()
-  readonly flow: WriteFlow = new WriteFlow()
+  readonly flow: WritePipelineStats = new WritePipelineStats()
   readonly prep: PrepMetrics = new PrepMetrics()
   readonly log: LogMetrics = new LogMetrics()
   readonly snapshots: SnapshotMetrics = new SnapshotMetrics()

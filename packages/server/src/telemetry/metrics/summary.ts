@@ -137,7 +137,7 @@ export class SizeRange {
  * Records a run of equal values in a summary with one call, for example the latencies of packets that arrived in one chunk. Call
  * `end` before the summary is read.
  */
-export class SummaryRun {
+export class SummaryBatcher {
   private readonly summary: Summary
   private value = 0
   private count = 0

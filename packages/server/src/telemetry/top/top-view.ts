@@ -1,7 +1,7 @@
 // The reports of `top`, and their combination into one view of the ensemble. `tskeeper top` and the console's page both show that
 // view, so this module needs nothing of Node. The names of fields are those of the JSON output.
 
-import { byRequests, bySize, outstandingSubtrees, type SubtreeFigures } from './subtree-tally.ts'
+import { heaviestSubtrees, type SubtreeFigures, weighByRequests, weighBySize } from './subtree-tally.ts'
 
 /** All connections with the same address and users. A report has counts, and the view has rates per second. */
 export type ClientLoad = {
@@ -81,7 +81,7 @@ export class TopViewer {
       growth_seconds: rounded(growthSeconds),
       requests: rounded(reports.reduce((sum, { requests, seconds }) => sum + requests / seconds, 0)),
       clients: clients.busiest(ROWS_MAX).map((client) => ratesOf(client, 1)),
-      busiest: outstandingSubtrees(busy, byRequests)
+      busiest: heaviestSubtrees(busy, weighByRequests)
         .slice(0, ROWS_MAX)
         .map(([path, reads, writes]) => ({ path, reads: rounded(reads), writes: rounded(writes) })),
       growing: sizeRows(growth, growthSeconds),
@@ -91,7 +91,7 @@ export class TopViewer {
 }
 
 function sizeRows(figures: readonly SubtreeFigures[], divisor: number): SubtreeSize[] {
-  return outstandingSubtrees(figures, bySize)
+  return heaviestSubtrees(figures, weighBySize)
     .slice(0, ROWS_MAX)
     .map(([path, nodes, bytes]) => ({ path, nodes: rounded(nodes / divisor), bytes: rounded(bytes / divisor) }))
 }

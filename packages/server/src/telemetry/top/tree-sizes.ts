@@ -2,7 +2,7 @@
 
 import { type DataTree, NodeField, type Steps, type TreeCursor, TreeWalk } from '@tskeeper/core'
 import { PATH_BYTES_MAX } from './path-sampler.ts'
-import { bySize, type SubtreeFigures, SubtreeTally } from './subtree-tally.ts'
+import { type SubtreeFigures, SubtreeTally, weighBySize } from './subtree-tally.ts'
 
 /** The most subtrees in each list of a report. */
 export const SUBTREES_MAX = 256
@@ -17,7 +17,7 @@ const BYTES_MIN = 1024
 export function countGrowth(tree: DataTree): () => SubtreeFigures<string>[] {
   const parentOf = (node: number): number => tree.nodes.getInt(node, NodeField.PARENT)
   // The keys are parents and changed nodes. Both have full records, so they keep their numbers until they are deleted.
-  const tally = new SubtreeTally(tree.root, parentOf, bySize)
+  const tally = new SubtreeTally(tree.root, parentOf, weighBySize)
   tree.onResize = (node, nodes, bytes): void => {
     if (nodes < 0) tally.moveUp(node)
     const isOwn = nodes === 0 && (tally.size < SUBTREES_MAX || Math.abs(bytes) >= BYTES_MIN || tally.has(node))
@@ -32,13 +32,13 @@ export function countGrowth(tree: DataTree): () => SubtreeFigures<string>[] {
 /** Walks the tree, which may change between the steps, and passes the sizes of its subtrees to `done`. */
 export function* countSizes(tree: DataTree, done: (sizes: SubtreeFigures<string>[]) => void): Steps {
   const { nodes } = tree
-  const tally = SubtreeTally.ofPaths(bySize)
-  const weightMin = SHARE_MIN * bySize(tree.nodeCount, tree.dataBytes)
+  const tally = SubtreeTally.ofPaths(weighBySize)
+  const weightMin = SHARE_MIN * weighBySize(tree.nodeCount, tree.dataBytes)
   /** The path from the root to the walk's position, each node with the sums that are not yet in the tally. */
   const open: { readonly node: number; count: number; bytes: number }[] = []
   const settle = (node: number, count: number, bytes: number): void => {
     const parent = open.at(-1)
-    if (parent === undefined || bySize(count, bytes) >= weightMin) tally.add(shortPath(tree, node), count, bytes)
+    if (parent === undefined || weighBySize(count, bytes) >= weightMin) tally.add(shortPath(tree, node), count, bytes)
     else {
       parent.count += count
       parent.bytes += bytes

@@ -6,8 +6,8 @@
 import { type AclSchemes, type Database } from '@tskeeper/core'
 import { truncateMiddle } from '@tskeeper/history/truncate-text'
 import { escapeControls } from '@tskeeper/protocol/basics'
-import { LogTime } from '../../runtime/log-text.ts'
-import { processUser } from '../../runtime/node/machine.ts'
+import { LogTimestampFormatter } from '../../runtime/log-timestamp.ts'
+import { processUser } from '../../runtime/node/system-info.ts'
 import type { Clock, StartOptions } from '../../runtime/runtime.ts'
 import { type AuditedClient, type AuditResult, AuditTrail, type AuditWriter } from './audit-trail.ts'
 import type { AuditedOperation } from './audited-request.ts'
@@ -24,7 +24,7 @@ export class AuditLog implements AuditWriter {
   readonly serverUser: string
   private readonly file: RollingFile
   private readonly clock: Clock
-  private readonly time = new LogTime()
+  private readonly time = new LogTimestampFormatter()
 
   /** The directory is created when the first line is written. */
   constructor(directory: string, { runtime, logger }: StartOptions) {

@@ -13,7 +13,7 @@ import {
 import { expect, test } from 'vitest'
 import { ManualTime } from '../../../../protocol/test/basics/manual-time.ts'
 import { streamSubtreeChanges } from '../../../src/admin/console/subtree-feed.ts'
-import { idleHandler, type NetworkConnection } from '../../../src/runtime/network.ts'
+import { type NetworkConnection, noopConnectionHandler } from '../../../src/runtime/network.ts'
 import { SampleTree } from './sample-tree.ts'
 
 const STEP_MS = 100
@@ -38,7 +38,7 @@ class StubServer {
       if (view.getInt32(8) === Op.ping) this.pingCount++
       this.send((out) => writeReplyHeader(out, { xid: view.getInt32(4), zxid: 0, err: ErrorCode.OK }))
     }
-    connection.handler = { ...idleHandler, onData }
+    connection.handler = { ...noopConnectionHandler, onData }
   }
 
   change(path: string): void {

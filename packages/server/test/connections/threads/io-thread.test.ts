@@ -13,7 +13,7 @@ import {
   ToThreadRecordKind,
 } from '../../../src/connections/threads/thread-messages.ts'
 import { newTreeSeqlockMemory, TreeSeqlock } from '../../../src/connections/threads/tree-seqlock.ts'
-import { type ConnectionHandler, idleHandler, type NetworkConnection } from '../../../src/runtime/network.ts'
+import { type ConnectionHandler, type NetworkConnection, noopConnectionHandler } from '../../../src/runtime/network.ts'
 import { Scheduler } from '../../../src/runtime/scheduler.ts'
 
 const SEED = 7
@@ -45,7 +45,7 @@ function xidsOf(bytes: Uint8Array, length: number): number[] {
 class ClientSocket implements NetworkConnection {
   readonly remoteAddress = '127.0.0.1'
   readonly remotePort = 1
-  handler: ConnectionHandler = idleHandler
+  handler: ConnectionHandler = noopConnectionHandler
   /** The xids that the client has received. */
   readonly received: number[] = []
   /** Whether the socket accepts writes at once. */

@@ -1,9 +1,9 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { ConnectionHandler } from '../../../src/runtime/network.ts'
-import { AcceptedConnection, takeConnections } from '../../../src/runtime/node/accepted-connection.ts'
+import { AcceptedConnection, interceptConnections } from '../../../src/runtime/node/accepted-connection.ts'
 import { nodeScheduler } from '../../../src/runtime/node/node-timers.ts'
-import { receiveEvents } from '../../../src/runtime/node/shared-input-socket.ts'
+import { forwardDataEvents } from '../../../src/runtime/node/shared-input-socket.ts'
 import { findBinding } from '../../../src/runtime/node/stream-binding.ts'
 import { ActionQueue, Priority } from '../../../src/runtime/scheduler.ts'
 
@@ -58,7 +58,7 @@ async function open(): Promise<Pair> {
   const binding = findBinding() ?? expect.unreachable('this version of Node has no stream binding')
   const far = new Far()
   const accepted = new Promise<AcceptedConnection>((resolve) => {
-    takeConnections(server, (handle) => {
+    interceptConnections(server, (handle) => {
       const connection = new AcceptedConnection(handle, binding, true, () => {}, new ActionQueue(nodeScheduler, Priority.HIGH))
       connection.handler = far
       resolve(connection)
@@ -179,10 +179,10 @@ test('a pending write that fails closes the connection, and does not cause onDra
 })
 
 test('without native handles, ordinary sockets are read through their data events', async () => {
-  takeConnections(createServer(), () => expect.unreachable('a server that does not listen has no handle'))
+  interceptConnections(createServer(), () => expect.unreachable('a server that does not listen has no handle'))
   const received = new Promise<string>((resolve) => {
     server.on('connection', (accepted) => {
-      const socket = receiveEvents(accepted, (bytes, view, length) => {
+      const socket = forwardDataEvents(accepted, (bytes, view, length) => {
         expect(view.getUint8(0)).toBe(bytes[0])
         socket.destroy()
         resolve(String.fromCharCode(...bytes.subarray(0, length)))

@@ -5,7 +5,7 @@ import type { Kerberos } from '../../../../kerberos/src/index.ts'
 import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
 import type { SaslSettings } from '../../../src/config/sasl-settings.ts'
 import { AuthenticatedNetwork } from '../../../src/roles/quorum/link/authenticated-network.ts'
-import { idleHandler } from '../../../src/runtime/network.ts'
+import { noopConnectionHandler } from '../../../src/runtime/network.ts'
 import { ClientExchanges } from '../../../src/security/sasl/client-exchanges.ts'
 import { KerberosAcceptor } from '../../../src/security/sasl/kerberos-acceptor.ts'
 import { KerberosMembers } from '../../../src/security/sasl/kerberos-members.ts'
@@ -153,7 +153,7 @@ describe('members', () => {
     )
     world.settle()
     const options = { host, port: 2888, timeoutMs: 1000, noDelay: true, keepAlive: false }
-    network.connect(options, idleHandler, (error) => seen.push(error?.message ?? 'connected'))
+    network.connect(options, noopConnectionHandler, (error) => seen.push(error?.message ?? 'connected'))
     await pass(2 * TIMEOUT_MS)
     return { seen, prepared: library.prepared }
   }

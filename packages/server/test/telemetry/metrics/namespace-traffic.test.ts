@@ -1,7 +1,7 @@
 import { byteAreaOf } from '@tskeeper/core'
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { OVERFLOW_KEY, SET_KEYS_MAX } from '../../../src/telemetry/metrics/keyed-set.ts'
+import { OVERFLOW_KEY, SET_KEYS_MAX } from '../../../src/telemetry/metrics/keyed-metrics.ts'
 import { NamespaceTraffic } from '../../../src/telemetry/metrics/namespace-traffic.ts'
 import { recordTraffic } from './record-traffic.ts'
 

@@ -2,7 +2,7 @@ import { type Logger, silentLogger } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
 import type { Clock, TimerHandle, Timers } from '../../../src/runtime/runtime.ts'
 import { PauseDetector } from '../../../src/telemetry/metrics/pause-detector.ts'
-import { PERCENTILE_TURN_MS, PercentileWindow } from '../../../src/telemetry/metrics/percentile-window.ts'
+import { PERCENTILE_ROTATION_MS, PercentileWindow } from '../../../src/telemetry/metrics/percentile-window.ts'
 import { ServerMetrics } from '../../../src/telemetry/metrics/server-metrics.ts'
 import { Summary } from '../../../src/telemetry/metrics/summary.ts'
 import { recordTraffic } from './record-traffic.ts'
@@ -77,7 +77,7 @@ test('percentiles drop values after two rotations, in single summaries and in se
   recordTraffic(metrics.requests.readTraffic, '/a/b', 7)
   const [traffic] = Array.from(metrics.requests.readTraffic.summaries.entries(), ([, summary]) => summary)
   timers.come(0)
-  expect(timers.timeMs).toBe(PERCENTILE_TURN_MS)
+  expect(timers.timeMs).toBe(PERCENTILE_ROTATION_MS)
   expect(metrics.requests.readLatencyMs.percentile(0.5)).toBe(5)
   expect(traffic?.percentile(0.5)).toBe(7)
   timers.come(0)

@@ -1,6 +1,6 @@
 import { byteAreaOf } from '@tskeeper/core'
 import { expect, test } from 'vitest'
-import { bySize, outstandingSubtrees, type SubtreeFigures } from '../../../src/telemetry/top/subtree-tally.ts'
+import { heaviestSubtrees, type SubtreeFigures, weighBySize } from '../../../src/telemetry/top/subtree-tally.ts'
 import { countGrowth, countSizes } from '../../../src/telemetry/top/tree-sizes.ts'
 import { SampleTree } from '../../admin/console/sample-tree.ts'
 
@@ -17,7 +17,7 @@ function sizesOf(sample: SampleTree, betweenSteps: () => void): SubtreeFigures[]
     sizes = list
   })
   while (steps.next(false).done !== true) betweenSteps()
-  return outstandingSubtrees(sizes, bySize)
+  return heaviestSubtrees(sizes, weighBySize)
 }
 
 test('the largest subtrees are counted in steps, at any depth', () => {

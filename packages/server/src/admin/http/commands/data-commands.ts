@@ -1,7 +1,7 @@
 // Sessions, watches and digests of the tree.
 
 import { bareHexText } from '@tskeeper/protocol/basics'
-import type { LongList, ServerView } from '../../../telemetry/server-view.ts'
+import type { LazyList, ServerView } from '../../../telemetry/server-view.ts'
 import { sessionsByVisiblePath, visiblePathsBySession } from '../../path-visibility.ts'
 import { type Command, defineCommand } from '../command.ts'
 import { type JsonValue, LazyJsonArray, LazyJsonObject } from '../json-format.ts'
@@ -74,17 +74,17 @@ export const lastSnapshot: Command = defineCommand(
 )
 
 /** An array of members for each key. */
-function groups<Key>(entries: LongList<readonly [Key, LongList<JsonValue>]>, nameOf: (key: Key) => string): LazyJsonObject {
+function groups<Key>(entries: LazyList<readonly [Key, LazyList<JsonValue>]>, nameOf: (key: Key) => string): LazyJsonObject {
   return new LazyJsonObject(membersOf(entries, nameOf))
 }
 
 function* membersOf<Key>(
-  entries: LongList<readonly [Key, LongList<JsonValue>]>,
+  entries: LazyList<readonly [Key, LazyList<JsonValue>]>,
   nameOf: (key: Key) => string,
 ): Generator<readonly [string, LazyJsonArray] | undefined> {
   for (const entry of entries) yield entry === null ? undefined : [nameOf(entry[0]), new LazyJsonArray(itemsOf(entry[1]))]
 }
 
-function* itemsOf(members: LongList<JsonValue>): Generator<JsonValue | undefined> {
+function* itemsOf(members: LazyList<JsonValue>): Generator<JsonValue | undefined> {
   for (const member of members) yield member ?? undefined
 }

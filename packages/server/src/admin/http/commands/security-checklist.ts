@@ -3,7 +3,7 @@
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { mayHoldSecret } from '../../../config/secret-redaction.ts'
 import { hasSuperUser, type ServerConfig } from '../../../config/server-config.ts'
-import { isRunningAsRoot, isWorldReadable } from '../../../runtime/node/machine.ts'
+import { isRunningAsRoot, isWorldReadable } from '../../../runtime/node/system-info.ts'
 import { readAuthOptions, remoteBackupCommands } from '../../../security/auth/auth-options.ts'
 import { isLoopback } from '../../../security/auth/ip-provider.ts'
 import type { ServerView } from '../../../telemetry/server-view.ts'

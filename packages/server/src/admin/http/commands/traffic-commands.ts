@@ -2,7 +2,7 @@
 
 import { remoteAddressText } from '@tskeeper/core'
 import { VERSION_TEXT } from '../../../config/version.ts'
-import { monitorEntries } from '../../../telemetry/metrics/monitor-entries.ts'
+import { monitorEntries } from '../../../telemetry/metrics/mntr-entries.ts'
 import type { SizeRange } from '../../../telemetry/metrics/summary.ts'
 import type { ConnectionView, ServerView } from '../../../telemetry/server-view.ts'
 import { opcodeAbbreviation } from '../../opcode-abbreviations.ts'

@@ -18,7 +18,7 @@ import {
   type ElectionHandshake,
   writeElectionHandshake,
 } from '@tskeeper/protocol/server'
-import { type ConnectionAttempt, idleHandler, type NetworkConnection } from '../../../runtime/network.ts'
+import { type ConnectionAttempt, type NetworkConnection, noopConnectionHandler } from '../../../runtime/network.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
 import type { PeerAuthentication, PeerOutcome } from '../../../security/sasl/peer-authentication.ts'
 import { ElectionHandshakeReader } from './election-handshake-reader.ts'
@@ -265,7 +265,7 @@ export class ElectionLinks {
     const { link } = peer
     peer.hasAnswered = false
     // The remote side sends nothing before it has read the handshake.
-    peer.attempt = this.runtime.network.connect(options, idleHandler, (error, connection) => {
+    peer.attempt = this.runtime.network.connect(options, noopConnectionHandler, (error, connection) => {
       peer.attempt = null
       if (connection !== null) {
         // The link was only slow. A new one would be no faster, and the votes on their way would be lost.

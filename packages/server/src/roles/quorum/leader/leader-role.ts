@@ -25,7 +25,7 @@ import { type TransactionMark } from '@tskeeper/protocol/server'
 import { newClusterId } from '@tskeeper/storage/directory/cluster-id'
 import { OPEN_ROOT_ADVICE } from '../../../persistence/replica.ts'
 import type { LeaderReadings } from '../../../telemetry/metrics/metric-readings.ts'
-import type { Contact } from '../../../telemetry/server-view.ts'
+import type { SyncedLearners } from '../../../telemetry/server-view.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
 import { DISK_PROBE_TIMEOUT_MS } from '../disk-probe.ts'
 import { makeFastHeartbeats } from '../fast-heartbeats.ts'
@@ -130,7 +130,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     return this.phase.name === 'serving' && this.leader.isQuorumResponsive
   }
 
-  get contact(): Contact | null {
+  get contact(): SyncedLearners | null {
     if (this.phase.name !== 'serving') return null
     const { leader } = this
     const joining = leader.synchronisingSids()

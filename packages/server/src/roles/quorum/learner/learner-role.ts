@@ -9,7 +9,7 @@ import { asError, assert, epochOf, hexText, isEpochStart } from '@tskeeper/proto
 import { ByteReader, type QuorumPacketSpan, QuorumPacketType, readExtension, writeBarePacket } from '@tskeeper/protocol/server'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { NetworkConnection } from '../../../runtime/network.ts'
-import type { Contact } from '../../../telemetry/server-view.ts'
+import type { SyncedLearners } from '../../../telemetry/server-view.ts'
 import { Heartbeats } from '../heartbeats.ts'
 import { LeaderTransferPacketType, packetDataReader } from '../link/leader-transfer-packets.ts'
 import { isFastHeartbeat, reportsLearnerSilent } from '../link/learner-master-packets.ts'
@@ -147,7 +147,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     return this.deps.isObserver && masterId >= 0 ? String(masterId) : null
   }
 
-  get contact(): Contact | null {
+  get contact(): SyncedLearners | null {
     if (!this.hasJoined) return null
     return { epoch: this.learner.leaderEpoch, masterId: this.search.masterId, learnerIds: this.observers?.heardIds() ?? [] }
   }

@@ -3,7 +3,7 @@
 // ensemble cannot serve meanwhile. The first connection wins.
 
 import type { MemberAddress } from '@tskeeper/core'
-import { type ConnectionAttempt, idleHandler, type NetworkConnection } from '../../../runtime/network.ts'
+import { type ConnectionAttempt, type NetworkConnection, noopConnectionHandler } from '../../../runtime/network.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
 
 /** The pauses between the attempts on one address. */
@@ -61,7 +61,7 @@ export class LeaderConnection {
 
   private connect({ host, quorumPort }: MemberAddress, timeoutMs: number, failed: (error: Error) => void): void {
     const options = { host, port: quorumPort, timeoutMs, noDelay: true, keepAlive: false }
-    const attempt = this.runtime.network.connect(options, idleHandler, (error, connection) => {
+    const attempt = this.runtime.network.connect(options, noopConnectionHandler, (error, connection) => {
       this.attempts.delete(attempt)
       if (connection !== null) this.take(connection)
       else failed(error ?? new Error('no connection'))

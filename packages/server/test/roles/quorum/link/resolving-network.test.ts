@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { RecordingLogger } from '../../../../../protocol/test/basics/recording-logger.ts'
 import { ResolvingNetwork } from '../../../../src/roles/quorum/link/resolving-network.ts'
-import { idleHandler, type LookUp, type Network } from '../../../../src/runtime/network.ts'
+import { type LookUp, type Network, noopConnectionHandler } from '../../../../src/runtime/network.ts'
 import { nodeRuntime } from '../../../../src/runtime/node/node-runtime.ts'
 import { MemoryWorld } from '../memory-world.ts'
 
@@ -21,7 +21,7 @@ function setUp() {
   const logger = new RecordingLogger()
   const lookUp: LookUp = (_name, done) => void lookups.push(done)
   const addresses = new ResolvingNetwork({ ...world.runtime, network: network as unknown as Network, lookUp }, logger)
-  const connect = () => addresses.connect(TARGET, idleHandler, (error) => outcomes.push(String(error?.message)))
+  const connect = () => addresses.connect(TARGET, noopConnectionHandler, (error) => outcomes.push(String(error?.message)))
   return { world, lookups, outcomes, logger, addresses, connect }
 }
 
@@ -75,11 +75,11 @@ test('real sockets listen and connect at the cached address when a name no longe
     const listener = addresses.listen(
       { host: TARGET.host, port: 0, backlog: -1, keepAlive: false },
       (connection) => {
-        connection.handler = { ...idleHandler, onEnd: () => connection.destroy() }
+        connection.handler = { ...noopConnectionHandler, onEnd: () => connection.destroy() }
       },
       (error, port) => {
         if (error !== null) return reject(error)
-        addresses.connect({ ...TARGET, port, timeoutMs: 60_000 }, idleHandler, (failure, connection) => {
+        addresses.connect({ ...TARGET, port, timeoutMs: 60_000 }, noopConnectionHandler, (failure, connection) => {
           connection?.destroy()
           listener.close(() => {})
           resolve(failure ?? connection?.remoteAddress)

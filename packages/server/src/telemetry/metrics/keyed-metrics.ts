@@ -24,7 +24,7 @@ export class SummarySet {
   }
 
   private addSummary(key: string): Summary {
-    const name = admittedName(this.summaries, key)
+    const name = keyOrOverflow(this.summaries, key)
     const existing = this.summaries.get(name)
     if (existing !== undefined) return existing
     const summary = new Summary(SET_PRECISION_BITS)
@@ -38,7 +38,7 @@ export class CounterSet {
   private readonly counts = new Map<string, number>()
 
   add(key: string, amount: number): void {
-    const name = admittedName(this.counts, key)
+    const name = keyOrOverflow(this.counts, key)
     this.counts.set(name, (this.counts.get(name) ?? 0) + amount)
   }
 
@@ -48,7 +48,7 @@ export class CounterSet {
 }
 
 /** The sanitised key, or `OVERFLOW_KEY` if the key is too long or the set is full. */
-export function admittedName(known: ReadonlyMap<string, unknown>, key: string): string {
+export function keyOrOverflow(known: ReadonlyMap<string, unknown>, key: string): string {
   if (key.length > KEY_LENGTH_MAX) return OVERFLOW_KEY
   const name = metricKey(key)
   if (known.has(name)) return name

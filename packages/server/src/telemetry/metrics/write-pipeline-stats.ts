@@ -19,7 +19,7 @@ export class LargestWrite {
   }
 }
 
-export class WriteFlow {
+export class WritePipelineStats {
   /** The bytes that have reached each stage on this server. */
   preparedBytes = 0
   loggedBytes = 0

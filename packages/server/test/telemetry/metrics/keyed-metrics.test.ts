@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { CounterSet, metricKey, OVERFLOW_KEY, SET_KEYS_MAX, SummarySet } from '../../../src/telemetry/metrics/keyed-set.ts'
+import { CounterSet, metricKey, OVERFLOW_KEY, SET_KEYS_MAX, SummarySet } from '../../../src/telemetry/metrics/keyed-metrics.ts'
 
 test('characters that would break a line of metrics become underscores', () => {
   expect(metricKey('my test')).toBe('my_test')

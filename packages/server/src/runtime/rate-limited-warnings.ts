@@ -26,7 +26,7 @@ interface Tally {
   readonly timer: TimerHandle
 }
 
-export class CountedWarnings {
+export class RateLimitedWarnings {
   private readonly logger: Logger
   private readonly timers: Timers
   private readonly tallies = new Map<string, Tally>()

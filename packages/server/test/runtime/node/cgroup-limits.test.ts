@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { readGroupMemoryBytes, readGroupProcessors } from '../../../src/runtime/node/control-groups.ts'
+import { readCgroupMemoryBytes, readCgroupProcessors } from '../../../src/runtime/node/cgroup-limits.ts'
 
 const NONE = Number.POSITIVE_INFINITY
 
@@ -61,7 +61,7 @@ test.each<[string, string, Record<string, string | number>, number]>([
     500,
   ],
 ])('cgroup memory limit: %s', (_, own, files, limit) => {
-  expect(readGroupMemoryBytes(rootWith(own, files))).toBe(limit)
+  expect(readCgroupMemoryBytes(rootWith(own, files))).toBe(limit)
 })
 
 const quota = (directory: string, us: number) => ({
@@ -81,5 +81,5 @@ test.each<[string, string, Record<string, string | number>, number]>([
   ['the limit of a container applies', '2:cpuacct,cpu:/docker/c', quota('cpu', 50_000), 0.5],
   ['-1 means no limit', '2:cpu:/', { ...quota('cpu', -1), 'cpu/cpu.shares': 2 }, NONE],
 ])('cgroup CPU quota: %s', (_, own, files, processors) => {
-  expect(readGroupProcessors(rootWith(own, files))).toBe(processors)
+  expect(readCgroupProcessors(rootWith(own, files))).toBe(processors)
 })

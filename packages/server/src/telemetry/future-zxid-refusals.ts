@@ -4,13 +4,13 @@
 /** Clients that retry with a backoff come back within this time. */
 const FORGET_MS = 120_000
 
-export interface RefusedZxid {
+export interface FutureZxidRefusal {
   /** The latest zxid among the refused clients. */
   readonly zxid: number
   readonly count: number
 }
 
-export class RefusedZxids {
+export class FutureZxidRefusals {
   private zxid = 0
   private count = 0
   /** The monotonic time at which a client last came with `zxid`. */
@@ -22,7 +22,7 @@ export class RefusedZxids {
     if (zxid >= this.zxid) [this.zxid, this.seenMs] = [zxid, nowMs]
   }
 
-  current(nowMs: number): RefusedZxid | null {
+  current(nowMs: number): FutureZxidRefusal | null {
     return nowMs - this.seenMs > FORGET_MS ? null : { zxid: this.zxid, count: this.count }
   }
 }

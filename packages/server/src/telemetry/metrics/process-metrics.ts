@@ -5,7 +5,7 @@ import type { ProcessReadings } from '../../runtime/node/process-readings.ts'
 import type { MetricFamily, MetricSample } from './metric-definition.ts'
 import type { MetricReadings } from './metric-readings.ts'
 
-export function processFamilies(process: ProcessReadings, readings: MetricReadings): MetricFamily[] {
+export function processMetricFamilies(process: ProcessReadings, readings: MetricReadings): MetricFamily[] {
   const collections = [...process.garbageCollections()]
   const families: MetricFamily[] = [
     family('process_cpu_seconds_total', 'counter', [sample(process.cpuSeconds)]),

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { afterEach, expect, test, vi } from 'vitest'
-import { checkName } from '../../../src/runtime/node/tls-acceptor.ts'
+import { verifyPeerHostname } from '../../../src/runtime/node/tls-acceptor.ts'
 
 const ADDRESS = '127.0.0.7'
 const NAME = 'elsewhere.example'
@@ -21,7 +21,7 @@ function resolver({ system = ADDRESS, records = [] as string[], forward = ADDRES
 }
 
 const check = (areNamesLookedUp = true) =>
-  checkName(certificate, null, ADDRESS, { areNamesLookedUp, settingPrefix: 'ssl.quorum.' })
+  verifyPeerHostname(certificate, null, ADDRESS, { areNamesLookedUp, settingPrefix: 'ssl.quorum.' })
 
 test.each([
   ['the first name of a line in the hosts file', { system: NAME }],
@@ -41,6 +41,8 @@ test("the subject's name does not count if the certificate lists other addresses
   resolver({ system: NAME })
   const checkHost = vi.spyOn(X509Certificate.prototype, 'checkHost')
   const withAddress = new X509Certificate(readFileSync(new URL('../../security/tls/golden/server.pem', import.meta.url)))
-  await expect(checkName(withAddress, null, ADDRESS, { areNamesLookedUp: true })).rejects.toThrow(`not for ${ADDRESS}, ${NAME}`)
+  await expect(verifyPeerHostname(withAddress, null, ADDRESS, { areNamesLookedUp: true })).rejects.toThrow(
+    `not for ${ADDRESS}, ${NAME}`,
+  )
   expect(checkHost).toHaveBeenCalledWith(NAME, { subject: 'never' })
 })

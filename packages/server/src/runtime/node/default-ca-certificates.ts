@@ -15,7 +15,7 @@ export const EXTRA_AUTHORITIES = 'TSKEEPER_EXTRA_CA_CERTS'
  * Node's root certificates plus those in the file at `path`, in PEM. Null if there is no readable file, so that Node's defaults
  * apply.
  */
-export function defaultAuthorities(path: string | undefined = process.env[EXTRA_AUTHORITIES]): readonly string[] | null {
+export function defaultCaCertificates(path: string | undefined = process.env[EXTRA_AUTHORITIES]): readonly string[] | null {
   if (path === undefined || path === '') return null
   try {
     return [...process.getBuiltinModule('node:tls').rootCertificates, readText(readFileSync(path), path)]

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { doubleText, integerText } from '../../../src/telemetry/metrics/number-text.ts'
+import { doubleText, integerText } from '../../../src/telemetry/metrics/number-format.ts'
 
 test.each([
   [0, '0.0'],

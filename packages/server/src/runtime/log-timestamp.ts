@@ -1,7 +1,7 @@
 // The timestamp format of the server log and the audit log.
 
 /** Formats timestamps. Caches the text of the latest second, which most lines share with the previous line. */
-export class LogTime {
+export class LogTimestampFormatter {
   private second = Number.NaN
   private secondText = ''
 

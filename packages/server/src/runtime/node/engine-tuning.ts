@@ -10,7 +10,7 @@ const INLINED_BYTECODE_BYTES_MAX = 4000
  * Tunes V8 for a dedicated server process. Call it before loading the data, because it also speeds up log replay by about 5%.
  * Modules that load afterwards miss V8's code cache, which costs 0.4 MB.
  */
-export function tuneEngine(): void {
+export function tuneV8(): void {
   process.getBuiltinModule('node:v8').setFlagsFromString(`--max-inlined-bytecode-size-cumulative=${INLINED_BYTECODE_BYTES_MAX}`)
 }
 
@@ -21,7 +21,7 @@ const THREADS_MAX = 4
  * The default number of I/O threads. Passing requests between threads makes writes more expensive, so a server gets threads only
  * if they can take over the encryption. Up to two processors are already kept busy by the main thread and the kernel.
  */
-export function usualThreadCount(hasClientTls: boolean, processorCount: number): number {
+export function defaultIoThreadCount(hasClientTls: boolean, processorCount: number): number {
   return hasClientTls && processorCount > 2 ? Math.min(THREADS_MAX, Math.floor(processorCount / 2)) : 0
 }
 
@@ -32,7 +32,7 @@ const SHARED_PORTS_SINCE: ReadonlyMap<number, number> = new Map([
 ])
 
 /** Whether several threads can listen on one port. That needs Linux and a recent version of Node. */
-export function hasSharedPorts(): boolean {
+export function supportsReusePort(): boolean {
   const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
   if ('bun' in process.versions || 'deno' in process.versions || process.platform !== 'linux') return false
   return minor >= (SHARED_PORTS_SINCE.get(major) ?? (major > 23 ? 0 : Number.POSITIVE_INFINITY))
@@ -42,7 +42,7 @@ export function hasSharedPorts(): boolean {
  * Explains why the server cannot run under Node's permission model, which can forbid fsync whatever else it allows. Null if there
  * is no such problem.
  */
-export function permissionObstacle(): string | null {
+export function permissionModelProblem(): string | null {
   // `process.permission` exists only with `--permission`, and is missing from the types of Node 20.
   if ((process as { permission?: unknown }).permission === undefined) return null
   try {

@@ -1,7 +1,7 @@
 import { connect, createServer, type Socket } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { afterEach, expect, test } from 'vitest'
-import { ServerGroup } from '../../../src/runtime/node/server-group.ts'
+import { MultiAddressServer } from '../../../src/runtime/node/multi-address-server.ts'
 
 const IPV4 = '127.0.0.1'
 /** Whether the machine has the IPv6 loopback address, which serves as a second local address. */
@@ -10,7 +10,7 @@ const SECOND = hasIpv6 ? '::1' : '127.0.0.2'
 /** Reserved for documentation, so no machine has this address. */
 const FOREIGN = '192.0.2.1'
 
-let groups: ServerGroup[] = []
+let groups: MultiAddressServer[] = []
 let sockets: Socket[] = []
 
 afterEach(async () => {
@@ -21,9 +21,9 @@ afterEach(async () => {
 })
 
 /** Listens on a name that has these addresses. */
-function listen(addresses: readonly string[], port = 0): Promise<ServerGroup> {
+function listen(addresses: readonly string[], port = 0): Promise<MultiAddressServer> {
   const found = addresses.map((address) => ({ address, family: address.includes(':') ? 6 : 4 }))
-  const group = new ServerGroup(
+  const group = new MultiAddressServer(
     () => createServer((socket) => socket.end('hello')),
     () => Promise.resolve(found),
   )

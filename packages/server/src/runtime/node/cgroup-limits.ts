@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 
 /** The lowest enforced limit of the group and its ancestors; infinite without one. `root` is the root of the file system. */
-export function readGroupMemoryBytes(root = ''): number {
+export function readCgroupMemoryBytes(root = ''): number {
   return lowestLimit(root, 'memory', (directory, isOwn) => {
     // With cgroup v1 on older kernels, a group without `use_hierarchy` does not limit its children.
     if (!isOwn && readSystemFile(`${directory}/memory.use_hierarchy`).trim() === '0') return []
@@ -23,7 +23,7 @@ export function readGroupMemoryBytes(root = ''): number {
 /**
  * The lowest CPU quota of the group and its ancestors, in processors; infinite without one. CPU weights and shares are ignored.
  */
-export function readGroupProcessors(root = ''): number {
+export function readCgroupProcessors(root = ''): number {
   return lowestLimit(root, 'cpu', (directory) => {
     const [quota, period] = readSystemFile(`${directory}/cpu.max`).split(' ')
     return [

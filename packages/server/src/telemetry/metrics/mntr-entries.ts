@@ -3,7 +3,7 @@
 import type { MetricDefinition, SummaryLevel } from './metric-definition.ts'
 import type { MetricReadings } from './metric-readings.ts'
 import { METRICS } from './metric-table.ts'
-import { doubleText, integerText } from './number-text.ts'
+import { doubleText, integerText } from './number-format.ts'
 import type { ServerMetrics } from './server-metrics.ts'
 import type { Summary } from './summary.ts'
 

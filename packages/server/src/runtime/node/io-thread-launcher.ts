@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { setNativeCopy } from '@tskeeper/core'
 import type { Thread, ThreadLauncher } from '../threads.ts'
-import { hasSharedPorts } from './engine.ts'
+import { supportsReusePort } from './engine-tuning.ts'
 import { copyWithBuffer, nodeThreadEngine } from './node-thread-engine.ts'
 import { startThread } from './node-threads.ts'
 
@@ -20,7 +20,7 @@ const SMALL = { maxYoungGenerationSizeMb: 2, codeRangeSizeMb: 32, stackSizeMb: 2
 export function threadLauncher(program: URL): ThreadLauncher | null {
   // `process.permission` exists only with `--permission`, and is missing from the types of Node 20.
   const { permission } = process as { permission?: { has(scope: string): boolean } }
-  return hasSharedPorts() && permission?.has('worker') !== false && existsSync(program)
+  return supportsReusePort() && permission?.has('worker') !== false && existsSync(program)
     ? { engine: nodeThreadEngine, launch }
     : null
 }

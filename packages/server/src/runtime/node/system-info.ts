@@ -3,7 +3,7 @@ import { arch, availableParallelism, hostname, release, totalmem, type, userInfo
 import { dirname } from 'node:path'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { fsCall } from '@tskeeper/storage/disk/node-fs-calls'
-import { readGroupMemoryBytes, readGroupProcessors } from './control-groups.ts'
+import { readCgroupMemoryBytes, readCgroupProcessors } from './cgroup-limits.ts'
 
 /** Facts about the machine and the process. */
 export interface EnvironmentView {
@@ -90,12 +90,12 @@ export function isRunningAsRoot(): boolean {
 
 /** The memory that the process may use: the container's limit, or the machine's total. */
 export function readMemoryMaxBytes(): number {
-  return Math.min(totalmem(), readGroupMemoryBytes())
+  return Math.min(totalmem(), readCgroupMemoryBytes())
 }
 
 /** The number of whole processors that the process may use. */
 export function countProcessors(): number {
-  return Math.max(1, Math.min(availableParallelism(), Math.floor(readGroupProcessors())))
+  return Math.max(1, Math.min(availableParallelism(), Math.floor(readCgroupProcessors())))
 }
 
 /** The number of open file descriptors; null on systems without `/proc`. */

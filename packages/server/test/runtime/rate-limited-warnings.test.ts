@@ -1,12 +1,12 @@
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
 import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
-import { CountedWarnings } from '../../src/runtime/counted-warnings.ts'
+import { RateLimitedWarnings } from '../../src/runtime/rate-limited-warnings.ts'
 
-function makeWarnings(): { warnings: CountedWarnings; time: ManualTime; lines: string[] } {
+function makeWarnings(): { warnings: RateLimitedWarnings; time: ManualTime; lines: string[] } {
   const lines: string[] = []
   const time = new ManualTime()
-  return { warnings: new CountedWarnings({ ...silentLogger, warn: (line) => lines.push(line) }, time), time, lines }
+  return { warnings: new RateLimitedWarnings({ ...silentLogger, warn: (line) => lines.push(line) }, time), time, lines }
 }
 
 test('the first warning of a kind is logged at once, and the others as one count for each interval', () => {

@@ -17,10 +17,10 @@ const FOREIGN_ADDRESS_CODES: ReadonlySet<string> = new Set(['EADDRNOTAVAIL', 'EA
 const BACKLOG_MAX = 65535
 
 /** A `backlog` below 1 selects `BACKLOG_MAX`. */
-export type GroupAddress = Omit<ListenOptions, 'keepAlive' | 'ceiling'>
+export type MultiAddressListenOptions = Omit<ListenOptions, 'keepAlive' | 'ceiling'>
 
 /** One `net.Server` for each address of a host name, all on the same port. */
-export class ServerGroup {
+export class MultiAddressServer {
   private readonly make: () => Server
   private readonly addressesOf: (name: string) => Promise<readonly LookupAddress[]>
   /** The servers that are listening. */
@@ -40,7 +40,7 @@ export class ServerGroup {
   }
 
   /** `ready` is called once, after this call has returned, and not after `close`. */
-  listen(address: GroupAddress, ready: (error: Error | null) => void): void {
+  listen(address: MultiAddressListenOptions, ready: (error: Error | null) => void): void {
     const { host } = address
     if (host === '' || isIP(host) !== 0) {
       this.bind(address, ready)
@@ -62,7 +62,7 @@ export class ServerGroup {
 
   private bindNext(
     hosts: readonly string[],
-    address: GroupAddress,
+    address: MultiAddressListenOptions,
     foreign: Error | null,
     ready: (error: Error | null) => void,
   ): void {
@@ -82,7 +82,7 @@ export class ServerGroup {
     })
   }
 
-  private bind({ host, port, backlog, isShared = false }: GroupAddress, ready: (error: Error | null) => void): void {
+  private bind({ host, port, backlog, isShared = false }: MultiAddressListenOptions, ready: (error: Error | null) => void): void {
     const server = this.make()
     const failed = (error: Error): void => {
       if (!this.isClosed) ready(error)
