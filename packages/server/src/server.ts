@@ -15,7 +15,7 @@ import type { IoThreads } from './connections/threads/io-threads.ts'
 import { startQuorumPeer } from './roles/quorum/quorum-peer.ts'
 import { startStandaloneServer } from './roles/standalone-server.ts'
 import type { Runtime, StartOptions } from './runtime/runtime.ts'
-import { saslOf, whyNoClientLogsIn } from './security/sasl/start-sasl.ts'
+import { saslOf, whyClientSaslUnavailable } from './security/sasl/start-sasl.ts'
 import type { PeerTls } from './security/tls/peer-tls.ts'
 import type { RunningServer } from './serving/running-server.ts'
 import type { Tracing } from './telemetry/tracing/tracing.ts'
@@ -68,7 +68,7 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
     lock?.release()
   }
   try {
-    const lockout = whyNoClientLogsIn(config, sasl)
+    const lockout = whyClientSaslUnavailable(config, sasl)
     if (lockout !== null) logger.warn(lockout)
     const peerTls = await peerTlsOf(config, options.runtime, logger)
     lock = lockDirectories({ disk, clock, config, logger })

@@ -5,8 +5,8 @@ import { parseLaunchArguments, type ServerConfig } from '@tskeeper/server/intern
 import {
   localErrors,
   logStartWarnings,
-  OPEN_BACKUPS_REMEDY,
   remoteBackupCommands,
+  UNPROTECTED_BACKUPS_ADVICE,
   whyOnLoopbackOnly,
   whyOwnNameIsRefused,
 } from '@tskeeper/server/internal/tools'
@@ -137,7 +137,7 @@ export function examineAdminCommands(config: ServerConfig): Finding[] {
   const exposed = finding(
     'note',
     'If the root is open, any login can download or replace all data, whatever its ACLs.',
-    OPEN_BACKUPS_REMEDY,
+    UNPROTECTED_BACKUPS_ADVICE,
   )
   const commands = remoteBackupCommands(config).join(' and ')
   return commands === '' ? [] : [exposed(`The admin port offers ${commands} to other hosts, which Apache's 3.8 does not.`)]

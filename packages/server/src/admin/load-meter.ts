@@ -9,7 +9,7 @@ import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import type { Access, AccessControl } from '../security/auth/access.ts'
-import { withoutSecretNames } from '../security/auth/digest-provider.ts'
+import { redactSecretUserNames } from '../security/auth/digest-provider.ts'
 import type { ServerView } from '../telemetry/server-view.ts'
 import { PathSampler, type SampleSink } from '../telemetry/top/path-sampler.ts'
 import { type SubtreeFigures, SubtreeTally, weighByRequests, weighBySize } from '../telemetry/top/subtree-tally.ts'
@@ -188,7 +188,7 @@ export class LoadMeter {
 
   private userOf(identities: readonly Identity[]): string {
     const logins = identities.slice(0, USERS_MAX).filter(({ scheme }) => scheme !== 'ip' && scheme !== 'super')
-    const users = whoAmI(withoutSecretNames(logins), this.deps.accessControl.authentication.schemes)
+    const users = whoAmI(redactSecretUserNames(logins), this.deps.accessControl.authentication.schemes)
     return users.map(({ authScheme, user }) => `${authScheme}:${user?.slice(0, USER_LENGTH_MAX)}`).join(' ')
   }
 

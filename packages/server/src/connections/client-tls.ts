@@ -7,8 +7,8 @@ import type { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { SecureNetwork } from '../runtime/tls.ts'
 import { CertificateMonitor } from '../security/tls/certificate-monitor.ts'
-import { KeyRenewal } from '../security/tls/key-renewal.ts'
-import { loadListenerKeys, openSecureNetwork, type TlsPurpose } from '../security/tls/open-network.ts'
+import { CertificateReloader } from '../security/tls/certificate-reloader.ts'
+import { loadListenerKeys, openSecureNetwork, type TlsPurpose } from '../security/tls/tls-network-setup.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { ClientListener } from './listener/client-listener.ts'
 import { TlsHandshakeLimiter } from './listener/tls-handshake-limiter.ts'
@@ -26,10 +26,10 @@ export interface ClientTlsDeps {
 
 export class ClientTls {
   readonly network: SecureNetwork
-  private readonly renewal: KeyRenewal
+  private readonly renewal: CertificateReloader
   private readonly watch: CertificateMonitor
 
-  private constructor(network: SecureNetwork, renewal: KeyRenewal, watch: CertificateMonitor) {
+  private constructor(network: SecureNetwork, renewal: CertificateReloader, watch: CertificateMonitor) {
     this.network = network
     this.renewal = renewal
     this.watch = watch
@@ -46,7 +46,7 @@ export class ClientTls {
     const { network, options } = await openSecureNetwork(settings, FOR_CLIENTS, runtime, handshakes)
     const watch = new CertificateMonitor({ use: 'clients', settings, ...runtime, logger, metrics: metrics.security })
     watch.watch(options)
-    const renewal = new KeyRenewal({ settings, ...runtime, logger, network, watch })
+    const renewal = new CertificateReloader({ settings, ...runtime, logger, network, watch })
     renewal.start()
     metrics.backgroundTasks.monitor('keys for clients', renewal)
     return new ClientTls(network, renewal, watch)

@@ -22,10 +22,10 @@ import type { Runtime } from '../runtime/runtime.ts'
 import { readAuthOptions } from '../security/auth/auth-options.ts'
 import { Authentication } from '../security/auth/authentication.ts'
 import { lookUp } from '../security/loopback-check.ts'
-import { saslOf, whyNoClientLogsIn } from '../security/sasl/start-sasl.ts'
+import { saslOf, whyClientSaslUnavailable } from '../security/sasl/start-sasl.ts'
 import { CertificateMonitor, type CertificateUse } from '../security/tls/certificate-monitor.ts'
 import { loadTlsOptions } from '../security/tls/key-material.ts'
-import { openSecureNetwork } from '../security/tls/open-network.ts'
+import { openSecureNetwork } from '../security/tls/tls-network-setup.ts'
 import { SecurityMetrics } from '../telemetry/metrics/server-metrics.ts'
 
 /** Returns the errors of the checks that have failed. */
@@ -99,7 +99,7 @@ async function checkSasl(config: ServerConfig, runtime: Runtime, logger: Logger)
   // The login file's warnings are reported with those of the configuration file.
   const sasl = await saslOf(config, { runtime, logger: silentLogger })
   sasl?.close()
-  const lockout = whyNoClientLogsIn(config, sasl)
+  const lockout = whyClientSaslUnavailable(config, sasl)
   if (lockout !== null) throw new Error(lockout)
   if (!sasl?.clients && [...config.authProviders.values()].some((name) => name.endsWith('.SASLAuthenticationProvider')))
     logger.warn(`SASLAuthenticationProvider logs in no client without a JAAS file with the section ${config.sasl.serverSection}`)

@@ -6,7 +6,7 @@ import { truncateMiddle } from '@tskeeper/history/truncate-text'
 import { hexText } from '@tskeeper/protocol/basics'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { Clock } from '../runtime/runtime.ts'
-import { withoutSecretNames } from '../security/auth/digest-provider.ts'
+import { redactSecretUserNames } from '../security/auth/digest-provider.ts'
 
 /**
  * Each login writes all users of its connection to the journal again. These limits keep one client from displacing the entries of
@@ -55,7 +55,7 @@ export class SessionJournal {
 
   /** Omits `ip` identities, because the address has a field of its own. */
   private usersOf(identities: readonly Identity[]): string[] {
-    return whoAmI(withoutSecretNames(identities), this.schemes)
+    return whoAmI(redactSecretUserNames(identities), this.schemes)
       .filter(({ authScheme }) => authScheme !== 'ip')
       .slice(0, USERS_MAX)
       .map(({ authScheme, user }) => [authScheme, user].filter((part) => part !== null && part !== '').join(':'))

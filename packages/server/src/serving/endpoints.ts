@@ -28,7 +28,7 @@ import type { Runtime } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import { SlicedText } from '../runtime/sliced-text.ts'
 import { AccessControl } from '../security/auth/access.ts'
-import { OPEN_BACKUPS_REMEDY, readAuthOptions, remoteBackupCommands } from '../security/auth/auth-options.ts'
+import { readAuthOptions, remoteBackupCommands, UNPROTECTED_BACKUPS_ADVICE } from '../security/auth/auth-options.ts'
 import { Authentication } from '../security/auth/authentication.ts'
 import type { Sasl } from '../security/sasl/sasl.ts'
 import { MetricSeries } from '../telemetry/metrics/metric-series.ts'
@@ -317,7 +317,7 @@ export class Endpoints implements FourLetterWordService {
     if (commands.length === 0 || !(config.skipAcl || this.view.openSystemNodes().isRootAdministered)) return
     this.hasWarnedOfOpenRoot = true
     logger.warn(
-      `The root is open, so any host that reaches the admin port can run ${commands.join(' and ')} on all nodes, whatever their ACLs. ${OPEN_BACKUPS_REMEDY}`,
+      `The root is open, so any host that reaches the admin port can run ${commands.join(' and ')} on all nodes, whatever their ACLs. ${UNPROTECTED_BACKUPS_ADVICE}`,
     )
   }
 

@@ -2,7 +2,7 @@
 
 import { type Identity, whoAmI } from '@tskeeper/core'
 import { type Acl, CreateMode, parsePerms, utf8Bytes } from '@tskeeper/protocol/server'
-import { withoutSecretNames } from '../../security/auth/digest-provider.ts'
+import { redactSecretUserNames } from '../../security/auth/digest-provider.ts'
 import type { CreateNodeReply } from './api.ts'
 import {
   type ApiCall,
@@ -71,7 +71,7 @@ export class EditHandlers {
       throw new Refused('not allowed', 'Editing is disabled: console.edit.enabled is false in the configuration.')
     if (state === 'unknown')
       throw new Refused('not allowed', 'To change nodes, sign in as a user whom an ACL names, or as the super user.')
-    const users = whoAmI(withoutSecretNames(identities), this.deps.authentication.schemes).map(
+    const users = whoAmI(redactSecretUserNames(identities), this.deps.authentication.schemes).map(
       ({ user, authScheme }) => user || authScheme,
     )
     return { identities, remoteAddress, name: [...new Set(users)].join(', ') }

@@ -8,7 +8,7 @@ import type { HttpTlsSettings } from '../../config/tls-settings.ts'
 import type { HttpListener, HttpTls } from '../../runtime/http.ts'
 import { explainListenError } from '../../runtime/node/listen-errors.ts'
 import { RateLimitedWarnings } from '../../runtime/rate-limited-warnings.ts'
-import type { HttpUse } from '../../security/tls/http-tls.ts'
+import type { HttpPortKind } from '../../security/tls/http-tls.ts'
 import type { AdminContext } from './admin-context.ts'
 import { Router, type RouteTable } from './router.ts'
 import { adminRoutes, loadRouteCode, metricsRoutes } from './routes.ts'
@@ -110,17 +110,17 @@ export class AdminPorts {
   }
 
   private async listenSecurely(
-    use: HttpUse,
+    use: HttpPortKind,
     address: string,
     port: number,
     settings: HttpTlsSettings,
     routes: RouteTable,
   ): Promise<HttpListener | null> {
     const { runtime, logger, view } = this.context
-    const [{ httpTls }, { CertificateMonitor }, { KeyRenewal }] = await Promise.all([
+    const [{ httpTls }, { CertificateMonitor }, { CertificateReloader }] = await Promise.all([
       import('../../security/tls/http-tls.ts'),
       import('../../security/tls/certificate-monitor.ts'),
-      import('../../security/tls/key-renewal.ts'),
+      import('../../security/tls/certificate-reloader.ts'),
     ])
     const warnings = new RateLimitedWarnings(logger, runtime.timers)
     const https = httpTls(use, settings, runtime.disk, warnings)
@@ -128,7 +128,7 @@ export class AdminPorts {
     if (network === null) return null
     const watch = new CertificateMonitor({ use, settings, ...runtime, logger, metrics: view.metrics.security })
     watch.watch(https.options)
-    const renewal = new KeyRenewal({ settings, ...runtime, logger, network, watch })
+    const renewal = new CertificateReloader({ settings, ...runtime, logger, network, watch })
     renewal.start()
     view.metrics.backgroundTasks.monitor(`keys for ${use}`, renewal)
     this.keyWatches.push(renewal, watch, warnings)

@@ -89,7 +89,7 @@ function readMandatorySchemes(settings: AuthSettings): readonly string[] {
   return [...schemes]
 }
 
-export const OPEN_BACKUPS_REMEDY =
+export const UNPROTECTED_BACKUPS_ADVICE =
   'Close the root with setAcl, or set admin.serverAddress=127.0.0.1, or admin.snapshot.enabled=false and admin.restore.enabled=false.'
 
 /** The admin commands that other hosts can reach, and that only the ACL of the root protects. */

@@ -31,7 +31,7 @@ export class DigestProvider implements AuthProvider {
 }
 
 /** Blanks user names that are secret tokens, for logs and the journal. */
-export function withoutSecretNames(identities: readonly Identity[]): Identity[] {
+export function redactSecretUserNames(identities: readonly Identity[]): Identity[] {
   return identities.map((identity) => (identity.isNameSecret ? { ...identity, id: '' } : identity))
 }
 

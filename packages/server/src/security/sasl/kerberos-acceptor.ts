@@ -4,7 +4,7 @@
 import { copyText, truncateMiddle } from '@tskeeper/history/truncate-text'
 import { SaslError } from '@tskeeper/protocol/sasl'
 import type { KerberosLibrary, ServiceKey } from './kerberos-package.ts'
-import { type AcceptingExchange, TemporarySaslError, type Token } from './mechanism.ts'
+import { type SaslServerExchange, type SaslToken, TemporarySaslError } from './mechanism.ts'
 
 const RUNNING_MAX = 16
 const TOKEN_BYTES_MAX = 64 * 1024
@@ -28,17 +28,17 @@ export class KerberosAcceptor {
   }
 
   /** `authorize` may refuse a proven principal, by rejecting with a `SaslError`. */
-  begin(isOpen: () => boolean, authorize?: (principal: string) => Promise<void>): AcceptingExchange {
+  begin(isOpen: () => boolean, authorize?: (principal: string) => Promise<void>): SaslServerExchange {
     const exchange = this.library.accept(this.key)
     const accepting = {
       username: null as string | null,
-      step: async (received: Token): Promise<Token> => {
+      step: async (received: SaslToken): Promise<SaslToken> => {
         const length = received?.length ?? 0
         if (length > TOKEN_BYTES_MAX) throw new SaslError(`the token is longer than ${TOKEN_BYTES_MAX} bytes`)
         // The caller's buffer is reused after this call.
         const token = received === null ? null : new Uint8Array(received)
         await this.turn(length + STEP_OVERHEAD_BYTES)
-        let reply: Token
+        let reply: SaslToken
         try {
           if (!isOpen()) throw new SaslError('the connection was closed')
           reply = await exchange.step(token).catch(throwSaslError)

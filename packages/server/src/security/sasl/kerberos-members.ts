@@ -6,7 +6,7 @@ import { SaslError } from '@tskeeper/protocol/sasl'
 import type { Runtime, TimerHandle } from '../../runtime/runtime.ts'
 import { throwSaslError } from './kerberos-acceptor.ts'
 import type { KerberosCredentials, KerberosLibrary } from './kerberos-package.ts'
-import type { ConnectingExchange } from './mechanism.ts'
+import type { SaslClientExchange } from './mechanism.ts'
 
 const HOST_PATTERN = /^([^/]*)\/_HOST(@.*)?$/
 const MEMBER_PRINCIPAL = /^[^/@\\]+\/([^/@\\]+)@[^/@\\]+$/
@@ -68,7 +68,7 @@ export class KerberosMembers {
     throw new SaslError(`${principal} is not a member: its principal must be name/host@REALM with one of the hosts ${hosts}`)
   }
 
-  connect(credentials: KerberosCredentials, host: string): ConnectingExchange {
+  connect(credentials: KerberosCredentials, host: string): SaslClientExchange {
     const { library } = this.deps
     let service = ''
     let exchange: ReturnType<KerberosLibrary['initiate']> | null = null

@@ -1,7 +1,7 @@
 // The login file parser, exported for clients such as the shell.
 
 export { loginFileProperties } from '../../config/sasl-settings.ts'
-export { LoginFileError, parseLoginFile } from './login-file.ts'
+export { LoginFileError, parseLoginFile } from './jaas-file.ts'
 export {
   checkAcceptingLogin,
   checkConnectingLogin,
@@ -9,4 +9,4 @@ export {
   kerberosLoginOf,
   type Login,
   loginOf,
-} from './login-section.ts'
+} from './jaas-section.ts'

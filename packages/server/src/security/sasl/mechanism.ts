@@ -3,32 +3,32 @@
 
 import { SaslError } from '@tskeeper/protocol/sasl'
 
-export type Token = Uint8Array | null
+export type SaslToken = Uint8Array | null
 
 /** The accepting side of one login. A step that fails throws or rejects with a `SaslError`. */
-export interface AcceptingExchange {
+export interface SaslServerExchange {
   /** The authenticated user, or null until the exchange is complete. */
   readonly username: string | null
-  step(token: Token): Token | Promise<Token>
+  step(token: SaslToken): SaslToken | Promise<SaslToken>
 }
 
 /** The connecting side of one login. */
-export interface ConnectingExchange {
-  start(): Token | Promise<Token>
+export interface SaslClientExchange {
+  start(): SaslToken | Promise<SaslToken>
   /** Returns null when the exchange is complete. */
-  step(token: Token): Token | Promise<Token>
+  step(token: SaslToken): SaslToken | Promise<SaslToken>
   /** Called if the other side refuses the login. Returns the reason for the log. */
   refused(): string
 }
 
 /** Starts an exchange. A step may be dropped once `isOpen` returns false. */
-export type Acceptor = (isOpen: () => boolean) => AcceptingExchange
+export type SaslAcceptor = (isOpen: () => boolean) => SaslServerExchange
 
 /** The login could not be checked, so the other side should try again. */
 export class TemporarySaslError extends SaslError {}
 
 /** Runs a step, and returns its `SaslError` as a value. */
-export function attempt(step: () => Token | Promise<Token>): Token | SaslError | Promise<Token | SaslError> {
+export function trySaslStep(step: () => SaslToken | Promise<SaslToken>): SaslToken | SaslError | Promise<SaslToken | SaslError> {
   try {
     const result = step()
     return result instanceof Promise ? result.catch(asValue) : result
@@ -47,7 +47,7 @@ const REPEATS_MAX = 3
 const REASONS_MAX = 50
 
 /** Limits the log of failed logins: in each minute, a few lines for each reason. A client that cannot log in retries at once. */
-export class RepeatedFailures {
+export class AuthFailureLogLimiter {
   private readonly nowMs: () => number
   private readonly counts = new Map<string, number>()
   private windowEndMs = Number.NEGATIVE_INFINITY

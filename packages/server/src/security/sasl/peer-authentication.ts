@@ -1,7 +1,7 @@
 import type { NetworkConnection } from '../../runtime/network.ts'
 
 /** The result of authenticating a peer. */
-export interface PeerOutcome {
+export interface PeerAuthResult {
   /** Why the peer was rejected, in which case the connection is closed. Null on success. */
   readonly failure: string | null
   /** True if the same failure has been logged recently. */
@@ -20,7 +20,7 @@ export interface PeerAuthentication {
   /** Sets the source of the members' hosts, which Kerberos needs. It is called again when they may have changed. */
   followMembers(hostsOf: () => readonly string[]): void
   /** Authenticates an outgoing connection to the member at `host`. */
-  connected(connection: NetworkConnection, host: string, timeoutMs: number, done: (outcome: PeerOutcome) => void): void
+  connected(connection: NetworkConnection, host: string, timeoutMs: number, done: (outcome: PeerAuthResult) => void): void
   /** Authenticates an incoming connection. `first` holds the bytes already received. */
-  accepted(connection: NetworkConnection, first: Uint8Array, timeoutMs: number, done: (outcome: PeerOutcome) => void): void
+  accepted(connection: NetworkConnection, first: Uint8Array, timeoutMs: number, done: (outcome: PeerAuthResult) => void): void
 }

@@ -16,7 +16,7 @@ export async function saslOf({ sasl, isDistributed }: ServerConfig, options: Sta
       EXIT_BAD_CONFIG,
     )
   }
-  const { openSasl } = await import('./open-sasl.ts')
+  const { openSasl } = await import('./sasl-setup.ts')
   try {
     return await openSasl(sasl.loginFile, settings, options)
   } catch (cause) {
@@ -25,7 +25,7 @@ export async function saslOf({ sasl, isDistributed }: ServerConfig, options: Sta
 }
 
 /** Null unless clients must use SASL, and cannot. Such a server starts, as Apache's does. */
-export function whyNoClientLogsIn(config: ServerConfig, sasl: Sasl | null): string | null {
+export function whyClientSaslUnavailable(config: ServerConfig, sasl: Sasl | null): string | null {
   if (sasl?.clients || readAuthOptions(config).mandatorySchemes.join() !== 'sasl') return null
   return `Clients must use SASL, so all are rejected: set java.security.auth.login.config to a JAAS file with the section ${config.sasl.serverSection}`
 }

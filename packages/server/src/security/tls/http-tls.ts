@@ -4,18 +4,18 @@ import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { HttpTlsSettings } from '../../config/tls-settings.ts'
 import type { HttpTls } from '../../runtime/http.ts'
 import type { RateLimitedWarnings } from '../../runtime/rate-limited-warnings.ts'
-import { loadListenerKeys, type TlsPurpose } from './open-network.ts'
+import { loadListenerKeys, type TlsPurpose } from './tls-network-setup.ts'
 
 /** The kind of port, which determines the settings that supply its keys. */
-export type HttpUse = 'admin' | 'metrics'
+export type HttpPortKind = 'admin' | 'metrics'
 
-const PURPOSES: Readonly<Record<HttpUse, TlsPurpose>> = {
+const PURPOSES: Readonly<Record<HttpPortKind, TlsPurpose>> = {
   admin: { name: 'HTTPS', need: 'the admin server uses HTTPS', settings: 'ssl.quorum.*' },
   metrics: { name: 'HTTPS for metrics', need: 'the metrics endpoint uses HTTPS', settings: 'metricsProvider.ssl.*' },
 }
 
 /** Throws a `StartupError` for unusable keys or certificates. */
-export function httpTls(use: HttpUse, settings: HttpTlsSettings, disk: Disk, warnings: RateLimitedWarnings): HttpTls {
+export function httpTls(use: HttpPortKind, settings: HttpTlsSettings, disk: Disk, warnings: RateLimitedWarnings): HttpTls {
   return {
     options: loadListenerKeys(settings, PURPOSES[use], disk),
     isPlainAccepted: settings.isPlainAccepted,

@@ -15,8 +15,8 @@ import type { Runtime } from '../../runtime/runtime.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions } from '../../runtime/tls.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import { CertificateMonitor, type CertificateUse } from './certificate-monitor.ts'
-import { KeyRenewal } from './key-renewal.ts'
-import { openSecureNetwork, type TlsPurpose } from './open-network.ts'
+import { CertificateReloader } from './certificate-reloader.ts'
+import { openSecureNetwork, type TlsPurpose } from './tls-network-setup.ts'
 
 const BETWEEN_SERVERS: TlsPurpose = {
   name: 'TLS between servers',
@@ -47,7 +47,7 @@ export class PeerTls {
   /** The network for all connections between servers. */
   readonly network: Network
   private readonly deps: PeerTlsDeps
-  private readonly running: (KeyRenewal | CertificateMonitor)[] = []
+  private readonly running: (CertificateReloader | CertificateMonitor)[] = []
 
   private constructor(network: Network, deps: PeerTlsDeps) {
     this.network = network
@@ -80,7 +80,7 @@ export class PeerTls {
     for (const { use, settings, network, options } of sides) {
       const watch = new CertificateMonitor({ use, settings, ...runtime, logger, metrics })
       watch.watch(options)
-      const renewal = new KeyRenewal({ settings, ...runtime, logger, network, watch })
+      const renewal = new CertificateReloader({ settings, ...runtime, logger, network, watch })
       renewal.start()
       backgroundTasks.monitor(`keys for ${use}`, renewal)
       this.running.push(watch, renewal)

@@ -55,7 +55,7 @@ type Purpose = (typeof Purpose)[keyof typeof Purpose]
 const ITERATIONS_MAX = 10_000_000
 
 /** Verifies the MAC in `macData` against `contents` and the password. */
-export function isIntact(macData: DerValue, contents: Uint8Array, password: string): boolean {
+export function isMacValid(macData: DerValue, contents: Uint8Array, password: string): boolean {
   const [digestInfo, salt, iterations] = readSequence(macData)
   const [algorithm, expected] = readSequence(digestInfo)
   const identifier = readObjectIdentifier(readSequence(algorithm)[0])

@@ -13,7 +13,7 @@ import {
   readSequence,
 } from '../../runtime/certificates/der.ts'
 import { type KeyStore, KeyStoreError } from './key-store.ts'
-import { decrypt, isIntact } from './pkcs12-encryption.ts'
+import { decrypt, isMacValid } from './pkcs12-encryption.ts'
 
 const DATA = '1.2.840.113549.1.7.1'
 const ENCRYPTED_DATA = '1.2.840.113549.1.7.6'
@@ -28,7 +28,7 @@ export function readPkcs12Store(bytes: Uint8Array, givenPassword: string | null)
   const password = givenPassword ?? ''
   const [, content, macData] = readSequence(readDerValue(bytes, DerTag.SEQUENCE))
   const authenticated = readContent(content, DATA)
-  if (macData !== undefined && !isIntact(macData, authenticated, password))
+  if (macData !== undefined && !isMacValid(macData, authenticated, password))
     throw new KeyStoreError('the password is wrong, or the file is damaged')
   const privateKeys: Uint8Array[] = []
   const certificates: Uint8Array[] = []

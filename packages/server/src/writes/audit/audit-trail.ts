@@ -15,7 +15,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, ErrorCode, Op, TXN_HEADER_SIZE, txnSessionId, txnType, utf8Read } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../../connections/listener/request-cursor.ts'
-import { withoutSecretNames } from '../../security/auth/digest-provider.ts'
+import { redactSecretUserNames } from '../../security/auth/digest-provider.ts'
 import { type AuditedChange, type AuditedOperation, auditedChangesOf, isAudited } from './audited-request.ts'
 
 const EPHEMERAL_DELETION: AuditedOperation = {
@@ -94,7 +94,7 @@ export class AuditTrail {
   }
 
   private clientOf(connection: ClientConnection): AuditedClient {
-    const users = whoAmI(withoutSecretNames(connection.identities), this.schemes).map(({ user }) => user)
+    const users = whoAmI(redactSecretUserNames(connection.identities), this.schemes).map(({ user }) => user)
     return {
       session: hexText(connection.session?.id ?? 0n),
       user: users.filter((user) => user !== '').join(','),

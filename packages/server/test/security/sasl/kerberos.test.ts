@@ -6,15 +6,15 @@ import { RecordingLogger } from '../../../../protocol/test/basics/recording-logg
 import type { SaslSettings } from '../../../src/config/sasl-settings.ts'
 import { AuthenticatedNetwork } from '../../../src/roles/quorum/link/authenticated-network.ts'
 import { noopConnectionHandler } from '../../../src/runtime/network.ts'
-import { ClientExchanges } from '../../../src/security/sasl/client-exchanges.ts'
+import { ClientSaslAuthenticator } from '../../../src/security/sasl/client-sasl-authenticator.ts'
+import { parseLoginFile } from '../../../src/security/sasl/jaas-file.ts'
+import { type KerberosLogin, kerberosLoginOf } from '../../../src/security/sasl/jaas-section.ts'
 import { KerberosAcceptor } from '../../../src/security/sasl/kerberos-acceptor.ts'
 import { KerberosMembers } from '../../../src/security/sasl/kerberos-members.ts'
 import type { KerberosCredentials, KerberosLibrary } from '../../../src/security/sasl/kerberos-package.ts'
-import { parseLoginFile } from '../../../src/security/sasl/login-file.ts'
-import { type KerberosLogin, kerberosLoginOf } from '../../../src/security/sasl/login-section.ts'
-import { RepeatedFailures, TemporarySaslError } from '../../../src/security/sasl/mechanism.ts'
-import { KerberosSections } from '../../../src/security/sasl/open-kerberos.ts'
-import { PeerExchanges } from '../../../src/security/sasl/peer-exchanges.ts'
+import { KerberosSections } from '../../../src/security/sasl/kerberos-setup.ts'
+import { AuthFailureLogLimiter, TemporarySaslError } from '../../../src/security/sasl/mechanism.ts'
+import { PeerSaslAuthenticator } from '../../../src/security/sasl/peer-sasl-authenticator.ts'
 import { MemoryWorld } from '../../roles/quorum/memory-world.ts'
 
 const KEY = { principal: 'zk/one@HOME' }
@@ -135,7 +135,7 @@ describe('members', () => {
     const { world, library, logger, members, pass } = membersOf(['127.0.0.1'])
     if (isKdcHanging) library.kdc = () => new Promise(() => {})
     const acceptor = new KerberosAcceptor(library, KEY)
-    const exchanges = new PeerExchanges({
+    const exchanges = new PeerSaslAuthenticator({
       settings: { learnerRequires: true, serverRequires: true },
       connect: (to) => members.connect({ principal }, to),
       accept: (isOpen) => acceptor.begin(isOpen, (name) => members.authorize(name)),
@@ -198,14 +198,17 @@ test('the login of a client that has closed its side never reaches the library',
   const library = new FakeLibrary()
   const acceptor = new KerberosAcceptor(library, KEY)
   const accept = (isOpen: () => boolean) => acceptor.begin(isOpen)
-  const exchanges = new ClientExchanges({ accept, passwordOf: () => null, idOf: String, failures: null }, {} as SaslSettings)
+  const exchanges = new ClientSaslAuthenticator(
+    { accept, passwordOf: () => null, idOf: String, failures: null },
+    {} as SaslSettings,
+  )
   for (const hasClientLeft of [true, false]) await exchanges.step({ isOpen: true, hasClientLeft }, Uint8Array.of(1))
   expect(library.acceptedSteps).toBe(1)
 })
 
 test('each reason for a failure is logged three times in a minute, and at most 50 reasons', () => {
   let nowMs = 0
-  const failures = new RepeatedFailures(() => nowMs)
+  const failures = new AuthFailureLogLimiter(() => nowMs)
   expect(['a', 'a', 'a', 'a', 'b'].map((reason) => failures.isRepeat(reason))).toEqual([false, false, false, true, false])
   expect(Array.from({ length: 100 }, (_, index) => failures.isRepeat(`${index}`)).indexOf(true)).toBe(48)
   nowMs = 60_000

@@ -167,7 +167,7 @@ class AdminNetwork {
 
   private async open(settings: HttpTlsSettings): Promise<Network> {
     this.readMs = this.runtime.clock.monotonicMs()
-    const { openSecureNetwork } = await import('../../../security/tls/open-network.ts')
+    const { openSecureNetwork } = await import('../../../security/tls/tls-network-setup.ts')
     // This network only makes outgoing connections, so the gate for incoming handshakes is never used.
     return (await openSecureNetwork(outgoingTls(settings), PURPOSE, this.runtime, { begin: () => false, end: () => {} })).network
   }

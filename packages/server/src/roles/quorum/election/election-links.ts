@@ -20,7 +20,7 @@ import {
 } from '@tskeeper/protocol/server'
 import { type ConnectionAttempt, type NetworkConnection, noopConnectionHandler } from '../../../runtime/network.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
-import type { PeerAuthentication, PeerOutcome } from '../../../security/sasl/peer-authentication.ts'
+import type { PeerAuthentication, PeerAuthResult } from '../../../security/sasl/peer-authentication.ts'
 import { ElectionHandshakeReader } from './election-handshake-reader.ts'
 import { ElectionLink } from './election-link.ts'
 
@@ -217,7 +217,7 @@ export class ElectionLinks {
   private welcome(
     connection: NetworkConnection,
     { serverId: announcedId, addresses }: ElectionHandshake,
-    { rest, isEnded }: PeerOutcome,
+    { rest, isEnded }: PeerAuthResult,
   ): void {
     const serverId = announcedId === ANONYMOUS_OBSERVER_ID ? this.nextAnonymousId-- : announcedId
     const peer = serverId === this.options.serverId ? null : this.peerOf(serverId)

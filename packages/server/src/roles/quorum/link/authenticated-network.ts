@@ -8,7 +8,7 @@ import type {
   Network,
   NetworkConnection,
 } from '../../../runtime/network.ts'
-import type { PeerAuthentication, PeerOutcome } from '../../../security/sasl/peer-authentication.ts'
+import type { PeerAuthentication, PeerAuthResult } from '../../../security/sasl/peer-authentication.ts'
 
 /** A network for the links between learners and their leader. It reports a connection only after both sides have authenticated. */
 export class AuthenticatedNetwork implements Network {
@@ -30,7 +30,7 @@ export class AuthenticatedNetwork implements Network {
     ready: (error: Error | null, port: number) => void,
   ): Listener {
     let isClosed = false
-    const take = (connection: NetworkConnection, { failure, isRepeat, rest, isEnded }: PeerOutcome): void => {
+    const take = (connection: NetworkConnection, { failure, isRepeat, rest, isEnded }: PeerAuthResult): void => {
       if (failure !== null)
         this.logger[isRepeat === true ? 'debug' : 'warn'](`A server at ${connection.remoteAddress} was refused: ${failure}`)
       else if (isClosed || isEnded) connection.destroy()

@@ -2,6 +2,7 @@
 
 import type { KerberosSettings } from '../../config/sasl-settings.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
+import { checkAcceptingLogin, checkConnectingLogin, type KerberosLogin, loginFileErrorAt } from './jaas-section.ts'
 import {
   isKerberosPackage,
   KERBEROS_MISSING,
@@ -11,7 +12,6 @@ import {
   type KerberosPackage,
   type ServiceKey,
 } from './kerberos-package.ts'
-import { checkAcceptingLogin, checkConnectingLogin, errorAt, type KerberosLogin } from './login-section.ts'
 
 export class KerberosSections {
   readonly library: KerberosLibrary
@@ -22,7 +22,7 @@ export class KerberosSections {
   static async open(first: KerberosLogin, { configFile }: KerberosSettings, runtime: Runtime): Promise<KerberosSections> {
     const url = runtime.findPackage?.(KERBEROS_PACKAGE) ?? null
     const found: unknown = url === null ? null : await (runtime.importPackage?.(url) ?? import(url))
-    if (!isKerberosPackage(found)) throw errorAt(first, `asks for Kerberos. ${KERBEROS_MISSING}`)
+    if (!isKerberosPackage(found)) throw loginFileErrorAt(first, `asks for Kerberos. ${KERBEROS_MISSING}`)
     // The library would ignore a missing file.
     if (configFile !== null && !runtime.disk.exists(configFile))
       throw new Error(`${configFile}: there is no such file (java.security.krb5.conf)`)
@@ -32,7 +32,7 @@ export class KerberosSections {
       return new KerberosSections(library, await library.defaults())
     } catch (error) {
       library.close()
-      throw errorAt(first, `asks for Kerberos: ${(error as Error).message}`)
+      throw loginFileErrorAt(first, `asks for Kerberos: ${(error as Error).message}`)
     }
   }
 
@@ -58,15 +58,15 @@ export class KerberosSections {
   private async keyOf(login: KerberosLogin): Promise<ServiceKey> {
     const name = login.principal ?? ''
     if (!name.includes('@') && this.defaultRealm === null)
-      throw errorAt(login, `has the principal "${name}" without a realm: add @REALM, or set default_realm in krb5.conf`)
+      throw loginFileErrorAt(login, `has the principal "${name}" without a realm: add @REALM, or set default_realm in krb5.conf`)
     const principal = name.includes('@') ? name : `${name}@${this.defaultRealm}`
     const keytab = login.keytab ?? this.defaultKeytab
     const entries = await this.library.keytabEntries(keytab).catch((error: Error) => {
-      throw errorAt(login, `cannot be used: ${error.message}`)
+      throw loginFileErrorAt(login, `cannot be used: ${error.message}`)
     })
     const found = new Set(entries.map((entry) => entry.principal))
     if (found.has(principal)) return { principal, keytab }
     const others = found.size === 0 ? 'no keys' : `keys only for ${[...found].join(', ')}`
-    throw errorAt(login, `has the principal ${principal}, but the keytab ${keytab} has ${others}`)
+    throw loginFileErrorAt(login, `has the principal ${principal}, but the keytab ${keytab} has ${others}`)
   }
 }

@@ -6,16 +6,16 @@ import type { Disk } from '@tskeeper/storage/disk/disk'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import type { QuorumSaslSettings, SaslSettings } from '../../config/sasl-settings.ts'
 import type { StartOptions } from '../../runtime/runtime.ts'
-import { ClientExchanges, type ClientMechanism, nameOf } from './client-exchanges.ts'
+import { AuthToLocalRules } from './auth-to-local-rules.ts'
+import { type ClientMechanism, ClientSaslAuthenticator, shortPrincipalName } from './client-sasl-authenticator.ts'
+import { type LoginFile, LoginFileError, parseLoginFile } from './jaas-file.ts'
+import { type KerberosLogin, kerberosLoginOf, type Login, loginOf, usersOf } from './jaas-section.ts'
 import { KerberosAcceptor } from './kerberos-acceptor.ts'
 import { KerberosMembers } from './kerberos-members.ts'
 import type { KerberosCredentials } from './kerberos-package.ts'
-import { type LoginFile, LoginFileError, parseLoginFile } from './login-file.ts'
-import { type KerberosLogin, kerberosLoginOf, type Login, loginOf, usersOf } from './login-section.ts'
-import { type Acceptor, type ConnectingExchange, RepeatedFailures } from './mechanism.ts'
-import { NameRules } from './name-rules.ts'
-import { KerberosSections } from './open-kerberos.ts'
-import { PeerExchanges, type PeerSaslAuthenticatorDeps } from './peer-exchanges.ts'
+import { KerberosSections } from './kerberos-setup.ts'
+import { AuthFailureLogLimiter, type SaslAcceptor, type SaslClientExchange } from './mechanism.ts'
+import { PeerSaslAuthenticator, type PeerSaslAuthenticatorDeps } from './peer-sasl-authenticator.ts'
 import type { Sasl } from './sasl.ts'
 
 const SUPER_USER = 'super'
@@ -41,7 +41,7 @@ function readLoginFile(path: string, { loginProperties }: SaslSettings, disk: Di
 }
 
 /** The connecting side of DIGEST-MD5 between members. */
-export function passwordExchange({ username, password }: Login, nonce: string): ConnectingExchange {
+export function digestMd5Exchange({ username, password }: Login, nonce: string): SaslClientExchange {
   const client = new DigestMd5Client(username, password, QUORUM_SERVICE, nonce)
   return {
     start: () => new Uint8Array(0),
@@ -67,7 +67,7 @@ class SaslSetUp {
    * The server section is optional, because the login file may be meant only for authentication between servers. The section is
    * required if its name was configured explicitly.
    */
-  async clients(): Promise<ClientExchanges | null> {
+  async clients(): Promise<ClientSaslAuthenticator | null> {
     const { file, settings } = this
     const { serverSection, isServerSectionNamed } = settings
     if (!file.sections.has(serverSection) && !isServerSectionNamed) {
@@ -75,10 +75,10 @@ class SaslSetUp {
       return null
     }
     const login = kerberosLoginOf(file, serverSection)
-    return new ClientExchanges(login === null ? this.passwordClients() : await this.kerberosClients(login), settings)
+    return new ClientSaslAuthenticator(login === null ? this.passwordClients() : await this.kerberosClients(login), settings)
   }
 
-  async peers(settings: QuorumSaslSettings): Promise<PeerExchanges> {
+  async peers(settings: QuorumSaslSettings): Promise<PeerSaslAuthenticator> {
     const { runtime, logger } = this.options
     const learner = kerberosLoginOf(this.file, settings.learnerSection)
     const server = kerberosLoginOf(this.file, settings.serverSection)
@@ -90,7 +90,7 @@ class SaslSetUp {
     logger.info(`This server ${does} to its peers as ${description}, and ${insists} them to authenticate`)
     const { members } = this
     const failures = members === null ? null : this.newFailures()
-    return new PeerExchanges({ settings, connect, accept, members, failures, timers: runtime.timers, logger })
+    return new PeerSaslAuthenticator({ settings, connect, accept, members, failures, timers: runtime.timers, logger })
   }
 
   close(): void {
@@ -106,7 +106,7 @@ class SaslSetUp {
     return {
       accept: () => new DigestMd5Server(CLIENT_SERVICE, this.makeNonce(), passwordOf),
       passwordOf,
-      idOf: (username) => nameOf(username, settings),
+      idOf: (username) => shortPrincipalName(username, settings),
       failures: null,
     }
   }
@@ -116,7 +116,7 @@ class SaslSetUp {
     const { logger } = this.options
     const kerberos = await this.openKerberos(login)
     const key = await kerberos.serviceKeyOf(login)
-    const rules = new NameRules(settings.kerberos.nameRules, kerberos.defaultRealm)
+    const rules = new AuthToLocalRules(settings.kerberos.nameRules, kerberos.defaultRealm)
     const acceptor = new KerberosAcceptor(kerberos.library, key)
     const unmapped = this.newFailures()
     logger.info(`Clients can authenticate with SASL (Kerberos) to ${key.principal}, with the keytab ${key.keytab}`)
@@ -127,7 +127,7 @@ class SaslSetUp {
       passwordOf: (username) => this.superPasswordOf(username),
       idOf: (principal) => {
         const mapped = rules.apply(principal)
-        if (mapped !== null) return nameOf(mapped, settings)
+        if (mapped !== null) return shortPrincipalName(mapped, settings)
         // The host and the realm stay, or `admin@OTHER` would get the rights of this realm's `admin`.
         if (!unmapped.isRepeat(principal))
           logger.warn(`No rule of security.auth_to_local gives ${principal} a short name, so its id is the whole principal`)
@@ -139,7 +139,7 @@ class SaslSetUp {
 
   private passwordLearner({ learnerSection }: QuorumSaslSettings): Learner {
     const login = loginOf(this.file, learnerSection)
-    return { connect: () => passwordExchange(login, this.makeNonce()), description: `${login.username} (SASL, DIGEST-MD5)` }
+    return { connect: () => digestMd5Exchange(login, this.makeNonce()), description: `${login.username} (SASL, DIGEST-MD5)` }
   }
 
   private async kerberosLearner(login: KerberosLogin, settings: QuorumSaslSettings): Promise<Learner> {
@@ -153,12 +153,12 @@ class SaslSetUp {
     return { connect: (host) => members.connect(credentials, host), description }
   }
 
-  private passwordPeers({ serverSection }: QuorumSaslSettings): Acceptor {
+  private passwordPeers({ serverSection }: QuorumSaslSettings): SaslAcceptor {
     const users = usersOf(this.file, serverSection)
     return () => new DigestMd5Server(QUORUM_SERVICE, this.makeNonce(), (username) => users.get(username) ?? null)
   }
 
-  private async kerberosPeers(login: KerberosLogin, settings: QuorumSaslSettings): Promise<Acceptor> {
+  private async kerberosPeers(login: KerberosLogin, settings: QuorumSaslSettings): Promise<SaslAcceptor> {
     const kerberos = await this.openKerberos(login)
     const acceptor = new KerberosAcceptor(kerberos.library, await kerberos.serviceKeyOf(login))
     const members = this.openMembers(kerberos, settings, null)
@@ -193,8 +193,8 @@ class SaslSetUp {
     return username === SUPER_USER ? this.settings.superPassword : null
   }
 
-  private newFailures(): RepeatedFailures {
-    return new RepeatedFailures(() => this.options.runtime.clock.monotonicMs())
+  private newFailures(): AuthFailureLogLimiter {
+    return new AuthFailureLogLimiter(() => this.options.runtime.clock.monotonicMs())
   }
 
   private makeNonce(): string {

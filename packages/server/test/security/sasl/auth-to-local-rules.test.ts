@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { NameRules } from '../../../src/security/sasl/name-rules.ts'
+import { AuthToLocalRules } from '../../../src/security/sasl/auth-to-local-rules.ts'
 
 test.each([
   ['DEFAULT', 'bob@HOME', 'bob@HOME'],
@@ -25,11 +25,11 @@ test.each([
   // A result with a realm ends the search.
   ['RULE:[1:$1@$0] DEFAULT', 'bob@HOME', null],
 ])('the rules "%s" turn %s into %s', (rules, principal, expected) => {
-  expect(new NameRules(rules, 'HOME').apply(principal)).toBe(expected)
+  expect(new AuthToLocalRules(rules, 'HOME').apply(principal)).toBe(expected)
 })
 
 test('DEFAULT applies to nobody without a default realm', () => {
-  expect(new NameRules('DEFAULT', null).apply('bob@')).toBeNull()
+  expect(new AuthToLocalRules('DEFAULT', null).apply('bob@')).toBeNull()
 })
 
 test.each([
@@ -41,5 +41,5 @@ test.each([
   ['RULE:[1:$1](\\h)', '\\h is not supported'],
   ['RULE:[1:$1]([a-z&&[^b]])', '&& is not supported in a character class'],
 ])('the rules "%s" are refused', (rules, message) => {
-  expect(() => new NameRules(rules, 'HOME')).toThrow(message)
+  expect(() => new AuthToLocalRules(rules, 'HOME')).toThrow(message)
 })

@@ -1,6 +1,6 @@
 // Reads the credentials of a login section: the options of Kerberos, the users that a server accepts, or a client's password.
 
-import { type LoginFile, LoginFileError, type LoginModule } from './login-file.ts'
+import { type LoginFile, LoginFileError, type LoginModule } from './jaas-file.ts'
 
 const USER_PREFIX = 'user_'
 /** Kafka installations use `PlainLoginModule`. ZooKeeper reads only its options, and still uses DIGEST-MD5. */
@@ -51,20 +51,21 @@ export function kerberosLoginOf(file: LoginFile, sectionName: string): KerberosL
 
 /** Throws `LoginFileError` unless a server can accept logins with this section. */
 export function checkAcceptingLogin(login: KerberosLogin): void {
-  if (!login.usesKeytab) throw errorAt(login, 'accepts logins, so it needs useKeyTab=true and keyTab="/path/to/keytab"')
+  if (!login.usesKeytab) throw loginFileErrorAt(login, 'accepts logins, so it needs useKeyTab=true and keyTab="/path/to/keytab"')
   if (/^[^/@]+\/[^/@]+(?:@[^/@]+)?$/.test(login.principal ?? '')) return
   const found = login.principal === null ? 'no principal' : `the principal "${login.principal}"`
-  throw errorAt(login, `has ${found}: write principal="service/host@REALM"`)
+  throw loginFileErrorAt(login, `has ${found}: write principal="service/host@REALM"`)
 }
 
 /** Throws `LoginFileError` unless a server can log in to the other members with this section. */
 export function checkConnectingLogin(login: KerberosLogin): void {
   if (!login.usesKeytab && !login.usesTicketCache)
-    throw errorAt(login, 'has no credentials: it needs useKeyTab=true or useTicketCache=true')
-  if (login.usesKeytab && login.principal === null) throw errorAt(login, 'has no principal: write principal="service/host@REALM"')
+    throw loginFileErrorAt(login, 'has no credentials: it needs useKeyTab=true or useTicketCache=true')
+  if (login.usesKeytab && login.principal === null)
+    throw loginFileErrorAt(login, 'has no principal: write principal="service/host@REALM"')
 }
 
-export function errorAt({ path, line, section }: KerberosLogin, problem: string): LoginFileError {
+export function loginFileErrorAt({ path, line, section }: KerberosLogin, problem: string): LoginFileError {
   return new LoginFileError(path, line, `the section ${section} ${problem}`)
 }
 

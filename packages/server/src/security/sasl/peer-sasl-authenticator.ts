@@ -9,24 +9,30 @@ import type { QuorumSaslSettings } from '../../config/sasl-settings.ts'
 import type { NetworkConnection } from '../../runtime/network.ts'
 import type { Timers } from '../../runtime/runtime.ts'
 import type { KerberosMembers } from './kerberos-members.ts'
-import { type Acceptor, attempt, type ConnectingExchange, type RepeatedFailures, type Token } from './mechanism.ts'
-import type { PeerAuthentication, PeerOutcome } from './peer-authentication.ts'
-import { PeerPackets } from './peer-packets.ts'
+import {
+  type AuthFailureLogLimiter,
+  type SaslAcceptor,
+  type SaslClientExchange,
+  type SaslToken,
+  trySaslStep,
+} from './mechanism.ts'
+import { PeerAuthChannel } from './peer-auth-channel.ts'
+import type { PeerAuthentication, PeerAuthResult } from './peer-authentication.ts'
 
 export interface PeerSaslAuthenticatorDeps {
   readonly settings: Pick<QuorumSaslSettings, 'learnerRequires' | 'serverRequires'>
   /** Starts this server's login to the member at `host`. */
-  readonly connect: (host: string) => ConnectingExchange
-  readonly accept: Acceptor
+  readonly connect: (host: string) => SaslClientExchange
+  readonly accept: SaslAcceptor
   /** Null without Kerberos. */
   readonly members: KerberosMembers | null
   /** Null if every failure is logged. */
-  readonly failures: RepeatedFailures | null
+  readonly failures: AuthFailureLogLimiter | null
   readonly timers: Timers
   readonly logger: Logger
 }
 
-export class PeerExchanges implements PeerAuthentication {
+export class PeerSaslAuthenticator implements PeerAuthentication {
   private readonly deps: PeerSaslAuthenticatorDeps
 
   constructor(deps: PeerSaslAuthenticatorDeps) {
@@ -37,7 +43,7 @@ export class PeerExchanges implements PeerAuthentication {
     this.deps.members?.follow(hostsOf)
   }
 
-  connected(connection: NetworkConnection, host: string, timeoutMs: number, done: (outcome: PeerOutcome) => void): void {
+  connected(connection: NetworkConnection, host: string, timeoutMs: number, done: (outcome: PeerAuthResult) => void): void {
     const { settings, connect, timers } = this.deps
     if (!settings.learnerRequires) {
       done({ failure: null, rest: NO_BYTES, isEnded: false })
@@ -51,7 +57,7 @@ export class PeerExchanges implements PeerAuthentication {
       connection.destroy()
       done({ ...this.failure(`SASL with the other server failed: ${reason}`), rest: NO_BYTES, isEnded: true })
     }
-    const packets = new PeerPackets(connection, timers, timeoutMs, {
+    const packets = new PeerAuthChannel(connection, timers, timeoutMs, {
       received: ({ status, token }) => {
         if (status === QuorumAuthStatus.error) return fail(exchange.refused())
         run(
@@ -79,7 +85,7 @@ export class PeerExchanges implements PeerAuthentication {
     )
   }
 
-  accepted(connection: NetworkConnection, first: Uint8Array, timeoutMs: number, done: (outcome: PeerOutcome) => void): void {
+  accepted(connection: NetworkConnection, first: Uint8Array, timeoutMs: number, done: (outcome: PeerAuthResult) => void): void {
     const { settings, accept, timers, logger } = this.deps
     const exchange = accept(() => !packets.isOver)
     const fail = (reason: string, isEnded: boolean): void => {
@@ -99,7 +105,7 @@ export class PeerExchanges implements PeerAuthentication {
         logger.warn(`The SASL login of the server at ${connection.remoteAddress} failed: ${reason}`)
       fail(reason, false)
     }
-    const packets: PeerPackets = new PeerPackets(connection, timers, timeoutMs, {
+    const packets: PeerAuthChannel = new PeerAuthChannel(connection, timers, timeoutMs, {
       received: ({ token }) =>
         run(
           packets,
@@ -123,13 +129,13 @@ export class PeerExchanges implements PeerAuthentication {
 
 /** Runs a step, and calls `fail` or `next` with its result unless the exchange has ended meanwhile. */
 function run(
-  packets: PeerPackets,
-  step: () => Token | Promise<Token>,
+  packets: PeerAuthChannel,
+  step: () => SaslToken | Promise<SaslToken>,
   fail: (reason: string) => void,
-  next: (reply: Token) => void,
+  next: (reply: SaslToken) => void,
 ): void {
-  const conclude = (reply: Token | SaslError): void => (reply instanceof SaslError ? fail(reply.message) : next(reply))
-  const reply = attempt(step)
+  const conclude = (reply: SaslToken | SaslError): void => (reply instanceof SaslError ? fail(reply.message) : next(reply))
+  const reply = trySaslStep(step)
   if (reply instanceof Promise) packets.holdUntil(reply, conclude)
   else conclude(reply)
 }

@@ -23,7 +23,7 @@ const INTERVAL_MS = 10_000
  * Polls the key and certificate files, and applies changes to new connections. It compares the contents instead of timestamps,
  * which also detects a symbolic link that was switched to another directory.
  */
-export class KeyRenewal {
+export class CertificateReloader {
   /** Why the present files are not in use, or null. */
   problem: string | null = null
   private readonly deps: CertificateReloaderDeps

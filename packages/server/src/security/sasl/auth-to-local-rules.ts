@@ -10,7 +10,7 @@ const PRINCIPAL = /^([^/@\\]*)(?:\/([^/@\\]*))?@([^/@\\]*)$/
 /** Takes the realm and the components. Returns null if the rule does not apply. */
 type Rule = (parts: readonly string[]) => string | null
 
-export class NameRules {
+export class AuthToLocalRules {
   private readonly rules: Rule[] = []
 
   /** Throws an error that quotes the first invalid rule. */

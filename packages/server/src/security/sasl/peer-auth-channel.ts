@@ -14,17 +14,17 @@ const MAGIC_SIZE = 8
 const HEADER_SIZE = 16
 const TOKEN_BYTES_MAX = 64 * 1024
 
-/** The callbacks of `PeerPackets`. None is called after `stop`. */
-export interface PeerPacketsEvents {
+/** The callbacks of `PeerAuthChannel`. None is called after `stop`. */
+export interface PeerAuthChannelEvents {
   received(packet: QuorumAuthPacket): void
   /** No packet will arrive: the peer sent something else, closed the connection (`isEnded`), or timed out. */
   missing(reason: string, isEnded: boolean): void
 }
 
 /** Reads and writes the authentication packets at the start of a connection between two servers. */
-export class PeerPackets implements ConnectionHandler {
+export class PeerAuthChannel implements ConnectionHandler {
   private readonly connection: NetworkConnection
-  private readonly events: PeerPacketsEvents
+  private readonly events: PeerAuthChannelEvents
   private readonly timer: TimerHandle
   private bytes = new Uint8Array(0)
   /** True while a step of this side is pending. */
@@ -32,7 +32,7 @@ export class PeerPackets implements ConnectionHandler {
   /** True after `stop`. */
   isOver = false
 
-  constructor(connection: NetworkConnection, timers: Timers, timeoutMs: number, events: PeerPacketsEvents) {
+  constructor(connection: NetworkConnection, timers: Timers, timeoutMs: number, events: PeerAuthChannelEvents) {
     this.connection = connection
     this.events = events
     this.timer = timers.after(timeoutMs, () => this.miss(`no data for ${timeoutMs} ms`, false))

@@ -1,8 +1,8 @@
 import { userInfo } from 'node:os'
 import { expect, test } from 'vitest'
 import { loginFileProperties } from '../../../src/config/sasl-settings.ts'
-import { LoginFileError, parseLoginFile } from '../../../src/security/sasl/login-file.ts'
-import { kerberosLoginOf, loginOf, usersOf } from '../../../src/security/sasl/login-section.ts'
+import { LoginFileError, parseLoginFile } from '../../../src/security/sasl/jaas-file.ts'
+import { kerberosLoginOf, loginOf, usersOf } from '../../../src/security/sasl/jaas-section.ts'
 
 const DIGEST = 'org.apache.zookeeper.server.auth.DigestLoginModule'
 

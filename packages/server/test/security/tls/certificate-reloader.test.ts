@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
 import type { TimerHandle, Timers } from '../../../src/runtime/runtime.ts'
 import type { TlsOptions } from '../../../src/runtime/tls.ts'
-import { KeyRenewal } from '../../../src/security/tls/key-renewal.ts'
+import { CertificateReloader } from '../../../src/security/tls/certificate-reloader.ts'
 import { configWith } from '../auth/settings.ts'
 
 /** A single timer that the test fires by hand. */
@@ -30,7 +30,7 @@ test('changed files are used if they are valid, and cause a warning otherwise', 
   const watched: TlsOptions[] = []
   const network = { renew: (options: TlsOptions) => renewed.push(options) }
   const watch = { watch: (options: TlsOptions) => watched.push(options) }
-  const renewal = new KeyRenewal({ settings, disk, timers, logger, network, watch })
+  const renewal = new CertificateReloader({ settings, disk, timers, logger, network, watch })
   renewal.start()
   timers.ring()
   expect(renewed).toHaveLength(0)

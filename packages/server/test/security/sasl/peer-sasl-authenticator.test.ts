@@ -8,8 +8,8 @@ import { ElectionLinks } from '../../../src/roles/quorum/election/election-links
 import { ElectionListener } from '../../../src/roles/quorum/election/election-listener.ts'
 import { AuthenticatedNetwork } from '../../../src/roles/quorum/link/authenticated-network.ts'
 import type { NetworkConnection } from '../../../src/runtime/network.ts'
-import { passwordExchange } from '../../../src/security/sasl/open-sasl.ts'
-import { PeerExchanges } from '../../../src/security/sasl/peer-exchanges.ts'
+import { PeerSaslAuthenticator } from '../../../src/security/sasl/peer-sasl-authenticator.ts'
+import { digestMd5Exchange } from '../../../src/security/sasl/sasl-setup.ts'
 import { MemoryWorld } from '../../roles/quorum/memory-world.ts'
 
 const HOST = '127.0.0.1'
@@ -19,16 +19,16 @@ const addressOf = (serverId: number): ElectionAddress => ({ host: HOST, port: 38
 /** A server's SASL setup: off, enabled, authenticating (`learner`), requiring (`server`), or with a wrong password. */
 type Setup = 'off' | 'on' | 'learner' | 'server' | 'wrong'
 
-function exchangesOf(setup: Setup, world: MemoryWorld, logger: RecordingLogger): PeerExchanges | null {
+function exchangesOf(setup: Setup, world: MemoryWorld, logger: RecordingLogger): PeerSaslAuthenticator | null {
   if (setup === 'off') return null
   const settings = {
     learnerRequires: setup !== 'on',
     serverRequires: setup === 'server' || setup === 'wrong',
   }
   let nonces = 0
-  return new PeerExchanges({
+  return new PeerSaslAuthenticator({
     settings,
-    connect: () => passwordExchange({ username: 'peer', password: setup === 'wrong' ? 'x' : 'secret' }, `n${nonces++}`),
+    connect: () => digestMd5Exchange({ username: 'peer', password: setup === 'wrong' ? 'x' : 'secret' }, `n${nonces++}`),
     accept: () => new DigestMd5Server(QUORUM_SERVICE, `n${nonces++}`, (username) => (username === 'peer' ? 'secret' : null)),
     members: null,
     failures: null,

@@ -6,50 +6,52 @@ import type { SaslSettings } from '../../config/sasl-settings.ts'
 import { isSameSecret } from '../auth/hash.ts'
 import type { SaslAuthenticator, SaslConnection, SaslStep } from '../auth/sasl-authenticator.ts'
 import {
-  type AcceptingExchange,
-  type Acceptor,
-  attempt,
-  type RepeatedFailures,
+  type AuthFailureLogLimiter,
+  type SaslAcceptor,
+  type SaslServerExchange,
+  type SaslToken,
   TemporarySaslError,
-  type Token,
+  trySaslStep,
 } from './mechanism.ts'
 
 export interface ClientMechanism {
-  readonly accept: Acceptor
+  readonly accept: SaslAcceptor
   /** Null if the user has no password. */
   passwordOf(username: string): string | null
   /** The id in ACLs of a user whom an exchange has authenticated. */
   idOf(username: string): string
   /** Null if every failure is logged. */
-  readonly failures: RepeatedFailures | null
+  readonly failures: AuthFailureLogLimiter | null
 }
 
-export class ClientExchanges implements SaslAuthenticator {
+export class ClientSaslAuthenticator implements SaslAuthenticator {
   private readonly mechanism: ClientMechanism
   private readonly settings: SaslSettings
   /** The exchanges in progress. The map is weak, so a closed connection needs no cleanup. */
-  private readonly exchanges = new WeakMap<SaslConnection, AcceptingExchange>()
+  private readonly exchanges = new WeakMap<SaslConnection, SaslServerExchange>()
 
   constructor(mechanism: ClientMechanism, settings: SaslSettings) {
     this.mechanism = mechanism
     this.settings = settings
   }
 
-  step(connection: SaslConnection, token: Token): SaslStep | Promise<SaslStep> {
+  step(connection: SaslConnection, token: SaslToken): SaslStep | Promise<SaslStep> {
     const exchange =
       this.exchanges.get(connection) ?? this.mechanism.accept(() => connection.isOpen && connection.hasClientLeft !== true)
     this.exchanges.set(connection, exchange)
-    const conclude = (reply: Token | SaslError): SaslStep => this.conclude(connection, exchange.username, reply)
-    const reply = attempt(() => exchange.step(token))
+    const conclude = (reply: SaslToken | SaslError): SaslStep => this.conclude(connection, exchange.username, reply)
+    const reply = trySaslStep(() => exchange.step(token))
     return reply instanceof Promise ? reply.then(conclude) : conclude(reply)
   }
 
   check(user: string, password: string): readonly Identity[] | null {
     const right = this.mechanism.passwordOf(user)
-    return isSameSecret(password, right ?? '') && right !== null ? this.identitiesOf(nameOf(user, this.settings)) : null
+    return isSameSecret(password, right ?? '') && right !== null
+      ? this.identitiesOf(shortPrincipalName(user, this.settings))
+      : null
   }
 
-  private conclude(connection: SaslConnection, username: string | null, reply: Token | SaslError): SaslStep {
+  private conclude(connection: SaslConnection, username: string | null, reply: SaslToken | SaslError): SaslStep {
     if (reply instanceof SaslError) {
       // Discard the exchange, so that the next attempt gets a new nonce.
       this.exchanges.delete(connection)
@@ -68,7 +70,7 @@ export class ClientExchanges implements SaslAuthenticator {
 }
 
 /** Removes the host and the realm from `name/host@REALM`, as far as the settings ask for it. */
-export function nameOf(username: string, settings: Pick<SaslSettings, 'removesHost' | 'removesRealm'>): string {
+export function shortPrincipalName(username: string, settings: Pick<SaslSettings, 'removesHost' | 'removesRealm'>): string {
   const [, name, host = '', realm = ''] = /^([^/@]*)(\/[^/@]*)?(@[^/@]*)$/.exec(username) ?? []
   if (name === undefined) return username
   return `${name}${settings.removesHost ? '' : host}${settings.removesRealm ? '' : realm}`
