@@ -21,7 +21,7 @@ export {
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { ServerConfig } from './config/server-config.ts'
-import type { LocalErrors } from './offline/startup-checks.ts'
+import type { EnvironmentErrors } from './offline/startup-checks.ts'
 import type { Verification, VerifyOptions } from './offline/verify.ts'
 import type { LocalTlsOptions, OwnPortSources } from './security/tls/local-tls-options.ts'
 
@@ -100,8 +100,8 @@ export async function logStartWarnings(
   return (await import('./offline/startup-checks.ts')).logStartWarnings(config, variables, logger)
 }
 
-export async function localErrors(config: ServerConfig, logger: Logger): Promise<LocalErrors> {
-  return (await import('./offline/startup-checks.ts')).localErrors(config, logger)
+export async function environmentErrors(config: ServerConfig, logger: Logger): Promise<EnvironmentErrors> {
+  return (await import('./offline/startup-checks.ts')).environmentErrors(config, logger)
 }
 
 /** Imports `security/tls/local-tls-options.ts` on demand and calls it. */

@@ -1,7 +1,7 @@
 // File work in the background: it never blocks, and keeps its order with the log and with changes of the history.
 
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { FileCheck, PurgeSchedule, RecordKeeper, type Replica, SnapshotService } from '@tskeeper/server/internals'
+import { DiskRecordWriter, FileScrubber, PurgeSchedule, type Replica, SnapshotService } from '@tskeeper/server/internals'
 import { readDiskRecord } from '@tskeeper/storage/directory/disk-record'
 import { simulatedError } from '@tskeeper/storage/disk/disk-faults'
 import { io } from '@tskeeper/storage/disk/disk-job'
@@ -158,7 +158,7 @@ describe.each([false, true])('with a planted bug: %s', (isPlanted) => {
 
   test('a late write does not raise a record that was lowered', async () => {
     plant(
-      RecordKeeper,
+      DiskRecordWriter,
       'update',
       (original) =>
         function (this: object, ...args: unknown[]) {
@@ -176,7 +176,7 @@ describe.each([false, true])('with a planted bug: %s', (isPlanted) => {
   })
 
   test('a member serves only when its record has its promise, even if the queue hangs', async () => {
-    plant(RecordKeeper, 'securePromise', () => () => [])
+    plant(DiskRecordWriter, 'syncAcceptedEpoch', () => () => [])
     const { trio, disk, directory, write, hold, untilHeld } = await scene()
     hold(/^rename .*snapshot\./)
     await write(1)
@@ -187,7 +187,7 @@ describe.each([false, true])('with a planted bug: %s', (isPlanted) => {
   })
 
   test("a check does not take the server's new snapshot for a foreign file", async () => {
-    plant(FileCheck, 'expectSnapshot', () => () => {})
+    plant(FileScrubber, 'expectSnapshot', () => () => {})
     const { trio, replica } = await scene()
     for (const _ of ['new name', 'same name']) {
       replica.snapshots.begin()

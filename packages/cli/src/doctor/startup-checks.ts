@@ -3,7 +3,7 @@
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { parseLaunchArguments, type ServerConfig } from '@tskeeper/server/internal/config/index'
 import {
-  localErrors,
+  environmentErrors,
   logStartWarnings,
   remoteBackupCommands,
   UNPROTECTED_BACKUPS_ADVICE,
@@ -43,7 +43,7 @@ export function examineFlags({ problem, sourceNote, debianNote }: SystemProperty
   ]
 }
 
-type LocalCheck = keyof Awaited<ReturnType<typeof localErrors>>
+type LocalCheck = keyof Awaited<ReturnType<typeof environmentErrors>>
 
 /** The checks that the file's server has passed, because it runs, and reports no other values for their settings. */
 export async function checksPassedBy(
@@ -80,7 +80,7 @@ export async function examineStartup(
   const warnings = new Set<string>()
   const logger = { ...silentLogger, warn: (message: string) => void warnings.add(message) }
   const errors = await logStartWarnings(config, variables, logger)
-  const local = await localErrors(config, logger)
+  const local = await environmentErrors(config, logger)
   const logged = finding('warning', 'The server logs this at its next start.', 'Correct this before you restart the server.')
   const harmless = finding('note', 'The server starts all the same.', 'Remove the setting unless you need it.')
   const failing = finding(

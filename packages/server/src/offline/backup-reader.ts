@@ -23,7 +23,7 @@ import { loadSnapshotStream, UnusableSnapshotError } from '@tskeeper/storage/sna
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { nodeRuntime } from '../runtime/node/node-runtime.ts'
 import { isSameDirectory } from '../runtime/node/system-info.ts'
-import { continueFile, LENGTH_MAX, type Replayed, replay } from './backup-replay.ts'
+import { BACKUP_ENTRY_LENGTH_MAX, type ReplayedBackup, replayDirectory, replayOntoSnapshotFile } from './backup-replay.ts'
 
 const CHUNK_BYTES = 256 * 1024
 const SLASH = 0x2f
@@ -114,7 +114,7 @@ export async function openBackup(
     const file = await validateSnapshot(path, null, isEndRequired)
     if (logPath === null) return file
     const logs = versionDirectory(disk, logPath)
-    return save(await continueFile(disk, { path, zxid: file.zxid }, logs, moment), workDirectory)
+    return save(await replayOntoSnapshotFile(disk, { path, zxid: file.zxid }, logs, moment), workDirectory)
   }
   const directory = versionDirectory(disk, path)
   const logDirectory = logPath === null ? ownLogDirectory(disk, directory) : versionDirectory(disk, logPath)
@@ -127,7 +127,7 @@ export async function openBackup(
     )
   }
   const isWithoutLogs = listStoredFiles(disk, logDirectory, LOG_PREFIX).length === 0
-  return { ...(await save(await replay(disk, directory, logDirectory, moment), workDirectory)), isWithoutLogs }
+  return { ...(await save(await replayDirectory(disk, directory, logDirectory, moment), workDirectory)), isWithoutLogs }
 }
 
 /** A copy of a directory stands for its own moment, so it must not follow the logs of the original. */
@@ -136,7 +136,7 @@ export function ownLogDirectory(disk: Disk, directory: string): string {
   return recorded !== null && isSameDirectory(recorded.snapshots, directory) ? recorded.logs : directory
 }
 
-async function save({ database, replayedCount, ...doubts }: Replayed, directory: string): Promise<Backup> {
+async function save({ database, replayedCount, ...doubts }: ReplayedBackup, directory: string): Promise<Backup> {
   const file = writeSnapshotNow({
     disk: new NodeDisk(),
     directory,
@@ -159,7 +159,7 @@ async function validateSnapshot(path: string, replayedCount: number | null, isEn
     plainBytes += bytes
   }
   // After an error the stream is not exhausted, so its file must be closed here.
-  const { nodeCount, lastProcessedZxid } = await loadSnapshotStream(chunks, target, LENGTH_MAX, count).catch(
+  const { nodeCount, lastProcessedZxid } = await loadSnapshotStream(chunks, target, BACKUP_ENTRY_LENGTH_MAX, count).catch(
     async (error: unknown) => {
       await chunks.return(undefined)
       throw error

@@ -25,10 +25,10 @@ import { WALL_CLOCK } from '../runtime/node/wall-clock.ts'
  * The largest log entry and node data to accept. The limit is generous, because the settings of the server that wrote the backup
  * are unknown.
  */
-export const LENGTH_MAX: number = 1 << 30
+export const BACKUP_ENTRY_LENGTH_MAX: number = 1 << 30
 
 /** See `Backup` for the other fields. */
-export interface Replayed {
+export interface ReplayedBackup {
   readonly database: Database
   readonly replayedCount: number
   readonly isExact?: boolean
@@ -39,7 +39,12 @@ export interface Replayed {
 }
 
 /** Builds the state of a directory at `moment`, or its latest state. */
-export async function replay(disk: Disk, directory: string, logDirectory: string, moment: Moment | null): Promise<Replayed> {
+export async function replayDirectory(
+  disk: Disk,
+  directory: string,
+  logDirectory: string,
+  moment: Moment | null,
+): Promise<ReplayedBackup> {
   if (moment !== null) {
     const source = { disk, snapshotDirectory: directory, logDirectory, journalDirectories: [], clock: WALL_CLOCK }
     const { tree, moment: resolved } = await PastTree.at(source, moment, { hasDigest: true }).catch((error: unknown) => {
@@ -80,7 +85,7 @@ export async function replay(disk: Disk, directory: string, logDirectory: string
       },
       isAutocreateAllowed: false,
       isEmptySnapshotTrusted: false,
-      entryLengthMax: LENGTH_MAX,
+      entryLengthMax: BACKUP_ENTRY_LENGTH_MAX,
       clock: nodeRuntime().clock,
       logger: silentLogger,
     })
@@ -103,7 +108,7 @@ export async function replay(disk: Disk, directory: string, logDirectory: string
  * For a first log that begins too late. The snapshot may contain the missing transactions if it was still being written then. The
  * digests show whether it does.
  */
-async function bridge(disk: Disk, snapshot: StoredFile, log: StoredFile, directory: string): Promise<Replayed> {
+async function bridge(disk: Disk, snapshot: StoredFile, log: StoredFile, directory: string): Promise<ReplayedBackup> {
   const { database, digest } = await loadIntoNewDatabase(disk, snapshot, true)
   if (digest !== null && digest.zxid >= log.zxid - 1) {
     const { entryCount, lastZxid } = replayLogRange({ disk, directory, afterZxid: log.zxid - 1 }, database)
@@ -118,12 +123,12 @@ async function bridge(disk: Disk, snapshot: StoredFile, log: StoredFile, directo
 }
 
 /** Like `replay`, for a snapshot file. Nothing but the digests shows that the logs are of the same history. */
-export async function continueFile(
+export async function replayOntoSnapshotFile(
   disk: Disk,
   file: { readonly path: string; readonly zxid: number },
   logDirectory: string,
   moment: Moment | null,
-): Promise<Replayed> {
+): Promise<ReplayedBackup> {
   const newest = listStoredFiles(disk, logDirectory, LOG_PREFIX).at(-1)
   if (newest === undefined) throw new HistoryError(`${logDirectory} has no transaction logs`)
   const { name, zxid } = asStoredFile(disk, file)
@@ -131,7 +136,7 @@ export async function continueFile(
   const overlay = new OverlayDisk(disk)
   overlay.remove(file.path)
   overlay.link(file.path, `${file.path}/${name}`)
-  const replayed = await replay(overlay, file.path, logDirectory, moment)
+  const replayed = await replayDirectory(overlay, file.path, logDirectory, moment)
   const { database, replayedCount } = replayed
   const problem = `the logs in ${logDirectory} do not continue it`
   if (database.digestMismatchCount > 0)

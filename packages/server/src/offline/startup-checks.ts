@@ -48,10 +48,10 @@ export async function logStartWarnings(
   ])
 }
 
-export type LocalErrors = Record<'sasl' | 'directories' | 'ports', string[]>
+export type EnvironmentErrors = Record<'sasl' | 'directories' | 'ports', string[]>
 
 /** The errors that a server may not have, if its flags, working directory, mounts or network differ from this process's. */
-export async function localErrors(config: ServerConfig, logger: Logger): Promise<LocalErrors> {
+export async function environmentErrors(config: ServerConfig, logger: Logger): Promise<EnvironmentErrors> {
   const runtime = nodeRuntime()
   return {
     sasl: await errorsOf([() => checkSasl(config, runtime, logger)]),

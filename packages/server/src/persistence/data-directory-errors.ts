@@ -7,7 +7,7 @@ import type { HistoryStore } from '@tskeeper/storage/directory/history-switch'
 import type { RecoveryResult } from '@tskeeper/storage/directory/recovery'
 import { savedSnapshotAt } from '@tskeeper/storage/directory/swapped-directory'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
-import { firstSnapshotWarning } from './database-loading.ts'
+import { missingFirstSnapshotWarning } from './database-loading.ts'
 
 /** `isMisplaced` is true if the logs seem to be in another directory. */
 export function incompleteDataError(
@@ -28,7 +28,7 @@ export function incompleteDataError(
     isReplayable
       ? `If no snapshot is left, keep all these transactions: start with ${acceptLossInstruction(loss)}`
       : `If you have restored a copy or a backup on purpose, or the files are gone, give up these transactions: start with ${acceptLossInstruction(loss)}`,
-    recovery.lacksFirstSnapshot && firstSnapshotWarning(recovery.database),
+    recovery.lacksFirstSnapshot && missingFirstSnapshotWarning(recovery.database),
   ]
   return new StartupError(sentences.filter(Boolean).join('. '), isMisplaced ? EXIT_DATA_DIRECTORY : 1, {
     cause: recovery.corruption ?? undefined,
@@ -36,6 +36,6 @@ export function incompleteDataError(
 }
 
 /** `swap` says which directory is not the server's own. */
-export function swapError(swap: string): StartupError {
+export function swappedDirectoryError(swap: string): StartupError {
   return new StartupError(`${swap}. The server has changed no file there, and the next start uses them`, EXIT_DATA_DIRECTORY)
 }

@@ -20,7 +20,7 @@ import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import { closeSystemNodes, findOpenSystemNodes } from './system-node-acls.ts'
+import { findOpenSystemNodes, restrictSystemNodeAcls } from './system-node-acls.ts'
 
 const KIB = 1024
 /** Digests cannot tell these causes apart, so a mismatch refuses no start. */
@@ -59,7 +59,7 @@ export async function recoverDatabase(
     const database = newDatabase(deps)
     database.createReservedNodes()
     // Nothing shows whether the lost snapshot had closed the root. That takes a super user, and Apache's server keeps no record.
-    if (lacksFirstSnapshot && record !== null && config.superDigest !== null) closeSystemNodes(database)
+    if (lacksFirstSnapshot && record !== null && config.superDigest !== null) restrictSystemNodeAcls(database)
     return database
   }
   const recovery = await salvage<Database>({
@@ -99,7 +99,7 @@ export async function recoverDatabase(
 }
 
 /** The time up to which the data reach, or 0. A snapshot has none of its own, so its latest change of a node stands for it. */
-export function lastTimeOf({ database: { tree }, replayedTimeMs }: LoadedDatabase): number {
+export function lastChangeTimeOf({ database: { tree }, replayedTimeMs }: LoadedDatabase): number {
   if (replayedTimeMs > 0) return replayedTimeMs
   const config = tree.findPath('/zookeeper/config')
   const walk = new TreeWalk(tree, tree.root)
@@ -111,7 +111,7 @@ export function lastTimeOf({ database: { tree }, replayedTimeMs }: LoadedDatabas
 }
 
 /** Says what a tree lacks that was replayed without its first snapshot. */
-export function firstSnapshotWarning(database: Database): string {
+export function missingFirstSnapshotWarning(database: Database): string {
   const nodes = database.isDigestDifferent
     ? 'Their digests show that it had nodes, as after a restore: those are lost, with all later changes to them'
     : 'If it had nodes, as after a restore, those are lost'

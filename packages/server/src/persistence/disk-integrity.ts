@@ -41,11 +41,11 @@ import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { localMember } from '../config/local-member.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import { type SnapshotView } from '../telemetry/server-view.ts'
-import { swapError } from './data-directory-errors.ts'
-import { type DatabaseDeps, firstSnapshotWarning, lastTimeOf, recoverDatabase } from './database-loading.ts'
-import { RecordKeeper } from './disk-record-writer.ts'
+import { swappedDirectoryError } from './data-directory-errors.ts'
+import { type DatabaseDeps, lastChangeTimeOf, missingFirstSnapshotWarning, recoverDatabase } from './database-loading.ts'
+import { DiskRecordWriter } from './disk-record-writer.ts'
 import { DiskUsage } from './disk-usage.ts'
-import { FileCheck } from './file-scrubber.ts'
+import { FileScrubber } from './file-scrubber.ts'
 import type { SnapshotService } from './snapshot-service.ts'
 
 const TICK_MS = 1000
@@ -53,12 +53,12 @@ const UNSTORED =
   'Files are lost, and the snapshot that replaces them has not been written. Only memory has all data, so do not stop this server: give it room and directories that it can write to'
 
 /** The parts of a running server that a repair needs. */
-export interface RepairedReplica {
+export interface RepairTarget {
   readonly log: TxnLog
   readonly database: Database
   readonly snapshots: SnapshotService
   /** False while the tree is being replaced or loaded. */
-  readonly isTreeOfDisk: boolean
+  readonly treeMatchesDisk: boolean
 }
 
 export interface DiskIntegrityDeps extends DatabaseDeps {
@@ -76,9 +76,9 @@ interface Repair {
   isTried?: boolean
 }
 
-export class DiskKeeper implements TxnLogListener {
+export class DiskIntegrity implements TxnLogListener {
   verdict: DiskVerdict = { kind: 'whole' }
-  readonly record: RecordKeeper
+  readonly record: DiskRecordWriter
   readonly store: HistoryStore
   /** For background jobs in the two directories. They are one queue if the directories are one. */
   readonly snapshotQueue: DiskQueue = new DiskQueue()
@@ -86,10 +86,10 @@ export class DiskKeeper implements TxnLogListener {
   readonly usage: { readonly data: DiskUsage; readonly log: DiskUsage }
   private readonly deps: DiskIntegrityDeps
   private readonly inspected: InspectedDisk
-  private readonly check: FileCheck
+  private readonly check: FileScrubber
   /** Null once the disk has been whole. */
   private logLocation: LogLocation | null
-  private replica: RepairedReplica | null = null
+  private replica: RepairTarget | null = null
   private repair: Repair | null = null
   private timer: TimerHandle | null = null
   private isLooking = false
@@ -115,9 +115,12 @@ export class DiskKeeper implements TxnLogListener {
     const data = new DiskUsage(disk, directories.snapshotDirectory, this.snapshotQueue)
     const log = this.logQueue === this.snapshotQueue ? data : new DiskUsage(disk, directories.logDirectory, this.logQueue)
     this.usage = { data, log }
-    this.record = new RecordKeeper({ runtime, directories, logger, backgroundTasks: metrics.backgroundTasks, queueOf }, record)
+    this.record = new DiskRecordWriter(
+      { runtime, directories, logger, backgroundTasks: metrics.backgroundTasks, queueOf },
+      record,
+    )
     const onCorruption = (path: string, problem: string): void => this.markCorrupt(path, problem)
-    this.check = new FileCheck({ runtime, ownFiles, queueOf, writtenZxid: () => this.writtenZxid, onCorruption })
+    this.check = new FileScrubber({ runtime, ownFiles, queueOf, writtenZxid: () => this.writtenZxid, onCorruption })
     ownFiles.onForeign = () => this.keepOwnHistory()
     ownFiles.onAdopted = () => this.record.rewriteSoon()
   }
@@ -148,7 +151,7 @@ export class DiskKeeper implements TxnLogListener {
     const { config } = this.deps
     const { disk, directories, member } = this.inspected
     const swap = this.checkDirectories()
-    if (swap !== null) throw swapError(swap)
+    if (swap !== null) throw swappedDirectoryError(swap)
     this.forgetFiles()
     const recovery = await recoverDatabase(this.deps, directories, window, this.record.current)
     const { database, corruption, snapshotZxid } = recovery
@@ -157,8 +160,8 @@ export class DiskKeeper implements TxnLogListener {
     const wasIncomplete = this.loss !== null
     const findings = diskFindingsOf(this.inspected, recovery, this.logLocation?.doubt ?? null)
     const verdict = judgeDisk(this.record.current, findings, config.forceSync)
-    this.verdict = verdict.kind === 'incomplete' ? { ...verdict, lastTimeMs: lastTimeOf(recovery) } : verdict
-    if (recovery.lacksFirstSnapshot) this.deps.logger.warn(firstSnapshotWarning(database))
+    this.verdict = verdict.kind === 'incomplete' ? { ...verdict, lastTimeMs: lastChangeTimeOf(recovery) } : verdict
+    if (recovery.lacksFirstSnapshot) this.deps.logger.warn(missingFirstSnapshotWarning(database))
     const { loss } = this
     this.deps.metrics.stateObserver?.judged(recovery.lastZxid, loss?.cause ?? null)
     if (loss !== null) {
@@ -303,7 +306,7 @@ export class DiskKeeper implements TxnLogListener {
   }
 
   /** Call before a snapshot gets this name. An operator may have put a file there since the server lost its own. */
-  makeWayFor(path: string): void {
+  vacateSnapshotPath(path: string): void {
     if (this.repair !== null) this.quarantineIfForeign(path)
     this.check.expectSnapshot(path)
   }
@@ -339,7 +342,7 @@ export class DiskKeeper implements TxnLogListener {
   // --- repairs ---------------------------------------------------------------------------------
 
   /** `onTick` is called about once a second, while the disks answer. */
-  start(replica: RepairedReplica, onTick: () => void): void {
+  start(replica: RepairTarget, onTick: () => void): void {
     this.replica = replica
     this.check.start()
     this.record.start()
@@ -362,7 +365,7 @@ export class DiskKeeper implements TxnLogListener {
       this.isLooking = false
       if (seemsChanged || this.repair !== null) {
         const swap = this.checkDirectories()
-        if (swap !== null && !this.isMemberWithHistory) return this.deps.onFailure(swapError(swap))
+        if (swap !== null && !this.isMemberWithHistory) return this.deps.onFailure(swappedDirectoryError(swap))
         this.checkFiles()
         if (swap === null) this.continueRepair()
       }
@@ -374,12 +377,12 @@ export class DiskKeeper implements TxnLogListener {
   private *seemsChanged(): DiskJob<boolean> {
     const { snapshotDirectory, logDirectory } = this.store.directories
     for (const directory of new Set([snapshotDirectory, logDirectory])) if (yield* this.check.seemsChanged(directory)) return true
-    return this.replica?.isTreeOfDisk === true && (yield* this.replica.log.findOverwritten()) !== null
+    return this.replica?.treeMatchesDisk === true && (yield* this.replica.log.findOverwritten()) !== null
   }
 
   /** Notices deleted, replaced and shortened files, and an overwritten log. */
   checkFiles(): void {
-    if (this.replica?.isTreeOfDisk !== true || this.checkDirectories() !== null) return
+    if (this.replica?.treeMatchesDisk !== true || this.checkDirectories() !== null) return
     this.check.checkSizes()
     const overwritten = this.replica.log.overwrittenPath()
     if (overwritten !== null) this.check.reportOverwritten(overwritten)
@@ -467,7 +470,7 @@ export class DiskKeeper implements TxnLogListener {
 
   private continueRepair(): void {
     const { replica, repair } = this
-    if (repair === null || replica === null || !replica.isTreeOfDisk) return
+    if (repair === null || replica === null || !replica.treeMatchesDisk) return
     if (repair.isStored) return this.endRepair()
     const warn = (): void => this.deps.metrics.backgroundTasks.failed('repair', this.deps.logger, UNSTORED)
     if (!this.leaveLog(replica.log, repair)) return warn()

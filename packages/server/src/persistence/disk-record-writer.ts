@@ -32,9 +32,9 @@ export interface DiskRecordWriterDeps {
 /** Each copy has its own pace, so that one hung disk does not hold back the other's. */
 interface Copy {
   readonly path: string
-  /** What the file needs: nothing, a write, or a write with a sync that does not wait for `restUntilMs`. */
+  /** What the file needs: nothing, a write, or a write with a sync that does not wait for `pausedUntilMs`. */
   due: 'nothing' | 'write' | 'sync'
-  restUntilMs: number
+  pausedUntilMs: number
   /** As last written. */
   isSettled?: boolean
   isUnsynced?: boolean
@@ -42,7 +42,7 @@ interface Copy {
   hasFailed?: boolean
 }
 
-export class RecordKeeper {
+export class DiskRecordWriter {
   /** The last transaction on the disk, synced or not. */
   loggedZxid = 0
   private readonly deps: DiskRecordWriterDeps
@@ -60,7 +60,7 @@ export class RecordKeeper {
     this.copies = diskRecordPaths(deps.directories).map((path) => ({
       path,
       due: 'nothing',
-      restUntilMs: Number.NEGATIVE_INFINITY,
+      pausedUntilMs: Number.NEGATIVE_INFINITY,
     }))
     this.record = record
     this.securedEpoch = record?.acceptedEpoch ?? 0
@@ -142,7 +142,7 @@ export class RecordKeeper {
    * Run it before the member serves in a new epoch, because a crash voids a record that lacks the promise. It has work only if the
    * write of `epochsChanged` still waits in its queue, for example behind the sync of a snapshot.
    */
-  *securePromise(): DiskJob {
+  *syncAcceptedEpoch(): DiskJob {
     const [copy] = this.copies
     if (copy === undefined || this.securedEpoch >= (this.record?.acceptedEpoch ?? 0)) return
     yield* orNull(overwriteDiskRecord(this.deps.runtime.disk, copy.path, () => this.record, true))
@@ -202,7 +202,7 @@ export class RecordKeeper {
     const { clock, disk } = this.deps.runtime
     if (isTick && !(yield* io(disk, 'exists', copy.path))) copy.due = 'sync'
     const beganMs = clock.monotonicMs()
-    const isSynced = copy.due === 'sync' || (isTick && beganMs >= copy.restUntilMs)
+    const isSynced = copy.due === 'sync' || (isTick && beganMs >= copy.pausedUntilMs)
     if (isTick && copy.due === 'nothing' && !(copy.isUnsynced && isSynced)) return
     copy.due = 'nothing'
     copy.isUnsynced = !isSynced
@@ -212,7 +212,7 @@ export class RecordKeeper {
       return this.record
     }
     yield* overwriteDiskRecord(disk, copy.path, latest, isSynced)
-    if (isSynced) copy.restUntilMs = beganMs + (clock.monotonicMs() - beganMs) / SYNC_SHARE
+    if (isSynced) copy.pausedUntilMs = beganMs + (clock.monotonicMs() - beganMs) / SYNC_SHARE
     copy.hasFailed = false
     if (!this.copies.some(({ hasFailed }) => hasFailed)) this.deps.backgroundTasks.succeeded('disk record', this.deps.logger)
   }

@@ -12,11 +12,11 @@ import type { ServerConfig } from '../config/server-config.ts'
 export function freeSpaceWhenFull(config: ServerConfig, store: HistoryStore, ownFiles: PinnedFiles): void {
   const isOwn = (): boolean => ownFiles.foreignDirectories().length === 0
   for (const base of new Set([store.directories.dataDir, store.directories.dataLogDir]))
-    store.disk.whenFull?.(base, () => isOwn() && (giveUpRetained(config, store) || freeSpace(store, base)))
+    store.disk.whenFull?.(base, () => isOwn() && (deleteRetainedHistory(config, store) || freeSpace(store, base)))
 }
 
 /** Deletes the oldest files that only `history.retain` has kept. Returns true if it deleted any. */
-export function giveUpRetained(config: ServerConfig, { disk, directories, logger }: Omit<HistoryStore, 'clock'>): boolean {
+export function deleteRetainedHistory(config: ServerConfig, { disk, directories, logger }: Omit<HistoryStore, 'clock'>): boolean {
   if (config.historyRetainHours <= 0 || config.autopurgePurgeIntervalHours <= 0) return false
   const retainCount = config.autopurgeSnapRetainCount
   // One snapshot goes with its logs, so that the rest can still be restored.
@@ -44,7 +44,7 @@ export function freeSpaceForSnapshot(
   const lackingBytes = (): number => bytes - disk.freeBytes(directories.snapshotDirectory)
   try {
     if (lackingBytes() <= 0 || disk.totalBytes?.(directories.snapshotDirectory) === 0) return true
-    while (lackingBytes() > 0 && giveUpRetained(config, store));
+    while (lackingBytes() > 0 && deleteRetainedHistory(config, store));
     const quarantinedBytes = removableBytes(store, directories.dataDir)
     if (retainedZxid !== null) removeOlderSnapshots(store, retainedZxid, lackingBytes() - quarantinedBytes)
     // A compressed snapshot has an unknown size, so it is tried if that puts no data at risk.

@@ -42,7 +42,7 @@ export interface FileScrubberDeps {
   readonly onCorruption: (path: string, problem: string) => void
 }
 
-export class FileCheck {
+export class FileScrubber {
   snapshot: NeededFile | null = null
   private readonly deps: FileScrubberDeps
   private logs: NeededFile[] = []

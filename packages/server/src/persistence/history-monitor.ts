@@ -11,7 +11,7 @@ import { uninterruptible } from '@tskeeper/storage/disk/disk-queue'
 import { readTextIfExists } from '@tskeeper/storage/disk/read-file'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { HistoryReadings } from '../telemetry/metrics/metric-readings.ts'
-import type { DiskIntegrityDeps, DiskKeeper } from './disk-integrity.ts'
+import type { DiskIntegrity, DiskIntegrityDeps } from './disk-integrity.ts'
 
 /** The files that are left do not tell a young archive from one that has lost its oldest. This file does. */
 const START_FILE = 'archiveStart'
@@ -28,9 +28,9 @@ const REST_PER_READING = 500
 const GAPS_MAX = 16
 
 interface WatchedReplica {
-  readonly disk: DiskKeeper
+  readonly disk: DiskIntegrity
   readonly database: Database
-  readonly isTreeOfDisk: boolean
+  readonly treeMatchesDisk: boolean
 }
 
 export class HistoryMonitor {
@@ -41,7 +41,7 @@ export class HistoryMonitor {
   private readonly search: RestorableRangeSearch
   private last: HistoryReadings | null = null
   private state: 'idle' | 'searching' | 'stopped' = 'idle'
-  private restUntilMs = Number.NEGATIVE_INFINITY
+  private pausedUntilMs = Number.NEGATIVE_INFINITY
   private rereadAtMs = Number.NEGATIVE_INFINITY
   /** The content of `START_FILE`, which may be deleted together with the history. */
   private startText: string | null = null
@@ -56,8 +56,8 @@ export class HistoryMonitor {
   /** Null without `history.retain`, and until the first search has ended. */
   read(): HistoryReadings | null {
     const { config, runtime } = this.deps
-    const isDue = config.historyRetainHours > 0 && this.state === 'idle' && runtime.clock.monotonicMs() >= this.restUntilMs
-    if (isDue && this.replica.isTreeOfDisk) {
+    const isDue = config.historyRetainHours > 0 && this.state === 'idle' && runtime.clock.monotonicMs() >= this.pausedUntilMs
+    if (isDue && this.replica.treeMatchesDisk) {
       this.state = 'searching'
       this.searched = new Promise((resolve) => {
         const done = (error: Error | null): void => {
@@ -72,7 +72,7 @@ export class HistoryMonitor {
   }
 
   tick(): void {
-    if (this.deps.runtime.clock.monotonicMs() >= this.restUntilMs + UNASKED_MS) this.read()
+    if (this.deps.runtime.clock.monotonicMs() >= this.pausedUntilMs + UNASKED_MS) this.read()
   }
 
   private *update(): DiskJob {
@@ -86,7 +86,7 @@ export class HistoryMonitor {
       if (rereads) yield* this.search.forget()
       const found = yield* this.search.run(isArchive, replica.disk.record.current?.logEnds)
       const stored = isArchive ? ((yield* readTextIfExists(runtime.disk, this.startPath)) ?? '') : ''
-      if (found === null || !replica.isTreeOfDisk || replica.database.restoredAt !== restoredAt) return
+      if (found === null || !replica.treeMatchesDisk || replica.database.restoredAt !== restoredAt) return
       const { oldestMs, gaps } = found
       const sinceMs = Math.ceil(runtime.clock.nowMs() - config.historyRetainHours * HOUR_MS)
       const owedMs = Math.max(sinceMs, isArchive ? this.startMs(oldestMs, stored) : Number.POSITIVE_INFINITY)
@@ -109,7 +109,7 @@ export class HistoryMonitor {
     }
     const nowMs = runtime.clock.monotonicMs()
     if (rereads) this.rereadAtMs = nowMs + REST_PER_READING * (nowMs - beganMs)
-    this.restUntilMs = nowMs + Math.min(Math.max(REST_PER_SEARCH * (nowMs - beganMs), REST_MS_MIN), REST_MS_MAX)
+    this.pausedUntilMs = nowMs + Math.min(Math.max(REST_PER_SEARCH * (nowMs - beganMs), REST_MS_MIN), REST_MS_MAX)
   }
 
   /** The first moment that this archive could restore since the last restore; Infinity if there was none yet. */

@@ -10,7 +10,7 @@ import { type RecoveryResult } from '@tskeeper/storage/directory/recovery'
 import type { ServerConfig } from '../config/server-config.ts'
 import { MemoryGuard } from '../writes/memory-guard.ts'
 import { incompleteDataError } from './data-directory-errors.ts'
-import { DiskKeeper } from './disk-integrity.ts'
+import { DiskIntegrity } from './disk-integrity.ts'
 import { freeSpaceWhenFull } from './disk-space.ts'
 import { Replica, type ReplicaDeps } from './replica.ts'
 
@@ -43,7 +43,7 @@ export async function loadReplica(
   const { memory: meter, clock } = runtime
   const memory = new MemoryGuard({ meter, limitBytes: config.memoryLimitBytes, clock, logger, metrics: metrics.prep })
   window.capacityOf = (heldBytes) => memory.windowCapacity(heldBytes)
-  const disk = new DiskKeeper(deps, directories, logLocation)
+  const disk = new DiskIntegrity(deps, directories, logLocation)
   const recovery = await disk.load(window)
   metrics.snapshots.databaseInitTimeMs.record(runtime.clock.monotonicMs() - beganMs)
   metrics.snapshots.startupSnapshotLoadTimeMs.record(recovery.snapshotLoadMs)

@@ -41,7 +41,7 @@ import { MemoryGuard, memoryReserveOf } from '../writes/memory-guard.ts'
 import { ReceivedBatch } from '../writes/received-batch.ts'
 import { OversizedTxnWarnings, readableBytesMax, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
 import { newDatabase } from './database-loading.ts'
-import { type DiskIntegrityDeps, DiskKeeper } from './disk-integrity.ts'
+import { DiskIntegrity, type DiskIntegrityDeps } from './disk-integrity.ts'
 import { freeSpaceForSnapshot } from './disk-space.ts'
 import { HistoryMonitor } from './history-monitor.ts'
 import { SnapshotService } from './snapshot-service.ts'
@@ -72,7 +72,7 @@ interface ReplacedHistory {
 export class Replica {
   readonly directories: DataDirectories
   readonly snapshots: SnapshotService
-  readonly disk: DiskKeeper
+  readonly disk: DiskIntegrity
   readonly history: HistoryMonitor
   /** The most recent transactions, for learners that are only slightly behind. Empty in a standalone server. */
   readonly window: CommittedWindow
@@ -107,7 +107,7 @@ export class Replica {
 
   constructor(
     deps: ReplicaDeps,
-    disk: DiskKeeper,
+    disk: DiskIntegrity,
     recovery: RecoveryResult<Database>,
     window: CommittedWindow,
     memory: MemoryGuard,
@@ -136,8 +136,8 @@ export class Replica {
       log: () => this.log,
       queue: disk.snapshotQueue,
       publish: (unfinishedPath, name) => this.publishSnapshot(unfinishedPath, name),
-      isReplacing: () => !this.isTreeOfDisk,
-      makeWayFor: (path) => disk.makeWayFor(path),
+      isReplacing: () => !this.treeMatchesDisk,
+      vacateSnapshotPath: (path) => disk.vacateSnapshotPath(path),
       onStored: (path, zxid) => disk.snapshotStored(path, zxid),
       mayPurge: () => disk.loss === null && disk.corruption === null,
       memory: this.memory,
@@ -162,7 +162,7 @@ export class Replica {
   }
 
   /** False while the tree is loaded, or the files are yet to be replaced. */
-  get isTreeOfDisk(): boolean {
+  get treeMatchesDisk(): boolean {
     return this.replaced === null && !this.isUnloaded && !this.isLoading
   }
 
@@ -206,7 +206,7 @@ export class Replica {
   }
 
   /** Starts the background work on the files. */
-  startUpkeep(onTick: () => void = () => {}): void {
+  startMaintenance(onTick: () => void = () => {}): void {
     this.disk.start(this, () => {
       this.history.tick()
       onTick()
@@ -434,7 +434,7 @@ export class Replica {
     const zxid = parseFileZxid(name, SNAPSHOT_PREFIX)
     this.isPublishing = true
     if (replaced === null) {
-      this.disk.makeWayFor(`${snapshotDirectory}/${name}`)
+      this.disk.vacateSnapshotPath(`${snapshotDirectory}/${name}`)
       disk.rename(unfinishedPath, `${snapshotDirectory}/${name}`)
       disk.syncDirectory(snapshotDirectory)
     } else {
@@ -557,7 +557,7 @@ export class Replica {
     try {
       this.disk.checkFiles()
       const isHealthy = this.log.failure === null && !this.log.isSyncing
-      if (this.disk.corruption !== null && isHealthy && this.isTreeOfDisk && this.disk.swap === null) this.repairNow()
+      if (this.disk.corruption !== null && isHealthy && this.treeMatchesDisk && this.disk.swap === null) this.repairNow()
       this.log.close()
       if (isHealthy) this.disk.close()
       return null

@@ -19,7 +19,7 @@ import { type PublishSnapshot, SnapshotWriter, type SnapshotWriterOptions } from
 import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import { Priority, Scheduler, type Task, type TaskSteps } from '../runtime/scheduler.ts'
-import { giveUpRetained } from './disk-space.ts'
+import { deleteRetainedHistory } from './disk-space.ts'
 import { type PurgeDeps, PurgeSchedule } from './purge-schedule.ts'
 
 export interface SnapshotServiceDeps extends PurgeDeps {
@@ -29,7 +29,7 @@ export interface SnapshotServiceDeps extends PurgeDeps {
   /** Renames the snapshot from `writeNow` to its final name. */
   readonly publish: PublishSnapshot
   /** Called before and after a snapshot gets its final name. */
-  readonly makeWayFor: (path: string) => void
+  readonly vacateSnapshotPath: (path: string) => void
   readonly onStored: (path: string, zxid: number) => void
   readonly memory: RequestMemory
   /** Called when a required snapshot cannot be written. The server must stop. */
@@ -94,7 +94,7 @@ export class SnapshotService {
   /** True if the server itself wants the snapshot that is about to begin or in progress, and not only a backup. */
   private isWanted = false
   /** The monotonic time before which log growth alone does not start a snapshot. */
-  private restUntilMs = Number.NEGATIVE_INFINITY
+  private pausedUntilMs = Number.NEGATIVE_INFINITY
   /**
    * `waiting` holds the requests for the snapshot in progress. `waitingForNext` holds requests that arrived after it began, and
    * need the next snapshot.
@@ -160,7 +160,7 @@ export class SnapshotService {
   /** Call after each append. Starts a new log file and a snapshot if one is due. */
   appended(): void {
     if (!this.isDue()) return
-    if (this.deps.runtime.clock.monotonicMs() < this.restUntilMs) {
+    if (this.deps.runtime.clock.monotonicMs() < this.pausedUntilMs) {
       if (this.pauseTimer === null) this.awaitPause()
       return
     }
@@ -227,7 +227,7 @@ export class SnapshotService {
     try {
       yield* requireFreeSpace(disk, snapshotDirectory, bytes)
     } catch (error) {
-      if (!isFullDisk(error) || !giveUpRetained(this.deps.config, { ...this.deps, disk })) throw error
+      if (!isFullDisk(error) || !deleteRetainedHistory(this.deps.config, { ...this.deps, disk })) throw error
       return yield* this.checking(rollsLog, bytes)
     }
     for (const directory of rollsLog ? [snapshotDirectory, logDirectory] : [snapshotDirectory]) {
@@ -262,7 +262,7 @@ export class SnapshotService {
         if (error !== null) return this.failAlone(error)
         const nowMs = runtime.clock.monotonicMs()
         const durationMs = nowMs - startedMs
-        this.restUntilMs = nowMs + Math.min(REST_PER_SNAPSHOT * durationMs, REST_MS_MAX)
+        this.pausedUntilMs = nowMs + Math.min(REST_PER_SNAPSHOT * durationMs, REST_MS_MAX)
         metrics.snapshots.writeTimeMs.record(durationMs)
         if (isBackup) metrics.backgroundTasks.succeeded('backup', logger)
         const requests = this.takeWaiting()
@@ -293,7 +293,7 @@ export class SnapshotService {
     try {
       for (const _ of this.waiting) files.push(yield* io(disk, 'open', unfinishedPath, 'read'))
       if (this.isWanted || this.waiting.some(({ isRetained }) => isRetained)) {
-        this.deps.makeWayFor(`${snapshotDirectory}/${name}`)
+        this.deps.vacateSnapshotPath(`${snapshotDirectory}/${name}`)
         yield* io(disk, 'rename', unfinishedPath, `${snapshotDirectory}/${name}`)
         yield* io(disk, 'syncDirectory', snapshotDirectory)
         if (this.writer !== writer) return

@@ -19,7 +19,7 @@ export function findOpenSystemNodes(database: Database): OpenSystemNodes {
 }
 
 /** Gives an empty tree the ACLs of the first snapshot of `tskeeper init`. */
-export function closeSystemNodes({ acls, changes }: Database): void {
+export function restrictSystemNodeAcls({ acls, changes }: Database): void {
   for (const path of ['/', '/zookeeper', QUOTA_PATH]) {
     const aclId = acls.idFor([{ perms: path === QUOTA_PATH ? 0 : Perm.read, scheme: 'world', id: 'anyone' }])
     changes.setAcl(byteAreaOf(utf8Bytes(path)), 0, path.length, aclId, 0)

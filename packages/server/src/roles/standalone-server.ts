@@ -181,7 +181,7 @@ class StandaloneServer implements RunningServer {
     await endpoints.listen()
     this.startTimers()
     endpoints.startMeasuring()
-    replica.startUpkeep()
+    replica.startMaintenance()
     // A background snapshot saves the next start from replaying the same log.
     if (recovery.replayedCount > 0) replica.snapshots.begin()
     options.logger.info(
@@ -285,7 +285,7 @@ class StandaloneServer implements RunningServer {
     const { logger, runtime } = this.options
     replica.disk.checkFiles()
     const reason = replica.disk.swap ?? replica.disk.corruption
-    if (reason === null || !replica.isTreeOfDisk) return this.settleClosed(error)
+    if (reason === null || !replica.treeMatchesDisk) return this.settleClosed(error)
     // If one directory is still the server's own, its record keeps a start from serving less than the saved tree in silence.
     replica.disk.record.close()
     for (;;) {
@@ -313,7 +313,7 @@ class StandaloneServer implements RunningServer {
     this.metrics.failures.unrecoverable++
     this.options.logger.error('Severe unrecoverable error, exiting: no write is acknowledged any more', { error })
     // The log of a swapped directory still works, so the accepted writes get their replies.
-    const isOrderly = this.replica.log.failure === null && this.replica.isTreeOfDisk && this.replica.disk.swap !== null
+    const isOrderly = this.replica.log.failure === null && this.replica.treeMatchesDisk && this.replica.disk.swap !== null
     this.stopping = isOrderly ? this.shutDown(error) : this.abort(error)
   }
 

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { logBytes, putLog, transaction } from '../../../history/test/sample-directory.ts'
 import { DIRECTORY, emptyDisk } from '../../../storage/test/log/sample-log.ts'
 import { emptyTree, ListSource, writerOptions } from '../../../storage/test/snapshot/sample-snapshot.ts'
-import { continueFile, replay } from '../../src/offline/backup-replay.ts'
+import { replayDirectory, replayOntoSnapshotFile } from '../../src/offline/backup-replay.ts'
 
 test('an empty last log is reported as truncated and stays on the disk, for a directory and for a file in it', async () => {
   const disk = emptyDisk()
@@ -13,7 +13,7 @@ test('an empty last log is reported as truncated and stays on the disk, for a di
   putLog(disk, 1, logBytes([transaction(1, 1n, { type: Op.setData, txn })]))
   putLog(disk, 2, new Uint8Array(0))
   const expected = { replayedCount: 1, truncatedLogs: [`${DIRECTORY}/log.2`] }
-  expect(await replay(disk, DIRECTORY, DIRECTORY, null)).toMatchObject(expected)
-  expect(await continueFile(disk, { path, zxid: 0 }, DIRECTORY, null)).toMatchObject(expected)
+  expect(await replayDirectory(disk, DIRECTORY, DIRECTORY, null)).toMatchObject(expected)
+  expect(await replayOntoSnapshotFile(disk, { path, zxid: 0 }, DIRECTORY, null)).toMatchObject(expected)
   expect(disk.list(DIRECTORY).sort()).toEqual(['log.1', 'log.2', 'snapshot.0'])
 })

@@ -1,16 +1,16 @@
 // Bugs in the record of what a disk must hold, and in its uses.
 
-import { DiskKeeper, LearnerRole, RecordKeeper, SyncSender, TxnLogScan } from '@tskeeper/server/internals'
+import { DiskIntegrity, DiskRecordWriter, LearnerRole, SyncSender, TxnLogScan } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
 export const CORRUPTION_MUTANTS: readonly Mutant[] = [
   mutant(
     'floor-is-ignored',
     'a start does not compare the files with the floor of the record',
-    DiskKeeper,
+    DiskIntegrity,
     'load',
     (original) =>
-      function (this: DiskKeeper, ...args: unknown[]): unknown {
+      function (this: DiskIntegrity, ...args: unknown[]): unknown {
         const { current } = this.record
         this.record['record'] = current && { ...current, floor: 0 }
         return original.apply(this, args)
@@ -30,10 +30,10 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
   mutant(
     'floor-before-sync',
     'the floor rises when an entry is written, before it is synced',
-    RecordKeeper,
+    DiskRecordWriter,
     'appended',
     (original) =>
-      function (this: RecordKeeper, lastZxid: number): void {
+      function (this: DiskRecordWriter, lastZxid: number): void {
         this.synced(lastZxid)
         original.call(this, lastZxid)
       },
@@ -51,10 +51,10 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
   mutant(
     'late-repair-keeps-log',
     'a repair that cannot begin a new log at once never does',
-    DiskKeeper,
+    DiskIntegrity,
     'leaveLog',
     (original) =>
-      function (this: DiskKeeper, log: unknown, repair: { zxid: number }): boolean {
+      function (this: DiskIntegrity, log: unknown, repair: { zxid: number }): boolean {
         if (original.call(this, log, repair) === false) repair.zxid = this.record.loggedZxid
         return true
       },

@@ -2,7 +2,7 @@
 
 import { DataTree, NodeField } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { DiskKeeper } from '@tskeeper/server/internals'
+import { DiskIntegrity } from '@tskeeper/server/internals'
 import { patchMethod } from '../probe/patch-method.ts'
 import { emptyDatabase } from '../run/fuzzy-snapshots.ts'
 import { type Mutant, mutant } from './mutant.ts'
@@ -29,11 +29,11 @@ const STALE_PZXID = mutant(
 
 function refuseMismatches(): () => void {
   return patchMethod(
-    DiskKeeper,
+    DiskIntegrity,
     'load',
     (original) =>
-      async function (this: DiskKeeper, ...args: unknown[]): Promise<unknown> {
-        const recovery = await (original.apply(this, args) as ReturnType<DiskKeeper['load']>)
+      async function (this: DiskIntegrity, ...args: unknown[]): Promise<unknown> {
+        const recovery = await (original.apply(this, args) as ReturnType<DiskIntegrity['load']>)
         if (this['inspected'].member === null && recovery.database.isDigestDifferent) throw new Error('the digests do not match')
         return recovery
       },

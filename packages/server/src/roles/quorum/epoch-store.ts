@@ -5,7 +5,7 @@ import { loadEpochs, raiseEpochs, syncEpochFiles, writeEpochFile } from '@tskeep
 import { replaceSector } from '@tskeeper/storage/disk/atomic-file'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, runLater } from '@tskeeper/storage/disk/disk-job'
-import type { RecordKeeper } from '../../persistence/disk-record-writer.ts'
+import type { DiskRecordWriter } from '../../persistence/disk-record-writer.ts'
 
 /** The accepted and current epoch of a member. The fields change when the new value is durable. */
 export class EpochStore {
@@ -13,12 +13,12 @@ export class EpochStore {
   current = 0
   private readonly disk: Disk
   private readonly directory: string
-  private readonly record: RecordKeeper
+  private readonly record: DiskRecordWriter
   /** Set while `storeLater` waits for the disk. */
   private pending: { onIdle?: () => void } | null = null
 
   /** Throws a `StartupError` if the files cannot belong to this server. */
-  constructor(disk: Disk, directory: string, lastZxid: number, record: RecordKeeper) {
+  constructor(disk: Disk, directory: string, lastZxid: number, record: DiskRecordWriter) {
     this.disk = disk
     this.directory = directory
     this.record = record
@@ -84,7 +84,7 @@ export class EpochStore {
 
   private *write(name: keyof Epochs, epoch: number): DiskJob {
     yield* replaceSector(this.disk, `${this.directory}/${name}`, utf8Bytes(`${epoch}`))
-    if (name === 'currentEpoch') yield* this.record.securePromise()
+    if (name === 'currentEpoch') yield* this.record.syncAcceptedEpoch()
   }
 
   get isStoring(): boolean {

@@ -12,7 +12,7 @@ import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { LOG_PREFIX, SNAPSHOT_PREFIX, storedFiles } from '@tskeeper/storage/disk/file-names'
 import { LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
-import type { RecordKeeper } from '../../persistence/disk-record-writer.ts'
+import type { DiskRecordWriter } from '../../persistence/disk-record-writer.ts'
 import { type QuorumLink } from './link/quorum-link.ts'
 
 /** The most marks of recent transactions to send: the last one, and earlier ones at growing distances. */
@@ -35,7 +35,7 @@ export interface LocalHistoryDeps {
   readonly logger: Logger
   /** See `Replica.heldZxids`. */
   readonly heldZxids: () => readonly number[]
-  readonly record?: Pick<RecordKeeper, 'changeClusterId'>
+  readonly record?: Pick<DiskRecordWriter, 'changeClusterId'>
   /** See `Replica.learnerReads`. */
   readonly queue: DiskQueue
 }

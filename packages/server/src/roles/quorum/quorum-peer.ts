@@ -135,7 +135,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     await this.components.awaitClientAddress()
     await this.endpoints.listen()
     this.endpoints.startMeasuring()
-    this.replica.startUpkeep(() => newDiskPermission.poll(this.replica.disk.snapshotQueue, () => this.role?.contact != null))
+    this.replica.startMaintenance(() => newDiskPermission.poll(this.replica.disk.snapshotQueue, () => this.role?.contact != null))
     this.components.membershipStore?.retry()
     this.options.peerTls?.start(this.metrics)
     this.options.logger.info(
