@@ -3,7 +3,7 @@
 import { gzipSync } from 'node:zlib'
 import type { Properties } from '@tskeeper/testing'
 import { expect, test } from 'vitest'
-import { MIB, meterOf } from '../../packages/server/test/fake-memory.ts'
+import { fakeMemoryMeter, MIB } from '../../packages/server/test/fake-memory.ts'
 import { RawCreateMode } from '../support/raw-records.ts'
 import { ADMIN } from './admin-properties.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
@@ -342,7 +342,7 @@ test('a compressed backup that does not fit into memory is refused, and a small 
   const writer = await source.connect()
   for (let count = 0; count < 5; count++) await writer.create(`/n${count}`, 'x'.repeat(1_000_000))
   const large = new Uint8Array(gzipSync(await backupOf(source.adminUrl))).buffer
-  await using server = await ServerFixture.start(ADMIN, { runtime: { memory: meterOf(() => 380 * MIB) } })
+  await using server = await ServerFixture.start(ADMIN, { runtime: { memory: fakeMemoryMeter(() => 380 * MIB) } })
   const client = await server.connect()
   expect(await restore(server.adminUrl, large)).toMatchObject({
     status: 409,

@@ -7,14 +7,14 @@ import { MemoryGuard } from '../src/writes/memory-guard.ts'
 export const MIB: number = 1 << 20
 
 /** A process with a limit of 400 MiB, of which 60 are the reserve, and a heap of 30 MiB. */
-export function meterOf(usedBytes: () => number): MemoryMeter {
+export function fakeMemoryMeter(usedBytes: () => number): MemoryMeter {
   return {
     read: () => ({ usedBytes: usedBytes(), limitBytes: 400 * MIB, limitedBy: 'memoryLimit' }),
     heapLimitBytes: () => 30 * MIB,
   }
 }
 
-export function guardOf(meter: MemoryMeter | undefined): MemoryGuard {
+export function memoryGuardOf(meter: MemoryMeter | undefined): MemoryGuard {
   return new MemoryGuard({
     meter,
     limitBytes: 0,
@@ -25,5 +25,5 @@ export function guardOf(meter: MemoryMeter | undefined): MemoryGuard {
 }
 
 export function unlimitedMemory(): MemoryGuard {
-  return guardOf(undefined)
+  return memoryGuardOf(undefined)
 }

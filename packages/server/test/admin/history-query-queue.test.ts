@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
 import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
 import { HistoryQueryQueue } from '../../src/admin/history-query-queue.ts'
-import { guardOf, MIB, meterOf } from '../fake-memory.ts'
+import { fakeMemoryMeter, MIB, memoryGuardOf } from '../fake-memory.ts'
 
 class Fixture {
   usedBytes = 100 * MIB
   readonly time = new ManualTime()
-  readonly queue = new HistoryQueryQueue(this.time, guardOf(meterOf(() => this.usedBytes)))
+  readonly queue = new HistoryQueryQueue(this.time, memoryGuardOf(fakeMemoryMeter(() => this.usedBytes)))
 
   /** An answer that repeats its text until it is stopped. */
   ask(text: string, ended: AbortSignal = new AbortController().signal): () => Promise<unknown> {

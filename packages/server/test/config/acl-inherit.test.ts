@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { load, refusal } from './sources.ts'
+import { catchConfigError, load } from './config-fixtures.ts'
 
 const loadWith = (line: string) => load(`dataDir=/srv/data\nclientPort=2181\n${line}\n`)
 
@@ -21,16 +21,16 @@ test.each([
   ['/app /kafka', 'it has a comment, or a separator other than a comma'],
   ['/app;/kafka', 'it has a comment, or a separator other than a comma'],
 ])('acl.inherit=%s is refused', (value, problem) => {
-  const { exitCode, cause } = refusal(() => loadWith(`acl.inherit=${value}`))
+  const { exitCode, cause } = catchConfigError(() => loadWith(`acl.inherit=${value}`))
   expect(exitCode).toBe(2)
   expect(cause).toContain(`acl.inherit=${value} in /srv/conf/zoo.cfg is invalid: ${problem}`)
   expect(cause).toContain('as in acl.inherit=/app,/kafka')
 })
 
 test('a comment after the paths is refused, because it would become a part of the last one', () => {
-  expect(refusal(() => loadWith('acl.inherit=/app # ours')).cause).toContain('it has a comment')
+  expect(catchConfigError(() => loadWith('acl.inherit=/app # ours')).cause).toContain('it has a comment')
 })
 
 test('a misspelt key is refused, because new nodes would stay open', () => {
-  expect(refusal(() => loadWith('acl.inherits=/app')).cause).toContain('write acl.inherit, or remove it')
+  expect(catchConfigError(() => loadWith('acl.inherits=/app')).cause).toContain('write acl.inherit, or remove it')
 })

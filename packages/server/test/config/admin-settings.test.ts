@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { ServerConfig } from '../../src/config/server-config.ts'
-import { load, refusal } from './sources.ts'
+import { catchConfigError, load } from './config-fixtures.ts'
 
 const ENSEMBLE = 'server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2\ninitLimit=1\nsyncLimit=1\n'
 
@@ -63,10 +63,10 @@ test('metrics can use an HTTP port, an HTTPS port, both, or one shared port', ()
 })
 
 test('metrics without a port, or with client authentication but no trust store, are refused', () => {
-  expect(refusal(() => read(`${PROMETHEUS}metricsProvider.httpPort=-1\n`)).cause).toMatch(
+  expect(catchConfigError(() => read(`${PROMETHEUS}metricsProvider.httpPort=-1\n`)).cause).toMatch(
     /^the metrics endpoint has no port: set /,
   )
-  expect(refusal(() => read(HTTPS)).cause).toMatch(
+  expect(catchConfigError(() => read(HTTPS)).cause).toMatch(
     /^metricsProvider.ssl.need.client.auth is true, but metricsProvider.ssl.trustStore.location is not set: set it to a file/,
   )
 })

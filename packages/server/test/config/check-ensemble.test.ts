@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { load, refusal } from './sources.ts'
+import { catchConfigError, load } from './config-fixtures.ts'
 
 const BASE = 'tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=/data\n'
 const THREE = 'server.1=a:2888:3888\nserver.2=b:2888:3888\nserver.3=c:2888:3888\n'
@@ -9,16 +9,18 @@ function ensemble(text: string, myId = '1') {
 }
 
 function cause(text: string, myId = '1'): string {
-  const { exitCode, cause: text_ } = refusal(() => ensemble(text, myId))
+  const { exitCode, cause: text_ } = catchConfigError(() => ensemble(text, myId))
   expect(exitCode).toBe(2)
   return text_
 }
 
 test('missing ensemble settings are reported in order', () => {
   const members = `dataDir=/data\n${THREE}`
-  expect(refusal(() => load(members)).cause).toMatch(/^initLimit is not set: /)
-  expect(refusal(() => load(`initLimit=1\n${members}`)).cause).toMatch(/^syncLimit is not set: /)
-  expect(refusal(() => load(`initLimit=1\nsyncLimit=1\n${members}`)).cause).toMatch(/^myid file is missing: .*\/data\/myid$/)
+  expect(catchConfigError(() => load(members)).cause).toMatch(/^initLimit is not set: /)
+  expect(catchConfigError(() => load(`initLimit=1\n${members}`)).cause).toMatch(/^syncLimit is not set: /)
+  expect(catchConfigError(() => load(`initLimit=1\nsyncLimit=1\n${members}`)).cause).toMatch(
+    /^myid file is missing: .*\/data\/myid$/,
+  )
 })
 
 test.each([

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { confOutput, ensembleConfOutput } from '../../src/config/conf-output.ts'
 import { explainConfig } from '../../src/config/explain-config.ts'
-import { load } from './sources.ts'
+import { load } from './config-fixtures.ts'
 
 const FACTS = { clientPort: 37181, secureClientPort: -1, dataDirSize: 67109358, dataLogSize: 67109359 }
 

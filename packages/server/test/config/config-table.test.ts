@@ -3,7 +3,7 @@ import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.
 import type { SettingType } from '../../src/config/config-entry.ts'
 import { configEntries, entryOfFileKey, entryOfProperty, fileNames, propertyNames } from '../../src/config/config-table.ts'
 import { Settings } from '../../src/config/settings.ts'
-import { load } from './sources.ts'
+import { load } from './config-fixtures.ts'
 
 test('no two settings share a name', () => {
   const names = configEntries.flatMap(fileNames)

@@ -1,20 +1,20 @@
 import { expect, test } from 'vitest'
-import { linesAt, load, refusal } from './sources.ts'
+import { catchConfigError, linesAt, load } from './config-fixtures.ts'
 
 const ENSEMBLE = 'dataDir=/d\nclientPort=2181\ninitLimit=5\nsyncLimit=2\n'
 const MYID = { files: { '/d/myid': '1' } }
 
 test('a file that gives all servers the same id is refused, because each would run standalone', () => {
   const text = `${ENSEMBLE}server.1=a:2888:3888\nserver.1=b:2888:3888\nserver.01=c:2888:3888\n`
-  expect(refusal(() => load(text, MYID)).cause).toMatch(
+  expect(catchConfigError(() => load(text, MYID)).cause).toMatch(
     /^several servers have the id 1: server\.1=a:2888:3888, server\.1=b:2888:3888, server\.01=c:2888:3888.*give each server its own id/s,
   )
-  expect(refusal(() => load(`${text}standaloneEnabled=false\n`, MYID)).cause).toMatch(/^several servers have the id 1/)
+  expect(catchConfigError(() => load(`${text}standaloneEnabled=false\n`, MYID)).cause).toMatch(/^several servers have the id 1/)
 })
 
 test('a dynamic file that gives all servers the same id is refused too', () => {
   const files = { ...MYID.files, '/members': 'server.1=a:1:2;3\nserver.1=b:1:2;3\n' }
-  expect(refusal(() => load(`${ENSEMBLE}dynamicConfigFile=/members\n`, { files })).cause).toMatch(
+  expect(catchConfigError(() => load(`${ENSEMBLE}dynamicConfigFile=/members\n`, { files })).cause).toMatch(
     /^several servers have the id 1/,
   )
 })
@@ -50,7 +50,7 @@ test.each([
   ['server.1=a:1:2;3\nserver.2=b:1:2:observer;3\n', 'the dynamic configuration of an ensemble names one voting server only'],
 ])('a dynamic file with only %j does not start a standalone server', (text, message) => {
   const files = { ...MYID.files, '/members.100000005': text }
-  const { cause } = refusal(() => load(`${ENSEMBLE}dynamicConfigFile=/members.100000005\n`, { files }))
+  const { cause } = catchConfigError(() => load(`${ENSEMBLE}dynamicConfigFile=/members.100000005\n`, { files }))
   expect(cause).toMatch(message)
   expect(cause).toMatch('/members.100000005 is empty or cut short: copy the file from another member')
 })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { localMember } from '../../src/config/local-member.ts'
-import { load, refusal } from './sources.ts'
+import { catchConfigError, load } from './config-fixtures.ts'
 
 const MAIN =
   'dataDir=/data\ninitLimit=5\nsyncLimit=2\nreconfigEnabled=true\ndynamicConfigFile=/srv/conf/zoo.cfg.dynamic.300000005\n'
@@ -36,7 +36,7 @@ test('old files that are damaged or lack the server are skipped, and the server 
   }
   const { config } = load(MAIN, { files })
   expect(config.formerMember).toBeNull()
-  expect(refusal(() => localMember(config)).message).toMatch(
+  expect(catchConfigError(() => localMember(config)).message).toMatch(
     /zoo\.cfg\.dynamic\.300000005 names the servers 1, 2 and has no line/,
   )
 })

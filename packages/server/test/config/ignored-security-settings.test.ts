@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { linesAt, load, refusal } from './sources.ts'
+import { catchConfigError, linesAt, load } from './config-fixtures.ts'
 
 const PLAIN = 'dataDir=/d\nclientPort=2181\n'
 const TLS = `${PLAIN}secureClientPort=2281\nssl.keyStore.location=/key.pem\n`
@@ -52,7 +52,7 @@ test.each([
   ['ENSEMBLE', '-Dzookeeper.sslQuorum=true', 'write sslQuorum in the configuration file'],
   ['ENSEMBLE', 'quorum.auth.serverRequiresSasl=true', 'write quorum.auth.serverRequireSasl'],
 ])('a %s server with %s does not start', (base, added, remedy) => {
-  expect(refusal(() => start(base, added))).toMatchObject({ exitCode: 2, cause: expect.stringContaining(remedy) })
+  expect(catchConfigError(() => start(base, added))).toMatchObject({ exitCode: 2, cause: expect.stringContaining(remedy) })
 })
 
 test.each([
@@ -86,7 +86,7 @@ test('requireClientAuthScheme causes a warning that names the effective setting'
 })
 
 test('the refusal names the key and its file, but not its value', () => {
-  const { cause } = refusal(() => start('PLAIN', 'console.pasword=s3cret'))
+  const { cause } = catchConfigError(() => start('PLAIN', 'console.pasword=s3cret'))
   expect(cause).toContain('console.pasword in /srv/conf/zoo.cfg would have no effect')
   expect(cause).not.toContain('s3cret')
 })

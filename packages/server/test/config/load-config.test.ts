@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { expect, onTestFinished, test } from 'vitest'
 import { localMember } from '../../src/config/local-member.ts'
 import type { ServerConfig } from '../../src/config/server-config.ts'
-import { linesAt, load, loadPath, loadProperties, refusal } from './sources.ts'
+import { catchConfigError, linesAt, load, loadPath, loadProperties } from './config-fixtures.ts'
 
 const MINIMAL = 'dataDir=/var/lib/zookeeper\nclientPort=2181\n'
 const ENSEMBLE = `${MINIMAL}initLimit=5\nsyncLimit=2\nserver.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2\n`
@@ -99,7 +99,7 @@ test('two or more voting servers form an ensemble', () => {
 })
 
 test('an ensemble without myid is refused with exit code 2', () => {
-  const { exitCode, cause } = refusal(() => load(ENSEMBLE))
+  const { exitCode, cause } = catchConfigError(() => load(ENSEMBLE))
   expect(exitCode).toBe(2)
   expect(cause).toBe(
     'myid file is missing: write the id of this server, the N of its line server.N, into /var/lib/zookeeper/myid',
@@ -117,7 +117,7 @@ test('id 0 is valid if there is a server.0', () => {
 
 test('an id without a server line is refused', () => {
   const { config } = load(ENSEMBLE, { files: { [MYID]: '9' } })
-  expect(refusal(() => localMember(config))).toMatchObject({
+  expect(catchConfigError(() => localMember(config))).toMatchObject({
     exitCode: 1,
     message: expect.stringMatching(
       /^My id 9 not in the peer list: \/srv\/conf\/zoo.cfg names the servers 1, 2, 3 .* add its line, server.9=.* Never give it the id of another/,
@@ -185,7 +185,7 @@ test.each<[string, string]>([
   ['dataDir=/d\nserver.1=a:1:2|b:1:2', 'Multiple address feature is disabled, but multiple addresses were specified for sid 1'],
   ['dataDir=/d\nserver.1=a:1:2\ngroup.1=1\ngroup.2=1', 'Server 1is in multiple groups'],
 ])('exit code 2 for %j: %s', (text, cause) => {
-  const refused = refusal(() => load(text))
+  const refused = catchConfigError(() => load(text))
   expect(refused).toMatchObject({ exitCode: 2, message: 'Error processing /srv/conf/zoo.cfg' })
   expect(refused.cause.slice(0, cause.length)).toBe(cause)
   // Apache's message is followed by our remedy.
@@ -248,7 +248,7 @@ test.each<[string, Partial<ServerConfig>]>([
 })
 
 test('the error for a missing file names it', () => {
-  expect(refusal(() => loadPath('/srv/conf/nope.cfg', {}))).toMatchObject({
+  expect(catchConfigError(() => loadPath('/srv/conf/nope.cfg', {}))).toMatchObject({
     exitCode: 2,
     message: 'Error processing /srv/conf/nope.cfg',
     cause: expect.stringMatching(/^\/srv\/conf\/nope\.cfg file is missing/),
@@ -256,8 +256,8 @@ test('the error for a missing file names it', () => {
 })
 
 test('an invalid myid is refused, even for a standalone server', () => {
-  expect(refusal(() => load(MINIMAL, { files: { [MYID]: 'one\n' } })).cause).toMatch(/^serverid one is not a number/)
-  expect(refusal(() => load(MINIMAL, { files: { [MYID]: '' } })).cause).toMatch(/^serverid {2}is not a number/)
+  expect(catchConfigError(() => load(MINIMAL, { files: { [MYID]: 'one\n' } })).cause).toMatch(/^serverid one is not a number/)
+  expect(catchConfigError(() => load(MINIMAL, { files: { [MYID]: '' } })).cause).toMatch(/^serverid {2}is not a number/)
 })
 
 test('only the first line of myid counts', () => {
@@ -373,7 +373,7 @@ test('the TLS client port may be set in the server line, and must agree with the
   const alone = load('dataDir=/d\nserver.1=localhost:2888:3888;;2281\n', { files })
   expect(alone.config).toMatchObject({ clientPort: null, secureClientPort: 2281, secureClientPortAddress: '' })
   expect(load(`${line}secureClientPort=2281\n`, { files }).config).toMatchObject({ secureClientPort: 2281 })
-  expect(refusal(() => load(`${line}secureClientPort=2282\n`, { files })).cause).toMatch(
+  expect(catchConfigError(() => load(`${line}secureClientPort=2282\n`, { files })).cause).toMatch(
     /secure client address for this server \(id = 1\) in static config file is .*: remove secureClientPort and secureClientPortAddress/,
   )
 })
@@ -389,7 +389,7 @@ test.each([
   ['server.7=a:1:2;127.0.0.1:2181', 'clientPortAddress=127.0.0.2', '/127.0.0.2:2181', '/127.0.0.1:2181'],
 ])('client ports that differ are refused: %s %s', (line, address, inFile, inLine) => {
   const text = `dataDir=/d\nclientPort=2181\n${line}\n${address}\n`
-  expect(refusal(() => load(text, { files: { '/d/myid': '7' } })).cause).toContain(
+  expect(catchConfigError(() => load(text, { files: { '/d/myid': '7' } })).cause).toContain(
     `client address for this server (id = 7) in static config file is ${inFile} is different from client address found in dynamic file: ${inLine}`,
   )
 })
@@ -424,7 +424,7 @@ test.each([
     '/dynamic.foreign': 'server.1=a:1:2\ntickTime=5',
     '/dynamic.good': 'server.1=a:1:2',
   }
-  const refused = refusal(() => load(`dataDir=/d\n${lines}\n`, { files }))
+  const refused = catchConfigError(() => load(`dataDir=/d\n${lines}\n`, { files }))
   expect(refused.exitCode).toBe(2)
   expect(refused.cause.slice(0, cause.length)).toBe(cause)
 })
@@ -432,7 +432,7 @@ test.each([
 test('a configuration can be built from keys and values without a file', () => {
   const { config } = loadProperties({ dataDir: './data', clientPort: '2181' })
   expect(config).toMatchObject({ configPath: null, configText: '', dataDir: '/srv/data', clientPort: 2181 })
-  expect(refusal(() => loadProperties({}))).toMatchObject({ exitCode: 2, message: 'Error processing the arguments' })
+  expect(catchConfigError(() => loadProperties({}))).toMatchObject({ exitCode: 2, message: 'Error processing the arguments' })
 })
 
 test('lists are split at commas and trimmed', () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { hidePropertySecrets, hideSecrets } from '../../src/config/secret-redaction.ts'
-import { load } from './sources.ts'
+import { load } from './config-fixtures.ts'
 
 test('a configuration is shown as written, without secrets and comments', () => {
   const text = [

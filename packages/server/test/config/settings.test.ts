@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { linesAt, load } from './sources.ts'
+import { linesAt, load } from './config-fixtures.ts'
 
 const MINIMAL = 'dataDir=/d\n'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { parseLaunchArguments, warnOfJavaAgents } from '../../src/config/system-properties.ts'
-import { linesAt, load } from './sources.ts'
+import { linesAt, load } from './config-fixtures.ts'
 
 test('properties come from the environment and the arguments, and the last one wins', () => {
   const environment = { SERVER_JVMFLAGS: '-Xmx512m -Da=1 -Db=1 -Dc=1', JVMFLAGS: '-Db=2 -Dc=2' }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { load } from './sources.ts'
+import { load } from './config-fixtures.ts'
 
 const MINIMAL = 'dataDir=/d\n'
 const DEFAULT = 0xfffff

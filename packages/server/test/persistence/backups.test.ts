@@ -8,7 +8,7 @@ import { ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { DIRECTORY, emptyDisk } from '../../../storage/test/log/sample-log.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
-import { openReplica } from '../replica-bench.ts'
+import { openReplica } from '../replica-fixtures.ts'
 
 async function stage() {
   const disk = emptyDisk()

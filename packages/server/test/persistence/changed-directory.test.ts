@@ -9,8 +9,16 @@ import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.
 import { configFromProperties } from '../../src/config/load-config.ts'
 import { parseLaunchArguments } from '../../src/config/system-properties.ts'
 import { createRequest } from '../requests/virtual-server.ts'
-import { allContents, copyFiles, emptyDirectory, FILE_CHANGES, type Files, filesOf, swapDirectory } from './directory-changes.ts'
-import { type Settings, Site } from './standalone-fixture.ts'
+import {
+  allContents,
+  copyFiles,
+  emptyDirectory,
+  FILE_CHANGES,
+  type FilesByName,
+  filesOf,
+  swapDirectory,
+} from './directory-changes.ts'
+import { type Settings, StandaloneFixture } from './standalone-fixture.ts'
 
 const DATA = '/data/version-2'
 const LOGS = '/logs/version-2'
@@ -20,9 +28,9 @@ const SUPER_USER = { 'DigestAuthenticationProvider.superDigest': 'super:D/InIHSb
 
 interface Scene {
   readonly random: SeededRandom
-  readonly site: Site
+  readonly site: StandaloneFixture
   /** The history of the operator's files: an earlier state of the site, or another installation. */
-  readonly source: Site
+  readonly source: StandaloneFixture
   readonly directories: readonly string[]
 }
 
@@ -30,12 +38,12 @@ async function sceneOf(seed: number): Promise<Scene> {
   const random = new SeededRandom(seed)
   const isApart = random.isLikely(0.5)
   const settings = { snapCount: random.pick([20, 1000]), ...(isApart && { dataLogDir: '/logs' }) }
-  const site = await new Site(new MemoryDisk(), settings).start()
+  const site = await new StandaloneFixture(new MemoryDisk(), settings).start()
   if (random.isLikely(0.8)) site.write(random.between(1, 30))
   await site.pass(1250)
   let source = site.copy()
   if (random.isLikely(0.5)) {
-    source = await Object.assign(new Site(new MemoryDisk(), settings), { prefix: 'other' }).start()
+    source = await Object.assign(new StandaloneFixture(new MemoryDisk(), settings), { prefix: 'other' }).start()
     source.write(random.between(1, 60))
     await source.pass(250)
     await source.server.stop()
@@ -55,24 +63,24 @@ async function keepWriting({ site, random }: Scene): Promise<boolean> {
   return isServing
 }
 
-function hasData(files: Files): boolean {
+function hasData(files: FilesByName): boolean {
   return [...files.keys()].some((name) => /^(log|snapshot)\./.test(name))
 }
 
 /** Asserts that the running server has the beginning of at most one of the histories. Returns how many writes of each. */
-function expectOneHistory(running: Site, { site, source }: Scene): { own: number; other: number } {
+function expectOneHistory(running: StandaloneFixture, { site, source }: Scene): { own: number; other: number } {
   const [own, other] = [running.served(site), source.prefix === site.prefix ? [] : running.served(source)]
   for (const numbers of [own, other]) expect(numbers).toEqual(numbers.map((_, index) => index))
   expect(own.length === 0 || other.length === 0).toBe(true)
   return { own: own.length, other: other.length }
 }
 
-function reportsMismatch(running: Site): boolean {
+function reportsMismatch(running: StandaloneFixture): boolean {
   return /digest mismatch\. If files were copied .* Harmless causes/.test(running.server.logger.text('warn'))
 }
 
 /** Only the files of another installation may cause a mix, and the server must report it. */
-function expectNoSilentMix(running: Site, scene: Scene): void {
+function expectNoSilentMix(running: StandaloneFixture, scene: Scene): void {
   if (reportsMismatch(running)) expect(scene.source.prefix).toBe('other')
   else expectOneHistory(running, scene)
 }
@@ -82,7 +90,7 @@ function acceptedLoss(refusal: string | null): Settings {
 }
 
 /** Carries out each step of a refusal on a copy of the disk, and checks the data after it. */
-async function followEachStep(stopped: Site, refusal: string, scene: Scene): Promise<void> {
+async function followEachStep(stopped: StandaloneFixture, refusal: string, scene: Scene): Promise<void> {
   const [, saved, target] = /run "cp -p (\S+) (\S+)\/"/.exec(refusal) ?? []
   if (saved !== undefined && target !== undefined) {
     const copy = stopped.copy()
@@ -163,8 +171,8 @@ function entriesOf(log: Uint8Array): Uint8Array[] {
   return entries
 }
 
-async function siteWith(count: number, settings: Settings = {}, disk = new MemoryDisk()): Promise<Site> {
-  const site = await new Site(disk, { snapCount: 1000, ...settings }).start()
+async function siteWith(count: number, settings: Settings = {}, disk = new MemoryDisk()): Promise<StandaloneFixture> {
+  const site = await new StandaloneFixture(disk, { snapCount: 1000, ...settings }).start()
   site.write(count)
   await site.pass(1250)
   return site
@@ -350,7 +358,7 @@ test('a server whose log fails after its files were deleted saves its tree', asy
 })
 
 test('a server without transactions keeps the first snapshot that an operator has put in', async () => {
-  const site = await new Site().start()
+  const site = await new StandaloneFixture().start()
   copyFiles(site.disk, DATA, new Map([['snapshot.0', firstSnapshot()]]))
   await site.pass(1250)
   site.server.connect()
@@ -362,14 +370,14 @@ test('a server without transactions keeps the first snapshot that an operator ha
 
 describe('with all logs but no snapshot', () => {
   /** Leaves the directory as this server does, or as Apache's 3.4 does. */
-  async function withoutSnapshot(site: Site, isApaches = false): Promise<Site> {
+  async function withoutSnapshot(site: StandaloneFixture, isApaches = false): Promise<StandaloneFixture> {
     await site.server.stop()
     for (const name of site.disk.list(DATA))
       if (isApaches ? !name.startsWith('log.') : name.startsWith('snapshot.')) site.disk.damage(`${DATA}/${name}`, null)
     return site
   }
 
-  function createAnonymously({ server }: Site): number | undefined {
+  function createAnonymously({ server }: StandaloneFixture): number | undefined {
     const client = server.connect()
     client.send(createRequest(1, '/new'))
     server.advance(5)
@@ -410,7 +418,7 @@ describe('with all logs but no snapshot', () => {
     const disk = new MemoryDisk()
     disk.makeDirectory(DATA)
     copyFiles(disk, DATA, new Map([['snapshot.0', earlier.disk.readFile(`${DATA}/snapshot.4`)]]))
-    const site = await Object.assign(new Site(disk, { snapCount: 1000 }), { prefix: 'later' }).start()
+    const site = await Object.assign(new StandaloneFixture(disk, { snapCount: 1000 }), { prefix: 'later' }).start()
     site.write(5)
 
     expect(await (await withoutSnapshot(site)).refusal()).toContain('Their digests show that it had nodes')
@@ -423,7 +431,7 @@ test('a copy whose record is later than its logs is refused with the steps for a
   site.write(5)
   await site.pass(1250)
   const late = filesOf(site.disk, DATA)
-  const copyOf = (record: Files, data: Files): Site => {
+  const copyOf = (record: FilesByName, data: FilesByName): StandaloneFixture => {
     const copy = site.copy()
     swapDirectory(copy.disk, DATA, new Map([...data, ['diskRecord', record.get('diskRecord') ?? new Uint8Array(0)]]))
     return copy

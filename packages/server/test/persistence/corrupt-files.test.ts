@@ -5,7 +5,7 @@ import { SeededRandom } from '@tskeeper/core'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test, vi } from 'vitest'
 import { DIRECTORY, putFile } from '../../../storage/test/log/sample-log.ts'
-import { Site } from './standalone-fixture.ts'
+import { StandaloneFixture } from './standalone-fixture.ts'
 
 const SEEDS = [1, 2, 3]
 
@@ -41,8 +41,8 @@ test.each(['yes', 'no'])(
   'with forceSync=%s, no power failure makes a record ask for more than the files have',
   async (forceSync) => {
     const random = new SeededRandom(7)
-    const site = new Site(new MemoryDisk(), { forceSync })
-    const moments: Site[] = []
+    const site = new StandaloneFixture(new MemoryDisk(), { forceSync })
+    const moments: StandaloneFixture[] = []
     site.disk.onChange = (_, path) => {
       if (path.includes('diskRecord') || random.isLikely(0.2)) moments.push(site.copy())
     }
@@ -64,7 +64,7 @@ test.each(['yes', 'no'])(
 test.each(SEEDS)(
   'after any damage the server has all writes, or names one step that accepts the loss (seed %i)',
   async (seed) => {
-    const site = await new Site().live(new SeededRandom(seed))
+    const site = await new StandaloneFixture().live(new SeededRandom(seed))
     await site.pass(1250)
     const crashed = site.copy()
     crashed.disk.crash()
@@ -91,7 +91,7 @@ test.each(SEEDS)(
 )
 
 test('damage to files that the newest snapshot and log make needless stops no start', async () => {
-  const site = await new Site().start()
+  const site = await new StandaloneFixture().start()
   site.write(45)
   await site.pass(1000)
   site.write(3)
@@ -105,7 +105,7 @@ test('damage to files that the newest snapshot and log make needless stops no st
 })
 
 test('an accepted loss continues with later zxids, and accepts no further loss', async () => {
-  const site = await new Site(new MemoryDisk(), { snapCount: 1000 }).start()
+  const site = await new StandaloneFixture(new MemoryDisk(), { snapCount: 1000 }).start()
   site.write(5)
   await site.server.stop()
   damage(site.disk, 'log.1', 'deleted')
@@ -123,7 +123,7 @@ test('an accepted loss continues with later zxids, and accepts no further loss',
 test.each(Object.keys(DAMAGES).flatMap((kind) => ['log', 'snapshot'].map((file) => ({ kind, file }))))(
   'a running server whose newest $file is $kind writes its data again',
   async ({ kind, file }) => {
-    const site = await new Site().start()
+    const site = await new StandaloneFixture().start()
     site.write(25)
     await site.pass(1000)
     site.write(6)
@@ -141,7 +141,7 @@ test.each(Object.keys(DAMAGES).flatMap((kind) => ['log', 'snapshot'].map((file) 
 )
 
 test('a server that stops right after its files were deleted writes them again', async () => {
-  const site = await new Site().start()
+  const site = await new StandaloneFixture().start()
   site.write(30)
   for (const name of namesOf(site.disk)) damage(site.disk, name, 'deleted')
   await site.server.stop()
@@ -150,7 +150,7 @@ test('a server that stops right after its files were deleted writes them again',
 })
 
 test('a server without damage reports no repair', async () => {
-  const site = await new Site().live(new SeededRandom(5))
+  const site = await new StandaloneFixture().live(new SeededRandom(5))
   await site.pass(12_000)
 
   expect([site.server.metric('disk_repairs_count'), site.server.logger.text('error')]).toEqual([0, ''])
@@ -158,10 +158,10 @@ test('a server without damage reports no repair', async () => {
 })
 
 test('the record does not apply to a shorter history that a server without a record has written since', async () => {
-  const site = await new Site(new MemoryDisk(), { snapCount: 1000 }).start()
+  const site = await new StandaloneFixture(new MemoryDisk(), { snapCount: 1000 }).start()
   site.write(20)
   await site.server.stop()
-  const other = await new Site(new MemoryDisk(), { snapCount: 1000 }).start()
+  const other = await new StandaloneFixture(new MemoryDisk(), { snapCount: 1000 }).start()
   await other.pass(1000)
   other.write(3)
   await other.server.stop()
@@ -171,7 +171,7 @@ test('the record does not apply to a shorter history that a server without a rec
 })
 
 test('the file initialize allows an empty start after all data were deleted, but accepts no damage', async () => {
-  const site = await new Site(new MemoryDisk(), { snapCount: 1000 }).start()
+  const site = await new StandaloneFixture(new MemoryDisk(), { snapCount: 1000 }).start()
   site.write(3)
   await site.server.stop()
   const outcomeWithout = (names: readonly string[]): Promise<string | number> => {
@@ -186,7 +186,7 @@ test('the file initialize allows an empty start after all data were deleted, but
 })
 
 test('snapshot.trust.empty does not hide that the first logs are gone with the snapshots', async () => {
-  const site = await new Site(new MemoryDisk(), { 'snapshot.trust.empty': 'true' }).start()
+  const site = await new StandaloneFixture(new MemoryDisk(), { 'snapshot.trust.empty': 'true' }).start()
   site.write(30)
   await site.server.stop()
   for (const name of ['log.1', ...namesOf(site.disk, /^snapshot\./)]) damage(site.disk, name, 'deleted')
@@ -195,7 +195,7 @@ test('snapshot.trust.empty does not hide that the first logs are gone with the s
 })
 
 test('a damaged file that cannot be moved is left after one attempt', async () => {
-  const site = await new Site(new MemoryDisk(), { snapCount: 1000 }).start()
+  const site = await new StandaloneFixture(new MemoryDisk(), { snapCount: 1000 }).start()
   site.write(5)
   damage(site.disk, 'log.1', 'cut')
   site.disk.failNext({ operation: 'rename', code: 'EIO', pathPart: '/log.1' })
@@ -208,7 +208,7 @@ test('a damaged file that cannot be moved is left after one attempt', async () =
 })
 
 test.each([true, false])('a server outlives the removal of its directory (may create it: %s)', async (mayCreate) => {
-  const site = await new Site(new MemoryDisk(), { snapCount: 1000 }).start()
+  const site = await new StandaloneFixture(new MemoryDisk(), { snapCount: 1000 }).start()
   const { disk } = site
   site.write(5)
   for (const directory of [DIRECTORY, '/data']) {

@@ -3,10 +3,10 @@
 import type { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 
 /** The files of a directory, by name. */
-export type Files = ReadonlyMap<string, Uint8Array>
-export type Operation = (disk: MemoryDisk, directory: string, files: Files) => void
+export type FilesByName = ReadonlyMap<string, Uint8Array>
+export type DirectoryChange = (disk: MemoryDisk, directory: string, files: FilesByName) => void
 
-export function filesOf(disk: MemoryDisk, directory: string): Files {
+export function filesOf(disk: MemoryDisk, directory: string): FilesByName {
   return new Map(disk.list(directory).map((name) => [name, disk.readFile(`${directory}/${name}`)]))
 }
 
@@ -25,7 +25,7 @@ export function emptyDirectory(disk: MemoryDisk, directory: string): void {
 }
 
 /** Each file is a new one, as with `rsync` or `mv`. */
-export const copyFiles: Operation = (disk, directory, files) => {
+export const copyFiles: DirectoryChange = (disk, directory, files) => {
   disk.asOtherProcess(() => {
     for (const [name, bytes] of files) {
       const path = `${directory}/${name}`
@@ -38,7 +38,7 @@ export const copyFiles: Operation = (disk, directory, files) => {
 }
 
 /** A mount or a rename. The server's open files stay usable. */
-export const swapDirectory: Operation = (disk, directory, files) => {
+export const swapDirectory: DirectoryChange = (disk, directory, files) => {
   emptyDirectory(disk, directory)
   disk.asOtherProcess(() => {
     disk.remove(directory)
@@ -49,7 +49,7 @@ export const swapDirectory: Operation = (disk, directory, files) => {
 }
 
 /** Changes within the server's own directory. None may stop it. */
-export const FILE_CHANGES: Readonly<Record<string, Operation>> = {
+export const FILE_CHANGES: Readonly<Record<string, DirectoryChange>> = {
   'the files are copied over its own': copyFiles,
   'it is emptied, and the files are copied in'(disk, directory, files) {
     emptyDirectory(disk, directory)

@@ -2,7 +2,7 @@ import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test, vi } from 'vitest'
 import { DiskUsage } from '../../src/persistence/disk-usage.ts'
-import { Site } from './standalone-fixture.ts'
+import { StandaloneFixture } from './standalone-fixture.ts'
 
 const DIRECTORY = '/data/version-2'
 
@@ -39,12 +39,15 @@ test('the size follows new, growing and removed files at once, and a rewritten o
   expect(usage.size.read()).toBe(131)
 })
 
-test.each<[string, (site: Site) => unknown]>([
+test.each<[string, (site: StandaloneFixture) => unknown]>([
   ['new logs and snapshots', (site) => site.write(100)],
-  ...['dirs', 'conf', 'mntr'].map((word): [string, (site: Site) => unknown] => [word, (site) => site.server.ask(word)]),
+  ...['dirs', 'conf', 'mntr'].map((word): [string, (site: StandaloneFixture) => unknown] => [
+    word,
+    (site) => site.server.ask(word),
+  ]),
 ])('the file calls for %s do not grow with the number of old files', async (_, act) => {
   const countCalls = async (oldCount: number): Promise<number> => {
-    const site = await new Site(new MemoryDisk(), { '4lw.commands.whitelist': '*' }).start()
+    const site = await new StandaloneFixture(new MemoryDisk(), { '4lw.commands.whitelist': '*' }).start()
     const { disk } = site
     site.write(100)
     await site.server.stop()

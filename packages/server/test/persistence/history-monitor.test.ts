@@ -18,7 +18,7 @@ import { emptyTree, ListSource, writerOptions } from '../../../storage/test/snap
 import type { Replica } from '../../src/persistence/replica.ts'
 import type { HistoryReadings } from '../../src/telemetry/metrics/metric-readings.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
-import { EPOCH, openReplica } from '../replica-bench.ts'
+import { EPOCH, openReplica } from '../replica-fixtures.ts'
 
 const MIB = 2 ** 20
 const HOUR_MS = 3_600_000

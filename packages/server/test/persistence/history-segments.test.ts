@@ -25,7 +25,7 @@ import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.
 import { DIRECTORY, emptyDisk } from '../../../storage/test/log/sample-log.ts'
 import { emptyTree, ListSource, writerOptions } from '../../../storage/test/snapshot/sample-snapshot.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
-import { EPOCH, openReplica } from '../replica-bench.ts'
+import { EPOCH, openReplica } from '../replica-fixtures.ts'
 
 const OPEN = [{ perms: 31, scheme: 'world', id: 'anyone' }]
 const LOCKED = [{ perms: 31, scheme: 'digest', id: 'ops:HASH' }]

@@ -11,7 +11,7 @@ import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.
 import { DIRECTORY, emptyDisk, putFile } from '../../../storage/test/log/sample-log.ts'
 import { ListSource, sampleTree, writerOptions } from '../../../storage/test/snapshot/sample-snapshot.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
-import { EMPTY_TREE_DIGEST, EPOCH, openReplica as open, putEpochStart, putSessionLog } from '../replica-bench.ts'
+import { EMPTY_TREE_DIGEST, EPOCH, openReplica as open, putEpochStart, putSessionLog } from '../replica-fixtures.ts'
 
 /** Writes a log of error transactions, which change nothing. Each carries the given digest. */
 function putLog(disk: MemoryDisk, first: number, count: number, digest: bigint | null = null): void {

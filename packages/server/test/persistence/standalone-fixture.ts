@@ -10,7 +10,7 @@ export type Settings = Readonly<Record<string, string | number>>
 
 const SETTINGS = { snapCount: 20, preAllocSize: 4 }
 
-export class Site {
+export class StandaloneFixture {
   server!: VirtualServer
   /** The number of acknowledged writes, which have created `/0`, `/1` and so on. */
   count = 0
@@ -24,8 +24,8 @@ export class Site {
     this.settings = settings
   }
 
-  copy(settings: Settings = this.settings): Site {
-    return Object.assign(new Site(this.disk.clone(), settings), { count: this.count, prefix: this.prefix })
+  copy(settings: Settings = this.settings): StandaloneFixture {
+    return Object.assign(new StandaloneFixture(this.disk.clone(), settings), { count: this.count, prefix: this.prefix })
   }
 
   async start(): Promise<this> {
@@ -63,7 +63,7 @@ export class Site {
   }
 
   /** The numbers of those writes of a history that the running server has. */
-  served({ prefix, count }: Pick<Site, 'prefix' | 'count'>): number[] {
+  served({ prefix, count }: Pick<StandaloneFixture, 'prefix' | 'count'>): number[] {
     const client = this.server.connect()
     client.send(...Array.from({ length: count }, (_, index) => existsRequest(index, `/${prefix}${index}`)))
     this.server.settle()

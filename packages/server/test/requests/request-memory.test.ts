@@ -15,7 +15,7 @@ import {
   writeSetAclRequest,
 } from '@tskeeper/protocol/server'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { MIB, meterOf } from '../fake-memory.ts'
+import { fakeMemoryMeter, MIB } from '../fake-memory.ts'
 import { bareRequest, setDataRequest, type VirtualClient, VirtualServer } from './virtual-server.ts'
 
 const MEGABYTE = 1_000_000
@@ -37,7 +37,7 @@ async function start(settings: Readonly<Record<string, number>> = {}): Promise<v
     { 'closeSessionTxn.enabled': 'false', ...settings },
     0,
     undefined,
-    meterOf(() => usedMib * MIB),
+    fakeMemoryMeter(() => usedMib * MIB),
   )
   writer = server.connect()
   create('/big', new Uint8Array(MEGABYTE))

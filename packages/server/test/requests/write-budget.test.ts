@@ -7,7 +7,7 @@ import { ConnectionStatistics } from '../../src/connections/listener/connection-
 import { WriteBudget } from '../../src/requests/write-budget.ts'
 import { DEFAULT_SCHEDULER_LIMITS } from '../../src/runtime/scheduler.ts'
 import { LargestWrite, WritePipelineStats } from '../../src/telemetry/metrics/write-pipeline-stats.ts'
-import { MIB, meterOf } from '../fake-memory.ts'
+import { fakeMemoryMeter, MIB } from '../fake-memory.ts'
 import { createRequest, existsRequest, readRequest, setDataRequest, VirtualServer } from './virtual-server.ts'
 
 /** One such write fills the budget of a standalone server. */
@@ -222,7 +222,7 @@ test.each([
     {},
     0,
     undefined,
-    meterOf(() => usedMib * MIB),
+    fakeMemoryMeter(() => usedMib * MIB),
   )
   onTestFinished(() => server.stop())
   const busy = server.connect(30_000)

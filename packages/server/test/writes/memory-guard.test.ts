@@ -4,7 +4,7 @@ import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.
 import type { MemoryReading } from '../../src/runtime/process-memory.ts'
 import { PrepMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import { MemoryGuard, memoryReserveOf } from '../../src/writes/memory-guard.ts'
-import { guardOf, MIB, meterOf } from '../fake-memory.ts'
+import { fakeMemoryMeter, MIB, memoryGuardOf } from '../fake-memory.ts'
 
 /** A fake process whose memory use is slightly more than it has allocated. */
 class Process {
@@ -79,14 +79,14 @@ test('garbage is collected before a request is refused, but not for every refusa
   const collect = vi.fn(() => {
     usedBytes = 100 * MIB
   })
-  const guard = guardOf({ ...meterOf(() => usedBytes), collect })
+  const guard = memoryGuardOf({ ...fakeMemoryMeter(() => usedBytes), collect })
   expect([guard.takeSpare(MIB), collect.mock.calls.length]).toEqual([false, 0])
   guard.dropped(20 * MIB)
   expect([guard.takeSpare(MIB), collect.mock.calls.length]).toEqual([true, 1])
 })
 
 test('with a full heap, large requests are refused and small ones are still served', () => {
-  const guard = guardOf({ ...meterOf(() => 0), heapRoomBytes: () => 0 })
+  const guard = memoryGuardOf({ ...fakeMemoryMeter(() => 0), heapRoomBytes: () => 0 })
   expect([guard.takeSpare(MIB, MIB), guard.takeSpare(MIB, 20 * MIB)]).toEqual([true, false])
   expect(guard.shortage).toContain('ZK_SERVER_HEAP')
 })
@@ -94,7 +94,7 @@ test('with a full heap, large requests are refused and small ones are still serv
 test('watches that hold half of the data budget must leave a quarter of that budget free', () => {
   const refusals = [250, 260].map((usedMib) => {
     const holder = { watchBytes: 171 * MIB, bufferBytes: () => 0, refuse: vi.fn() }
-    guardOf(meterOf(() => usedMib * MIB)).holdWatches(holder, MIB)
+    memoryGuardOf(fakeMemoryMeter(() => usedMib * MIB)).holdWatches(holder, MIB)
     return holder.refuse.mock.calls.length
   })
   expect(refusals).toEqual([0, 1])

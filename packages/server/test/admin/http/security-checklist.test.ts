@@ -2,7 +2,7 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { runNow } from '@tskeeper/storage/disk/disk-job'
 import { expect, test } from 'vitest'
 import { type SecurityChecklist, securityChecklist } from '../../../src/admin/http/commands/security-checklist.ts'
-import { load } from '../../config/sources.ts'
+import { load } from '../../config/config-fixtures.ts'
 import { FakeServerView } from '../fake-server-view.ts'
 
 function checklist(lines: string, view = new FakeServerView()): SecurityChecklist {

@@ -5,7 +5,7 @@ import { afterEach, expect, test } from 'vitest'
 import { HttpError, type HttpHandler, type HttpListener, type HttpRequest } from '../../../src/runtime/http.ts'
 import { nodeHttp } from '../../../src/runtime/node/node-http.ts'
 
-import { guardOf, MIB, meterOf, unlimitedMemory } from '../../fake-memory.ts'
+import { fakeMemoryMeter, MIB, memoryGuardOf, unlimitedMemory } from '../../fake-memory.ts'
 
 const HOST = '127.0.0.1'
 
@@ -355,7 +355,7 @@ test.each([1, 5])(
 )
 
 test('a response that does not fit into the memory is refused, and a short one is still sent', async () => {
-  const memory = guardOf(meterOf(() => 399 * MIB))
+  const memory = memoryGuardOf(fakeMemoryMeter(() => 399 * MIB))
   const listener = await listen(
     ({ path }) => ({ status: 200, body: new Uint8Array(path === '/long' ? 9 * MIB : MIB) }),
     30_000,

@@ -3,7 +3,7 @@ import { type Acl, Perm } from '@tskeeper/protocol/server'
 import { expect, test, vi } from 'vitest'
 import type { AccessControl } from '../../../src/security/auth/access.ts'
 import { SampleTree } from '../../admin/console/sample-tree.ts'
-import { load } from '../../config/sources.ts'
+import { load } from '../../config/config-fixtures.ts'
 import { accessControlOf } from './sample-access.ts'
 
 const LOCAL = '127.0.0.1'

@@ -7,7 +7,7 @@ import { AccessControl } from '../../../src/security/auth/access.ts'
 import { readAuthOptions } from '../../../src/security/auth/auth-options.ts'
 import { Authentication } from '../../../src/security/auth/authentication.ts'
 import { ServerMetrics } from '../../../src/telemetry/metrics/server-metrics.ts'
-import { load } from '../../config/sources.ts'
+import { load } from '../../config/config-fixtures.ts'
 
 export function accessControlOf(
   database: Database | (() => Database),

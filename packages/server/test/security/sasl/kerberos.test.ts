@@ -15,7 +15,7 @@ import type { KerberosCredentials, KerberosLibrary } from '../../../src/security
 import { KerberosSections } from '../../../src/security/sasl/kerberos-setup.ts'
 import { AuthFailureLogLimiter, TemporarySaslError } from '../../../src/security/sasl/mechanism.ts'
 import { PeerSaslAuthenticator } from '../../../src/security/sasl/peer-sasl-authenticator.ts'
-import { MemoryWorld } from '../../roles/quorum/memory-world.ts'
+import { InMemoryRuntime } from '../../roles/quorum/in-memory-runtime.ts'
 
 const KEY = { principal: 'zk/one@HOME' }
 const DEFAULTS = { realm: 'HOME', keytab: '/etc/krb5.keytab' }
@@ -72,7 +72,7 @@ function promisesSettled(): Promise<void> {
 }
 
 function membersOf(hosts: string[], canonicalName: ((host: string) => Promise<string | null>) | null = null) {
-  const [world, library, logger] = [new MemoryWorld(), new FakeLibrary(), new RecordingLogger()]
+  const [world, library, logger] = [new InMemoryRuntime(), new FakeLibrary(), new RecordingLogger()]
   const { timers } = world.runtime
   const members = new KerberosMembers({ library, credentials: KEY, servicePrincipal: 'zk/_HOST', canonicalName, timers, logger })
   members.follow(() => hosts)
@@ -247,7 +247,7 @@ describe('login sections', () => {
 
   test('without the package, the error says what to install', async () => {
     const settings = { configFile: null, nameRules: '', canonicalizesHosts: false }
-    await expect(KerberosSections.open(loginWith(''), settings, new MemoryWorld().runtime as never)).rejects.toThrow(
+    await expect(KerberosSections.open(loginWith(''), settings, new InMemoryRuntime().runtime as never)).rejects.toThrow(
       /jaas.conf:1: .* needs the package @tskeeper\/kerberos .*install it with npm/,
     )
   })

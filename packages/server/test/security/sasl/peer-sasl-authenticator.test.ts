@@ -10,7 +10,7 @@ import { AuthenticatedNetwork } from '../../../src/roles/quorum/link/authenticat
 import type { NetworkConnection } from '../../../src/runtime/network.ts'
 import { PeerSaslAuthenticator } from '../../../src/security/sasl/peer-sasl-authenticator.ts'
 import { digestMd5Exchange } from '../../../src/security/sasl/sasl-setup.ts'
-import { MemoryWorld } from '../../roles/quorum/memory-world.ts'
+import { InMemoryRuntime } from '../../roles/quorum/in-memory-runtime.ts'
 
 const HOST = '127.0.0.1'
 const TIMEOUT_MS = 2000
@@ -19,7 +19,7 @@ const addressOf = (serverId: number): ElectionAddress => ({ host: HOST, port: 38
 /** A server's SASL setup: off, enabled, authenticating (`learner`), requiring (`server`), or with a wrong password. */
 type Setup = 'off' | 'on' | 'learner' | 'server' | 'wrong'
 
-function exchangesOf(setup: Setup, world: MemoryWorld, logger: RecordingLogger): PeerSaslAuthenticator | null {
+function exchangesOf(setup: Setup, world: InMemoryRuntime, logger: RecordingLogger): PeerSaslAuthenticator | null {
   if (setup === 'off') return null
   const settings = {
     learnerRequires: setup !== 'on',
@@ -39,7 +39,7 @@ function exchangesOf(setup: Setup, world: MemoryWorld, logger: RecordingLogger):
 
 /** Lets two servers send each other a vote, and returns what each received. */
 function votesBetween(one: Setup, two: Setup): { received: string[][]; log: string[] } {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const logger = new RecordingLogger()
   const servers = [one, two].map((setup, index) => {
     const id = index + 1
@@ -117,9 +117,9 @@ test.each<[Setup, Setup]>([
 
 /** Connects a learner to its leader and sends a message. Returns what the leader received, or the connection error. */
 function learnerReaches(learner: Setup, leader: Setup): string[] {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const logger = new RecordingLogger()
-  const networkOf = (setup: Setup): AuthenticatedNetwork | MemoryWorld => {
+  const networkOf = (setup: Setup): AuthenticatedNetwork | InMemoryRuntime => {
     const exchanges = exchangesOf(setup, world, logger)
     return exchanges === null ? world : new AuthenticatedNetwork(world, exchanges, TIMEOUT_MS, logger)
   }

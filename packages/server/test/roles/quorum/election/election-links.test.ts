@@ -5,7 +5,7 @@ import { RecordingLogger } from '../../../../../protocol/test/basics/recording-l
 import { ElectionLinks } from '../../../../src/roles/quorum/election/election-links.ts'
 import { ElectionListener } from '../../../../src/roles/quorum/election/election-listener.ts'
 import type { NetworkConnection } from '../../../../src/runtime/network.ts'
-import { type MemoryConnection, MemoryWorld } from '../memory-world.ts'
+import { InMemoryRuntime, type MemoryConnection } from '../in-memory-runtime.ts'
 
 const HOST = '127.0.0.1'
 const HANDSHAKE_TIMEOUT_MS = 2500
@@ -20,7 +20,7 @@ class Server {
   readonly received: string[] = []
   readonly #listener: ElectionListener
 
-  constructor(world: MemoryWorld, id: number, members: readonly number[] = [1, 2, 3]) {
+  constructor(world: InMemoryRuntime, id: number, members: readonly number[] = [1, 2, 3]) {
     this.id = id
     this.links = new ElectionLinks(
       {
@@ -63,8 +63,8 @@ class Server {
 }
 
 /** The servers 1 and 2 of three. */
-function twoServers(): { readonly world: MemoryWorld; readonly one: Server; readonly two: Server } {
-  const world = new MemoryWorld()
+function twoServers(): { readonly world: InMemoryRuntime; readonly one: Server; readonly two: Server } {
+  const world = new InMemoryRuntime()
   return { world, one: new Server(world, 1), two: new Server(world, 2) }
 }
 
@@ -85,7 +85,7 @@ function hex(bytes: Uint8Array | undefined): string {
 }
 
 /** Opens a connection to the server, and returns the client's end. */
-function dialIn(world: MemoryWorld, server: Server): MemoryConnection {
+function dialIn(world: InMemoryRuntime, server: Server): MemoryConnection {
   return world.pair((connection) => server.links.accept(connection), 50_000)
 }
 
@@ -153,7 +153,7 @@ test('when the server with the larger id connects again, a new link replaces the
 })
 
 test('only the newest of the votes that wait for a link is sent', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const two = new Server(world, 2)
   two.send(1, 'old')
   two.send(1, 'new')
@@ -231,7 +231,7 @@ test('a broken link is reported as lost after a short delay, unless a new link r
 })
 
 test('a server that cannot be reached at any address is reported', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const one = new Server(world, 1)
   one.send(2, 'vote')
   world.settle()
@@ -268,7 +268,7 @@ test('no second connection is opened while the first is being established', () =
 })
 
 test('a server outside the configuration gets a return connection at the address that it announces', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const [three, newcomer] = [new Server(world, 3), new Server(world, 2, [3])]
   const outsider = new Server(world, 1, [3])
   outsider.send(3, 'hello')
@@ -292,7 +292,7 @@ test('an old server that announces no address gets a return connection at its co
 })
 
 test('anonymous observers get distinct ids', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const two = new Server(world, 2)
   const addresses = [
     { host: HOST, port: 4001 },
@@ -315,7 +315,7 @@ test('anonymous observers get distinct ids', () => {
 test('a handshake and votes are reassembled, wherever the stream is split', () => {
   const bytes = Uint8Array.from([...handshake(3), ...frame('first'), ...frame('second')])
   for (let cut = 1; cut < bytes.length; cut++) {
-    const world = new MemoryWorld()
+    const world = new InMemoryRuntime()
     const one = new Server(world, 1)
     const connection = dialIn(world, one)
     connection.write(bytes.subarray(0, cut), cut)
@@ -333,7 +333,7 @@ test.each([
   ['whose address is none', `ffffffffffff0000000000000000000300000003616161`],
   ['with the id of the server that it dials', hex(handshake(1))],
 ])('a handshake %s closes the connection and nothing else', (_name, text) => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const one = new Server(world, 1)
   const connection = dialIn(world, one)
   const bytes = Uint8Array.from(Buffer.from(text, 'hex'))
@@ -349,7 +349,7 @@ test.each([
 })
 
 test('a connection without a handshake times out and does not block others', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const one = new Server(world, 1)
   const silent = dialIn(world, one)
   const other = dialIn(world, one)
@@ -363,7 +363,7 @@ test('a connection without a handshake times out and does not block others', () 
 })
 
 test.each([0, -1, 524_289])('a vote of %i bytes ends the link', (length) => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const one = new Server(world, 1)
   const connection = dialIn(world, one)
   const out = new ByteWriter()
@@ -376,7 +376,7 @@ test.each([0, -1, 524_289])('a vote of %i bytes ends the link', (length) => {
 })
 
 test('the number of connections without a handshake is limited', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const one = new Server(world, 1)
   const connections = Array.from({ length: 257 }, () => dialIn(world, one))
   world.settle()
@@ -384,7 +384,7 @@ test('the number of connections without a handshake is limited', () => {
 })
 
 test('the number of servers outside the configuration is limited, and one that disconnects frees a slot', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const one = new Server(world, 1)
   const connections = Array.from({ length: 257 }, (_, index) => {
     const connection = dialIn(world, one)
@@ -423,7 +423,7 @@ test('closed links do not send, accept or connect', () => {
 // Listening.
 
 /** Starts a listener, and returns the array that collects its failures. */
-function listenerOn(world: MemoryWorld, bindAttemptsMax: number): StartupError[] {
+function listenerOn(world: InMemoryRuntime, bindAttemptsMax: number): StartupError[] {
   const failures: StartupError[] = []
   const options = { address: addressOf(1), bindAttemptsMax, keepAlive: false }
   const failed = (error: StartupError): number => failures.push(error)
@@ -439,7 +439,7 @@ test.each([
 ])(
   'with electionPortBindRetry=%i a port that is in use is tried %i times, a second apart; then the process ends with status 14',
   (setting, attempts) => {
-    const world = new MemoryWorld()
+    const world = new InMemoryRuntime()
     world.taken.add('127.0.0.1:3881')
     const failures = listenerOn(world, setting)
     world.advance((attempts - 1) * 1000 - 1)
@@ -451,7 +451,7 @@ test.each([
 )
 
 test('with electionPortBindRetry=0 the port is tried until it is free', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   world.taken.add('127.0.0.1:3881')
   const failures = listenerOn(world, 0)
   world.advance(50_500)

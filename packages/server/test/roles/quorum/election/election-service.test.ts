@@ -15,7 +15,7 @@ import {
   ElectionService,
   type ElectionSettings,
 } from '../../../../src/roles/quorum/election/election-service.ts'
-import { MemoryWorld } from '../memory-world.ts'
+import { InMemoryRuntime } from '../in-memory-runtime.ts'
 
 const settings: ElectionSettings = {
   connectTimeoutMs: 5000,
@@ -55,7 +55,7 @@ class Server implements ElectionEvents {
   zxid = 0
   epoch = 0
 
-  constructor(world: MemoryWorld, id: number, membership: Membership, zxid = 0, epoch = 0) {
+  constructor(world: InMemoryRuntime, id: number, membership: Membership, zxid = 0, epoch = 0) {
     this.id = id
     this.zxid = zxid
     this.epoch = epoch
@@ -95,7 +95,7 @@ class Server implements ElectionEvents {
 }
 
 test('three servers that start together elect a leader without waiting for a timer', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const servers = [1, 2, 3].map((id) => new Server(world, id, membersTo(3), id === 2 ? 5 : 4))
   for (const server of servers) server.look()
   world.settle()
@@ -107,7 +107,7 @@ test('three servers that start together elect a leader without waiting for a tim
 })
 
 test('two of three servers wait briefly for a third that never started, which joins them later', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const [one, two] = [1, 2].map((id) => new Server(world, id, membersTo(3))) as [Server, Server]
   one.look()
   two.look()
@@ -122,7 +122,7 @@ test('two of three servers wait briefly for a third that never started, which jo
 })
 
 test('when the leader of three dies, the others elect a new one as soon as they find its port closed', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const servers = [1, 2, 3].map((id) => new Server(world, id, membersTo(3))) as [Server, Server, Server]
   const [one, two, three] = servers
   for (const server of servers) server.look()
@@ -137,7 +137,7 @@ test('when the leader of three dies, the others elect a new one as soon as they 
 })
 
 test('two of three servers wait 200 ms for a third that accepts connections but stays silent', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const [one, two] = [1, 2].map((id) => new Server(world, id, membersTo(3))) as [Server, Server]
   world.listen(
     { host: '127.0.0.1', port: 3883, backlog: -1, keepAlive: false },
@@ -153,7 +153,7 @@ test('two of three servers wait 200 ms for a third that accepts connections but 
 })
 
 test('an observer finds the leader and is never asked for a vote', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const membership = membersTo(4, 0, [4])
   const servers = [1, 2, 3, 4].map((id) => new Server(world, id, membership))
   for (const server of servers) server.look()
@@ -167,7 +167,7 @@ test('an observer finds the leader and is never asked for a vote', () => {
 })
 
 test('a lone server elects no leader, and its votes reach servers that start later', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const one = new Server(world, 1, membersTo(3))
   one.look()
   world.advance(10_000)
@@ -179,7 +179,7 @@ test('a lone server elects no leader, and its votes reach servers that start lat
 })
 
 test('a looking server with an old configuration adopts the newer one, moves its listener and completes the election', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const newer = membersTo(3, 0x100000005, [], 100)
   const old = membershipOf({
     'server.1': '127.0.0.1:2881:3881',
@@ -197,7 +197,7 @@ test('a looking server with an old configuration adopts the newer one, moves its
 })
 
 test('a restart with the same address keeps the listener and drops the links', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const servers = [1, 2].map((id) => new Server(world, id, membersTo(2))) as [Server, Server]
   for (const server of servers) server.look()
   world.settle()
@@ -214,7 +214,7 @@ test('a restart with the same address keeps the listener and drops the links', (
 })
 
 test('a stopped service neither listens nor sends', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const servers = [1, 2].map((id) => new Server(world, id, membersTo(3))) as [Server, Server]
   const [one, two] = servers
   one.look()
@@ -226,7 +226,7 @@ test('a stopped service neither listens nor sends', () => {
 })
 
 test('malformed payloads are ignored, and the link stays open', () => {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const one = new Server(world, 1, membersTo(3))
   const two = new Server(world, 2, membersTo(3))
   two.look()

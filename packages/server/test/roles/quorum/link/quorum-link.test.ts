@@ -8,7 +8,7 @@ import { ManualClock } from '../../../../../protocol/test/basics/manual-runtime.
 import { LinkQueueMetrics } from '../../../../src/roles/quorum/link/link-metrics.ts'
 import { type LinkHost, QuorumLink } from '../../../../src/roles/quorum/link/quorum-link.ts'
 import { Summary } from '../../../../src/telemetry/metrics/summary.ts'
-import { MemoryConnection, MemoryWorld } from '../memory-world.ts'
+import { InMemoryRuntime, MemoryConnection } from '../in-memory-runtime.ts'
 
 const LENGTH_MAX = 100_000
 
@@ -64,9 +64,9 @@ const WAITING_MAX = 1000
 function linkToSleeper(host: LinkHost): {
   readonly link: QuorumLink
   readonly connection: MemoryConnection
-  readonly world: MemoryWorld
+  readonly world: InMemoryRuntime
 } {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const connection = new MemoryConnection(world, 1)
   connection.hold()
   return { link: new QuorumLink(connection, host, world.time, LENGTH_MAX, WAITING_MAX), connection, world }
@@ -78,7 +78,7 @@ function writeBytes(link: QuorumLink, length: number): void {
 }
 
 function linkTo(host: LinkHost): QuorumLink {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   return new QuorumLink(new MemoryConnection(world, 1), host, world.time, LENGTH_MAX)
 }
 

@@ -3,13 +3,13 @@ import { RecordingLogger } from '../../../../../protocol/test/basics/recording-l
 import { ResolvingNetwork } from '../../../../src/roles/quorum/link/resolving-network.ts'
 import { type LookUp, type Network, noopConnectionHandler } from '../../../../src/runtime/network.ts'
 import { nodeRuntime } from '../../../../src/runtime/node/node-runtime.ts'
-import { MemoryWorld } from '../memory-world.ts'
+import { InMemoryRuntime } from '../in-memory-runtime.ts'
 
 const TARGET = { host: 'zk1.invalid', port: 3888, timeoutMs: 5000, noDelay: true, keepAlive: false }
 
 /** `lookups` holds the unanswered DNS lookups. `outcomes` records the addresses or the error of each connection attempt. */
 function setUp() {
-  const world = new MemoryWorld()
+  const world = new InMemoryRuntime()
   const lookups: Parameters<LookUp>[1][] = []
   const outcomes: string[] = []
   const network = {

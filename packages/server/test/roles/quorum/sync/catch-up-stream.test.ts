@@ -6,14 +6,14 @@ import { expect, test } from 'vitest'
 import { DIRECTORY, LogFixture, sampleBatch, upTo } from '../../../../../storage/test/log/sample-log.ts'
 import { QuorumLink } from '../../../../src/roles/quorum/link/quorum-link.ts'
 import { CatchUpStream } from '../../../../src/roles/quorum/sync/catch-up-stream.ts'
-import { MemoryConnection, MemoryWorld } from '../memory-world.ts'
+import { InMemoryRuntime, MemoryConnection } from '../in-memory-runtime.ts'
 
 const WINDOW_ENTRIES = 3
 const IGNORING = { linkPacket(): void {}, linkChunkDone(): void {}, linkRaw: () => 0, linkClosed(): void {} }
 
 /** A leader's log and window, and a learner that was sent a snapshot of zxid 0. Each packet is one byte: the zxid. */
 class Scene {
-  readonly world = new MemoryWorld()
+  readonly world = new InMemoryRuntime()
   readonly fixture = new LogFixture()
   readonly connection = new MemoryConnection(this.world, 1)
   readonly window = new CommittedWindow(WINDOW_ENTRIES)

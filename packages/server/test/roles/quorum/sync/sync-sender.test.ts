@@ -10,7 +10,7 @@ import type { QuorumLink } from '../../../../src/roles/quorum/link/quorum-link.t
 import { SyncSender } from '../../../../src/roles/quorum/sync/sync-sender.ts'
 import { Scheduler } from '../../../../src/runtime/scheduler.ts'
 import { ServerMetrics } from '../../../../src/telemetry/metrics/server-metrics.ts'
-import { EMPTY_TREE_DIGEST, EPOCH, openReplica, putEpochStart, putSessionLog } from '../../../replica-bench.ts'
+import { EMPTY_TREE_DIGEST, EPOCH, openReplica, putEpochStart, putSessionLog } from '../../../replica-fixtures.ts'
 
 /**
  * Returns the kind of synchronisation for a learner at `learnerZxid`. The leader has logs of epochs 1 and 4, which are too long

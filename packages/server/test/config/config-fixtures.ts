@@ -8,34 +8,34 @@ import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.
 import { type ConfigSources, configFromProperties, loadConfig } from '../../src/config/load-config.ts'
 import type { ServerConfig } from '../../src/config/server-config.ts'
 
-export interface Loaded {
+export interface LoadedConfig {
   readonly config: ServerConfig
   readonly log: RecordingLogger
 }
 
-export interface Given {
+export interface ConfigInputs {
   /** Further files by absolute path. */
   readonly files?: Readonly<Record<string, string>>
   readonly properties?: Readonly<Record<string, string>>
 }
 
 /** Loads `/srv/conf/zoo.cfg` with this text, as the server does, from the working directory `/srv`. */
-export function load(text: string, given: Given = {}): Loaded {
+export function load(text: string, given: ConfigInputs = {}): LoadedConfig {
   return loadPath('/srv/conf/zoo.cfg', { ...given, files: { '/srv/conf/zoo.cfg': text, ...given.files } })
 }
 
-export function loadPath(path: string, given: Given): Loaded {
+export function loadPath(path: string, given: ConfigInputs): LoadedConfig {
   const log = new RecordingLogger()
   return { config: loadConfig(path, sources(given, log)), log }
 }
 
-export function loadProperties(properties: Readonly<Record<string, string>>, given: Given = {}): Loaded {
+export function loadProperties(properties: Readonly<Record<string, string>>, given: ConfigInputs = {}): LoadedConfig {
   const log = new RecordingLogger()
   return { config: configFromProperties(new Map(Object.entries(properties)), sources(given, log)), log }
 }
 
 /** Catches the error for an invalid configuration, and returns its exit code, message and cause. */
-export function refusal(attempt: () => unknown): { exitCode: number; message: string; cause: string } {
+export function catchConfigError(attempt: () => unknown): { exitCode: number; message: string; cause: string } {
   try {
     attempt()
   } catch (error) {
@@ -54,7 +54,7 @@ export function linesAt(log: RecordingLogger, level: 'info' | 'warn' | 'error'):
   return log.lines.filter((line) => line.startsWith(`${level} `)).map((line) => line.slice(level.length + 1))
 }
 
-function sources(given: Given, logger: Logger): ConfigSources {
+function sources(given: ConfigInputs, logger: Logger): ConfigSources {
   const disk = new MemoryDisk()
   for (const [path, text] of Object.entries(given.files ?? {})) {
     disk.makeDirectory(dirname(path))

@@ -26,9 +26,9 @@ export class MemoryConnection implements NetworkConnection {
   /** Everything that this end has written. */
   readonly written: Uint8Array[] = []
   peer: MemoryConnection | null = null
-  readonly #world: MemoryWorld
+  readonly #world: InMemoryRuntime
 
-  constructor(world: MemoryWorld, remotePort: number) {
+  constructor(world: InMemoryRuntime, remotePort: number) {
     this.#world = world
     this.remotePort = remotePort
   }
@@ -85,7 +85,7 @@ export class MemoryConnection implements NetworkConnection {
   }
 }
 
-export class MemoryWorld implements Network {
+export class InMemoryRuntime implements Network {
   readonly time: ManualTime = new ManualTime()
   readonly #listeners = new Map<string, (connection: NetworkConnection) => void>()
   /** Addresses that cannot be bound. */
