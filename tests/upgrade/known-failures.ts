@@ -190,7 +190,7 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
       'a container is pinned if the read before its first write is sent again and shows that write':
         /expected \[ 'child' \] to include '_tskeeper_pin'/,
       'a value written to a new container before its first child is not deleted with the container':
-        /zk\.children\("\/value"\)\)\.includes\(.*PIN\)+: gave up waiting/,
+        /zk\.children\("\/value"\)\)\.includes\(.*PIN_NAME\)+: gave up waiting/,
       "a configuration checks its node's type once, and again only if the node was replaced": NO_PIN,
       'recipes guess the type if the server cannot tell it': /expected \[ 'lock' \] to include '_tskeeper_pin'/,
     }),

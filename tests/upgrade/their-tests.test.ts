@@ -19,6 +19,7 @@ import { join, relative, resolve } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { KNOWN_FAILURES } from './known-failures.ts'
 import { checkoutOf, IS_SHORT, RELEASES, REPOSITORY } from './releases.ts'
+import { applyRenames } from './renamed.ts'
 
 /** Vitest's filters for each part. Not every release has every file. */
 const PARTS = {
@@ -96,7 +97,9 @@ function combine(release: string): string {
     mkdirSync(join(tree, folder), { recursive: true })
     for (const part of ['src', 'dist', 'package.json']) link(join(folder, part))
     for (const part of ['test', 'README.md']) if (existsSync(join(release, folder, part))) copy(join(folder, part))
+    if (existsSync(join(tree, folder, 'test'))) applyRenames(tree, join(folder, 'test'))
   }
+  applyRenames(tree, 'tests')
   writeFileSync(join(tree, 'package.json'), '{ "type": "module" }')
   writeFileSync(join(tree, 'today.config.ts'), CONFIG)
   return tree
