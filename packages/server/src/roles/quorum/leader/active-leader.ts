@@ -129,7 +129,7 @@ export class ActiveLeader {
       confirm: (link, confirmed) => {
         this.joined(link)
         if (leader.committed.member(link.learnerId ?? -1) !== null) this.confirm(link, confirmed)
-        // A removed member answers its reconfig after this confirmation: see `ClientSide.awaitActivation`.
+        // A removed member answers its reconfig after this confirmation: see `ClientFrontend.awaitActivation`.
         else deps.membership.whenStored(() => this.isStopped || this.confirm(link, confirmed))
       },
       // One without leases has closed all its connections before it came.
