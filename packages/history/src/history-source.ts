@@ -39,7 +39,8 @@ export function openHistory(
   const snapshotDirectory = versionDirectory(disk, dataDir)
   const logDirectory = dataLogDir === null ? snapshotDirectory : versionDirectory(disk, dataLogDir)
   const journalDirectories = [logDirectory, ...otherLogDirs.map((path) => versionDirectory(disk, path))]
-  const source = { disk: new OverlayDisk(disk), snapshotDirectory, logDirectory, journalDirectories }
+  const readOnly = Object.assign(new OverlayDisk(disk), { isWritable: () => false, freeBytes: disk.freeBytes.bind(disk) })
+  const source = { disk: readOnly, snapshotDirectory, logDirectory, journalDirectories }
   const count = (directory: string, prefix: string): number => listStoredFiles(disk, directory, prefix).length
   if (count(logDirectory, LOG_PREFIX) > 0 || count(snapshotDirectory, SNAPSHOT_PREFIX) > 0) return source
   throw new HistoryError(
