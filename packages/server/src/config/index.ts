@@ -3,7 +3,7 @@
 export { rules } from '@tskeeper/protocol/basics'
 export { entryOfFileKey, entryOfProperty } from './config-table.ts'
 export { type ConfigSources, directoryNames, loadConfig } from './load-config.ts'
-export { findLogFormat, type LauncherLog, launcherLogIn } from './log-format.ts'
+export type { LauncherLog } from './log-format.ts'
 export { hoursOf } from './parse-hours.ts'
 export { formatProperty, parseProperties } from './properties-file.ts'
 export { redactFlagName, shownLine, shownValue } from './secret-redaction.ts'

@@ -122,7 +122,8 @@ export class NodeDiskFile implements DiskFile {
     done: (error: Error | null) => void,
   ): boolean {
     // A program that has replaced one of these methods must still see its calls.
-    if (this.isClosed || Object.hasOwn(this, 'writeLater') || Object.hasOwn(this, 'datasync')) return false
+    const { prototype } = NodeDiskFile
+    if (this.isClosed || this.writeLater !== prototype.writeLater || this.datasync !== prototype.datasync) return false
     if (this.mayOpenDurable) this.openDurable()
     if (this.durableDescriptor === null) return false
     this.writeAll(this.durableDescriptor, bytes, offset, length, position, done)

@@ -135,9 +135,11 @@ export class OpenLog {
 
   /** Makes the appended entries durable. `done` gets each failure, or one success. */
   sync(done: Done<void>): void {
-    this.writes.push({ write: this.nextWrite(), done })
+    const write = this.nextWrite()
+    this.writes.push({ write, done })
     this.gathering = null
-    if (this.writes.size === 1) this.writeNext()
+    // A batch that has to wait never becomes a durable write, because the disk may just have turned slow.
+    if (this.writes.size === 1 && !this.writeDurably(write, done)) this.writeNext()
   }
 
   /** With callbacks instead of a job, because this runs for every batch. */
@@ -145,7 +147,6 @@ export class OpenLog {
     if (this.writes.size === 0) return
     const { write, done } = this.writes.at(0)
     if (this.file === null) return this.deps.run(this.create(), (error) => (error === null ? this.writeNext() : done(error)))
-    if (this.writeDurably(write, done)) return
     let remaining = 2
     const ended: Done<void> = (error) => {
       if (error !== null || --remaining === 0) done(error)

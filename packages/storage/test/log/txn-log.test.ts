@@ -581,6 +581,24 @@ test.each([
   expect(fixture.syncMs).toHaveLength('isSyncForced' in options ? 0 : 13)
 })
 
+test('when a disk turns slow, only the first batch keeps others from overlapping it', () => {
+  const fixture = quickLog({ preallocationBytes: 0 })
+  const syncs: (() => void)[] = []
+  fixture.disk.scheduleCall = (done) => done()
+  fixture.disk.scheduleSync = (done) => syncs.push(done)
+  const begin = (zxid: number): void => {
+    fixture.append(zxid, zxid)
+    fixture.beginSync()
+  }
+  begin(501)
+  begin(502)
+  expect(syncs).toHaveLength(1)
+  fixture.clock.advance(4000)
+  syncs.shift()?.()
+  begin(503)
+  expect([fixture.confirmed, syncs.length]).toEqual([501, 2])
+})
+
 test('a power cut keeps all confirmed entries, however both kinds of syncs mix and in whatever order they end', () => {
   using durableWrites = vi.spyOn(MemoryFile.prototype, 'writeDurably')
   const step = fc.record({
