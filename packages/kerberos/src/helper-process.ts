@@ -1,6 +1,6 @@
-// Runs the Kerberos library in a child process. A thread would not do: the library takes its configuration from the environment,
-// and a call that waits for the KDC cannot be cancelled, so it would occupy libuv's pool or delay the exit. The child process also
-// contains a crash of the native code that parses the tokens of unauthenticated clients.
+// Runs the Kerberos library in a child process. A thread would not do: the library takes its configuration from the environment, and a call
+// that waits for the KDC cannot be cancelled, so it would occupy libuv's pool or delay the exit. The child process also isolates a crash of
+// the native code that parses the tokens of unauthenticated clients.
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
@@ -50,7 +50,7 @@ export class HelperProcess {
       const id = ++this.lastId
       const sentAt = performance.now()
       const mayWaitForKdc = name === 'initiate' || name === 'prepare'
-      // The start of the process may be slow, so it has the whole timeout of a call.
+      // A process that is still starting may be slow, so only the call's timeout applies until its first reply.
       if (!mayWaitForKdc && this.lastReplyAt > this.startedAt) this.watch(child)
       const timer = setTimeout(() => {
         this.pending.delete(id)
@@ -73,7 +73,7 @@ export class HelperProcess {
       throw new KerberosError('the Kerberos helper process has just ended, and restarts with the next login', true)
     this.startedAt = performance.now()
     const child = fork(fileURLToPath(MAIN), [], {
-      // A single executable would run its own program again.
+      // In a single executable, `process.execPath` would start this program again instead of Node.
       execPath: process.getBuiltinModule?.('node:sea')?.isSea() ? 'node' : process.execPath,
       execArgv: [],
       env: this.environment(),

@@ -8,7 +8,7 @@ export interface KerberosOptions {
 }
 
 /**
- * The system's Kerberos library. The first call starts a helper process, which does not keep the program alive and ends with it.
+ * The system's Kerberos library. The first call starts a helper process, which does not keep the program alive and exits with it.
  * Every promise rejects with a `KerberosError`, also if the library is not installed.
  */
 export class Kerberos {

@@ -42,7 +42,7 @@ export class GssapiServer implements ServerExchange {
   private readonly helper: Helper
   private readonly key: ServiceKey
   private accepted: EstablishedContext | null = null
-  /** The offer, while it waits for the client's answer to the server's proof. */
+  /** The offer of security layers, held until the client has replied to the mutual authentication token. */
   private heldOffer: Uint8Array | null = null
 
   constructor(helper: Helper, key: ServiceKey) {

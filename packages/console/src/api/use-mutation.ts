@@ -5,7 +5,7 @@ export interface MutationState<Reply> {
   readonly isSending: boolean
   /** The error message of the last attempt, shown to the user. */
   readonly problem: string | null
-  /** Clears the problem. */
+  /** Clears `problem`. */
   readonly forget: () => void
   /** Sends the change to the server, and calls `done` with the reply if it succeeds. */
   readonly send: (name: string, body: object, done: (reply: Reply) => void) => void

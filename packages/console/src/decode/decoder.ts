@@ -24,7 +24,7 @@ export type DecodedField = readonly [name: string, value: string]
 
 export type Decoder = (node: NodeContent) => DecodedNode | null
 
-/** Returns a fact for each non-empty property in `names`, which maps property names to labels. */
+/** Returns a field for each non-empty property in `names`, which maps property names to labels. */
 export function decodedFieldsOf(object: JsonObject, names: Readonly<Record<string, string>>): DecodedField[] {
   return Object.entries(names).flatMap(([key, name]): DecodedField[] => {
     const value = object[key]
@@ -33,12 +33,12 @@ export function decodedFieldsOf(object: JsonObject, names: Readonly<Record<strin
   })
 }
 
-/** Returns a fact for each non-empty property, labelled with the property's name. */
+/** Returns a field for each non-empty property, labelled with the property's name. */
 export function allDecodedFieldsOf(object: JsonObject): DecodedField[] {
   return decodedFieldsOf(object, Object.fromEntries(Object.keys(object).map((key) => [key, key])))
 }
 
-/** Returns a fact for a time in milliseconds since 1970, given as a number or a string. */
+/** Returns a field for a time in milliseconds since 1970, given as a number or a string. */
 export function timeField(name: string, value: unknown): DecodedField[] {
   const ms = typeof value === 'object' ? 0 : Number(value)
   return !Number.isFinite(ms) || ms <= 0 ? [] : [[name, timeText(ms)]]

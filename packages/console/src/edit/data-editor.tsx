@@ -10,7 +10,7 @@ import { newJsonError, draftOf, textOfDraft } from './draft.ts'
 
 interface DataEditorProps {
   readonly path: string
-  /** The node's current data. They can change while the user types. */
+  /** The node's current data. It can change while the user types. */
   readonly text: string
   readonly version: number
   readonly czxid: number

@@ -9,7 +9,7 @@ import { parentPath } from '../tree/branches.ts'
 
 interface DeletePanelProps {
   readonly path: string
-  /** Of the node that the user has seen. */
+  /** The version and czxid of the node as the user saw it. */
   readonly stat: Pick<StatView, 'version' | 'czxid'>
   readonly onClose: () => void
 }

@@ -6,7 +6,10 @@ import { HistoryFooter } from './history-footer.tsx'
 import { useHistory } from './use-history.ts'
 import { keyOf } from './versions.ts'
 
-/** The pause between two log searches. With the factor, one page uses at most a third of the history thread's time. */
+/**
+ * The pause between two log searches. It grows with a search's duration, so that one page uses at most a third of the history thread's
+ * time.
+ */
 const PAUSE_MS_MIN = 500
 const PAUSE_FACTOR = 2
 

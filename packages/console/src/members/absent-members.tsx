@@ -13,7 +13,7 @@ const STATES: Readonly<Record<AbsentMember['state'], readonly [words: string, do
 
 interface AbsentMembersProps {
   readonly absent: readonly AbsentMember[]
-  /** Names the missing information, in the plural. */
+  /** A plural noun for the information that is missing, for use in the message. */
   readonly missing: string
 }
 

@@ -4,10 +4,10 @@ import { exactTimeText, zxidText } from '../text/quantities.ts'
 
 const REFRESH_MS = 5000
 
-/** The oldest restorable moment of each server that retains its history, and the periods that an archive has lost. */
+/** The oldest restorable point in time of each server that retains its history, and the periods that an archive has lost. */
 export function RestorablePanel(): JSX.Element | null {
   const { chosen } = useMembers('restorable', {}, REFRESH_MS)
-  // An archive that serves this page is also in the leader's reply.
+  // Remove duplicates: if an archive serves this page, the leader's reply lists it too.
   const histories = new Map(chosen.flatMap(({ reply }) => reply.map((history) => [history.id, history] as const)))
   if (histories.size === 0) return null
   return (

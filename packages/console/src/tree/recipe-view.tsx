@@ -1,4 +1,4 @@
-// Shows what a recipe's node means: the holders and the line, the shards by owner, or the jobs.
+// Shows the state of a recipe: its holders and wait queue, its shards by owner, or its jobs.
 
 import type { Contender, Gathered, LineState, PartitionerState, QueueState, RecipeReply, SessionAddresses } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
@@ -87,7 +87,7 @@ function Shards({ partitioner }: { readonly partitioner: PartitionerState }): JS
   const byOwner = new Map<string, LineState[]>()
   for (const shard of shards) {
     const [owner] = shard.holders
-    // One session can have several members.
+    // One session can own several members of a partitioner, so its id alone is not a unique key.
     const key = owner === undefined ? String(shard.holderCount) : `${owner.session} ${owner.name}`
     byOwner.set(key, [...(byOwner.get(key) ?? []), shard])
   }

@@ -6,7 +6,7 @@ import { callInThreadPool, type Library, type NativeFunction, type OutParameter,
 
 const KRB5_KT_END = -1765328202
 const KEYTAB_NAME_BYTES_MAX = 4096
-/** One name is enough, because `withKeysOf` is synchronous. */
+/** The name of a temporary keytab in memory. One name is enough, because `withKeysOf` is synchronous. */
 const COPIED_KEYS = 'MEMORY:copied-keys'
 
 const PROTOTYPES = {

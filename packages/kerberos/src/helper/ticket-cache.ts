@@ -12,7 +12,7 @@ const MARGIN_MS = 1000
 const REPLACEMENT_INTERVAL_MS = 2000
 /** Newer libraries wait without limit for a KDC that has accepted the connection. After this time, another request may start. */
 const REQUEST_TIMEOUT_MS = 60_000
-/** Fewer than the threads of the pool, so that logins with a kept ticket always find a thread. */
+/** Fewer than the threads of the pool, so that logins with a cached ticket always find a thread. */
 const KDC_REQUESTS_MAX = 24
 /** The remaining threads of the pool. koffi fails a call if too many are pending, so further logins wait here. */
 const KEPT_TICKET_LOGINS_MAX = 8

@@ -16,7 +16,7 @@ export interface SnapshotFile {
 export interface DataDescription {
   /** The sessions of the whole ensemble. */
   readonly sessionIds: readonly bigint[]
-  /** The zxid at which the data were restored from a backup, 0 if they were not. */
+  /** The zxid at which the data was restored from a backup; 0 if it never was. */
   readonly restoredAt: number
   /** Nodes whose ACL was missing from that backup and has not been set since. */
   readonly pathsWithoutAcl: readonly string[]
@@ -59,7 +59,7 @@ export class RestoreRefusedError extends Error {
   }
 }
 
-/** Refuses a restore unless the directories can take a new lineage, with a snapshot of at least this size. */
+/** Refuses a restore unless the data directories can take a new log and a snapshot of at least `bytesMin`. */
 export function checkSpaceToRestore(snapshots: { checkDisk(rollsLog: boolean, bytes: number): void }, bytesMin: number): void {
   try {
     snapshots.checkDisk(true, bytesMin)

@@ -19,7 +19,7 @@ export interface FourLetterWord {
   /** The reply while the server is not serving; null to call `answer` in that state too. */
   readonly notServingText: string | null
   /**
-   * Returns the reply, or its pieces if it may be very long. `extra` holds the argument bytes, which may be fewer than
+   * Returns the reply, or its chunks if it may be very long. `extra` holds the argument bytes, which may be fewer than
    * `argumentByteCount`.
    */
   answer(view: ServerView, extra: Uint8Array, access: PathAccess): string | Iterable<string>

@@ -54,7 +54,7 @@ export function argumentByteCount(word: FourLetterWord, view: ServerView): numbe
 }
 
 /**
- * Returns the reply, as one string or in pieces. It may be empty. The caller counts one received packet, writes the reply, counts
+ * Returns the reply, as one string or in chunks. It may be empty. The caller counts one received packet, writes the reply, counts
  * one sent packet and closes the connection.
  */
 export function executeFourLetterWord(

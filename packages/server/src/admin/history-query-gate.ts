@@ -59,7 +59,7 @@ export class HistoryQueryGate {
     if (mayNeedTree && view.servingState === 'not serving' && !access.isUnrestricted && !accessControl.isTreeOpen())
       return { status: 503, error: NO_LEADER }
     const answer = async (stopped: AbortSignal): Promise<AsyncIterable<string>> => {
-      // A member may have answered writes that only the others have logged.
+      // Wait for the local log: this member may have replied to writes that so far only the other members have logged.
       await view.awaitLogs()
       const { askInThread } = await import('./history-thread.ts')
       const order = {
@@ -100,7 +100,7 @@ function firstList(database: Database, path: string): ListInForce | null {
   return { zxid: nodes.getNumber(node, NodeField.CZXID), acl: database.acls.list(nodes.getInt(node, NodeField.ACL_ID)) }
 }
 
-/** Whether there is room for a second tree. If memory ran out, the server would refuse writes that add data. */
+/** Whether there is enough memory for a second tree. If memory ran out, the server would refuse writes that add data. */
 function hasMemory({ config, runtime }: AdminContext): boolean {
   const { memoryLimitBytes } = config
   const reading = runtime.memory?.read(memoryLimitBytes > 0 ? memoryLimitBytes : null)

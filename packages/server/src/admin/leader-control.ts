@@ -1,4 +1,4 @@
-// A planned change of leader, as the admin server sees it.
+// A leader transfer, as the admin server sees it.
 
 export interface LeaderMove {
   readonly previousLeaderId: number
@@ -7,8 +7,8 @@ export interface LeaderMove {
 }
 
 /**
- * Asks the leader to hand over to the voter `targetId`, or to any follower that is up to date if that is null. Resolves when this server
- * serves under the new leader. Rejects with `LeaderMoveError`.
+ * Asks the leader to transfer leadership to the voter `targetId`, or to any follower that is up to date if that is null. Resolves when this
+ * server serves under the new leader. Rejects with `LeaderMoveError`.
  */
 export type MoveLeader = (targetId: number | null) => Promise<LeaderMove>
 

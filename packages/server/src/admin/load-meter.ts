@@ -18,18 +18,21 @@ import { countGrowth, countSizes, SUBTREES_MAX } from '../telemetry/top/tree-siz
 
 const MEASUREMENT_MS = 2000
 const CLIENTS_MAX = 100
-/** Each caller needs access checks and an answer of its own. */
+/** Limits the callers that share a measurement, because each needs its own access checks and report. */
 const CALLERS_MAX = 32
 const CONNECTIONS_PER_STEP = 512
 const PATHS_PER_STEP = 32
-/** A client chooses its logins, so their number and length are cut. */
+/** Clients choose their user names, so a report limits their number and length. */
 const USERS_MAX = 8
 const USER_LENGTH_MAX = 200
-/** After a walk of the tree, its sizes are reused for this multiple of its working time. So walks take 0.5 % of the time. */
+/** Subtree sizes are cached for this multiple of the time spent computing them, so tree walks take 0.5 % of the time. */
 const REST_FACTOR = 200
-/** Sizes that are overdue for longer than this are not shown while the next walk runs. */
+/** Cached sizes that expired longer ago than this are not shown while the next tree walk runs. */
 const OVERDUE_MS_MAX = 10_000
-/** A measurement after such a pause is for a new caller. It walks the tree early if the tree's size has changed by this share. */
+/**
+ * A measurement after an idle time of `pauseMs` is assumed to be for a new caller. It recomputes the cached sizes early if the tree's size
+ * has changed by `changeShare`.
+ */
 const NEW_CALLER = { pauseMs: 250, changeShare: 0.01 }
 
 export interface LoadMeterDeps {
@@ -72,7 +75,8 @@ export class LoadMeter {
     await this.scheduler.pause()
     if (report === null || this.deps.view.servingState === 'not serving') return null
     if (access.mayReadAll()) return report
-    // The history names a session's users only to callers who may read its changes. Here that could be any node.
+    // History queries show a session's users only to callers who may read its changes. Here a session may have changed any node, so the
+    // caller must be allowed to read them all.
     return {
       ...report,
       clients: report.clients.map((client) => (client.user === '' ? client : { ...client, user: null })),
@@ -151,7 +155,7 @@ export class LoadMeter {
     metrics.pathSampler = null
     const growth = endGrowth()
     const seconds = Math.max(runtime.clock.monotonicMs() - startMs, 1) / 1000
-    // An open connection without a session may be a probe that has not yet sent its word.
+    // An open connection without a session may be a probe that has not yet sent its four-letter word.
     await this.eachConnection((connection) => connection.session !== null && connection.isOpen && count(connection))
     listener.onClosed = null
     const report = {

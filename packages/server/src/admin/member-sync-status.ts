@@ -2,7 +2,7 @@
 
 import { counterOf, epochOf, isEpochStart } from '@tskeeper/protocol/basics'
 
-/** The report of a member that leads or follows. Null stands for a fact that its release does not report. */
+/** The report of a member that leads or follows. Null stands for a value that its release does not report. */
 export interface SyncReport {
   readonly id: number | null
   readonly role: string | null
@@ -10,7 +10,7 @@ export interface SyncReport {
   /** The epoch that it leads or follows. Until that epoch's first write, `zxid` may belong to an earlier one. */
   readonly epoch: number | null
   readonly leaderId: number | null
-  /** The leader or observer master that feeds it. */
+  /** The leader or observer master that this member syncs from. */
   readonly masterId: number | null
   /** The learners that it has synchronised and is in contact with. */
   readonly learnerIds: readonly number[] | null
@@ -54,14 +54,14 @@ export class SyncJudge {
     if (epochOf(zxid) === epochOf(leaderZxid)) return Math.max(leaderZxid - zxid, 0)
     if (zxid > leaderZxid) return null
     if (!isEpochStart(leaderZxid) || this.hasJoined(member)) return counterOf(leaderZxid)
-    // The leader's zxid hides its last transaction, but another follower may show it.
+    // At the start of an epoch, the leader's zxid does not identify its last transaction. Compare with the other followers instead.
     const isPassed = this.reports.some(
       (other) => other.zxid !== null && other.zxid > zxid && !isEpochStart(other.zxid) && this.whyDetached(other) === null,
     )
     return isPassed ? 1 : 0
   }
 
-  /** Whether the member's data at `zxid` are proven to contain all that the leader had committed when it reported. */
+  /** Whether the member's data at `zxid` is proven to contain all that the leader had committed when it reported. */
   isComplete(member: SyncReport, zxid: number): boolean {
     const leaderZxid = this.leader?.zxid ?? null
     return leaderZxid !== null && (zxid >= leaderZxid || (isEpochStart(leaderZxid) && this.hasJoined(member)))
@@ -79,7 +79,7 @@ export class SyncJudge {
   private isHeard(id: number, { role, masterId }: SyncReport): boolean {
     if (this.leader?.learnerIds?.includes(id) === true) return true
     if (role === 'follower') return false
-    // The masters' own word counts first: on a shared host, an observer may reach another master than it has dialled.
+    // Prefer the masters' lists of learners to the observer's report: on a shared host, it may reach a different master than it dialled.
     const mayFeed = (master: SyncReport): boolean =>
       master.learnerIds?.includes(id) ?? (masterId === null || masterId === master.id)
     return this.reports.some((master) => master.role === 'follower' && mayFeed(master) && this.whyDetached(master) === null)
@@ -90,7 +90,10 @@ function leastEpochOf({ epoch, zxid }: SyncReport): number {
   return epoch ?? epochOf(zxid ?? 0)
 }
 
-/** Stands for a digest in reports without a login. The difference between two digests would be the checksum of a changed node. */
+/**
+ * A hash that replaces a digest in unauthenticated reports. The difference between two raw digests would reveal the checksum of a changed
+ * node.
+ */
 export function fingerprintOf(digest: bigint | number): number {
   return process
     .getBuiltinModule('node:crypto')

@@ -28,7 +28,7 @@ export function checkEnsemble(info: EnsembleCheckInput, logger: Logger): void {
     checkPortsOfMembers(info.membership)
     checkLocalPorts(info)
   } catch (error) {
-    // Only a running ensemble can correct a list that it has committed.
+    // Only warn about a committed member list, because the ensemble must be running to correct it.
     if (!(error instanceof ConfigError) || info.membership.version === 0) throw error
     logger.warn(`The committed list of members needs a reconfig: ${error.message}`)
   }

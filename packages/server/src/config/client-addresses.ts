@@ -48,7 +48,7 @@ export function withoutAddressesOf(local: Member | null, listener: ListenerAddre
   }
 }
 
-/** Drops the client addresses that cannot be served, because a member must be able to start with a committed line. */
+/** Drops the client addresses that cannot be served, because a member must be able to start with a committed `server.N` line. */
 export function withUsablePorts(local: Member, hasKeys: () => boolean, logger: Logger): Member {
   const usable = (address: ClientAddress | null, needsKeys: boolean): ClientAddress | null => {
     if (address === null) return null
@@ -61,7 +61,10 @@ export function withUsablePorts(local: Member, hasKeys: () => boolean, logger: L
   return { ...local, client: usable(local.client, false), secureClient: usable(local.secureClient, true) }
 }
 
-/** Turns the admin server off if a committed line claims its port, because only a client can correct that line. */
+/**
+ * Turns the admin server off if a committed `server.N` line uses its port. The server must still start, because only a client's reconfig
+ * can correct that line.
+ */
 export function disableAdminOnPortConflict(
   admin: AdminSettings,
   clients: readonly ListenAddress[],

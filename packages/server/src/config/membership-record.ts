@@ -7,7 +7,7 @@ import type { Disk } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 
 export interface MembershipRecord {
-  /** The list in the configuration files when the change arrived. Any other list there is an operator's later edit. */
+  /** The member list in the configuration files at the time of the reconfiguration. A different list there is an operator's later edit. */
   readonly inFiles: Membership
   readonly committed: Membership
   readonly proposed: Membership | null
@@ -39,7 +39,7 @@ export function writeMembershipRecord(disk: Disk, dataDir: string, { inFiles, co
   return replaceFile(disk, recordPath(dataDir), Buffer.from(JSON.stringify(texts, null, 2)))
 }
 
-/** Throws `ConfigError` for a damaged file: a member that ignored it could count the wrong quorum. */
+/** Throws `ConfigError` for a corrupt file: a member that ignored it could count the wrong quorum. */
 export function readMembershipRecord(disk: Pick<Disk, 'exists' | 'readFile'>, dataDir: string): MembershipRecord | null {
   const path = recordPath(dataDir)
   if (!disk.exists(path)) return null
@@ -56,7 +56,7 @@ export function readMembershipRecord(disk: Pick<Disk, 'exists' | 'readFile'>, da
   }
 }
 
-/** The change of members that the configuration files lack, unless an operator has edited their list since. */
+/** The reconfiguration that is missing from the configuration files, unless an operator has since edited their member list. */
 export function activeMembershipRecord(
   listed: Membership | null,
   dataDir: string,

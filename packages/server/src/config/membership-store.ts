@@ -1,8 +1,9 @@
-// Makes each change of the members durable. Zab needs the lists, but not the configuration files. So if those cannot be written,
-// the lists go to the data directory until a later attempt succeeds. The server fails only if that fails, too.
+// Makes each reconfiguration durable. Zab needs the member lists, but not the configuration files. So if those cannot be written, the lists
+// go to the data directory until a later attempt succeeds. The server fails only if that fails, too.
 //
-// A member that serves writes in the background, and holds its log meanwhile. So its disk is always that of a follower that lags: no
-// transaction is logged or acknowledged before the lists that preceded it. Any other member blocks.
+// A serving member stores the lists in the background, and pauses its transaction log meanwhile. So its disk always looks like that of a
+// lagging follower: no transaction is logged or acknowledged before the lists that preceded it. A member that is not serving stores them
+// synchronously.
 
 import { ConfigError, type Membership, type QuorumVerifier } from '@tskeeper/core'
 import { counterOf, silentLogger } from '@tskeeper/protocol/basics'
@@ -32,7 +33,7 @@ export interface MembershipStoreDeps extends DynamicConfigFilesOptions {
   readonly dataDir: string
   /** Null until the member has adopted its leader's epoch. */
   readonly servingLog: () => HeldLog | null
-  /** Gets the error of a background write. A blocking one throws. */
+  /** Called if a background write fails. A synchronous write throws instead. */
   readonly onFailure: (error: Error) => void
 }
 
@@ -52,10 +53,10 @@ export class MembershipStore {
   private needsBackup = false
   private timer: TimerHandle | null = null
   private isStopped = false
-  /** The first is in progress. */
+  /** The queued disk jobs. The first one is running. */
   private readonly jobs: DiskJob[] = []
   private readonly waiters: (() => void)[] = []
-  /** Every election calls `nextDone`, which must then make no file call. */
+  /** Whether `.dynamic.next` may exist. It lets `nextDone`, which every election calls, avoid disk access. */
   private mayHaveNext: boolean
 
   constructor(deps: MembershipStoreDeps, committed: Membership, next: Membership | null) {
@@ -143,7 +144,7 @@ export class MembershipStore {
     const isEdited = listed !== null && !isRecordActive(record, listed)
     const failure = isEdited ? 'its list was edited' : yield* failureOf(this.record === null ? writeChange : this.catchUp())
     if (failure === null) return
-    // The first leader only gives the configured list a version. A record of that would overrule the operator's next list.
+    // The first leader only adds a version to the configured member list. Do not record that: it would override the operator's next edit.
     if (this.record === null && [this.committed, this.next].every((list) => counterOf(list?.version ?? 0) === 0)) {
       this.deps.logger.warn(`${this.deps.configPath} cannot be written (${failure}). The server keeps running`)
       return
@@ -153,7 +154,7 @@ export class MembershipStore {
     this.failed(failure)
   }
 
-  /** Only a new change supersedes an operator's edit. A change that this member merely learns again does not. */
+  /** Only a new reconfiguration supersedes an operator's edit. One that this member merely receives again does not. */
   private *supersededList(): DiskJob<Membership> {
     const { record, committed, next } = this
     if (record !== null && (next ?? committed).version <= (record.proposed ?? record.committed).version) return record.inFiles
@@ -170,8 +171,8 @@ export class MembershipStore {
 
   private *writeProposed(config: QuorumVerifier): DiskJob {
     yield* this.files.proposed(config)
-    // A start ignores the proposal while the main file lists the members itself. It does after a failed first rewrite, and if the
-    // members change before this one has first joined.
+    // Startup ignores the proposal while the main file lists the members inline, so write the committed list too. This happens after a
+    // failed first rewrite, or if a reconfiguration precedes this member's first join.
     const isJoiningLate = this.committed.version === 0 && counterOf(config.version) !== 0
     if (isJoiningLate || !isSameMemberList(this.inFiles, this.committed)) yield* this.writeCommitted()
   }
@@ -193,7 +194,7 @@ export class MembershipStore {
     backgroundTasks.succeeded('configuration files', logger)
   }
 
-  /** Writes a change that the configuration files lack, now or later. */
+  /** Retries, now or later, to write a reconfiguration that is missing from the configuration files. */
   retry(): void {
     this.run(this.tryCatchUp())
   }

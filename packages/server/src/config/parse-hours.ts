@@ -8,7 +8,7 @@ const HOUR_MS = 3_600_000
  * server several, as in `1h30m`. Throws a `ConfigError` that names `origin`.
  */
 export function hoursOf(text: string, origin: string, warn?: (warning: string) => void): number {
-  // Unlike the commands, a setting may have a sign, and M for minutes.
+  // Unlike a command-line option, a setting may have a sign, and a capital M for minutes.
   const term = /^[+-]?(\d+(?:ms|[smhd]))$/i.exec(text)?.[1]
   const hours = (readDuration(term?.toLowerCase() ?? text) ?? Number.POSITIVE_INFINITY) / HOUR_MS
   if (term?.endsWith('M'))

@@ -61,7 +61,7 @@ function ownDirectory(port: number, { disk, workingDirectory, logger }: ConfigSo
   if (hasData(directory) || !hasData(DATA_DIRECTORY)) return directory
   const hasPortFile = disk.exists(portFile)
   if (hasPortFile && Number(Buffer.from(disk.readFile(portFile)).toString()) === port) return DATA_DIRECTORY
-  // The first release wrote no lineage id, so a directory that has one is from a later release.
+  // The first release wrote no cluster ID, so a directory that has one is from a later release.
   if (hasPortFile || disk.exists(`${shared}/version-2/${CLUSTER_ID_FILE}`)) return directory
   writeFileAtomically(disk, portFile, Buffer.from(String(port)))
   logger.info(`The data in ${DATA_DIRECTORY} were written by the first release: they belong to port ${port} from now on`)

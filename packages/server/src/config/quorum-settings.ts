@@ -25,7 +25,7 @@ export interface QuorumSettings {
 
   // Leader.
   readonly leaderServes: boolean
-  /** Client connections outlive a change of leader. */
+  /** Client connections stay open during a failover or a leader transfer. */
   readonly keepsConnections: boolean
   /**
    * How long a new leader waits for a quorum after a voter has started another election. See `leader.maxTimeToWaitForEpoch` for

@@ -62,7 +62,7 @@ export interface ServerConfig {
   readonly snapshotTrustEmpty: boolean
   /** Admit no client while the tree `isPristine`. */
   readonly awaitsRestore?: boolean
-  /** The names of losses that an operator has accepted. */
+  /** The data losses that an operator has accepted with `acceptLoss`, by name. */
   readonly acceptedLosses?: readonly string[]
   readonly serializeLastProcessedZxid: boolean
   readonly forceSync: boolean

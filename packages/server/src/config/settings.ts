@@ -30,7 +30,7 @@ interface Given {
 export interface IgnoredKey {
   readonly name: string
   readonly text: string
-  /** The name and its place, for messages. It contains no secret. */
+  /** The name and where it was set, for messages. It contains no secret. */
   readonly origin: string
   readonly isFromFile: boolean
 }
@@ -45,7 +45,7 @@ export class Settings {
   /** The keys that were read. A test compares them with the table. */
   readonly keysRead: Set<string> = new Set()
   readonly ignored: IgnoredKey[] = []
-  /** The text that counts for each setting, under its documented key, and the file's other lines. */
+  /** The effective text of each setting, under its documented key, and the file's other lines. */
   readonly written: Map<string, string> = new Map()
   private readonly values: ReadonlyMap<string, Given>
   private readonly patterned: ReadonlyMap<string, ReadonlyMap<string, string>>
@@ -66,7 +66,8 @@ export class Settings {
         return
       }
       const earlier = given.get(entry.key)
-      // A refused start advises a flag, which a line from an earlier loss must not override.
+      // Merge the values of `acceptLoss`. The startup error suggests a flag, and a line left from an earlier data loss must not override
+      // it.
       if (earlier !== undefined && entry.key === 'acceptLoss')
         given.set(entry.key, { ...earlier, text: `${earlier.text},${text}` })
       else if (earlier === undefined || earlier.isFromFile !== isFromFile) {

@@ -65,7 +65,7 @@ function addProperty(properties: Map<string, string>, item: string): boolean {
   const equals = item.indexOf('=')
   const name = item.slice(2, equals < 0 ? undefined : equals)
   const value = equals < 0 ? '' : unquote(item.slice(equals + 1))
-  // A refused start advises adding this flag, so an earlier one must not override it.
+  // Merge the values: the startup error suggests adding this flag, so one left from an earlier data loss must not override it.
   const earlier = name === 'zookeeper.acceptLoss' ? properties.get(name) : undefined
   properties.set(name, earlier === undefined ? value : `${earlier},${value}`)
   return true

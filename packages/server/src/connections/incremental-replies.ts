@@ -141,7 +141,7 @@ function fillWithError(frame: Uint8Array, code: number, slot: OutputSlot): void 
   slot.parts = []
 }
 
-/** Appends the pieces of the whole reply. */
+/** Appends the chunks of the whole reply. */
 function fillGaps(frame: Uint8Array, gaps: readonly Gap[], chunks: Uint8Array[]): void {
   new DataView(frame.buffer).setInt32(0, sizeOf(frame, gaps))
   let from = 0

@@ -56,7 +56,7 @@ export class RequestTimeBudget {
       this.work = 0
     }
     this.streaming = chunkBytes >= FULL_CHUNK_BYTES ? connection : null
-    // Requests that have waited need not wait for the queue too: they would lose their turn under the write budget.
+    // Only new input must queue. Requests that have already waited would lose their turn under the write budget.
     const mustQueue = chunkBytes > 0 && (this.queuedCount > 0 || this.scheduler.admissionTurns > 0)
     this.isTurnFull = !this.isScheduled && (mustQueue || !this.hasTime(nowMs))
   }
@@ -64,7 +64,7 @@ export class RequestTimeBudget {
   private hasTime(nowMs: number): boolean {
     const { limits, timers } = this.scheduler
     if (this.turnSinceMs >= 0) return nowMs - this.turnSinceMs < limits.turnMs * REQUESTS_BUDGET
-    // It takes a callback to notice the end of a turn. A lone client would pay for one with each request.
+    // Detecting the end of a turn costs a callback, which a lone client would pay with each request. So light work is only counted.
     this.unmeasuredWork += CHUNK_WORK
     if (this.unmeasuredWork < this.requestsPerClockRead) return true
     this.turnSinceMs = nowMs

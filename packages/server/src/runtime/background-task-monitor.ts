@@ -1,5 +1,5 @@
-// A side job is work that Zab does not need, so its failure must not end the server. It is reported here instead, and shows in
-// the log, in the metric `failed_side_jobs` and in `tskeeper doctor` until the job succeeds again.
+// A background task is work that Zab does not need, so its failure must not stop the server. It is reported here instead, and shows in the
+// log, in the metric `failed_side_jobs` and in `tskeeper doctor` until the task succeeds again.
 
 import type { Logger } from '@tskeeper/protocol/basics'
 
@@ -19,7 +19,7 @@ export type BackgroundTaskName =
   | 'TLS client port'
   | `keys for ${string}`
 
-/** A job that logs its own failures. `problem` is null while it works. */
+/** A task that logs its own failures. `problem` is null while it works. */
 interface MonitoredTask {
   readonly problem: string | null
 }
@@ -28,14 +28,14 @@ export class BackgroundTaskMonitor {
   private readonly problems = new Map<BackgroundTaskName, string>()
   private readonly watched = new Map<BackgroundTaskName, MonitoredTask>()
 
-  /** The problem of each job whose last run has failed. */
+  /** The problem of each task whose last run has failed. */
   get failures(): ReadonlyMap<BackgroundTaskName, string> {
     const failures = new Map(this.problems)
     for (const [job, { problem }] of this.watched) if (problem !== null) failures.set(job, problem)
     return failures
   }
 
-  /** `source` is null for a job that is turned off. */
+  /** `source` is null for a task that is turned off. */
   monitor(job: BackgroundTaskName, source: MonitoredTask | null): void {
     if (source !== null) this.watched.set(job, source)
   }

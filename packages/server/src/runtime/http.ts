@@ -82,7 +82,7 @@ export interface HttpResponse {
   readonly body?: string | Uint8Array | AsyncIterable<string | Uint8Array>
   /** The body ends only when the client disconnects or half-closes. */
   readonly isEndless?: boolean
-  /** Text without meaning between the pieces of a streamed body. It is sent after a half-close, to detect a disconnect. */
+  /** Padding that the client ignores between the chunks of a streamed body. It is sent after a half-close, to detect a disconnect. */
   readonly filler?: string
 }
 

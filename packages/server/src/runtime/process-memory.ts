@@ -37,7 +37,7 @@ export interface RequestMemory {
   /** Reports that this many bytes have become garbage. */
   dropped(bytes: number): void
   /**
-   * The holder's buffers have grown. Other holders may be closed to make room. Returns false if even that would not be enough.
+   * The holder's buffers have grown. Other holders may be closed to free memory. Returns false if even that would not be enough.
    */
   holdBuffers(holder: MemoryHolder, addedBytes: number): boolean
   /** The holder's watches have grown. The holder with the most watches may be closed. */
@@ -64,7 +64,7 @@ export const HELD_BYTES_MIN: number = 128 * 1024
 /** The usable fraction of the old generation. The rest is for growing tables, which briefly hold both their old and their new array. */
 const HEAP_SHARE_MAX = 0.5
 const MIB = 1 << 20
-/** With less room than this, garbage in the young generation must not count as used. */
+/** With less free heap than this, garbage in the young generation must not count as used. */
 const HEAP_FREE_LOW_BYTES = 16 * MIB
 
 /**

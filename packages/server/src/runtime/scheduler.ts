@@ -69,7 +69,7 @@ export const DEFAULT_SCHEDULER_LIMITS: SchedulerLimits = {
  * do not pay for being queued.
  */
 export const REQUESTS_BUDGET = 4
-/** The budget for tasks of high priority in a turn that belongs to new clients. */
+/** The share of the budget that high-priority tasks get in a turn that is reserved for accepting new clients. */
 const ADMISSION_BUDGET = 0.25
 
 /** Like `Steps` of the core, but a step may also yield a number of milliseconds to sleep. */
@@ -112,7 +112,10 @@ export class Scheduler {
   private hasNewClient = false
   /** The monotonic time until which turns with a new client run only tasks of high priority. */
   private admitsUntilMs = 0
-  /** The length of the next such pause. It begins with the next turn, because the poll before that reads the clients just served. */
+  /**
+   * The length of the next pause for accepting clients. It begins with the next turn, because the poll before that reads the clients just
+   * served.
+   */
   private pauseMs = 0
   /** The tasks that can take a step, by priority. */
   private readonly ready = Object.values(Priority).map(() => new Ring<ScheduledTask>())

@@ -1,11 +1,11 @@
-/** The most pieces per slice, which is about a millisecond of work. */
+/** The most chunks per slice, which is about a millisecond of work. */
 const STEPS_MAX = 1000
 /** A slice ends as soon as it has at least this many characters. */
 const LENGTH_MIN = 32 * 1024
 
 /**
  * Produces a long text, such as the list of all watches, in slices. The server can do other work between slices, and holds only
- * one in memory. Each of the `chunks` must be quick to compute. An empty piece stands for work that produced no output.
+ * one in memory. Each of the `chunks` must be quick to compute. An empty chunk stands for work that produced no output.
  */
 export class SlicedText {
   isDone = false

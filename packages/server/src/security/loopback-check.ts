@@ -6,7 +6,7 @@ import { isLoopback } from './auth/ip-provider.ts'
 export const LOOPBACK_REMEDY =
   "Map the name to this machine's network address in /etc/hosts, or set quorumListenOnAllIPs=true in zoo.cfg. Then restart the server."
 
-/** What this process found at its start, when it bound the ports. A later change of /etc/hosts does not move them. */
+/** The result of this check at startup, when the ports were bound. A later change of /etc/hosts does not rebind them. */
 export const loopbackAtStart: { reason: string | null } = { reason: null }
 
 /** Null unless this member's name resolves only to loopback, while another member is on another machine. Never rejects. */
@@ -16,7 +16,7 @@ export async function whyOnLoopbackOnly(
 ): Promise<string | null> {
   if (!isDistributed || membership === null || myId === null || quorum.listensOnAllAddresses) return null
   const hosts = membership.members.get(myId)?.addresses.map(({ host }) => host) ?? []
-  // A loopback address in the line itself is intended, for example behind a proxy.
+  // A loopback address in the `server.N` line itself is intended, for example behind a proxy.
   if (hosts.some(isLoopback)) return null
   const localAddresses = (await Promise.all(hosts.map(addressesOf))).flat()
   if (localAddresses.length === 0 || !localAddresses.every(isLoopback)) return null

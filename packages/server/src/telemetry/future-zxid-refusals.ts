@@ -1,5 +1,5 @@
 // Counts the clients that are refused because they have seen a later zxid than this server. That is normal for a moment at a member
-// that lags. If it lasts, the data have gone back in time, and `tskeeper doctor` reports it.
+// that lags. If it lasts, the data has been rolled back, and `tskeeper doctor` reports it.
 
 /** Clients that retry with a backoff come back within this time. */
 const FORGET_MS = 120_000

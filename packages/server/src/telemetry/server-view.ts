@@ -80,7 +80,7 @@ export interface ServerView {
   configurationText(): string
   dataDirectorySizeBytes(): number
   logDirectorySizeBytes(): number
-  /** Brings the readings of the history up to date, and runs the job. Null if the disk is too slow. */
+  /** Refreshes the history metrics, and runs the disk job. Null if the disk is too slow. */
   inspectFiles<T>(job: DiskJob<T>): Promise<T | null>
   /** Resolves when the logs have all transactions so far, or their disk counts as hung. */
   awaitLogs(): Promise<void>
@@ -101,7 +101,7 @@ export interface ServerView {
   watchesByPath(): LazyList<readonly [string, LazyList<bigint>]>
   /** Digests of the tree that were kept, oldest first. */
   digestHistory(): Iterable<DigestRecord>
-  /** See `Database` for these two. */
+  /** `Database` documents this method and `isDigestDifferent`. */
   presentDigests(): readonly DigestRecord[]
   readonly isDigestDifferent: boolean
   outstandingRequests(): Iterable<OutstandingRequestView>
@@ -132,7 +132,7 @@ export interface EnsembleView {
 /** The epoch in which a member serves, and the learners that it has synchronised and is in contact with. */
 export interface SyncedLearners {
   readonly epoch: number
-  /** The leader or observer master that feeds it; null for the leader. */
+  /** The leader or observer master that this member syncs from; null for the leader. */
   readonly masterId: number | null
   readonly learnerIds: readonly number[]
 }

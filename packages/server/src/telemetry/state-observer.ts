@@ -30,7 +30,7 @@ export interface StateObserver extends DatabaseObserver {
   assume(holds: boolean, assumption: string): void
   /** A server has loaded its files up to `lastZxid`. `loss` says why they are incomplete, or is null. */
   judged(lastZxid: number, loss: string | null): void
-  /** A server reports damage to its files. */
+  /** A server reports corruption in its files. */
   repairing(problem: string): void
   /** The log is durable up to `zxid`. */
   synced(zxid: number): void
@@ -42,9 +42,9 @@ export interface StateObserver extends DatabaseObserver {
   proposed(epoch: number, batch: ProposedBatch): void
   /** A leader or a standalone server commits all transactions up to `zxid`. */
   committed(zxid: number): void
-  /** A leader replaces its data, which end at `previousZxid`, with a backup that was taken at `backupZxid`. */
+  /** A leader replaces its data, which ends at `previousZxid`, with a backup that was taken at `backupZxid`. */
   restored(previousZxid: number, backupZxid: number, backup: Database): void
-  /** A learner promises not to follow a leader of a lower epoch (ACKEPOCH). */
+  /** A learner accepts an epoch (ACKEPOCH), and will not follow a leader of a lower one. */
   promised(epoch: number): void
   /** A learner stores its leader's epoch as its current epoch. Its log ends at `lastZxid`. */
   adopted(epoch: number, lastZxid: number): void

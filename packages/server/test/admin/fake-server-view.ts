@@ -184,7 +184,7 @@ export function fakeConnection(session: Partial<ConnectionSessionView> = {}): Co
   }
 }
 
-/** The whole reply to a word as one string. */
+/** The complete reply to a four-letter word as one string. */
 export function fullReplyText(said: string | Iterable<string>): string {
   return typeof said === 'string' ? said : Array.from(said).join('')
 }

@@ -28,7 +28,7 @@ test('a new server that has not been added yet finds its line in the backup of i
   expect(config.clientPort).toBe(2185)
 })
 
-test('old files that are damaged or lack the server are skipped, and the server is refused if none lists it', () => {
+test('old files that are corrupt or lack the server are skipped, and the server is refused if none lists it', () => {
   const files = {
     ...REMOVED,
     '/srv/conf/zoo.cfg.dynamic.200000001': 'server.4=nonsense\n',

@@ -40,7 +40,7 @@ export async function collectEnsembleStatus(view: ServerView, outside: SurveyRun
   const { membership, serverId } = ensemble
   // If this server leads, read its zxid first. Otherwise writes during the survey would show up as lag of the followers.
   const local = view.mode === 'leader' ? querySelf(view) : null
-  // An archive has no client address to ask at.
+  // Skip archives, which have no client port to query.
   const queried = [...membership.members.values()].filter((member) => !isArchive(member) || member.id === serverId)
   const answered = await Promise.all(queried.map((member) => queryMember(view, ensemble, member, outside)))
   const findings = answered.map((finding) =>
@@ -112,7 +112,8 @@ async function queryMember(view: ServerView, ensemble: EnsembleView, member: Mem
     return { member, address, state: 'unknown', problem, report: null }
   }
   const reply = await queryOther(endpoint, outside)
-  // A TLS port waits for more than a word, or hangs up. If this server's own line names its TLS port, the others probably do too.
+  // A TLS port times out or disconnects on a four-letter word. If this server's `server.N` line names its TLS port, the other members'
+  // lines probably do too.
   const mayBeTls = reply.isHanging === true || reply.problem === FOREIGN_TEXT || reply.problem === SILENCES['ECONNRESET']
   if (mayBeTls && ensemble.membership.members.get(ensemble.serverId)?.client?.port === view.secureClientPort) {
     const problem = `no answer in plain text at ${address}. It is probably a TLS port, because this server's own line names one. ${TLS_ADVICE}`
@@ -136,9 +137,9 @@ async function queryOther(endpoint: PortAddress, outside: SurveyRuntime): Promis
   const reply = parseSrvrAnswer(text)
   switch (reply.kind) {
     case 'report': {
-      // `srvr` counts the connection that asks.
+      // Subtract this query's own connection, which `srvr` counts.
       const report = { ...reply.report, connections: Math.max(reply.report.connections - 1, 0) }
-      // A read-only server is cut off from the ensemble and does not count towards the quorum.
+      // A read-only server is partitioned from the ensemble and does not count towards the quorum.
       return { state: report.mode === 'read-only' ? 'not serving' : 'up', problem: null, report }
     }
     case 'not serving':

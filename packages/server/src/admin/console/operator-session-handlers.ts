@@ -1,4 +1,4 @@
-// The API calls for the operator's session: its identities, and passes for other members' consoles.
+// The API calls for the operator's session: its identities, and sign-in tokens for other members' consoles.
 
 import { addIdentity, hasScheme, whoAmI } from '@tskeeper/core'
 import { SERVER_VERSION } from '../../config/version.ts'

@@ -8,7 +8,7 @@ import { type ConsoleSession, ConsoleSessions, IDLE_MS_MAX } from './console-ses
 import { Refused } from './refused-error.ts'
 import type { TokenSigner } from './token-signer.ts'
 
-/** How long a pass for another member is valid. Browsers use it at once, but the members' clocks may differ. */
+/** How long a sign-in token for another member is valid. Browsers use it at once, but the members' clocks may differ. */
 const PASS_MS_MAX = 60_000
 
 export class SignIn {
@@ -50,7 +50,7 @@ export class SignIn {
     return isFromBefore ? (this.consoleSessions.find(id) ?? this.consoleSessions.add(id)) : null
   }
 
-  /** Whether the text is a pass from another member. */
+  /** Whether the text is a sign-in token from another member. */
   private async isPass(request: HttpRequest, text: string): Promise<boolean> {
     const pass = (await this.signer?.read('pass', text, PASS_MS_MAX)) ?? null
     // Browsers send host names in lower case.

@@ -1,11 +1,11 @@
-// Tokens ("notes") signed with a key derived from `console.password`. They stay valid after a restart and at other members with
+// Tokens signed with a key derived from `console.password`. They stay valid after a restart and at other members with
 // the same password, so operators sign in only once.
 
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import type { Clock, Random } from '../../runtime/runtime.ts'
 
 /**
- * The subject of a `session` note is a console session id. The subject of a `pass` is the host on which the pass is valid for
+ * The subject of a `session` token is a console session id. The subject of a `pass` is the host on which the pass is valid for
  * sign-in.
  */
 export type SignedTokenKind = 'session' | 'pass'
@@ -25,7 +25,7 @@ const TAG_BYTES = 16
 
 export class TokenSigner {
   private readonly clock: Clock
-  /** Derived with scrypt, to slow down offline guessing of the password from a captured note. */
+  /** Derived with scrypt, to slow down offline guessing of the password from a captured token. */
   private readonly key: Promise<Uint8Array>
 
   constructor(password: string, clock: Clock) {
@@ -41,7 +41,7 @@ export class TokenSigner {
     return `${text}.${await this.sign(text)}`
   }
 
-  /** Verifies a note. Returns null if it is invalid, of another kind, or older than `ageMsMax`. */
+  /** Verifies a token. Returns null if it is invalid, of another kind, or older than `ageMsMax`. */
   async read(kind: SignedTokenKind, signedToken: string, ageMsMax: number): Promise<SignedToken | null> {
     const end = signedToken.lastIndexOf('.')
     const [written, subject = '', time] = signedToken.slice(0, Math.max(end, 0)).split('.')
@@ -77,7 +77,7 @@ export class TokenSigner {
   }
 
   /**
-   * Derives a key by signing a text that starts with `key.`. No note starts that way, so the signatures that browsers receive
+   * Derives a key by signing a text that starts with `key.`. No token starts that way, so the signatures that browsers receive
    * never reveal a key.
    */
   private async keyFor(purpose: string): Promise<Uint8Array> {

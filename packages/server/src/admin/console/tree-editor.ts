@@ -48,7 +48,7 @@ export interface EditAuthor {
   readonly name: string
 }
 
-/** The node as a request names it. Without `czxid`, any node with this version will do. */
+/** The node that a request expects to change. Without `czxid`, only the version must match. */
 export interface ExpectedNode {
   readonly version: number
   readonly czxid: number | null
@@ -204,7 +204,7 @@ export class TreeEditor {
   ): Promise<void> {
     const top = reader.find(path)
     const czxid = top === 0 ? 0 : this.deps.database().tree.nodes.getNumber(top, NodeField.CZXID)
-    // A check needs the permission read, which the deletion of a single node does not.
+    // The guard's check op needs read permission, but deleting a single node does not. So an unreadable node gets no guard.
     const guard = top !== 0 && reader.mayRead(top) ? { path, version, czxid: BigInt(czxid) } : null
     const { paths } = await this.subtree(reader, path)
     if (czxid !== (seenZxid ?? czxid)) check(ErrorCode.BAD_VERSION, path)
@@ -311,8 +311,8 @@ export class TreeEditor {
 }
 
 /**
- * Commits the ops if the node is as `guard` says. A leader of an earlier release or of Apache's checks only the version. Returns
- * the first error and the index of its part, which is -1 for the guard.
+ * Commits the ops if the node matches `guard`. An Apache leader, or one of an earlier release, checks only the version. Returns the first
+ * error and the index of its op, which is -1 for the guard.
  */
 async function commit(
   client: InProcessClient,

@@ -63,7 +63,7 @@ export async function searchTree(text: string, { tree, reader, pause, ended }: T
   }
 }
 
-/** The first match in the node's data, with context; null if there is none. Binary data are decoded as UTF-8 too. */
+/** The first match in the node's data, with context; null if there is none. Binary data is decoded as UTF-8 too. */
 function excerptOf(tree: DataTree, node: number, wanted: string): string | null {
   if (tree.nodes.getInt(node, NodeField.DATA_LENGTH) < wanted.length) return null
   const data = tree.data(node)

@@ -10,7 +10,7 @@ const NOT_AVAILABLE = '<NA>'
 const BYTES_PER_MEGABYTE = 1024 * 1024
 
 /**
- * Facts about the machine and the process. The keys and their order are those of Apache's server; the ones that begin with
+ * Information about the machine and the process. The keys and their order are those of Apache's server; the ones that begin with
  * `java` describe the JavaScript runtime, or say `<NA>`.
  * ```
  * Environment:
@@ -84,7 +84,7 @@ export const dirs: FourLetterWord = defineFourLetterWord(
 )
 
 /**
- * Leads commands from the client port to the admin port, whose `diagnosis` must report the same instance. Like `srvr`, it cannot
+ * Lets the CLI discover the admin port, whose `diagnosis` must report the same instance. Like `srvr`, it cannot
  * be disabled. It reveals no more than a port scan.
  * ```
  * {"instance":"kP3x...","admin":{"port":8080,"schemes":["http"],"path":"/commands"}}

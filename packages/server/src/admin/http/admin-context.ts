@@ -25,6 +25,6 @@ export interface AdminContext {
   /** Loads the code of `top` at the first call. */
   readonly loadMeter: () => Promise<LoadMeter>
   readonly memory: RequestMemory
-  /** For long answers. */
+  /** Runs the work for long responses in slices. */
   readonly scheduler: Scheduler
 }

@@ -18,7 +18,7 @@ export function historyHandler(admission: HistoryQueryGate): RouteHandler {
       return commandFailure(NAME, 'question must be a valid history query in JSON, as tskeeper history sends it', 400)
     const body = admission.submit(historyQuery, { access, isVisitor: false, ended: request.ended })
     if ('error' in body) return commandFailure(NAME, body.error, body.status)
-    // JSON may begin with spaces.
+    // Spaces are a safe filler, because JSON allows leading whitespace.
     return { status: 200, headers: { 'Content-Type': 'application/x-ndjson' }, body, filler: ' ' }
   }
 }

@@ -54,7 +54,7 @@ export function jsonText(value: JsonValue): string {
   return textOf(value, FIRST_LINE)
 }
 
-/** Like `jsonText`, but yields the text in pieces, for an object with long members. */
+/** Like `jsonText`, but yields the text in chunks, for an object with long members. */
 export function jsonChunks(members: Readonly<Record<string, LazyJsonValue>>): Iterable<string> {
   return objectChunks(Object.entries(members), FIRST_LINE)
 }

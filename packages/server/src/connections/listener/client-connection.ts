@@ -153,7 +153,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
     return this.state < ConnectionState.CLOSING
   }
 
-  /** The server owes the client a response or does not read its requests, and the client is not the cause. */
+  /** The client is waiting for a response, or for its requests to be read, and the delay is the server's fault. */
   get isWaitingForServer(): boolean {
     const { pause } = this
     if (!this.isOpen || this.hasClientLeft) return false

@@ -156,7 +156,7 @@ export class ClientListener {
   }
 
   /**
-   * Closes a connection that its client has left, from this address or from any. Returns false if there is none. During a stall, the
+   * Closes a connection that its client has abandoned, from this address or from any. Returns false if there is none. During a stall, the
    * abandoned attempts of clients would otherwise lock out their next ones, and their sessions would expire.
    */
   private closeLeft(address: string | null): boolean {
@@ -285,7 +285,7 @@ export class ClientListener {
       const allowedMs = connection.session?.timeoutMs ?? sessionlessTimeoutMs
       if (nowMs - connection.silentFromMs < allowedMs) continue
       if (connection.state === ConnectionState.CLOSING) {
-        // It is closed for another reason already, and may have lost its session with that.
+        // The connection is already closing for another reason, which may have cleared its session, so do not count it as expired.
         connection.destroy()
         continue
       }

@@ -29,7 +29,7 @@ export class ClientOutput {
   private readonly ahead: (OutputSlot | ByteWriter)[] = []
   /** The total length of the buffers in `ahead`. */
   private aheadBytes = 0
-  /** The socket still holds a piece of a slot. */
+  /** The socket still holds a chunk of a slot. */
   private isSendingAhead = false
   /** The length of the events that were added while the connection was blocked. */
   private eventBytesOwed = 0
@@ -94,7 +94,7 @@ export class ClientOutput {
     return this.sent !== null || this.isSendingAhead
   }
 
-  /** Whether a piece that is added to this slot could be sent at once. */
+  /** Whether a chunk that is added to this slot could be sent at once. */
   waitsOnlyFor(slot: OutputSlot): boolean {
     return this.ahead[0] === slot && !this.isHeldBySocket
   }
@@ -212,10 +212,10 @@ export interface OutputSlotOwner {
 
 /** A reserved position in a connection's output. All later output waits until the slot has been closed and sent. */
 export class OutputSlot {
-  /** The slot's content, if any. The pieces must not be modified, because several connections may share them. */
+  /** The slot's content, if any. The chunks must not be modified, because several connections may share them. */
   readonly chunks: Uint8Array[] = []
   isClosed = false
-  /** The sources of the pieces, for memory accounting. Several connections may share one. */
+  /** The sources of the chunks, for memory accounting. Several connections may share one. */
   parts: readonly { readonly byteCount: number }[] = []
   private readonly owner: OutputSlotOwner
 

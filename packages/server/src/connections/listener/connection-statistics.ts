@@ -26,7 +26,7 @@ export class ConnectionStatistics {
   measuredBytesOut = 0
   /** The monotonic time since which a write waits for the `WriteBudget`; -1 if none does. */
   heldSinceMs = -1
-  /** The length of such waits that have ended, less the part before the measurement. */
+  /** The total duration of the finished waits for the write budget, without the time before the measurement began. */
   private heldMs = 0
   /** The connection has sent `srvr` or `admn`, as the console and the commands do to find members. */
   isProbe = false

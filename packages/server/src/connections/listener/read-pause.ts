@@ -25,9 +25,9 @@ export const PauseReason = {
 
   /** The connection has used up its time, and waits for the scheduler to resume it. */
   SHARE_USED: 256,
-  /** The main thread has one of its own reasons. */
+  /** The main thread has paused the connection. */
   PAUSED_BY_MAIN: 512,
-  /** The main thread has yet to read too much of the forwarded input. */
+  /** Too much forwarded input is still waiting for the main thread. */
   INPUT_UNREAD: 1024,
   /** The thread holds much memory, and the memory guard has not yet approved the growth of this connection's buffers. */
   MEMORY_UNAPPROVED: 2048,

@@ -8,7 +8,7 @@ import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 /** The size of the length field and the header together. */
 export const REPLY_HEADER_SIZE = 20
 
-/** Reserves room for the header, and returns its position. The caller then appends the body. */
+/** Reserves space for the header, and returns its position. The caller then appends the body. */
 export function beginReply(out: ByteWriter): number {
   const start = out.position
   out.ensure(REPLY_HEADER_SIZE)

@@ -8,7 +8,7 @@ import type { Identity } from '@tskeeper/core'
 import { NO_BYTES, NO_VIEW } from '@tskeeper/protocol/basics'
 import type { RequestCursor } from './request-cursor.ts'
 
-/** A multi's mark is `MARK` minus the number of its parts. */
+/** A multi's mark is `MARK` minus the number of its ops. */
 const MARK = -1
 const MARK_BYTES = 8
 /** The prefix of a read: int length, int cost, double arrival time. */
@@ -31,9 +31,9 @@ export class RequestQueue {
   /** The total cost of the reads: see `costOfRead`. */
   readCost = 0
   writeCount = 0
-  /** What the writes have taken from the `WriteBudget`. */
+  /** The total cost of the queued writes, as charged to the `WriteBudget`. */
   writeCost = 0
-  /** The total number of parts of the multis in the queue. */
+  /** The total number of ops in the multis in the queue. */
   opCount = 0
   /** Previous identities of the client, each with the number of queued reads that must use them. Nearly always empty. */
   private readonly earlierIdentities: { count: number; readonly identities: readonly Identity[] }[] = []
@@ -47,7 +47,7 @@ export class RequestQueue {
     return this.bytes.length
   }
 
-  /** Adds a write. For a multi, `opCount` is its number of parts. */
+  /** Adds a write. For a multi, `opCount` is its number of ops. */
   pushMark(opCount = 0, cost = 0): void {
     this.writeCost += cost
     this.writeCount++

@@ -50,7 +50,7 @@ export interface IoConnectionDeps {
   readonly reads: SharedTreeReader
   /** The clock that all threads share, for leases. */
   readonly nowMs: () => number
-  /** The clock of `share`. */
+  /** The clock of the request time budget. */
   readonly clock: Clock
   readonly share: RequestTimeBudget
   readonly buffers: OutputPool
@@ -209,7 +209,7 @@ export class IoConnection implements ConnectionHandler {
     this.announcedBytes = forwardTo - at
     if (forwardTo > forwardFrom) {
       this.unreadBytes += forwardTo - forwardFrom
-      // Forwarded input shows the activity itself. A later report would only delay a dead client's expiry.
+      // Forwarded input already tells the main thread that the client is alive. A later report would only delay a dead client's expiry.
       this.isReportDue = this.reads.count > 0
       this.reportReads()
       this.send(ToMainRecordKind.INPUT, bytes, forwardFrom, forwardTo)
@@ -218,7 +218,7 @@ export class IoConnection implements ConnectionHandler {
   }
 
   /**
-   * Some limits depend on facts that only the main thread knows: whether the server serves, and whether the client has read Keeper's
+   * Some limits depend on state that only the main thread knows: whether the server serves, and whether the client has read Keeper's
    * flags. The main thread gets the header of such a frame at once, so that it can refuse the frame before the rest arrives.
    */
   private bytesToAnnounce(view: DataView, at: number, end: number): number {

@@ -5,7 +5,7 @@ import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { fsCall } from '@tskeeper/storage/disk/node-fs-calls'
 import { readCgroupMemoryBytes, readCgroupProcessors } from './cgroup-limits.ts'
 
-/** Facts about the machine and the process. */
+/** Information about the machine and the process. */
 export interface EnvironmentView {
   readonly hostName: string
   /** Version and name of the JavaScript runtime. */

@@ -91,7 +91,9 @@ export class AccessControl {
     return new Access(this, [], null).mayReadAll()
   }
 
-  /** Until the awaited restore, the root may be that of an empty disk, whose open ACL nobody has chosen. */
+  /**
+   * With `awaitRestore`, only the superuser has access until the restore, because an empty tree's root is open by default, not by choice.
+   */
   isReservedForSuperUser(): boolean {
     return this.config.awaitsRestore === true && hasSuperUser(this.config) && isPristine(this.database())
   }

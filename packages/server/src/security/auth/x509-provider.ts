@@ -12,7 +12,7 @@ export class X509Provider implements AuthProvider {
     this.superUser = superUser
   }
 
-  /** Uses only the certificate. The data of the auth packet are ignored. */
+  /** Uses only the certificate. The data of the auth packet is ignored. */
   authenticate(_data: Uint8Array | null, connection: AuthConnection): readonly Identity[] | null {
     const certificate = connection.encryption?.peerCertificate ?? null
     if (certificate === null) return null

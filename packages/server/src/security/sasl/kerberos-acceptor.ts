@@ -1,5 +1,5 @@
 // Accepts Kerberos logins. Steps wait here instead of in the library's process, so that those of closed connections can be dropped,
-// and so that a crowd on one port does not delay the logins on another.
+// and so that a burst of logins on one port does not delay the logins on another.
 
 import { copyText, truncateMiddle } from '@tskeeper/history/truncate-text'
 import { SaslError } from '@tskeeper/protocol/sasl'

@@ -9,7 +9,7 @@ export const KERBEROS_MISSING: string =
   'its node_modules directory in NODE_PATH. A git address installs the main package instead. In a clone, ' +
   `"npm ci && npm pack --workspace ${KERBEROS_PACKAGE}" makes the right tarball (see docs/using/install.md)`
 
-/** False for the main package, which npm installs under any name that precedes a git address. */
+/** Detects a wrong install: `npm install NAME@GIT_URL` installs tskeeper's main package under the Kerberos package's name. */
 export function isKerberosPackage(module: unknown): boolean {
   return typeof (module as Partial<KerberosPackage> | null)?.Kerberos === 'function'
 }

@@ -1,4 +1,4 @@
-// The part of a start that concerns SASL. The mechanisms load only if there is a login file.
+// Sets up SASL at startup. The mechanisms load only if there is a login file.
 
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { EXIT_BAD_CONFIG } from '../../config/load-config.ts'

@@ -15,7 +15,7 @@ export async function whyOwnNameIsRefused({ peerTls, membership, myId }: ServerC
   if (member === undefined || !peerTls?.isServerNameChecked) return null
   const isSeenAsClient = peerTls.isClientNameChecked && peerTls.clientCertificate !== 'none'
   for (const { host } of member.addresses) {
-    // The other members have another address in their line for this one.
+    // Skip a wildcard address: the other members' `server.N` lines have this member's real address.
     if (isAnyAddress(host)) continue
     const addresses = await new Promise<readonly string[]>((resolve) => nodeLookUp(host, (_error, found) => resolve(found)))
     const reason =

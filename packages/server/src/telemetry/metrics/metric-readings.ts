@@ -49,7 +49,7 @@ export interface MetricReadings {
   /** The number of voters; null for a standalone server. */
   readonly quorumSize: number | null
   readonly isArchive?: boolean
-  /** The restorable moments of this server if it has `history.retain`, and on a leader those of the archives. */
+  /** The restorable time range of this server if it has `history.retain`, and on a leader those of the archives. */
   readonly histories?: readonly ServerHistory[]
   /** Null unless this server leads. */
   readonly leader: LeaderReadings | null
@@ -83,11 +83,11 @@ export interface LeaderReadings {
   readonly archives?: readonly ArchiveReadings[]
 }
 
-/** The moments that a server can restore. Times are in milliseconds since 1970. Only archives report losses and gaps. */
+/** The points in time that a server can restore. Times are in milliseconds since 1970. Only archives report losses and gaps. */
 export interface HistoryReadings {
-  /** The oldest restorable moment: null if there is only the latest state, and missing if it is unknown. */
+  /** The oldest restorable time: null if there is only the latest state, and missing if it is unknown. */
   readonly oldestMs?: number | null | undefined
-  /** Set if the moments from this one up to `oldestMs` are lost, although they are within the retention. */
+  /** Set if the history from this time up to `oldestMs` is lost, although it is within the retention. */
   readonly lostFromMs?: number | null | undefined
   /** The gaps within the retention. */
   readonly gaps: readonly HistoryGap[]

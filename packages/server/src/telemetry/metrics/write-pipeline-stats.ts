@@ -1,9 +1,9 @@
-// What the stages of the write pipeline tell the limits on requests about the transactions of all members.
+// Statistics of the write pipeline, which the request limits read. They cover the transactions from all members.
 
 /** Smaller writes cannot make a reply larger than `costOfRead` expects anyway. */
 const LARGE_BYTES_MIN = 16 * 1024
 
-/** An upper bound for the size of the large writes in a queue. Their positions ascend. */
+/** An upper bound for the size of the large writes in a queue. Writes must be added in ascending order of position. */
 export class LargestWrite {
   bytes = 0
   private position = 0

@@ -7,7 +7,7 @@ import { type ByteReader, isWriteOp, Op, standsFor } from '@tskeeper/protocol/se
 export const PATH_BYTES_MAX = 512
 /** The average gap grows by one after this many requests. */
 const REQUESTS_PER_GAP = 256
-/** A part of a multi begins with int type, boolean done and int error. */
+/** An op of a multi begins with int type, boolean done and int error. */
 const OP_HEADER_BYTES = 9
 /** The checks at the start of a multi are only its conditions. Up to this many are skipped. */
 const CHECKS_MAX = 16

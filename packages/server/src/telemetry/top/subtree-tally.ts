@@ -1,4 +1,4 @@
-// Sums figures by subtree in bounded memory, and finds the subtrees that explain the sums. The console's page uses this module,
+// Sums figures by subtree in bounded memory, and finds the subtrees that contribute most. The console's page uses this module,
 // too, so it imports nothing.
 
 import { parentPath } from '@tskeeper/protocol/server'
@@ -17,7 +17,7 @@ export const weighByRequests: WeightFunction = (reads, writes) => reads + writes
 export const weighBySize: WeightFunction = (nodes, bytes) => 128 * nodes + bytes
 
 const ENTRIES_MAX = 1024
-/** Entries that are still apart after moving up this many levels go to the root. This limits the time of `shrink`. */
+/** Entries that have not merged after moving up this many levels go to the root. This limits the time of `shrink`. */
 const LEVELS_MAX = 16
 
 /** When the tally is full, its light entries are added to their parents. So the sums stay exact, and only lose detail. */
@@ -92,18 +92,20 @@ function heaviestFirst(weigh: WeightFunction): (left: SubtreeFigures<unknown>, r
   return (left, right) => weigh(right[1], right[2]) - weigh(left[1], left[2])
 }
 
-/** A subtree needs this share of the whole weight to be listed. */
+/** A subtree needs this share of the total weight to be listed. */
 const LISTED_SHARE = 0.005
-/** A child is listed apart from its parent if it has this share of the weight that its heavier siblings leave. */
+/** A child is listed separately if it has this share of its parent's weight, not counting its heavier siblings. */
 const OUTSTANDING_SHARE = 0.25
-/** So are the heaviest few children, if they have this share of their parent and this multiple of the next child's weight. */
+/**
+ * The heaviest few children are also listed separately, if they have `share` of their parent's weight and `lead` times the next child's.
+ */
 const LEADERS = { countMax: 5, share: 0.05, lead: 3 }
 /** The ancestor of a listed subtree is listed, too, if this share of its weight is elsewhere. */
 const REST_SHARE = 0.1
 
 /**
- * The subtrees that explain the figures, the heaviest first. The search descends as long as a child stands out from its siblings.
- * So it names a deep queue, but neither the queue's ancestors nor its many items.
+ * The subtrees that contribute most to the figures, the heaviest first. The search descends as long as a child stands out from its
+ * siblings. So it names a deep queue, but neither the queue's ancestors nor its many items.
  */
 export function heaviestSubtrees(figures: readonly SubtreeFigures[], weigh: WeightFunction): SubtreeFigures[] {
   type Entries = readonly SubtreeFigures<string>[]
@@ -137,7 +139,7 @@ export function heaviestSubtrees(figures: readonly SubtreeFigures[], weigh: Weig
         ({ gain }, rank) => gain >= Math.max(LEADERS.share * totalGain, LEADERS.lead * (ranked[rank + 1]?.gain ?? 0)),
       )
     for (const [rank, { child, below, gain }] of ranked.entries()) {
-      // The root explains nothing, so its children need not stand out.
+      // Listing only the root would be useless, so its children need not stand out from their siblings.
       const standsOut = path === '/' || rank <= lastLeader || gain >= OUTSTANDING_SHARE * restGain
       if (!standsOut || gain <= weightMin) break
       search(child, below)

@@ -11,7 +11,7 @@ export type ClientLoad = {
   requests: number
   bytes_in: number
   bytes_out: number
-  /** How long the connections have waited for their turns to write, in sum. Members before 0.5.0 omit it. */
+  /** The total time that the connections have waited for the write budget. Members before 0.5.0 omit it. */
   held_ms?: number
   new_connections: number
   /** This and `watches` describe the end of the measurement, and are never rates. */
@@ -65,7 +65,7 @@ export class TopViewer {
 
   /** `reports` has one report of each member that answered, and must not be empty. */
   next(reports: readonly TopReport[]): TopView {
-    // All members have the same tree, so one of them speaks for it.
+    // All members have the same tree, so one member's report is enough for its figures.
     const newestFirst = reports.toSorted((left, right) => right.zxid - left.zxid)
     this.recent = [...newestFirst.slice(0, 1), ...this.recent].slice(0, GROWTH_REPORTS_MAX)
     const growthSeconds = this.recent.reduce((sum, { seconds }) => sum + seconds, 0)

@@ -1,4 +1,4 @@
-// Measures the sizes and the growth of subtrees for `top`. Nothing is kept for each node, and nothing runs while nobody looks.
+// Measures the sizes and the growth of subtrees for `top`. Nothing is kept for each node, and nothing runs unless `top` is in use.
 
 import { type DataTree, NodeField, type Steps, type TreeCursor, TreeWalk } from '@tskeeper/core'
 import { PATH_BYTES_MAX } from './path-sampler.ts'
@@ -48,7 +48,7 @@ export function* countSizes(tree: DataTree, done: (sizes: SubtreeFigures<string>
     const last = open.pop()
     if (last !== undefined) settle(last.node, last.count, last.bytes)
   }
-  // Only leaves are deleted, so an open node is the last one by then.
+  // Only leaves can be deleted, so a deleted node that is in `open` must be its last entry.
   const cursor: TreeCursor = { nodeRemoved: (node) => node === open.at(-1)?.node && leave() }
   const walk = new TreeWalk(tree, tree.root)
   tree.addCursor(cursor)

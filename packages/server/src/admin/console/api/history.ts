@@ -39,7 +39,7 @@ export type PastDeed =
   | { readonly type: 'deleted'; readonly by: 'request' | 'session' | 'servers' }
 
 export interface PastData {
-  /** Base64, possibly truncated; null if the node's data are null. */
+  /** Base64, possibly truncated; null if the node's data is null. */
   readonly data: string | null
   readonly dataLength: number
 }

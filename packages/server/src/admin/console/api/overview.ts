@@ -73,7 +73,7 @@ export interface QuorumStatus {
 }
 
 export interface MoveLeaderRequest {
-  /** The voter that is to lead. */
+  /** The id of the voter that should become the leader. */
   readonly id: number
 }
 

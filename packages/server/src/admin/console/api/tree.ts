@@ -23,7 +23,7 @@ export interface NodeReply {
   /** The time to live; null unless this is a TTL node. */
   readonly ttlMs: number | null
   readonly stat: StatView
-  /** Base64, possibly truncated (`stat.dataLength` is the full length); null if the node's data are null. */
+  /** Base64, possibly truncated (`stat.dataLength` is the full length); null if the node's data is null. */
   readonly data: string | null
   readonly acl: readonly AclEntryView[]
   readonly watches: WatchesView
@@ -112,6 +112,6 @@ export interface FoundNode {
   readonly path: string
   /** Whether the name contains the search text. */
   readonly isNamed: boolean
-  /** The match in the data, with some context; null if the data do not match. */
+  /** The match in the data, with some context; null if the data does not match. */
   readonly excerpt: string | null
 }

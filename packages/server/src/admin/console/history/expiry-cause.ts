@@ -40,7 +40,7 @@ export function findExpiryCause(
     // If the server recorded the end of the connection, it was still running then, so a later kill is not the cause.
     return server === client.server && client.sinceMs <= fromMs && (type !== 'killed' || client.endedMs === null)
   }
-  // The client may have continued with a server that ran in place of ours.
+  // Skip an incident if another server ran in place of this one meanwhile, because the client may have continued there.
   const fitting = incidents.filter((incident) => fits(incident) && !isTakenOver(incident, expiry.timeMs))
   // A server that stops or stalls also loses its leader. Prefer the root cause.
   return fitting.find(({ type }) => type !== 'no leader') ?? fitting[0] ?? null

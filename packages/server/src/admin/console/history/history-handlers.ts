@@ -76,7 +76,7 @@ async function readExplanation(deps: ConsoleDeps, members: MemberQueryClient, ca
     call,
   )
   const { entries } = await gatherJournals(members, call, story.session === null ? [] : [hexText(story.session.id)])
-  // `entries` already includes this server's journal. Clear the journal data in the story, so that they do not appear twice.
+  // `entries` already includes this server's journal. Clear the journal data in the explanation, so that it does not appear twice.
   const pieces = storyPieces(withJournal({ ...story, clients: [], troubles: [] }, entries))
   return {
     pieces: isUnreached ? [...pieces, 'This may be incomplete: no member that answered has the logs up to that time.\n'] : pieces,

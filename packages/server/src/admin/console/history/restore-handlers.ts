@@ -99,7 +99,7 @@ function wouldInherit({ config }: ConsoleDeps, path: string, { acl }: NodeShape)
   return isOpenAcl(acl) && config.inheritingPaths.some((above) => path.startsWith(`${above}/`))
 }
 
-/** Warns if `acl.inherit` will close a node that was open. */
+/** Warns if `acl.inherit` will restrict a node that had an open ACL. */
 function warningOf(deps: ConsoleDeps, call: ApiCall, path: string, shape: NodeShape): Pick<RestorationReply, 'warning'> {
   const { tree, acls } = deps.accessControl.database()
   const parent = tree.findPath(parentPath(path))
@@ -144,7 +144,7 @@ function presentNode(deps: ConsoleDeps, call: ApiCall, path: string): NodeReply 
   return null
 }
 
-/** An earlier ACL could reopen a closed node or revive an old password, so the node gets its last one. */
+/** Use the node's last ACL. An earlier one could expose a protected node or make an old password valid again. */
 function restorableShape({ shape }: NodeVersion, path: string): NodeShape {
   if (shape === null || shape.lastAcl === null)
     throw new Refused('conflict', `The history no longer has the ACL of ${path}. Create it as a new child.`)

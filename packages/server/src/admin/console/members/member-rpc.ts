@@ -24,7 +24,7 @@ export interface MemberQuery<Name extends keyof MemberQueryReplies> {
   readonly name: Name
   readonly query: string
   readonly credentials: readonly string[]
-  /** Earlier releases do not send it. */
+  /** The operator's address. Earlier releases do not send it. */
   readonly visitorAddress?: string
 }
 

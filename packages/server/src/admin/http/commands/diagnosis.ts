@@ -1,4 +1,4 @@
-// `GET /commands/diagnosis`: the facts that `tskeeper doctor` compares across members. It also works without a quorum.
+// `GET /commands/diagnosis`: the information that `tskeeper doctor` compares across members. It also works without a quorum.
 
 import { formatMembership } from '@tskeeper/core'
 import { listQuarantinedHistories } from '@tskeeper/storage/directory/quarantine-folder'
@@ -118,7 +118,7 @@ function historyFields({ oldestMs, lostFromMs = null, gaps }: HistoryReadings): 
   }
 }
 
-/** A list that was not read is empty, because earlier releases of `doctor` accept no null. */
+/** A list that could not be read is reported as empty, because earlier releases of `doctor` reject null. */
 async function filesOf({ config, runtime: { disk }, view }: CommandContext): Promise<CommandFields> {
   const files = { hung_disk: null, disks: lastKnownDisks(config, view), set_aside: [], is_set_aside_read: false }
   const oldest = disk.pending?.[0]
@@ -163,7 +163,7 @@ function* freeSpaceOf(disk: Disk, path: string): DiskJob<JsonValue> {
   }
 }
 
-/** The folders with set-aside data. Null after a disk error. */
+/** The folders with quarantined data. Null after a disk error. */
 function* quarantinedIn({ dataDir, dataLogDir }: ServerConfig, disk: Disk): DiskJob<readonly string[] | null> {
   const directories = { dataDir, dataLogDir, snapshotDirectory: '', logDirectory: '', initializeFiles: [] }
   try {

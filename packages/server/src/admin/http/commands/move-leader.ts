@@ -23,14 +23,14 @@ export const moveLeader: Command = {
   refuseAll: ({ view }) => refuseIfDataStale(NAME, view),
   async answer(context, request, access): Promise<HttpResponse> {
     if (request.method !== 'POST') return errorPage(405, 'Method Not Allowed')
-    // An operator who has turned restores off must not get another way to disturb the ensemble with an upgrade.
+    // Disabling restores also disables leader transfers. Otherwise an upgrade would add a disruptive command to a locked-down server.
     if (!context.config.admin.isRestoreAllowed) return commandFailure(NAME, 'admin.restore.enabled=false', HTTP_STATUS_DISABLED)
     const { query } = request
     const mistake = mistakeIn(query)
     if (mistake !== null) return commandFailure(NAME, mistake, STATUS_BAD_REQUEST)
     if (await hasBody(request.body(Number.POSITIVE_INFINITY)))
       return commandFailure(NAME, `the request must have no body: name the server in the URL, as in ${FORM}`, STATUS_BAD_REQUEST)
-    // The caller can delay the end of its request for any time.
+    // Check the permission again, because the caller can delay the end of its request indefinitely.
     if (!access.mayAdminister()) return commandFailure(NAME, PERMISSION_REVOKED_TEXT, STATUS_FORBIDDEN)
     if (context.moveLeader === null) return commandFailure(NAME, STANDALONE_HAS_NO_LEADER_TEXT, STATUS_REFUSED)
     const targetId = query.has('id') ? Number(query.get('id')) : null
@@ -47,7 +47,10 @@ export const moveLeader: Command = {
   },
 }
 
-/** Nothing is ignored, because a target in the wrong place would otherwise make some other server the leader. */
+/**
+ * Returns the error in the query, or null. Unknown parameters are errors, because ignoring a misplaced target could make the wrong server
+ * the leader.
+ */
 function mistakeIn(query: URLSearchParams): string | null {
   const unknown = [...query.keys()].find((name) => name !== 'id')
   if (unknown !== undefined) return `there is no parameter "${unknown}": name the server as in ${FORM}`

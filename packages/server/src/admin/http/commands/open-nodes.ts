@@ -9,7 +9,7 @@ import { type Command, type CommandContext, commandFailure, commandResponse } fr
 
 const NAME = 'open_nodes'
 const NAMES_MAX = 100
-/** Each search slows every write a little, and needs no login. */
+/** Concurrent searches are limited, because each one slows writes a little and needs no authentication. */
 const SEARCHES_MAX = 4
 /** The work between two pauses. A node counts as 1, and a path that is checked as its length. */
 const SLICE_WORK = 8192

@@ -1,4 +1,4 @@
-// Backup and restore: `GET /commands/snapshot` downloads the data, `POST /commands/restore` uploads them.
+// Backup and restore: `GET /commands/snapshot` downloads the data, `POST /commands/restore` uploads it.
 
 import { hasScheme, SESSION_CLOSE_POLICIES, skippedEpochsProblem } from '@tskeeper/core'
 import { hexText, messageOf } from '@tskeeper/protocol/basics'
@@ -73,7 +73,7 @@ export const restore: Command = {
   async answer(context, request, access): Promise<HttpResponse> {
     const { config, data, logger, view } = context
     const { snapshots } = view.metrics
-    // `awaitRestore` asks the super user for one restore, which replaces no data.
+    // With `awaitRestore`, the superuser may restore once even if restores are disabled, because no data is replaced.
     const isEnabled = config.admin.isRestoreAllowed || (view.awaitsRestore && hasScheme(access.identities, 'super'))
     if (request.method !== 'POST') {
       if (request.query.get('forecast') !== 'true') return errorPage(405, 'Method Not Allowed')
@@ -130,7 +130,7 @@ function bodyOf(request: HttpRequest, access: Access): AsyncIterable<Uint8Array>
   return whileAllowed(request.body(Number.POSITIVE_INFINITY), access, () => new RestoreRefusedError(403, PERMISSION_REVOKED_TEXT))
 }
 
-/** Checks the caller's permission for each piece and again at the end, because the client can delay the transfer for any time. */
+/** Checks the caller's permission for each chunk and again at the end, because the client can delay the transfer for any time. */
 async function* whileAllowed(
   chunks: AsyncIterable<Uint8Array>,
   access: Access,
