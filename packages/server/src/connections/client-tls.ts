@@ -5,13 +5,12 @@ import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { ClientTlsSettings } from '../config/tls-settings.ts'
 import type { RateLimitedWarnings } from '../runtime/rate-limited-warnings.ts'
 import type { Runtime } from '../runtime/runtime.ts'
-import type { SecureNetwork } from '../runtime/tls.ts'
+import type { HandshakeGate, SecureNetwork } from '../runtime/tls.ts'
 import { CertificateMonitor } from '../security/tls/certificate-monitor.ts'
 import { CertificateReloader } from '../security/tls/certificate-reloader.ts'
 import { loadListenerKeys, openSecureNetwork, type TlsPurpose } from '../security/tls/tls-network-setup.ts'
-import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
+import type { SecurityMetrics, ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { ClientListener } from './listener/client-listener.ts'
-import { TlsHandshakeLimiter } from './listener/tls-handshake-limiter.ts'
 
 const FOR_CLIENTS: TlsPurpose = { name: 'TLS for clients', need: 'clients are to be served over TLS', settings: 'ssl.*' }
 
@@ -62,4 +61,48 @@ export class ClientTls {
 /** Throws a `StartupError` if the keys or certificates are invalid. */
 export function checkClientKeys(settings: ClientTlsSettings, disk: Disk): void {
   loadListenerKeys(settings, FOR_CLIENTS, disk)
+}
+
+interface TlsHandshakeLimiterDeps {
+  readonly listener: Pick<ClientListener, 'admits'>
+  readonly metrics: SecurityMetrics
+  readonly warnings: RateLimitedWarnings
+  /** The most concurrent handshakes. 0 or less means no limit. */
+  readonly countMax: number
+}
+
+/** Limits TLS handshakes. A handshake is expensive, so a client that would be refused afterwards is refused before it. */
+class TlsHandshakeLimiter implements HandshakeGate {
+  private readonly deps: TlsHandshakeLimiterDeps
+  private readonly countByAddress: Map<string, number> = new Map()
+
+  constructor(deps: TlsHandshakeLimiterDeps) {
+    this.deps = deps
+  }
+
+  begin(address: string): boolean {
+    const { listener, metrics, warnings, countMax } = this.deps
+    if (countMax > 0 && metrics.tlsHandshakesOutstanding >= countMax) {
+      metrics.tlsHandshakesExceeded++
+      const message = `Too many TLS handshakes - max is ${countMax} (netty.server.outstandingHandshake.limit): refused /${address}`
+      warnings.warn('handshakes', address, message)
+      return false
+    }
+    const count = this.countByAddress.get(address) ?? 0
+    if (!listener.admits(address, count)) return false
+    this.countByAddress.set(address, count + 1)
+    metrics.tlsHandshakesOutstanding++
+    return true
+  }
+
+  end(address: string, error: Error | null): void {
+    const { metrics, warnings } = this.deps
+    const count = (this.countByAddress.get(address) ?? 1) - 1
+    if (count > 0) this.countByAddress.set(address, count)
+    else this.countByAddress.delete(address)
+    metrics.tlsHandshakesOutstanding--
+    if (error === null) return
+    metrics.tlsHandshakesFailed++
+    warnings.warn(error.message, address, `No TLS with /${address}: ${error.message}`)
+  }
 }
