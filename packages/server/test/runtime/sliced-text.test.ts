@@ -40,7 +40,7 @@ test('a long text is produced in short slices that add up to the whole text', ()
   expect(slices.every((slice) => slice.length <= 10_000)).toBe(true)
 })
 
-test('a slice ends at its length limit, or after many empty pieces', () => {
+test('a slice ends at its length limit, or after many empty chunks', () => {
   const long = new Pieces('x'.repeat(20_000), 100)
   expect(new SlicedText(long).next()).toHaveLength(40_000)
   const empty = new Pieces('', 100_000)
@@ -48,7 +48,7 @@ test('a slice ends at its length limit, or after many empty pieces', () => {
   expect([text.next(), text.isDone, empty.made]).toEqual(['', false, 1000])
 })
 
-test('a stopped text produces no further pieces', () => {
+test('a stopped text produces no further chunks', () => {
   const chunks = new Pieces('x', 10_000)
   const text = new SlicedText(chunks)
   text.next()

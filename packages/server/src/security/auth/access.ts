@@ -92,7 +92,7 @@ export class AccessControl {
   }
 
   /**
-   * With `awaitRestore`, only the superuser has access until the restore, because an empty tree's root is open by default, not by choice.
+   * With `awaitRestore`, only the superuser may administer until the restore: the empty root is open by default, not by choice.
    */
   isReservedForSuperUser(): boolean {
     return this.config.awaitsRestore === true && hasSuperUser(this.config) && isPristine(this.database())

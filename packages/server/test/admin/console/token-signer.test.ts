@@ -3,7 +3,7 @@ import { ManualClock } from '../../../../protocol/test/basics/manual-runtime.ts'
 import { TokenSigner } from '../../../src/admin/console/token-signer.ts'
 import { nodeRuntime } from '../../../src/runtime/node/node-runtime.ts'
 
-test('a note is valid with the same password and kind, until it expires', async () => {
+test('a token is valid with the same password and kind, until it expires', async () => {
   const clock = new ManualClock()
   const [here, there, stranger] = ['zebra', 'zebra', 'horse'].map((password) => new TokenSigner(password, clock))
   const note = (await here?.write('pass', 'zk2:8080')) ?? ''
@@ -14,7 +14,7 @@ test('a note is valid with the same password and kind, until it expires', async 
   expect(await there?.read('pass', note, 1000)).toBeNull()
 })
 
-test('a modified or malformed note is rejected', async () => {
+test('a modified or malformed token is rejected', async () => {
   const notes = new TokenSigner('zebra', new ManualClock())
   const note = await notes.write('session', 'x')
   for (let at = 0; at < note.length - 1; at++) {

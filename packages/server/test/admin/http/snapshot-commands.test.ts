@@ -126,7 +126,7 @@ test('the restore forecast needs the permission to restore', async () => {
   ])
 })
 
-test('a download stops before its next piece when the permission is revoked', async () => {
+test('a download stops before its next chunk when the permission is revoked', async () => {
   const admin = new FakeAdmin()
   const file = await admin.data.takeSnapshot()
   let takenCount = 0

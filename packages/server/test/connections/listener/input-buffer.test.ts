@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { InputBuffer, InputBufferPool } from '../../../src/connections/listener/input-buffer.ts'
 
-test('input that is appended in pieces and consumed from the front keeps its order', () => {
+test('input that is appended in chunks and consumed from the front keeps its order', () => {
   const step = fc.record({ added: fc.uint8Array({ maxLength: 3_000 }), taken: fc.nat(4_000) })
   fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {

@@ -305,7 +305,7 @@ test('the thread requests a garbage collection when large nodes have left much u
   expect(stage.collectionCount).toBe(1)
 })
 
-test('a reply of the thread is never inserted between the pieces of a reply from the main thread', () => {
+test('a reply of the thread is never inserted between the chunks of a reply from the main thread', () => {
   const stage = new Stage()
   stage.client.ask(set(1))
   stage.tell(ToThreadRecordKind.OUTPUT, frameOf(1, 0, 'a long reply').subarray(0, 20))

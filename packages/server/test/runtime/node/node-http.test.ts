@@ -154,7 +154,7 @@ test('the client sees only a status when a handler throws', async () => {
   expect(errors).toEqual([new Error('a secret')])
 })
 
-test('an event stream is delivered piece by piece, may outlast the idle timeout, and ends when the client disconnects', async () => {
+test('an event stream is delivered chunk by chunk, may outlast the idle timeout, and ends when the client disconnects', async () => {
   // The request itself must arrive within this time, also on a busy machine.
   const IDLE_MS = 1000
   let next: (text: string) => void = () => {}
