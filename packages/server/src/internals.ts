@@ -1,7 +1,7 @@
 /**
  * Internal: these exports may change in any version.
  *
- * The server's own parts, for the simulator, which inspects running servers and plants bugs in them.
+ * The server's internal classes, for the simulator, which inspects running servers and plants bugs in them.
  *
  * @packageDocumentation
  */
@@ -73,7 +73,7 @@ export type { ServerView } from './telemetry/server-view.ts'
 export type { ObservedReplica, ObservedRuntime, StateObserver } from './telemetry/state-observer.ts'
 // Preloaded for the same reason as `IoThreads`.
 export { Tracing } from './telemetry/tracing/tracing.ts'
-// Preloaded, too.
+// Preloaded for the same reason as `IoThreads`.
 export { AuditLog } from './writes/audit/audit-log.ts'
 export { ContainerReaper } from './writes/container-reaper.ts'
 export { ForwardedRequests } from './writes/forwarded-requests.ts'

@@ -101,7 +101,7 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
     if (!isExplanation) announceVersion(logger)
     config = readConfig(isExplanation ? launch.rest.slice(1) : launch.rest, launch, runtime, logger)
     if (config === null) return refuseArguments(launch.rest, logger)
-    // A configuration from a pipe is known only now.
+    // If the configuration came from a pipe, its log format is known only now.
     if (!isExplanation && config.logFormat === 'json') useJson(logger)
     const obstacle = permissionModelProblem()
     if (obstacle !== null) throw new StartupError(obstacle, EXIT_BAD_ARGUMENTS)

@@ -40,7 +40,7 @@ const CZXID_FROM_END = 60
 /** The offset of the ACL id from the end of a node. It precedes the 60 bytes of the Stat. */
 const ACL_ID_FROM_END = 68
 
-/** The facts that show whether one backup continues the history of another. */
+/** The fields that show whether one backup continues the history of another. */
 export interface BackupOrigin {
   /** The zxid of the last restore, or 0. */
   restoredAt: number
@@ -85,7 +85,7 @@ export interface Backup {
   readonly sizeBytes: number
   /** The size without compression. `openBackup` always sets it. */
   readonly plainBytes?: number
-  /** `openBackup` always sets these two. `markOf` is that of `EphemeralChecksums`. */
+  /** `openBackup` always sets this field and `origin`. See `EphemeralChecksums.markOf`. */
   readonly marks?: { markOf(sessionId: bigint): string }
   readonly origin?: BackupOrigin
   /** Streams the snapshot, for upload to a server. */
@@ -130,7 +130,7 @@ export async function openBackup(
   return { ...(await save(await replayDirectory(disk, directory, logDirectory, moment), workDirectory)), isWithoutLogs }
 }
 
-/** A copy of a directory stands for its own moment, so it must not follow the logs of the original. */
+/** Returns the log directory of a data directory. A copy is a point-in-time backup, so it must not use the original's logs. */
 export function ownLogDirectory(disk: Disk, directory: string): string {
   const recorded = recordedDirectories(disk, directory)
   return recorded !== null && isSameDirectory(recorded.snapshots, directory) ? recorded.logs : directory
@@ -150,7 +150,7 @@ async function save({ database, replayedCount, ...doubts }: ReplayedBackup, dire
   return { ...(await validateSnapshot(file, replayedCount)), ...doubts }
 }
 
-/** Reads the whole snapshot, so that a damaged one is never sent to a server. */
+/** Reads the whole snapshot, so that a corrupt one is never sent to a server. */
 async function validateSnapshot(path: string, replayedCount: number | null, isEndRequired = false): Promise<Backup> {
   const target = new LookingTarget()
   const chunks = chunksOf(path)

@@ -69,7 +69,7 @@ export async function replayDirectory(
       // Recovery removes an empty last log, which `findTruncatedLogs` must still see.
       disk: new OverlayDisk(disk),
       directories,
-      // A copy may end before the floor, which only earns a warning. A gap before its end is an error.
+      // A copy may end before the last zxid in its disk record (`floor`), which is only a warning. A gap before its end is an error.
       record: record && { ...record, floor: 0 },
       target: {
         createForSnapshot() {
@@ -92,7 +92,7 @@ export async function replayDirectory(
     const finishedAt = Math.max(snapshot?.digest?.zxid ?? 0, snapshot?.lastProcessedZxid ?? 0)
     const lacksLogs = Math.max(finishedAt, record?.floor ?? 0) > lastZxid
     const truncatedLogs = findTruncatedLogs(disk, selectLogFiles(listStoredFiles(disk, logDirectory, LOG_PREFIX), lastZxid))
-    // Only the digests show a log that is missing at the end of an epoch, or logs of another history.
+    // Only the digests show a log that is missing at the end of an epoch, or logs that have diverged.
     return { database, replayedCount, lacksLogs, truncatedLogs, lastTransactionMs, isExact: !database.isDigestDifferent }
   } catch (error) {
     if (!(error instanceof LogGapError)) throw error
@@ -105,8 +105,8 @@ export async function replayDirectory(
 }
 
 /**
- * For a first log that begins too late. The snapshot may contain the missing transactions if it was still being written then. The
- * digests show whether it does.
+ * Handles a gap between the snapshot's zxid and the first log. The snapshot may contain the missing transactions if it was still being
+ * written then. The digests show whether it does.
  */
 async function bridge(disk: Disk, snapshot: StoredFile, log: StoredFile, directory: string): Promise<ReplayedBackup> {
   const { database, digest } = await loadIntoNewDatabase(disk, snapshot, true)
@@ -122,7 +122,7 @@ async function bridge(disk: Disk, snapshot: StoredFile, log: StoredFile, directo
   )
 }
 
-/** Like `replay`, for a snapshot file. Nothing but the digests shows that the logs are of the same history. */
+/** Like `replay`, for a snapshot file. Only the digests can show that the logs belong to this snapshot. */
 export async function replayOntoSnapshotFile(
   disk: Disk,
   file: { readonly path: string; readonly zxid: number },
@@ -132,7 +132,7 @@ export async function replayOntoSnapshotFile(
   const newest = listStoredFiles(disk, logDirectory, LOG_PREFIX).at(-1)
   if (newest === undefined) throw new HistoryError(`${logDirectory} has no transaction logs`)
   const { name, zxid } = asStoredFile(disk, file)
-  // A directory with only this snapshot takes the file's place, so that messages name the user's path.
+  // The overlay replaces the file with a directory that holds only this snapshot, so that messages name the user's path.
   const overlay = new OverlayDisk(disk)
   overlay.remove(file.path)
   overlay.link(file.path, `${file.path}/${name}`)

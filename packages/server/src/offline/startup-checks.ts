@@ -1,4 +1,4 @@
-// Logs what a start would log about its settings, for `doctor` and `verify`. It runs the start's own checks, but opens no port and
+// Logs the startup warnings about the settings, for `doctor` and `verify`. It runs the real startup checks, but opens no port and
 // changes no file, because the server is usually running.
 
 import { dirname } from 'node:path'
@@ -50,7 +50,7 @@ export async function logStartWarnings(
 
 export type EnvironmentErrors = Record<'sasl' | 'directories' | 'ports', string[]>
 
-/** The errors that a server may not have, if its flags, working directory, mounts or network differ from this process's. */
+/** Errors that depend on the environment. The server may not hit them if its flags, working directory, mounts or network differ. */
 export async function environmentErrors(config: ServerConfig, logger: Logger): Promise<EnvironmentErrors> {
   const runtime = nodeRuntime()
   return {
@@ -64,7 +64,7 @@ export function checkAuthentication(config: ServerConfig, logger: Logger): void 
   void new Authentication(readAuthOptions(config), logger, new SecurityMetrics(), null)
 }
 
-/** The errors of the login file, keytabs and key stores. */
+/** The errors of the JAAS file, keytabs and key stores. */
 export function credentialErrors(config: ServerConfig, logger: Logger): Promise<string[]> {
   const runtime = nodeRuntime()
   return errorsOf([() => checkSasl(config, runtime, logger), ...tlsChecks(config, runtime, logger)])
@@ -93,10 +93,10 @@ async function checkSasl(config: ServerConfig, runtime: Runtime, logger: Logger)
   try {
     if (config.sasl.loginFile !== null) runtime.disk.size(config.sasl.loginFile)
   } catch (error) {
-    // The start would call a file missing whose directory this user may not enter.
+    // The startup check would report a file as missing if this user may not enter its directory.
     if (errorCodeOf(error) === 'EACCES') throw error
   }
-  // The login file's warnings are reported with those of the configuration file.
+  // The JAAS file's warnings are reported with those of the configuration file.
   const sasl = await saslOf(config, { runtime, logger: silentLogger })
   sasl?.close()
   const lockout = whyClientSaslUnavailable(config, sasl)
@@ -111,7 +111,7 @@ async function checkTls(use: CertificateUse, settings: TlsSettings, runtime: Run
   try {
     watch.watch((await openSecureNetwork(settings, purpose, runtime, { begin: () => false, end: () => {} })).options)
   } catch (error) {
-    // The suites can be judged without the stores, which only the server's user may be able to read.
+    // The cipher suites can be checked without the key and trust stores, which may be readable only by the server's user.
     const stores = { keyStore: { ...settings.keyStore, path: null }, trustStore: { ...settings.trustStore, path: null } }
     watch.watch(loadTlsOptions({ ...settings, ...stores, isRevocationChecked: false }, runtime.disk))
     throw error
@@ -142,7 +142,7 @@ function checkDirectories(config: ServerConfig, { disk, random }: Runtime): void
     throw new Error(`There is no data in ${dataDir}, and zookeeper.db.autocreate=false`)
 }
 
-/** A start finds these errors by binding the ports. */
+/** Finds, without binding the ports, the errors that binding them would cause at startup. */
 async function checkPorts(config: ServerConfig): Promise<void> {
   const ports = listeningPorts(config)
   for (const configured of ports) {

@@ -32,12 +32,12 @@ import { checkAuthentication, credentialErrors } from './startup-checks.ts'
 const MIB = 2 ** 20
 /** A transaction is at most about this much longer than its request. */
 const TRANSACTION_EXTRA_BYTES = 1024
-/** The rule of docs/operating/sizing.md. */
+/** The memory formula from docs/operating/sizing.md. */
 const BASE_BYTES = 75e6
 const NODE_BYTES = 150
-/** Less growth is not worth a garbage collection. */
+/** Garbage is collected only after the memory has grown by this much. */
 const GARBAGE_BYTES = 32 * MIB
-/** Where a backup and its logs seem to be, also in messages. */
+/** The virtual paths of a backup and its logs. They also appear in messages. */
 const BACKUP_DIRECTORY = '/(backup)'
 const START_ATTEMPTS_MAX = 5
 
@@ -70,7 +70,7 @@ export interface TrialStart {
   readonly problem: string | null
   readonly memoryBytes: number | null
   readonly warnings: readonly string[]
-  /** Problems with the login file and the keys, which may exist only on the server's machine. */
+  /** Problems with the JAAS file and the keys, which may exist only on the server's machine. */
   readonly notes?: readonly string[]
 }
 
@@ -156,7 +156,7 @@ async function openSource(disk: Disk, options: VerifyOptions, lines: ReadonlyMap
   return source
 }
 
-/** Whether the directory is that of the configuration itself, and no copy. */
+/** Whether the directory is the configured one, rather than a copy. */
 function isConfigured(
   disk: Disk,
   directory: string,
@@ -266,7 +266,7 @@ function neededSettings(report: ReplayReport, config: ServerConfig | null): Need
     const value = Math.ceil((bytes + TRANSACTION_EXTRA_BYTES) / MIB) * MIB
     need('jute.maxbuffer', `${value}`, config && config.juteMaxBuffer > bytes, `a write had ${bytes} bytes or more`)
   }
-  // A server that logs digests has written a snapshot, too.
+  // A server that logs digests always writes a snapshot, so only logs without digests may lack one.
   if (report.loaded === null && report.digests.absent > 0 && report.digests.equal + report.digests.different === 0)
     need('snapshot.trust.empty', 'true', config?.snapshotTrustEmpty ?? null, "there is no snapshot, as Apache's 3.4 allows")
   return settings

@@ -1,4 +1,4 @@
-// The messages with which a server refuses its files. Each names the cause, and then the steps, the harmless ones first.
+// The startup errors for unusable data directories. Each names the cause and then the remedies, the safest first.
 
 import type { Database, DiskLoss } from '@tskeeper/core'
 import { EXIT_DATA_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
@@ -35,7 +35,7 @@ export function incompleteDataError(
   })
 }
 
-/** `swap` says which directory is not the server's own. */
+/** `swap` says which directory was replaced with a foreign one. */
 export function swappedDirectoryError(swap: string): StartupError {
   return new StartupError(`${swap}. The server has changed no file there, and the next start uses them`, EXIT_DATA_DIRECTORY)
 }

@@ -23,7 +23,7 @@ import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { findOpenSystemNodes, restrictSystemNodeAcls } from './system-node-acls.ts'
 
 const KIB = 1024
-/** Digests cannot tell these causes apart, so a mismatch refuses no start. */
+/** Digests cannot tell these causes apart, so a mismatch never prevents startup. */
 const MISMATCH_CAUSES =
   'If files were copied into the data directory, or only one of two volumes was mounted or restored, the tree may mix unrelated data. ' +
   "Harmless causes are logs of Apache's server with non-ASCII paths, a large session that ended during a snapshot of Apache's server " +
@@ -43,7 +43,7 @@ export interface LoadedDatabase extends RecoveryResult<Database> {
   readonly replayedTimeMs: number
 }
 
-/** Loads the newest snapshot and replays the logs up to any damage. In an ensemble the replayed transactions also fill `window`. */
+/** Loads the newest snapshot and replays the logs up to any corruption. In an ensemble the replayed transactions also fill `window`. */
 export async function recoverDatabase(
   deps: DatabaseDeps,
   directories: DataDirectories,
@@ -58,7 +58,8 @@ export async function recoverDatabase(
     window.clear()
     const database = newDatabase(deps)
     database.createReservedNodes()
-    // Nothing shows whether the lost snapshot had closed the root. That takes a super user, and Apache's server keeps no record.
+    // The lost first snapshot may have restricted the root's ACL, so assume it did. That is possible only with a super user, and only
+    // on a tskeeper disk, which has a disk record.
     if (lacksFirstSnapshot && record !== null && config.superDigest !== null) restrictSystemNodeAcls(database)
     return database
   }
@@ -98,7 +99,7 @@ export async function recoverDatabase(
   return { ...recovery, replayedTimeMs }
 }
 
-/** The time up to which the data reach, or 0. A snapshot has none of its own, so its latest change of a node stands for it. */
+/** The time of the last change to the data, or 0. A snapshot has no timestamp, so its most recently changed node is used. */
 export function lastChangeTimeOf({ database: { tree }, replayedTimeMs }: LoadedDatabase): number {
   if (replayedTimeMs > 0) return replayedTimeMs
   const config = tree.findPath('/zookeeper/config')
@@ -110,7 +111,7 @@ export function lastChangeTimeOf({ database: { tree }, replayedTimeMs }: LoadedD
   return timeMs
 }
 
-/** Says what a tree lacks that was replayed without its first snapshot. */
+/** The warning for a tree that was replayed without its first snapshot. It says what may be missing. */
 export function missingFirstSnapshotWarning(database: Database): string {
   const nodes = database.isDigestDifferent
     ? 'Their digests show that it had nodes, as after a restore: those are lost, with all later changes to them'

@@ -1,5 +1,5 @@
-// Knows whether a server's disk is whole. It judges the files whenever they are loaded, keeps their record (`disk-record-writer.ts`), and
-// checks them while the server runs (`file-scrubber.ts`).
+// Tracks whether a server's files are intact. It validates the files whenever they are loaded, keeps the disk record
+// (`disk-record-writer.ts`), and checks them while the server runs (`file-scrubber.ts`).
 //
 // A running server has all data in memory, so it repairs its disk alone: it begins a new log, waits until the tree has every entry of
 // the earlier ones, and writes a snapshot. The record does not change meanwhile, so a start before that finds the disk incomplete.
@@ -68,7 +68,7 @@ export interface DiskIntegrityDeps extends DatabaseDeps {
 }
 
 interface Repair {
-  /** The last transaction that only the damaged files may have. Infinity while the server still appends to one of them. */
+  /** The last transaction that only the corrupt files may have. Infinity while the server still appends to one of them. */
   zxid: number
   readonly paths: readonly string[]
   readonly problem: string
@@ -87,7 +87,7 @@ export class DiskIntegrity implements TxnLogListener {
   private readonly deps: DiskIntegrityDeps
   private readonly inspected: InspectedDisk
   private readonly check: FileScrubber
-  /** Null once the disk has been whole. */
+  /** Null once the disk has been found intact. */
   private logLocation: LogLocation | null
   private replica: RepairTarget | null = null
   private repair: Repair | null = null
@@ -129,7 +129,7 @@ export class DiskIntegrity implements TxnLogListener {
     return this.verdict.kind === 'incomplete' ? this.verdict : null
   }
 
-  /** Why the files are damaged although the tree is complete, or null. */
+  /** Why the files are corrupt although the tree is complete, or null. */
   get corruption(): string | null {
     return this.repair?.problem ?? null
   }
@@ -140,13 +140,13 @@ export class DiskIntegrity implements TxnLogListener {
     return snapshot && { zxid: snapshot.lastZxid, writtenAtMs: snapshot.writtenAtMs }
   }
 
-  /** Says which other directory has taken the place of the server's own, or null. The server changes no file in it. */
+  /** Describes the foreign directory that has replaced the server's own, or null. The server changes no file in it. */
   get swap(): string | null {
     const foreign = this.deps.ownFiles.foreignDirectories()
     return foreign.length === 0 ? null : formatSwapWarning(foreign)
   }
 
-  /** Loads as much as the files allow, and judges them. */
+  /** Loads as much as the files allow, and checks them for corruption and data loss. */
   async load(window: CommittedWindow): Promise<RecoveryResult<Database>> {
     const { config } = this.deps
     const { disk, directories, member } = this.inspected
@@ -177,7 +177,7 @@ export class DiskIntegrity implements TxnLogListener {
     this.markIntact(Math.min(Math.max(recovery.lastZxid, 0), database.lastTransactionZxid), recovery.epochEnds)
     for (const [index, { path, lastZxid }] of recovery.files.entries()) {
       if (index === 0 && snapshotZxid >= 0) this.check.snapshotStored(path, lastZxid)
-      // A log without entries has nothing to lose, and the next one takes its name.
+      // An empty log holds no data, and the next log will reuse its name.
       else if (lastZxid >= 0 && disk.exists(path)) this.check.addLog(path, lastZxid)
     }
     if (corruption !== null) {
@@ -187,7 +187,7 @@ export class DiskIntegrity implements TxnLogListener {
     return recovery
   }
 
-  /** Restores the files of the epochs and the history id, before a starting member reads them. */
+  /** Restores the files of the epochs and the cluster ID, before a starting member reads them. */
   private repairIdentity(lastZxid: number): void {
     const { disk, directories } = this.store
     const { snapshotDirectory } = directories
@@ -231,7 +231,7 @@ export class DiskIntegrity implements TxnLogListener {
     const needed = selectLogFiles(logs, (newest?.zxid ?? 0) + 1)
     for (const [index, { path }] of needed.entries()) {
       const end = this.zxidBefore(needed[index + 1]?.zxid) ?? change.floor
-      // An earlier transaction may be only in the snapshot.
+      // A log need not contain a transaction that the snapshot covers.
       this.check.addLog(path, end > (newest?.zxid ?? 0) ? end : -1)
     }
   }
@@ -242,7 +242,7 @@ export class DiskIntegrity implements TxnLogListener {
     return isEpochStart(zxid - 1) ? (this.record.current?.logEnds.findLast((end) => end < zxid) ?? 0) : zxid - 1
   }
 
-  /** Call before all files are set aside. */
+  /** Call before all files are quarantined. */
   forgetFiles(): void {
     if (this.repair !== null) this.deps.metrics.backgroundTasks.succeeded('repair', this.deps.logger)
     this.repair = null
@@ -272,10 +272,10 @@ export class DiskIntegrity implements TxnLogListener {
   // --- what the server writes ------------------------------------------------------------------
 
   vacatePath(path: string): void {
-    // A log that cannot be created ends the server.
+    // The server exits if it cannot create a log, so recreate a deleted directory.
     const { disk, directories } = this.store
     if (!disk.exists(directories.logDirectory)) this.attempt(() => this.makeDirectories())
-    // A server without transactions had better end, and start again with the operator's files.
+    // A server without transactions should rather exit, and restart with the files that the operator has put there.
     if (this.writtenZxid > 0) this.attempt(() => this.quarantineIfForeign(path))
   }
 
@@ -341,7 +341,7 @@ export class DiskIntegrity implements TxnLogListener {
 
   // --- repairs ---------------------------------------------------------------------------------
 
-  /** `onTick` is called about once a second, while the disks answer. */
+  /** `onTick` is called about once a second, unless a disk hangs. */
   start(replica: RepairTarget, onTick: () => void): void {
     this.replica = replica
     this.check.start()
@@ -358,7 +358,7 @@ export class DiskIntegrity implements TxnLogListener {
     })
   }
 
-  /** The checks that block, and the steps of a repair, run only when there is a reason, and the disk has just answered. */
+  /** Blocking checks and repair steps run only when needed, and only right after the disk has responded. */
   private poll(onTick: () => void): void {
     this.isLooking = true
     const done = (_error: Error | null, seemsChanged?: boolean): void => {
@@ -388,14 +388,14 @@ export class DiskIntegrity implements TxnLogListener {
     if (overwritten !== null) this.check.reportOverwritten(overwritten)
   }
 
-  /** Returns `swap`, unless this server can undo it. */
+  /** Checks for a swapped directory. Returns `swap`, unless this server can undo the swap. */
   private checkDirectories(): string | null {
     if (this.swap === null) return null
     this.keepOwnHistory()
     return this.swap
   }
 
-  /** A member without complete data has nothing to keep, and the operator may just have brought them. It exits, to load them. */
+  /** A member with incomplete data has nothing to protect, and the operator may just have supplied the data. It exits to load it. */
   private get isMemberWithHistory(): boolean {
     const hasJoined = (this.record.current?.currentEpoch ?? 0) > 0
     return this.inspected.member !== null && this.replica !== null && this.loss === null && hasJoined
@@ -419,7 +419,7 @@ export class DiskIntegrity implements TxnLogListener {
       )
     ownFiles.unguarded(() => {
       this.attempt(() => quarantineForeignFiles(this.store, foreign))
-      // Even if the files could not be moved: with this record, a start finds an older copy incomplete.
+      // Write the disk record even if the files could not be moved, so that the next start detects an older copy as incomplete.
       this.attempt(() => {
         if (!this.makeDirectories() || !disk.isWritable(snapshotDirectory)) return
         this.record.writeNow()
@@ -439,10 +439,10 @@ export class DiskIntegrity implements TxnLogListener {
     this.leaveLog(replica.log, this.repair)
   }
 
-  /** Ends the open log, which may be a damaged or deleted file. Returns false if that must be tried again. */
+  /** Closes the open log, which may be a corrupt or deleted file. Returns false if that must be tried again. */
   private leaveLog(log: TxnLog, repair: Repair): boolean {
     this.attempt(() => {
-      // A log that cannot be created would end the server, whose memory has the only copy.
+      // If no new log could be created, the server would exit and lose the only copy of the data, which is in memory.
       if (Number.isFinite(repair.zxid) || log.failure !== null || !this.makeDirectories()) return
       log.roll()
       repair.zxid = this.record.loggedZxid
@@ -483,8 +483,8 @@ export class DiskIntegrity implements TxnLogListener {
   }
 
   /**
-   * Sets the damaged files aside, so that no start and no learner reads them. Call it when a snapshot has replaced them. The logs with
-   * transactions after `retainedZxid` go too, and the caller must write those again.
+   * Quarantines the corrupt files, so that no start and no learner reads them. Call it when a snapshot has replaced them. The logs
+   * with transactions after `retainedZxid` go too, and the caller must write those again.
    */
   endRepair(retainedZxid: number = Number.POSITIVE_INFINITY): void {
     const { logger, metrics, ownFiles } = this.deps

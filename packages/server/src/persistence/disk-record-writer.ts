@@ -1,5 +1,5 @@
-// Keeps the disk's record up to date while the server runs. No write waits for it: the record follows the log's syncs about once a
-// second. It is written first, and durably, only where a record that lags would claim too much.
+// Keeps the disk record, from which a start detects lost files, up to date. No client write waits for it: the record follows the log's
+// syncs about once a second. It is written first, and durably, only where a record that lags would claim too much.
 
 import { applyDiskRecordChange, type DiskRecord, EMPTY_DISK_RECORD, type Epochs, type RecordChange } from '@tskeeper/core'
 import { epochOf, isEpochStart, type Logger } from '@tskeeper/protocol/basics'
@@ -29,13 +29,13 @@ export interface DiskRecordWriterDeps {
   readonly queueOf: (path: string) => DiskQueue
 }
 
-/** Each copy has its own pace, so that one hung disk does not hold back the other's. */
+/** One copy of the disk record. Each is written independently, so that a hung disk does not delay the other copy. */
 interface Copy {
   readonly path: string
   /** What the file needs: nothing, a write, or a write with a sync that does not wait for `pausedUntilMs`. */
   due: 'nothing' | 'write' | 'sync'
   pausedUntilMs: number
-  /** As last written. */
+  /** The record's `isSettled` as last written to this copy. */
   isSettled?: boolean
   isUnsynced?: boolean
   isBusy?: boolean
@@ -50,7 +50,7 @@ export class DiskRecordWriter {
   /** The record, apart from the log's progress since the last write. */
   private record: DiskRecord | null
   private syncedZxid = 0
-  /** The accepted epoch in the last write that has a sync, of the copy beside the epoch files. */
+  /** The accepted epoch in the last synced write of the copy in the epoch files' directory. */
   private securedEpoch: number
   /** False while the disk is incomplete. The record then keeps naming what was lost. */
   private isFollowing = false
@@ -66,7 +66,7 @@ export class DiskRecordWriter {
     this.securedEpoch = record?.acceptedEpoch ?? 0
   }
 
-  /** Null if the disk had no record, and has not been whole since. */
+  /** Null if the disk had no record, and has not been intact since. */
   get current(): DiskRecord | null {
     const { record, syncedZxid: floor } = this
     if (record === null || !this.isFollowing) return record
@@ -80,7 +80,7 @@ export class DiskRecordWriter {
     for (const copy of this.copies) if (copy.due !== 'sync') copy.due = due
   }
 
-  /** The files are whole and synced up to `zxid`. `known` has the facts that a new record starts with. */
+  /** Starts tracking the log. The files must be intact and synced up to `zxid`. `known` has the initial fields of a new record. */
   follow(zxid: number, known: Partial<DiskRecord>): void {
     this.isFollowing = true
     this.syncedZxid = Math.max(this.record?.floor ?? 0, isEpochStart(zxid) ? 0 : zxid)
@@ -88,7 +88,7 @@ export class DiskRecordWriter {
     this.change(known, 'sync')
   }
 
-  /** The files have turned out to be incomplete. */
+  /** Stops updating the record, because the files have turned out to be incomplete. */
   freeze(): void {
     this.record = this.current
     this.isFollowing = false
@@ -108,7 +108,7 @@ export class DiskRecordWriter {
   appended(lastZxid: number): void {
     this.loggedZxid = lastZxid
     if (this.record?.isSettled !== true) return
-    // Without a sync, which would compete with that of this entry.
+    // The record is not synced here, because that would compete with the sync of this log entry.
     this.change({ isSettled: false })
     this.write(false)
   }
@@ -117,21 +117,21 @@ export class DiskRecordWriter {
     if (zxid > this.syncedZxid) this.syncedZxid = zxid
   }
 
-  /** A change of lineage has made this change on the disk. */
+  /** Call when a history switch has already applied this change to the record on disk. */
   changed(change: RecordChange): void {
     this.change(applyDiskRecordChange(this.current ?? EMPTY_DISK_RECORD, change), 'sync')
     this.syncedZxid = this.record?.floor ?? 0
     this.loggedZxid = Math.max(this.syncedZxid, Math.min(this.loggedZxid, change.floor))
   }
 
-  /** Call before the epochs are stored in their own files. A later promise in those would void a record that has missed it. */
+  /** Call before the epochs are stored in their own files. A newer accepted epoch there would invalidate a record that lacks it. */
   epochsChanging(epochs: Epochs): void {
     if (!this.differsFrom(epochs) || (this.isFollowing && epochs.currentEpoch >= (this.record?.currentEpoch ?? 0))) return
     this.change(epochs)
     this.writeNow()
   }
 
-  /** Call when those files are durable. */
+  /** Call when the epoch files are durable. */
   epochsChanged(epochs: Epochs): void {
     if (!this.differsFrom(epochs)) return
     this.change(epochs, 'sync')
@@ -139,8 +139,8 @@ export class DiskRecordWriter {
   }
 
   /**
-   * Run it before the member serves in a new epoch, because a crash voids a record that lacks the promise. It has work only if the
-   * write of `epochsChanged` still waits in its queue, for example behind the sync of a snapshot.
+   * Run it before the member serves in a new epoch, because a crash invalidates a record that lacks the accepted epoch. It has work
+   * only if the write of `epochsChanged` still waits in its queue, for example behind the sync of a snapshot.
    */
   *syncAcceptedEpoch(): DiskJob {
     const [copy] = this.copies
@@ -169,7 +169,7 @@ export class DiskRecordWriter {
     this.write(false)
   }
 
-  /** Call when the files may have another content than this server wrote. */
+  /** Call when the record's files may differ from what this server wrote. */
   rewriteSoon(): void {
     if (this.record !== null) this.change({}, 'sync')
   }
@@ -223,7 +223,7 @@ export class DiskRecordWriter {
     copy.isUnsynced = true
     copy.hasFailed = true
     this.securedEpoch = 0
-    // That is reported with its remedy.
+    // A swapped directory is reported elsewhere, with its remedy.
     if (failure.code === FOREIGN_DIRECTORY) return
     backgroundTasks.failed(
       'disk record',

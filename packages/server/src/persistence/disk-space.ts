@@ -1,4 +1,4 @@
-// Frees space on a full disk. The history that `history.retain` has kept goes first, and then the set-aside folders.
+// Frees space on a full disk. The history that `history.retain` has kept goes first, and then the quarantine folders.
 
 import { type HistoryStore, listHistoryFiles } from '@tskeeper/storage/directory/history-switch'
 import type { PinnedFiles } from '@tskeeper/storage/directory/pinned-files'
@@ -19,7 +19,7 @@ export function freeSpaceWhenFull(config: ServerConfig, store: HistoryStore, own
 export function deleteRetainedHistory(config: ServerConfig, { disk, directories, logger }: Omit<HistoryStore, 'clock'>): boolean {
   if (config.historyRetainHours <= 0 || config.autopurgePurgeIntervalHours <= 0) return false
   const retainCount = config.autopurgeSnapRetainCount
-  // One snapshot goes with its logs, so that the rest can still be restored.
+  // A snapshot is deleted together with its logs, so that the remaining history can still be restored.
   const spare = ({ snapshots, logs, nextLog }: SurplusFiles): Set<string> => {
     const [, base, ...later] = snapshots
     if (base === undefined) return new Set()
@@ -31,8 +31,9 @@ export function deleteRetainedHistory(config: ServerConfig, { disk, directories,
 }
 
 /**
- * Whether a leader's snapshot is worth an attempt. A full disk deletes set-aside data, which must not happen for a snapshot that would
- * not fit even then. An incomplete member cannot join without it, so it may also give up its snapshots before `retainedZxid`.
+ * Whether a leader's snapshot may fit on the disk. A full disk triggers the deletion of quarantined data, which must not happen for a
+ * snapshot that would not fit even then. An incomplete member cannot join without it, so it may also give up its snapshots before
+ * `retainedZxid`.
  */
 export function freeSpaceForSnapshot(
   config: ServerConfig,
@@ -58,7 +59,7 @@ export function freeSpaceForSnapshot(
   }
 }
 
-/** Frees `bytes`, or nothing if they are too many. */
+/** Deletes older snapshots to free `bytes`. Deletes nothing if that would not free enough. */
 function removeOlderSnapshots({ disk, directories, logger }: HistoryStore, retainedZxid: number, bytes: number): void {
   const older = listHistoryFiles({ disk, directories }).snapshots.filter(({ zxid }) => zxid < retainedZxid)
   if (bytes > older.reduce((sum, { path }) => sum + disk.size(path), 0)) return

@@ -9,7 +9,7 @@ import { directoryOf, LOG_PREFIX, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk
 const TICKS_PER_SIZE_MIN = 10
 const FILES_PER_TICK = 20
 
-/** The latest result of a job. The first run blocks. */
+/** Caches the latest result of a disk job. Only the first run blocks. */
 class Reading {
   private value: number | Error
   private readonly job: () => DiskJob<number>
@@ -22,7 +22,7 @@ class Reading {
     this.value = runNow(orNull(job())) ?? new Error('the directory could not be read')
   }
 
-  /** Returns the outcome that is known now. All calls during one run share the next. */
+  /** Returns the cached result and refreshes it. Calls during a refresh share one follow-up run. */
   refresh(): number | Error {
     if (this.requestCount++ > 0) return this.value
     this.queue.run(this.job(), (error, value = 0) => {

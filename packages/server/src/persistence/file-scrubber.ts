@@ -1,4 +1,4 @@
-// Watches the files that the next start will need: the newest snapshot and the logs after it. Their presence, identity and size are
+// Monitors the files that the next start will need: the newest snapshot and the logs after it. Their presence, identity and size are
 // checked on request, and their content slowly in the background.
 
 import { messageOf } from '@tskeeper/protocol/basics'
@@ -38,7 +38,7 @@ export interface FileScrubberDeps {
   readonly queueOf: (path: string) => DiskQueue
   /** The last transaction that the logs certainly hold. */
   readonly writtenZxid: () => number
-  /** Called once for each lost file. A damaged one stays in `ownFiles`. */
+  /** Called once for each lost file. A corrupt one stays in `ownFiles`. */
   readonly onCorruption: (path: string, problem: string) => void
 }
 
@@ -54,7 +54,7 @@ export class FileScrubber {
     this.deps = deps
   }
 
-  /** Forgets all files, because they are about to be moved or cut. */
+  /** Forgets all files, because they are about to be moved or truncated. */
   clear(): void {
     this.snapshot = null
     this.logs = []
@@ -79,7 +79,7 @@ export class FileScrubber {
     this.logs.push(this.needed(path, lastZxid, mayBlock))
   }
 
-  /** The log that was still growing ends with this zxid. */
+  /** Records the last zxid of the log that was open until now. */
   endLog(lastZxid: number): void {
     const log = this.logs.find((each) => each.lastZxid === Number.POSITIVE_INFINITY)
     if (log !== undefined) log.lastZxid = lastZxid
@@ -93,7 +93,7 @@ export class FileScrubber {
   private needed(path: string, lastZxid: number, mayBlock: boolean): NeededFile {
     const file = { path, lastZxid, size: 0, writtenAtMs: this.deps.runtime.clock.nowMs() }
     if (mayBlock) runNow(this.identify(file))
-    // Outside the queue, because a file that is replaced meanwhile would pass for the server's own.
+    // Bypasses the disk queue: a file that was replaced while this job waited would be mistaken for the server's own.
     else runLater(this.identify(file), () => {})
     return file
   }
@@ -108,7 +108,7 @@ export class FileScrubber {
     return this.snapshot === null ? [...this.logs] : [this.snapshot, ...this.logs]
   }
 
-  /** -1 for a missing file; null if the disk does not tell. */
+  /** -1 for a missing file; null if the size cannot be read. */
   private *sizeOf(path: string): DiskJob<number | null> {
     try {
       return yield* io(this.deps.runtime.disk, 'size', path)
@@ -133,7 +133,7 @@ export class FileScrubber {
   checkSizes(): void {
     for (const file of this.files) {
       const size = runNow(this.sizeOf(file.path)) ?? file.size
-      // Before the first transaction there is nothing to lose, and an operator's first snapshot may have ACLs or nodes.
+      // An operator may replace the first snapshot to preset ACLs or nodes. Before the first transaction, that loses nothing.
       if (size > 0 && file.lastZxid === 0 && this.deps.writtenZxid() === 0) {
         file.size = size
         if (!this.deps.ownFiles.has(file.path)) runNow(this.deps.ownFiles.add(file.path))

@@ -1,4 +1,4 @@
-// Knows which moments a server can restore, and whether an archive has lost some that it should have. It looks at the files in
+// Tracks the points in time that a server can restore, and whether an archive has lost any that it should have. It scans the files in
 // the background, at a bounded rate.
 
 import type { Database } from '@tskeeper/core'
@@ -13,16 +13,16 @@ import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { HistoryReadings } from '../telemetry/metrics/metric-readings.ts'
 import type { DiskIntegrity, DiskIntegrityDeps } from './disk-integrity.ts'
 
-/** The files that are left do not tell a young archive from one that has lost its oldest. This file does. */
+/** Records when the archive began. Without it, a young archive would look like one that has lost its oldest files. */
 const START_FILE = 'archiveStart'
 const HOUR_MS = 3_600_000
 /** A result is reused for this multiple of the time that its search took, within the limits. */
 const REST_PER_SEARCH = 100
 const REST_MS_MIN = 2000
 const REST_MS_MAX = 60_000
-/** A reader gets the previous result, so the search also runs unasked, this long after its rest. */
+/** Readers get the cached result, so the search also runs without a request, this long after that result has expired. */
 const UNASKED_MS = 10_000
-/** Corruption leaves the size of a file as it is. So all are read again, after this multiple of a reading's duration. */
+/** Corruption does not change a file's size. So all files are read again after this multiple of the time that reading them took. */
 const REST_PER_READING = 500
 /** Only the newest gaps are reported. */
 const GAPS_MAX = 16
@@ -92,7 +92,7 @@ export class HistoryMonitor {
       const owedMs = Math.max(sinceMs, isArchive ? this.startMs(oldestMs, stored) : Number.POSITIVE_INFINITY)
       const displayed = gaps.filter(({ untilMs }) => untilMs == null || untilMs > sinceMs).slice(-GAPS_MAX)
       this.last = {
-        // No gap that is left out may follow the oldest moment.
+        // If older gaps are omitted from the report, the reported history starts after the last of them.
         oldestMs: gaps.at(-displayed.length - 1)?.untilMs ?? oldestMs,
         lostFromMs: owedMs < (oldestMs ?? Number.POSITIVE_INFINITY) ? owedMs : null,
         gaps: displayed,

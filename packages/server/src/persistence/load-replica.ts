@@ -15,8 +15,8 @@ import { freeSpaceWhenFull } from './disk-space.ts'
 import { Replica, type ReplicaDeps } from './replica.ts'
 
 /**
- * Opens the directories and loads the database. Throws a `StartupError` if a standalone server's data are incomplete. A member
- * must look at `disk.loss`.
+ * Opens the directories and loads the database. Throws a `StartupError` if a standalone server's data is incomplete. A member must
+ * check `disk.loss`.
  */
 export async function loadReplica(
   deps: ReplicaDeps,
@@ -73,7 +73,7 @@ export function isLossAccepted({ disk: { loss } }: Replica, config: ServerConfig
   return loss !== null && config.acceptedLosses?.includes(acceptLossValue(loss)) === true
 }
 
-/** Makes an incomplete disk whole with the data that could be loaded, and sets its files aside. */
+/** Marks an incomplete disk as intact with the data that could be loaded, and quarantines its old files. */
 export function acceptLoss(replica: Replica, config: ServerConfig): void {
   const { database } = replica
   const { loss, store } = replica.disk

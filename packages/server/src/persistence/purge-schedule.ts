@@ -23,7 +23,7 @@ export interface PurgeDeps {
   readonly queue: DiskQueue
   /** True while the files and the database do not have the same history. */
   readonly isReplacing: () => boolean
-  /** False while files are damaged, because the older ones may then be the best that are left. */
+  /** False while files are corrupt, because the older ones may then be the best that are left. */
   readonly mayPurge: () => boolean
   readonly logger: Logger
   readonly metrics: ServerMetrics

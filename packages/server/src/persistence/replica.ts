@@ -58,14 +58,14 @@ export interface ReplicaDeps extends DiskIntegrityDeps {
   readonly journal: Journal | null
 }
 
-/** The old lineage, whose files must be set aside. */
+/** The old history, whose files must be quarantined. */
 interface ReplacedHistory {
   readonly reason: QuarantineReason
   readonly lastZxid: number
   readonly continuation: HistoryContinuation | null
-  /** Only the files change, so the disk must still hold all that its record names. */
+  /** True if the same history is only rewritten to new files, so the disk must still hold everything in its disk record. */
   readonly isSameHistory?: boolean
-  /** The tree is still what these damaged files gave. */
+  /** True if the tree is unchanged since it was loaded from these corrupt files. */
   readonly isOfTree?: boolean
 }
 
@@ -88,16 +88,15 @@ export class Replica {
   /** Called before the database is dropped. All clients must then be disconnected. */
   onReplacing: () => void = () => {}
   /**
-   * True if the tree was dropped to make room for a new one. The database then holds only its zxids, and must not be served or
-   * stored.
+   * True if the tree was dropped to free memory for a new one. The database then holds only its zxids, and must not be served or stored.
    */
   isUnloaded = false
   private readonly deps: ReplicaDeps
-  /** Set while the disk still holds the old lineage although the database already has a new one. */
+  /** Set while the disk still holds the old history although the database already has a new one. */
   private replaced: ReplacedHistory | null = null
   /** The zxid in the name of the last snapshot that was loaded from the disk. */
   private loadedZxid: number
-  /** True while the files are between two lineages, and after a failure there. */
+  /** True while the files are being switched to a new history, and after a failed switch. */
   private isPublishing = false
   private isLoading = false
   private unloadedDigest = 0n
@@ -149,7 +148,7 @@ export class Replica {
     this.loaded()
   }
 
-  /** Prepares the repair of the damage that the loading has found. */
+  /** Prepares the repair of any corruption that was found during loading. */
   private loaded(): void {
     const { loss, corruption } = this.disk
     this.replaced = loss && {
@@ -161,7 +160,7 @@ export class Replica {
     if (corruption !== null) this.rewriteCorruptFiles(corruption)
   }
 
-  /** False while the tree is loaded, or the files are yet to be replaced. */
+  /** False while the tree is being loaded, or the files are yet to be replaced. */
   get treeMatchesDisk(): boolean {
     return this.replaced === null && !this.isUnloaded && !this.isLoading
   }
@@ -191,7 +190,7 @@ export class Replica {
     this.log.append(bytes, bytes.length, firstZxid, this.lastZxid, unapplied.count)
   }
 
-  /** Saves the tree where no start loads it, and returns the folder. Throws a `DiskError` if that fails. */
+  /** Saves the tree to a folder that startup ignores, and returns the folder. Throws a `DiskError` if that fails. */
   saveTree(reason: string): string {
     const { database, snapshots } = this
     const write = (directory: string): void =>
@@ -199,7 +198,7 @@ export class Replica {
     return saveTree(this.disk.store, { reason, zxid: database.lastZxid, bytesMin: snapshots.bytesMin, write })
   }
 
-  /** Writes the snapshot that takes the place of damaged files, blocking. */
+  /** Writes the snapshot that replaces corrupt files, blocking. */
   writeReplacement(): void {
     this.snapshots.abandon()
     writeSnapshotNow({ ...this.snapshots.writerOptions(), publish: (path, name) => this.publishSnapshot(path, name) })
@@ -354,7 +353,7 @@ export class Replica {
 
   /**
    * Replaces the current database, and starts a new log file. A restart still finds the old files until `snapshots.writeNow` has
-   * written the new database and set them aside.
+   * written the new database and quarantined them.
    */
   replaceDatabase(database: Database): void {
     const localZxid = this.lastTransactionZxid
@@ -392,7 +391,7 @@ export class Replica {
       })
   }
 
-  /** Completes or undoes a change of lineage that ran out of room, as a start would. Returns false if the files remain in doubt. */
+  /** Completes or undoes a history switch that ran out of disk space, as a start would. Returns false if the files remain in doubt. */
   private repairFiles(cause: DiskError): boolean {
     if (!isFullDisk(cause) || this.log.failure !== null) return false
     try {
@@ -426,7 +425,7 @@ export class Replica {
     this.watchMetrics()
   }
 
-  /** Gives a snapshot its final name. If it starts a new lineage, the old files are set aside in the same atomic step. */
+  /** Gives a snapshot its final name. If it starts a new history, the old files are quarantined in the same atomic step. */
   private publishSnapshot(unfinishedPath: string, name: string): void {
     const { disk } = this.deps.runtime
     const { snapshotDirectory } = this.directories
@@ -479,7 +478,8 @@ export class Replica {
     this.snapshots.abandon()
     this.closeQuietLog()
     const appliedZxid = this.database.lastTransactionZxid
-    // A later snapshot may be removed only because it is named after the start of an epoch. That must not cost the connections.
+    // Ignore later snapshots. One may be removed just because it is named after the start of an epoch, and a reload for that would
+    // needlessly close the clients' connections.
     const sourceZxidMax = Math.max(zxid, this.loadedZxid)
     const snapshotCount = this.countSnapshots(sourceZxidMax)
     const isCut = this.cutLogs(zxid, appliedZxid)
@@ -516,16 +516,15 @@ export class Replica {
   }
 
   /**
-   * Moves all data of this server to `set-aside`, atomically and durably, and continues with an empty database. Call this if the
-   * data belong to another lineage. No role may be running. `reason` is shown to operators
-   * after the word "because".
+   * Moves all data of this server to `set-aside`, atomically and durably, and continues with an empty database. Call this if the data
+   * has diverged, or belongs to another cluster. No role may be running. `reason` is shown to operators after the word "because".
    *
    * The data directory is then marked as awaiting a leader. The mark survives restarts, regardless of `zookeeper.db.autocreate`.
    * While it is set, the caller must vote as a server without valid data. The mark is removed by the next snapshot of a leader's
    * data, or when an operator creates the file `initialize`.
    *
-   * The file `currentEpoch` is moved too, so the current epoch becomes 0. `acceptedEpoch` stays, because the server must keep its
-   * promise not to follow a leader of a lower epoch.
+   * The file `currentEpoch` is moved too, so the current epoch becomes 0. `acceptedEpoch` stays, because the server must never follow
+   * a leader of a lower epoch.
    */
   async quarantineHistory(reason: string): Promise<void> {
     this.snapshots.abandon()

@@ -1,8 +1,8 @@
 // Decides when the server takes snapshots. A snapshot is written in slices, one per turn of the event loop,
 // so that requests are served in between.
 //
-// Periodic, start-up and backup snapshots are side jobs: the logs hold the same data, so they may fail. The snapshot of a new tree
-// (`writeFirst`, `writeNow`) is required: nothing is served or acknowledged on that tree before it is durable.
+// Periodic, start-up and backup snapshots are background tasks: the logs hold the same data, so they may fail. The snapshot of a new
+// tree (`writeFirst`, `writeNow`) is required: nothing is served or acknowledged on that tree before it is durable.
 
 import { BackupAbortedError, beginBackup, beginSnapshot, type Database, type SnapshotSource } from '@tskeeper/core'
 import { messageOf } from '@tskeeper/protocol/basics'
@@ -49,13 +49,13 @@ const REST_PER_SNAPSHOT = 30
 const REST_MS_MAX = 10_000
 /** Writes count as paused when nothing was logged for this long. */
 const PAUSE_MS = 250
-/** How often, and for how long, a snapshot looks whether the tree has all entries of the log that has ended. */
+/** The polling interval and the timeout while a snapshot waits for the tree to apply all entries of the previous log. */
 const APPLY_WAIT_MS = 5
 const APPLY_WAIT_MS_MAX = 1000
 /** The backoff after a failed snapshot doubles between these limits. */
 const RETRY_MS_MIN = 1000
 const RETRY_MS_MAX = 60_000
-/** Requests for backups pile up while the disk hangs. */
+/** The most backup requests that may wait, since they pile up while the disk hangs. */
 const WAITING_MAX = 64
 
 export interface WrittenSnapshot {
@@ -216,7 +216,7 @@ export class SnapshotService {
     this.write()
   }
 
-  /** Throws a `DiskError` if a snapshot is bound to fail. The log then stays in its file, because it might not get another one. */
+  /** Throws a `DiskError` if a snapshot is bound to fail. The log is then not rolled, because creating its next file might fail too. */
   checkDisk(rollsLog: boolean, bytes: number): void {
     runNow(this.checking(rollsLog, bytes))
   }
@@ -282,8 +282,8 @@ export class SnapshotService {
   }
 
   /**
-   * Opens the file for each request. A backup that is only downloaded loses its name at once, so that its room is free when the last
-   * reader closes it.
+   * Opens the file for each request. A backup that is only downloaded is unlinked at once, so that its disk space is freed when the
+   * last reader closes it.
    */
   private *keepOrRemove(unfinishedPath: string, name: string, opened: DiskFile[]): DiskJob {
     const { writer } = this
@@ -385,7 +385,7 @@ export class SnapshotService {
   }
 
   /**
-   * Writes a snapshot of the current state, and calls `done` when it is durable. Cancels a snapshot in progress. A failure ends the
+   * Writes a snapshot of the current state, and calls `done` when it is durable. Cancels a snapshot in progress. A failure stops the
    * server, unless `recovers` returns true.
    */
   writeNow(done: () => void, recovers: (error: DiskError) => boolean = () => false): void {
@@ -415,7 +415,7 @@ export class SnapshotService {
     )
   }
 
-  /** Cancels the snapshot and the purge in progress, and rejects all requests for backups. Call it before files are moved or cut. */
+  /** Cancels the snapshot and the purge in progress, and rejects all requests for backups. Call it before files are moved or truncated. */
   abandon(): void {
     this.purges.interrupt()
     this.check = null

@@ -1,5 +1,5 @@
-// Limits the connect requests in process. The others wait here, where one can still be dropped when its client leaves. In the
-// leader's queue it could not: once that is longer than the clients' patience, every attempt fails and causes another.
+// Limits the connect requests in process. The others wait here, where one can still be dropped when its client leaves. In the leader's
+// queue it could not: once the wait there exceeds the clients' timeout, every attempt fails and causes another.
 
 import { type Steps, YIELD_TO_EVENT_LOOP } from '@tskeeper/core'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
@@ -10,7 +10,7 @@ import { SessionOpLimiter } from './session-op-limiter.ts'
 
 /**
  * The newest request goes first, because the client of the oldest is about to give up. One in this many is the oldest, so that a
- * patient client does not starve.
+ * client with a long timeout does not starve.
  */
 const OLDEST_EVERY = 4
 const STARTS_PER_STEP = 16
@@ -32,7 +32,7 @@ const HALF_CLOSED_MAX = 16
 
 export interface ConnectQueueDeps {
   readonly writes: Pick<WritePath, 'whenApplied'>
-  /** How many transactions of sessions a leader can have in process. */
+  /** How many session transactions a leader can have in process. */
   readonly sessionsPerCommit: number
   /** The number of servers that share the leader. */
   readonly memberCount: () => number
@@ -68,7 +68,7 @@ export class ConnectQueue {
   private readonly scheduler: Scheduler
   private readonly deps: ConnectQueueDeps
   private readonly window: SessionOpLimiter
-  /** The lanes take turns, so that neither kind of client can keep the other out. */
+  /** Returning and new clients have separate queues that take turns, so that neither kind can starve the other. */
   private readonly returning = new Lane()
   private readonly newcomers = new Lane()
   private lane = this.newcomers
@@ -100,7 +100,7 @@ export class ConnectQueue {
     return this.deps.sessionsPerCommit / this.deps.memberCount()
   }
 
-  /** A member also gets the room that the others do not use. All see the same log, so their fractions add up to about 1. */
+  /** A member also gets the capacity that the others do not use. All see the same log, so their fractions add up to about 1. */
   private get windowSize(): number {
     return Math.max(this.equalShare, this.deps.sessionsPerCommit * this.fraction)
   }
@@ -216,7 +216,7 @@ export class ConnectQueue {
     if (this.mayStart && !this.task?.isActive) this.task = this.scheduler.run(this.startWaiting(), Priority.HIGH)
   }
 
-  /** Measures over a whole window, because a member's requests reach the log in runs. */
+  /** Measures over a whole window, because a member's requests reach the log in bursts. */
   private measure(): void {
     const { sample } = this
     const [local, all] = [this.window.doneCount, this.deps.connectCount()]

@@ -29,7 +29,7 @@ type OlderRequests = Pick<WritePath, 'inProcess' | 'whenApplied'>
 /** A connection that waits for the leader's answer about its session. */
 interface PendingRevalidation {
   readonly connection: ClientConnection
-  /** See `WaitingSessionKeepalive.addStandIn`. Its lease holds only if the leader finds the session valid. */
+  /** A placeholder session: see `WaitingSessionKeepalive.addStandIn`. Its lease holds only if the leader finds the session valid. */
   readonly standIn: Session<ClientConnection>
   olderRequests: OlderRequests
 }
@@ -46,7 +46,7 @@ export interface HandshakeDeps extends SessionServiceDeps {
   readonly isReadOnly: boolean
   /** The ids of all existing sessions, on any server. They are not assigned again. */
   readonly idsInUse: SessionIdsInUse
-  /** No client is admitted meanwhile: it would take its nodes for deleted, or its session for expired. */
+  /** While true, no client is admitted: it would conclude that its nodes were deleted, or that its session had expired. */
   readonly awaitsRestore: () => boolean
   /** The last applied zxid. */
   readonly lastZxid: () => number
@@ -64,7 +64,7 @@ export class Handshake {
   private readonly deps: HandshakeDeps
   private readonly sessions: SessionService
   private readonly ids: SessionIdSource
-  /** The connections that wait for the leader's answer, by session and in the order of their questions. */
+  /** The connections that wait for the leader to revalidate their session, by session id, oldest first. */
   private readonly pendingRevalidations = new Map<bigint, PendingRevalidation[]>()
   /** The connections whose clients have seen writes that a restore has lost. Their sessions end when they are resumed. */
   private readonly outdated = new WeakSet<ClientConnection>()
@@ -217,8 +217,8 @@ export class Handshake {
     timeoutMs: number,
   ): void {
     connection.state = ConnectionState.CONNECTING
-    // The question makes the leader accept the session's writes from this server again. An old connection must not add any by then:
-    // its client may have sent them again through another server.
+    // The revalidation makes the leader accept the session's writes from this server again. An old connection must not add any by
+    // then: its client may have sent them again through another server.
     const session = this.deps.tracker.get(sessionId)
     if (session !== null) this.closeOldConnection(session, connection)
     const standIn = new Session<ClientConnection>(sessionId, timeoutMs)
@@ -230,14 +230,14 @@ export class Handshake {
     if (pendingForSession === undefined) this.pendingRevalidations.set(sessionId, [pendingRevalidation])
     else pendingForSession.push(pendingRevalidation)
     authority.revalidate(sessionId, timeoutMs)
-    // Later requests belong to other sessions, unless the connection of an earlier question opens. On a busy server, waiting for them
-    // would take a second commit.
+    // Later requests belong to other sessions, unless the connection of an earlier revalidation opens. On a busy server, waiting for
+    // them would take a second commit.
     if (pendingForSession === undefined) pendingRevalidation.olderRequests = requestsSoFar(this.deps.writes)
     // An earlier connection must not open before this answer closes it: its writes would follow the record of this resumption.
     else for (const earlier of pendingForSession) earlier.olderRequests = this.deps.writes
   }
 
-  /** The leader's answer about a session. */
+  /** Handles the leader's reply to a session revalidation. */
   revalidated(sessionId: bigint, { isValid, resumptionZxid }: SessionRevalidation): void {
     const pendingForSession = this.pendingRevalidations.get(sessionId)
     const pendingRevalidation = pendingForSession?.shift()
@@ -382,8 +382,9 @@ export class Handshake {
   }
 
   /**
-   * Called when the log shows that the session was resumed, here or elsewhere. Returns the open connection that the session has left. It
-   * must close now (the rule `close-at-resumption`), or the transactions of the new connection could pass for its answers.
+   * Called when the log shows that the session was resumed, here or elsewhere. Returns the open connection that the session has left.
+   * It must close now (the rule `close-at-resumption`), or the transactions of the new connection could be mistaken for replies to its
+   * requests.
    */
   resumptionApplied(sessionId: bigint, zxid: number): ClientConnection | null {
     this.deps.silent?.forget(sessionId)

@@ -1,5 +1,5 @@
-// Answers the rest of a multiRead that is too long for one turn of the event loop. The reply shows the tree as it was when the
-// request arrived: if a node is about to change, the parts that read it are answered early.
+// Answers the rest of a multiRead that is too long for one turn of the event loop. The reply shows the tree as it was when the request
+// arrived: if a node is about to change, the ops that read it are answered early.
 
 import { type DataTree, type LongRead, NodeField } from '@tskeeper/core'
 import { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
@@ -8,7 +8,7 @@ import type { DeferredList, IncrementalReplyPart } from '../connections/incremen
 import { HELD_BYTES_MIN, type RequestMemory } from '../runtime/process-memory.ts'
 import { MultiReadOpCursor, opsPerSlice, STAT_BYTES } from './multi-read-format.ts'
 
-/** Appends the answer to one part. If the answer ends with a long list, that list is returned instead of appended. */
+/** Appends the answer to one op. If the answer ends with a long list, that list is returned instead of appended. */
 export type MultiReadOpHandler = (part: MultiReadOpCursor, out: ByteWriter, isEarly: boolean) => DeferredList | null
 
 export interface MultiReadBounds {
@@ -37,20 +37,20 @@ export class IncrementalMultiRead implements IncrementalReplyPart, LongRead {
   private readonly handleOp: MultiReadOpHandler
   private readonly bounds: MultiReadBounds
   private readonly memory: RequestMemory
-  /** A copy of the request, positioned at the next part. */
+  /** A copy of the request, positioned at the next op. */
   private readonly input: ByteReader
   private readonly part = new MultiReadOpCursor()
   private out = new ByteWriter()
   private chunksBytes = 0
-  /** The long list of the latest part, while it is being built. */
+  /** The long list of the latest op, while it is being built. */
   private late: DeferredList | null = null
   /** Built when the tree first changes. */
   private index: OpIndex | null = null
-  /** The early answers, by the position of their part in the request. */
+  /** The early answers, by the position of their op in the request. */
   private readonly early: Map<number, EarlyResult> = new Map()
   private earlyBytes = 0
 
-  /** `input` is positioned at a part of a valid request. */
+  /** `input` is positioned at an op of a valid request. */
   constructor(tree: DataTree, input: ByteReader, handleOp: MultiReadOpHandler, bounds: MultiReadBounds, memory: RequestMemory) {
     this.tree = tree
     this.input = new ByteReader(new Uint8Array(input.bytes.subarray(input.position, input.end)))
@@ -111,7 +111,7 @@ export class IncrementalMultiRead implements IncrementalReplyPart, LongRead {
     const { out } = this
     this.chunksBytes += out.position
     if (out.position >= CHUNK_BYTES) {
-      // A large buffer becomes the piece itself, because a copy would use memory that the guard does not count.
+      // A large buffer becomes the chunk itself, because a copy would use memory that the guard does not count.
       this.chunks.push(out.written())
       this.out = new ByteWriter()
       return
@@ -160,7 +160,7 @@ export class IncrementalMultiRead implements IncrementalReplyPart, LongRead {
   private hasCapacityEarly({ view, pathStart, pathLength }: MultiReadOpCursor): boolean {
     const node = this.tree.find(view, pathStart, pathLength)
     const dataBytes = node === 0 ? 0 : Math.max(this.tree.nodes.getInt(node, NodeField.DATA_LENGTH), 0)
-    // The data needs room twice: it is written to `out`, and then copied.
+    // The data counts twice: it is written to `out`, and then copied.
     return this.earlyBytes + dataBytes < HELD_BYTES_MIN || this.memory.takeSpare(2 * (dataBytes + STAT_BYTES))
   }
 
@@ -178,14 +178,14 @@ export class IncrementalMultiRead implements IncrementalReplyPart, LongRead {
   }
 }
 
-/** A hash table from path to the positions of the parts. Parts that merely share a bucket are answered early together. */
+/** A hash table from path to the positions of the ops. Ops that merely share a bucket are answered early together. */
 class OpIndex {
-  /** Linked lists: the first link of each bucket, and for each link the next one and its part's position. Link 0 ends a list. */
+  /** Linked lists: the first link of each bucket, and for each link the next one and its op's position. Link 0 ends a list. */
   private readonly firstLinks: Int32Array
   private readonly nextLinks: Int32Array
   private readonly positions: Int32Array
 
-  /** Indexes the parts from the current position on, and then restores that position. */
+  /** Indexes the ops from the current position on, and then restores that position. */
   constructor({ readers }: DataTree, input: ByteReader) {
     const begin = input.position
     const countMax = Math.ceil(input.remaining() / MultiReadOpCursor.BYTES_MIN)
@@ -206,7 +206,7 @@ class OpIndex {
     return this.firstLinks.length
   }
 
-  /** Removes a part from the bucket of this hash, and returns its position; -1 if the bucket is empty. */
+  /** Removes an op from the bucket of this hash, and returns its position; -1 if the bucket is empty. */
   take(hash: number): number {
     const bucket = hash & (this.bucketCount - 1)
     const link = this.firstLinks[bucket] as number

@@ -1,4 +1,4 @@
-// The wire format of a multiRead. Each part of request and reply is a MultiHeader (int type, boolean done, int err) and a record.
+// The wire format of a multiRead. Each op of request and reply is a MultiHeader (int type, boolean done, int err) and a record.
 
 import { type DataTree, NODES_PER_CHANGE } from '@tskeeper/core'
 import { NO_VIEW } from '@tskeeper/protocol/basics'
@@ -7,9 +7,9 @@ import { type ByteReader, type ByteWriter, KeeperOp, ListFilter } from '@tskeepe
 export const STAT_BYTES = 68
 const MULTI_HEADER_BYTES = 9
 
-/** A cursor over the parts of a request. It points into the request's bytes. */
+/** A cursor over the ops of a request. It points into the request's bytes. */
 export class MultiReadOpCursor {
-  /** The shortest part: a header, an empty path and the watch flag. */
+  /** The shortest op: a header, an empty path and the watch flag. */
   static readonly BYTES_MIN = 14
   op = 0
   view: DataView = NO_VIEW
@@ -22,7 +22,7 @@ export class MultiReadOpCursor {
   wantsStats = false
   wantsData = false
 
-  /** Reads the next part; false at the end of the request. */
+  /** Reads the next op; false at the end of the request. */
   read(input: ByteReader): boolean {
     const op = input.readInt()
     const isDone = input.readBoolean()
@@ -43,7 +43,7 @@ export class MultiReadOpCursor {
   }
 }
 
-/** The number of parts of a multiRead; -1 unless every part has one of `ops` and a non-null path. */
+/** The number of ops of a multiRead; -1 unless every op has one of `ops` and a non-null path. */
 export function countMultiReadOps(input: ByteReader, part: MultiReadOpCursor, ops: readonly number[]): number {
   const begin = input.position
   let count = 0
@@ -62,7 +62,7 @@ export class PayloadLimit {
     this.bytesMax = bytesMax
   }
 
-  /** Call for each answered part. After its header comes an int: the error code, the data's length or the number of children. */
+  /** Call for each answered op. After its header comes an int: the error code, the data's length or the number of children. */
   addOp(hasStat: boolean): void {
     this.overheadBytes += MULTI_HEADER_BYTES + 4 + (hasStat ? STAT_BYTES : 0)
   }

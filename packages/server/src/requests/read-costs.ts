@@ -33,7 +33,10 @@ const SMALL: readonly number[] = [
 const LISTS: readonly number[] = [Op.getChildren, Op.getChildren2, KeeperOp.filteredList]
 const PART = new MultiReadOpCursor()
 
-/** Whether the queue's next write must wait. All connections share twice the limit, by their part of the server's `deferredReads`. */
+/**
+ * Whether the queue's next write must wait. All connections share twice the limit, in proportion to their share of the server's
+ * `deferredReads`.
+ */
 export function areReadsTooCostly({ readCost, frameCount }: RequestQueue, deferredReads: number): boolean {
   if (readCost > READ_COST_MAX) return true
   return frameCount > LARGE_READS_MAX && readCost * deferredReads > 2 * READ_COST_MAX * frameCount

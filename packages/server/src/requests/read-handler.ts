@@ -250,7 +250,7 @@ export class ReadHandler {
     const onComplete = (): void => {
       this.traffic.record(view, 0, bytes.length, pathLength + otherBytes + list.byteCount - LENGTH_BYTES * (1 + list.count))
       const replyBytes = REPLY_HEADER_SIZE - LENGTH_BYTES + list.byteCount + otherBytes
-      // Clients do not tell their limit. An operator who raises the servers' limit is expected to raise theirs, too.
+      // Clients do not announce their packet size limit. An operator who raises the servers' limit is expected to raise theirs, too.
       const limitBytes = Math.max(FRAME_LENGTH_MAX_DEFAULT, this.limits.juteMaxBuffer)
       if (replyBytes > limitBytes) this.onOversized({ path, childCount: list.count, replyBytes, limitBytes })
     }
@@ -467,7 +467,7 @@ const CHILD_MODES = [0, WATCH_STANDARD, 0, ANY_MODE, WATCH_PERSISTENT, 0]
 
 /** The longest reply to a multiRead, unless `jute.maxbuffer` is larger. A request of 100 KB can ask for gigabytes. */
 const MULTI_READ_BYTES_MAX = 64 * 1024 * 1024
-/** Room in the children cache for about two million names. */
+/** The size of the children cache: enough for about two million names. */
 const CACHED_BYTES_MAX = 64 * 1024 * 1024
 /** The size of the length field of a string or buffer. */
 const LENGTH_BYTES = 4

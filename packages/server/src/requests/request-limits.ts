@@ -15,15 +15,15 @@ import { WriteBudget } from './write-budget.ts'
 
 /** A connection may have writes of this cost in flight whatever the budget says, so a quiet client never waits for a turn. */
 const QUIET_COST_MAX = 2048
-/** The least cost of a turn. Shorter turns would need a socket write for every few replies. */
+/** The minimum budget of a connection's turn. Shorter turns would need a socket write for every few replies. */
 const TURN_COST_MIN = 16 * 1024
 /**
- * A client's pings wait behind its held write. So after this share of its session's timeout, that write goes ahead of the line.
- * That leaves as much time again for the reply to arrive within a third of the timeout.
+ * A client's pings wait behind its held write. So after this share of its session's timeout, that write skips the wait queue. That
+ * leaves as much time again for the reply to arrive within a third of the timeout.
  */
 const HELD_TIMEOUT_SHARE = 1 / 6
 const OVERDUE_CHECK_MS = 50
-/** An echo that left at once could overtake the proposals of the writes in front of it. */
+/** An echo (the latency probe of `WriteBudget`) that was sent at once could overtake the proposals of the writes in front of it. */
 const ECHO_DELAY_MS = 5
 
 export interface RequestLimitsDeps {
@@ -44,7 +44,7 @@ export interface RequestLimitsDeps {
   readonly largeFrameBytesMax: number
 }
 
-/** Removes the reason from a connection, and handles its buffered requests. */
+/** Removes the pause reason from a connection, and handles its buffered requests. */
 type Resume = (connection: ClientConnection, ended: PauseReason) => void
 
 export class RequestLimits {
@@ -105,7 +105,7 @@ export class RequestLimits {
     if (this.pause(connection, PauseReason.OUTSTANDING_LIMIT)) this.unread.add(connection)
   }
 
-  /** Returns false if the connection has this reason already. */
+  /** Returns false if the connection is already paused for this reason. */
   private pause(connection: ClientConnection, reason: PauseReason): boolean {
     if (connection.pause.has(reason)) return false
     connection.pause.add(reason)
@@ -113,7 +113,7 @@ export class RequestLimits {
     return true
   }
 
-  /** The connection that has waited longest for `requestThrottleLimit`, if there is room for its requests now; else null. */
+  /** The connection that has waited longest for `requestThrottleLimit`, if there is capacity for its requests now; else null. */
   nextThrottled(): ClientConnection | null {
     if (this.outstanding >= this.deps.requestThrottleLimit) return null
     this.isThrottled = false
@@ -131,7 +131,7 @@ export class RequestLimits {
   /** Call after answering a write and the reads behind it. */
   writeAnswered(connection: ClientConnection, cost: number): void {
     this.budget.answered(cost)
-    // The other connections may keep the load high for any time.
+    // Do not wait for the load to drop, because other connections may keep it high indefinitely.
     if (connection.queue.writeCount === 0 && connection.pause.has(PauseReason.OUTSTANDING_LIMIT)) this.readAgain(connection)
   }
 
@@ -176,7 +176,7 @@ export class RequestLimits {
 
   /** `preparedBytes` is the length of the write's transaction, or 0 unless this server has prepared it already. */
   writeSubmitted(cost: number, preparedBytes: number, nowMs: number): void {
-    // The data of a write that a leader refuses cross no link.
+    // If the leader refuses a write, its data is not sent to the learners.
     const linkCost = preparedBytes > 0 ? Math.min(cost, this.budget.costOf(preparedBytes)) : cost
     if (this.budget.sent(linkCost, nowMs)) this.scheduleEcho()
   }
@@ -194,7 +194,7 @@ export class RequestLimits {
     return () => {
       const nowMs = clock.monotonicMs()
       returned(nowMs)
-      // A change of leader drops abandoned writes without a commit, and without telling the budget.
+      // A failover drops abandoned writes without a commit, and without telling the budget.
       this.budget.settle(this.deps.writes)
       this.giveTurns(nowMs, this.budget.update(nowMs))
     }
@@ -205,13 +205,13 @@ export class RequestLimits {
     const { budget, held } = this
     let isOwed = isNewRound
     let promised = 0
-    // Full links would carry an overdue write no sooner, and every client's lease would wait behind it.
+    // If the links are saturated, an overdue write would arrive no sooner, and would delay every client's lease renewal.
     for (const connection of this.overdue) {
       if (budget.areLinksFull && !isOwed) return
       isOwed = false
       this.giveTurn(connection, 1, nowMs)
     }
-    // A connection with more to write joins the end of the line, where this loop meets it again.
+    // A connection with more to write joins the end of the wait queue, where this loop meets it again.
     for (const connection of held) {
       if (budget.available <= promised && !isOwed) return
       isOwed = false
@@ -273,7 +273,7 @@ export class RequestLimits {
     queue.clear()
   }
 
-  /** Reserves room for a write of this length. Returns the reason if there is none, and null otherwise. */
+  /** Reserves capacity for a write of this length. Returns the reason if there is none, and null otherwise. */
   refusalOfLength(length: number): string | null {
     const { largeFrameThreshold } = this.deps
     return length <= largeFrameThreshold || largeFrameThreshold < 0 ? null : this.refusalOfLarge(length)

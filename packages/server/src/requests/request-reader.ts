@@ -27,7 +27,7 @@ import type { StaleRequests } from './stale-requests.ts'
 const OUTPUT_FLUSH_BYTES = 256 * 1024
 /** The replies that a connection may have unsent because nodes grew after `costOfRead`, apart from `LARGE_READS_MAX` whole frames. */
 const FORCED_REPLY_BYTES_MAX = 48 * 1024 * 1024
-/** A write waits while this many multi parts precede it, so that one client cannot fill the shared write queue. */
+/** A write waits while this many multi ops precede it, so that one client cannot fill the shared write queue. */
 const OPS_BEFORE_WRITE_MAX = 2048
 /** With this many requests in progress, the server counts as busy. */
 const BUSY_REQUESTS_MIN = 64
@@ -114,7 +114,7 @@ export class RequestReader {
       connection.pause.remove(ended)
       return
     }
-    // Handling input counts as hearing the client, which would prolong the wait of a frozen one without a limit.
+    // Handling input counts as client activity, which would keep a frozen client's session alive for as long as its write is held.
     const isHeld = ended !== PauseReason.WRITE_BUDGET && connection.pause.has(PauseReason.WRITE_BUDGET)
     const mayHandle = this.missingBytes(connection) <= 0 && !isHeld && this.mayHandle(connection)
     // `begin` must run before the pause reason is removed, because the requests' arrival time depends on it.
@@ -169,7 +169,7 @@ export class RequestReader {
     const { pause, input, state } = connection
     // A paused socket would hide that the client has given up its connect request.
     pause.set(PauseReason.CONNECTING, state === ConnectionState.CONNECTING && input.size >= READ_AHEAD_BYTES)
-    // The queue of a full turn continues a wait, but begins none.
+    // Being queued for the next turn of the event loop continues a measured wait, but does not start one.
     if (!(pause.holdsRequests || pause.isQueued) || input.size === 0) connection.waitingSinceMs = -1
     else if (pause.holdsRequests && connection.waitingSinceMs < 0) connection.waitingSinceMs = this.times.nowMs
     pause.apply(connection.socket, input.size)
@@ -377,7 +377,7 @@ export class RequestReader {
       const { frameCount } = connection.queue
       this.times.begin(-1)
       this.answerDeferred(connection)
-      // The client takes replies, and its pings may be unread behind a large request. A commit, in contrast, proves nothing about it.
+      // Reading replies counts as client activity, since its pings may be unread behind a large request. A commit does not count.
       if (connection.isOpen && connection.queue.frameCount < frameCount) this.touch(connection)
       connection.flush()
     }

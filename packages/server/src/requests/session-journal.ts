@@ -9,8 +9,8 @@ import type { Clock } from '../runtime/runtime.ts'
 import { redactSecretUserNames } from '../security/auth/digest-provider.ts'
 
 /**
- * Each login writes all users of its connection to the journal again. These limits keep one client from displacing the entries of
- * other clients.
+ * Each authentication writes all users of its connection to the journal again. These limits keep one client from displacing the
+ * entries of other clients.
  */
 const USERS_MAX = 8
 const USER_LENGTH_MAX = 256

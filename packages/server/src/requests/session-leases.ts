@@ -11,7 +11,7 @@
 // The lease is a third of the timeout because a client trusts an answer for two thirds. So the client knows that it is disconnected before
 // its session can expire, even if it does not see the connection close. Closing it earlier gives the client time to move.
 //
-// A member without a leader has a grantor that confirms nothing, so its leases run out as on a follower that is cut off.
+// A member without a leader has a grantor that confirms nothing, so its leases run out as on a follower that is partitioned.
 //
 // All times are monotonic milliseconds of this server: a pause of the process uses the lease up.
 
@@ -36,7 +36,7 @@ export interface LeaseGrantor {
   readonly isRemote: boolean
   /** Reports the sessions as active. Calls `confirmed` in a later turn, in the order of the calls, or never if the role ends. */
   confirm(sessions: readonly ClientSession[], confirmed: (isVouchedFor: boolean) => void): void
-  /** Tells a leader that has vouched for all members how long these sessions have been silent. */
+  /** Reports how long these sessions have been idle. Only for a leader that vouches for all members: see `SessionIdleTimes`. */
   carry(silences: readonly SessionIdleTime[]): void
 }
 
@@ -142,7 +142,7 @@ export class SessionLeases {
     session.attachment?.socket.leaseReads?.(session.leaseEndMs)
   }
 
-  /** The session's client has sent something. */
+  /** Call when the session's client has sent something. */
   heard(session: ClientSession, nowMs: number): void {
     if (session.isRenewalDue) return
     if (this.grantor !== null && !session.isLocal) {
@@ -177,7 +177,7 @@ export class SessionLeases {
       const { tracker, silent } = this.deps
       // Silent sessions outlast their connections, so their renewals would pile up for as long as the member has no leader.
       if (this.grantor === NO_LEADER && tracker.size + this.active.length === 0) return
-      // Renews even without active sessions, so that idle clients are disconnected in time if this server is cut off.
+      // Renews even without active sessions, so that idle clients are disconnected in time if this server is partitioned.
       if (tracker.size + silent.size > 0) this.renew([], false)
     })
   }

@@ -1,15 +1,15 @@
 import type { WritePath } from '../writes/write-path.ts'
 
 /**
- * Counts the connect requests or expiries in process. They come in thousands at once, and no write budget covers them. One leaves the
- * window when the leader has done its work, not when its client gives up.
+ * Counts the connect requests or expiries in process. They come in thousands at once, and no write budget covers them. Each counts
+ * until the leader has processed it, even if its client has given up.
  */
 export class SessionOpLimiter {
   private readonly writes: Pick<WritePath, 'whenApplied'>
   private readonly size: () => number
   private readonly onCapacity: () => void
   private inProcess = { count: 0 }
-  /** How many have left the window so far. */
+  /** The number of operations that have finished so far. */
   doneCount = 0
 
   constructor(writes: Pick<WritePath, 'whenApplied'>, size: () => number, onCapacity: () => void) {

@@ -1,5 +1,5 @@
-// The life of sessions: their creation, expiry and close. A standalone server or a leader tracks all sessions. A learner tracks only
-// those of its own clients, and expires none. A member without a leader keeps the sessions that it has.
+// The session lifecycle: creation, expiry and close. A standalone server or a leader tracks all sessions. A learner tracks only those
+// of its own clients, and expires none. A member without a leader keeps the sessions that it has.
 
 import { localOwner, type Session, type SessionIdleTimes } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
@@ -14,7 +14,7 @@ import type { SessionJournal } from './session-journal.ts'
 import { SessionOpLimiter } from './session-op-limiter.ts'
 import { WaitingSessionKeepalive, type WaitingSessionKeepaliveDeps } from './waiting-session-keepalive.ts'
 
-/** The leader's interface for a learner's questions about sessions. */
+/** The leader's interface for a learner's queries about sessions. */
 export interface SessionAuthority {
   /** Asks whether the session is alive. If so, it moves to this server. The answer arrives in `Handshake.revalidated`. */
   revalidate(sessionId: bigint, timeoutMs: number): void
@@ -99,9 +99,9 @@ export class SessionService {
     this.expiry.stop()
   }
 
-  // --- a change of leader ----------------------------------------------------------------------
+  // --- failover --------------------------------------------------------------------------------
 
-  /** The member has lost its leader. The caller must have closed the connections of local and half-made sessions. */
+  /** The member has lost its leader. The caller must have closed the connections of local and half-created sessions. */
   detach(): void {
     this.authority = null
     this.isLeaderless = true

@@ -30,7 +30,7 @@ export class WaitingSessionKeepalive {
   private readonly deps: WaitingSessionKeepaliveDeps
   private readonly connects: ConnectQueue
   private readonly onQueued: (attempts: readonly ConnectAttempt[]) => void
-  /** By session id: the stand-in of the newest connection that waits for the leader's answer. */
+  /** By session id: the placeholder session of the newest connection that waits for revalidation by the leader. */
   private readonly standIns = new Map<bigint, ClientSession>()
   private timer: TimerHandle | null = null
 
@@ -55,13 +55,13 @@ export class WaitingSessionKeepalive {
     this.timer?.cancel()
   }
 
-  /** A learner tracks a session only once its leader has answered. Until then, it reports this stand-in and renews its lease. */
+  /** A learner tracks a session only once its leader has answered. Until then, it reports this placeholder and renews its lease. */
   addStandIn(session: ClientSession): void {
     this.dropStandIn(session.id)
     this.standIns.set(session.id, session)
   }
 
-  /** Also call this when the session moves on, because a later report would give it the stand-in's timeout again. */
+  /** Also call this when the session moves on, because a later report would give it the placeholder's timeout again. */
   dropStandIn(sessionId: bigint): void {
     const session = this.standIns.get(sessionId)
     if (session !== undefined) session.attachment = null

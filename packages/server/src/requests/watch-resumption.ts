@@ -1,5 +1,5 @@
-// Answers the questions of a client that has resumed its session: which events its watches missed, and what became of its
-// unanswered writes. `watch-resumption.ts` and `write-outcomes.ts` in the protocol package have the formats.
+// Answers the queries of a client that has resumed its session: which events its watches missed, and what became of its unanswered
+// writes. `watch-resumption.ts` and `write-outcomes.ts` in the protocol package have the formats.
 
 import { type AclList, type AclSchemes, type Database, isAllowed, MissedEvents, type ResumedWatches } from '@tskeeper/core'
 import { type ByteReader, type ByteWriter, decodeResumePoint, Perm } from '@tskeeper/protocol/server'

@@ -21,7 +21,7 @@ const WRITE_OVERHEAD_BYTES = 128
 interface Mark {
   readonly end: number
   readonly sentMs: number
-  /** The position that was known to have passed then, and the time and `loggedBytes` at which that one had been sent. */
+  /** The last position known to have left the window when this mark was sent, with that position's send time and `loggedBytes`. */
   readonly from: number
   readonly fromMs: number
   readonly fromLoggedBytes: number
@@ -30,7 +30,7 @@ interface Mark {
 }
 
 const MARKS_PER_WINDOW = 4
-/** A measurement is valid for a second, or for this many times the base, because it takes several of them to measure again. */
+/** A measurement is valid for a second, or for this many times the base latency, because a new one takes several round trips. */
 const VALID_BASES = 64
 
 abstract class Window {
@@ -54,19 +54,19 @@ abstract class Window {
 
   protected abstract get limit(): number
   protected abstract get targetMs(): number
-  /** The limit that follows if these bytes have passed since the mark was sent. */
+  /** Computes the window's limit, given that `bytes` have left it since the mark was sent. */
   protected abstract measure(mark: Mark, bytes: number, nowMs: number): number
 
   get used(): number {
     return this.sent - this.passed
   }
 
-  /** Above 0 if the window is empty, or another write like the last one fits. The excesses of all members would add up. */
+  /** Above 0 if the window is empty, or another write like the last one fits. Overshooting would add up across members. */
   get available(): number {
     return this.limit - this.used - Math.min(this.used, this.lastCost)
   }
 
-  /** Returns true if the write has got a mark. */
+  /** Returns true if this write's latency will be measured. */
   add(cost: number, nowMs: number): boolean {
     if (this.used === 0) {
       this.passedUpTo(nowMs, this.flow.loggedBytes)
@@ -86,7 +86,7 @@ abstract class Window {
     return (this.sent - Math.max(this.markedEnd, this.passed)) * MARKS_PER_WINDOW >= this.limit
   }
 
-  /** Sets the limit from the marks that have passed. */
+  /** Updates the limit from the completed latency measurements. */
   update(nowMs: number): void {
     for (let mark = this.marks.peek(); mark !== null && mark.end <= this.passed; mark = this.marks.peek()) {
       const latencyMs = nowMs - mark.sentMs
@@ -100,7 +100,7 @@ abstract class Window {
     }
   }
 
-  /** All that was sent up to this moment has passed. */
+  /** Records that everything sent up to `sentMs` has left the window. */
   protected passedUpTo(sentMs: number, loggedBytes: number): void {
     this.fromMs = Math.max(this.fromMs, sentMs)
     this.fromLoggedBytes = Math.max(this.fromLoggedBytes, loggedBytes)
@@ -125,22 +125,22 @@ abstract class Window {
   }
 }
 
-/** Well below the lease of a usual session. */
+/** The acceptable queueing delay. It is well below the lease of a typical session. */
 const QUEUE_MS = 500
 /** Any link or disk is expected to carry 2 Mbit/s. */
 const SLOWEST_BYTES_PER_MS = 256
-/** A member keeps this share even while the others fill a queue. */
+/** The minimum window, which a member keeps even while other members fill a queue. */
 const WINDOW_BYTES_MIN = SLOWEST_BYTES_PER_MS * QUEUE_MS
 /** A shaped link lets a short burst pass at full speed, so a measurement is trusted only for this many times its bytes. */
 const GROWTH_MAX = 8
-/** Refused data cross only the link to the leader, which may be the fastest. They raise the window to at most this size. */
+/** Refused writes cross only the link to the leader, which may be the fastest. They raise the window to at most this size. */
 const REFUSED_BYTES_MAX = 1536 * 1024
 
 class LinkWindow extends Window {
   /** The proposals up to this value of `loggedBytes` were ahead of an echo that has returned. */
   private echoedBytes = 0
 
-  /** The floors of all members add up for as long as they are busy. A first burst may risk more. */
+  /** The minimum is small, because the windows of all busy members add up. A first burst, before any measurement, may be larger. */
   protected get limit(): number {
     return this.measuredLimit === 0
       ? Math.floor(2 * SLOWEST_BYTES_PER_MS * this.targetMs)
@@ -181,30 +181,32 @@ const BATCH_BYTES = 3 * 1024 * 1024
 const UNANSWERED_BYTES_MAX = 32 * 1024 * 1024
 /** Even a server without free memory admits this much. The copies of all members' writes must fit into the leader's reserve. */
 const MEMORY_BYTES_MIN = 1024 * 1024
-/** While writes meet no queue, this triples the window with each measurement. */
+/** The target latency as a multiple of the base latency. Without queueing, it triples the window with each measurement. */
 const TARGET_BASES = 4
-/** An efficient batch is expected to add at most this to the base. */
+/** An efficient batch is expected to add at most this to the base latency. */
 const BATCH_MS = 200
-/** Up to this latency, the floor allows 60 MB a second. A larger window would only follow noise. */
+/** Up to this latency, the minimum window allows 60 MB a second. A larger window would only follow noise. */
 const QUICK_MS = 50
 /** The size of other members' writes is unknown, and small ones commit the fewest bytes in a millisecond. */
 const OTHER_BYTES_PER_MS = 4000
 /** The longest queue for a throttled disk. It is well below `syncLimit`, and lets the window double at syncs of 600 ms. */
 const DISK_QUEUE_MS = 2500
 
-/** Only a write with little ahead of it shows the base. If a flood leaves no such write for long, the window is drained to get one. */
+/**
+ * Only a write with little ahead of it shows the base latency. If a flood leaves no such write for long, the window is drained to get one.
+ */
 class CommitWindow extends Window {
-  /** The base of the links, which remains known while other members' writes hide that of the commits. */
+  /** The base latency of the links. It stays measurable while other members' writes hide the base latency of commits. */
   distanceMs = 0
   private meanCost = 0
   private baseMeasuredMs = 0
   /** The position at which the draining began, or -1. */
   private drainedEnd = -1
-  /** A throttled disk breaks the expectations behind the floor and the base. This limit and its own base hold even then. */
+  /** An upper limit with its own base latency. It holds even on a throttled disk, where the minimum window and the base are wrong. */
   private ceiling: number
   private certainBaseMs = 0
   private readonly firstCeiling: number
-  /** The limit that follows from the last look at the memory. */
+  /** The limit derived from the last memory check. */
   private memoryBytes = UNANSWERED_BYTES_MAX
   private readonly writeCapacity: () => number
 
@@ -245,7 +247,7 @@ class CommitWindow extends Window {
 
   protected measure(mark: Mark, bytes: number, nowMs: number): number {
     const isDraining = this.drainedEnd >= 0
-    // Whatever time these few bytes have added to the base, it justifies no more than the floor.
+    // A light load justifies no more than the minimum window, however much it has added to the base latency.
     const isLight = bytes <= Math.max(this.floor / TARGET_BASES, this.lastCost)
     if (isLight || (isDraining && mark.from >= this.drainedEnd)) {
       if (isDraining) this.baseMs = 0
@@ -256,9 +258,9 @@ class CommitWindow extends Window {
     const ownMs = isLight ? 0 : (BATCH_MS * bytes) / this.floor
     if (isLight || bytes <= this.floor) this.baseMs = Math.max(this.baseMs, this.unexplainedMs(mark, bytes, nowMs) - ownMs)
     this.measureCeiling(mark, bytes, nowMs)
-    // A look at the memory takes system calls, which a light load does not need.
+    // Checking the memory takes system calls, which a light load does not need.
     if (bytes >= MEMORY_BYTES_MIN / 2) this.memoryBytes = Math.max(MEMORY_BYTES_MIN, this.writeCapacity())
-    // Even without a backlog, a write can take twice the base, because it waits for the disk's previous sync.
+    // Even without a backlog, a write can take twice the base latency, because it waits for the disk's previous sync.
     const waitMs = this.targetMs / TARGET_BASES
     return Math.min(
       UNANSWERED_BYTES_MAX,
@@ -295,7 +297,7 @@ export class WriteBudget {
 
   /** `writeCapacity` returns the bytes of writes for which the server has memory. */
   constructor(flow: WritePipelineStats, hasLinks: boolean, writeCapacity: () => number) {
-    // The first bursts of all members add up.
+    // An ensemble member starts with a smaller window, because the first bursts of all members add up.
     this.commits = new CommitWindow(flow, hasLinks ? BATCH_BYTES / 2 : BATCH_BYTES, writeCapacity)
     this.links = hasLinks ? new LinkWindow(flow) : null
   }
@@ -334,12 +336,12 @@ export class WriteBudget {
     this.unanswered.left(this.commits.passed)
   }
 
-  /** A connection with unanswered writes has closed. They take up room until `settle`. */
+  /** A connection with unanswered writes has closed. They count against the budget until `settle`. */
   abandoned(cost: number): void {
     this.abandonedCost += cost
   }
 
-  /** Frees the room of the writes that were abandoned so far, once they are applied. */
+  /** Releases the budget of the writes that were abandoned so far, once they are applied. */
   settle(writes: { whenApplied(done: () => void): void }): void {
     const { abandonedCost } = this
     if (abandonedCost === this.settledCost) return

@@ -43,10 +43,7 @@ export async function startStandaloneServer(config: ServerConfig, options: Serve
   return server
 }
 
-/**
- * Gives the data a lineage id. If the data is later moved into an ensemble, the members use the id to tell it from their own
- * data.
- */
+/** Gives the data a cluster ID. If the data is later moved into an ensemble, the members use the id to tell it from their own data. */
 function ensureClusterId({ disk, random }: Runtime, directory: string): void {
   if (readClusterId(disk, directory) === 0) writeClusterId(disk, directory, newClusterId(random))
 }
@@ -67,7 +64,7 @@ class StandaloneServer implements RunningServer {
   private readonly endpoints: Endpoints
   private serving: ServingComponents
   private stopping: Promise<void> | null = null
-  /** True once the server was asked to stop. It then waits no longer for room to save its tree. */
+  /** True once the server was asked to stop. It then stops waiting for disk space to save its tree. */
   private isStopRequested = false
   private settleClosed: (error: Error | null) => void = () => {}
 
@@ -279,14 +276,14 @@ class StandaloneServer implements RunningServer {
     await this.end(replica.close() ?? failure ?? cause)
   }
 
-  /** Ends the server. If the next start would not find the tree, saves it first. */
+  /** Stops the server. If the next start would not find the tree, saves it first. */
   private async end(error: Error | null): Promise<void> {
     const { replica } = this
     const { logger, runtime } = this.options
     replica.disk.checkFiles()
     const reason = replica.disk.swap ?? replica.disk.corruption
     if (reason === null || !replica.treeMatchesDisk) return this.settleClosed(error)
-    // If one directory is still the server's own, its record keeps a start from serving less than the saved tree in silence.
+    // If one directory is still the server's own, its disk record keeps a restart from silently serving less than the saved tree.
     replica.disk.record.close()
     for (;;) {
       try {

@@ -310,7 +310,7 @@ export class Endpoints implements FourLetterWordService {
     if (!this.hasWarnedOfOpenRoot) this.warnOfOpenRoot()
   }
 
-  /** Apache's 3.8 lacks these commands, so its sites had no reason to close the root. */
+  /** Warns if an open root ACL lets anyone run the backup commands. Apache's 3.8 lacks them, so its users had no reason to restrict it. */
   private warnOfOpenRoot(): void {
     const { config, runtime, logger } = this.deps
     const commands = runtime.http === undefined ? [] : remoteBackupCommands(config)
@@ -372,7 +372,7 @@ export class Endpoints implements FourLetterWordService {
       const text = new SlicedText(said)
       return text.textIfShort() ?? text
     } catch (error) {
-      // Some words read directories or the system's files. Any other error is a bug.
+      // Some four-letter words read directories or the system's files. Any other error is a bug.
       if (!(error instanceof DiskError || (error instanceof Error && 'syscall' in error))) throw error
       this.warnings.warn('word', connection.socket.remoteAddress, `${word.name} failed: ${error.message}`)
       return `${word.name} failed: see the server's log\n`

@@ -143,7 +143,7 @@ export class LiveBackupControl implements BackupControl {
     }
   }
 
-  /** Node reads megabytes from a socket before it runs a timer. A slow leader would miss its signs of life, and be replaced. */
+  /** Node reads megabytes from a socket before it runs a timer. A slow leader would miss its fast heartbeats, and be replaced. */
   private async *inTurns(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
       yield chunk

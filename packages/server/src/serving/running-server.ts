@@ -23,8 +23,8 @@ export interface RunningServer {
   /** The server's current role; null while it looks for a leader or prepares to serve. */
   readonly mode: ServerMode | null
   /**
-   * Closes the listeners, answers the accepted requests, hands over if the server leads, and syncs the log. Resolves when everything
-   * is closed. May be called more than once.
+   * Closes the listeners, answers the accepted requests, transfers leadership if the server leads, and syncs the log. Resolves when
+   * everything is closed. May be called more than once.
    */
   stop(): Promise<void>
   /**

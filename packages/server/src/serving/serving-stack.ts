@@ -79,7 +79,7 @@ export interface ServingStackDeps<Writes extends WritePath> {
    * and the tree.
    */
   readonly receivedZxid?: () => number
-  /** With `forceSync=no`, a start requires the heartbeat's commit, so that must not be ahead of the files. */
+  /** Caps the zxid in the journal's heartbeat. With `forceSync=no`, startup requires that zxid, so it must not be ahead of the files. */
   readonly heartbeatZxidMax?: () => number
   /** The sessions that only this server knows; null if local sessions are disabled. */
   readonly local: LocalSessions | null

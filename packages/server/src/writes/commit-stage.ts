@@ -40,7 +40,7 @@ export class CommittedTransaction implements ReplyContext {
   op = 0
   xid = 0
   arrivedMs = 0
-  /** The parts of a multi that are logged with another type; null if there are none. */
+  /** The ops of a multi that are logged with another type; null if there are none. */
   requestedOps: readonly RequestedOp[] | null = null
 }
 

@@ -50,7 +50,7 @@ const NODES_PER_STEP = 5000
 const STEPS_PER_BATCH = 4
 /** The size of a batch while clients create no such nodes. */
 const BATCH_MIN = 128
-/** The pace exceeds the clients' by this many deletes, about 2 Mbit/s. That removes a backlog from before the reaper started. */
+/** The reaper exceeds the clients' rate by this many deletes per millisecond, about 2 Mbit/s, to clear a backlog from before it started. */
 const SPARE_PER_MS = 2
 const BATCH_MAX = 16_384
 /** Limits the paths of a batch, because thousands of long ones could fill the heap. */

@@ -52,7 +52,7 @@ export interface ForwardedRequest extends SentRequest, UnansweredRequest {
   readonly largeBytes: number
   /** The body of the reply to a sync, or to a refused write, which is queued with the syncs. Null for other writes. */
   echo: Uint8Array | null
-  /** The parts of an answered multi that the leader has logged with another type, or null. */
+  /** The ops of an answered multi that the leader has logged with another type, or null. */
   requestedOps: readonly RequestedOp[] | null
 }
 
@@ -76,7 +76,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
   private readonly writes = this.unanswered.writes
   private readonly syncs = this.unanswered.syncs
   private readonly records = new PendingWriteBuffer()
-  /** Reads a kept record. */
+  /** Reads the stored record of a pending write. */
   private readonly cursor = new RequestCursor()
   private readonly appliedWaiters = new AppliedWaiters()
   private nextLargeBytes = 0
@@ -87,7 +87,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
     this.slowRequests = slowRequests
   }
 
-  // --- the way there ---------------------------------------------------------------------------
+  // --- requests to the leader ------------------------------------------------------------------
 
   get inProcess(): number {
     return (this.sender?.pipeline?.inProcess ?? this.writes.size) + this.syncs.size
@@ -200,7 +200,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
     }
   }
 
-  // --- the way back ----------------------------------------------------------------------------
+  // --- replies ---------------------------------------------------------------------------------
 
   private answerSync(sync: ForwardedRequest): void {
     const code = sync.op === Op.sync ? ErrorCode.OK : ErrorCode.MARSHALLING_ERROR
@@ -247,7 +247,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
     this.appliedWaiters.reached(Math.min(oldestWrite, oldestSync) - 1)
   }
 
-  // --- a change of leader ----------------------------------------------------------------------
+  // --- failover --------------------------------------------------------------------------------
 
   detach(): void {
     this.sender = null

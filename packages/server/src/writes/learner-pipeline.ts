@@ -371,7 +371,7 @@ export class LearnerPipeline {
     if (this.spares.length < SPARES_MAX && batch.entries.bytes.length <= SPARE_BYTES_MAX) this.spares.push(batch)
   }
 
-  // --- the end ---------------------------------------------------------------------------------
+  // --- stopping --------------------------------------------------------------------------------
 
   /** Ends the pipeline with its role. When the whole log is synced, `done` gets the transactions that are logged but not applied. */
   stop(done: (unapplied: ReceivedBatch) => void): void {

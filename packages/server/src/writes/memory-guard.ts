@@ -292,8 +292,8 @@ function spareOf({ freeBytes, reserveBytes, mappedBytes = 0 }: Level): number {
 }
 
 /**
- * The total bytes that connection buffers may hold. The limit is about the size of the remaining free memory, which leaves room
- * for writes. If no memory is free, the limit is half of the reserve.
+ * The total bytes that connection buffers may hold. The limit is about the size of the remaining free memory, which leaves memory for
+ * writes. If no memory is free, the limit is half of the reserve.
  */
 function bufferCapacityOf({ freeBytes, reserveBytes, mappedBytes = 0 }: Level): number {
   return Math.max(REQUEST_BYTES_MIN, Math.min(Math.max(freeBytes - mappedBytes, 0) + reserveBytes / 2, freeBytes + reserveBytes))

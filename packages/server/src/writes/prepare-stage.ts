@@ -23,7 +23,7 @@ import { aclLoadOf, writeLoadOf } from './write-load.ts'
 import type { NewSessionInfo } from './write-path.ts'
 import { type IncrementalPreparation, type WaitingWrite, WriteQueue } from './write-queue.ts'
 
-/** The smallest size of one part of a multi: a header, a one-byte path and a version. */
+/** The smallest size of one op of a multi: a header, a one-byte path and a version. */
 const OP_BYTES_MIN = 18
 
 export interface PrepareStageDeps {
@@ -62,7 +62,7 @@ export class PrepareStage {
     return this.gathering.largeRequestBytes + this.queue.largeBytes
   }
 
-  // --- at once, or in its turn -----------------------------------------------------------------
+  // --- preparing or queueing -------------------------------------------------------------------
 
   /** Prepares or queues a client's request. `connection` is null for the client of another server. */
   request(connection: ClientConnection | null, request: RequestCursor): void {

@@ -188,7 +188,7 @@ export class ProposingPipeline implements WritePath {
     this.throttle()
   }
 
-  /** A handover must not wait for this server's disk, and has a bounded number of writes left. */
+  /** A leader transfer must not wait for this server's disk, and has a bounded number of writes left. */
   private throttle(): void {
     this.prepare.queue.throttle(this.pauseCount > 0 || (!this.isClosed && this.deps.log.isBacklogged(this.committedZxid)))
   }

@@ -2,7 +2,7 @@ import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { beginEntry, ENTRY_PREFIX_SIZE, endEntry } from '@tskeeper/storage/log/txn-log-entry'
 import type { CommittedTransaction } from './commit-stage.ts'
 
-/** The facts about a transaction that only the member with the client's request knows. */
+/** The details of a transaction that only the member with the client's request knows. */
 type RequestDetails = Pick<CommittedTransaction, 'connection' | 'op' | 'xid' | 'arrivedMs' | 'requestedOps'>
 
 /** Transactions, encoded as log entries: those from one chunk of the leader's packets, or the unapplied end of the log. */

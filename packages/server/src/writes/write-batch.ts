@@ -69,7 +69,7 @@ export class WriteBatch {
     this.lastZxid = zxid
   }
 
-  /** Records these parts for the multi that was added last. */
+  /** Records these ops for the multi that was added last. */
   recordRequestedOps(requested: readonly RequestedOp[]): void {
     this.requestedOps.set(this.count - 1, requested)
   }

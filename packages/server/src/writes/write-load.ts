@@ -17,7 +17,7 @@ export function aclLoadOf(expandedEntries: number): number {
   return Math.floor(expandedEntries / ACL_ENTRIES_PER_LOAD)
 }
 
-/** The load of a write. `changeCount` is the number of parts of a multi, or of ephemeral nodes of a closing session. */
+/** The load of a write. `changeCount` is the number of ops of a multi, or of ephemeral nodes of a closing session. */
 export function writeLoadOf(op: number, changeCount: number): number {
   return changeCount + (op === Op.createSession || op === Op.closeSession ? SESSION_LOAD : 1)
 }

@@ -33,8 +33,8 @@ export class WriteReplies {
     this.database.watches.catchUp(connection)
     if (!this.isAwaited(connection)) return
     if (database.code === ErrorCode.SESSION_MOVED) {
-      // The session has moved to another server, so its old connection must get no more replies. Apache's leader
-      // logs this error for a multi in its parts.
+      // The session has moved to another server, so its old connection must get no more replies. Apache's leader logs this error for a
+      // multi in its ops.
       connection.destroy()
       return
     }

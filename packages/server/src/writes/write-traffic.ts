@@ -12,7 +12,7 @@ export function recordWriteTraffic(traffic: NamespaceTraffic, type: number, view
   else recordOp(traffic, type, view, at)
 }
 
-/** Like `recordWriteTraffic`, for a long multi at the start of `view`. Counts `step` parts in each step. */
+/** Like `recordWriteTraffic`, for a long multi at the start of `view`. Counts `step` ops in each step. */
 export function* recordMultiTraffic(traffic: NamespaceTraffic, view: DataView, step: number): Steps {
   let at = TXN_HEADER_SIZE + 4
   for (let left = view.getInt32(TXN_HEADER_SIZE); left > 0; left -= step) {
@@ -21,7 +21,7 @@ export function* recordMultiTraffic(traffic: NamespaceTraffic, view: DataView, s
   }
 }
 
-/** Each part is an int type and a buffer with its record. Returns the position after the last counted part. */
+/** Each op is an int type and a buffer with its record. Returns the position after the last counted op. */
 function recordOps(traffic: NamespaceTraffic, view: DataView, start: number, count: number): number {
   let at = start
   for (let i = 0; i < count; i++) {

@@ -134,7 +134,7 @@ test.each(SEEDS.flatMap((seed) => [2 * seed, 2 * seed + 1]))(
 )
 
 describe.each(Object.entries(FILE_CHANGES))('in its own directory, %s', (name, operate) => {
-  test.each(SEEDS)('nothing stops, no such file counts as damaged, and no mix goes unreported (seed %i)', async (seed) => {
+  test.each(SEEDS)('nothing stops, no such file counts as corrupt, and no mix goes unreported (seed %i)', async (seed) => {
     const scene = await sceneOf(seed)
     const { random, site, source, directories } = scene
     if (random.isLikely(0.3)) {
@@ -269,7 +269,7 @@ test.each(['/other', '/orphan'])(
   },
 )
 
-test('a file that has a name which the server needs is set aside, and stops nothing', async () => {
+test('a file that has a name which the server needs is quarantined, and stops nothing', async () => {
   const [site, other] = [await siteWith(5), await siteWith(7)]
   const foreign = new Map([
     ['snapshot.6', Uint8Array.of(1, 2, 3)],
@@ -297,7 +297,7 @@ test("a log whose first entry a crash has torn is the server's own, and the next
   expect([site.disk.exists('/data/set-aside'), await site.copy().outcome()]).toEqual([false, 0])
 })
 
-test('a server without room for its tree acknowledges no write, deletes nothing, and saves the tree when there is room', async () => {
+test('a server without disk space for its tree acknowledges no write, deletes nothing, and saves it once there is space', async () => {
   const [site, other] = [await siteWith(5, { 'autopurge.purgeInterval': 1 }), await siteWith(2)]
   site.disk.makeDirectory('/data/set-aside/20200101-000000-restore/version-2')
   copyFiles(site.disk, '/data/set-aside/20200101-000000-restore/version-2', filesOf(other.disk, DATA))
@@ -444,7 +444,7 @@ test('a copy whose record is later than its logs is refused with the steps for a
   expect(await copyOf(early, late).outcome()).toBe(0)
 })
 
-test('the flag for containers keeps the other flags, and counts beside those of earlier losses', async () => {
+test('the flag for containers keeps the other flags, and counts along with those of earlier losses', async () => {
   const site = await siteWith(5)
   await site.server.stop()
   site.disk.damage(`${DATA}/log.1`, null)

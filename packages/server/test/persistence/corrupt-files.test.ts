@@ -1,5 +1,5 @@
 // A standalone server with random histories of writes, restarts and snapshots. It must start after a power failure at any moment, and
-// must never serve without an acknowledged write, whichever file is damaged.
+// must never serve without an acknowledged write, whichever file is corrupt.
 
 import { SeededRandom } from '@tskeeper/core'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
@@ -90,7 +90,7 @@ test.each(SEEDS)(
   },
 )
 
-test('damage to files that the newest snapshot and log make needless stops no start', async () => {
+test('corruption of files that the newest snapshot and log make needless stops no start', async () => {
   const site = await new StandaloneFixture().start()
   site.write(45)
   await site.pass(1000)
@@ -149,7 +149,7 @@ test('a server that stops right after its files were deleted writes them again',
   expect(await site.outcome()).toBe(0)
 })
 
-test('a server without damage reports no repair', async () => {
+test('a server without corruption reports no repair', async () => {
   const site = await new StandaloneFixture().live(new SeededRandom(5))
   await site.pass(12_000)
 
@@ -170,7 +170,7 @@ test('the record does not apply to a shorter history that a server without a rec
   expect(await other.outcome()).toBe(0)
 })
 
-test('the file initialize allows an empty start after all data were deleted, but accepts no damage', async () => {
+test('the file initialize allows an empty start after all data was deleted, but accepts no corruption', async () => {
   const site = await new StandaloneFixture(new MemoryDisk(), { snapCount: 1000 }).start()
   site.write(3)
   await site.server.stop()
@@ -194,7 +194,7 @@ test('snapshot.trust.empty does not hide that the first logs are gone with the s
   expect(await site.outcome()).toMatch(/are incomplete/)
 })
 
-test('a damaged file that cannot be moved is left after one attempt', async () => {
+test('a corrupt file that cannot be moved is left after one attempt', async () => {
   const site = await new StandaloneFixture(new MemoryDisk(), { snapCount: 1000 }).start()
   site.write(5)
   damage(site.disk, 'log.1', 'cut')

@@ -64,7 +64,7 @@ test('a member without new writes keeps its logs, and knows its last transaction
   }
 })
 
-test('logs that end before the last transaction of the snapshot are set aside, so that a new log cannot hide the gap', async () => {
+test('logs that end before the last transaction of the snapshot are quarantined, so that a new log cannot hide the gap', async () => {
   const cases = [
     () => putEpochStart(disk, 3 * EPOCH + 9, EMPTY_TREE_DIGEST),
     () => putSnapshot(disk, 4 * EPOCH),
@@ -116,14 +116,14 @@ async function finished(disk: MemoryDisk, timers: ManualTimers, begin: (done: ()
   })
 }
 
-/** Returns the logs and snapshots in the only set-aside folder, and the word that follows the time in the folder's name. */
+/** Returns the logs and snapshots in the only quarantine folder, and the word that follows the time in the folder's name. */
 function setAside(disk: MemoryDisk): { readonly word: string; readonly names: string[] } {
   const [history, ...more] = listQuarantineFolders(disk, locateDirectories('/data', '/data'))
   if (history === undefined || more.length > 0) throw new Error(`${more.length + 1} folders, or none`)
   return { word: history.name.slice(16), names: disk.list(`${history.paths[0]}/version-2`).sort() }
 }
 
-test('a restored backup replaces the old files, which are set aside, including a snapshot of the same name', async () => {
+test('a restored backup replaces the old files, which are quarantined, including a snapshot of the same name', async () => {
   const disk = emptyDisk()
   putSnapshot(disk, 0)
   putLog(disk, 1, 5)
@@ -245,7 +245,7 @@ test('truncation after the last applied transaction keeps the tree, even if the 
   expect(await replica.truncate(2)).toBe(false)
 })
 
-test('a server whose data is set aside does not count in elections until a leader has sent it data', async () => {
+test('a server whose data is quarantined does not count in elections until a leader has sent it data', async () => {
   const disk = emptyDisk()
   putSnapshot(disk, 0)
   putLog(disk, 1, 5)
@@ -289,7 +289,7 @@ test('a server whose data is set aside does not count in elections until a leade
   expect(disk.list(DIRECTORY).sort()).toEqual(['acceptedEpoch', 'snapshot.100000000'])
 })
 
-test('the file initialize lets a server start empty after its data was set aside', async () => {
+test('the file initialize lets a server start empty after its data was quarantined', async () => {
   const disk = emptyDisk()
   putSnapshot(disk, 0)
   putLog(disk, 1, 5)
@@ -302,7 +302,7 @@ test('the file initialize lets a server start empty after its data was set aside
   expect(disk.list(DIRECTORY).sort()).toEqual(['snapshot.0'])
 })
 
-test('a new database has nothing to set aside', async () => {
+test('a new database has nothing to quarantine', async () => {
   const disk = emptyDisk()
   const timers = new ManualTimers()
   const { replica, recovery } = await open(

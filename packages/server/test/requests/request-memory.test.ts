@@ -89,7 +89,7 @@ function askWithoutReading(frame: Uint8Array): VirtualClient {
   return client
 }
 
-test('the connection with the oldest unread multiRead is closed to make room for a client that reads', () => {
+test('the connection with the oldest unread multiRead is closed to free memory for a client that reads', () => {
   // 40 MiB are free, so buffers may take 70.
   usedMib = 300
   const slow = [askWithoutReading(multiRead(30)), askWithoutReading(multiRead(30))]
@@ -166,7 +166,7 @@ test('a list of long names is accounted for, and counts once however many client
   ).toBe(ErrorCode.SYSTEM_ERROR)
 })
 
-test('a long list of ephemeral nodes is built in pieces, never in one large buffer', () => {
+test('a long list of ephemeral nodes is built in chunks, never in one large buffer', () => {
   for (let count = 0; count < 60; count++) create(`/big/${count}`.padEnd(50_000, 'x'), null, CreateMode.ephemeral)
   const ensure = vi.spyOn(ByteWriter.prototype, 'ensure')
   onTestFinished(() => ensure.mockRestore())

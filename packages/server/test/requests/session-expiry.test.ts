@@ -32,7 +32,7 @@ test('stopping leaves the remaining expired sessions alone', () => {
   expect(ended.size).toBe(50)
 })
 
-test('sessions beyond the room for expiries stay alive until there is room', () => {
+test('sessions beyond the limit of concurrent expiries stay alive until there is capacity', () => {
   const { timers, tracker, expiry, ended } = manyExpired()
   expiry.available = () => 70 - ended.size
   while (timers.turn() > 0);

@@ -30,7 +30,7 @@ class Process {
   }
 }
 
-test('new data is refused before the memory runs out, and accepted again when there is room', () => {
+test('new data is refused before the memory runs out, and accepted again when memory is free', () => {
   const server = new Process()
   while (server.take(10_000));
   const freeBytes = 1000 * MIB - server.usedBytes

@@ -1,5 +1,5 @@
-// The body of the reply to one of Keeper's lists: names | Stat of the parent, and for `listWithData` also | Stats | data.
-// It is built in slices, and shows the tree as it was at the request: a child that is about to change is copied first.
+// The body of the reply to a list request of ClickHouse Keeper: names | Stat of the parent, and for `listWithData` also | Stats |
+// data. It is built in slices, and shows the tree as it was at the request: a child that is about to change is copied first.
 
 import { type DataTree, NodeField, nodesBelow, PointInTimeWalk } from '@tskeeper/core'
 import { ByteWriter, ErrorCode, KeeperOp, ListFilter, Op } from '@tskeeper/protocol/server'
@@ -45,11 +45,11 @@ export interface ClickHouseListReplyDeps {
   readonly budget: ListBudget
   readonly limit: PayloadLimit | null
   readonly mayRead: (node: number) => boolean
-  /** The type for the header of a part of a multiRead; null for a request of its own, which has no such header. */
+  /** The type for the header of an op of a multiRead; null for a request of its own, which has no such header. */
   readonly opType: number | null
 }
 
-/** A walk that also meets a node before its data or Stat changes. */
+/** A tree walk that also visits a node just before its data or Stat changes. */
 export class ContentWalk extends PointInTimeWalk {
   nodeChanging(node: number): void {
     this.meetNow(node)
@@ -72,7 +72,7 @@ export class ClickHouseListReply implements IncrementalReplyPart {
   private readonly parentStat: Uint8Array
   private readonly children: ReturnType<typeof nodesBelow>
   private walk: ContentWalk | null = null
-  /** Children are being copied during a write. */
+  /** True while children are being copied ahead of a write that changes them. */
   private isEarly = true
 
   constructor(node: number, { op, filter, wantsStats, wantsData }: MultiReadOpCursor, deps: ClickHouseListReplyDeps) {
@@ -90,7 +90,7 @@ export class ClickHouseListReply implements IncrementalReplyPart {
     budget.take(STAT_BYTES, false)
   }
 
-  /** The caller chooses between this and `open` before the tree changes. */
+  /** Builds the whole list at once. Call either this or `open` before the tree changes. */
   completeNow(isEarly: boolean): void {
     const { children, deps } = this
     this.isEarly = isEarly
@@ -114,7 +114,7 @@ export class ClickHouseListReply implements IncrementalReplyPart {
     this.isEarly = true
   }
 
-  /** A list has only one reply. */
+  /** Does nothing, because this list is never shared between replies. */
   use(): void {}
 
   leave(): void {
@@ -166,7 +166,7 @@ export class ClickHouseListReply implements IncrementalReplyPart {
   }
 }
 
-/** A count and its entries, kept in pieces so that a long one is never copied as a whole. */
+/** A count and its entries, kept in chunks so that a long one is never copied as a whole. */
 class Vector {
   private readonly chunks: Uint8Array[] = []
   /** Made for the first entry, because a request may hold very many empty lists. */

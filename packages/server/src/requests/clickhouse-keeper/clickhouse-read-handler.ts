@@ -1,7 +1,7 @@
 // The reads of ClickHouse Keeper's extensions. With `keeper.extensions` the server uses this class in place of `ReadHandler`.
 //
 // A connection gets the extensions only after it has read the feature flags, as ClickHouse does first. That is necessary because
-// Keeper's multiRead has the opcode of Apache's, but another form for a failed part: the part's own type, and no body.
+// Keeper's multiRead has the opcode of Apache's, but another form for a failed op: the op's own type, and no body.
 
 import { type Identity, NodeField, WATCH_STANDARD } from '@tskeeper/core'
 import {
@@ -32,24 +32,24 @@ const FEATURES = {
 }
 const FLAG_BITS = Object.values(FEATURES).reduce((bits, number) => bits | (0x8000 >> number), 0)
 const FLAGS = Uint8Array.of(FLAG_BITS >> 8, FLAG_BITS & 0xff)
-/** The flags are no stored node, so their Stat has only a length. */
+/** The feature flags are not a stored node, so their Stat has only a data length. */
 const FLAGS_STAT = new Uint8Array(STAT_BYTES).with(NodeField.DATA_LENGTH + 3, FLAGS.length)
 
 const MULTI_READ_OPCODES = [Op.exists, Op.getData, Op.getChildren, Op.getChildren2, KeeperOp.filteredList, KeeperOp.listWithData]
-/** One slice of a multiRead answers so many parts that each may visit only this share of a slice's nodes. */
+/** One slice of a multiRead answers so many ops that each may visit only this share of a slice's nodes. */
 const LISTS_PER_SLICE = 256
-/** More than the 65,409 rows of a block, which ClickHouse reads with one request. Each part may have to be answered during a write. */
+/** More than the 65,409 rows of a block, which ClickHouse reads with one request. Each op may have to be answered during a write. */
 const OPS_MAX = 100_000
-/** The values of a block, at 16 KB each. The memory guard can refuse less. */
+/** Fits the values of one ClickHouse block, at 16 KB each. The memory guard may refuse smaller replies too. */
 const REPLY_BYTES_MAX = 1024 * 1024 * 1024
 /**
- * Parts that are answered early delay a write, and all clients with it. This much work, for all connections together, takes about a
+ * Ops that are answered early delay a write, and all clients with it. This much work, for all connections together, takes about a
  * third of a second; the requests that need more fail. The unit is one child of a list.
  */
 const EARLY_WORK_MAX = 1_500_000
 const WORK_PER_OP = 50
 const BYTES_PER_WORK = 64
-/** `PayloadLimit` expects the header of each part, and one that ends the reply. */
+/** `PayloadLimit` expects the header of each op, and one that ends the reply. */
 const TWO_HEADERS_BYTES = 18
 
 export class ClickHouseReadHandler extends ReadHandler {
@@ -168,7 +168,7 @@ export class ClickHouseReadHandler extends ReadHandler {
     if (filter < ListFilter.all || filter > ListFilter.ephemeral) return ErrorCode.BAD_ARGUMENTS
     if (node === 0) return ErrorCode.NO_NODE
     if (!this.mayRead(node, identities)) return ErrorCode.NO_AUTH
-    // Such a list stands for a multiRead with one part for each child.
+    // A list with Stats or data is limited like a multiRead with one op for each child.
     const opsMax = wantsStats || wantsData ? this.limits.multiReadMaxOps : 0
     return opsMax > 0 && this.database.tree.nodes.getInt(node, NodeField.CHILD_COUNT) > opsMax
       ? ErrorCode.BAD_ARGUMENTS
@@ -210,7 +210,7 @@ export class ClickHouseReadHandler extends ReadHandler {
   }
 }
 
-/** Looks at the record of a getData, without moving `input`. */
+/** Whether this getData reads the feature flags. Does not advance `input`. */
 function asksForFlags({ bytes, view, position, end }: ByteReader): boolean {
   const pathEnd = position + 4 + KEEPER_FLAGS_PATH.length
   return (

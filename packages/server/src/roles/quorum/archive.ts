@@ -20,7 +20,7 @@ import type { MemberDeps } from './member-deps.ts'
 const FIRST_PAUSE_MS = 500
 const LONGEST_PAUSE_MS = 30_000
 
-/** All that an archive does differently from other members. */
+/** The hooks in which an archive differs from other members. */
 export type MemberPolicy = Readonly<Pick<Archive, keyof Archive>>
 
 export const DEFAULT_MEMBER_POLICY: MemberPolicy = {
@@ -40,7 +40,7 @@ export const DEFAULT_MEMBER_POLICY: MemberPolicy = {
 
 export class Archive {
   readonly servesClients: boolean = false
-  /** Why this archive has refused the last leader, as the end of "waits for"; null once it follows one. */
+  /** Why this archive has refused the last leader, worded to follow "waits for" in a message; null once it follows one. */
   waitingFor: string | null = null
   pauseMs = 0
   /** The last transaction on this server's disk, while it follows a leader. */
@@ -71,7 +71,7 @@ export class Archive {
     this.syncedZxid = zxid
   }
 
-  /** Call with the history id in LEADERINFO. Like the next two methods, it returns the reason to leave the leader, or null. */
+  /** Call with the cluster ID in LEADERINFO. Like the next two methods, it returns the reason to leave the leader, or null. */
   leaderGreeted(leadersId: number | undefined): string | null {
     const { replica, membership, serverId } = this.deps
     if (membership.committed.voters.has(serverId))
@@ -108,7 +108,7 @@ export class Archive {
     const localOrigin = this.origin ?? treeOriginOf(replica.database)
     const outcome = judgeSnapshotForArchive(localOrigin, treeOriginOf(database), this.verdict)
     if (outcome === 'restored' || localOrigin.lastZxid <= 0) return null
-    // A history id survives when all voters return to older disks, but then the logs contradict the tree.
+    // The cluster ID stays the same when all voters return to older disks, but then the logs contradict the tree.
     const isComparable =
       this.verdict === 'follow' && !isEpochStart(localOrigin.lastZxid) && counterOf(localOrigin.lastZxid) !== COUNTER_EXHAUSTED
     if (
@@ -139,7 +139,7 @@ export class Archive {
   }
 
   writeReport(out: ByteWriter): void {
-    // Also under a leader that takes no report, so that the start of the history is recorded before files can be lost.
+    // Read it even if the leader accepts no reports, so that the start of the history is recorded before files can be lost.
     const history = this.deps.replica.history.read() ?? { gaps: [] }
     if (this.leadersId !== undefined) writeArchiveReport(out, this.syncedZxid, history)
   }

@@ -23,10 +23,10 @@ import { localSessionsOf, type MemberDeps, outstandingLimitOf, stackDepsOf } fro
 /** The longest time for which a stopping member waits for its clients to close their side. */
 const CLOSE_WAIT_MS = 100
 const CLOSE_CHECK_MS = 5
-/** A file call that takes longer no longer keeps the caller of a reconfig on a member without a leader. */
+/** If a disk operation takes longer, a member without a leader disconnects the client that waits for its reconfig reply. */
 const HUNG_CALL_MS = 2500
 
-/** What a role supplies while it serves. */
+/** The route to the leader, which a role supplies while it serves. */
 export interface LeaderRoute {
   readonly term: LeaderTerm
   readonly sender: RequestSender
@@ -75,7 +75,7 @@ export class ClientFrontend {
   }
 
   /**
-   * Whether a member without a leader may still have clients, or a proof of their silence, which a snapshot would destroy, too. Once
+   * Whether a member without a leader may still have clients, or their sessions' idle times, which a snapshot would also discard. Once
    * false, it stays so until `attach`.
    */
   get hasClients(): boolean {
@@ -107,7 +107,8 @@ export class ClientFrontend {
   private holdReply(connection: ClientConnection): void {
     const slot = connection.reserveSlot()
     this.reconfigs.set(slot, connection)
-    // A member may keep its role although the directory of its configuration hangs. Silence then makes the client move.
+    // A member may keep its role while its configuration directory hangs. So stop answering pings after `initLimit`, which makes the
+    // client move to another server.
     const { initLimit, tickTimeMs } = this.deps.config
     answerPingsEarly(this.deps, connection, slot, initLimit * tickTimeMs)
     // During a synchronisation, the activation follows the transaction. `attach` then continues.
@@ -115,8 +116,8 @@ export class ClientFrontend {
   }
 
   /**
-   * A removed member asks its leader, which confirms only after storing. Any other waits for its own disk. So does a removed one whose
-   * role ends, because it may never have a leader again.
+   * Waits until the new configuration is stored. A removed member asks its leader, which confirms only after storing it. Other members
+   * wait for their own disk. So does a removed one whose role ends, because it may never have a leader again.
    */
   private awaitActivation(slot: OutputSlot, connection: ClientConnection, { grantor }: LeaderRoute): void {
     const { membership, serverId, runtime } = this.deps
@@ -124,7 +125,7 @@ export class ClientFrontend {
       const reason = this.awaitingDisk.get(connection)
       this.awaitingDisk.delete(connection)
       if (this.reconfigs.delete(slot)) slot.close()
-      // A reset could discard the reply.
+      // A TCP reset could discard the reply.
       if (reason != null) this.close(connection, reason, 'end')
     }
     if (membership.committed.member(serverId) === null && !membership.endsRole) return grantor.confirm([], release)
@@ -222,7 +223,10 @@ export class ClientFrontend {
 
   // --- finding a leader ------------------------------------------------------------------------
 
-  /** Runs a change that is no transaction. Kept clients must not see it before the history that has caused it. The last change counts. */
+  /**
+   * Changes the tree outside a transaction. Retained clients must not see the change before the transactions that caused it. If
+   * several changes wait, only the last one runs.
+   */
   changeTree(change: () => void): void {
     if (this.leader === null && this.hasClients) this.postponedChange = change
     else change()
@@ -272,7 +276,7 @@ export class ClientFrontend {
     this.closedCounts.clear()
   }
 
-  // --- the end ---------------------------------------------------------------------------------
+  // --- stopping --------------------------------------------------------------------------------
 
   /** Accepts no more requests. Calls `done` when the accepted ones are answered, and never if the leader is lost first. */
   finishRequests(done: () => void): void {

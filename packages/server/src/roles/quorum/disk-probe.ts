@@ -43,7 +43,7 @@ export class DiskProbe {
     this.waiters.set(done, timer)
     if (this.jobCount > 0) return
     const jobs = [this.write(disk)]
-    // Only a hang matters there. After an error, the member lists go to the data directory.
+    // In the configuration directory only a hang matters. After an error, the member lists go to the data directory.
     if (this.configDirectory !== null) jobs.push(io(disk, 'syncDirectory', this.configDirectory))
     this.jobCount = jobs.length
     for (const job of jobs) runLater(job, () => this.jobEnded())

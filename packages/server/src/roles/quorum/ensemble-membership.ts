@@ -2,7 +2,7 @@ import { formatMembership, type MemberRole, processReconfig, type QuorumVerifier
 import type { Replica } from '../../persistence/replica.ts'
 import type { Clock } from '../../runtime/runtime.ts'
 
-/** Stores dynamic configurations on disk. Each change is durable before anything that the member logs or promises later. */
+/** Stores dynamic configurations on disk. Each change is durable before anything that the member logs or acknowledges later. */
 export interface ConfigurationFiles {
   /** Stores a proposed configuration, which may never be committed. */
   proposed(config: QuorumVerifier): void
@@ -19,7 +19,7 @@ export interface ConfigurationFiles {
 export interface EnsembleMembershipDeps {
   readonly serverId: number
   readonly isReconfigEnabled: boolean
-  /** An archive stays an observer, whatever a list says. */
+  /** An archive stays an observer, whatever the member list says. */
   readonly isArchive?: boolean
   readonly replica: { readonly database: Pick<Replica['database'], 'setConfig'> }
   readonly clock: Clock

@@ -43,8 +43,8 @@ export class EpochStore {
   }
 
   /**
-   * Reloads the epochs after the data was set aside. The current epoch was set aside with the data. The accepted epoch remains,
-   * because this server has promised not to follow a leader of an earlier epoch.
+   * Reloads the epochs after the data was quarantined. The current epoch was quarantined with the data. The accepted epoch remains,
+   * because this server must never follow a leader of an earlier epoch.
    */
   forgetHistory(): void {
     this.load(0)

@@ -1,5 +1,5 @@
-// Tells the operator why a member cannot join its ensemble, and polls for an approval. The causes are data of another lineage, a new or
-// incomplete disk in an established ensemble, or a port that cannot be bound.
+// Tells the operator why a member cannot join its ensemble, and polls for an approval. The causes are diverged data or that of another
+// cluster, a new or incomplete disk in an established ensemble, or a port that cannot be bound.
 
 import { type DataConflict, type DiskLoss, type MemberLifecycle, mayLead, mayVote, serverNames } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
@@ -60,7 +60,8 @@ export class JoinState {
   /** Starts polling for an operator's permission, and logging what the server waits for. Call when an election begins. */
   startPolling(): void {
     const { member, permission } = this.deps
-    // Only a search can accept a loss, and each may end before the interval with a winner that cannot lead without this disk.
+    // Check at once if a permission is waiting. A data loss is accepted only during an election, and each election may end before the
+    // first poll, with a winner that cannot lead without this disk.
     this.checkAfter(!mayLead(member.disk) && permission.isGranted() ? 0 : CHECK_INTERVAL_MS)
   }
 

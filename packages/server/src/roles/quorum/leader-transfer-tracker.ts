@@ -1,4 +1,4 @@
-// Follows an operator's request for another leader, which outlives the role that accepted it.
+// Tracks an operator's request for a leader transfer. The request outlives the role that accepted it.
 
 import { type LeaderMove, LeaderMoveError } from '../../admin/leader-control.ts'
 import type { Timers } from '../../runtime/runtime.ts'

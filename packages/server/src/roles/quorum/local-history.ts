@@ -1,5 +1,5 @@
-// Looks up this server's transactions, to check that other servers have the same lineage. Recent ones come from memory, older
-// ones from the log. A mark is a transaction's zxid and fingerprint.
+// Looks up this server's transactions, to check that other servers have the same history. Recent ones come from memory, older ones
+// from the log. A mark is a transaction's zxid and fingerprint.
 
 import { type CommittedWindow, fingerprintOf, type JoinContext, type LocalFingerprint, lastHeldZxidUpTo } from '@tskeeper/core'
 import { epochOf, type Logger } from '@tskeeper/protocol/basics'
@@ -43,7 +43,7 @@ export interface LocalHistoryDeps {
 export class LocalHistory {
   /** Set from a truncation that the files do not allow until the snapshot that replaces them. */
   refusedTruncation: JoinContext | null = null
-  /** The lineage id; 0 if the ensemble has none. */
+  /** The cluster ID; 0 if the ensemble has none. */
   id: number
   private readonly deps: LocalHistoryDeps
   /** Where the last scan has reached the limit. A learner's marks are close together, and must not each repeat that scan. */
@@ -56,7 +56,7 @@ export class LocalHistory {
     this.id = readClusterId(deps.disk, deps.snapshotDirectory)
   }
 
-  /** Durably sets the lineage id; 0 removes it. */
+  /** Durably sets the cluster ID; 0 removes it. */
   adoptClusterId(id: number): void {
     const { disk, snapshotDirectory, record } = this.deps
     if (id === this.id) return
@@ -77,7 +77,7 @@ export class LocalHistory {
   /** Holds a learner's link until `transactionAt` can compare the marks in the data of its ACKEPOCH without the disk. */
   lookUpMarks(link: QuorumLink, ackEpoch: Uint8Array, deliver: (data: Uint8Array) => void): void {
     const data = new Uint8Array(ackEpoch)
-    // The facts follow the epoch.
+    // The history info follows the 4-byte epoch.
     const marks = readHistoryFacts(new ByteReader(data.subarray(4)))?.marks ?? []
     link.hold()
     this.runFor(link, this.findFirst(marks), (lookedUp) => {
@@ -166,7 +166,7 @@ export class LocalHistory {
   /** Returns the fingerprint of this server's transaction with this zxid, or `absent` or `unknown`. */
   private *find(zxid: number): DiskJob<LocalFingerprint> {
     const local = yield* this.fromDisk(this.lookUp(zxid), 'unknown')
-    // A transaction that a damaged log has lost is no sign of another history.
+    // A transaction that is missing from a corrupt log does not mean that the logs have diverged.
     return local === 'absent' && lastHeldZxidUpTo(zxid, this.deps.heldZxids()) === zxid ? 'unknown' : local
   }
 
@@ -204,7 +204,7 @@ export class LocalHistory {
     }
   }
 
-  /** True if the initial snapshot of the empty database still exists. In that case no log has been deleted or set aside. */
+  /** True if the initial snapshot of the empty database still exists. In that case no log has been deleted or quarantined. */
   private *isKeptFromTheBeginning(): DiskJob<boolean> {
     const { disk, snapshotDirectory } = this.deps
     return (yield* storedFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX))[0]?.zxid === 0

@@ -7,7 +7,7 @@ import type { Disk } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
 import { type DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 
-/** A script may create the file just before it stops and empties the server. */
+/** An unused permission survives this many checks, because a script may create the file just before it stops and wipes the server. */
 const UNUSED_CHECKS_MAX = 10
 
 export class NewDiskPermission {
@@ -59,7 +59,7 @@ export class NewDiskPermission {
     for (const path of this.paths) isFound ||= yield* io(this.disk, 'exists', path)
     this.isPresent = isFound && useCount === this.useCount
     if (!isServing()) return
-    // A file that comes too late for one loss must not accept the next.
+    // An unused permission expires. A file that was created too late for one data loss must not approve the next.
     this.unusedChecks = this.isPresent ? this.unusedChecks + 1 : 0
     if (this.unusedChecks !== UNUSED_CHECKS_MAX) return
     try {

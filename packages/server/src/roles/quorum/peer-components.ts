@@ -279,7 +279,7 @@ export class PeerComponents implements MemberShellInfo {
     })
   }
 
-  /** The members of a proposed configuration may log in too, because its commit may need their acknowledgements. */
+  /** The members of a proposed configuration may authenticate too, because its commit may need their acknowledgements. */
   private followMembers(): void {
     this.start.options.sasl?.peers?.followMembers(() => {
       const { committed, lastSeen } = this.membership

@@ -1,4 +1,4 @@
-// A running member of an ensemble. `MemberLifecycle` in the core decides; this class carries out its effects on the parts in
+// A running member of an ensemble. `MemberLifecycle` in the core decides; this class carries out its effects on the components in
 // `peer-components.ts`. The data and the clients stay when a role ends.
 
 import {
@@ -31,7 +31,7 @@ import { type Role, reportViolation, runOrFailServer, SHUTDOWN_REASON, storeOrFa
 
 /** The delay before a server without a leader enters read-only mode, if that is enabled. It is at least one tick. */
 const READ_ONLY_DELAY_MS = 2000
-/** The longest time for which a stopping server waits for other members, to answer its clients and to hand over. */
+/** The longest time for which a stopping server waits for other members, to answer its clients and to transfer leadership. */
 const STOP_TIMEOUT_MS = 2000
 
 export async function startQuorumPeer(config: ServerConfig, options: ServerDeps): Promise<RunningServer> {
@@ -241,7 +241,7 @@ class QuorumPeer implements RunningServer, PeerHost {
 
   /** Adopts a newer configuration that another member has sent during an election. */
   adoptConfiguration(membership: Membership): boolean {
-    // It may move the client port, which must be open by then. The first election brings the configuration again.
+    // Not during startup: adopting may move the client port, which is not open yet. The first election sends the configuration again.
     if (!this.config.reconfigEnabled || this.member.isStarting) return false
     const config = makeQuorumVerifier(membership)
     if (!runOrFailServer({ onFailure: (error) => this.fail(error) }, () => this.components.membership.adopt(config), false))
@@ -351,7 +351,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.options.runtime.timers.soon(() => this.member.restartElection())
   }
 
-  // --- the end ---------------------------------------------------------------------------------
+  // --- stopping --------------------------------------------------------------------------------
 
   stop(): Promise<void> {
     this.stopping ??= this.shutDown()

@@ -79,18 +79,18 @@ export interface Role {
   /** Why the role does not serve, for operators; null when it serves or has no explanation. */
   readonly obstacle: string | null
   readonly progress: Exclude<EnsemblePhase, 'election'>
-  /** From then on, the role promises and stores history only through its log. */
+  /** True once the role has adopted the new epoch. From then on, it stores and acknowledges history only through its log. */
   readonly hasAdoptedEpoch: boolean
   /** How a learner is synchronised; null for a leader. */
   readonly syncKind: SyncKind | null
-  /** The id of the server that feeds this observer; null for other roles. */
+  /** The id of the server that syncs this observer; null for other roles. */
   readonly observerMasterId: string | null
-  /** The observers that this server feeds. */
+  /** The observers that this server syncs. */
   readonly observerLinks: readonly ObserverLink[]
   start(): void
   /** Reports that another voter has lost the leader of `epoch`. `epoch` is null if that voter has no leader at all. */
   leaderMissed(serverId: number, epoch: number | null): void
-  /** Asks the leader to hand over to `targetId`, or to any follower if that is null. The role then ends, or calls `refuse`. */
+  /** Asks the leader to transfer leadership to `targetId`, or to any follower if that is null. The role then ends, or calls `refuse`. */
   moveLeader(targetId: number | null, refuse: (reason: string) => void): void
   /** Ends the role in an orderly way, because the server stops. That takes as long as the other members need to answer. */
   finish(): void

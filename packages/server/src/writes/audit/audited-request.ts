@@ -56,8 +56,8 @@ export function isAudited(op: number): boolean {
 }
 
 /**
- * Decodes the changes from the request record in `input`. A multi has one for each part, with null for parts that change nothing.
- * Any other request has exactly one, even if it is malformed.
+ * Decodes the changes from the request record in `input`. A multi has one for each op, with null for ops that change nothing. Any
+ * other request has exactly one, even if it is malformed.
  */
 export function auditedChangesOf(op: number, input: ByteReader): Iterable<AuditedChange | null> {
   if (op === Op.multi) return opsOf(new ByteReader(new Uint8Array(input.bytes.subarray(input.position, input.end))))
@@ -69,7 +69,7 @@ export function auditedChangesOf(op: number, input: ByteReader): Iterable<Audite
   }
 }
 
-/** Decodes lazily, because a multi may have tens of thousands of parts. */
+/** Decodes lazily, because a multi may have tens of thousands of ops. */
 function* opsOf(input: ByteReader): Generator<AuditedChange | null> {
   try {
     for (let header = readMultiHeader(input); !header.done; header = readMultiHeader(input)) {

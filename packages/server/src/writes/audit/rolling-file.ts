@@ -32,7 +32,7 @@ export interface RollingFileOptions {
 interface Batch {
   readonly bytes: Uint8Array
   readonly lineCount: number
-  /** Null until the file is open and has room. */
+  /** The write offset. Null until the file is open and, if it was full, rotated. */
   position: number | null
 }
 
@@ -173,7 +173,7 @@ export class RollingFile {
   close(): void {
     if (this.isClosed) return
     this.isClosing = true
-    // Their late calls would rename or replace the file that this one writes.
+    // Wait for a pending open or rotation, which would otherwise rename or replace the file that this call writes.
     if (this.writing !== null && this.file === null) return
     this.isClosed = true
     this.flushTimer?.cancel()

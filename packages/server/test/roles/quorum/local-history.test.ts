@@ -41,7 +41,7 @@ test('the marks start with the last transaction, followed by earlier ones at gro
   expect(runNow(historyOf(zxids).latestMarks()).map(({ zxid }) => zxid)).toEqual([100, 99, 97, 93, 85, 69, 37])
 })
 
-test('a transaction of another lineage is distinguished from a local transaction with the same zxid', () => {
+test('a transaction from a diverged log is distinguished from a local transaction with the same zxid', () => {
   const history = historyOf([1, 2, 3])
   expect(runNow(history.agreementWith({ zxid: 2, fingerprint: fingerprintOf(transaction(2), 0) }))).toBe('same')
   expect(runNow(history.agreementWith({ zxid: 2, fingerprint: fingerprintOf(transaction(2, 7), 0) }))).toBe('other')
@@ -70,7 +70,7 @@ test('wherever a log is cut, only transactions that the server never had are abs
   }
 })
 
-test('the lineage id survives a restart, and an invalid file counts as no id', () => {
+test('the cluster ID survives a restart, and an invalid file counts as no id', () => {
   const disk = new MemoryDisk()
   historyOf([], disk).adoptClusterId(4711)
   expect(historyOf([], disk).id).toBe(4711)

@@ -272,7 +272,7 @@ export class ElectionLinks {
         if (link !== null && peer.link !== null && peer.hasAnswered) return this.takeLeave(connection)
         // Limited, because a pause or a partition may have lengthened the attempt.
         const callBackMs = Math.min(CALL_BACK_CONNECTS * (clock.monotonicMs() - beganMs), connectTimeoutMs)
-        // On a quick network, another request costs little, and shows at once whether the server has crashed.
+        // On a quick network, another connection attempt costs little, and shows at once whether the server has crashed.
         if (peer.serverId > this.options.serverId && callBackMs > SILENCE_MS)
           peer.awaitedUntilMs = clock.monotonicMs() + callBackMs
         return this.dialled(peer, connection, address.host)

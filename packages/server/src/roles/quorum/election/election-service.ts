@@ -89,7 +89,7 @@ export interface ElectionEvents extends Pick<ElectionEffects, 'decided' | 'voter
   failed(error: StartupError): void
 }
 
-/** Bounds the memory for senders with ever new ids. */
+/** Bounds the memory if senders keep using new server ids. */
 const HEARD_IDS_MAX = 1024
 
 export class ElectionService {
@@ -109,7 +109,7 @@ export class ElectionService {
   private localAddresses: readonly ElectionAddress[] = []
   private timer: TimerHandle | null = null
   private oracleTimer: TimerHandle | null = null
-  /** Whether this server may be an empty one that awaits its leader, as from `tskeeper member`. Its first search tells. */
+  /** Whether this server may be an empty one that awaits its leader, as from `tskeeper member`. Its first election decides. */
   private mayBeSuccessor = true
 
   /** Starts listening at once. `lastZxid` and `currentEpoch` come from this server's disk. */
@@ -179,7 +179,10 @@ export class ElectionService {
     this.oracleTimer = this.runtime.timers.after(oracle.intervalMs, () => this.consult(oracle))
   }
 
-  /** Tells the observers, which may still follow a silent former leader, and former leaders themselves, which may only be paused. */
+  /**
+   * Announces this leader to the observers, which may still follow a silent former leader, and to former leaders themselves, which may
+   * only be paused.
+   */
   announceLeadership(formerLeaderIds: Iterable<number>): void {
     const frame = frameOf(this.machine.outcomeNotification)
     const { observers, voters } = this.configuration.committed

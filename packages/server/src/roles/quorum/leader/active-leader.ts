@@ -37,12 +37,12 @@ import { makeLeaderTransfer, type OperatorLeaderTransfer } from './leader-transf
 import { LearnerBroadcast } from './learner-broadcast.ts'
 import { LearnerRequests } from './learner-requests.ts'
 
-/** The time that a disk gets, beyond its last sync, if the new members need it. Longer than a test write with syncs of 2 s. */
+/** The disk probe's timeout, on top of the last sync's duration, if the new quorum needs this disk. It allows for syncs of 2 s. */
 const NEEDED_DISK_MS = 3000
 
 /**
- * The parts of a leader that exist only while a quorum follows it: the write pipeline, its entrances for learners and for the leader's own
- * clients, and the reaper of containers and TTL nodes.
+ * The parts of a leader that exist only while a quorum follows it: the write pipeline, its entry points for learners and for the
+ * leader's own clients, and the reaper of containers and TTL nodes.
  */
 export class ActiveLeader {
   readonly stack: ServingStack<ForwardedRequests>
@@ -61,7 +61,7 @@ export class ActiveLeader {
   private limit: MemberPacketLimit | null = null
   /** Pending lease renewals, ordered by the confirmation round that they wait for. */
   private readonly renewals = new AppliedWaiters()
-  /** Every member, as far as this leader and the one before it have seen, obeys the rules for carrying silence. */
+  /** True if every member seen by this leader and the previous one carries idle times across a failover: see `SessionIdleTimes`. */
   private isVouching: boolean
   private isSendScheduled = false
   private isRoundScheduled = false
@@ -132,7 +132,7 @@ export class ActiveLeader {
         // A removed member answers its reconfig after this confirmation: see `ClientFrontend.awaitActivation`.
         else deps.membership.whenStored(() => this.isStopped || this.confirm(link, confirmed))
       },
-      // One without leases has closed all its connections before it came.
+      // A learner without leases has closed all its client connections before joining.
       onReport: (link) => {
         if (!deps.limits.of(link).hasLeases) this.joined(link)
       },
@@ -242,7 +242,7 @@ export class ActiveLeader {
     const { lastSeen } = this.leader
     const { voters } = lastSeen
     const observers = [...lastSeen.observers].filter((id) => !isArchive(lastSeen.member(id)))
-    // A leader never learns the release of an observer behind a master.
+    // A leader never learns the version of an observer behind an observer master.
     const hasHiddenMembers = observers.length > 0 && config.quorum.observerMasterPort !== null
     const unproven = this.isVouching && !hasHiddenMembers ? [] : [...voters, ...observers].filter((id) => id !== serverId)
     this.isVouching = config.quorum.keepsConnections && limits.allCarrySilence(unproven)

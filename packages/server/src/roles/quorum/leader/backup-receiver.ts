@@ -1,5 +1,5 @@
 // The leader's end of a connection over which another member sends a backup. The connection is paused while the leader loads the
-// received pieces, so only a few are in memory.
+// received chunks, so only a few are in memory.
 
 import { DecodeError, type QuorumPacketSpan } from '@tskeeper/protocol/server'
 import { RestoreRefusedError } from '../../../admin/backup-control.ts'
@@ -19,7 +19,7 @@ export class BackupReceiver {
   private chunks: Uint8Array[] = []
   private hasEnded = false
   private failure: Error | null = null
-  /** Continues `read` when a piece, the end or a failure has arrived. */
+  /** Continues `read` when a chunk, the end or a failure has arrived. */
   private wake: () => void = () => {}
 
   /** `packet` describes the `begin` packet in `bytes`. */
@@ -33,7 +33,7 @@ export class BackupReceiver {
       link.flush()
     }
     data.restoreHere(this.read(), { ...options, member: serverId, onInstalled }).catch((error: unknown) => {
-      // If the error came after the backup was put in place, the sender already has its answer and ignores this packet.
+      // If the error came after the backup was installed, the sender already has its answer and ignores this packet.
       writeBackupRefused(link.out, error)
       link.flush()
     })

@@ -2,9 +2,9 @@
 // replica, and the backlog of the leader's log would soon stop all writes. After resigning it joins no election until its log is
 // synced.
 //
-// The check measures how long the followers are ahead, not how long a sync takes. So a leader stays if the quorum needs its disk,
-// if all disks are equally slow, or if its disk is slow but still answers. Only if that backlog keeps holding up writes does a
-// slow leader hand over.
+// The check measures how long the followers are ahead, not how long a sync takes. So a leader stays if the quorum needs its disk, if
+// all disks are equally slow, or if its disk is slow but still answers. Only if that backlog keeps holding up writes does a slow
+// leader transfer leadership.
 
 import type { Leader } from '@tskeeper/core'
 import { HUNG_THRESHOLD_MS } from '@tskeeper/storage/disk/disk'
@@ -14,7 +14,7 @@ import type { QuorumLink } from '../link/quorum-link.ts'
 
 /** Time is measured by counting timer intervals, so that a process pause is not mistaken for a hanging disk. */
 const INTERVAL_MS = 500
-/** The `stallScore` at which the leader hands over. */
+/** The `stallScore` at which the leader transfers leadership. */
 const STALLS_MAX = 3
 
 export class LeaderDiskCheck {

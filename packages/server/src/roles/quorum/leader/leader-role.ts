@@ -182,7 +182,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   finish(): void {
-    // The handover commits and answers the accepted writes of all members.
+    // The leader transfer commits and answers the accepted writes of all members.
     this.deps.clients.finishRequests(() => {})
     if (this.phase.name !== 'serving') this.end(SHUTDOWN_REASON)
     else this.phase.serving.leaderTransfer.begin(SHUTDOWN_REASON, true)
@@ -304,7 +304,8 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const { epochs, clients, replica } = this.deps
     const isDue = this.phase.name === 'gathering' && epoch === epochs.accepted
     if (!this.holds(isDue, 'a leader adopts the epoch that it has accepted, before it serves')) return
-    // An operator may have let a server lead that was waiting for a leader's data. To a restart, an epoch without a snapshot is a loss.
+    // An operator may have let a server lead that was waiting for a leader's data. It needs a snapshot, because a restart treats an
+    // epoch without one as data loss.
     if (!storeOrFailServer(this.deps, () => replica.hasSnapshot() || replica.snapshots.writeFirst())) return
     const stored = (): void => {
       clients.retained.adopt(this.termOf(epoch))
@@ -345,7 +346,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const { unloggedEpoch } = this
     const features = { hasLeases: true, knowsHandover: true, hasKeeper: this.deps.config.hasKeeperExtensions, unloggedEpoch }
     const aclInherit = this.deps.config.inheritingPaths.join()
-    // An archive must wait until this server serves. A voter needs the id before, to store it with the history that it adopts.
+    // An archive gets the cluster ID only once this server serves. A voter needs it earlier, to store it with the history that it adopts.
     const isVoter = this.leader.committed.voters.has(this.leader.sidOf(link) ?? -1)
     const clusterId = isVoter || this.phase.name === 'serving' ? this.localHistory.id : 0
     writeLeaderInfo(link.out, zxid, {
@@ -444,7 +445,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       return
     }
     clients.applyUnapplied()
-    // That step, `adoptClusterId` and `synchronised` can each fail, which ends the role.
+    // The previous step, `adoptClusterId` and `synchronised` can each fail, which ends the role.
     if (this.phase.name === 'over') return
     if (replica.lastTransactionZxid === 0 && initialRootAclOf(replica.database) === 'open') logger.info(OPEN_ROOT_ADVICE)
     replica.database.endOverlap(replica.lastTransactionZxid)

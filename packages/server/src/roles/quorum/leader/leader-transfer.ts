@@ -7,7 +7,7 @@ import { sendTransferSuccessor } from '../link/leader-transfer-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 import type { RoleDeps } from '../role.ts'
 
-/** An operator's request is the function that takes its refusal. */
+/** An operator's request is represented by the callback that reports its refusal. */
 export type OperatorLeaderTransfer = LeaderTransfer<QuorumLink, (reason: string) => void>
 
 /** `end` ends the role. */

@@ -174,7 +174,10 @@ export class LearnerRequests {
     })
   }
 
-  /** No transaction tells a session's last member that its client waits elsewhere, so it would count that time as silence. */
+  /**
+   * Tells the learners that a session's client waits to reconnect. No transaction shows that, so its previous server would count the
+   * wait as idle time.
+   */
   announceWait(sessionId: bigint): void {
     for (const [link, ids] of this.untoldWaits) if (link.isOpen) ids.add(sessionId)
   }

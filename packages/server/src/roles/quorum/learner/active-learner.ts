@@ -54,8 +54,8 @@ export class ActiveLearner {
   }
 
   /**
-   * Applies a committed transaction, after passing it on to the `observers` that this server feeds. `designatedLeader` is null unless the
-   * transaction is a reconfiguration.
+   * Applies a committed transaction, after passing it on to the `observers` that this server syncs. `designatedLeader` is null unless
+   * the transaction is a reconfiguration.
    */
   apply(zxid: number, observers: ObserverMasterService | null, designatedLeader: number | null): void {
     const { stack, pipeline, times } = this

@@ -16,8 +16,8 @@ export interface LeaderLivenessDeps {
 }
 
 /**
- * Drives the core's `LeaderLiveness` during one learner role. It runs until this server has joined, and afterwards while the
- * leader's signs of life allow early failover. Apache's leaders send no signs of life.
+ * Drives the core's `LeaderLiveness` during one learner role. It runs until this server has joined, and afterwards while the leader's
+ * fast heartbeats allow early failover. Apache's leaders send no fast heartbeats.
  */
 export class LeaderLivenessCheck {
   private readonly deps: LeaderLivenessDeps

@@ -26,7 +26,7 @@ import type { PacketLimitProbe } from '../sync/packet-limit-probe.ts'
 import type { ActiveLearner } from './active-learner.ts'
 import type { LearnerMasterConnectorDeps } from './learner-master-connector.ts'
 
-/** Connect requests arrive one in a turn. A socket write for each would slow down the accepting of the next. */
+/** Batches the reports, because connect requests arrive one per turn, and a socket write for each would slow down accepting them. */
 const WAITING_REPORT_DELAY_MS = 20
 
 /** A live view of the learner's state. */

@@ -15,15 +15,15 @@ import type { LearnerMasterConnectorDeps } from './learner-master-connector.ts'
 
 type Comparison = Pick<HistoryFacts, 'agreement' | 'marks'>
 
-/** Describes a learner and its data to its leader, so that the leader can check that both have the same lineage. */
+/** Describes a learner and its data to its leader, so that the leader can check that both have the same history. */
 export class LearnerHistoryReporter {
-  /** The root of this server before the synchronisation. */
+  /** The state of this server's root node before the synchronisation. */
   readonly firstRoot: FirstRoot | undefined
   readonly joining: JoinContext
   private readonly deps: LearnerMasterConnectorDeps
   /** The leader's last transaction when the link began, or null if the leader did not send it. */
   private leadersLast: TransactionMark | null = null
-  /** Only tskeeper leaders compare lineages. */
+  /** Only tskeeper leaders compare histories. */
   private comparesHistories = false
   private wasApproved = false
   /** Null until the logs are read. That happens while the accepted epoch is stored. */
@@ -64,7 +64,7 @@ export class LearnerHistoryReporter {
     return this.onCompared !== null
   }
 
-  /** Whether an operator has approved the disk since ACKEPOCH, which alone can tell the leader. */
+  /** Whether an operator has approved the disk since ACKEPOCH, the only packet that reports the approval to the leader. */
   get isOutdated(): boolean {
     return !this.isWaiting && !this.wasApproved && this.deps.newDiskPermission.isGranted()
   }
@@ -82,7 +82,7 @@ export class LearnerHistoryReporter {
       currentEpoch: this.joining.currentEpoch,
       isRepeated: epoch === EPOCH_ALREADY_ACKED,
       comparesHistories: this.comparesHistories,
-      // Apache's leader does so with either root, and releases before 0.5.0 with the open one.
+      // Apache's leader may keep a differing root whether its ACL is open or closed. Releases before 0.5.0 do so only if it is open.
       mayKeepOtherRoot: this.leadersLast === null && (this.firstRoot === 'closed' || !this.comparesHistories),
       wantsReplacement: policy.needsSnapshot || hasRefusedTruncation(this.joining, localHistory.refusedTruncation),
     })

@@ -33,7 +33,7 @@ import { installSnapshot, syncAndReloadData } from './tree-replacement.ts'
 type Phase =
   /** Until LEADERINFO. If the connection closes, the learner connects again. */
   | { readonly name: 'connecting'; readonly serving: null }
-  /** Until the data are ready for the leader's transactions. SNAP and TRUNC lead through the next two phases, and back. */
+  /** Until the data is ready for the leader's transactions. SNAP and TRUNC lead through the next two phases, and back. */
   | { readonly name: 'greeted'; readonly serving: null }
   | { readonly name: 'loading'; readonly serving: null; readonly receiver: SnapshotReceiver }
   | { readonly name: 'truncating'; readonly serving: null }
@@ -41,7 +41,7 @@ type Phase =
   | { readonly name: 'syncing'; readonly serving: ActiveLearner; hasWrittenSnapshot: boolean }
   /** The clients wait for the answer to a sync: see `UnansweredRequests.hasWritesAt`. */
   | { readonly name: 'awaitingWrites'; readonly serving: ActiveLearner }
-  /** `observers` is set if this follower is an observer master, which feeds observers in the leader's place. */
+  /** `observers` is set if this follower is an observer master, which syncs observers on the leader's behalf. */
   | { readonly name: 'serving'; readonly serving: ActiveLearner; observers: ObserverMasterService | null }
   | { readonly name: 'over'; readonly serving: ActiveLearner | null; readonly hasJoined: boolean }
 
@@ -65,7 +65,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   private deafAtMs = Number.NEGATIVE_INFINITY
   /** The tree differs from the disk, so the end of the role must reload it. */
   private isDatabaseBroken = false
-  /** 0 unless the leader has told it in LEADERINFO. */
+  /** The leader's cluster ID; 0 unless it was in LEADERINFO. */
   private leadersHistoryId = 0
 
   constructor(deps: LearnerMasterConnectorDeps) {
@@ -279,7 +279,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     return !this.isRefused(this.deps.policy.leaderGreeted(extension?.historyId))
   }
 
-  /** Leaves before the next packet if there is a reason to. */
+  /** If `reason` is set, leaves the leader before the next packet and returns true. */
   private isRefused(reason: string | null): boolean {
     if (reason === null) return false
     this.link?.hold()
@@ -288,7 +288,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   linkChunkDone(): void {
-    // While UPTODATE is due, only signs of life and commits count. A deaf leader still pings and proposes.
+    // While UPTODATE is due, only fast heartbeats and commits count. A leader that cannot hear this server still pings and proposes.
     if (this.learner.stage !== 'adopted') this.liveness.heard()
     this.serving?.pipeline.chunkDone()
   }
@@ -318,7 +318,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.learner.linkClosed()
   }
 
-  // --- LearnerEffects: the beginning -----------------------------------------------------------
+  // --- LearnerEffects: handshake ---------------------------------------------------------------
 
   sendLearnerInfo(zxid: number, hasAdoptedEpoch: boolean): void {
     this.introduction.writeLearnerInfo(this.openedLink().out, zxid, hasAdoptedEpoch)
@@ -356,7 +356,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.deps.metrics.stateObserver?.adopted(epoch, this.historyEnd)
     this.deps.policy.synced(this.historyEnd)
     const { localHistory, clients } = this.deps
-    // UPTODATE brings the id, but may never come. The id of a replaced history must not stay with the leader's data.
+    // UPTODATE brings the cluster ID, but may never come. The ID of a replaced history must not stay with the leader's data.
     if (
       localHistory.id !== 0 &&
       this.leadersHistoryId !== 0 &&
@@ -381,7 +381,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   sendAck(zxid: number): void {
-    // The ACK of UPTODATE promises nothing. The tree may by then have later commits that are not synced here.
+    // The ACK of UPTODATE does not imply durability. The tree may by then have later commits that are not synced here.
     if (this.learner.stage !== 'broadcast')
       this.deps.metrics.stateObserver?.historyAcknowledged(this.learner.leaderEpoch, this.historyEnd)
     writeBarePacket(this.openedLink().out, QuorumPacketType.ack, zxid)
@@ -399,7 +399,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.link?.flush()
   }
 
-  // --- LearnerEffects: what takes time ---------------------------------------------------------
+  // --- LearnerEffects: slow effects ------------------------------------------------------------
 
   loadSnapshot(zxid: number): void {
     this.deps.localHistory.refusedTruncation = null
@@ -518,7 +518,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
 
   receive(zxid: number, bytes: Uint8Array, start: number, end: number): void {
     if (!this.deps.isObserver) this.deps.metrics.quorum.learnerProposalsReceived++
-    // The buffers of a long difference are too many to be reused.
+    // A long DIFF uses too many buffers to reuse them, so they become garbage.
     if (!this.hasJoined) this.deps.replica.memory.dropped(end - start)
     const unknownType = findUnknownTxnType(bytes, start, end)
     if (unknownType === null) this.serving?.pipeline.receive(zxid, bytes, start, end)

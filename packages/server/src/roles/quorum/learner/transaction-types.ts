@@ -5,8 +5,8 @@ import { StartupError } from '@tskeeper/storage/disk/startup-error'
 const EXIT_UNKNOWN_TRANSACTION = 1
 
 /**
- * Returns the first unknown type in the transaction `bytes[start, end)` or its parts, or null if all are known. Throws
- * `DecodeError` for a truncated multi.
+ * Returns the first unknown type in the transaction `bytes[start, end)` or its ops, or null if all are known. Throws `DecodeError` for
+ * a truncated multi.
  */
 export function findUnknownTxnType(bytes: Uint8Array, start: number, end: number): number | null {
   const type = readInt(bytes, start + TXN_TYPE_AT)
@@ -24,7 +24,7 @@ export function unknownTxnTypeError(zxid: number, unknownType: number): StartupE
   return new StartupError(message, EXIT_UNKNOWN_TRANSACTION)
 }
 
-/** The parts of a multi, from `at` on: int count, then int type, int length and the record of each part. */
+/** The ops of a multi, from `at` on: int count, then int type, int length and the record of each op. */
 function unknownOpOf(bytes: Uint8Array, at: number, end: number): number | null {
   if (end - at < 4) throw new DecodeError('a multi without the number of its parts', at)
   let offset = at + 4

@@ -1,4 +1,4 @@
-// An archive adds a report to each answer to a PING, if its leader has told a history id. Other leaders do not know this packet.
+// An archive adds a report to each answer to a PING, if its leader has sent a cluster ID. Other leaders do not know this packet.
 
 import type { HistoryGap } from '@tskeeper/history/restorable-range'
 import {

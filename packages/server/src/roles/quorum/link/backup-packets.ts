@@ -4,8 +4,8 @@
 //     learner                          leader
 //     begin (server id, options) ----->
 //                                <----- ready
-//     piece, piece, ... end      ----->
-//                                <----- placed (zxid of the backup, zxid in place), or refused (status, reason)
+//     chunk, chunk, ... end      ----->
+//                                <----- installed (zxid of the backup, its new zxid), or refused (status, reason)
 //
 // A server that does not know these types, such as Apache's, closes the connection at the first packet. So the sender notices that the
 // leader cannot take the backup.

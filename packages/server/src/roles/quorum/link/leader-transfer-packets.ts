@@ -1,4 +1,4 @@
-// The packets of a planned change of leader. A server sends them only to one whose first packet had the flag `knowsHandover`.
+// The packets of a leader transfer. A server sends them only to one whose first packet had the flag `knowsHandover`.
 //
 //     learner                       leader
 //     move (target's id, if any) -->        an operator asks for another leader

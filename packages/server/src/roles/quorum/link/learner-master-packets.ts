@@ -41,7 +41,7 @@ export function writeNewLeader(out: ByteWriter, zxid: number, config: QuorumVeri
   writeDataPacket(out, QuorumPacketType.newLeader, zxid, text, 0, text.length)
 }
 
-/** Writes UPTODATE, which allows the learner to serve. `historyId` is null for learners that are not tskeeper servers. */
+/** Writes UPTODATE, which allows the learner to serve. `clusterId` is null for learners that are not tskeeper servers. */
 export function writeUpToDate(out: ByteWriter, clusterId: number | null): void {
   if (clusterId === null) {
     writeBarePacket(out, QuorumPacketType.upToDate, -1)
@@ -57,10 +57,9 @@ export function writePing(out: ByteWriter, zxid: number): void {
 }
 
 /**
- * Writes a sign of life: a PING with data, for tskeeper learners only. The first byte says whether followers may replace this
- * leader before `syncLimit` expires; leaders without leases always send false. A second byte is present only if the leader has
- * not heard from the learner lately, and asks for an answer. Earlier releases ignore that byte, and the first release answers
- * every sign.
+ * Writes a fast heartbeat: a PING with data, for tskeeper learners only. The first byte says whether followers may replace this leader
+ * before `syncLimit` expires; leaders without leases always send false. A second byte is present only if the leader has not heard from
+ * the learner lately, and asks for an answer. Earlier releases ignore that byte, and the first release answers every heartbeat.
  */
 export function writeFastHeartbeat(out: ByteWriter, round: number, isFailoverAllowed: boolean, isLearnerUnheard: boolean): void {
   const start = beginDataPacket(out, QuorumPacketType.ping, round)
@@ -74,7 +73,7 @@ export function isFastHeartbeat({ type, dataLength }: QuorumPacketSpan): boolean
   return type === QuorumPacketType.ping && dataLength > 0
 }
 
-/** True if a sign of life says that the leader has not heard from this learner lately. */
+/** True if a fast heartbeat says that the leader has not heard from this learner lately. */
 export function reportsLearnerSilent({ dataStart, dataLength }: QuorumPacketSpan, bytes: Uint8Array): boolean {
   return dataLength > 1 && bytes[dataStart + 1] !== 0
 }

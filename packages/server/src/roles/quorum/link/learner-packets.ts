@@ -99,9 +99,9 @@ export function writeSyncRequest(out: ByteWriter, sessionId: bigint): void {
 }
 
 /**
- * A session id that never exists. A learner revalidates it to learn that the leader has read all its earlier packets. Every
- * leader and observer master answers; a leader with leases answers only after a quorum has confirmed its leadership. The
- * answer is "valid" if the leader vouches for all members (see `SessionIdleTimes`). Only such a leader gets a question with silences.
+ * A session id that never exists. A learner revalidates it to learn that the leader has read all its earlier packets. Every leader and
+ * observer master answers; a leader with leases answers only after a quorum has confirmed its leadership. The answer is "valid" if the
+ * leader vouches for all members (see `SessionIdleTimes`). Only such a leader is sent idle times with this request.
  */
 export const LEASE_PROBE_SESSION_ID = 0n
 
@@ -123,10 +123,10 @@ export function writeRevalidation(
 }
 
 /**
- * The xid of every forwarded sync, whatever xid the client used. An Apache follower that feeds an observer matches the observer's
- * requests to transactions by session and xid only. If a sync matches, that follower applies the transaction a second time when
- * the sync returns, and forgets a session that the transaction created. Such matches are possible, because xids repeat when a
- * session moves, and createSession has the xid 0. No transaction has the xid of a ping.
+ * The xid of every forwarded sync, whatever xid the client used. An Apache follower that serves an observer matches the observer's
+ * requests to transactions by session and xid only. If a sync matches, that follower applies the transaction a second time when the
+ * sync returns, and forgets a session that the transaction created. Such matches are possible, because xids repeat when a session
+ * moves, and createSession has the xid 0. No transaction has the xid of a ping.
  */
 const SYNC_XID = Xid.ping
 

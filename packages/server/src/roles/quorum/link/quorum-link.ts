@@ -35,7 +35,7 @@ export interface LinkHost {
 
 export type PacketFilter = (packet: QuorumPacketSpan, view: DataView) => boolean
 
-/** Writes the next piece of a stream, which may be empty. Returns true for the last piece. */
+/** Writes the next chunk of a stream, which may be empty. Returns true for the last chunk. */
 export type StreamPump = (out: ByteWriter) => boolean
 
 /** The size of the largest buffer that is kept for reuse. */
@@ -77,13 +77,13 @@ export class QuorumLink implements ConnectionHandler {
   private lengthMax: number
   /** This many bytes may always wait. */
   private readonly waitingBytesMin: number
-  /** The most bytes of uncommitted proposals that this link has met while it had a backlog. */
+  /** The peak size of the uncommitted proposals while this link had a backlog. */
   private burstBytes = 0
   private readonly span = new QuorumPacketSpan()
   /** The buffer of the last write, which the connection uses until it has drained. */
   private sent: ByteWriter | null = null
   private spare: ByteWriter | null = new ByteWriter(OUTPUT_BYTES_MIN)
-  /** The stream that must be sent before `out`. `streamed` buffers its current piece. */
+  /** The stream that must be sent before `out`. `streamed` buffers its current chunk. */
   private pump: StreamPump | null = null
   private onStreamAbort: (() => void) | null = null
   private streamed: ByteWriter | null = null
@@ -298,8 +298,8 @@ export class QuorumLink implements ConnectionHandler {
   }
 
   /**
-   * Streams the pieces of the pump after the packets written so far, and before all later ones. Calls `onAbort` if the link closes before
-   * the end.
+   * Streams the chunks of the pump after the packets written so far, and before all later ones. Calls `onAbort` if the link closes
+   * before the end.
    */
   stream(pump: StreamPump, onAbort: () => void, chunksPerTurn = 1): void {
     if (!this.isOpen) {
@@ -372,7 +372,7 @@ export class QuorumLink implements ConnectionHandler {
 
   private recycle(out: ByteWriter): void {
     out.reset()
-    // A stream keeps its buffer. A new one for each piece would cause a full garbage collection every few hundred pieces.
+    // A stream keeps its buffer. A new one for each chunk would cause a full garbage collection every few hundred chunks.
     if (out !== this.streamed && out.bytes.length <= RETAINED_BYTES_MAX) this.spare = out
   }
 

@@ -1,6 +1,6 @@
-// Streams a snapshot from a leader to a learner. The stream has sessions, ACL lists and nodes as in a snapshot file, without
-// header and checksums, and ends with a signature. The leader writes it in pieces while the tree keeps changing. Those changes
-// follow as transactions.
+// Streams a snapshot from a leader to a learner. The stream has sessions, ACL lists and nodes as in a snapshot file, without header
+// and checksums, and ends with a signature. The leader writes it in chunks while the tree keeps changing. Those changes follow as
+// transactions.
 
 import type { Database, SnapshotSource, SnapshotTarget } from '@tskeeper/core'
 import { DecodeError, SNAPSHOT_SIGNATURE, utf8Bytes } from '@tskeeper/protocol/server'
@@ -8,11 +8,11 @@ import { SnapshotParser } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { writeSessionsAndAcls } from '@tskeeper/storage/snapshot/snapshot-writer'
 import type { StreamPump } from './quorum-link.ts'
 
-/** Bytes of the tree in one piece. */
+/** Bytes of the tree in one chunk. */
 const CHUNK_BYTES = 128 * 1024
 const SIGNATURE_SIZE = 4 + SNAPSHOT_SIGNATURE.length
 
-/** Writes the snapshot piece by piece. Calls `onChunk` for each, and `onEnd` after the last. */
+/** Writes the snapshot chunk by chunk. Calls `onChunk` for each, and `onEnd` after the last. */
 export function snapshotPump(source: SnapshotSource, onChunk: () => void, onEnd: () => void): StreamPump {
   let isBegun = false
   return (out) => {

@@ -39,7 +39,7 @@ export interface SendBackupOptions {
   readonly chunks: AsyncIterable<Uint8Array>
 }
 
-/** Settles when the leader has put the data in place. Rejects with `RestoreRefusedError`, or with the leader's error about the backup. */
+/** Settles when the leader has installed the backup. Rejects with `RestoreRefusedError`, or with the leader's error about the backup. */
 export async function sendBackup(sending: SendBackupOptions): Promise<InstalledBackup> {
   const { runtime, leaderId, isFollowed, serverId, options, chunks, packetLengthMax } = sending
   const connection = await connect(sending)

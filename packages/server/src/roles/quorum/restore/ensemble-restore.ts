@@ -10,11 +10,11 @@
 //     close the links to the learners, and look for a leader             this server has the latest zxid, and wins
 //     lead in a new epoch                                                the others get a snapshot, because no log leads to the new data
 //
-// The new data get the last zxid of the epoch that ends. No transaction ever has this zxid, so it is unique, and it is known before the
-// role ends. So the others are without a leader for no longer than after any other change of leaders, however large the data are. If they
-// elect another server nevertheless, the old data win, and this server gets them back from the new leader.
+// The new data gets the last zxid of the epoch that ends. No transaction ever has this zxid, so it is unique, and it is known before
+// the role ends. So the others are without a leader for no longer than after any other failover, however large the data is. If they
+// elect another server nevertheless, the old data wins, and this server gets it back from the new leader.
 //
-// A backup of another history takes one more election, which skips epochs: see `restore-mark.ts`.
+// A backup from another cluster or a diverged log takes one more election, which skips epochs: see `restore-mark.ts`.
 
 import {
   type Database,
@@ -40,7 +40,7 @@ import { sendBackup } from './backup-sender.ts'
 
 /** The interval at which the leader checks whether its followers have answered. */
 const REPLY_TIMEOUT_MS = 20
-/** The interval at which it checks whether the writes before the held ones are applied. */
+/** The interval at which the leader checks whether the writes before the held ones are applied. */
 const HOLD_WAIT_MS = 5
 /** A restore times out if the ensemble has no leader after this many times its `initLimit`. */
 const TIMEOUT_INIT_LIMITS = 3
@@ -90,7 +90,7 @@ interface PendingRestore {
 /** A caller that waits until this server serves the restored data with this zxid. */
 interface Expectation {
   readonly zxid: number
-  /** The epoch in which the backup was put in place. The next one decides. */
+  /** The epoch in which the backup was installed. The next epoch decides whether the restore has succeeded. */
   readonly epoch: number
   readonly settle: (error: Error | null) => void
 }

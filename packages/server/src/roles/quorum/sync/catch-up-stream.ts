@@ -15,7 +15,7 @@ import type { QuorumLink } from '../link/quorum-link.ts'
 const POLL_INTERVAL_MS = 20
 /** A learner gains on a busy leader only if it gets more in one turn than the leader commits. */
 const CHUNKS_PER_TURN = 32
-/** The bytes of the log in one piece, rounded up to a whole entry. */
+/** The bytes of the log in one chunk, rounded up to a whole entry. */
 const CHUNK_BYTES = 128 * 1024
 /** The most bytes of the log that are skipped in one turn, because the learner has their transactions. */
 const SKIPPED_BYTES_MAX = 1024 * 1024
@@ -27,7 +27,7 @@ export interface CatchUpStreamDeps {
   readonly sync: LearnerSync
   /** Redirects the packets of the synchronisation to this writer. */
   readonly writeTo: (out: ByteWriter) => void
-  /** Called after each piece. */
+  /** Called after each chunk. */
   readonly onProgress: () => void
   /**
    * Called when the remaining transactions are few, and in the window. They are guaranteed to stay there only for the current

@@ -1,5 +1,5 @@
-// The observer master: a follower that feeds observers in the leader's place. It synchronises them from its own data, passes on
-// the leader's commits, and forwards their requests and revalidations to the leader.
+// The observer master: a follower that serves observers on the leader's behalf. It synchronises them from its own data, passes on the
+// leader's commits, and forwards their requests and revalidations to the leader.
 
 import {
   type LearnerHistory,

@@ -39,7 +39,7 @@ import { type MemberPacketLimit, packetLimitAdvice } from './member-packet-limit
 const LOG_SLICE_BYTES = 512 * 1024
 const UNREADABLE_LOG = 'The log cannot be read for a learner, which gets a snapshot instead'
 
-/** The state machine that synchronises a learner: that of a leader, or of a follower that feeds observers. */
+/** The state machine that synchronises a learner: that of a leader, or of an observer master. */
 export type SyncMaster = Pick<Leader<QuorumLink>, 'beginSync' | 'syncQueued' | 'close' | 'progressed' | 'sidOf'>
 
 export interface SyncSenderDeps {
@@ -58,7 +58,7 @@ export interface SyncSenderDeps {
    */
   readonly snapshotSizeFactor: number
   readonly isSnapshotForced: boolean
-  /** The longest time that the link should need for what is left at the hand-over. */
+  /** The longest time that sending the remaining transactions should take when the learner switches to live packets. */
   readonly handOverMs: number
   /** Looks up this member's transaction with the given zxid, so that the learner can compare it with its own. */
   readonly transactionAt: (zxid: number, known?: number) => LocalFingerprint
@@ -118,7 +118,7 @@ export class SyncSender implements SyncSink {
   /** The longest planned transaction, in bytes. */
   private longestBytes = 0
   private plannedBytes = 0
-  /** The log's last entry before the learner's. A TRUNC may name it. */
+  /** The last entry in this log before the learner's last zxid. A TRUNC may name it. */
   private readonly shared = { zxid: -1, fingerprint: 0 }
   /** The most bytes of transactions that the log may supply. With clients, those of the window count too. */
   private bytesMax = Number.POSITIVE_INFINITY
@@ -139,7 +139,7 @@ export class SyncSender implements SyncSink {
     const { replica, snapshotSizeFactor, learnerLimit, isSnapshotForced } = this.deps
     const { lastZxid, lastTransactionZxid: lastProcessed } = replica
     const { hasClients } = learnerLimit
-    // The window must not move on while the log is read.
+    // The window must not evict transactions while the log is read.
     if (hasClients) replica.extendWindow()
     const options = { lastProcessed, epochStart: lastZxid, isSnapshotForced, isLogAllowed: snapshotSizeFactor >= 0, hasClients }
     if (this.sync.start(options) === 'planned') {
@@ -251,7 +251,7 @@ export class SyncSender implements SyncSink {
     this.deps.scheduler.defer(resume, Priority.LOW)
   }
 
-  // --- handing over ----------------------------------------------------------------------------
+  // --- switching to live packets ---------------------------------------------------------------
 
   private finish(): void {
     if (this.sync.kind !== 'snap' && this.longestBytes > this.deps.learnerLimit.bytes) this.avoidLongTransactions()

@@ -134,7 +134,7 @@ test('the end of a chunk is reported once, even if the chunk completes an earlie
   expect(host.chunkCount).toBe(2)
 })
 
-test('a packet longer than the limit closes the link, whether its length comes at once or in pieces', () => {
+test('a packet longer than the limit closes the link, whether its length comes at once or in chunks', () => {
   const out = new ByteWriter()
   writeDataPacket(out, QuorumPacketType.proposal, 1, new Uint8Array(LENGTH_MAX + 1), 0, LENGTH_MAX + 1)
   for (const firstCut of [14, 100]) {
@@ -201,7 +201,7 @@ test('a peer that reads from time to time is never disconnected, however much it
   expect(connection.written.reduce((sum, bytes) => sum + bytes.length, 0)).toBe(20 * WAITING_MAX)
 })
 
-test('a stream is sent in pieces, skipping empty ones, and later packets follow it', () => {
+test('a stream is sent in chunks, skipping empty ones, and later packets follow it', () => {
   const host = new RecordingHost()
   const { link, connection, world } = linkToSleeper(host)
   connection.release()
@@ -215,7 +215,7 @@ test('a stream is sent in pieces, skipping empty ones, and later packets follow 
   link.stream(pump, () => aborted++)
   link.out.writeBytes(new Uint8Array([9]))
   world.settle()
-  // After an empty piece the link waits briefly.
+  // After an empty chunk the link waits briefly.
   expect(connection.written).toHaveLength(2)
   for (let count = 0; count < 2; count++) {
     world.time.advance(1)

@@ -77,11 +77,11 @@ test('transactions that have left the window come from the log, and the rest fro
   expect(scene.sent).toEqual(upTo(20))
 })
 
-test('transactions that leave the window just before the hand-over also come from the log', () => {
+test('transactions that leave the window just before the switch to live packets also come from the log', () => {
   const scene = new Scene()
   scene.commit(1, 20)
   let next = 21
-  // With each sent piece, clients write more transactions than the window holds.
+  // With each sent chunk, clients write more transactions than the window holds.
   const write = scene.connection.write.bind(scene.connection)
   scene.connection.write = (bytes, length) => {
     if (next <= 100) scene.commit(next, next + 9)
