@@ -200,7 +200,7 @@ const UNLISTED: Readonly<Record<string, Load>> = {
   zkSnapshotRecursiveSummaryToolkit: async () => (await import('./files/summarise-snapshot.ts')).runSnapshotSummary,
 }
 
-/** Their `--help` follows Apache's tool or is missing, so completion uses only their usage. */
+/** These commands' `--help` follows Apache's tool or is missing, so completion uses only their usage. */
 const WITH_FOREIGN_HELP = ['server', 'serve', 'shell', 'cleanup', 'log', 'snapshot', 'version']
 
 const LISTED = Object.values(COMMAND_GROUPS)

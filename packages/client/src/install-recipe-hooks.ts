@@ -7,7 +7,7 @@ import type { Session } from './session/session.ts'
 import type { EventPathMapper } from './watch/event-paths.ts'
 import type { WatchKind } from './watch/watch-event.ts'
 
-/** ZooKeeper 3.4 cannot remove watches. With a substitute, the session learns that without reporting a lost connection. */
+/** ZooKeeper 3.4 cannot remove watches. With a fallback operation, the session learns that without reporting a lost connection. */
 const removeIfPossible: typeof removeWatches = { ...removeWatches, substitute: async () => undefined }
 
 /** Gives a client its `RecipeHooks`. */

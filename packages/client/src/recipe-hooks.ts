@@ -8,7 +8,7 @@ import type { WatchFn } from './watch/watch-event.ts'
 /** Null if the node is missing. A node that the client may not read is `own` if it is an ephemeral node of this session. */
 export type FoundNode = Stat | null | 'own' | 'unreadable'
 
-/** Judges a node each time that a write is about to be sent: see `WriteGuards`. */
+/** Checks a node each time that a write is about to be sent: see `WriteGuards`. */
 export interface WriteGuard {
   readonly path: string
   /** Whether the write needs no check as long as the current connection lasts. */
@@ -37,7 +37,7 @@ export interface RecipeHooks {
 /** A registered symbol, because the recipes may have loaded another copy of this module than the program. */
 export const RECIPE_HOOKS_KEY: symbol = Symbol.for('tskeeper.client.hooks')
 
-/** Undefined for a program's stand-in for a client. */
+/** Undefined if the program passes a mock or wrapper that is not a real client. */
 export function hooksOf(client: object): RecipeHooks | undefined {
   return (client as Record<symbol, RecipeHooks | undefined>)[RECIPE_HOOKS_KEY]
 }

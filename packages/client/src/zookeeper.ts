@@ -155,7 +155,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /**
    * A client with the node at `path` as its root, which shares the connection and session of this client. It is for modules that
-   * should not depend on their place in the tree. The node need not exist yet. `close` of the new client does nothing, because
+   * should not depend on their location in the tree. The node need not exist yet. `close` of the new client does nothing, because
    * the session belongs to this one.
    *
    * ```ts

@@ -81,7 +81,7 @@ class HeldTimers implements Timers, Resource {
   }
 }
 
-/** It has no `later`, and writes at once, because a call in Node's pool could change a file after the kill. */
+/** This disk has no `later`, and writes synchronously, because a call in Node's thread pool could change a file after the kill. */
 class HeldDisk implements Disk {
   readonly #life: ServerLifecycle
   readonly #disk: Disk

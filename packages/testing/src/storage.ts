@@ -20,7 +20,7 @@ export interface ServerStorage {
 
 /** The data of all servers of a test. */
 export interface Storage {
-  /** Null when the data are in memory. */
+  /** Null when the data is in memory. */
   readonly directory: string | null
   of(name: string): ServerStorage
   /** Removes the data, unless the caller named the directory or the disk. */

@@ -17,7 +17,7 @@ import { ServerLifecycle } from './server-lifecycle.ts'
 /** Keys and values of zoo.cfg. */
 export type Properties = Readonly<Record<string, string | number | boolean>>
 
-/** The parts of a server. Tests get their servers from `startServer` and `startEnsemble`. */
+/** The dependencies of a server. Tests get their servers from `startServer` and `startEnsemble`. */
 export interface TestServerDeps {
   readonly id: number
   /** The port for clients; 0 if the server binds any free port at each start. */

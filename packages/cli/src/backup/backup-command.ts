@@ -109,7 +109,7 @@ async function takeBackup(
   const failures: string[] = []
   for (const source of members.filter(({ isMember }) => isMember).toSorted((one, other) => rankOf(one) - rankOf(other))) {
     const { info, isUp } = source
-    // An unverified port may belong to another ensemble, whose backups would then push out the right ones.
+    // An unverified port may belong to another ensemble, whose backups would then rotate out the right ones.
     const admin = info.isAdminVerified ? info.endpoint.admin : null
     if (!isUp && (info.diagnosis !== null || info.client.kind === 'not serving'))
       failures.push(`${capitalize(info.name)} is not serving. ${notServingReason(info)}`)
@@ -137,7 +137,7 @@ async function takeBackup(
   throw new CommandError(`No backup was taken.\n${failures.join('\n')}`)
 }
 
-/** After a loss of all data, the new backups would otherwise push out all good ones. Returns the backup that it keeps. */
+/** After a loss of all data, the new backups would otherwise rotate out all good ones. Returns the backup that it keeps. */
 async function keepIfReplaced(
   backup: Backup,
   path: string,
@@ -159,7 +159,7 @@ async function keepIfReplaced(
 function whyNoContinuation({ zxid, origin }: Backup, last: Backup): string | null {
   if (origin === undefined || last.origin === undefined) return null
   if (origin.restoredAt !== 0 && origin.restoredAt !== last.origin.restoredAt) return 'a backup was restored meanwhile'
-  // The root counts its children, also the deleted ones. A new history starts that count again.
+  // The root counts its children, also the deleted ones. A new cluster starts that count again.
   const newCount = [...origin.rootChildren].filter((child) => last.origin?.rootChildren.has(child) === false).length
   const isCounted = origin.rootCreateCount >= Math.min(last.origin.rootCreateCount + newCount, 2 ** 31 - 1)
   if (zxid < last.zxid || !isCounted) return 'the servers have lost their data, or belong to another ensemble'
@@ -184,7 +184,7 @@ function doubtOf({ leader, hasQuorum }: EnsembleStatus, source: EnsembleMemberSt
   return source.isCompleteAt(zxid) ? null : 'This release does not report its epoch'
 }
 
-/** Members that are proven to be level with the leader come first, to spare the leader. */
+/** Members that are proven to be in sync with the leader come first, to spare the leader. */
 function rankOf(member: EnsembleMemberStatus): number {
   if (!isReliable(member)) return 3
   return member.role === 'leader' ? 1 : member.isCompleteAt(member.zxid ?? 0) ? 0 : 2

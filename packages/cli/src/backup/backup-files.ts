@@ -29,7 +29,9 @@ const RETAINED_SUFFIX = '.keep'
 const TEMPORARY_NAME = /^\.backup-[\dT.]+Z\.snap\.\d+\.part$/
 /** A temporary file that has not changed for this long was left by a killed command. */
 const ABANDONED_MS = 3_600_000
-/** A marker is this much older than its backup, so that the newest file is always a backup. Some file systems count in steps of 2 s. */
+/**
+ * A `.keep` marker is this much older than its backup, so that the newest file is always a backup. Some file systems count in steps of 2 s.
+ */
 const RETAINED_EARLIER_MS = 2000
 
 /** The path of the new backup. `typed` is a directory if one exists there, if it ends with a slash, or with `isRotated`. */
@@ -117,7 +119,7 @@ export class PartialBackup implements Disposable {
   }
 }
 
-/** A failure of this machine, at which another member would not help. */
+/** A disk failure on this machine. Trying another member would not help. */
 export class LocalDiskError extends CommandError {}
 
 /**

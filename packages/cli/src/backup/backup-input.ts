@@ -9,7 +9,7 @@ import { trailingBytesOf } from '@tskeeper/storage/snapshot/snapshot-stream-load
 import { CommandError } from '../command/command-error.ts'
 
 const HEAD_BYTES = 4096
-/** How such files begin, in hex. */
+/** The magic bytes of archives, compressed files and encrypted files, in hex. */
 const WRAPPERS: Readonly<Record<string, RegExp>> = {
   'a tar archive. Unpack it with tar -xf, and name the directory': /^(?!5a4b534e|82534e41).{514}7573746172/,
   'a zip archive. Unpack it, and name the directory': /^504b0304/,

@@ -1,16 +1,16 @@
-// Checks that the members can store a backup. They keep their old files, so it must fit beside those.
+// Checks that the members can store a backup. They keep their old files, so it must fit in addition to those.
 
 import { formatSpaceShortage, RESERVED_INODES } from '@tskeeper/storage/snapshot/snapshot-space'
 import { CommandError } from '../command/command-error.ts'
 import { capitalize, type MemberInfo } from '../survey/ensemble-info.ts'
 
-/** Throws a `CommandError` if a member reports too little room. Returns a warning for each member that cannot tell. */
+/** Throws a `CommandError` if a member reports too little disk space. Returns a warning for each member that does not report it. */
 export function checkSpaceForRestore(
   members: readonly MemberInfo[],
   snapshotBytes: number,
   fileBytes: number = snapshotBytes,
 ): string[] {
-  // Only a backup that is itself compressed shows how small the data get.
+  // Only a backup that is itself compressed shows how small the data gets.
   const compressedBytes = fileBytes === snapshotBytes ? 0 : fileBytes
   const warnings: string[] = []
   const refusals: string[] = []

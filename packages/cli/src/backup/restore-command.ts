@@ -117,7 +117,7 @@ async function restore(
   environment.progress?.('Comparing the members')
   const { text, isEqual } = await memberComparisonOf(given, server, forecast, environment).catch((error: unknown) => {
     if (!(error instanceof CommandError)) throw error
-    // The restored root may be closed to the caller.
+    // The ACL of the restored root may deny the caller access.
     environment.error(`Warning: after the restore, ${error.message}\n`)
     return { text: 'Restored. The data was replaced, but the members could not be compared.\n', isEqual: true }
   })

@@ -67,7 +67,7 @@ export async function withSelfReports(
   return { ...forecast, members: forecast.members.map((member) => selfReports.find(({ id }) => id === member.id) ?? member) }
 }
 
-/** Whether the asked server and its leader treat a backup of another history as `restore-mark.ts` describes. */
+/** Whether the queried server and its leader treat a backup from another cluster as `restore-mark.ts` describes. */
 export function skipsEpochsOnRestore({ skips_epochs, members, leader_id }: RestoreStatus): boolean {
   return skips_epochs === true && !/^tskeeper 0\.[0-5]\./.test(members.find(({ id }) => id === leader_id)?.software ?? '')
 }

@@ -15,7 +15,7 @@ const POLL_INTERVAL_MS = 500
 const STATUS_UNCLEAR_MIN = 502
 const CLEAR_REFUSAL = /nothing was changed|kept their previous data|enabled=false|not currently serving/
 
-/** Resolves when the data are replaced. `before` is the state before the restore. */
+/** Resolves when the data is replaced. `before` is the state before the restore. */
 export async function uploadBackup(
   given: RestoreArguments,
   backup: Backup,

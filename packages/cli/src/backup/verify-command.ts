@@ -75,7 +75,7 @@ export async function runVerify(args: readonly string[], environment: Environmen
     )
     return verdict === 'finding' ? EXIT_FINDING : 0
   } catch (error) {
-    // The usual exit code of a failure would claim a finding.
+    // The usual exit code of a failure would suggest that the verification found a problem.
     environment.error(`${[withoutSecrets(messageOf(error)), ...notes].join('\n')}\n`)
     return EXIT_NOT_CHECKED
   }

@@ -16,7 +16,7 @@ export function callersVariables(variables: Environment['variables']): Environme
     parts.push(part)
   if (parts.length === 0) return variables
   const entries = Buffer.from(parts.join(''), 'base64').toString().split('\0')
-  // Of a large environment only the names are saved.
+  // If the environment is large, only the variables' names are saved.
   const pairs = entries.map((entry) => (entry.includes('=') ? entry.split(/=(.*)/s, 2) : [entry, variables[entry]]))
   const directory = variables[`${SAVED_PREFIX}CONFIG`]
   if (directory) pairs.push(['ZOOCFGDIR', resolve(directory)])

@@ -30,7 +30,7 @@ export function withGuardedOutput(environment: Environment): GuardedEnvironment 
   let failure: NodeJS.ErrnoException | null = null
   return {
     ...environment,
-    // Later text would hide the gap in a file.
+    // Stop writing after a failure, because later text would hide that the output is incomplete.
     out: (text) => void (failure ??= failureOf(() => environment.out(text))),
     isOutClosed: () => failure !== null,
     outFailure: () => (failure?.code === 'EPIPE' ? null : failure),
@@ -108,7 +108,7 @@ function progressLine(): (text: string) => void {
   return (text) => {
     if (!isShown || text === displayed) return
     displayed = text
-    // Stdout removes the line before it writes, and may still work.
+    // Ignore errors: stdout erases the progress line before each write, and may work although stderr has failed.
     failureOf(() => write(2, ERASE_LINE + shownText(text).slice(0, PROGRESS_LENGTH_MAX)))
   }
 }

@@ -8,7 +8,7 @@ export interface ProcessStatus {
   readonly groupId: number
   readonly sessionId: number
   readonly isZombie: boolean
-  /** Of a zombie, as `waitpid` reports it. It is 0 for another user's process. */
+  /** A zombie's exit status, as `waitpid` reports it. It is 0 for another user's process. */
   readonly waitStatus: number
 }
 

@@ -1,10 +1,10 @@
-// Messages quote a wrong argument, and logs keep messages. A key or a login that was put in the wrong place must not get there.
+// Redacts private keys and passwords. Error messages quote invalid arguments and end up in logs, so a misplaced secret could leak.
 
-/** Up to the end of the block, or of a block that is cut short. Line breaks may be escaped, or replaced with spaces. */
+/** Matches up to the end of the PEM block, even a truncated one. Line breaks may be escaped, or replaced with spaces. */
 const PRIVATE_KEY = /-*BEGIN [A-Z\d ]*PRIVATE KEY-*(?:[\s\S]*?END [A-Z\d ]*PRIVATE KEY-*|[\s\S]*)/g
 /** `-----BEGIN` in base64. */
 const ENCODED_PEM = /LS0tLS1CRUdJTi[\w+/=]*(?:\r?\n[\w+/=]+$)*/gm
-/** Our own advice has the placeholder `password`. A name such as `daily digest 08:00` has a time instead of a user. */
+/** Matches credentials, but not the placeholder `password` in our own hints, or a name with a time such as `daily digest 08:00`. */
 const LOGIN = /(?<![\w/-])((?:digest|sasl) (?!\d+:)[^\s:]+:)(?!(?:password|PASSWORD)(?:['`]|, |$))\S.*/g
 const URL_LOGIN = /(:\/\/[^\s/:]+:)[^\s/]+(?=@)/g
 

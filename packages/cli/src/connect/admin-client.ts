@@ -171,7 +171,7 @@ function reasonOf(error: Error): string {
   return error.message === '' ? error.name : error.message
 }
 
-/** Passes on the pieces of a transfer, and shows how far it is. `sizeBytes` is NaN if it is unknown. */
+/** Passes on the chunks of a transfer, and shows its progress. `sizeBytes` is NaN if it is unknown. */
 export async function* withProgress(
   chunks: AsyncIterable<Uint8Array>,
   { label, sizeBytes }: { readonly label: string; readonly sizeBytes: number },

@@ -38,7 +38,7 @@ export class ClientConfiguration {
   private readonly properties: Map<string, string>
   /** The keys that are certainly meant for a client. The other variables are shared with the server and with other programs. */
   private readonly ownKeys: string[]
-  /** The place of a failed attempt to enable TLS. */
+  /** The source of a setting that looks like a failed attempt to enable TLS. */
   private unclear: string | null
 
   constructor(file: string | undefined, environment: Environment, warn: (text: string) => void) {
@@ -60,7 +60,7 @@ export class ClientConfiguration {
     this.warnOfUnknownKeys()
   }
 
-  /** `jute.maxbuffer` counts only from `packetBytesMin` on. */
+  /** `jute.maxbuffer` applies only if it is at least `packetBytesMin`. */
   limits(packetBytesMin: number): ClientOptions {
     const [maxPacketBytes, requestTimeoutMs] = ['jute.maxbuffer', 'zookeeper.request.timeout'].map((key) => {
       if (/^(0x[0-9a-fA-F]{1,7}|\d{0,9})$/.test(this.text(key))) return this.text(key) === '' ? null : Number(this.text(key))
@@ -189,7 +189,7 @@ export class ClientConfiguration {
       throw configurationError(`${SSL}crl=true needs ${lists}, because the shell does not download them`)
     if (store === null) return {}
     const isTrusted = await (await import('@tskeeper/server/internal/tools')).loadServerTrust(store, hasCrl)
-    // The client calls `verifyCertificate` only for chains that `ca` does not accept, and only that function knows the lists.
+    // The client calls `verifyCertificate` only for chains that `ca` does not accept, and only that function knows the revocation lists.
     return { ca: hasCrl ? [] : store, verifyCertificate: (peerChain) => isTrusted(peerChain, Date.now()) }
   }
 
@@ -210,7 +210,7 @@ export class ClientConfiguration {
       environment.error(`${versionKey}=${versions.join()} has no effect: write TLSv1.2, TLSv1.3 or both\n`)
     const isOnly13 = has13 && !has12
     if (isOnly13 && excludesTls13(ciphers)) environment.error(`${SSL}ciphersuites has no suite of TLS 1.3, so it has no effect\n`)
-    // The client has no option for the newest version. The default applies to the whole process, which is the shell's own.
+    // The client has no option for the maximum TLS version. The default applies to the whole process, which is the shell's own.
     else if (excludesTls13(ciphers) || (has12 && !has13)) tls.DEFAULT_MAX_VERSION = 'TLSv1.2'
     return { ...(isOnly13 ? { versionMin: 'TLSv1.3' } : {}), ...(ciphers.length === 0 ? {} : { ciphers: ciphers.join(':') }) }
   }

@@ -61,7 +61,7 @@ export class Connector extends ConnectSettings implements AdminConnector {
     return connector
   }
 
-  /** Says whether an admin port may get the login. */
+  /** Records whether credentials may be sent to an admin port. */
   trust({ host }: URL, isTrusted: boolean): void {
     if (isTrusted) this.trusted.add(host)
     else this.trusted.delete(host)
@@ -142,7 +142,7 @@ export class Connector extends ConnectSettings implements AdminConnector {
     return { text: late }
   }
 
-  /** Whether this client port has answered a word over TLS. */
+  /** Whether this client port has answered a four-letter word over TLS. */
   speaksTls(address: string): boolean {
     return this.protocols.get(address) === true
   }

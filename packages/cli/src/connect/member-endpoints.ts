@@ -27,7 +27,7 @@ export interface Endpoint {
   readonly secure?: HostPort
   /** Null if unknown. */
   readonly admin: URL | null
-  /** The admin port is from the local configuration file, and no guess. */
+  /** The admin port is from the local configuration file, and not guessed. */
   readonly isAdminConfigured?: true
 }
 
@@ -47,7 +47,7 @@ const USUAL_PORTS: PortPair = { clientPort: CLIENT_PORT, adminPort: 8080 }
 
 /** The servers of a connect string. */
 export async function clientAddresses(text: string, source: string): Promise<HostPort[]> {
-  // A single item of the list would no longer look like a secret.
+  // Check the text before splitting it, because its parts would no longer be recognized as a secret and redacted.
   if (/^https?:/.test(text) || withoutSecrets(text) !== text)
     throw new CommandError(
       `${source} must be a host and its client port, as in zk1.example.org:2181, not ${text}. Pass an admin URL with --admin`,
@@ -149,7 +149,7 @@ function reachable(address: HostPort | null, memberHost: string): HostPort | nul
   return isLoopback(host) && !isLoopback(memberHost) ? null : { host, port: address.port }
 }
 
-/** The members that match none of the places. */
+/** The members that match none of the endpoints. */
 export function unmatchedMembers(
   membership: Membership,
   endpoints: readonly Pick<Endpoint, 'id' | 'client'>[],

@@ -1,4 +1,4 @@
-// Opens a TLS connection to a member, and hands it over only after the certificate was accepted, so nothing is sent before that.
+// Opens a TLS connection to a member, and returns it only after the certificate was accepted, so nothing is sent before that.
 
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
@@ -102,7 +102,7 @@ function whyOutdated(chain: readonly (string | Uint8Array)[]): string | null {
   return null
 }
 
-/** Node has a line for each part of a name, and no text for an empty name. */
+/** Node puts each attribute of a certificate's name on its own line, and gives `undefined` for an empty name. */
 function nameText(name = ''): string {
   return `"${name.replaceAll('\n', ', ')}"`
 }
@@ -132,6 +132,6 @@ export async function sendFourLetterWordOverTls(
   } catch (error) {
     if (error instanceof TlsError) return error
   }
-  // With TLS 1.3, a server judges the client's certificate after the client has finished its handshake.
+  // With TLS 1.3, a server verifies the client's certificate after the client has finished its handshake.
   return text || new TlsError('refused', `it closes the connection after the TLS handshake. ${tlsRefusalAdvice(tls)}`)
 }

@@ -41,7 +41,7 @@ export function ineffectiveSettings(
 
 /** Variables about TLS or logins, without their prefix. */
 const SECURITY_NAMES = /SASL|KERBEROS|TRUST_?STORE|(^|_)(SSL|M?TLS|HTTPS|X509|SECURE|AUTH(ENTICATION)?|JAAS)(_|$)/
-/** Those that restrict nothing: details of stores, permissions, settings of Java clients, and names from widespread guides. */
+/** Security variables that restrict nothing: details of stores, permissions, settings of Java clients, and names from widespread guides. */
 const HARMLESS_NAMES =
   /PASSWORD|KEY_?STORE|_TYPE$|(^|_)(ALLOW|SKIP|DISABLED?$)|AUTH_?PROVIDER|KERBEROS_REMOVE|^(SASL_(ENABLED|CLIENT\w*)|SSL_CLIENT_ENABLE|CLIENT_SECURE)$/
 

@@ -45,9 +45,9 @@ export const EDITED_CONFIG_FINDING: Finding = {
 /** Like `ACCESS_CONTROL_KEY_PATTERN`, for the membership, listeners and durability. */
 const CRITICAL =
   /^(server|group|weight)\.|^(dynamicConfigFile|peerType|oraclePath|reconfigEnabled|quorumListenOnAllIPs|forceSync)$|(client|Master)Port$|^kerberos\.|^console\.hosts|Provider\.className/i
-/** The lines that close what tskeeper's defaults open, whatever Apache's value is. */
+/** The settings that disable access which tskeeper allows by default, whatever Apache's value is. */
 const CLOSING = /^((admin|console)\..*enable\w*|.*allowReverseDnsLookup)=false$|^admin\.serverAddress=(127\.|localhost$|::1$)/
-/** The lines that admit less than their defaults, or replace a flag of the JVM. */
+/** The settings that are more restrictive than their defaults, or replace a flag of the JVM. */
 const SAFE_TO_ADD = [
   /(Require\w+|Verification|\.crl|forceHttps|needClientAuth|auth\.enabled|audit\.enable|Reload\w*)=true$/,
   /^(acl\.inherit|console\.password|enforce\.auth\.schemes|java\.security\.krb5\.conf|ssl\.(quorum\.)?(key|trust)Store\.\w+)=/,
@@ -55,7 +55,7 @@ const SAFE_TO_ADD = [
 ]
 const LIST = /(whitelist|schemes|enabledProtocols|ciphersuites|ensembleAuthName)$/
 
-/** Only errors stand in the way of the switch. */
+/** Only findings with the severity `error` block the migration. */
 export async function examineMigration(path: string, pid: string, environment: Environment): Promise<Finding[]> {
   const flags = readStartFlags(path, environment)
   const { config, info } = readLocalConfig(path, environment, flags.properties)
@@ -70,7 +70,7 @@ export async function examineMigration(path: string, pid: string, environment: E
       ...compareKerberos(apache, ours, { workingDirectory: environment.workingDirectory, variables: flags.variables }),
     )
     if (config !== null) findings.push(...compareDefaults(apache, config, new Map([...theirs, ...ours])))
-    // The start knows which of the flags that it ignores are protections, such as the JVM's trust store.
+    // The startup checks know which ignored flags affect security, such as the JVM's trust store.
     const ignored = [...apache.properties].filter(([name]) => !isEffective(entryOfProperty(name)))
     const { error } = readLocalConfig(path, environment, new Map([...ignored, ...flags.properties])).info
     if (info.error === null && error !== null) findings.push(blocking(`Apache's flag ${error}`))
@@ -105,7 +105,7 @@ function settingsOf({ properties, file }: ApacheProcess): Settings {
   return new Map([...mergeSettings(file, own), ...mergeSettings([], winning)])
 }
 
-/** Nothing shows whether such a line was there at the start, or is a wrong copy of the flag. */
+/** Reports flags that zoo.cfg overrides. It is unknown whether the file's line existed at startup, or is a wrong copy of the flag. */
 function overriddenFlags({ properties, workingDirectory }: ApacheProcess, theirs: Settings): Finding[] {
   const flags = mergeSettings(
     [],
@@ -122,7 +122,7 @@ function overriddenFlags({ properties, workingDirectory }: ApacheProcess, theirs
     )
 }
 
-/** One spelling for equal values. */
+/** Normalizes a value, so that equivalent spellings compare equal. */
 function normalValue(key: string, settings: Settings, directory: string): string {
   const { type = 'text', defaultText, isField } = entryOfFileKey(key) ?? {}
   const text = (settings.get(key) ?? defaultText ?? '').trim()
@@ -181,7 +181,7 @@ function compareSettings(apache: ApacheProcess, theirs: Settings, ours: Settings
   })
 }
 
-/** The defaults that admit more than those of Apache's release. A setting in `given` is the operator's decision. */
+/** The defaults that are more permissive than those of Apache's release. A setting in `given` is the operator's decision. */
 function compareDefaults(
   { release, listeningPorts }: ApacheProcess,
   { admin, peerTls, sasl }: ServerConfig,

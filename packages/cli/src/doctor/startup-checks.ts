@@ -45,7 +45,7 @@ export function examineFlags({ problem, sourceNote, debianNote }: SystemProperty
 
 type LocalCheck = keyof Awaited<ReturnType<typeof environmentErrors>>
 
-/** The checks that the file's server has passed, because it runs, and reports no other values for their settings. */
+/** The startup checks that the local server must have passed, because it is running and reports no different settings. */
 export async function checksPassedBy(
   members: readonly MemberInfo[],
   config: ServerConfig,
@@ -54,7 +54,7 @@ export async function checksPassedBy(
 ): Promise<LocalCheck[]> {
   const localMember =
     members.find(({ id }) => id === config.myId) ?? members.find(({ id }) => id === null || !config.isDistributed)
-  // Apache's server proves nothing about a start of ours.
+  // A running Apache server does not prove that tskeeper would start.
   if (localMember === undefined || !softwareVersionOf(localMember)?.startsWith('tskeeper')) return []
   const {
     running: [started = settings],
@@ -70,7 +70,7 @@ export async function checksPassedBy(
   return passed
 }
 
-/** What a start would log, apart from the warnings of reading the file. */
+/** The problems that the server would log at startup, apart from the warnings about parsing its configuration file. */
 export async function examineStartup(
   config: ServerConfig,
   { variables, problem }: SystemPropertyFlags,
@@ -88,7 +88,7 @@ export async function examineStartup(
     'The next start fails, rejects all clients, or leaves out the admin server.',
     'Correct this before you restart the server.',
   )
-  // A start warns of this, too, but a standalone server is usually intended.
+  // The server also warns of this at startup, but a standalone server is usually intended.
   const alone = finding(
     'note',
     'No other server can take over.',

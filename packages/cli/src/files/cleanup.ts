@@ -1,4 +1,4 @@
-// `tskeeper cleanup`: removes old snapshots, the logs that only those snapshots need, and expired set-aside folders. It is safe
+// `tskeeper cleanup`: removes old snapshots, the logs that only those snapshots need, and expired quarantined folders. It is safe
 // while the server runs, because the server needs only newer files.
 
 import { existsSync, readdirSync, statSync } from 'node:fs'
@@ -115,7 +115,7 @@ function cleanUp({ dataDir, dataLogDir, settings }: Target, count: number, isJso
   )
   const results = [
     whileFilesMove(() => purge({ ...common, ...spare, snapshotDirectory, logDirectory, retainCount: count })),
-    // Only the configuration says how long set-aside folders must stay.
+    // Only the configuration says how long quarantined folders must stay.
     ...(retention === null ? [] : [removeExpiredHistory({ ...common, ...retention, historyRetainHours, directories, clock })]),
   ]
   for (const path of attempted) if (isJson && !existsSync(path)) environment.out(`${JSON.stringify({ removed: path })}\n`)
@@ -123,7 +123,7 @@ function cleanUp({ dataDir, dataLogDir, settings }: Target, count: number, isJso
   return 0
 }
 
-/** Returns how long set-aside folders and the history stay, or the reason for a refusal. */
+/** Returns how long quarantined folders and the history stay, or the reason for a refusal. */
 function readRetention(
   settings: LaunchSettings,
   warn: (warning: string) => void,

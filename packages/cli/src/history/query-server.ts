@@ -13,7 +13,7 @@ const PREFIX = '/history'
  */
 const SILENT_TICKS_MAX = 5
 const TICK_MS = 1000
-/** Each complete answer has a refusal, this item, or else the item that is named like its question. */
+/** The item that a complete response must contain, unless it is a refusal. By default it is the item with the query's name. */
 const REQUIRED_ITEMS: Partial<Record<Question['ask'], AnswerItem['item']>> = { changes: 'reach', difference: 'tree' }
 
 export async function* queryServerHistory(admin: string, query: Question, caller: AdminConnector): AsyncGenerator<AnswerItem> {

@@ -24,14 +24,14 @@ import {
 import { checkPorts, isLoopbackHost, matchingListener, type NewMember } from './init-members.ts'
 import { isServerFlag, keyOfFlag, readFlags } from './server-settings.ts'
 
-/** These are about the old disks and the old list of members. */
+/** The settings that are not inherited, because they describe the old disks and the old member list. */
 const DROPPED = /^(archive|acceptLoss|dataLogDir|snapshot\.trust\.empty|oraclePath)$/
 const ARCHIVE_ONLY = /^(history\.(retain|diskShare)|autopurge\.(purgeInterval|setAsideRetainDays))$/
-/** With these no login reaches the admin port. They are kept all the same, because the restored root may be open. */
+/** These settings can prevent authentication at the admin port. They are inherited anyway, because the restored root may be open. */
 const RESTORE_NEEDS = ['admin.enableServer', 'DigestAuthenticationProvider.enabled']
 
 export interface FormerEnsemble {
-  /** The client ports are among them, even if only the `server.N` lines had them. */
+  /** Includes the client ports, even if only the `server.N` lines had them. */
   readonly settings: Settings
   /** The client, quorum, election and admin port, as far as they are known. */
   readonly ports: readonly (number | undefined)[]
@@ -124,7 +124,7 @@ function readMemberList(path: string): { voters: Member[]; droppedLines: string[
   }
 }
 
-/** Puts the client ports of the lines into `settings`. Where it is unclear whether there was a plain port, there is none. */
+/** Puts the client ports of the `server.N` lines into `settings`. Where it is unclear whether there was a plain port, there is none. */
 function takePorts(settings: Map<string, string>, voters: readonly Member[], wasArchive: boolean): FormerEnsemble['ports'] {
   const portOf = (key: string): number | undefined => Number(settings.get(key)) || undefined
   const tlsPort = portOf('secureClientPort')
@@ -136,7 +136,7 @@ function takePorts(settings: Map<string, string>, voters: readonly Member[], was
   const listed = wasArchive && tlsPort !== undefined ? {} : { clientPort: client, secureClientPort: secureClient }
   for (const [key, address] of Object.entries(listed))
     if (address && portOf(key) === undefined) settings.set(key, `${address.port}`).set(`${key}Address`, address.host)
-  // A line may name the TLS port in the place of the plain one.
+  // A `server.N` line may name the TLS port instead of the plain one.
   if (tlsPort !== undefined && [portOf('clientPort'), client?.port].includes(tlsPort)) settings.delete('clientPort')
   for (const key of ['clientPort', 'secureClientPort'].filter((each) => portOf(each) === undefined))
     for (const each of [key, `${key}Address`]) settings.delete(each)

@@ -26,7 +26,7 @@ export type Settings = ReadonlyMap<string, string>
 /** The settings that decide which clients and members get access. */
 export const ACCESS_CONTROL_KEY_PATTERN: RegExp =
   /auth|sasl|ssl|skipACL|^acl\.|super|password|forceHttps|whitelist|portUnification|^audit\.enable|^(admin|console)\..*enabled?/i
-/** Those of them that grant access by being present. */
+/** The access control settings that grant access by being present. */
 export const ACCESS_GRANTING_KEY_PATTERN: RegExp = /skipACL|super|letAnySaslUser|allowSaslFailed|whitelist|portUnification/i
 /** The settings that name a file, which may have another name on each member. */
 const FILE = /\.location$|passwordPath$|login\.config$|krb5\.conf$/
@@ -90,7 +90,7 @@ export async function queryRunningSettings(members: readonly MemberInfo[], conne
   }
 }
 
-/** The keys about access in which `settings` departs from all running members. */
+/** The access control keys in which `settings` differs from all running members. */
 export function accessDifferences(settings: Settings, running: readonly Settings[]): string[] {
   const isDropped = (key: string): boolean =>
     ACCESS_GRANTING_KEY_PATTERN.test(key) && running.length > 0 && !running.some((each) => each.has(key))

@@ -81,7 +81,7 @@ export function matchingListener(address: string, host: string): string {
   return isAnyAddress(address) || (isLoopbackHost(abbreviateAddress(address)) && !isLoopbackHost(host)) ? address : host
 }
 
-/** `portsOf` names a member's further ports. */
+/** `portsOf` names a member's additional ports. */
 export function checkPorts(members: readonly NewMember[], portsOf?: (member: NewMember) => Record<string, number>): void {
   const users = new Map<string, string>()
   for (const member of members) {

@@ -29,7 +29,7 @@ export interface SystemPropertyFlags {
   readonly debianNote: string | null
 }
 
-/** The lines of the file and the known flags, with the start's precedence. */
+/** Merges the file's settings and the known -D flags, with the same precedence as a starting server. */
 export function readServerSettings(path: string, properties: Iterable<[string, string]>): Map<string, string> {
   try {
     return mergeSettings(
@@ -56,7 +56,7 @@ export function keyOfFlag(name: string): string {
 /** The -D flags of the environment, and of the scripts that the launchers read next to the file. Those are never executed. */
 export function readFlags(path: string, given: Environment['variables']): SystemPropertyFlags {
   const directory = resolve(path, '..')
-  // The packages install them empty, and unreadable for others.
+  // The packages install these scripts empty, and unreadable for others.
   const scripts = ['zookeeper-env.sh', 'java.env']
     .map((name) => join(directory, name))
     .filter((each) => existsSync(each) && statSync(each).size > 0)

@@ -40,14 +40,14 @@ const WATCHDOG = '--watchdog'
 const CONNECT_MS_MAX = 15_000
 /** Even a command that does not wait for the lock needs time to find a server. */
 const CONNECT_MS_MIN = 5000
-/** For requests whose failure does not change the outcome. */
+/** The timeout of requests whose failure does not change the outcome. */
 const COURTESY_MS = 2000
 const PROBE_RETRY_MS = 50
 /** Other programs may store any data in their lock's node. */
 const NAME_BYTES_MAX = 200
-/** Timers take 31 bits. */
+/** The longest duration. A timer's delay in milliseconds must fit in 31 bits. */
 const DURATION_HOURS_MAX = 500
-/** A period needs no timer. */
+/** The period of `--once-per` needs no timer, so it may be longer. */
 const PERIOD_HOURS_MAX = 366 * 24
 
 const SYNTAX = {
@@ -154,7 +154,7 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
   const target = await preflightTls(settings, { ...(await settings.session()), servers })
   const options = {
     ...(timeout === undefined ? {} : { sessionTimeoutMs: durationMs('--session-timeout', timeout, 1) }),
-    // A waiting command joins the line again after an outage. A lease never continues in a new session.
+    // A waiting command joins the wait queue again after an outage. A lease never continues in a new session.
     renewSession: true,
   }
   const data = `${hostname()}, process ${process.pid}`
@@ -166,7 +166,7 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
   try {
     const deadlineMs = Math.min(CONNECT_MS_MAX, Math.max(CONNECT_MS_MIN, waitMs ?? CONNECT_MS_MAX))
     client = await connectTo(settings, target, options, { deadlineMs, signal: interrupted })
-    // A member that hangs delays the search, so that may end in the background.
+    // A hung member delays the discovery of the others, so the discovery may finish in the background.
     if (target.options.tls === undefined && !/[,;]|^dns-srv:/.test(servers))
       await Promise.race([addOtherMembers(client, settings), environment.sleep(COURTESY_MS)])
     const access = await inheritedAcl(client, path, { deadlineMs, signal: interrupted })
@@ -191,7 +191,10 @@ async function runJob(job: Job, signals: Signals, environment: Environment): Pro
   }
 }
 
-/** Lets the command outlive the one named member. An unverified address could lead to another ensemble, and so to another lock. */
+/**
+ * Adds the other members, so that the command survives a failure of the only named one. An unverified address could lead to another
+ * ensemble, and so to another lock.
+ */
 async function addOtherMembers(client: ZooKeeper, { servers, values, environment }: ConnectSettings): Promise<void> {
   try {
     const [{ explicitSeeds }, { queryEnsemble }, { Connector }] = await Promise.all([
@@ -325,7 +328,7 @@ async function supervise(
   return { exitCode: EXIT_LOCK_LOST, ...ending, message: "The lock's watchdog was killed, so the command was ended" }
 }
 
-/** Asks until a quorum confirms the lease, or until it is lost. A server that is cut off could answer an ordinary read. */
+/** Polls until a quorum confirms the lease, or until it is lost. A partitioned server could answer an ordinary read. */
 async function confirm(
   client: ZooKeeper,
   { path, fencingToken, signal }: Lease,

@@ -1,4 +1,4 @@
-// Tells the user at a terminal for whom `tskeeper lock` waits.
+// Tells the user at a terminal who holds the lock that `tskeeper lock` is waiting for.
 
 import { setTimeout } from 'node:timers/promises'
 import { isatty } from 'node:tty'
@@ -9,7 +9,7 @@ import { parseWaitQueue, WAIT_QUEUE_MARKERS } from '@tskeeper/protocol/layouts'
 import { nameInData } from '@tskeeper/protocol/recipe-state'
 import type { Environment } from '../command/environment.ts'
 
-/** A shorter wait is not worth a line. */
+/** The delay before the first notice, so that short waits print nothing. */
 const FIRST_MS = 300
 const REPEAT_MS = 2000
 
@@ -22,7 +22,7 @@ export function withWaitingNotice<T>(
 ): Promise<T> {
   if (!isatty(2)) return acquiring
   const ended = new AbortController()
-  // The notice is a courtesy, so its errors do not concern the lock.
+  // The notice is only informational, so its errors must not fail the acquisition.
   follow(client, path, environment, ended.signal).catch(() => undefined)
   return acquiring.finally(() => ended.abort())
 }
@@ -31,7 +31,7 @@ async function follow(client: ZooKeeper, path: string, environment: Environment,
   let [named, delayMs] = ['', FIRST_MS]
   for (; ; delayMs = REPEAT_MS) {
     await setTimeout(delayMs, undefined, { signal })
-    // While the same node holds the lock, a long line need not be listed again.
+    // While the same node holds the lock, a long wait queue need not be listed again.
     if (named !== '' && (await client.exists(named, { signal }).catch(() => undefined)) !== null) continue
     const [head] = parseWaitQueue(await client.children(path, { signal }).catch(() => []), WAIT_QUEUE_MARKERS)
     if (head === undefined) continue

@@ -20,7 +20,7 @@ export const EXIT_LOCK_NOT_ACQUIRED = 75
 export const EXIT_LOCK_LOST = 76
 const EXIT_NOT_EXECUTABLE = 126
 
-// Shares of the session timeout, counted from the last answered probe.
+// Fractions of the session timeout, counted from the last answered probe.
 const PROBE_SHARE = 1 / 20
 /** The client leaves a silent server after two thirds. The rest is its time to reach another one. */
 const TERM_SHARE = 3 / 4

@@ -1,4 +1,4 @@
-// `tskeeper member add|replace|remove`. Each round looks at the ensemble and takes the next step that is missing.
+// `tskeeper member add|replace|remove`. Each round polls the ensemble and takes the next step that is missing.
 // So a second run continues an interrupted one.
 
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
@@ -122,9 +122,9 @@ class Job {
   private readonly environment: Environment
   private readonly endMs: number
   private view: PolledEnsemble
-  /** Only `reconfigEnabled` gives the list a version. */
+  /** Only `reconfigEnabled` gives the member list a version. */
   private isManual: boolean
-  /** The view from which this run has last sent a change. */
+  /** The ensemble state from which this run has last sent a change. */
   private sentFrom: PolledEnsemble | null = null
   /** The members whose lists `membersWhere` could not read. */
   private unreadIds: number[] = []
@@ -160,7 +160,7 @@ class Job {
       } else {
         this.requirePlainList()
         this.requireQuorum(next, reliableMemberIds(this.view), `Without server ${id}`)
-        // Until their restart, the others count the stopped server.
+        // Until they restart, the other members still count the stopped server as a member.
         if (this.isManual)
           this.requireQuorum(
             membership,
@@ -209,7 +209,7 @@ class Job {
       }
       const own = await pollNewMember(newcomer, this.view, this.connector)
       const isCompared = own?.info.diagnosis != null && (await this.compareSettings([own.info]))
-      // Such a server follows, but no member could follow it.
+      // A server whose peer ports are on loopback can follow, but no member could follow it.
       const loopback = own?.info.diagnosis?.loopback_only
       if (loopback != null) throw new CommandError(`${loopback} ${LOOPBACK_REMEDY}\nRun the same command again to continue.`)
       const isInSync =
@@ -430,14 +430,14 @@ While no further voter may fail, each restart interrupts the service.`
     return code === null
   }
 
-  /** Returns false, after a pause, unless a quorum has stored the list. An interrupted run may have changed it. */
+  /** Returns false, after a pause, unless a quorum has stored the member list. An interrupted run may have changed it. */
   private async confirm(): Promise<boolean> {
     if (this.isManual) return true
     const code = await commitNoOp(this.id, this.view, this.connector).catch((error: unknown) => {
       if (!(error instanceof CommandError)) throw error
       // The removed server may be the only one with a verified client port. It still forwards writes.
       if (this.sentFrom !== null) return commitNoOp(this.id, this.sentFrom, this.connector)
-      // A run that only checks the list needs no session.
+      // A run that only checks the member list needs no session.
       this.connector.warn(error.message)
       return null
     })

@@ -1,4 +1,4 @@
-// `tskeeper move-leader`: asks the leader to hand over to another voter, with the admin command `move_leader`.
+// `tskeeper move-leader`: asks the leader to transfer leadership to another voter, with the admin command `move_leader`.
 
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'

@@ -1,4 +1,4 @@
-// Derives the line and the settings of a new archive: see docs/operating/archive.md.
+// Derives the `server.N` line and the settings of a new archive: see docs/operating/archive.md.
 
 import { hoursOf } from '@tskeeper/server/internal/config/index'
 import { readDuration } from '@tskeeper/server/internal/offline/time-format'
@@ -20,14 +20,14 @@ export function checkRetain(retain: string | undefined, isArchive: boolean): voi
 }
 
 export function planArchive(wish: NewMemberOptions, retain: string, membership: Membership, source: Settings): JoiningMember {
-  // The line of an earlier run has no ports to keep.
+  // Ignore the `server.N` line that an earlier run added for this archive: it has no client ports to keep.
   const members = new Map([...membership.members].filter(([id]) => id !== wish.id))
   const observer = planMember({ ...wish, role: 'observer' }, { ...membership, members }, source)
   const { id, member: own, next } = observer
   const addresses = own.addresses.map((address) => ({ ...address, quorumPort: 0 }))
   const member: Member = { id, role: 'observer', addresses, client: null, secureClient: null }
   const settings = new Map(observer.settings)
-  // A line may name the TLS port in the place of the plain one.
+  // A `server.N` line may name the TLS port instead of the plain one.
   const isLineForTls = own.client?.port === (own.secureClient?.port ?? Number(settings.get('secureClientPort')))
   // The client ports still answer four-letter words, by which the commands find the admin port.
   for (const [key, address] of [
@@ -44,7 +44,7 @@ export function planArchive(wish: NewMemberOptions, retain: string, membership: 
     .set('history.diskShare', `${DISK_SHARE}`)
     .set('autopurge.purgeInterval', hours < 1 / 6 ? retain : '10m')
     .set('autopurge.setAsideRetainDays', `${Math.ceil(hours / 24)}`)
-  // Nobody waits for its syncs, and a restore needs snapshots and logs in one directory.
+  // No commit waits for an archive's fsyncs, and a restore needs snapshots and logs in one directory.
   for (const key of ['syncEnabled', 'observer.syncEnabled', 'forceSync', 'dataLogDir']) settings.delete(key)
   return { ...observer, member, listening: own, settings, next: { ...next, members: new Map([...next.members, [id, member]]) } }
 }

@@ -1,4 +1,4 @@
-// Derives a new member's line and folder from the running ensemble and from the settings of a current member.
+// Derives a new member's `server.N` line and folder from the running ensemble and from the settings of a current member.
 
 import { existsSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -30,7 +30,7 @@ const DEFAULT_ADMIN_PORT = 8080
 
 export interface NewMemberOptions {
   readonly id: number
-  /** As for `init --members`. Without it, the member keeps its line. */
+  /** As for `init --members`. Without it, the member keeps its `server.N` line. */
   readonly address: string | undefined
   readonly role: Member['role']
   readonly folder: string
@@ -41,7 +41,7 @@ export interface JoiningMember extends Machine, MemberFolder {
   readonly member: Member
   /** For an archive: a line with the client ports, which its own line omits. */
   readonly listening?: Member
-  /** The list of members that includes it. */
+  /** The member list with the new member. */
   readonly next: Membership
   readonly settings: Settings
   readonly adminPort: number
@@ -152,7 +152,7 @@ export function writeMemberFolder(
     const difference = lines === null ? 'has no zoo.cfg' : `differs in ${keys.join(', ')}`
     throw new CommandError(`${folder} exists already, and ${difference}. Move it away, or name a new folder with --dir`)
   }
-  // The folder appears whole or not at all, because a zoo.cfg that is cut short could lack the logins.
+  // The folder is created atomically, because a truncated zoo.cfg could lack the logins.
   const staged = `${folder}.incomplete`
   const lines = [...[...settings].map(([key, value]) => formatProperty(key, value)), ...membershipLines(next)]
   if (member.role === 'observer') lines.push('peerType=observer')

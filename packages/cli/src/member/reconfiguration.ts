@@ -16,7 +16,7 @@ import { queryMember } from '../survey/query-member.ts'
 import { type JoiningMember, serverLineOf } from './new-member.ts'
 
 export const REQUEST_TIMEOUT_MS = 30_000
-/** After these errors the next look at the ensemble shows whether the change is still needed. */
+/** After these errors the next poll of the ensemble shows whether the change is still needed. */
 const PASSING = [
   'CONNECTION_LOSS',
   'SESSION_EXPIRED',
@@ -39,7 +39,7 @@ export interface PolledEnsemble {
   readonly status: EnsembleStatus
 }
 
-/** `known` is the list from the last look, because the named member may be the one that leaves. */
+/** `known` is the member list from the last poll, because the named member may be the one that leaves. */
 export async function pollEnsemble(
   start: DiscoverySeeds,
   known: Membership | null,
@@ -48,7 +48,7 @@ export async function pollEnsemble(
   const ensemble = await queryEnsemble({ ...start, membership: known ?? start.membership }, connector)
   const { members } = ensemble
   const status = ensembleStatusOf(ensemble)
-  // A removed member, or one that is down, may have an old list.
+  // A removed member, or one that is down, may have an old member list.
   const lists = [status.leader?.info, ...members].flatMap((info) => listOf(info) ?? [])
   const list = lists[0] !== undefined && status.leader?.info.diagnosis != null ? lists[0] : ensemble.membership
   if (list === null) {
@@ -66,7 +66,7 @@ export async function pollEnsemble(
   return { members, membership: { ...list, members: new Map(lines) }, status }
 }
 
-/** A member's own list; null if it cannot be read. Apache's servers tell it only in a session. */
+/** The membership that a member knows; null if it cannot be read. Apache's servers report it only in a session. */
 export async function queryMembership(info: MemberInfo, connector: Connector): Promise<Membership | null> {
   const { diagnosis, endpoint } = info
   if (diagnosis !== null || endpoint.client === null || !isServing(info)) return listOf(info)
@@ -105,7 +105,7 @@ export function reliableMemberIds({ status }: PolledEnsemble): number[] {
 
 export type MemberChange = { readonly joining: Member } | { readonly leaving: number }
 
-/** A line without a client address can only be part of a whole new list. */
+/** A `server.N` line without a client address requires a non-incremental reconfiguration. */
 function joiningOf(member: Member, { members }: Membership): { joining: string[] } | { members: string[] } {
   return isArchive(member) ? { members: [...members.values(), member].map(serverLineOf) } : { joining: [serverLineOf(member)] }
 }
@@ -173,7 +173,7 @@ export async function reconfigure(change: MemberChange, view: PolledEnsemble, co
   const { membership } = view
   await using client = await openOperatorSession(id, view, connector)
   try {
-    // The version makes the leader refuse the change if another operator has changed the list since it was judged.
+    // The version makes the leader refuse the change if another operator has changed the list since it was validated.
     await client.reconfig({
       ...('leaving' in change ? { leaving: [id] } : joiningOf(change.joining, membership)),
       fromVersion: BigInt(membership.version),

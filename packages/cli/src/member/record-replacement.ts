@@ -11,7 +11,7 @@ import { isTransientCode, openOperatorSession, type PolledEnsemble, REQUEST_TIME
 /** The node is replaced as a whole, which takes the permission for a reconfiguration. */
 const READ_ONLY = [{ perms: Perm.read, scheme: 'world', id: 'anyone' }]
 
-/** Call it before the list changes. Returns an error code if it must be repeated. */
+/** Call this before the member list changes. Returns an error code if it must be repeated. */
 export function recordOldMachine(old: Member, view: PolledEnsemble, connector: Connector): Promise<string | null> {
   const addresses = old.addresses.map(({ host, electionPort }) => addressText({ host, port: electionPort }))
   return update(old.id, view, connector, ({ formerAddresses, zxid }) => ({
@@ -27,7 +27,7 @@ export function recordNewDisk(id: number, view: PolledEnsemble, connector: Conne
   )
 }
 
-/** A login that may change the list need not be able to write the node, so a refusal is only a warning. */
+/** A login that may change the member list need not be able to write the node, so a refusal is only a warning. */
 async function update(
   id: number,
   view: PolledEnsemble,

@@ -57,7 +57,7 @@ function holderText({ name, address, session, side, isReadable, isConnected }: D
   return (name === '' ? where : `${name} (${where})`) + marks
 }
 
-/** One row for each client in the line of one lock. */
+/** One row for each client in the wait queue of one lock. */
 export function waitQueueText({ path, kind, holders, waiters, holderCount, waitingCount, schedule }: DisplayedLock): string {
   const rowOf = (state: string, contender: DisplayedContender): string[] => {
     const { side, name, session, address, memberId, memberAddress, isConnected, isReadable, askedAtMs } = contender

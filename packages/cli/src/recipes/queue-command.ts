@@ -18,7 +18,7 @@ import { durationText } from '../text/time-arguments.ts'
 import { runningJobsText } from './locks-text.ts'
 import { ClientRecipeSource, searchQueues } from './recipe-search.ts'
 
-/** The failed jobs that the overview lists. */
+/** The maximum number of failed jobs that the overview lists. */
 const LISTED_MAX = 10
 const RUNNING_MAX = 50
 const QUEUES_MAX = 50
@@ -59,7 +59,7 @@ export async function runQueue(args: readonly string[], environment: Environment
   try {
     // The class refuses the root, where a search for queues is most useful.
     if (path === '/') environment.error(await otherQueuesText(client, path))
-    // Priorities are small numbers, which this class reads as times long past. So it serves for all three kinds of queue.
+    // A `DelayQueue` can inspect all three kinds of queue, because it reads priorities, which are small numbers, as past due times.
     const queue = new DelayQueue(client, path)
     await client.sync(path)
     const isMissing = (await client.exists(path)) === null

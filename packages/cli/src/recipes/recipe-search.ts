@@ -14,12 +14,12 @@ import {
 } from '@tskeeper/protocol/recipe-state'
 import { forEachConcurrently } from '../subtree/tree-walk.ts'
 
-/** The holders that a row of the overview names. */
+/** The maximum number of holders that a row of the overview names. */
 const HOLDERS_MAX = 3
 /** Directories with more children are searched last, so that they do not use up the limit. */
 const LARGE_CHILDREN = 1000
 
-/** A node below which the search has not looked, or not everywhere. */
+/** A subtree that was not searched, or only partly. */
 export interface SkippedSubtree {
   readonly path: string
   readonly reason: 'no permission' | 'limit'
@@ -30,7 +30,7 @@ export interface SkippedSubtree {
 export interface LockSearchResult {
   /** Sorted by path. */
   readonly locks: readonly LineState[]
-  /** The one at the searched path itself, with its whole line. */
+  /** The lock at the searched path itself, with its whole wait queue. */
   readonly own: LineState | null
   readonly searchedCount: number
   readonly leftOut: readonly SkippedSubtree[]
@@ -43,7 +43,7 @@ export async function searchLocks(
   onProgress: (searchedCount: number, foundCount: number) => void,
 ): Promise<LockSearchResult> {
   const source = new ClientRecipeSource(client, limit)
-  // The error of a deadline names a node in the line, which stands for its lock.
+  // A timeout error names a contender's node, so accept such a path and show its lock.
   const isInWaitQueue = isRecipeLeaf(start.slice(start.lastIndexOf('/') + 1)) && (await source.countChildren(start)) === 0
   const top = isInWaitQueue ? parentPath(start) : start
   const found = new Map<string, LineState>()
@@ -51,7 +51,7 @@ export async function searchLocks(
   const examine = async (path: string, names: readonly string[]): Promise<readonly string[]> => {
     const state = await new RecipeReader(source, path === top ? Number.POSITIVE_INFINITY : HOLDERS_MAX).line(path, names)
     if (path === top) own = state
-    // The parts of a semaphore all lead to it.
+    // Each directory of a semaphore yields the same semaphore, so avoid duplicates.
     if (state !== null && !found.has(`${state.path}/${state.kind}`)) found.set(`${state.path}/${state.kind}`, state)
     return names
   }
@@ -96,7 +96,7 @@ async function walk(
   const visit = async (path: string): Promise<void> => {
     const count = await source.countChildren(path)
     if (count !== null && count > LARGE_CHILDREN) large.push({ path, count })
-    // The top may be the free line of a semaphore, which has no children.
+    // The root may be the empty wait queue of a semaphore, which has no children.
     else if (count !== null && (count > 0 || path === top)) await examine(path)
     onVisit?.()
   }
@@ -131,7 +131,7 @@ export class ClientRecipeSource implements RecipeSource {
     return null
   }
 
-  /** Asking first avoids a list that would keep the server busy, or exceed the size of a reply. */
+  /** Counting first avoids a list that would keep the server busy, or exceed the size of a reply. */
   countChildren(path: string): Promise<number | null> {
     return this.client.exists(path).then(
       (stat) => stat?.numChildren ?? 0,

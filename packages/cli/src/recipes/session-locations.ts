@@ -23,7 +23,7 @@ export interface SessionLocation {
 export interface SessionLocations {
   /** By session id, in hex. */
   readonly locations: ReadonlyMap<string, SessionLocation>
-  /** Why connections may be missing. If there is no reason, a session without a place is connected to no member. */
+  /** Why connections may be missing. If there is no reason, a session without a location is connected to no member. */
   readonly gaps: readonly string[]
 }
 
@@ -59,7 +59,7 @@ export async function findSessionLocations(settings: ConnectSettings, ownSession
   }
 }
 
-/** A text says why there is no answer. */
+/** A string result is the reason why the member did not answer. */
 async function connectionsOf(member: MemberInfo, connector: Connector): Promise<readonly Connection[] | string> {
   const [admin, name] = [adminUrlOf(member), capitalize(member.name)]
   if (softwareVersionOf(member)?.startsWith('tskeeper') === false) return `${name} runs Apache ZooKeeper`

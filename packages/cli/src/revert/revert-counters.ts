@@ -58,7 +58,7 @@ export async function requiredCounters(
     const byName = (names: readonly string[]): number => names.reduce((most, name) => Math.max(most, counterAfter(name, then)), 0)
     const isSequential = byName(past.children) > 0 || life?.isSequential === true
     if (later !== undefined && !request.isTrusted) {
-      // A missing part of the history may hold a restore, or a whole life of a deleted node.
+      // A missing part of the history may hold a restore, or a whole lifetime of a deleted node.
       const isKnown = isComplete && (later.hasSurvived || later.isDeleted || source.successor !== null)
       const isCounterUsed = isSequential || then > past.stat.numChildren
       if (!isKnown && !isCounterUsed) doubtful.push(path)

@@ -28,7 +28,9 @@ export interface RevertPlan {
   readonly gone: readonly string[]
   /** Nodes that cannot be recreated, because an ephemeral node now exists at their path or at an ancestor's path. */
   readonly blocked: readonly string[]
-  /** Nodes whose ACL differs, but on which this session lacks the admin permission. If it has new readers, the data stay, too. */
+  /**
+   * Nodes whose ACL differs, but on which this session lacks the admin permission. If it has new readers, the data is not reverted either.
+   */
   readonly locked: readonly string[]
   /**
    * Pin nodes that recipes created after the target moment. A pin keeps the servers from deleting a container that holds data, so
@@ -49,7 +51,7 @@ export function* pastNodes(tree: Pick<TreeView, 'node'>, root: string): Generato
     if (node === null && path !== root && path !== SYSTEM_PATH) throw truncatedResponseError(path)
     if (node === null) continue
     if (node === 'denied' || node.acl.some(isMasked)) throw unreadableNodeError(path)
-    // Another command may have been at work at that moment.
+    // Another command may have had temporary ACL entries on the node at that moment.
     yield [path, { ...node, acl: withoutTemporaryEntries(node.acl) }]
     for (const name of [...node.children].reverse()) waiting.push(path === '/' ? `/${name}` : `${path}/${name}`)
   }

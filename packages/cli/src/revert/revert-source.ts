@@ -148,7 +148,7 @@ export function withoutWarnings(environment: Environment): Environment {
 }
 
 /**
- * For a folder that a restore has set aside, returns the enclosing data directory; otherwise null. The set-aside history
+ * For a folder that a restore has quarantined, returns the enclosing data directory; otherwise null. The quarantined history
  * contradicts the live tree, so the enclosing directory is compared with the servers instead.
  */
 function ownerOf({ data, logs, admin }: HistoryLocation, { workingDirectory }: Environment): HistoryLocation | null {

@@ -90,7 +90,7 @@ function initialize(args: readonly string[], configDirectory: string | null, pro
   return 0
 }
 
-/** Empties both directories. Existing data is set aside instead of deleted, because it may be the last copy. */
+/** Empties both directories. Existing data is quarantined instead of deleted, because it may be the last copy. */
 function emptyDirectories(disk: NodeDisk, directories: DataDirectories, environment: Environment): void {
   const logger = { ...silentLogger, warn: (message: string) => environment.out(`${message}\n`) }
   setHistoryAside(

@@ -65,7 +65,7 @@ function limitHint({ port, isSecure }: ClientAddress, { configPath }: LaunchSett
   const perAddress = Number(keys?.get('maxClientCnxns') ?? entryOfFileKey('maxClientCnxns')?.defaultText)
   const limits = [
     ...(total > 0 ? [`maxCnxns=${total} in total`] : []),
-    // A lower total is always reached first.
+    // Omit the limit per address if the total limit is lower, because that is always reached first.
     ...(perAddress > 0 && !(total > 0 && total < perAddress) ? [`maxClientCnxns=${perAddress} from one address`] : []),
   ]
   const seen = `A process listens on ${isSecure ? 'the TLS port' : 'port'} ${port}, but closes new connections at once.`

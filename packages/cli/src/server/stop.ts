@@ -6,7 +6,7 @@ import { locatePidFile, readPid, readServerPid } from './pid-file.ts'
 
 /** The shortest delay between sending SIGTERM and printing STOPPED. */
 const PAUSE_MS = 1000
-/** The longest delay. A member may need over 2 s to hand over, and a `start` right after `stop` needs its ports and its files. */
+/** The longest delay. A member may need over 2 s to transfer leadership, and a `start` right after `stop` needs its ports and its files. */
 const EXIT_TIMEOUT_MS = 3000
 const STEP_MS = 100
 

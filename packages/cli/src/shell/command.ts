@@ -1,4 +1,4 @@
-// The interface of a shell command: its options, and a function that returns an `CommandResult`. The shell prints the answer as text or
+// The interface of a shell command: its options, and a function that returns a `CommandResult`. The shell prints the result as text or
 // as JSON.
 
 import type { AuthCredentials, OperationOptions, WatchFn, ZooKeeper } from '@tskeeper/client'

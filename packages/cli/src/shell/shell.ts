@@ -1,4 +1,4 @@
-// Runs command lines: finds the command, parses its arguments, waits for a connection, and prints the answer.
+// Runs command lines: finds the command, parses its arguments, waits for a connection, and prints the result.
 
 import { setMaxListeners } from 'node:events'
 import { EXIT_NOT_FOUND } from '../command/command-error.ts'
@@ -29,7 +29,7 @@ export interface ShellOptions {
   readonly session: ShellSession
   readonly output: ShellOutput
   readonly environment: Environment
-  /** Whether every answer and event is printed as JSON. */
+  /** Whether every result and event is printed as JSON. */
   readonly isJson: boolean
   readonly hasColour: boolean
   /** Whether stderr is a terminal, so that hints can be added without breaking scripts. */
@@ -201,7 +201,7 @@ export class Shell implements ShellControl {
       await this.options.session.ready(path ?? '/', running.signal)
       const result = await command.run(call, context)
       this.printAnswer(result, isJson)
-      // The next line may delete what this one was to save.
+      // A script's next command may delete the data that this one failed to save, so stop the script.
       if (!this.options.isAlone && printsData(command, call) && this.options.environment.outFailure?.()) {
         this.options.output.error(`The result of ${command.name} is lost, so no further line is run\n`)
         this.hasEnded = true

@@ -15,7 +15,7 @@ import { type AbsentMember, type TopOutput, topLines } from './top-text.ts'
 /** A member measures for two seconds. */
 const TIMEOUT_MS = 10_000
 const RETRY_MS = 2000
-/** A single view waits this many measurements for the sizes of a large tree. */
+/** Without refreshing, `top` waits this many measurements for the sizes of a large tree. */
 const SIZE_ROUNDS_MAX = 15
 /** A refreshing view looks for new members after this many measurements. */
 const ROUNDS_PER_SEARCH = 10

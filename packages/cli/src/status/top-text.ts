@@ -126,7 +126,7 @@ function tableLines({ head, rows, numberCount, ifEmpty }: Table, rowsMax: number
   const half = Math.floor(columns / 2)
   if (head.length === numberCount + 1)
     return lines.map((line) => (line.length > columns ? `${line.slice(0, columns - half - 1)}…${line.slice(-half)}` : line))
-  // The last column gives way, except for its first value.
+  // The last column does not fit, so only its first value is shown.
   const last = `  ${head.at(-1)?.toLowerCase()} of the first row: ${cells[1]?.at(-1)}`
   return [...cells.map((row) => lineOf(row.slice(0, -1))), ...(rows.length > 0 ? [last] : [])].map(cut)
 }

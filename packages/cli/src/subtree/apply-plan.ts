@@ -1,6 +1,6 @@
 // The one place where commands write subtrees. It applies a plan while other clients keep working, in this order:
 //
-//   1. Close each node that gets both data and an ACL, because no transaction can change an ACL.
+//   1. Restrict access to each node that gets both data and an ACL, because no transaction can change an ACL.
 //   2. Commit the transactions. A small plan is one transaction.
 //   3. Replace the temporary ACL entries, and set the other ACLs.
 //
@@ -34,7 +34,7 @@ export interface PlanOutcome {
   readonly changed: readonly string[]
   /** Recreated nodes that were overwritten at `zxid`, because the servers could check only their version. */
   readonly overwritten: readonly { readonly path: string; readonly zxid: bigint }[]
-  /** The open nodes that stay closed under `acl.inherit`. */
+  /** The open-ACL nodes that keep a restrictive ACL under `acl.inherit`. */
   readonly closed: ReadonlySet<string>
 }
 
@@ -60,7 +60,7 @@ interface Refusal {
   readonly error: ZooKeeperError
   readonly units: readonly BatchItem[]
   readonly unit: BatchItem
-  /** The operation that failed is the check before the unit's own, or the transaction has one and is too long. */
+  /** The type of the guard (the check before an item's operation) if it failed, or if a transaction with a guard was too long. */
   readonly guard: TransactionOperation['type'] | null
 }
 
@@ -75,7 +75,7 @@ class Application {
   private readonly openNodes: OpenAclNodes
   /** The changed nodes, each with a zxid that is not before its change, and before any later one of another client. */
   private readonly done = new Map<string, bigint>()
-  /** The units that need no further attempt. */
+  /** The items that need no further attempt. */
   private readonly finished = new WeakSet<BatchItem>()
   /** The nodes of transactions whose outcome is unknown: they are in flight, or their reply was lost. */
   private readonly doubtful = new Set<string>()
@@ -83,7 +83,7 @@ class Application {
   /** Skipped creations, and the parents of skipped deletions. */
   private readonly blocking = { create: new Set<string>(), delete: new Set<string>() }
   private readonly overwritten: { path: string; zxid: bigint }[] = []
-  /** The units for which the servers refuse more than a check of the version. */
+  /** The items for which the servers refuse more than a check of the version. */
   private readonly unguarded = new Set<BatchItem>()
   private hasChecks = false
   private hasConflict = false
@@ -132,7 +132,7 @@ class Application {
     this.stopIfRefused()
     await access.end((path, stat) => this.hasOwnData(path, stat))
     const closed = await this.openNodes.end(this.done, operation, this.context.warn)
-    // The first node is alone, so that a wrong version there changes nothing.
+    // The first node is sent alone, so that a wrong version there changes nothing.
     const lists = steps.filter((step) => step.type === 'set-acl')
     for (const some of [lists.slice(0, 1), lists.slice(1)]) {
       await forEachConcurrently(some, (step) => this.setAcl(step))
@@ -155,14 +155,14 @@ class Application {
   }
 
   private async commit(batch: readonly BatchItem[]): Promise<void> {
-    // Ask again for each batch, because an election may bring a leader that has the checks.
+    // Ask again for each batch, because an election may bring a leader that supports node identity checks.
     if (!this.hasChecks && batch.some((unit) => this.expected(unit) !== null))
       this.hasChecks = await supportsNodeIdentityChecks(this.client, this.operation)
     for (let refusal = await this.attempt(batch); refusal !== null; refusal = await this.attempt(batch))
       await this.recover(refusal)
   }
 
-  /** Sends the units that are still wanted as one transaction. */
+  /** Sends the items that are still wanted as one transaction. */
   private async attempt(batch: readonly BatchItem[]): Promise<Refusal | null> {
     const units = batch.filter((unit) => this.isWanted(unit))
     const ops = units.flatMap((unit) => this.operationsOf(unit).map((operation) => ({ unit, operation })))
@@ -212,7 +212,7 @@ class Application {
     ]
   }
 
-  /** The identity that the unit's node must have. The ACL is part of it, because another ACL has other readers. */
+  /** The identity that the item's node must have. The ACL is part of it, because another ACL has other readers. */
   private expected(unit: BatchItem): ExpectedStat | null {
     const stat = unit.type === 'set' || unit.type === 'delete' ? (this.access.statOf(unit.path) ?? unit.seen) : undefined
     if (stat === undefined) return null
@@ -257,7 +257,7 @@ class Application {
       for (const half of batchesOf(units, units.length >> 1)) await this.commit(half)
       return
     }
-    // A check needs the permission read, which the session has had unless it has closed the node itself.
+    // A check needs the read permission. The session has it, unless it has restricted the node's ACL itself.
     const isUnreadable = code === 'NO_AUTH' && guard === 'check'
     const isGuardInTheWay = isUnreadable ? unit.type === 'set' && unit.acl !== null : guard !== null && !CONFLICT_CODES.has(code)
     if (isGuardInTheWay) await this.dropGuards(unit, isUnreadable ? units : [])
@@ -273,7 +273,7 @@ class Application {
     else throw error
   }
 
-  /** Looks for all nodes that the session has closed to itself, so that a transaction does not fail once for each. */
+  /** Drops the checks of all nodes that the session has made unreadable to itself, so that a transaction does not fail once for each. */
   private async dropGuards(failed: BatchItem, others: readonly BatchItem[]): Promise<void> {
     this.unguarded.add(failed)
     await forEachConcurrently(others, async (unit) => {
@@ -286,7 +286,7 @@ class Application {
 
   /**
    * Servers check a quota against the usage before a transaction, so the steps that lower it need their own, earlier ones. Throws
-   * `error` without a change if they cannot make enough room for the refused units.
+   * `error` without a change if they cannot free enough quota for the refused items.
    */
   private async freeRoom(refused: readonly BatchItem[], error: ZooKeeperError): Promise<void> {
     this.hasFreedRoom = true

@@ -10,7 +10,7 @@ export type CreatedKind = { readonly mode: 'container' | 'persistent' } | { read
 
 /**
  * A step with `seen` applies only to the node as the command has read it. A step without it applies to any node at its path. A null
- * ACL leaves the ACL to the servers, or as it is. The ACL of a `set` belongs to its data: nobody else sees them at any time.
+ * ACL leaves the ACL to the servers, or as it is. The ACL of a `set` belongs to its data: nobody else sees that data at any time.
  */
 export type PlanStep = { readonly path: string; readonly seen?: Stat } & (
   | {
@@ -21,7 +21,7 @@ export type PlanStep = { readonly path: string; readonly seen?: Stat } & (
     }
   | { readonly type: 'set'; readonly data: Uint8Array | null; readonly acl: readonly Acl[] | null; readonly oldLength: number }
   | { readonly type: 'set-acl'; readonly acl: readonly Acl[]; readonly version?: number }
-  /** With `cversion`, the node must have that one once its planned children are gone. */
+  /** With `cversion`, the node must have that cversion once its planned children are gone. */
   | { readonly type: 'delete'; readonly cversion?: number }
 )
 
@@ -33,13 +33,13 @@ export interface ChangePlan {
   readonly batchSize?: number
   /** A node that another client has changed is skipped with the steps that depend on it, instead of ending the command. */
   readonly skipsChanged?: boolean
-  /** If given, the other transactions follow a refused one, and the command ends with this error. */
+  /** If given, the other transactions still run after a refused one, and the command ends with this error. */
   readonly refusal?: ShellError
   /** If their ACLs forbid a deletion, the parents among the steps get the temporary entry. */
   readonly mayOpenParents?: boolean
-  /** The lines that say how far an unfinished command has come. They may be none if it has changed nothing. */
+  /** The progress report of an unfinished command. It may be empty if the command has changed nothing. */
   report(stop: { readonly done: ReadonlySet<string>; readonly isUnknown: boolean; readonly hasConflict: boolean }): string[]
-  /** Follows these lines, and completes the words "To finish,". */
+  /** Follows the report, and completes the words "To finish,". */
   readonly nextStep?: string
 }
 
@@ -53,8 +53,8 @@ export const BATCH_SIZE = 1000
 export const BATCH_BYTES_MAX = 400_000
 
 /**
- * Puts the raises among the steps, as early as possible, so that an interrupted command leaves no node that issues the name of a
- * child again. But servers delete an empty container once its counter is above 0, so a node that may be one gets a child first.
+ * Puts the sequence counter raises among the steps, as early as possible, so that an interrupted command leaves no node that issues the
+ * name of a child again. But servers delete an empty container once its counter is above 0, so a node that may be one gets a child first.
  */
 export function* batchItemsOf({ steps, raises = new Map() }: ChangePlan): Generator<BatchItem> {
   const parents = new Set(steps.flatMap(({ type, path }) => (type === 'create' ? [parentPath(path)] : [])))
@@ -74,12 +74,12 @@ export function* batchItemsOf({ steps, raises = new Map() }: ChangePlan): Genera
   }
 }
 
-/** Splits the units into transactions, in order. An oversized unit gets its own. */
+/** Splits the items into transactions, in order. An oversized item gets its own. */
 export function* batchesOf(units: Iterable<BatchItem>, batchSize: number = BATCH_SIZE): Generator<BatchItem[]> {
   let batch: BatchItem[] = []
   let byteCount = 0
   for (const unit of units) {
-    // A unit may have two operations.
+    // An item may have two operations.
     let bytes = 2 * Buffer.byteLength(unit.path)
     if ('data' in unit)
       bytes += (unit.data?.length ?? 0) + Buffer.byteLength(unit.acl?.map(({ scheme, id }) => scheme + id).join() ?? '')

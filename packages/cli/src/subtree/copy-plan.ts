@@ -121,7 +121,7 @@ export async function planWrite(
   return { steps, existing: paths.filter((path) => path !== '/' && present.has(path)), isTopKept, counters }
 }
 
-/** A chroot may be created with data or an ACL, and `tskeeper init` closes the root, so versions of 0 are not enough. */
+/** A chroot may be created with data or an ACL, and `tskeeper init` restricts the root's ACL, so versions of 0 are not enough. */
 async function isReplaceable({ client, operation }: SubtreeTarget, stat: Stat | undefined, top: NodeRecord): Promise<boolean> {
   if (stat?.version !== 0 || stat.aversion !== 0 || stat.dataLength > 0) return false
   if (top.acl === null || !hasContent(top) || (client.chroot === '' && !isOpen(top.acl))) return true

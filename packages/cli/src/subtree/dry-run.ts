@@ -1,4 +1,4 @@
-// Requests that must fail show whether the servers would accept a change.
+// Dry runs: requests that are built to fail, and whose errors show whether the servers would accept a change.
 
 import {
   isZooKeeperError,
@@ -25,7 +25,7 @@ export async function dryRun(client: ZooKeeper, operations: readonly Transaction
 }
 
 /**
- * False if a quota would still refuse the `refused` units after the `freeing` ones. It dry-runs them with data that are shorter by
+ * False if a quota would still refuse the `refused` items after the `freeing` ones. It dry-runs them with data that is shorter by
  * the freed bytes, because a session may be unable to read the quota.
  */
 export async function mayFitQuotaAfter(

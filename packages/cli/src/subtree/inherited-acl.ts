@@ -3,7 +3,7 @@ import { parentPath, withoutTemporaryEntries } from '@tskeeper/protocol'
 import { isMasked } from '../text/acl-text.ts'
 
 /**
- * The ACL of the nearest existing node, so that a closed parent also protects a recipe's nodes. Without the admin permission there, the
+ * The ACL of the nearest existing node, so that a restricted parent also protects a recipe's nodes. Without the admin permission there, the
  * server masks or withholds the ACL, and the recipe's open one applies.
  */
 export async function inheritedAcl(

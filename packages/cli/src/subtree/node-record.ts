@@ -131,7 +131,7 @@ function readNodes(
       client.children(path, { ...operation, withPin: true }),
       hasAcl ? client.getAcl(path, operation) : null,
     ])
-    // An ACL that another client has set between the requests may have readers who must not see these data.
+    // An ACL that another client has set between the requests may have readers who must not see this data.
     if (list !== null && (list.stat.czxid !== stat.czxid || list.stat.aversion !== stat.aversion)) return read(path)
     const children = names.sort().map((name) => childPath(path, name))
     return { path, data: isNull ? null : data, acl: list?.acl ?? [], stat, children: children.filter((each) => !isOmitted(each)) }

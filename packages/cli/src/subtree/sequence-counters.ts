@@ -51,7 +51,7 @@ export interface CounterTarget {
   readonly operation: OperationOptions
   readonly counters: CounterPolicy
   readonly warn: (line: string) => void
-  /** The command deletes nodes, so a quota that is full now may have room for a raise. */
+  /** The command deletes nodes, so a quota that is full now may then allow a raise. */
   readonly freesQuota?: boolean
 }
 

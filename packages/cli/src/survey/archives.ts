@@ -1,4 +1,4 @@
-// Judges the archives of an ensemble by the leader's report, which also covers one that is stopped or out of this machine's reach.
+// Assesses the archives of an ensemble by the leader's report, which also covers one that is stopped or unreachable from this machine.
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { timeText } from '@tskeeper/server/internal/offline/time-format'
@@ -14,14 +14,14 @@ export interface ArchiveStatus {
   readonly host: string
   /** Null unless the archive itself was asked, and has answered. */
   readonly release: string | null
-  /** It is in contact with the leader. Null if neither of them tells. */
+  /** Whether the archive is in contact with the leader. Null if neither of them reports that. */
   readonly isUp: boolean | null
   /** See `ArchiveReport`. Null if the leader does not report it. */
   readonly lag: number | null
   readonly lagMs: number | null
-  /** Why it would not restore the latest writes. */
+  /** Why the archive would not restore the latest writes. */
   readonly problem: string | null
-  /** See `HistoryReport`. Missing if neither the archive nor the leader tells. */
+  /** See `HistoryReport`. Missing if neither the archive nor the leader reports it. */
   readonly oldestRestorableMs: number | null | undefined
   readonly lostFromMs: number | null
   readonly gaps: readonly {
@@ -33,7 +33,7 @@ export interface ArchiveStatus {
 }
 
 export function archivesOf({ membership, archives = [] }: Ensemble, leader: MemberInfo | undefined): ArchiveStatus[] {
-  // The list of a new ensemble lacks the archive of the old one.
+  // The member list of a new ensemble lacks the archive of the old one.
   const hosts = new Map(archives.map(({ id, address }) => [id ?? 0, address]))
   for (const member of membership?.members.values() ?? [])
     if (isArchive(member)) hosts.set(member.id, member.addresses[0]?.host ?? '')

@@ -1,5 +1,5 @@
-// Compares the members' trees by their digests. Counts of mismatches cannot name the damaged member: if it leads, only the
-// healthy ones count. Apache's members are left out, because their digests can be wrong after a snapshot without any damage.
+// Compares the members' trees by their digests. Counts of mismatches cannot name the corrupt member: if it leads, only the
+// healthy ones count mismatches. Apache's members are left out, because their digests can be wrong after a snapshot without any corruption.
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { fingerprintOf, makeQuorumVerifier } from '@tskeeper/server/internal/tools'
@@ -44,7 +44,7 @@ export function findDigestMismatch({ members, membership }: Omit<EnsembleInfo, '
   const countAt = (zxid: number): number => all.filter(({ at }) => at.has(zxid)).length
   const [zxid] = [...new Set(zxids)].toSorted((left, right) => countAt(right) - countAt(left) || right - left)
   if (zxid === undefined) return null
-  // Observers do not count: they are often added later, and may have copied a damaged leader.
+  // Observers do not count: they are often added later, and may have copied a corrupt leader.
   const { voters } = makeQuorumVerifier(membership)
   const votesOf = (group: readonly MemberInfo[]): number => group.filter(({ id }) => id !== null && voters.has(id)).length
   const groups = [...new Set(all.flatMap(({ at }) => at.get(zxid) ?? []))]

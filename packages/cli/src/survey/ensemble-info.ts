@@ -1,4 +1,4 @@
-// The facts collected about an ensemble. They are the only input of `status` and of the checks of `doctor`.
+// The information collected about an ensemble. It is the only input of `status` and of the checks of `doctor`.
 
 import { type Membership, type SecurityChecklist, type SrvrAnswer, softwareName } from '@tskeeper/server/internal/tools'
 import type { ConfigFileInfo } from '../connect/local-config.ts'
@@ -11,7 +11,7 @@ export interface EnsembleInfo {
   readonly archives?: readonly MemberInfo[]
   /** Null for a standalone server, and if no member reports it. */
   readonly membership: Membership | null
-  /** From a leader that counts its followers, but does not name them. */
+  /** Reported by a leader that counts its followers, but does not name them. */
   readonly followerCount?: number | null
   /** The local configuration file; null if none was read. */
   readonly file: ConfigFileInfo | null
@@ -23,7 +23,7 @@ export interface MemberInfo {
   readonly id: number | null
   /** The client address, such as `zk2:2181`. */
   readonly address: string
-  /** Where it was asked. The admin URL is only a guess unless there is a diagnosis. */
+  /** The addresses at which the member was queried. The admin URL is only a guess unless there is a diagnosis. */
   readonly endpoint: Endpoint
   /** The user named this server. Otherwise its address comes from the membership. */
   readonly isNamed: boolean
@@ -101,7 +101,7 @@ export interface Diagnosis {
   readonly set_aside: readonly string[]
   /** False after a timeout or a disk error. Missing in earlier releases, which omit `security` after a timeout. */
   readonly is_set_aside_read?: boolean
-  /** The problem of each side job whose last run has failed. Missing in earlier releases. */
+  /** The problem of each background task whose last run has failed. Missing in earlier releases. */
   readonly disk_repairs?: readonly string[]
   readonly failed_side_jobs?: Readonly<Record<string, string>>
   /** Missing in earlier releases. */
@@ -142,9 +142,9 @@ interface HistoryReport {
 
 export interface ArchiveReport extends HistoryReport {
   readonly id: number
-  /** The number of transactions that its disk lacks; null if it has not reported to this leader. */
+  /** The number of transactions that the archive's disk lacks; null if it has not reported to this leader. */
   readonly lag: number | null
-  /** The age of the newest state that it has confirmed, in milliseconds. */
+  /** The age of the newest state that the archive has confirmed, in milliseconds. */
   readonly lag_time: number
 }
 

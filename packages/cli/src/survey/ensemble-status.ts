@@ -1,4 +1,4 @@
-// Measures how the members stand: who leads, how far the others lag, and whether a quorum serves.
+// Computes the ensemble's status: who leads, how far the others lag, and whether a quorum serves.
 
 import { makeQuorumVerifier, quorumStatus, SyncJudge, type SyncReport } from '@tskeeper/server/internal/tools'
 import type { Connector } from '../connect/connector.ts'
@@ -10,18 +10,18 @@ import { queryClientPort, queryDiagnosis, queryFollowerCount } from './query-mem
 
 export interface EnsembleMemberStatus {
   readonly info: MemberInfo
-  /** It follows a leader, leads, or serves alone. */
+  /** The member follows a leader, leads, or runs standalone. */
   readonly isUp: boolean
   /** See `isNonMember`. */
   readonly isMember: boolean
-  /** As `srvr` shows it. Null unless the member is up and says it. */
+  /** As `srvr` shows it. Null unless the member is up and reports its role. */
   readonly role: string | null
   readonly zxid: number | null
   /** The number of transactions by which it is behind the leader. Null if it is detached, or a zxid is unknown. */
   readonly lag: number | null
-  /** Why it is out of contact with the present leader, although it is up. */
+  /** Why the member is out of contact with the present leader, although it is up. */
   readonly whyDetached: string | null
-  /** Whether its data at this zxid are proven to contain all that the leader had committed. */
+  /** Whether the member's data at this zxid is proven to contain all that the leader had committed. */
   readonly isCompleteAt: (zxid: number) => boolean
   readonly connections: number | null
   /** Since the member's start, or since its counters were reset. */
@@ -34,7 +34,7 @@ export interface EnsembleStatus {
   readonly leader: EnsembleMemberStatus | null
   readonly hasQuorum: boolean
   readonly difference: DigestMismatch | null
-  /** Sentences about data that differ, or may differ. */
+  /** Warnings about members whose data differs, or may differ. */
   readonly dataWarnings: readonly string[]
   /** Null for a standalone server, and if the membership is unknown. */
   readonly voters: {
@@ -56,7 +56,7 @@ export async function measureEnsembleStatus(ensemble: Ensemble, connector: Conne
   return ensembleStatusOf({ ...ensemble, members: replies }, await followerCountOf(replies, connector))
 }
 
-/** Asks the newest leader for its number of followers. Null if it names them instead, or does not tell. */
+/** Asks the newest leader for its number of followers. Null if it names them instead, or does not report them. */
 export async function followerCountOf(members: readonly MemberInfo[], connector: Connector): Promise<number | null> {
   const leaders = members.map(readingOf).filter(({ role }) => role === 'leader')
   const [leader] = leaders.toSorted((one, other) => (other.zxid ?? 0) - (one.zxid ?? 0))
@@ -85,7 +85,7 @@ export function ensembleStatusOf(ensemble: Ensemble, followerCount: number | nul
   const dataWarnings = difference === null ? digestWarningsOf(members) : [digestMismatchText(difference)]
   const up = standings.filter(({ isUp, isMember }) => isUp && isMember)
   const found = { members: standings, archives: archivesOf(ensemble, leader?.info), difference, dataWarnings, leader }
-  // A member serves only while it has a leader, so without a membership it stands for a quorum.
+  // A member serves only while it has a leader, so without a membership a serving member implies a quorum.
   if (membership === null) return { ...found, hasQuorum: up.length > 0, voters: null }
   const verifier = makeQuorumVerifier(membership)
   const ids = up.flatMap(({ info }) => info.id ?? [])
@@ -93,7 +93,7 @@ export function ensembleStatusOf(ensemble: Ensemble, followerCount: number | nul
   const { voterCount: count, upCount, unknownCount } = quorumStatus(verifier, new Set(ids), new Set(unknownIds))
   const reliableIds = up.filter(isReliable).flatMap(({ info }) => info.id ?? [])
   const { spareCount } = quorumStatus(verifier, new Set(reliableIds), new Set(unknownIds))
-  // Followers keep serving for a while after their leader has stopped. But a leader that cannot be asked is taken on their word.
+  // Followers keep serving for a while after their leader has stopped. But if the leader cannot be queried, their reports are trusted.
   const isLed = leader !== null || up.some(({ role }) => role === null || unknownCount > 0)
   const hasQuorum = isLed && verifier.containsQuorum(new Set([...ids, ...unknownIds]))
   return { ...found, hasQuorum, voters: { count, upCount, unknownCount, spareCount } }
@@ -139,7 +139,7 @@ function readingOf(info: MemberInfo): Reading {
   const isUp = isServing(info) && client.kind !== 'not serving'
   if (!isUp || client.kind !== 'report') return { ...nothing, isUp, role: isUp ? (diagnosis?.server_state ?? null) : null }
   const { mode: role, zxid, connections, latencyMs } = client.report
-  // `srvr` counts the connection that asks.
+  // The count of `srvr` includes our own connection.
   return {
     info,
     isUp,

@@ -37,7 +37,7 @@ export async function findEnsemble(connector: Connector): Promise<Ensemble> {
   return queryEnsemble(await discoverySeedsOf(connector), connector)
 }
 
-/** Where to begin. Throws a `CommandError` for an invalid address. */
+/** The servers to query first. Throws a `CommandError` for an invalid address. */
 export async function discoverySeedsOf(connector: Connector): Promise<DiscoverySeeds> {
   const { target, environment } = connector
   const named = await explicitSeeds(target, environment)

@@ -39,7 +39,7 @@ export type Ensemble = Omit<EnsembleInfo, 'file'>
 /** Also tells the connector which admin ports may get the login. */
 export async function queryEnsemble(start: DiscoverySeeds, connector: Connector): Promise<Ensemble> {
   const ensemble = await search(start, connector)
-  // Two members can lead to one port, so the proofs come last.
+  // Two members can resolve to the same admin port, so the verified ports are marked as trusted last.
   for (const { endpoint } of ensemble.members) if (endpoint.admin !== null) connector.trust(endpoint.admin, false)
   for (const { endpoint, isAdminVerified } of ensemble.members)
     if (endpoint.admin !== null && isAdminVerified) connector.trust(endpoint.admin, true)
@@ -159,7 +159,7 @@ function listOf({ diagnosis }: MemberProbeResult): Membership | null {
   return diagnosis?.membership == null ? null : parseMembershipText(diagnosis.membership, true)
 }
 
-/** The newest list of the ensemble to which most named servers belong. */
+/** The newest member list of the ensemble to which most named servers belong. */
 async function prevailing(lists: readonly Membership[]): Promise<Membership | null> {
   const rated = lists.map(async (list) => {
     const matches = await Promise.all(lists.map((other) => isSameEnsemble(list, other, null)))
@@ -182,7 +182,7 @@ async function whyForeign(reply: MemberProbeResult, own: Membership | null, memb
 }
 
 /**
- * The lists of one ensemble differ while members come and go, so one common member is enough. That cannot be the server `id`
+ * The member lists of one ensemble differ while members come and go, so one common member is enough. That cannot be the server `id`
  * itself, which may have moved to another ensemble, or the only member of one list, which forms a quorum of its own. A line with
  * 0.0.0.0, as servers have for themselves, has only ports to compare.
  */
@@ -246,7 +246,7 @@ function knownEndpoint(reply: MemberProbeResult, { members }: Membership): Known
 function memberAt({ endpoint, diagnosis }: MemberProbeResult, { members }: Membership): Member | null {
   const id = diagnosis?.server_id ?? endpoint.id
   if (id !== null) return members.get(id) ?? null
-  // The line of an archive has no client port, so it matches every port of its host.
+  // The `server.N` line of an archive has no client port, so it matches every port of its host.
   const matches = [...members.values()].filter((member) => endpoint.client !== null && hasClientAddress(member, endpoint.client))
   return matches.find((member) => !isArchive(member)) ?? matches[0] ?? null
 }

@@ -18,7 +18,7 @@ const DROPS = `it closes the connection at once. The server is probably at maxCn
 
 export type MemberProbeResult = Pick<MemberInfo, 'endpoint' | 'client' | 'isAdminVerified'> &
   Examination & {
-    /** The instance that the client port has announced. */
+    /** The server instance id that the client port has announced. */
     readonly instance?: string
     /** That instance has another id than the member at this address should have. */
     readonly hasOtherId?: boolean
@@ -138,7 +138,7 @@ function adminUrls(host: string, admin: AdminPlace, isTlsRequired: boolean): URL
   })
 }
 
-/** Null if the server does not know the word. */
+/** Null if the server does not know the four-letter word `admn`. */
 export async function queryAdminAnnouncement(client: HostPort, connector: Connector): Promise<Announcement | null> {
   const { text } = await connector.sendWord(client, 'admn')
   try {
@@ -199,7 +199,7 @@ export async function queryAdminFields(
   }
 }
 
-/** A leader's `synced_followers`; null if it does not tell. */
+/** A leader's `synced_followers`; null if it does not report it. */
 export async function queryFollowerCount({ diagnosis, endpoint }: MemberInfo, connector: Connector): Promise<number | null> {
   if (diagnosis !== null) {
     const count = (await queryAdminFields(endpoint.admin, 'monitor', connector))['synced_followers']

@@ -5,7 +5,7 @@ import { exampleMember } from '../doctor/example-info.ts'
 const MIB = 1024 * 1024
 const disk = { path: '/data', free_bytes: 12 * MIB, reserve_bytes: 2 * MIB }
 
-test('a backup must fit beside the reserve of every member', () => {
+test('a backup must fit on top of the reserve of every member', () => {
   const members = [exampleMember(1), exampleMember(2, {}, { disks: [disk] })]
   expect(checkSpaceForRestore(members, 10 * MIB)).toEqual([])
   expect(() => checkSpaceForRestore(members, 11 * MIB)).toThrow(
@@ -13,7 +13,7 @@ test('a backup must fit beside the reserve of every member', () => {
   )
 })
 
-test('a member without inodes has no room', () => {
+test('a member without inodes has no disk space', () => {
   const member = exampleMember(1, {}, { disks: [{ ...disk, inodes: { free: 3, total: 100 } }] })
   expect(() => checkSpaceForRestore([member], 1)).toThrow('Server 1 has only 3 inodes left')
 })

@@ -1,4 +1,4 @@
-// Verifies random histories with fuzzy snapshots and changes of the epoch, before and after a mishap.
+// Verifies random histories with fuzzy snapshots and changes of the epoch, before and after a failure.
 
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -163,7 +163,7 @@ test('system properties are read from the JVM flags, and the file overrides them
   })
 })
 
-test('flags that may be meant for another program add no timeout, and no login beside a key store', async () => {
+test('flags that may be meant for another program add no timeout, and no login in addition to a key store', async () => {
   const optionsOf = async (environment: FakeEnvironment, values = {}) =>
     (await new ConnectSettings(values, environment).session()).options
   const timed = new FakeEnvironment({ JVMFLAGS: '-Dzookeeper.request.timeout=100' }, folder)

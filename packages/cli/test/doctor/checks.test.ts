@@ -139,7 +139,7 @@ test('different releases are a note', () => {
   ])
 })
 
-test('a failed side job is a warning with its cause', () => {
+test('a failed background task is a warning with its cause', () => {
   const members = [exampleMember(1), exampleMember(2, {}, { failed_side_jobs: { snapshot: 'no room' } })]
   expect(told(checkBackgroundTasks(exampleEnsembleInfo(members)))).toEqual([
     'warning: Server 2 has a failed side job (snapshot): no room',
@@ -153,7 +153,7 @@ test('each repair of a disk is a warning', () => {
   ])
 })
 
-test('set-aside data is reported as a note that lists its folders', () => {
+test('quarantined data is reported as a note that lists its folders', () => {
   const set_aside = ['/data/set-aside/20261222-122501-refused']
   expect(told(checkQuarantine(exampleEnsembleInfo([exampleMember(2, {}, { set_aside })])))).toEqual([
     'note: Server 2 has set history aside:\n/data/set-aside/20261222-122501-refused',

@@ -76,7 +76,7 @@ test('without a majority no member is blamed', () => {
   ])
 })
 
-test('lag and a repaired difference are no damage', () => {
+test('lag and a repaired difference are not corruption', () => {
   expect(checkDataConsistency(idle(digests(9, 2, 3), digests(1, 2), digests(1, 2, 3, 4)))).toEqual([])
 })
 
@@ -92,7 +92,7 @@ test("status and backup learn of a member's own mismatch", () => {
   ])
 })
 
-test('observers that have copied a damaged leader make no majority', () => {
+test('observers that have copied a corrupt leader make no majority', () => {
   const members = [9, 1, 1, 9, 9].map((digest, index) => exampleMember(index + 1, {}, digests(digest)))
   const lines = [1, 2, 3, 4, 5].map((id) => `server.${id}=zk${id}:2888:3888:${id > 3 ? 'observer' : 'participant'}`)
   const { difference } = ensembleStatusOf({ members, membership: parseMembershipText(lines.join('\n'), true) })

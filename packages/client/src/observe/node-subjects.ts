@@ -58,7 +58,7 @@ const CHILDREN: Aspect<ChildrenValue> = {
   zxid: 'pzxid',
 }
 
-/** Servers whose data were deleted use the same zxids again, so the time of the creation must match, too. */
+/** Servers whose data was deleted use the same zxids again, so the time of the creation must match, too. */
 export function isSameNode(one: { readonly stat: Stat }, other: { readonly stat: Stat }): boolean {
   return one.stat.czxid === other.stat.czxid && one.stat.ctime === other.stat.ctime
 }

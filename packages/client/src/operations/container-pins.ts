@@ -41,7 +41,7 @@ export function commitWithPins(
   return ops.some(({ op }) => op === Op.delete) ? withPins(session, ops, new CallLimits(context, options), first) : first()
 }
 
-/** Calls `first`, which sends `ops`, and repeats them if only pins were in the way. */
+/** Calls `first`, which sends `ops`, and repeats them if only pins blocked a deletion. */
 function withPins<T>(
   session: Session,
   ops: readonly MultiOp[],
@@ -71,7 +71,7 @@ function withPins<T>(
 
 /**
  * Repeats a transaction that failed with `NOT_EMPTY`, and deletes each pin directly before its parent. Returns null if the node of
- * the failed part has no pin, or if `commit` returns null.
+ * the failed operation has no pin, or if `commit` returns null.
  */
 async function retryWithPins(
   session: Session,
@@ -92,7 +92,7 @@ async function retryWithPins(
     }
   }
   if (!(await isThere(pins[failedIndex]))) return null
-  // The earlier parts have succeeded without the deletion of a pin.
+  // The earlier operations have succeeded without the deletion of a pin.
   const found = await Promise.all(pins.map(async (pin, index) => index === failedIndex || (index > failedIndex && isThere(pin))))
   const steps = ops.flatMap((multiOp, index) => {
     const pin = found[index] === true ? pins[index] : null
@@ -114,7 +114,7 @@ async function retryWithPins(
   }
 }
 
-/** For each part that deletes a node, the deletion of its pin. Null if an earlier part has deleted the node or the pin. */
+/** For each operation that deletes a node, the deletion of its pin. Null if an earlier operation has deleted the node or the pin. */
 function pinDeletions(ops: readonly MultiOp[]): (Deletion | null)[] {
   const deleted = new Set<string>()
   return ops.map(({ op, path, serverPath }) => {

@@ -4,12 +4,12 @@ import type { ReadOperation, TransactionOperation } from '../options.ts'
 import { aclOrOpen, checkCreatePath, checkPath, createKind, dataBytes, isSequentialKind } from './arguments.ts'
 import type { MultiOp, MultiReadOp } from './multi-operations.ts'
 
-/** Checks the parts of a transaction. Throws `BAD_ARGUMENTS` for the first invalid one. */
+/** Checks the operations of a transaction. Throws `BAD_ARGUMENTS` for the first invalid one. */
 export function planTransaction(operations: readonly TransactionOperation[], chroot: Chroot): MultiOp[] {
   return operations.map((operation) => planMultiOp(operation, chroot))
 }
 
-/** Checks the parts of a multiRead. */
+/** Checks the operations of a multiRead. */
 export function planReads(operations: readonly ReadOperation[], chroot: Chroot): MultiReadOp[] {
   return operations.map(({ type, path }) => {
     checkPath(path)

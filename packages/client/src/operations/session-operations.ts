@@ -18,7 +18,7 @@ export const closeSession: Operation<undefined, true> = {
   decode: () => true,
 }
 
-/** Keeps the place of an `addAuth` among waiting requests. It succeeds in its turn, and `AuthList` then writes the packet. */
+/** Holds the position of an `addAuth` among waiting requests. It succeeds in its turn, and `AuthList` then writes the packet. */
 export const authPlaceholder: Operation<undefined, undefined> = {
   op: Op.auth,
   name: 'addAuth',
@@ -95,10 +95,10 @@ export const setWatches2: Operation<SetWatchesBody, MissedEvents | null> = {
   decode: (input, { body }) => (body.relativeZxid < 0n ? readMissedEvents(input) : null),
 }
 
-/** One answer to `queryWriteOutcomes`. `write-outcomes.ts` in the protocol package describes the fields. */
+/** One reply to `queryWriteOutcomes`. `write-outcomes.ts` in the protocol package describes the fields. */
 export interface WriteOutcomesReply {
   readonly isComplete: boolean
-  /** Null if this is the last answer. */
+  /** Null if this is the last reply. */
   readonly restAfter: bigint | null
   readonly list: readonly { readonly xid: number; readonly wireCode: number; readonly body: Uint8Array | null }[]
 }

@@ -300,7 +300,7 @@ export class Connection implements TransportHandler {
 
   #flush(): void {
     this.#isFlushScheduled = false
-    // Read the clock first: after a pause of the process behind the write, the time would be too late.
+    // Read the clock before the write. If the process paused after the write, the recorded send time would be too late.
     const nowMs = this.#context.runtime.clock.monotonicMs()
     if (this.#phase === 'closed' || this.#transport === null || !this.#output.flush(this.#transport)) return
     if (this.#writtenCount > this.#sentEnd && this.#pending.size > 0) this.#pending.at(this.#pending.size - 1).sentMs = nowMs
@@ -461,7 +461,7 @@ export class Connection implements TransportHandler {
     else throw new RangeError(`received a reply with the unknown xid ${xid}`)
   }
 
-  /** A reply proves that the session was alive when its own request was sent, unless the server disowns the session. */
+  /** A reply proves that the session was alive when its own request was sent, unless the server rejects the session. */
   #confirm(sentMs: number, wireCode: number): void {
     if (this.#extendsSession && !DISOWNING_CODES.includes(wireCode)) this.#owner.onConfirmed(sentMs)
   }

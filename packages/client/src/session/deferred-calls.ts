@@ -1,4 +1,4 @@
-/** Calls that have a place in the order of requests, but have not made their request yet. They must not throw. */
+/** Calls that have reserved a position in the order of requests, but have not made their request yet. They must not throw. */
 export class DeferredCalls {
   readonly #calls = new Set<() => void>()
 

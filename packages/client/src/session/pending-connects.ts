@@ -41,14 +41,14 @@ export class LookupRace<Item> {
 /** The attempt that uses a socket. */
 interface SocketUser {
   readonly handler: TransportHandler
-  /** The handler is about to get the open socket. */
+  /** Called just before the handler gets the open socket. */
   onHandshake(durationMs: number): void
 }
 
 /** A socket whose handshake continues after `destroy`, until it is `lifetimeMs` old. It can be attached again. */
 export class SharedSocket implements TransportConnection, TransportHandler {
   readonly target: TransportTarget
-  /** Whether it has carried a connect request. */
+  /** Whether the socket has carried a connect request. */
   wasUsed = false
   handshakeMs = 0
   readonly #runtime: ClientRuntime
@@ -70,12 +70,12 @@ export class SharedSocket implements TransportConnection, TransportHandler {
     this.#startedMs = runtime.clock.monotonicMs()
   }
 
-  /** Whether it can still carry a connect request. */
+  /** Whether the socket can still carry a connect request. */
   get isPending(): boolean {
     return this.#state === 'opening' || this.isReady
   }
 
-  /** Whether it is open, and waits for an attempt. */
+  /** Whether the socket is open, and waits for an attempt. */
   get isReady(): boolean {
     return this.#state === 'open'
   }

@@ -8,7 +8,7 @@
 //
 // Step 1 does not hold if the old connection was to a follower of Apache's or of an earlier release. A handshake that arrives late
 // makes such a follower the session's server again, and it then forwards the old connection's writes. Those servers answer the
-// question without a body. So the client asks once on every connection before it sends a call, and sends a lost write again only if
+// query without a body. So the client asks once on every connection before it sends a call, and sends a lost write again only if
 // the server of the lost connection had answered with a body.
 
 import { ByteReader, ErrorCode } from '@tskeeper/protocol'
@@ -41,11 +41,11 @@ export class RequestRecovery {
   #oldestLossCount = 0
   /** The servers that had no records of the writes in doubt, once for each answer. */
   #serversWithGap: HostPort[] = []
-  /** Whether calls must wait for the answer to a question. */
+  /** Whether calls must wait for the reply to a query for write outcomes. */
   #isQuerying = false
-  /** Whether a question must precede the next call on the current connection. */
+  /** Whether a query for write outcomes must precede the next call on the current connection. */
   #isQueryDue = true
-  /** Whether the server of the current connection has answered with a body. */
+  /** Whether the server of the current connection has answered that query with a body, and so supports it. */
   #canFenceCurrent = false
   /** The same for the connection of the writes in doubt. If false, they may still be applied after a fence. */
   #canFenceLost = false
@@ -73,13 +73,13 @@ export class RequestRecovery {
   }
 
   /**
-   * Returns whether the request may be sent now, and asks the question if it is due. An idle connection does not ask, because a
-   * server that requires authentication would close it before the program has called `addAuth`.
+   * Returns whether the request may be sent now, and sends the query for write outcomes if it is due. An idle connection does not ask,
+   * because a server that requires authentication would close it before the program has called `addAuth`.
    */
   admit(connection: Connection, request: AnyRequest): boolean {
     if (this.#isQueryDue && !this.#isQuerying && request.isRepeatable) this.#probe(connection, request)
     if (this.#isQuerying) return false
-    // A request that was lost repeatedly goes first, and the others wait for a question behind it. Otherwise an unreliable link
+    // A request that was lost repeatedly goes first, and the others wait for a query behind it. Otherwise an unreliable link
     // could break under a long pipeline each time before the first reply arrives.
     if (request === this.#oldest && this.#oldestLossCount > 1) this.#isQueryDue = true
     return true
@@ -101,7 +101,7 @@ export class RequestRecovery {
     this.#oldest = oldest
   }
 
-  /** Begins the steps on a new connection. If it closes, too, the next one begins them again. */
+  /** Begins the recovery steps on a new connection. If it closes, too, the next one begins them again. */
   recover(connection: Connection): void {
     this.#isQuerying = false
     this.#isQueryDue = true
@@ -118,7 +118,7 @@ export class RequestRecovery {
     this.#doubts.clear()
   }
 
-  /** Asks the question, and ignores the outcomes in the answer. `first` is the call that waits for the answer. */
+  /** Queries the write outcomes only to detect support, and ignores them. `first` is the call that waits for the answer. */
   #probe(connection: Connection, first: AnyRequest | null): void {
     this.#isQueryDue = false
     const onReply = (outcomes: WriteOutcomesReply | null): void => {

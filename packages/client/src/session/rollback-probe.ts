@@ -41,7 +41,7 @@ export class RollbackDetector {
   readonly #settings: SessionSettings
   readonly #auth: AuthList
   #probe: RollbackProbe | null = null
-  /** Only once a server has demanded it, because a login is one more step that can fail. */
+  /** Whether probes authenticate. They do so only once a server has demanded it, because a login is one more step that can fail. */
   #logsIn = false
   /** A probe that cannot log in leaves its session behind, so the pauses double, up to the session timeout. */
   #pauseMs = 0

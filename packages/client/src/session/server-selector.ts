@@ -23,11 +23,11 @@ import type { SessionSettings } from './session-settings.ts'
 /** The servers of a connect string. */
 export type Servers = Pick<ConnectString, 'hosts' | 'service'>
 
-/** The part of the session that the search uses. */
+/** The part of the session that the selector uses. */
 export interface ServerSelectorOwner {
   /** The current connection or connection attempt. */
   readonly connection: Connection | null
-  /** Creates a connection that replaces the current one. The search opens it. */
+  /** Creates a connection that replaces the current one. The selector opens it. */
   newConnection(server: HostPort): Connection
 }
 

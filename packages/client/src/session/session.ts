@@ -57,7 +57,7 @@ import { WriteTracker } from './write-tracker.ts'
 const ROLLBACK_PAUSE_MS = 250
 
 /**
- * How long the search waits for a rollback probe before it continues beside it. A member that is cut off from its leader lags too,
+ * How long the search waits for a rollback probe before it continues concurrently. A member that is partitioned from its leader lags too,
  * but never answers, and the session could expire meanwhile.
  */
 const PROBE_WAIT_MS = 250
@@ -101,7 +101,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   /** The current connection once it accepts requests, else null. */
   #ready: Connection | null = null
   /**
-   * Whether the ready connection counts as a successful attempt. If it begins with a question for outcomes, it counts only once
+   * Whether the ready connection counts as a successful attempt. If it begins with a query for outcomes, it counts only once
    * that is answered.
    */
   #hasSucceeded = false

@@ -1,4 +1,4 @@
-// Keeps a recipe's write from a successor: another node at the same path. The protocol has no write that depends on a node's owner
+// Keeps a recipe's write from hitting a successor: another node at the same path. The protocol has no write that depends on a node's owner
 // or czxid, so the session reads the node just before it sends the write, also when `retryWrites` sends it again. Later requests
 // wait meanwhile, which keeps the order of calls. One race remains: the node is replaced between that read and the write.
 //

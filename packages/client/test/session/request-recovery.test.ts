@@ -53,7 +53,7 @@ function bytesOf(body: Body): Uint8Array {
   return out.toBytes()
 }
 
-/** `first` says how the server answers the question on the first connection. */
+/** `first` says how the server answers the query on the first connection. */
 async function stage(options: ClientOptions = {}, first: 'with a body' | 'without a body' | 'not yet' = 'with a body') {
   const world = new VirtualWorld()
   const server = world.server('a:2181')
@@ -89,7 +89,7 @@ async function stage(options: ClientOptions = {}, first: 'with a body' | 'withou
     await untilConnected()
   }
   const passFence = () => reply(Op.multi, FENCE_RESULT)
-  /** Answers the question for outcomes, and returns the zxid in that question. */
+  /** Answers the query for outcomes, and returns the zxid in that query. */
   const answer = async (list: readonly Kept[], { isComplete = true, restAfter = -1n } = {}) => {
     const since = decodeResumePoint((await newest(Op.setWatches)).body.readLong())
     await reply(Op.setWatches, outcomes(list, isComplete, restAfter))
@@ -182,7 +182,7 @@ test('a linearizable read gets a new fence on the new connection', async () => {
   expect(read.value?.text()).toBe('fresh')
 })
 
-test('the question starts at the last answered write, and continues where an answer ends', async () => {
+test('the query starts at the last answered write, and continues where an answer ends', async () => {
   const { server, reconnect, passFence, answer, setAll, paths } = await stage()
   const { calls, sent } = await setAll('/a', '/b', '/c', '/d')
   server.last.reply(sent[0], 3n, version(1))
@@ -339,7 +339,7 @@ test.each(['breaks', 'reports a moved session'])('the client starts over if the 
     await untilConnected()
   }
   await passFence()
-  // The reply to the first fence had a later zxid, which must not become the start of the question.
+  // The reply to the first fence had a later zxid, which must not become the start of the query.
   expect(await answer([[sent[0], 0, version(1)]])).toBe(1n)
   expect(results(calls)).toMatchObject([{ version: 1 }])
 })
@@ -488,7 +488,7 @@ test('if the old server had answered without a body, a lost write settles only b
   expect(await paths()).toEqual(['/d'])
 })
 
-test('if the server refuses the question for lack of authentication, the first call gets that error', async () => {
+test('if the server refuses the query for lack of authentication, the first call gets that error', async () => {
   const { zk, reply } = await stage({}, 'not yet')
   const call = outcomeOf(zk.set('/a', ''))
   await reply(Op.setWatches, undefined, ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH)

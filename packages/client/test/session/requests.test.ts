@@ -363,7 +363,7 @@ function fail(): never {
   throw new Error('the request did not come')
 }
 
-test('getEphemerals leaves out nodes beside the chroot whose names begin like it', async () => {
+test('getEphemerals leaves out nodes outside the chroot whose names begin like it', async () => {
   const { world, client, connection } = await connected()
   const paths = outcomeOf(client.at('/order').getEphemerals())
   await world.settle()

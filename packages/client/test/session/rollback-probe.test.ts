@@ -72,7 +72,7 @@ async function holdProbe(world: VirtualWorld, server: FakeServer): Promise<FakeC
   return server.last
 }
 
-test('the search continues beside an unanswered probe, and a connection cancels the probe', async () => {
+test('the search continues during an unanswered probe, and a connection cancels the probe', async () => {
   const { world, server, client } = await afterRestart(7n)
   const probe = await holdProbe(world, server)
   await world.run(500)

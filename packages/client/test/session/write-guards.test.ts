@@ -42,7 +42,7 @@ test('a check waits for a transaction that may create its node with a sequence n
   expect(await roundTrip()).toEqual([Op.setData, Op.multi, ...CHECK])
 })
 
-test('addAuth keeps its place among held requests and checks', async () => {
+test('addAuth keeps its position among held requests and checks', async () => {
   const { zk, set, roundTrip } = await stage()
   set('/a')
   outcomeOf(zk.addAuth('digest', 'a:a'))

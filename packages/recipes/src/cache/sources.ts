@@ -10,7 +10,7 @@ export interface CacheSource<O> {
   statOf(observation: O, path: string): Stat | undefined
   /** Whether the observation may show a node at `path` as missing although it is only unreadable. */
   mayHideRefusal(observation: O, path: string): boolean
-  /** The paths of that node's children in an observation, or null if the source does not follow them. */
+  /** The paths of that node's children in an observation, or null if the source does not track them. */
   children(observation: O, path: string): ReadonlySet<string> | null
   /** Called with each observation that readers get. */
   published?(observation: O): void
@@ -26,7 +26,7 @@ export const NODE_SOURCE: CacheSource<Observation<NodeValue>> = {
   resume: (last, { value }) => ({ value, gap: last.value?.stat.mzxid !== value?.stat.mzxid }),
 }
 
-/** Each follower needs its own. */
+/** Each cache needs its own instance, because the source has state. */
 export function treeSource(): CacheSource<TreeObservation> {
   // An observer updates its map in place, so the last observation may already show changes that were never published.
   const mzxids = new Map<string, bigint>()

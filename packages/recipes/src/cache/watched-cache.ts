@@ -41,11 +41,11 @@ export class WatchedCache<O extends { readonly gap: boolean }, T extends { reado
   readonly #loop: Promise<void>
   /** A failure ends this series, and a recovery begins a new one. */
   #latest = new LatestValue<{ readonly observation: O; readonly state: T; readonly number: number } | null>(null)
-  /** The states that were read with permission. This series outlasts a missing one. */
+  /** The states that were read with permission. This series continues after the permission was missing. */
   readonly #permitted = new LatestValue(this.#latest.value)
   #failure: unknown = null
 
-  /** Starts following immediately. */
+  /** Starts watching immediately. */
   constructor(zk: ZooKeeper, path: string, source: CacheSource<O>, stateOf: (observation: O) => T) {
     this.zk = zk
     this.#path = path
@@ -85,7 +85,7 @@ export class WatchedCache<O extends { readonly gap: boolean }, T extends { reado
     }
   }
 
-  /** Stops following. */
+  /** Stops watching. */
   async close(options?: CleanupOptions): Promise<void> {
     this.#closeController.abort()
     await awaitCleanup(this.zk, `the view of ${this.#path} to close`, options, this.#loop)
@@ -117,7 +117,7 @@ export class WatchedCache<O extends { readonly gap: boolean }, T extends { reado
     this.#permitted.end()
   }
 
-  /** Publishes observations. Returns when the follower or the client is closed, or if events may have been dropped. */
+  /** Publishes observations. Returns when the cache or the client is closed, or if events may have been dropped. */
   async #follow(): Promise<void> {
     const round = new AbortController()
     using ending = eitherSignal(this.#closeController.signal, round.signal)

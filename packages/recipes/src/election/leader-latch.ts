@@ -27,7 +27,7 @@ export interface LeaderLatchOptions extends AccessOptions, LayoutOptions {
 
 /** Whether this candidate leads. */
 export type LatchState =
-  /** Not the leader. The candidate is in line, or about to join it. */
+  /** Not the leader. The candidate is in the wait queue, or about to join it. */
   | { readonly type: 'waiting' }
   /** The leader, until `leadership.signal` is aborted. */
   | { readonly type: 'leading'; readonly leadership: Lease }
@@ -37,18 +37,18 @@ export type LatchState =
 const WAITING: LatchState = { type: 'waiting' }
 
 /**
- * A permanent candidate: once it leads, it leads until you close it or it loses its session. After a lost session it lines up
- * again.
+ * A permanent candidate: once it leads, it leads until you close it or it loses its session. After a lost session it rejoins the wait
+ * queue.
  *
  * **Guarantees.** At most one candidate has the first node, and only that one learns that it leads. The next leader is the
  * candidate that has waited longest; a leader's departure wakes only that candidate. Each term has a fencing token larger than
  * those before. The node of a candidate dies with its session. A `LeaderSelector` or a lock on the same path waits in the same
- * line.
+ * wait queue.
  *
  * **Failure modes.** A lost connection alone does not end a term. When the client's clock says that the session may be gone, the
  * term is over at once (`leadership.signal` is aborted, the state is `waiting`), and the candidate goes back to the end of the
- * line. When the session expires, it lines up in the next one if the client renews its session; otherwise the latch ends. A
- * leader that ignores the signal may overlap with the next one: fence its writes with `leadership.fencingToken`.
+ * wait queue. When the session expires, it joins the wait queue in the next one if the client renews its session; otherwise the latch ends.
+ * A leader that ignores the signal may overlap with the next one: fence its writes with `leadership.fencingToken`.
  *
  * **Layout**, that of Curator's LeaderLatch: `<path>/_c_<uuid>-latch-<number>`, ephemeral and sequential, with the id as data.
  * `{ layout: 'kazoo' }` makes the nodes of kazoo's Election.
@@ -146,7 +146,7 @@ export class LeaderLatch implements AsyncDisposable {
     }
   }
 
-  /** Waits in line, leads for one term, and releases the leadership. */
+  /** Waits in the wait queue, leads for one term, and releases the leadership. */
   async #serve(signal: AbortSignal): Promise<void> {
     const leadership = await acquireLease(this.#zk, this.#waitQueue, blockedByPredecessor, { signal })
     this.#state.set({ type: 'leading', leadership })

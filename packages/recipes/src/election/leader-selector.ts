@@ -30,14 +30,14 @@ const UNTIL_STOPPED = rules.options({ signal: rules.required(checks.signal) }, S
 /**
  * An election in which candidates take turns: each term is one call of a function, and the next candidate leads when it returns.
  *
- * **Guarantees.** Terms of all candidates follow one another, in the order in which the candidates lined up. `lead` is never
+ * **Guarantees.** Terms of all candidates follow one another, in the order in which the candidates joined the wait queue. `lead` is never
  * called twice at a time by one selector. The node of a term is deleted when `lead` resolves or rejects. A `LeaderLatch` or a
- * lock on the same path waits in the same line.
+ * lock on the same path waits in the same wait queue.
  *
  * **Failure modes.** `term.signal` is aborted when the session may have expired or has ended, or the node was deleted. If `lead`
  * ignores the signal, the next leader may begin before it returns, so fence its writes with `term.fencingToken`. If `lead`
  * throws, `run` rejects with the same error, unless the term was lost before. In that case the selector treats the error as a
- * consequence of the lost term (and logs it if it does not look like one), and the candidate lines up again. If the client has no
+ * consequence of the lost term (and logs it if it does not look like one), and the candidate rejoins the wait queue. If the client has no
  * more sessions, `run` rejects.
  *
  * **Layout**, that of Curator's LeaderSelector: `<path>/_c_<uuid>-lock-<number>`, ephemeral and sequential, with the id as data.
@@ -82,7 +82,7 @@ export class LeaderSelector {
   }
 
   /**
-   * Leads repeatedly, lining up again after each term, until the signal is aborted. Then resolves once `lead` has settled. The
+   * Leads repeatedly, rejoining the wait queue after each term, until the signal is aborted. Then resolves once `lead` has settled. The
    * signal does not abort the current term, so `lead` must check it, too, if it should stop early.
    */
   async run(lead: Lead, options: { readonly signal?: AbortSignal; readonly termsMax?: number } = {}): Promise<void> {
@@ -99,7 +99,7 @@ export class LeaderSelector {
   }
 
   /**
-   * Leads until the signal is aborted, lining up again after each term that is lost. The signal passed to `lead` is aborted both
+   * Leads until the signal is aborted, rejoining the wait queue after each term that is lost. The signal passed to `lead` is aborted both
    * when the term ends and when the caller stops. Pass it to everything that `lead` does, and return soon after it is aborted.
    * If `lead` returns while the signal is not aborted, this call resolves. An error in `lead` ends the call, as with `run`.
    *
@@ -118,7 +118,7 @@ export class LeaderSelector {
     await this.run(
       async (term) => {
         const ending = eitherSignal(term.signal, options.signal)
-        // Tasks that `lead` leaves behind must hear of the release, which comes after this function.
+        // Tasks that `lead` leaves behind must be notified of the release, which comes after this function.
         void untilAborted(term.signal).then(ending[Symbol.dispose])
         try {
           await lead(ending.signal, term)

@@ -15,7 +15,7 @@ import {
 import { NodeLease } from './lease.ts'
 
 /**
- * Joins the line and waits until the lease is granted. If the node is lost through session expiry or deletion, joins again at the
+ * Joins the wait queue and waits until the lease is granted. If the node is lost through session expiry or deletion, joins again at the
  * end, as long as the client has a session. A failed call leaves no node behind.
  */
 export async function acquireLease(

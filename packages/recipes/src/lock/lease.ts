@@ -106,8 +106,8 @@ export class NodeLease implements Lease {
   }
 
   /**
-   * Creates the lease for a place that is no longer blocked. Its signal starts out aborted if the session may have expired.
-   * `changed` comes from a `watchNode` that has found the place's node, and saves that read.
+   * Creates the lease for a contender that is no longer blocked. Its signal starts out aborted if the session may have expired.
+   * `changed` comes from a `watchNode` that has found the contender's node, and saves that read.
    */
   static hold(contender: ContenderNode, fencingToken: bigint = contender.czxid, changed: Promise<void> | null = null): NodeLease {
     const lease = new NodeLease(contender, fencingToken)
@@ -153,7 +153,7 @@ export class NodeLease implements Lease {
     return awaitCleanup(this.#contender.zk, `the release of ${this.path}`, options, this.#released)
   }
 
-  /** An exchange needs the node for its retries, and deletes it unless it fails. */
+  /** A pending `exchange` needs the node for its retries, and deletes it unless it fails. */
   #leave(): Promise<void> {
     const contender = this.#contender
     const leaving = this.#exchanging?.then(

@@ -46,16 +46,16 @@ export const LOCK_OPTIONS: Rule = rules.options<LockOptions>({
 /**
  * An exclusive lock that is granted in the order of the requests.
  *
- * **Guarantees.** Only the client at the head of the line holds the lock. Grants follow the order in which the servers saw the
+ * **Guarantees.** Only the client at the head of the wait queue holds the lock. Grants follow the order in which the servers saw the
  * requests. A release, or the death of the holder, wakes one waiter. Each lease has a fencing token that is larger than those of
  * all leases before it. Nodes are ephemeral: none outlives its session, and a cancelled or failed acquisition (signal, deadline,
  * error) deletes its node, also when the answer to its creation was lost. All locks and elections on one path wait in the same
- * line. A `Semaphore` on the same path does not exclude the lock; `acquire` logs a warning if it finds one with a
+ * wait queue. A `Semaphore` on the same path does not exclude the lock; `acquire` logs a warning if it finds one with a
  * single permit.
  *
  * **Failure modes.** A lost connection changes nothing while the session lives: waiters keep waiting, and a lease stays valid
  * until the client's clock says that the session may be gone; then `lease.signal` is aborted. When the session expires, the lease
- * is lost, and a waiter lines up again at the end if the client renews its session; otherwise `acquire` rejects with
+ * is lost, and a waiter rejoins the wait queue at the end if the client renews its session; otherwise `acquire` rejects with
  * `SESSION_EXPIRED`. A holder that ignores `lease.signal`, or was paused, may overlap with its successor: give
  * `lease.fencingToken` to the resource that the lock guards. The lock is not re-entrant: a holder that asks again waits for
  * itself (see `ReentrantLock`).
@@ -90,7 +90,7 @@ export class Lock implements Acquirable {
 
   /**
    * Waits for the lock. Rejects with `ABORTED`, `TIMEOUT`, `SESSION_EXPIRED` or `CLOSED`, or with the error of the server. The
-   * message of `TIMEOUT` names the node at the head of the line and the number of waiters, as last seen.
+   * message of `TIMEOUT` names the node at the head of the wait queue and the number of waiters, as last seen.
    */
   acquire(options?: WaitOptions): Promise<Lease> {
     return acquireLease(this.#zk, this.#waitQueue, blockedByPredecessor, options)

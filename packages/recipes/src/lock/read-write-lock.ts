@@ -33,7 +33,7 @@ const LEASE = rules.implementing('a lease, from await lock.write.acquire()', 're
 /**
  * A lock that many readers or one writer can have, granted in the order of the requests.
  *
- * **Guarantees.** A writer excludes all other clients, while readers share the lock. Both wait in one line: a reader that comes
+ * **Guarantees.** A writer excludes all other clients, while readers share the lock. Both wait in one wait queue: a reader that comes
  * after a waiting writer waits for it, so neither side starves. A reader watches the nearest writer before it and a writer its
  * predecessor: a release wakes the next writer, or all readers that it unblocks, and no other client. A writer's fencing token is
  * larger than those of all readers and writers before it. A `Lock` or a candidate of an election on the same path counts as a
@@ -89,8 +89,8 @@ export class ReadWriteLock {
   }
 
   /**
-   * Turns a writer into a reader: exchanges a lease of the write side for one of the read side, at the same place in the line. No
-   * other writer comes in between, so the written data are still current. Readers waiting directly behind it are admitted. The
+   * Turns a writer into a reader: exchanges a lease of the write side for one of the read side, at the same position in the wait queue. No
+   * other writer comes in between, so the written data is still current. Readers waiting directly behind it are admitted. The
    * old lease ends at once with `ABORTED`, and the new one keeps its fencing token. A call that fails or is cancelled (signal,
    * deadline) releases both leases.
    *

@@ -11,7 +11,7 @@ interface Hold {
   entries: number
   /** Ends the acquisition when the last waiting caller has given up. */
   readonly giveUp: AbortController
-  /** Passes what the acquisition sees of the line to the deadlines of all waiting callers. */
+  /** Passes the acquisition's last view of the wait queue to the timeout errors of all waiting callers. */
   readonly waiting?: Cancellation
 }
 

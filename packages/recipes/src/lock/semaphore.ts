@@ -59,7 +59,7 @@ const ACQUIRE = acquireOptionsRule(PERMITS, PERMITS_ADVICE)
  * A fixed number of leases that clients share, granted in the order of the requests.
  *
  * **Guarantees.** At most `permitsMax` permits are granted at a time. Requests are served one after another, so one for many
- * permits is not overtaken by small ones. Only the request at the head of the line watches the leases: a release wakes one
+ * permits is not overtaken by small ones. Only the request at the head of the wait queue watches the leases: a release wakes one
  * waiter. A lease dies with its session, and a cancelled request leaves no node.
  *
  * **Failure modes**: those of `Lock`, for each lease. A lease of several permits is lost as a whole when one of its nodes is. A

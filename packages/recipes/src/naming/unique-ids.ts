@@ -25,7 +25,7 @@ import { retryAcrossSessions } from '../session/retry.ts'
 
 /** A child that exists only within one transaction. */
 const SCRATCH = '_tskeeper_number'
-/** The errors of a node that may be written, but cannot get that child. */
+/** The errors of a node that may be written, but cannot get the temporary child. */
 const NO_SCRATCH: readonly string[] = ['NO_AUTH', 'NO_CHILDREN_FOR_EPHEMERALS', 'QUOTA_EXCEEDED']
 /** The number that servers repeat once a directory's sequence counter is exhausted. */
 const LAST_SEQUENCE = '2147483647'

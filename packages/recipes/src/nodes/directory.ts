@@ -83,7 +83,7 @@ export async function createInDirectory<T>(
 export async function markContainerUsed(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
   const child = childPath(path, CONTAINER_PIN_NAME)
   try {
-    // The check spares a container that holds a value.
+    // The version check skips a container that holds a value.
     await zk.transaction().check(path, 0).create(child, '', { acl }).delete(child).commit({ retry: retries.none })
   } catch (error) {
     loggerOf(zk).debug('could not mark the directory of a cancelled call as used', { path, error })

@@ -1,5 +1,5 @@
 // Writes that must not reach a successor: a node that was created at the same path while this client had no connection. The
-// client reads the node before it sends such a write (see its `write-guards.ts`), and this file judges the result.
+// client reads the node before it sends such a write (see its `write-guards.ts`), and this file checks the result.
 
 import { type OperationOptions, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks } from '../arguments.ts'
@@ -28,7 +28,7 @@ export class GuardedWrite {
     this.#node = node
   }
 
-  /** Makes one attempt, for example within `persevere`. Returns false without writing if the node turns out to be gone or replaced. */
+  /** Makes one attempt, for example within `retryInSession`. Returns false without writing if the node turns out to be gone or replaced. */
   async attempt(write: Write<unknown>): Promise<boolean> {
     const zk = this.#zk
     const { path, sessionId } = this.#node

@@ -41,7 +41,7 @@ export type ShardWork = (shard: string, signal: AbortSignal, lease: Lease) => Pr
 
 /** Work that has run for this long has recovered from its earlier errors. */
 const RECOVERED_MS = 60_000
-/** A handover that takes longer gets a warning. */
+/** A shard transfer that takes longer gets a warning. */
 const HANDOVER_MS = 10_000
 /** Every member reads every list, and servers close the connection at a request above their limit, which is 1 MB by default. */
 const LIST_BYTES_MAX = 256 * 1024
@@ -65,13 +65,13 @@ const OPTIONS = rules.options<PartitionerOptions>({
  * deploy: each shard then goes to one of the members that name it, and the shares can be unequal.
  *
  * **Failure modes**: those of `Lock`, for each shard. The shards of a member that dies are free when its session expires. Work
- * that ignores its signal delays the handover, and may overlap with the next owner's after a lost session, so fence its writes
+ * that ignores its signal delays the shard's transfer, and may overlap with the next owner's after a lost session, so fence its writes
  * with `lease.fencingToken`. The member warns about such work after 10 s. If the work throws, `run` rejects with the same error,
  * unless the aborted signal caused it or `onError` is `'restart'`. It also rejects if the servers refuse a shard's lock or the
  * list of members. If they refuse to recreate the member's node, the member logs that, and has no shards until a retry succeeds.
  *
  * A member stores no list of its shards if it runs a release before 0.6.0, or if the list exceeds 256 KiB or 0.5 % of a hard
- * quota's free bytes. Beside such a member, all must name the same shards: otherwise one may have no owner, and the members
+ * quota's free bytes. With such a member, all must name the same shards: otherwise one may have no owner, and the members
  * warn about it.
  *
  * **Layout**: a group at `<path>/members`, whose nodes hold JSON `{"shards":[...]}`, and a lock for each shard at
@@ -155,7 +155,7 @@ export class Partitioner {
           lists === null ? assignedShards(this.id, members.keys(), this.shards) : assignShardsByLists(this.id, lists, this.shards)
         checking.abort()
         checking = new AbortController()
-        // The check is only advice, so neither its end nor a refused read concerns the run.
+        // The check only warns, so its cancellation or a refused read must not fail the run.
         if (lists === null) this.#warnAboutOrphans(share, checking.signal).catch(() => undefined)
         for (const [shard, stopController] of owned) {
           if (share.has(shard)) continue
@@ -233,7 +233,7 @@ export class Partitioner {
     // In this order the release aborts the signal, which stops the tasks that failed work leaves behind.
     using stopController = eitherSignal(lease.signal, signal)
     await using _ = lease
-    // The member waits with the lock, so that the others do not report a shard without an owner.
+    // The member holds the lock during the backoff, so that the others do not report a shard without an owner.
     if (failures > 0) await sleepWhileOpen(this.#zk, backoffMs(this.#zk, failures), stopController.signal)
     // The shard may have moved during the grant. Work that waits for the abort event would then never end.
     if (stopController.signal.aborted) return failures

@@ -1,6 +1,6 @@
 // Assigns shards to members. Each member computes the same assignment independently from the member list.
 //
-// Each shard ranks the members by a hash of both names (rendezvous hashing) and goes to the first member that has room. So a
+// Each shard ranks the members by a hash of both names (rendezvous hashing) and goes to the first member that is below its share. So a
 // membership change moves few shards, and the members' shard counts differ by at most one.
 //
 // During a deploy, members may name different shards, so each stores its list in its node. Shards that the same members name form

@@ -11,9 +11,9 @@ export class Backlog {
   /** `requeue` ignores keys, so several entries can have the same one. */
   readonly #byKey = new Map<string, readonly string[]>()
   readonly #ready = new SortedList(compareEntries)
-  /** Retries that were not due when a consumer last looked. They are apart, so that consumers need not step over them. */
+  /** Retries that were not due when a consumer last checked. They are stored separately, so that consumers need not step over them. */
   readonly #retries = new SortedList(compareRetries)
-  /** The repeaters that have been due, in both orders: all kinds of queue at a path share one backlog. */
+  /** The repeaters (jobs that keep failing) that have been due, in both orders: all kinds of queue at a path share one backlog. */
   readonly #repeatersByTime = new SortedList(compareRetries)
   readonly #repeatersByRank = new SortedList<EntryName>((left, right) => left.rank - right.rank || compareRetries(left, right))
 
@@ -41,8 +41,8 @@ export class Backlog {
   }
 
   /**
-   * The entries in order, without the retries that have never been due. Repeaters of one priority come in the order in which they
-   * became due, so that they do not starve each other.
+   * The entries in order, without the retries that have never been due. Repeatedly failing jobs of one priority come in the order in which
+   * they became due, so that they do not starve each other.
    */
   inOrder(nowMs: number, isRankTime: boolean): Record<'repeaters' | 'others', Iterable<EntryName>> {
     for (let retry = this.#retries.first; retry !== undefined && retry.retryAtMs <= nowMs; retry = this.#retries.first) {

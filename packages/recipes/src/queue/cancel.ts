@@ -62,7 +62,7 @@ async function remove(
   const claim = `${path}/${layouts.CLAIMS_DIRECTORY}/${name}`
   const commit = (): Promise<unknown> => {
     const transaction = zk.transaction().delete(`${path}/${layouts.ENTRIES_DIRECTORY}/${name}`)
-    // With one claim, idle consumers would take a cancel and a put for a job that has come and gone: see `EntryQueue`.
+    // Claim twice. With one claim, a cancel plus a put would look like a finished job to idle consumers: see `EntryQueue`.
     for (let count = 0; count < 2; count++) transaction.create(claim, '', { acl }).delete(claim)
     return changes.track(transaction.commit({ retry: retries.none, signal }))
   }

@@ -1,8 +1,8 @@
-// The line in which a queue's clients take turns: idle consumers, and consumers or producers that have lost a race.
+// The wait queue in which a queue's clients take turns: idle consumers, and consumers or producers that have lost a race.
 //
-// Its nodes are those of a `Lock`, as in earlier releases. But the line only saves requests: claims and versions keep the queue
+// Its nodes are those of a `Lock`, as in earlier releases. But the wait queue only saves requests: claims and versions keep the queue
 // correct whoever acts when. So a waiter does not rely on the clients ahead of it, which may be dead, frozen or far away. If work
-// waits for too long, it passes all places that are in the line at that moment, and does not wait for them again.
+// waits for too long, it skips all waiters that are in the wait queue at that moment, and does not wait for them again.
 
 import type { Acl, TimerHandle, ZooKeeper } from '@tskeeper/client'
 import { layouts } from '../arguments.ts'
@@ -16,7 +16,7 @@ import type { SequentialName } from '../wait-queue/sequence.ts'
 const POLL_MS = 1_000
 /** The time that the first waiter gets for work that a poll has found, because that work may be brand new. */
 const GRACE_MS = 200
-/** After a lost race, each place ahead gets this multiple of the time that it took to join: a turn has about as many round trips. */
+/** After a lost race, each waiter ahead gets this multiple of the time that it took to join: a turn has about as many round trips. */
 const TURN_FACTOR = 3
 /** Shorter times say more about the clients' event loops than about their links, so no estimate goes below this. */
 const ESTIMATE_MS_MIN = 8
@@ -25,21 +25,24 @@ const ESTIMATE_MS_MIN = 8
 export interface WaiterTask {
   readonly acl: readonly Acl[]
   /**
-   * How long it keeps its place in a crowded line once it is called. It may leave almost a round trip before its write: its
-   * successor needs a whole one to learn that and to read. Without this overlap, turns on long links take twice as long as races.
+   * How many round trips the waiter stays in a contended wait queue once it is woken. It may leave almost a round trip before its write:
+   * its successor needs a whole one to learn that and to read. Without this overlap, turns on long links take twice as long as races.
    */
   readonly stayRoundTrips: number
-  /** Whether it would find something to do. Never rejects. */
+  /** Whether the waiter would find something to do. Never rejects. */
   hasWork(): Promise<boolean>
 }
 
-/** A client's view of one line. */
+/** A client's view of one wait queue. */
 export class ClientWaitQueue {
-  /** Whether this client should line up before it tries. Its owner sets this after a lost race, and an empty line clears it. */
+  /**
+   * Whether this client should join the wait queue before it tries. Its owner sets this after a lost race, and an empty wait queue clears
+   * it.
+   */
   isCrowded = false
-  /** Whether the servers have refused to delete a place, which then stays until the session ends. */
+  /** Whether the servers have refused to delete a waiter's node, which then stays until the session ends. */
   hasLeftovers = false
-  /** The names of the places that this client no longer waits for. */
+  /** The names of the waiters' nodes that this client no longer waits for. */
   passed: ReadonlySet<string> = new Set()
   readonly #zk: ZooKeeper
   readonly #directory: string
@@ -53,7 +56,7 @@ export class ClientWaitQueue {
   async join(errand: WaiterTask, signal: AbortSignal | null): Promise<Waiter> {
     const crowdedSinceMs = this.isCrowded ? this.#zk.runtime.clock.monotonicMs() : null
     this.isCrowded = false
-    // A fleet that starts on a backlog finds no directory. This costs each loser one failed write instead of two.
+    // Consumers that start together on a backlog find no directory. Creating it first costs each one failed write instead of two.
     if (crowdedSinceMs !== null && !this.#hasJoined)
       await ensureDirectory(this.#zk, this.#directory, errand.acl, signal).catch(() => undefined)
     this.#hasJoined = true
@@ -68,12 +71,12 @@ export class ClientWaitQueue {
   }
 }
 
-/** One place in the line. */
+/** One client's node in the wait queue. */
 export class Waiter implements Disposable {
   readonly #waitQueue: ClientWaitQueue
   readonly #contender: ContenderNode
   readonly #errand: WaiterTask
-  /** When the client began to join a crowded line. Null for an idle waiter. */
+  /** When the client began to join a contended wait queue. Null for an idle waiter. */
   #crowdedSinceMs: number | null
   #state: 'behind' | 'first' | 'gone' = 'behind'
   #leaving: TimerHandle | null = null
@@ -86,8 +89,8 @@ export class Waiter implements Disposable {
   }
 
   /**
-   * Resolves with `first` at once if nobody is ahead, and with `gone` if the place is lost. Otherwise waits until the predecessor
-   * has left or is passed, and resolves with `called`: the caller may then try its work, although others may still be ahead.
+   * Resolves with `first` at once if nobody is ahead, and with `gone` if the waiter's node is lost. Otherwise waits until the predecessor
+   * has left or is skipped, and resolves with `called`: the caller may then try its work, although others may still be ahead.
    */
   async next(signal: AbortSignal | null): Promise<'first' | 'called' | 'gone'> {
     const { zk, options, sessionId, name: own } = this.#contender
@@ -119,7 +122,7 @@ export class Waiter implements Disposable {
     return 'called'
   }
 
-  /** Deletes the place in the background. A write that was sent before is applied before the next waiter wakes. */
+  /** Deletes the waiter's node in the background. A write that was sent before is applied before the next waiter wakes. */
   leave(): void {
     this.#leaving?.cancel()
     if (this.#state !== 'gone') deleteContender(this.#contender).catch(() => (this.#waitQueue.hasLeftovers = true))
@@ -139,7 +142,7 @@ export class Waiter implements Disposable {
     for (let ahead = places; await this.#isOverdue(left, ahead.length * turnMs, signal); ) {
       const present = new Set(await listDirectory(this.#contender.zk, this.#contender.options.directory, signal))
       const rest = ahead.filter(({ name }) => present.has(name))
-      // Passing a line that is only long or slow would turn it into a race.
+      // Skipping the waiters of a wait queue that is merely long or slow would make all of them race.
       const expectedCount = Math.min(ahead.length, POLL_MS / turnMs)
       const isMoving =
         this.#crowdedSinceMs !== null && rest.length > 0 && ahead.length - rest.length >= expectedCount / TURN_FACTOR

@@ -35,9 +35,9 @@ export interface ProcessOptions {
    * With an `attemptsMax` of 2 or more, these rules limit the harm. They apply to a job that was *interrupted*: an attempt had no
    * result, as after a crash or a `release`.
    *
-   * - It runs beside other jobs, but not beside a last attempt of this call.
+   * - It runs concurrently with other jobs, but not concurrently with a last attempt of this call.
    * - After its second interruption, the client runs only one such job at a time.
-   * - On its last attempt, it does not run beside another interrupted job of the client.
+   * - On its last attempt, it does not run concurrently with another interrupted job of the client.
    *
    * Without `timeoutMs`, no job keeps others waiting beyond its first five minutes.
    */
@@ -61,13 +61,13 @@ export interface ProcessOptions {
 export interface ConsumerSlots {
   readonly free: number
   readonly isolation: CrashIsolation | null
-  /** Resolves when a slot is free. A consumer looks at the queue before that, directly behind its acknowledgements. */
+  /** Resolves when a slot is free. A consumer reads the queue before that, pipelined behind its acknowledgements. */
   untilFree?(signal: AbortSignal): Promise<void>
 }
 
 /** The queue of a consumer. */
 interface Source<T> extends QueueSettings {
-  /** Waits for entries. Returns none if isolation makes them wait for running jobs. */
+  /** Waits for entries. Returns none if crash isolation makes them wait for running jobs. */
   take(slots: ConsumerSlots, signal: AbortSignal): Promise<readonly TakenEntry[]>
   /** Releases an entry without counting the attempt. Never rejects. */
   giveBack(entry: TakenEntry): Promise<void>
@@ -76,7 +76,7 @@ interface Source<T> extends QueueSettings {
   decode(data: Uint8Array): T
 }
 
-/** How often a consumer that isolation keeps waiting looks at the queue. */
+/** How often a consumer polls the queue while crash isolation keeps it waiting. */
 const RECHECK_MS = 500
 /** Handlers that keep the event loop busy for longer than this start one by one, so that pings and acknowledgements get out. */
 const BLOCKING_MS = 100
@@ -304,7 +304,7 @@ export class Consumer<T> implements ConsumerSlots {
         { path: entry.path, error },
       )
       const pauseMs = Math.max(delayMs ?? 0, backoffMs(this.#zk, entry.attempt))
-      // Near a count quota, other jobs need the room of the claim.
+      // Near a count quota, other jobs need the quota that this claim's node uses.
       const isCrowded = isQuotaOrMemoryError(error) && (await mayExceedCountQuota(this.#zk, this.#source.path))
       if (isCrowded) await this.#source.passOver(entry, pauseMs)
       else this.#track(this.#held, this.#holdBack(entry, pauseMs))

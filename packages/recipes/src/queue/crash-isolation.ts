@@ -1,9 +1,9 @@
 // Limits the attempts that a job which crashes its process costs other jobs. Only queues with `attemptsMax` need this. Jobs that were
-// never interrupted may run beside a last attempt, so several crashing jobs can still use up the attempts of a healthy one.
+// never interrupted may run concurrently with a last attempt, so several crashing jobs can still use up the attempts of a healthy one.
 //
 // A job is *interrupted* if an attempt had no result. Usually its worker was killed for another reason, so it runs like any other
-// job, except beside a last attempt of the same consumer. It becomes a *suspect* with its second interruption, or on its own last
-// attempt. A client runs one suspect at a time. Other jobs fill the remaining slots.
+// job, except concurrently with a last attempt of the same consumer. It becomes a *suspect* with its second interruption, or on its own
+// last attempt. A client runs one suspect at a time. Other jobs fill the remaining slots.
 //
 // Jobs often wait for jobs of other queues. So between two consumers, only interrupted jobs keep each other waiting.
 //

@@ -17,10 +17,13 @@ import { type SourceQueue, TakenEntry } from './taken-entry.ts'
 
 /** How long a cancelled call waits for its claim to be released. The limit covers a hung server. */
 const GIVE_BACK_MS_MAX = 1_000
-/** The refusals of a claim after which the consumer makes room. Before that, another one may just be making some. */
+/** After this many refused claims, the consumer frees quota itself. Before that, another consumer may be doing so. */
 const LAST_RESORT_FROM = 3
 const REFUSALS_MAX = 6
-/** After this many wins in a row, a claim's reads do not wait for its reply. A loser wastes them, and gets one event too many. */
+/**
+ * After this many successful claims in a row, a claim's reads do not wait for its reply. A failed claim wastes them, and gets one event too
+ * many.
+ */
 const PIPELINED_FROM = 2
 
 /**
@@ -145,8 +148,8 @@ export class EntryClaimer {
   }
 
   /**
-   * Creates the claim node, provided that the entry still exists. Returns null if another client was faster. Without room, only
-   * the first entry of a batch tries further.
+   * Creates the claim node, provided that the entry still exists. Returns null if another client was faster. At a quota or memory limit,
+   * only the first entry of a batch tries further.
    */
   async #claim(name: EntryName, isFirst: boolean): Promise<TakenEntry | null> {
     const claim: Claim = {
@@ -207,7 +210,8 @@ export class EntryClaimer {
         if (claim.isCounted) transaction.create(childPath(path, ATTEMPT_NODE_NAME)).delete(childPath(path, ATTEMPT_NODE_NAME))
         else transaction.check(path, -1)
         const committing = transaction.commit({ retry: retries.none })
-        // The reads leave a turn later. So all claims of a batch share one sync, and the servers work while the reads are encoded.
+        // The reads are sent one event loop turn later. So all claims of a batch share one fsync, and the servers work while the reads are
+        // encoded.
         const readSoon = (resolve: (reads: Reads) => void) => this.#zk.runtime.timers.soon(() => resolve(this.#read(claim)))
         const reading = this.#winCount < PIPELINED_FROM ? undefined : new Promise(readSoon)
         await committing

@@ -1,6 +1,6 @@
 // Picks the entries that a consumer claims next.
 //
-// They come in the queue's order, with one exception. Jobs that keep failing return to their old places again and again, and could
+// They come in the queue's order, with one exception. Jobs that keep failing return to their old positions again and again, and could
 // take all of a consumer's time. So after such a failure the other entries go first, for as long as the failed attempt has taken.
 
 import type { ZooKeeper } from '@tskeeper/client'
@@ -19,16 +19,18 @@ export interface Choice {
   readonly names: readonly EntryName[]
   /** Without names: when the next entry is due, or infinity. */
   readonly nextMs: number
-  /** Whether isolation has kept a due entry out. */
+  /** Whether crash isolation has deferred a due entry. */
   readonly hasDeferred: boolean
 }
 
 export class EntryPicker {
   readonly #zk: ZooKeeper
   readonly #isRankTime: boolean
-  /** The names of the entries that had no room to move, each with the time until which this object does not take it. */
+  /**
+   * The names of the entries that a quota or memory limit kept from moving, each with the time until which this object does not take it.
+   */
   readonly #passedOver = new Map<string, number>()
-  /** By priority: its repeaters yield until the first claim of that priority after this time. */
+  /** By priority: repeatedly failing jobs yield to others until the first claim of that priority after this time. */
   readonly #turns = new Map<number, number>()
   #hasClaimed = false
 
@@ -78,7 +80,7 @@ export class EntryPicker {
     }
   }
 
-  /** Records that an attempt has left a repeater behind. */
+  /** Records that a job has failed again, so that other entries go first for a while. */
   recordRepeat(entry: EntryName, durationMs: number): void {
     if (this.#turns.size >= TURNS_MAX) this.#turns.clear()
     const [priority, untilMs] = [this.#priorityOf(entry), this.#zk.runtime.clock.monotonicMs() + durationMs]

@@ -30,16 +30,16 @@ import type { TakenEntry } from './taken-entry.ts'
 
 /** The longest sleep while waiting for a delayed entry. The wall clock may be adjusted, so it is read again after this time. */
 const RECHECK_MS = 60_000
-/** How often `take` finds neither room nor other claims before it rejects. */
+/** How often `take` may hit a quota or memory limit while no other claims exist, before it rejects. */
 const STANDSTILLS_MAX = 3
 /** The most entries that a consumer claims in one round trip. */
 const BATCH_MAX = 64
-/** Keeps the pause of a consumer that has no room for a place in line below a second. */
+/** Keeps the backoff below a second when a quota or memory limit keeps a consumer from joining the wait queue. */
 const REFUSALS_COUNTED_MAX = 6
 
 const ONE_SLOT: ConsumerSlots = { free: 1, isolation: null }
 
-/** Claimed entries. There are none if isolation makes the consumer wait, which it must not do in line. */
+/** Claimed entries. There are none if crash isolation makes the consumer wait, which it must not do in the wait queue. */
 type Batch = readonly TakenEntry[]
 
 /** The result of one try: a batch, the time at which the next entry is due, or null if another try may succeed. */
@@ -70,7 +70,7 @@ export interface PutOptions extends WaitOptions {
 /** The type of a queue's jobs: that of its codec, or `Plain` without one. */
 export type Job<T, Plain> = [T] extends [never] ? Plain : T
 
-/** A directory of entries, the claims on them, and a line of waiting clients. */
+/** A directory of entries, the claims on them, and a wait queue. */
 export class EntryQueue<T = never> {
   readonly path: string
   readonly zk: ZooKeeper
@@ -185,7 +185,9 @@ export class EntryQueue<T = never> {
     return this.#picker.dueMs(entry)
   }
 
-  /** Waits for entries. Idle clients wait in line, so that a new entry wakes only one. So do the losers of a race for an entry. */
+  /**
+   * Waits for entries. Idle clients wait in the wait queue, so that a new entry wakes only one. So do the losers of a race for an entry.
+   */
   async #take(slots: ConsumerSlots, signal: AbortSignal): Promise<Batch> {
     for (let refusals = 0, standstills = 0, zxids = ''; ; ) {
       const { isCrowded } = this.#waitQueue
@@ -196,7 +198,7 @@ export class EntryQueue<T = never> {
         if (typeof outcome !== 'number') return outcome
         hasPolled = true
         await untilConnected(this.zk, signal)
-        // A place in line would take the room that other consumers need for their claims.
+        // A node in the wait queue would use quota that other consumers need for their claims.
         if (!(await unlessAborted(signal, isNearlyFull(this.zk, this.path)))) {
           const batch = await this.#tryInWaitQueue(slots, signal).catch(unlessSessionOver)
           if (batch !== null) return batch
@@ -204,9 +206,9 @@ export class EntryQueue<T = never> {
         }
       } catch (error) {
         if (signal.aborted) this.#giveUpDirectories()
-        // The loser of a race can do without the permission to line up.
+        // The loser of a race can do without the permission to join the wait queue.
         if (!isQuotaOrMemoryError(error) && !(isCrowded && isZooKeeperError(error, 'NO_AUTH'))) throw error
-        // Without room for a place in line, poll. Without room for a claim, poll as long as other claims exist or come and go.
+        // If a limit refuses a node in the wait queue, poll. If it refuses a claim, poll as long as other claims exist or come and go.
         if (!hasPolled) {
           const claims = await unlessAborted(signal, claimsSharingQuota(this.zk, this.path))
           standstills = claims.exist || claims.zxids !== zxids ? 0 : standstills + 1
@@ -240,13 +242,13 @@ export class EntryQueue<T = never> {
     }
     const [{ names, nextMs }, position] = await this.#chooseTogether(signal)
     if (names.length === 0) return nextMs
-    // A call without an entry looks again, because the others may be cancelled.
+    // A call that got no entry checks again, because the other calls may be cancelled.
     return await this.#claim(names.slice(position, position + 1), null, null, signal).catch(unlessSessionOver)
   }
 
   async #tryInWaitQueue(slots: ConsumerSlots, signal: AbortSignal): Promise<Batch | null> {
     await slots.untilFree?.(signal)
-    // The claim follows after one round trip, or after two with isolation.
+    // The claim follows after one round trip, or after two with crash isolation.
     const errand = { acl: this.#acl, stayRoundTrips: slots.isolation === null ? 0.15 : 1.15, hasWork: this.#workProbe(signal) }
     using waiter = await this.#waitQueue.join(errand, signal)
     for (let turn = await waiter.next(signal); turn !== 'gone'; turn = await waiter.next(signal)) {
@@ -260,8 +262,8 @@ export class EntryQueue<T = never> {
   }
 
   /**
-   * Returns a cheap check whether an entry waits. It reads the queue only if one is due, or a balance has changed: that of the present
-   * entries and claims, or of all that were ever created. A job that is put, claimed and finished changes neither.
+   * Returns a cheap check whether an entry waits. It reads the queue only if one is due, or a balance (entries minus claims) has changed:
+   * that of the present nodes, or of all that were ever created. A job that is put, claimed and finished changes neither.
    */
   #workProbe(signal: AbortSignal): () => Promise<boolean> {
     const statOf = async (path: string) =>
@@ -281,7 +283,7 @@ export class EntryQueue<T = never> {
       const [backlog, claims] = await this.readListing(signal)
       const { names, nextMs } = this.#picker.pick([backlog, claims], 1, null)
       knownBalances = balances
-      // The balances may be from before a claim.
+      // The counts of entries and claims may predate a claim.
       dueMs = names.length === 0 && backlog.size - (claims?.length ?? 0) === unclaimedCount ? nextMs : 0
       return names.length > 0
     }

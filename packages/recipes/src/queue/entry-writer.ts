@@ -8,7 +8,7 @@
 //
 // An entry with a deduplication key is added only if the queue's entries lack that key. The transaction raises the version of the
 // receipts' directory, so it fails if another client has added a key since they were read. The client's own receipt keeps that directory
-// from being deleted and created again with the same version. A producer that has lost this race takes its next turns in a line.
+// from being deleted and created again with the same version. A producer that has lost this race takes its next turns in a wait queue.
 
 import {
   type Acl,
@@ -73,9 +73,9 @@ interface Receipt {
 /** The limits of one transaction, far below the servers' request size limit. */
 const BATCH_ENTRIES_MAX = 64
 const BATCH_BYTES_MAX = 16 * 1024
-/** A batch uses only a share of a quota's room, so that the batches of this many producers fit at once. */
+/** A batch uses only a share of the remaining quota, so that the batches of this many producers fit at once. */
 const PRODUCERS_MAX = 16
-/** With less room than this, the quota is read before each transaction. With more, it is read during the previous one. */
+/** With fewer free nodes than this, the quota is read before each transaction. With more, it is read during the previous one. */
 const NEAR_QUOTA = 64
 /** The longest pause after another producer was faster. It is short, because a producer that waits longer keeps losing. */
 const OVERTAKEN_MS_MAX = 20
@@ -94,7 +94,7 @@ export class EntryWriter {
   readonly #pending = new Set<PendingEntry>()
   /** By key: resolves when all its additions have settled, also those whose callers have given up. */
   readonly #keyed = new Map<string, Promise<void>>()
-  /** The room below a hard count quota when it was last read. Null if unknown. */
+  /** The free nodes under a hard count quota when it was last read. Null if unknown. */
   #capacity: number | null = null
   #isWriting = false
   #receipt: Receipt | null = null
@@ -186,7 +186,7 @@ export class EntryWriter {
     try {
       const paths = await (refusal === null ? this.#write(batch) : this.#refuse(batch, refusal))
       for (const [index, entry] of batch.entries()) entry.resolve(paths[index] ?? null)
-      // One entry in 10,000 has such a number, however many producers there are.
+      // Check the backlog's length after one entry in 10,000, however many producers there are.
       if (paths.some((path) => path?.endsWith('9999'))) this.#checkLength()
     } catch (error) {
       // An invalid ACL, or a permission that only keys need, must not fail the other entries.
@@ -208,7 +208,7 @@ export class EntryWriter {
       : await quotaErrorForPut(this.#zk, this.#path, capacity - (this.#receipt === null ? 1 : 0), first.acl)
   }
 
-  /** Rejects with the refusal. The entries whose keys are in the queue need no room, and get their paths first. */
+  /** Rejects with the refusal. The entries whose keys are in the queue need no quota, and get their paths first. */
   async #refuse(batch: readonly PendingEntry[], refusal: unknown): Promise<never> {
     const { present } = await this.#plan(batch)
     for (const { key, resolve } of batch) if (present.has(key)) resolve(present.get(key) ?? null)
@@ -261,7 +261,7 @@ export class EntryWriter {
     }
   }
 
-  /** Lines up behind the other producers with keys. Without the room or the permissions for a place, it only pauses. */
+  /** Waits behind the other producers with deduplication keys. If a limit or an ACL keeps it out of the wait queue, it only pauses. */
   async #untilTurn(batch: readonly PendingEntry[]): Promise<Waiter | null> {
     const first = batch.find(({ key }) => key !== null)
     if (first === undefined) return null

@@ -1,4 +1,4 @@
-// Shows and mends a queue without taking its jobs: the counts, and the jobs in `failed`.
+// Inspects and repairs a queue without taking its jobs: the counts, and the jobs in `failed`.
 
 import { isZooKeeperError } from '@tskeeper/client'
 import { layouts } from '../arguments.ts'
@@ -67,7 +67,7 @@ export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): P
     // A consumer may have finished the job meanwhile.
     return stat === null ? [] : [Math.max(0, nowMs - Math.max(stat.ctime, queue.dueMs(entry)))]
   }
-  // A name tells the order of creation or the time that is due, but not how the two compare.
+  // A name shows either the creation order or the due time, and the two cannot be compared.
   const ages = await Promise.all([
     ageOf(least(waiting, (entry) => (entry.retryAtMs === 0 ? entry.sequence : Number.POSITIVE_INFINITY))),
     ageOf(least(waiting, (entry) => queue.dueMs(entry) || Number.POSITIVE_INFINITY)),

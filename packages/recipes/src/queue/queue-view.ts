@@ -25,7 +25,7 @@ const BACKLOG_TESTED_MAX = 200_000
 const NAME_LENGTH_MAX = 32 * 1024 * 1024
 /** An unused view ends after one or two of these periods. */
 const UNUSED_MS = 120_000
-/** A view drops its watch when it has this many more events than entries, because a new list then costs less. */
+/** A view drops its watch when it has this many more events than entries, because a new listing then costs less. */
 const EVENTS_SPARE = 1_000
 
 interface Listing {
@@ -35,7 +35,10 @@ interface Listing {
 
 /** The views of long queues, by client and by path on the server. */
 const viewsOfClient = new WeakMap<ZooKeeper, Map<string, QueueView>>()
-/** The lists in progress. Callers that arrive meanwhile share one more read, because a list for each could take the session's time. */
+/**
+ * The directory listings in progress. Callers that arrive meanwhile share one more read, because a list for each could take the session's
+ * time.
+ */
 const listsOfClient = new WeakMap<ZooKeeper, Map<string, Listing>>()
 /** Servers before 3.6 close the connection when asked for a persistent watch, so each client asks only once. */
 const clientsWithoutWatches = new WeakSet<ZooKeeper>()
@@ -52,7 +55,7 @@ export async function readBacklog(zk: ZooKeeper, directory: string, signal: Abor
   const key = zk.chroot + directory
   const running = lists.get(key)
   if (running !== undefined) {
-    // That list may be older than this call.
+    // The listing in progress may be older than this call.
     running.next ??= Promise.allSettled([running.result]).then(() => readBacklog(zk, directory, null))
     return await unlessAborted(signal, running.next)
   }

@@ -163,7 +163,8 @@ abstract class Queue<T> implements TakeSide {
    *
    * True means that the jobs will not start again. False means that one is running, or that none was in the queue: finished and
    * failed jobs are not. After a lost reply, any job that is not in the queue counts as cancelled. The call needs a
-   * consumer's permissions and option `acl`, and room for a claim. With a key, or if the path is outdated, it reads the queue as `take` does.
+   * consumer's permissions and option `acl`, and free quota for a claim. With a key, or if the path is outdated, it reads the queue as
+   * `take` does.
    */
   cancel(jobs: JobSelector, options?: PollOptions): Promise<boolean> {
     return this.#entries.cancel(jobs, options)
@@ -211,10 +212,10 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  *
  * **Guarantees.** `put` adds an entry exactly once, also when its answer was lost and another client has taken and finished the
  * entry since. Clients take each entry at least once: it disappears only when its consumer acknowledges it, and returns to its
- * old place if the consumer releases it or loses its session first. At any moment at most one living session has it. Clients get
+ * old position if the consumer releases it or loses its session first. At any moment at most one living session has it. Clients get
  * the entries in the order in which the servers received them, except that jobs that keep failing take turns with the others (see
- * `TakenEntry.retry`). Waiting consumers form a line, and a new entry wakes the first one, although a newly arriving consumer may
- * take the entry first. A place in that line holds nothing back: if the first consumers are dead or frozen, another one takes the
+ * `TakenEntry.retry`). Waiting consumers form a wait queue, and a new entry wakes the first one, although a newly arriving consumer may
+ * take the entry first. A waiter cannot block the others: if the first consumers are dead or frozen, another one takes the
  * entry after at most 1.2 s and a few round trips.
  *
  * **Failure modes.** When the session expires before the answer to `put` arrives, and the entry is not there, the client cannot
@@ -224,11 +225,12 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * `entry.fencingToken`. With several consumers, entries are finished in any order. A paused consumer learns that it lost its
  * entry from `entry.signal`, or when `acknowledge` rejects. A queue suits backlogs of up to 200,000 entries, and warns beyond that.
  *
- * An entry that fails each time blocks a consumer that only releases it. Use `process`, set `attemptsMax`, or call `entry.retry` or `entry.fail`.
+ * An entry that fails each time blocks a consumer that only releases it. Use `process`, set `attemptsMax`, or call `entry.retry` or
+ * `entry.fail`.
  *
  * **Full queues.** Each claim is a node. So under a hard quota on nodes, producers leave the last three nodes free, for all
  * queues below it; a `put` into an empty queue leaves one. Under a quota on bytes a claim has no data, and servers with a full
- * memory keep room for such empty nodes. Until there is room again, a failed job may lose its reason, and `retry` and `fail`
+ * memory reserve space for such empty nodes. Until there is space again, a failed job may lose its reason, and `retry` and `fail`
  * reject if the job's copy does not fit. `process` then goes on with other jobs, and another consumer may take that job before
  * its delay ends.
  *
@@ -241,25 +243,26 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * The last nodes can be gone if producers race, you lower the quota, or other programs write below it. Then:
  *
  * 1. Consumers delete empty directories and the producers' receipts. A `put` whose reply is lost just then may reject with
- *    `mayHaveBeenApplied`. Consumers of earlier releases and kazoo cannot make room.
+ *    `mayHaveBeenApplied`. Consumers of earlier releases and kazoo cannot free quota.
  * 2. If that is not enough, they wait for the running jobs of this queue and its siblings.
  * 3. If no job runs, `take` and `process` reject. Raise the quota or delete nodes.
  *
  * **Traffic.** A waiting consumer that is not first checks the queue once a second, with one small request if the queue is empty.
  * It reads the entries only if the unclaimed ones have changed, or one has become due.
- * Consumers that lose a race for an entry take turns in the same line, and producers with keys do so in a line of their own.
+ * Consumers that lose a race for an entry take turns in the same wait queue, and producers with keys do so in a wait queue of their own.
  *
  * A client that only puts, without keys, never reads the backlog. Any other client lists a queue of fewer than 100
  * jobs at each call. It lists a longer one twice, and then follows it with a persistent watch, which brings four events for each
  * job. The client drops the watch when more events have arrived since its last call than a new list would have names, plus 1,000.
- * It frees the memory, too, when it finds the queue empty or has neither used it nor waited for a job for four minutes. Servers before ZooKeeper 3.6 have
- * no persistent watches. They close the client's connection once when it asks for one, so other requests of that moment get
- * `CONNECTION_LOSS`. Each call then lists the queue.
+ * It frees the memory, too, when it finds the queue empty or has neither used it nor waited for a job for four minutes. Servers before
+ * ZooKeeper 3.6 have no persistent watches. They close the client's connection once when it asks for one, so other requests of that moment
+ * get `CONNECTION_LOSS`. Each call then lists the queue.
  *
  * **Layout**: `<path>/entries/_c_<uuid>-entry-<rank of 15 digits>-<number>`, persistent; `<path>/taken/<same name>`, ephemeral,
- * while a client works on it; `<path>/waiting/...`, the nodes of a lock, for waiting consumers; `<path>/receipts/<uuid>`, ephemeral, of a client
- * that has put an entry, beside such nodes for producers. With a delay and after `retry`, the entry's name starts with `retry-<attempts>-<due time>-`. `<path>/failed` is another queue,
- * with the reasons of its entries in `<path>/failed/reasons`. A deduplication key stands before `entry-` in the name, as `key=<key>=`.
+ * while a client works on it; `<path>/waiting/...`, the nodes of a lock, for waiting consumers; `<path>/receipts/<uuid>`, ephemeral, of a
+ * client that has put an entry, next to such nodes for producers. With a delay and after `retry`, the entry's name starts with
+ * `retry-<attempts>-<due time>-`. `<path>/failed` is another queue, with the reasons of its entries in `<path>/failed/reasons`. A
+ * deduplication key stands before `entry-` in the name, as `key=<key>=`.
  *
  * ```ts
  * const queue = new FifoQueue(zk, '/mails')

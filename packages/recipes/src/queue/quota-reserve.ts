@@ -1,4 +1,4 @@
-// Lets consumers drain a queue at a hard count quota. A claim is a node, so consumers need room before they can make any.
+// Lets consumers drain a queue at a hard count quota. A claim is a node, so consumers need free quota before they can free any.
 //
 // Producers read the quota and leave its last nodes free, for the consumers of all queues below it. Producers that race can use up
 // this reserve. But each of them also has a receipt, which consumers delete as a last resort.
@@ -14,11 +14,11 @@ import { isQuotaOrMemoryError, retryAcrossSessions } from '../session/retry.ts'
 
 /** The nodes that producers leave free: for the directory of the claims, a claim, and the copy that moves an entry. */
 const RESERVE = 3
-/** With this much room, a new entry or a reason leaves the reserve free, even if it needs new directories. */
+/** With this many free nodes, a new entry or a reason leaves the reserve free, even if it needs new directories. */
 const AMPLE_CAPACITY = RESERVE + 5
 /** Enough to stay above a nearly full quota while consumers delete entries. */
 const PROBE_NODES = 32
-/** The most queues beside its own in which a consumer looks for claims. */
+/** The most sibling queues in which a consumer looks for claims. */
 const SIBLINGS_MAX = 256
 
 const enforcesQuotas = new WeakMap<ZooKeeper, boolean>()
@@ -31,7 +31,7 @@ export async function remainingNodeQuota(zk: ZooKeeper, path: string): Promise<n
     : await hooks.quotaRoom(path).catch(() => null)
 }
 
-/** Whether new nodes would use up the reserve. Without any room, the servers decide. */
+/** Whether new nodes would use up the reserve. If the quota is exhausted, the servers decide. */
 export async function isNearlyFull(zk: ZooKeeper, path: string): Promise<boolean> {
   const capacity = await remainingNodeQuota(zk, path)
   return capacity !== null && capacity > 0 && capacity < AMPLE_CAPACITY
@@ -48,12 +48,12 @@ export async function hasQuotaForFailureReason(zk: ZooKeeper, path: string): Pro
   return capacity === null || capacity < 0 || capacity >= AMPLE_CAPACITY
 }
 
-/** How many nodes can be added without a closer look at the reserve. Negative near the quota, or if the room is unknown. */
+/** How many nodes can be added without checking the reserve. Negative near the quota, or if the remaining quota is unknown. */
 export function spareNodes(capacity: number | null): number {
   return (capacity ?? 0) - AMPLE_CAPACITY
 }
 
-/** Adds the remedy to a refusal for lack of room. Returns other errors unchanged. */
+/** Adds the remedy to a quota or memory error. Returns other errors unchanged. */
 export function withQuotaAdvice(cause: unknown, path: string, action: string): unknown {
   if (!isZooKeeperError(cause) || !isQuotaOrMemoryError(cause)) return cause
   const remedy = cause.code === 'QUOTA_EXCEEDED' ? 'raise the hard quota with setquota' : 'give the servers more memory'
@@ -61,7 +61,7 @@ export function withQuotaAdvice(cause: unknown, path: string, action: string): u
   return cause
 }
 
-/** The error for a `put` that would use the reserve, or null. An empty queue only leaves room for a claim, so that tiny quotas work. */
+/** The error for a `put` that would use the reserve, or null. An empty queue only leaves one node for a claim, so that tiny quotas work. */
 export async function quotaErrorForPut(zk: ZooKeeper, queue: string, capacity: number, acl: readonly Acl[]): Promise<unknown> {
   // A `put` needs no permission to read these nodes.
   const stats = await Promise.all(
@@ -119,7 +119,7 @@ function familyOf(queue: string): [main: string, failed: string] {
   return [main, `${main}/${layouts.DEAD_LETTER_DIRECTORY}`]
 }
 
-/** The claims whose end makes room for a queue: its own, and those of its siblings below the same quota. `zxids` changes with them. */
+/** The claims whose release frees quota for a queue: its own, and those of its siblings below the same quota. `zxids` changes with them. */
 export async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<{ exist: boolean; zxids: string }> {
   const family = familyOf(queue)
   const parent = parentOf(family[0]) || '/'
@@ -134,7 +134,7 @@ export async function claimsSharingQuota(zk: ZooKeeper, queue: string): Promise<
 
 /**
  * The last resort: deletes the producers' receipts, which they create again, and empty containers, which the servers would delete
- * later. Does nothing and returns false if the queue has other claims than the caller's, because their end makes room.
+ * later. Does nothing and returns false if the queue has other claims than the caller's, because their release frees quota.
  */
 export async function reclaimQuota(zk: ZooKeeper, queue: string, ownClaims: number): Promise<boolean> {
   const list = (path: string): Promise<string[]> => listDirectory(zk, path, null).catch(() => [])

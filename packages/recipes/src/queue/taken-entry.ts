@@ -70,13 +70,13 @@ const RELEASE: Rule = {
  * A queue entry that this client has claimed. No other client has it as long as `signal` is not aborted.
  *
  * `retry` and `fail` move the entry in one transaction. It keeps its data and ACL, and gets a new `path`. They reject if a hard
- * quota has no room for the copy, or if the entry is within about 1 KB plus four times its full path of `jute.maxbuffer`. `process` then holds the claim
- * for the delay. An exhausted entry that cannot be moved stays claimed until the session ends. At a limit, consumers
- * release such entries instead if others need the room, and pass over them for a while.
+ * quota does not allow the copy, or if the entry is within about 1 KB plus four times its full path of `jute.maxbuffer`. `process` then
+ * holds the claim for the delay. An exhausted entry that cannot be moved stays claimed until the session ends. At a limit, consumers
+ * release such entries instead if others need the space, and skip them for a while.
  *
  * Give producers and consumers the same option `acl`: a consumer without the permission `admin` needs it to move entries whose
- * ACL has password hashes, unless the servers let them inherit it (`acl.inherit`). At a hard count quota, or without the permissions `create` and `delete` on an entry, each client
- * counts its own attempts in memory.
+ * ACL has password hashes, unless the servers let them inherit it (`acl.inherit`). At a hard count quota, or without the permissions
+ * `create` and `delete` on an entry, each client counts its own attempts in memory.
  */
 export class TakenEntry implements AsyncDisposable {
   readonly data: Uint8Array
@@ -167,7 +167,7 @@ export class TakenEntry implements AsyncDisposable {
    * Puts the entry back, to be taken again after `delayMs`. Consumers take the entries behind it meanwhile. After the last attempt
    * that `attemptsMax` allows, it does the same as `fail`. It rejects as `acknowledge` does, and the entry is never lost or doubled.
    *
-   * The entry returns to its old place. But jobs that keep failing must not starve the others: if a second or later attempt is put
+   * The entry returns to its old position. But jobs that keep failing must not starve the others: if a second or later attempt is put
    * back with a delay, this queue object prefers other entries of the same priority for as long as that attempt took, and for at
    * least one claim. Among themselves, such jobs run in the order in which they became due.
    *
@@ -191,7 +191,7 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   /**
-   * Moves an entry of the queue `failed` back to its old place in its own queue, where its attempts start at 1 again. It does so even
+   * Moves an entry of the queue `failed` back to its old position in its own queue, where its attempts start at 1 again. It does so even
    * if another entry has the same deduplication key by now. Rejects as `acknowledge` does.
    */
   async requeue(options?: WaitOptions): Promise<void> {
@@ -222,8 +222,8 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   /**
-   * Puts the entry back for others, at its old place. Does nothing after `acknowledge`, `retry` or `fail` has succeeded. Settles at the latest when
-   * the client must assume that the session is lost, as `Lease.release` does.
+   * Puts the entry back for others, at its old position. Does nothing after `acknowledge`, `retry` or `fail` has succeeded. Settles at the
+   * latest when the client must assume that the session is lost, as `Lease.release` does.
    *
    * The attempt counts.
    */

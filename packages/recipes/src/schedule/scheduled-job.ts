@@ -61,9 +61,9 @@ type Recorder = (timeMs: number, nextMs?: number | null) => Promise<void>
 const RECHECK_MS = 60_000
 /** How late a period may start with `'skip'`, in addition to the session timeout that a takeover needs. */
 const LATE_MS = 60_000
-/** After a long stop, a short interval has millions of missed periods. One more line stands for those beyond this number. */
+/** After a long stop, a short interval has millions of missed periods. One log line summarizes those beyond this number. */
 const LOGGED_SKIPS_MAX = 100
-/** How often a schedule is asked for the same period at most, to learn the range of its jitter. */
+/** How often a schedule is sampled for the same period at most, to learn the range of its jitter. */
 const DRAWS_MAX = 256
 
 const OPTIONS = rules.options<ScheduledJobOptions>(
@@ -324,7 +324,7 @@ export class ScheduledJob {
     return [firstMs, lastMs]
   }
 
-  /** Draws miss the ends of the jitter. So a time near their range also counts, unless a period begins in between. */
+  /** Random samples miss the extremes of the jitter. So a time near their range also counts, unless a period begins in between. */
   #couldDraw(timeMs: number | null, firstMs: number, lastMs: number): boolean {
     if (timeMs === null) return false
     const distanceMs = Math.max(firstMs - timeMs, timeMs - lastMs)

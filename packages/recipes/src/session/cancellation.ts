@@ -36,7 +36,7 @@ export interface WaitOptions {
 // oxlint-disable-next-line typescript/no-generated-empty-object-type -- `unknown` would hide the options from editors.
 export type CleanupOptions = WaitOptions | NonNullable<unknown> | null | undefined
 
-/** A line of waiting clients, as a call has last seen it. */
+/** A wait queue, as a call has last seen it. */
 export interface WaitQueueSummary {
   /** The path of the first node. */
   readonly head: string
@@ -49,13 +49,13 @@ const bySignal = new WeakMap<AbortSignal, Cancellation>()
 
 /** The combined signal of one call. Dispose of it to remove its timer and listener. */
 export class Cancellation implements Disposable {
-  /** What the error of the deadline says about the line. */
+  /** The last seen state of the wait queue, for the timeout error. */
   sighting: WaitQueueSummary | null = null
-  /** Whether the head of an inner call's line waits, too, as in a semaphore. */
+  /** Whether the head of an inner call's wait queue waits, too, as in a semaphore. */
   isHeadWaiting = false
-  /** The latest call that waits on behalf of this one. Its sighting counts if this one has none. */
+  /** The latest call that waits on behalf of this one. Its view of the wait queue counts if this one has none. */
   inner: Cancellation | null = null
-  /** Whether a deadline of this call or of an outer one may need the sighting. */
+  /** Whether a deadline of this call or of an outer one may need the wait queue's state for its error. */
   isTimed: boolean
   readonly #controller = new AbortController()
   readonly #what: string
@@ -221,8 +221,8 @@ export const withServerDeadline: typeof withCancellation = (zk, what, options, t
   withCancellation(zk, what, withDefaultDeadline(zk, options), task)
 
 /**
- * Waits for a `release`, `unregister` or `close` that has already started. `options` must have passed the rule `CLOSES`. If they end
- * the wait, a later failure of the cleanup is no unhandled rejection. `what` is for example "the release of /lock".
+ * Waits for a `release`, `unregister` or `close` that has already started. `options` must have passed the rule `CLEANUP_SIGNATURE`. If they
+ * end the wait, a later failure of the cleanup is no unhandled rejection. `what` is for example "the release of /lock".
  */
 export function awaitCleanup(zk: ZooKeeper, what: string, options: CleanupOptions, cleanup: Promise<void>): Promise<void> {
   if (!isLimited(options)) return cleanup

@@ -35,7 +35,7 @@ export async function runWithTimeLimit(
     jobSignals.add(ending.signal)
     return ending.signal
   }
-  // Only a signal that exists can tell which of two reasons came first.
+  // Create the signal now, so that it records whether the timeout or the loss of the lease came first.
   if (limit !== null) signalOf()
   using patience = limit && gracePeriodAfter(zk, limit.signal)
   try {

@@ -50,7 +50,7 @@ const MARKED_PATHS_MAX = 16_384
 
 /** A client's markers at one path. */
 interface Markers {
-  /** The functions that delete them, oldest first. */
+  /** The functions that delete the markers, oldest first. */
   readonly drops: Set<() => void>
   readonly limit: number
 }

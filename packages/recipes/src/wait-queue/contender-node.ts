@@ -1,6 +1,6 @@
-// A place in a line of waiting clients: an ephemeral sequential node whose number gives its position.
+// A contender in a wait queue: an ephemeral sequential node whose number gives its position.
 //
-// Locks, elections and semaphores are built on such lines. Each client watches only the nearest node that blocks it, so that a
+// Locks, elections and semaphores are built on such wait queues. Each client watches only the nearest node that blocks it, so that a
 // release wakes one client and not all.
 
 import { type Acl, type DataInput, isZooKeeperError, retries, ZooKeeper } from '@tskeeper/client'
@@ -15,16 +15,16 @@ import { compareSequence, parseSequentialName, type SequentialName } from './seq
 
 const { SEQUENCE_DIGITS, SEQUENCE_MAX } = layouts
 
-/** The directory of a line, and the node to create in it. */
+/** The directory of a wait queue, and the node to create in it. */
 export interface WaitQueueOptions {
   readonly directory: string
   /** The name marker of this client's node. */
   readonly kind: string
-  /** The markers of all nodes that belong to the line. */
+  /** The markers of all nodes that belong to the wait queue. */
   readonly kinds: readonly string[]
   readonly data: DataInput
   readonly acl: readonly Acl[]
-  /** The recipe's class, if recipes of other classes share the line. */
+  /** The recipe's class, if recipes of other classes share the wait queue. */
   readonly recipe?: string
 }
 
@@ -33,10 +33,10 @@ export function contenderData(zk: ZooKeeper, data: DataInput | undefined): DataI
   return data === undefined ? (checks.hooksOf(zk)?.name ?? '') : data
 }
 
-/** Whether a place must wait for a node ahead of it that has this marker. */
+/** Whether a contender must wait for a node ahead of it that has this marker. */
 export type BlockingRule = (kind: string) => boolean
 
-/** One node in a line. */
+/** One node in a wait queue. */
 export interface ContenderNode {
   readonly zk: ZooKeeper
   readonly path: string
@@ -46,23 +46,23 @@ export interface ContenderNode {
   readonly sessionId: bigint
   /** The zxid of the node's creation. It is greater than those of all earlier nodes. */
   readonly czxid: bigint
-  /** The list that `joinWaitQueue` has sent behind the create, until `findBlockingNode` takes it. Empty if the request failed. */
+  /** The listing that `joinWaitQueue` has pipelined behind the create, until `findBlockingNode` takes it. Empty if the request failed. */
   listing?: Promise<readonly string[]> | null
-  /** Gets each list of the line that has this node. */
+  /** Called with each listing of the wait queue that has this node. */
   onListed?: (names: readonly string[]) => void
 }
 
-/** The client's node is gone, because its session ended or another client deleted it. The caller should line up again. */
+/** The client's node is gone, because its session ended or another client deleted it. The caller should rejoin the wait queue. */
 export class PlaceLostError extends Error {
   override readonly name: string = 'PlaceLostError'
 }
 
-/** Whether the waiting caller may line up again in the client's present session. */
+/** Whether the waiting caller may rejoin the wait queue in the client's present session. */
 export function isContenderLost(error: unknown): boolean {
   return error instanceof PlaceLostError || isSessionOver(error)
 }
 
-/** Joins the end of the line. If the signal is aborted, any node that the server still creates is deleted. */
+/** Joins the end of the wait queue. If the signal is aborted, any node that the server still creates is deleted. */
 export async function createContender(
   zk: ZooKeeper,
   options: WaitQueueOptions,
@@ -85,7 +85,7 @@ export async function createContender(
   }
 }
 
-/** Like `createContender`, and lists the line in the same round trip, for the first `findBlockingNode`. */
+/** Like `createContender`, and lists the wait queue in the same round trip, for the first `findBlockingNode`. */
 export async function joinWaitQueue(
   zk: ZooKeeper,
   options: WaitQueueOptions,
@@ -120,13 +120,13 @@ export function deleteContenderLater(contender: ContenderNode | Promise<Contende
     .catch(() => undefined)
 }
 
-/** Resolves when no other node blocks the place. If its node is gone, rejects with an error that satisfies `isContenderLost`. */
+/** Resolves when no other node blocks the contender. If its node is gone, rejects with an error that satisfies `isContenderLost`. */
 export async function untilTurn(contender: ContenderNode, blocker: BlockingRule, signal: AbortSignal | null): Promise<void> {
   for (;;) {
     const obstacle = await findBlockingNode(contender, blocker, signal)
     if (obstacle === null) return
     const watched = await watchNode(contender.zk, childPath(contender.options.directory, obstacle.name), signal)
-    // If the session was renewed meanwhile, the place is gone. The watch would not report that, because it may belong to the new
+    // If the session was renewed meanwhile, the contender is gone. The watch would not report that, because it may belong to the new
     // session.
     if (contender.zk.sessionId !== contender.sessionId)
       throw new PlaceLostError(`${contender.path} was deleted when its session ended`)
@@ -136,7 +136,7 @@ export async function untilTurn(contender: ContenderNode, blocker: BlockingRule,
 }
 
 /**
- * The node that the place must wait for now; null if there is none.
+ * The node that the contender must wait for now; null if there is none.
  *
  * Each call needs a new list. A waiter cannot tell whether its predecessor held the lock or gave up, and a writer that becomes a
  * reader adds a node ahead of it, under a name that Curator chooses at random.
@@ -172,11 +172,14 @@ interface Survey {
   readonly nearest: SequentialName | null
   /** False if the numbers alone do not give the order: see `sortWaitQueue`. */
   readonly isDecided: boolean
-  /** The names that do not belong to the line, without later sequential ones. Complete only if there is no obstacle. */
+  /** The names that do not belong to the wait queue, without later sequential ones. Complete only if no node blocks the contender. */
   readonly strangers: readonly string[]
 }
 
-/** Null if the place is not among the names. Takes one pass: sorting a long line would cost more than the rest of a handover. */
+/**
+ * Null if the contender is not among the names. Takes one pass: sorting a long wait queue would cost more than the rest of passing the lock
+ * on.
+ */
 function scanWaitQueue(contender: ContenderNode, blocker: BlockingRule, names: readonly string[]): Survey | null {
   const { kinds } = contender.options
   const ownName = parseSequentialName(contender.name, kinds)?.sequence ?? SEQUENCE_MAX
@@ -187,7 +190,8 @@ function scanWaitQueue(contender: ContenderNode, blocker: BlockingRule, names: r
   let isDecided = ownName >= 0 && ownName < SEQUENCE_MAX
   const ownDigits = contender.name.slice(-SEQUENCE_DIGITS)
   for (const name of names) {
-    // At a handover nearly all nodes are behind. With a leading zero, their numbers are positive and compare as text.
+    // When the lock is passed on, nearly all nodes are behind this one. With a leading zero, their numbers are positive and compare as
+    // text.
     const digits = name.slice(-SEQUENCE_DIGITS)
     if (isDecided && digits > ownDigits && digits[0] === '0') continue
     const entry = parseSequentialName(name, kinds)
@@ -217,7 +221,7 @@ async function sortedObstacle(
   return waitQueue.slice(0, index).findLast(({ kind }) => blocker(kind)) ?? null
 }
 
-/** The names of a client's nodes in shared lines, by recipe. The names contain a UUID, so they are unique across paths. */
+/** The names of a client's nodes in shared wait queues, by recipe. The names contain a UUID, so they are unique across paths. */
 const namesByClient = new WeakMap<ZooKeeper, Map<string, Set<string>>>()
 
 function ownRecipes(zk: ZooKeeper): Map<string, Set<string>> {
@@ -234,7 +238,7 @@ function ownNames(zk: ZooKeeper, recipe: string): Set<string> {
   return names
 }
 
-/** Warns if the client stands behind its own node of another recipe. Before 0.3.0 most such recipes did not exclude each other. */
+/** Warns if the client waits behind its own node of another recipe. Before 0.3.0 most such recipes did not exclude each other. */
 function warnOfOwnNode({ zk, options }: ContenderNode, names: readonly string[], obstacle: SequentialName): void {
   if (options.recipe === undefined) return
   const isAhead = (name: string): boolean => {
@@ -269,7 +273,7 @@ export async function childrenIfReadable(zk: ZooKeeper, path: string, signal: Ab
   }
 }
 
-/** Returns the names that belong to the line, oldest first. */
+/** Returns the names that belong to the wait queue, oldest first. */
 export function sortWaitQueue(
   zk: ZooKeeper,
   options: Pick<WaitQueueOptions, 'directory' | 'kinds'>,
@@ -282,9 +286,7 @@ export function sortWaitQueue(
   })
 }
 
-/**
- * Summarizes a list of the line in one pass. Keeping the list instead would need quadratic memory in a process with many waiters.
- */
+/** Summarizes a list of the wait queue in one pass. Keeping the list instead would need quadratic memory in a process with many waiters. */
 export function summarizeWaitQueue({ directory, kinds }: WaitQueueOptions, names: readonly string[]): WaitQueueSummary | null {
   const waitQueue = names.flatMap((name) => parseSequentialName(name, kinds) ?? [])
   const first = (part: readonly SequentialName[]): SequentialName | undefined =>
@@ -295,5 +297,5 @@ export function summarizeWaitQueue({ directory, kinds }: WaitQueueOptions, names
   return { head: childPath(directory, head.name), waiterCount: behind.length - (writer === head ? 1 : 0) }
 }
 
-/** The blocker of an exclusive line: each node waits for its predecessor. */
+/** The blocking rule of an exclusive wait queue: each node waits for its predecessor. */
 export const blockedByPredecessor: BlockingRule = () => true

@@ -1,4 +1,4 @@
-// The choice of the node names in a line of waiting clients. Programs that use different libraries can share a line if each library recognizes
+// The choice of the node names in a wait queue. Programs that use different libraries can share a wait queue if each library recognizes
 // the others' names.
 
 import { internalChecks, ZooKeeperError } from '@tskeeper/client'
@@ -19,7 +19,7 @@ export interface LayoutOptions {
   readonly layout?: Layout
 }
 
-/** The name marker of this recipe's nodes, and the markers of all nodes in the same line. */
+/** The name marker of this recipe's nodes, and the markers of all nodes in the same wait queue. */
 export interface NameMarkers {
   readonly kind: string
   readonly kinds: readonly string[]

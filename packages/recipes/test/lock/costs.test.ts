@@ -64,7 +64,7 @@ test('after the first new name, the next ones take no more round trips than a fr
   expect(await trips.of(() => use(zk, '/orders/2'))).toEqual(['create getChildren', 'delete'])
 })
 
-test.each([10, 200])('a handover in a line of %i takes two requests', async (length) => {
+test.each([10, 200])('passing the lock on in a wait queue of %i takes two requests', async (length) => {
   await using world = await World.start({})
   const [zk, trips] = await traced(world)
   const held = await new Lock(await world.client(), '/lock').acquire()
@@ -109,7 +109,7 @@ test('a new name works after its parent was deleted, and an old one where no dir
   expect(await new Lock(zk, '/orders/3').tryAcquire()).not.toBe(null)
 })
 
-test('a waiter lines up again behind the holder of a directory that was deleted and created again', async () => {
+test('a waiter rejoins the wait queue behind the holder of a directory that was deleted and created again', async () => {
   await using world = await World.start()
   const [zk, other] = [await world.client(), await world.client()]
   await new Lock(other, '/lock').acquire()

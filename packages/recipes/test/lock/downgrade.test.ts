@@ -16,7 +16,7 @@ test.each(['curator', 'kazoo'] as const)('a writer becomes a reader before any o
   expect([writing.signal.reason, reading.signal.aborted]).toEqual([expect.objectContaining({ code: 'ABORTED' }), false])
   expect(reading.fencingToken).toBe(writing.fencingToken)
   await writing.release()
-  // The other writer has rechecked the line by now, and is still waiting.
+  // The other writer has rechecked the wait queue by now, and is still waiting.
   await other.sync()
   expect((await zk.children(PATH)).length).toBe(2)
   expect(await lock.write.tryAcquire()).toBe(null)

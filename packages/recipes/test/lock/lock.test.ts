@@ -10,7 +10,7 @@ async function nodesOf(zk: ZooKeeper): Promise<string[]> {
   return (await zk.exists(PATH)) === null ? [] : zk.children(PATH)
 }
 
-/** Starts an acquisition, and waits until the line is `length` long. */
+/** Starts an acquisition, and waits until the wait queue is `length` long. */
 async function lineUp(zk: ZooKeeper, length: number, signal?: AbortSignal): Promise<{ readonly lease: Promise<Lease> }> {
   const lease = new Lock(zk, PATH).acquire(signal === undefined ? {} : { signal })
   // The test checks the outcome later. This handler prevents an unhandled rejection until then.
@@ -117,7 +117,7 @@ test('cancelling after the reply to the create was lost leaves no node', async (
   await outcome
   const observer = await world.client()
   await until(async () => (await nodesOf(observer)).length === 0)
-  // The line is free for the next one.
+  // The wait queue is free for the next one.
   await (await new Lock(zk, PATH).acquire()).release()
 })
 
@@ -162,7 +162,7 @@ test('the lease of an expired session is lost, and the next waiter gets the lock
   expect(await nodesOf(other)).toHaveLength(1)
 })
 
-test('a waiter whose session expires lines up again in the next one, if the client renews it', async () => {
+test('a waiter whose session expires rejoins the wait queue in the next one, if the client renews it', async () => {
   await using world = await World.start()
   const [zk, other] = [await world.client(), await world.client({ renewSession: true })]
   const held = await new Lock(zk, PATH).acquire()
@@ -174,7 +174,7 @@ test('a waiter whose session expires lines up again in the next one, if the clie
   expect((await zk.exists(lease.path))?.ephemeralOwner).toBe(other.sessionId)
 })
 
-test('a waiter whose session expires just before it watches its predecessor lines up again', async () => {
+test('a waiter whose session expires just before it watches its predecessor rejoins the wait queue', async () => {
   await using world = await World.start()
   const [zk, other] = [await world.client(), await world.proxied({ renewSession: true })]
   await using held = await new Lock(zk, PATH).acquire()
@@ -228,7 +228,7 @@ test("a lease is lost as soon as the session may have expired by the client's cl
   await until(async () => (await nodesOf(observer)).length === 0)
 })
 
-test('a lease is lost when somebody deletes its node, and a waiter whose node is deleted lines up again', async () => {
+test('a lease is lost when somebody deletes its node, and a waiter whose node is deleted rejoins the wait queue', async () => {
   await using world = await World.start()
   const [zk, other] = [await world.client(), await world.client()]
   const held = await new Lock(zk, PATH).acquire()

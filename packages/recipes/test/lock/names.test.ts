@@ -85,7 +85,7 @@ test.each([7, 'x'.repeat(201)])(
   },
 )
 
-/** On a slow machine a deadline can pass before the client has seen the line, so it grows until the error tells of the line. */
+/** On a slow machine a deadline can pass before the client has seen the wait queue, so it grows until the error describes it. */
 async function deadlineError(acquire: (options: { deadlineMs: number }) => Promise<unknown>): Promise<ZooKeeperError> {
   for (let deadlineMs = 50; ; deadlineMs *= 2) {
     const error = (await acquire({ deadlineMs }).catch((thrown: unknown) => thrown)) as ZooKeeperError
@@ -94,7 +94,7 @@ async function deadlineError(acquire: (options: { deadlineMs: number }) => Promi
   }
 }
 
-test('the error of a deadline names the head of the line, and counts the waiters without the readers that hold', async () => {
+test('the error of a deadline names the head of the wait queue, and counts the waiters without the readers that hold', async () => {
   await using world = await World.start()
   const zk = await world.client({ logger: silentLogger })
   const lock = new ReadWriteLock(zk, '/b')

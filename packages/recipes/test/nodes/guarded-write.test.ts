@@ -145,7 +145,7 @@ test('an increment is not repeated on a new counter at the same path', async () 
   expect(await counter.get()).toBe(70n)
 })
 
-test('open keeps its place among the calls of its client', async () => {
+test('open keeps its position among the calls of its client', async () => {
   await using world = await World.start()
   const [zk, other] = [await world.client(), await world.client()]
   const barrier = new Barrier(zk, '/gate')

@@ -80,7 +80,7 @@ test('shard names must be valid node names and unique', async () => {
   expect(() => new Partitioner(zk, '/mails', ['a', 'a'])).toThrow(/named twice: a, a/)
 })
 
-test('at a shutdown, one slow shard does not delay the handover of the others', async () => {
+test('at a shutdown, one slow shard does not delay the transfer of the others', async () => {
   await using world = await World.start()
   const board = new Board()
   const [work, slow] = [board.work('first'), latch()]

@@ -72,7 +72,7 @@ test('a shutdown during a claim uses up no attempt', async () => {
   expect((await queue.take()).attempt).toBe(1)
 })
 
-test('a failed job keeps its last reason and time, and requeue gives it its place and all attempts again', async () => {
+test('a failed job keeps its last reason and time, and requeue gives it its position and all attempts again', async () => {
   await using world = await World.start()
   const zk = await world.client(collect([]))
   const queue = new PriorityQueue(zk, PATH, { ...TEXT, attemptsMax: 2 })

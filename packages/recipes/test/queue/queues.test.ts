@@ -348,7 +348,7 @@ test('cancelling while the queue is being listed rejects once, without an unhand
   }
 })
 
-test('a cancelled take leaves no node in the line', async () => {
+test('a cancelled take leaves no node in the wait queue', async () => {
   await using world = await World.start()
   const zk = await world.client()
   const queue = new FifoQueue(zk, PATH)
@@ -448,7 +448,7 @@ test('an aborted signal ends only the wait for the release of an entry', async (
   expect((await queue.take()).attempt).toBe(2)
 })
 
-test('consumers that may not line up still share a backlog', async () => {
+test('consumers that may not join the wait queue still share a backlog', async () => {
   await using world = await World.start()
   const zk = await world.client()
   for (const job of 'abc') await new FifoQueue(zk, PATH).put(job)

@@ -138,7 +138,7 @@ test.each([
   expect(await drain(zk)).toBe(added)
 })
 
-test('if no room can be made, the error names the remedy', async () => {
+test('if no quota can be freed, the error names the remedy', async () => {
   await using world = await limitedWorld(30)
   const zk = await world.client(QUIET)
   await fill(zk)

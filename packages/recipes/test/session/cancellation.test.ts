@@ -42,7 +42,7 @@ test('a nested cancellation keeps the reason of the outer one', () => {
   expect(inner.signal.reason).toBe(outer.signal.reason)
 })
 
-test("a signal aborted by another lease's loss is not mistaken for the loss of the caller's place in line", () => {
+test("a signal aborted by another lease's loss is not mistaken for the loss of the caller's contender node", () => {
   const zk = manualClient(new ManualTime())
   const lost = AbortSignal.abort(new ZooKeeperError('SESSION_EXPIRED', 'the session has expired'))
   using cancellation = new Cancellation(zk, 'waiting', { signal: lost })

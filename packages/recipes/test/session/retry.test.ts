@@ -41,7 +41,7 @@ test('an operation that the server refuses is not retried', async () => {
   await expect(run).rejects.toMatchObject({ code: 'NO_NODE' })
 })
 
-test('session expiry stops persevere, but not retryAcrossSessions', async () => {
+test('session expiry stops retryInSession, but not retryAcrossSessions', async () => {
   const timers = new ManualTime()
   const bound = retryInSession(manualClient(timers), null, failing('SESSION_EXPIRED'))
   await expect(bound).rejects.toMatchObject({ code: 'SESSION_EXPIRED' })

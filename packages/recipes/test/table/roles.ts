@@ -42,7 +42,7 @@ export interface Role {
   /** No pending call rejects when the part ends, so the log must report the end. */
   readonly isBackground?: boolean
   readonly onlyReads?: boolean
-  /** A call needs a partner, and waits until its deadline if a trouble has separated the two. */
+  /** A call needs a partner, and waits until its deadline if a fault has separated the two. */
   readonly hasPartner?: boolean
 }
 

@@ -6,7 +6,7 @@ import { manualClient, statOf } from '../support/manual-client.ts'
 
 const LINE = { directory: '/l', kinds: ['lock-'] }
 
-test('a line is sorted by sequence number across the wraparound, and unrelated nodes are ignored', async () => {
+test('a wait queue is sorted by sequence number across the wraparound, and unrelated nodes are ignored', async () => {
   const names = ['a-lock--2147483647', 'b-lock-2147483647', 'stranger', 'c-lock--2147483648', 'd-latch-0000000000']
   const line = await sortWaitQueue(manualClient(new ManualTime()), LINE, names, null)
   expect(line.map(({ name }) => name)).toEqual(['b-lock-2147483647', 'c-lock--2147483648', 'a-lock--2147483647'])

@@ -4,7 +4,7 @@ import type { EnsembleInfo, MemberInfo } from '../../survey/ensemble-info.ts'
 import { ensembleStatusOf } from '../../survey/ensemble-status.ts'
 import type { Check, Finding } from '../finding.ts'
 
-/** Reports archives that are behind, or have lost moments within their retention. */
+/** Reports archives that are behind, or cannot restore some period within their retention. */
 export function checkArchives(info: EnsembleInfo): readonly Finding[] {
   return archivesOf(info, ensembleStatusOf(info).leader?.info).flatMap((archive): Finding[] => [
     ...[archive.problem ?? []].flat().map(
@@ -27,7 +27,7 @@ export function checkArchives(info: EnsembleInfo): readonly Finding[] {
   ])
 }
 
-/** Lets a check of the members examine the archives, too. One that is out of this machine's reach is no finding. */
+/** Extends a check of the members to the archives. An archive that this machine cannot reach is not reported. */
 export function withArchives(run: Check['run'], isIncluded: (archive: MemberInfo) => boolean = isReached): Check['run'] {
   return (info) => run({ ...info, members: [...info.members, ...(info.archives ?? []).filter(isIncluded)] })
 }
@@ -36,7 +36,7 @@ function isReached({ diagnosis, client }: MemberInfo): boolean {
   return diagnosis !== null || client.kind === 'not serving'
 }
 
-/** An archive that refuses its leader keeps the list of another ensemble on purpose. */
+/** An archive that refuses its leader keeps the member list of another ensemble on purpose. */
 export function isArchiveFollowing({ diagnosis }: MemberInfo): boolean {
   return diagnosis?.phase === 'broadcast'
 }

@@ -1,7 +1,7 @@
 import { capitalize, type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
-/** Reports work that has failed without ending the server, such as a snapshot. */
+/** Reports background tasks that have failed, such as a snapshot. */
 export function checkBackgroundTasks(info: EnsembleInfo): readonly Finding[] {
   return membersWithDiagnosis(info).flatMap(({ name, diagnosis }) =>
     Object.entries(diagnosis.failed_side_jobs ?? {}).map(

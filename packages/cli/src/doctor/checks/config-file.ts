@@ -2,7 +2,10 @@ import { capitalize, type EnsembleInfo, membersWithDiagnosis } from '../../surve
 import type { Finding } from '../finding.ts'
 import { membershipDifferences } from '../membership-differences.ts'
 
-/** Like other ignored settings, these must not change the exit code for a file that has passed before an upgrade. */
+/**
+ * Like other ignored settings, warnings about ineffective security settings must not change the exit code for a file that has passed before
+ * an upgrade.
+ */
 const IDLE_PROTECTION = / protects? nothing: /
 
 /** Reports a local configuration file that is invalid, or differs from the running server's settings. */

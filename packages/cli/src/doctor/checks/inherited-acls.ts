@@ -42,7 +42,7 @@ export function checkAclInheritance({ members, membership }: EnsembleInfo): read
   ]
 }
 
-/** Null if the member does not tell, and may support the setting. */
+/** Null if the member may support the setting but does not report it. */
 function settingOf(member: MemberInfo): string | null {
   const { diagnosis } = member
   if (diagnosis?.acl_inherit !== undefined) return shownText(diagnosis.acl_inherit) || 'not set'

@@ -3,7 +3,7 @@ import { capitalize, type EnsembleInfo, membersWithDiagnosis } from '../../surve
 import type { Finding } from '../finding.ts'
 import { membershipDifferences } from '../membership-differences.ts'
 
-/** Reports a list that uses a port twice, which `reconfig` can commit. */
+/** Reports a member list that uses a port twice, which `reconfig` can commit. */
 export function checkListedPorts({ membership }: EnsembleInfo): readonly Finding[] {
   const clash = membership === null ? null : portClashOf(membership)
   if (clash === null) return []

@@ -1,7 +1,7 @@
 import { capitalize, type EnsembleInfo, membersWithDiagnosis } from '../../survey/ensemble-info.ts'
 import type { Finding } from '../finding.ts'
 
-/** Reports set-aside data, which an operator may want to recover. */
+/** Reports quarantined data, which an operator may want to recover. */
 export function checkQuarantine(info: EnsembleInfo): readonly Finding[] {
   return membersWithDiagnosis(info).flatMap(({ name, diagnosis }): Finding[] =>
     diagnosis.set_aside.length === 0
@@ -19,7 +19,7 @@ export function checkQuarantine(info: EnsembleInfo): readonly Finding[] {
   )
 }
 
-/** Reports the damaged files that a server has found in the last day. */
+/** Reports the corrupt files that a server has found in the last day. */
 export function checkRepairs(info: EnsembleInfo): readonly Finding[] {
   return membersWithDiagnosis(info).flatMap(({ name, diagnosis }) =>
     (diagnosis.disk_repairs ?? []).map(

@@ -5,7 +5,7 @@ import type { Finding } from '../finding.ts'
 
 /** Our client gives up its zxid after it has tried each member about once. */
 const REFUSALS_MIN = 3
-/** What a restore skips by default. */
+/** The number of epochs that a restore skips by default. */
 const SPARE_EPOCHS = 1000
 
 /** Reports clients that have seen a later zxid than any member has, and members that refuse all clients until a restore. */

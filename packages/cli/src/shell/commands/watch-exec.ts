@@ -24,8 +24,8 @@ export async function watchAndRun(call: CommandCall, context: NodeContext): Prom
   const stopped = new AbortController()
   let child: ChildProcess | null = null
   let [runCount, exitCode] = [0, 0]
-  // The command must not outlive this process, or it could run beside that of the next `watch`. It has no process group of its own,
-  // because it would lose the terminal, at which sudo or ssh may ask for a password.
+  // The command must not outlive this process, or it could run concurrently with that of the next `watch`. It has no process group of its
+  // own, because it would lose the terminal, at which sudo or ssh may ask for a password.
   let descendants: number[] = []
   const stop = (signal: NodeJS.Signals): void => {
     // Ctrl-C has already reached the descendants, and a script's background jobs ignore it.

@@ -27,8 +27,8 @@ export function copyTargetOf(
 }
 
 /**
- * Writes the nodes, and returns the paths of the open ones that stay closed under `acl.inherit`. Without `-f`, it throws and lists
- * the paths if nodes already exist. `/` always exists, so it does not count.
+ * Writes the nodes, and returns the paths of the open-ACL nodes that keep a restrictive ACL under `acl.inherit`. Without `-f`, it throws
+ * and lists the paths if nodes already exist. `/` always exists, so it does not count.
  */
 export async function writeCopy(
   target: SubtreeTarget,
