@@ -1,7 +1,18 @@
 // `tskeeper get --at` and similar commands: runs the shell's read-only commands on a past tree, or on the present one of a
 // running server.
 
-import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
+import {
+  type AclValue,
+  type ChildrenOptions,
+  type ChildrenValue,
+  isZooKeeperError,
+  type NodeValue,
+  type Stat,
+  type ZooKeeper,
+  ZooKeeperError,
+} from '@tskeeper/client'
+import type { PastNode } from '@tskeeper/history/past-tree'
+import { PIN_NAME } from '@tskeeper/protocol'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
@@ -20,8 +31,7 @@ import { describeFailure } from '../text/error-text.ts'
 import { MOMENT_HELP, parseMoment } from '../text/time-arguments.ts'
 import { INEXACT_TREE_WARNING } from './gap-warnings.ts'
 import { HISTORY_LOCATION_OPTIONS, HISTORY_SOURCE_ADVICE, historyLocationAt, serversToQuery } from './history-location.ts'
-import { PastTreeClient } from './past-tree-client.ts'
-import { loadPastTree } from './query-history.ts'
+import { loadPastTree, type TreeView } from './query-history.ts'
 
 type PastCommand = (args: readonly string[], environment: Environment) => Promise<number>
 
@@ -122,4 +132,49 @@ function print(
   for (const line of err ?? []) environment.error(`${line}\n`)
   for (const line of out ?? []) output.write(`${line}\n`)
   return exitCode ?? 0
+}
+
+/** Wraps a past tree in the client's read interface, so that the shell's read commands work on it. */
+class PastTreeClient implements TreeClient {
+  private readonly tree: TreeView
+
+  constructor(tree: TreeView) {
+    this.tree = tree
+  }
+
+  async get(path: string): Promise<NodeValue> {
+    const { data, stat } = this.node(path)
+    return { data: data ?? new Uint8Array(0), isNull: data === null, stat }
+  }
+
+  async exists(path: string): Promise<Stat | null> {
+    const node = this.tree.node(path)
+    if (node === 'denied') throw denied(path)
+    return node?.stat ?? null
+  }
+
+  async children(path: string, options?: ChildrenOptions): Promise<string[]> {
+    return (await this.childrenWithStat(path, options)).children
+  }
+
+  async childrenWithStat(path: string, options?: ChildrenOptions): Promise<ChildrenValue> {
+    const { children, stat } = this.node(path)
+    return { children: children.filter((name) => options?.withPin === true || name !== PIN_NAME), stat }
+  }
+
+  async getAcl(path: string): Promise<AclValue> {
+    const { acl, stat } = this.node(path)
+    return { acl: [...acl], stat }
+  }
+
+  private node(path: string): PastNode {
+    const node = this.tree.node(path)
+    if (node === 'denied') throw denied(path)
+    if (node === null) throw new ZooKeeperError('NO_NODE', `there was no ${path}`, { path })
+    return node
+  }
+}
+
+function denied(path: string): ZooKeeperError {
+  return new ZooKeeperError('NO_AUTH', `you had no permission to read ${path}`, { path })
 }
