@@ -114,7 +114,7 @@ const EVENTS: readonly [name: string, hasVictim: boolean, event: (drill: Drill) 
     'a kill of two idle instances',
     true,
     async (drill) => {
-      // In a quiet time the workers wait in line, and the one that has just had a job is the last.
+      // In a quiet time the workers are in the wait queue, and the one that has just had a job is the last.
       drill.isProducing = false
       await sleep(FREE_WAIT_MS_MAX)
       const survivor = await drill.next('sent')

@@ -1,6 +1,6 @@
 // One site with everything on: the security checklist, an archive, purging, a large tree, many sessions, and default timeouts. It is
-// upgraded from the last release, goes through the mishaps of events.ts in the order that TSKEEPER_SEED gives, and is rolled back.
-// TSKEEPER_NODES and TSKEEPER_SESSIONS set its size, and the pattern in TSKEEPER_EVENTS selects mishaps.
+// upgraded from the last release, goes through the failures of events.ts in the order that TSKEEPER_SEED gives, and is rolled back.
+// TSKEEPER_NODES and TSKEEPER_SESSIONS set its size, and the pattern in TSKEEPER_EVENTS selects failures.
 
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
@@ -172,7 +172,7 @@ test(`a site survives a bad day, with the seed ${SEED}`, async () => {
   for (const [name, event] of shuffled(Object.entries(MISHAPS), day.random))
     if (SELECTED.test(name)) expectLevel(name, await survive(day, name, event))
 
-  // Most mishaps restart a member, which would hide a leak.
+  // Most failures restart a member, which would hide a leak.
   const warm = await survive(day, 'new sessions', churn)
   const last = await survive(day, 'new sessions again', churn)
   expectLevel('new sessions', last)

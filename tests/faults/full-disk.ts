@@ -197,7 +197,7 @@ class DiskRun {
     expect(file.test(this.#endedLog.slice(this.#endedLog.indexOf(line))), `the log does not name the file ${file}:\n${line}`)
   }
 
-  /** A start without free space may fail. It must not damage any file, and the server must end or serve. */
+  /** A start without free space may fail. It must not corrupt any file, and the server must end or serve. */
   async checkStartWhileFull(): Promise<void> {
     const server = await launchServer({ target: this.#context.target, directory: this.#directory, config: this.#config })
     await Promise.race([server.exited, server.whenServing(END_MS).catch(() => undefined)])

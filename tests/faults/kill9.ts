@@ -1,6 +1,6 @@
-// Kills the server (kill -9) at a random moment under concurrent load, repeatedly on the same directory. After each kill the log
-// must contain all acknowledged writes. After each restart the tree must follow exactly from the writes in the log; see
-// oracle.ts. Some rounds also damage unacknowledged data before the restart.
+// Kills the server (kill -9) at a random moment under concurrent load, repeatedly on the same directory. After each kill the log must
+// contain all acknowledged writes. After each restart the tree must follow exactly from the writes in the log; see oracle.ts. Some rounds
+// also corrupt unacknowledged data before the restart.
 
 import { cpSync, existsSync, rmSync, truncateSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -78,7 +78,7 @@ async function runRounds(context: FaultContext, rounds: number, isPowerCut: bool
     damages: new Map(),
     killsWhileStarting: 0,
   }
-  // Each lineage has its own seed. The seed in a failure's message starts with that lineage.
+  // Each series of rounds has its own seed. The seed in a failure's message starts with that series.
   for (let seed = context.seed; totals.rounds < rounds; seed++) {
     const lineage = new Lineage(context, seed, totals, isPowerCut)
     await lineage.run(rounds - totals.rounds)
@@ -147,8 +147,7 @@ class Lineage {
   }
 
   /**
-   * One round: starts the server, checks the data after the last kill, loads and kills the server, checks the log, and damages
-   * its end.
+   * One round: starts the server, checks the data after the last kill, loads and kills the server, checks the log, and corrupts its end.
    */
   async #runRound(random: SeededRandom, before: Judgement | null): Promise<Judgement> {
     const config = this.#chooseConfig(random)
@@ -433,12 +432,12 @@ async function fillDirectory(context: FaultContext, directory: string, history: 
 
 interface MiddleDamage {
   readonly name: string
-  /** The log file to damage: the oldest, a middle one or the last. */
+  /** The log file to corrupt: the oldest, a middle one or the last. */
   readonly file: 'old' | 'last'
-  /** The byte to damage in an entry in the middle of the file, counted from the entry's start or, if negative, from its end. */
+  /** The byte to corrupt in an entry in the middle of the file, counted from the entry's start or, if negative, from its end. */
   readonly offset: number
   readonly mask: number
-  /** Apache's reader takes this damage for the end of the file. */
+  /** Apache's reader takes this corruption for the end of the file. */
   readonly isStricter: boolean
 }
 

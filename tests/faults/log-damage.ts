@@ -1,5 +1,5 @@
-// Damages the files of a killed server like a crash of the machine. It cuts or pads the end of the log, which no client knows of,
-// and shortens the newest snapshot. It changes no byte on which a reply or a snapshot may have depended.
+// Corrupts the files of a killed server like a crash of the machine. It cuts or pads the end of the log, which no client knows of, and
+// shortens the newest snapshot. It changes no byte on which a reply or a snapshot may have depended.
 
 import { closeSync, ftruncateSync, openSync, readSync, statSync, truncateSync, writeSync } from 'node:fs'
 import { basename } from 'node:path'
@@ -13,8 +13,8 @@ import { LOG_HEADER_BYTES, type LogEntry, type LogFile, listSnapshots } from './
 export type Damage = 'none' | 'cut' | 'cut and zeros' | 'zeros' | 'torn entry' | 'torn snapshot'
 
 /**
- * The last log entry that a reply or a snapshot may have shown. A server applies only synced entries, so a crash may damage the
- * entries after this one, but none before.
+ * The last log entry that a reply or a snapshot may have shown. A server applies only synced entries, so a crash may corrupt the entries
+ * after this one, but none before.
  */
 export async function lastShownEntry(folder: string, files: readonly LogFile[], repliedZxid: number): Promise<LogEntry | null> {
   const shownZxid = Math.max(repliedZxid, await lastZxidInSnapshots(folder))
@@ -35,7 +35,7 @@ async function lastZxidInSnapshots(folder: string): Promise<number> {
   return 0
 }
 
-/** Causes one kind of damage and returns its description. `lastShown` is the last entry that must survive. */
+/** Causes one kind of corruption and returns its description. `lastShown` is the last entry that must survive. */
 export function damageTail(
   kind: Damage,
   folder: string,
@@ -46,7 +46,7 @@ export function damageTail(
   const last = files.at(-1)
   if (kind === 'none' || last === undefined) return 'none'
   if (kind === 'torn snapshot') return tearSnapshot(folder, random)
-  // The kill came before the file had its header, which is enough damage.
+  // The kill came before the file had its header, which is enough corruption.
   if (last.sizeBytes < LOG_HEADER_BYTES) return 'none'
   const name = basename(last.path)
   if (kind === 'zeros') {

@@ -149,7 +149,7 @@ export class RecoveryLab implements AsyncDisposable {
       env: environment,
       timeout: PATIENCE_MS,
     })
-    // Confirms the question before data are replaced.
+    // Confirms the question before data is replaced.
     child.stdin.on('error', () => {})
     child.stdin.end('y\n')
     let output = ''

@@ -1,4 +1,4 @@
-// Each command and background job against each mishap, on all members at once. A job may fail, but the ensemble must serve.
+// Each command and background job against each failure, on all members at once. A job may fail, but the ensemble must serve.
 
 import { execFile, execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, renameSync, symlinkSync } from 'node:fs'
@@ -21,7 +21,7 @@ interface Mishap {
   readonly name: string
   /** Whether the transaction logs are on the disk, too. It always has the configuration, the snapshots and the server's own logs. */
   readonly hasLogs?: true
-  /** Returns a function that ends the mishap. */
+  /** Returns a function that ends the failure. */
   begin(disk: MemoryMount, pid: number): () => void
 }
 
@@ -48,7 +48,7 @@ export const sideJobsSuite: FaultSuite = {
   })),
 }
 
-/** The mishap needs no end, because the server creates the directory again and fills it from memory. */
+/** The failure needs no end, because the server creates the directory again and fills it from memory. */
 function remove(path: string): () => void {
   renameSync(path, `${path}.gone`)
   return () => expect(existsSync(path), `${path} was not created again`)
@@ -154,7 +154,7 @@ class Jobs {
     await this.#attempt(['shell', 'reconfig', '-add', observer])
   }
 
-  /** After the mishap a backup works again, and all members start with the last write and the last list of members. */
+  /** After the failure a backup works again, and all members start with the last write and the last list of members. */
   async checkRecovery(): Promise<void> {
     const ensemble = this.#ensemble
     await this.#mustBackUp('after.snap')

@@ -74,8 +74,8 @@ const EXT4_SHUTDOWN = 0x8004587d
 const SHUTDOWN_WITHOUT_FLUSH = 2
 
 /**
- * An ext4 file system that can fail like a disconnected disk: from one moment on, writes and syncs return EIO. Unsynced data are
- * lost, as in a power failure; synced data are there after `repair`.
+ * An ext4 file system that can fail like a disconnected disk: from one moment on, writes and syncs return EIO. Unsynced data is lost, as in
+ * a power failure; synced data is there after `repair`.
  */
 export class FailingMount {
   readonly path: string

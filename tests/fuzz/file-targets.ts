@@ -28,7 +28,7 @@ const EVENTS: readonly JournalEvent[] = [
   { event: 'stop', why: null },
 ]
 
-/** Checks that damaged journal lines are skipped and the others can be displayed. Returns whether all lines were accepted. */
+/** Checks that corrupted journal lines are skipped and the others can be displayed. Returns whether all lines were accepted. */
 export function fuzzJournal(random: SeededRandom): boolean {
   const disk = new MemoryDisk()
   disk.makeDirectory('/data')

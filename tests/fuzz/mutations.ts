@@ -1,4 +1,4 @@
-// Turns valid inputs into damaged ones. The same seed gives the same inputs.
+// Turns valid inputs into corrupted ones. The same seed gives the same inputs.
 
 import type { SeededRandom } from '@tskeeper/protocol/basics'
 
@@ -78,7 +78,7 @@ export function mutateJson(random: SeededRandom, valid: object): string {
   return `{${fields.join(',')}}`
 }
 
-/** Returns JSON lines, some of them damaged by `mutateBytes` or `mutateJson`. */
+/** Returns JSON lines, some of them corrupted by `mutateBytes` or `mutateJson`. */
 export function mutateLines(random: SeededRandom, valid: readonly object[]): Buffer {
   const lines = valid.map((line) => (random.below(valid.length) === 0 ? mutateJson(random, line) : JSON.stringify(line)))
   const text = `${lines.join('\n')}\n`

@@ -20,7 +20,7 @@ import { mutateBytes, mutateJson, pick } from './mutations.ts'
 
 const HOST = '127.0.0.1'
 const PASSWORD = 'the password of the console'
-/** The fuzzer is the super user, so that a damaged root ACL cannot lock it out. */
+/** The fuzzer is the super user, so that a corrupted root ACL cannot lock it out. */
 const SUPER = 'super:fuzz'
 const SEAL_BYTES = 13
 
@@ -110,7 +110,7 @@ export class FuzzedServer {
   /** Returns whether the backup was restored. */
   async fuzzBackup(random: SeededRandom): Promise<boolean> {
     const pack = pick(random, [(bytes: Uint8Array) => bytes, gzipSync, snappy])
-    // With a correct checksum, the damaged data gets past the parser and into the tree.
+    // With a correct checksum, the corrupted data gets past the parser and into the tree.
     const backup =
       random.below(4) === 0 ? mutateBytes(random, pack(sealed(UNSEALED))) : pack(sealed(mutateBytes(random, UNSEALED)))
     const isRestored = (await this.send(this.request('/commands/restore?anew=true', backup))).startsWith('HTTP/1.1 200')

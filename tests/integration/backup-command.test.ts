@@ -148,7 +148,7 @@ test('a full disk', async () => {
   await expectFailure(server.port, 'the disk is full. Earlier backups are unchanged')
 })
 
-test('a download that is cut, damaged, outdated or no snapshot at all', async () => {
+test('a download that is cut, corrupted, outdated or no snapshot at all', async () => {
   await using server = await ServerFixture.start(UNLIMITED)
   await server.connect()
   const good = Buffer.from(

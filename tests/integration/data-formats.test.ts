@@ -45,7 +45,7 @@ const GOLDEN = fileURLToPath(new URL('../../packages/storage/test/golden', impor
 const WITH_DELAYS = ['0.7.0']
 /** These add `diskRecord`, the marks of a restore and of a replacement, an archive, a `damaged` folder and more nodes of recipes. */
 const WITH_RECORD = ['0.6.0', ...WITH_DELAYS]
-/** These add what mishaps leave behind, and the records of `lock --once-per`. */
+/** These add what failures leave behind, and the records of `lock --once-per`. */
 const WITH_MISHAPS = ['0.5.0', ...WITH_RECORD]
 /** These add schedules, deduplication keys, resumptions, Keeper's writes and `init`. */
 const WITH_SCHEDULES = ['0.4.0', ...WITH_MISHAPS]
@@ -361,7 +361,7 @@ test.each(WITH_RECORD)('only the `diskRecord` of %s shows that a log has lost it
   expect(await (await server.connect()).getChildren('/')).toContain('named')
 })
 
-test.each(WITH_RECORD)('a `damaged` folder of %s does not hide the history that was set aside before it', async (format) => {
+test.each(WITH_RECORD)('a `damaged` folder of %s does not hide the history that was quarantined before it', async (format) => {
   const data = join(GOLDEN, format, 'member-3')
   expect(readdirSync(join(data, 'set-aside')).sort()).toEqual([
     expect.stringMatching(/-leader-snapshot$/),
@@ -461,7 +461,7 @@ test.each(WITH_RECORD)('a member of %s gets no shard that its stored list lacks'
 })
 
 // No other release drains.
-test('while a consumer of 0.6.0 drains for a last attempt, another runs it beside other jobs', async () => {
+test('while a consumer of 0.6.0 drains for a last attempt, another runs it concurrently with other jobs', async () => {
   await using server = await startOn('0.6.0', {}, 'busy')
   await using zk = await connect(`${HOST}:${server.port}`)
   const queue = new PriorityQueue(zk, '/risky', { attemptsMax: 2 })

@@ -71,7 +71,7 @@ test('a member at maxCnxns is an error that names the limit', async () => {
   )
 })
 
-test('planted faults are found: a different limit, a different member list, and data that was set aside', async () => {
+test('planted faults are found: a different limit, a different member list, and data that was quarantined', async () => {
   await using ensemble = await EnsembleFixture.prepare(3, { properties: ADMIN, tellsClientPorts: true })
   const folder = join(ensemble.dataDirectory(2), 'set-aside', '20261222-122501-refused', 'version-2')
   mkdirSync(folder, { recursive: true })

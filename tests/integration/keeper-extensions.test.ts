@@ -315,7 +315,7 @@ test('a local session cannot create an ephemeral node with createIfNotExists', a
   expect(codesOf(await keeper.multi(op.tryRemove('/a'), op.createIfNotExists('/a', '', ephemeral)))).toEqual([0, -120])
 })
 
-test('every member serves the extensions, and keeps its connections through a change of leader', async () => {
+test('every member serves the extensions, and keeps its connections through a failover', async () => {
   await using ensemble = await EnsembleFixture.start(3, { properties: ON, observers: 1 })
   const leader = await ensemble.whenServing()
   const keepers = await Promise.all(ensemble.ids.map((id) => keeperOf(ensemble.connect(id))))

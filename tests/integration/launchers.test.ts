@@ -575,7 +575,7 @@ test('directories are made by zkServer-initialize.sh, and by zkServer.sh init', 
   expect(readdirSync(join(dataDir, 'version-2'))).toEqual([])
 })
 
-test('initialize --force sets the data aside, because it may be the last copy', async () => {
+test('initialize --force quarantines the data, because it may be the last copy', async () => {
   mkdirSync(join(dataDir, 'version-2'), { recursive: true })
   writeFileSync(join(dataDir, 'version-2', 'log.1'), 'what somebody has written')
   const { exitCode, stdout } = await run('zkServer-initialize.sh', [`--configfile=${config}`, '--myid=1', '--force'])

@@ -184,7 +184,7 @@ test('the only permit is held, even if its client is named like those of Curator
   expect((await found(server.port, '/one')).map(brief)).toEqual(['/one semaphore 1 2'])
 })
 
-test('a node of a line stands for its lock, and a small limit does not cut the line', async () => {
+test('a node of a wait queue stands for its lock, and a small limit does not cut the queue', async () => {
   await using server = await ServerFixture.start()
   await using zk = await connect(`127.0.0.1:${server.port}`, { logger: silentLogger })
   const lock = new Lock(zk, '/line')

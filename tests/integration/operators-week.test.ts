@@ -53,7 +53,7 @@ test('set up, back up, restart all members, find load and growth, replace a memb
   await run('create', '-p', '/app/config', 'at first')
   await fill(app)
 
-  // Tuesday: back up, which a stranger cannot.
+  // Tuesday: back up, which an unauthenticated client cannot.
   const stranger = await attempt(['backup', 'backups', '--keep', '2'], { TSKEEPER_SERVER: all })
   expect([stranger.code, stranger.stderr]).toEqual([1, expect.stringContaining('set TSKEEPER_AUTH')])
   const backup = await run('backup', 'backups', '--keep', '2')

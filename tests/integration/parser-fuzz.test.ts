@@ -1,4 +1,4 @@
-// Feeds damaged input to each parser of untrusted bytes, in a process with a small heap and a timeout.
+// Feeds corrupted input to each parser of untrusted bytes, in a process with a small heap and a timeout.
 
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -16,7 +16,7 @@ test.each([
   ['backup', 300],
   ['journal', 500],
   ['import', 1000],
-])('the %s parser accepts or refuses each of %i damaged inputs within its memory limit', async (parser, rounds) => {
+])('the %s parser accepts or refuses each of %i corrupted inputs within its memory limit', async (parser, rounds) => {
   const words = ['--import', 'tsx', `--max-old-space-size=${HEAP_MIB}`, PROGRAM, parser, SEED, String(rounds)]
   const { stdout } = await promisify(execFile)(process.execPath, words, { timeout: HANG_MS, killSignal: 'SIGKILL' })
   const { taken, refused, peakMib } = JSON.parse(stdout) as Record<string, number>

@@ -237,7 +237,7 @@ test('rejects invalid input before sending anything', async () => {
   expect([exitCode, stderr]).toEqual([1, expect.stringMatching(/cannot restore anything/)])
 })
 
-test('refuses if a follower has no room for the uncompressed backup, although only the leader is named', async () => {
+test('refuses if a follower has no space for the uncompressed backup, although only the leader is named', async () => {
   await using ensemble = await EnsembleFixture.start(3, OPTIONS)
   const leader = await ensemble.whenServing()
   const client = await ensemble.connect(leader)

@@ -249,7 +249,7 @@ test.each([
   expect((await restore(server.adminUrl, 'backup')).out).toMatch(/^ +Restored at 0x[0-9a-f]+$/m)
 })
 
-test('a backup of another history skips 1000 epochs, or as many as the option says', async () => {
+test('a backup of another cluster skips 1000 epochs, or as many as the option says', async () => {
   await using lost = await ServerFixture.start(UNLIMITED)
   await create(lost, 'a')
   await saveBackup(lost, 'backup')

@@ -161,7 +161,7 @@ test('a copy of the data warns of the counter of a deleted node, which may have 
   expect((await revert('/app/queue', then, ...copy)).err).toContain('cannot tell the last sequence counter of /app/queue,')
 })
 
-test('after a restore, the folder that was set aside is usable, but a copy of the old history is not', async () => {
+test('after a restore, the folder that was quarantined is usable, but a copy of the old history is not', async () => {
   await using stage = await start(ADMIN)
   const { put, revert, server, data } = stage
   await put('/app', 'backup')
@@ -350,7 +350,7 @@ test('a revert that fails halfway reports its progress, and can be repeated', as
   expect(await revert('/app', then)).toMatchObject({ exitCode: 0, out: expect.stringContaining('Reverted 1 node.') })
 })
 
-test('past data are never readable under the present ACL, even if the revert fails halfway', async () => {
+test('past data is never readable under the present ACL, even if the revert fails halfway', async () => {
   await using stage = await start({ enforceQuota: true })
   const { client, put, revert } = stage
   await using stranger = await new ZooKeeper(stage.address).connect()
@@ -389,7 +389,7 @@ test('past data are never readable under the present ACL, even if the revert fai
   for (const path of ['/app/a', '/app/b']) expect((await client.getAcl(path)).acl).toEqual(acl)
 })
 
-test('past data are not written to a node that has new readers and an ACL that cannot be reverted', async () => {
+test('past data is not written to a node that has new readers and an ACL that cannot be reverted', async () => {
   await using stage = await start()
   const { client } = stage
   await client.addAuth('digest', 'ops:pw')
@@ -436,7 +436,7 @@ test('nothing is written if a node was replaced during the confirmation prompt',
   expect([await text('/app/config'), await text('/app/added')]).toEqual(['new', 'unseen'])
 })
 
-test("revert reads the shell's flags for TLS, and leaves them aside only at a plain port on loopback, with a warning", async () => {
+test("revert reads the shell's flags for TLS, and ignores them only at a plain port on loopback, with a warning", async () => {
   await using stage = await start()
   await stage.put('/app', 'old')
   const moment = stage.now()

@@ -35,7 +35,7 @@ test('a silent session expires within one tick after its timeout, and its epheme
   }
 })
 
-test('a session with a short timeout expires on time beside older ones with long timeouts', async () => {
+test('a session with a short timeout expires on time among older ones with long timeouts', async () => {
   const time = new SteppedTime()
   await using server = await ServerFixture.start({ ...STEPPED, maxSessionTimeout: 60_000 }, { runtime: time })
   const long = await silent(server, 60_000)

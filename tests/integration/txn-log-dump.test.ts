@@ -92,7 +92,7 @@ test('zxids rise through the whole log, and their upper half with each new leade
   expect(epochOf('/two')).toBeGreaterThan(epochOf('/one'))
 })
 
-test('a missing file and a damaged one each get their own error', async () => {
+test('a missing file and a corrupted one each get their own error', async () => {
   const missing = new FakeEnvironment({}, '/')
   expect(await runTxnLogDump(['nowhere'], missing)).toBe(1)
   expect(missing.stderr).toBe("File doesn't exist or not readable: nowhere\n")

@@ -5,7 +5,7 @@ import { KerberosRealm } from '../support/kerberos-realm.ts'
 import { ProcessEnsemble } from '../support/process-ensemble.ts'
 import { ensembleOptions, SERVICE } from './site.ts'
 
-test("logins work in both directions beside Apache's server, and an election needs no KDC", async () => {
+test("authentication works in both directions with Apache's server, and an election needs no KDC", async () => {
   await using realm = await KerberosRealm.start({ principals: [SERVICE] })
   const members = [{ target: 'ours' }, { target: 'apache' }, { target: 'ours' }] as const
   await using ensemble = await ProcessEnsemble.plan(members, ensembleOptions(realm))

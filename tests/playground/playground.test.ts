@@ -85,7 +85,7 @@ test.each(LESSONS)('the lesson $id is played by keyboard, with the same results 
   for (const [index, finding] of expected.findings.entries()) {
     await page.keyboard.press('Enter')
     await playground.settle()
-    // One step plays at its own speed. The others may end between a look at the button and a key, so the page itself skips them.
+    // One step plays at its own speed. The others may end between checking the button and pressing a key, so the page itself skips them.
     if (id !== 'write' || index !== 0) await page.evaluate(() => document.querySelector<HTMLElement>('#next:not(.main)')?.click())
     await page.getByRole('status').getByText(finding).waitFor()
     await playground.settle()

@@ -146,7 +146,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
   },
   { stage: 3, lane: 5, name: 'planted bugs', command: 'npm run --silent sim:mutants -- --quick' },
   { stage: 3, lane: 5, name: 'planted bugs outside the simulator', command: 'npm run --silent node:mutants' },
-  // The other mishaps run at night, with `faults`.
+  // The other failures run at night, with `faults`.
   { stage: 3, lane: 5, name: 'side jobs', command: `${FAULTS} --only 'with little room on all'` },
   { stage: 3, lane: 5, name: 'thread races', command: 'nice -n 10 npm run --silent sim -- --races 10' },
   // The scenarios that have failed before are part of `npm run test:all`: see `rare-schedules.test.ts`.

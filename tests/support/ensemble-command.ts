@@ -29,7 +29,7 @@ export class EnsembleCommand implements AsyncDisposable {
   hasExited = false
   readonly #child: ChildProcess
 
-  /** `program` is the bundled command line. Without `--dir` the members' data are in a new folder of `temporary`. */
+  /** `program` is the bundled command line. Without `--dir` the members' data is in a new folder of `temporary`. */
   constructor(program: string, args: readonly string[], temporary: string) {
     this.#child = spawn(process.execPath, [program, 'ensemble', ...args], {
       env: { ...process.env, TMPDIR: temporary, TEMP: temporary },

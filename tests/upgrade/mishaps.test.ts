@@ -1,8 +1,8 @@
-// Runs the programs of a release's manual through mishaps, on that release and on the next, and compares the outcomes. A
-// release's own tests miss changes that show only then.
+// Runs the programs of a release's manual through failures, on that release and on the next, and compares the outcomes. A release's own
+// tests miss changes that show only then.
 //
-// Both releases take each step together, each with its own server and libraries. A difference counts only if it lasts, because
-// one release may just be slower. All trials run at once, each in its own chroot.
+// Both releases take each step together, each with its own server and libraries. A difference counts only if it lasts, because one release
+// may just be slower. All trials run at once, each in its own chroot.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Acl, OPEN_ACL, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
@@ -267,7 +267,7 @@ async function differences(older: string, newer: string, known: readonly string[
   return found.sort()
 }
 
-test(`the programs in the manual of ${RELEASES[0].version} fare as they did in mishaps, or better`, async () => {
+test(`the programs in the manual of ${RELEASES[0].version} fare as they did under failures, or better`, async () => {
   const found = await differences(checkoutOf(RELEASES[0].version), REPOSITORY, IMPROVEMENTS)
   expect(
     found.filter((line) => !IMPROVEMENTS.includes(line)),

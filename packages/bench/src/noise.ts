@@ -1,4 +1,4 @@
-/** `npm run bench:noise`: the latency of a quiet client beside a noisy program, for two servers in one run. */
+/** `npm run bench:noise`: the latency of a quiet client while another program loads the server, for two servers in one run. */
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import {

@@ -1,5 +1,5 @@
-// The few parts of Node that the server, the client and the simulator use beside their runtimes. The bundle gets these exports in place of
-// the globals. All other modules of Node are empty, so the page has no way to a socket or a file.
+// The few parts of Node that the server, the client and the simulator use outside their runtimes. The bundle gets these exports in place of
+// the globals. All other modules of Node are empty, so the page has no access to a socket or a file.
 
 import { sha1 } from '@noble/hashes/legacy.js'
 import { sha256 } from '@noble/hashes/sha2.js'

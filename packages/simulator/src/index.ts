@@ -1,4 +1,4 @@
-// The parts on which the playground builds.
+// The simulator's exports for the playground.
 
 export { durableEntries } from './invariants/durable-log.ts'
 export { readTransaction } from './invariants/transaction.ts'

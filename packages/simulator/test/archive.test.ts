@@ -1,4 +1,4 @@
-// An archive beside three voters, in virtual time.
+// An archive and three voters, in virtual time.
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
@@ -167,7 +167,7 @@ test('an archive reports the transactions that the leader has purged, also after
   await site.restartVoters()
   site.archive.start()
   await site.caughtUp()
-  // The damaged snapshot was the only one before the five writes and their session.
+  // The corrupted snapshot was the only one before the five writes and their session.
   expect(site.readings?.gaps).toEqual([{ ...gap, lastZxid: (gap.lastZxid ?? 0) + 6 }])
 })
 
@@ -364,7 +364,7 @@ test('an archive whose line gives it a vote stays outside', async () => {
   await site.expectRefusal('the list of members gives it a vote', { zxid: 0, logs: [], aside: [] })
 })
 
-test.each([true, false])('an archive does not delay an expiry after a change of leader (running: %s)', async (runs) => {
+test.each([true, false])('an archive does not delay an expiry after a failover (running: %s)', async (runs) => {
   const site = await Site.start({ tickTime: '500', maxSessionTimeout: '12000', minSessionTimeout: '2000' })
   const { sessionId } = await site.trio.openSession(1, 12_000)
   if (!runs) site.archive.crash()
@@ -374,7 +374,7 @@ test.each([true, false])('an archive does not delay an expiry after a change of 
   expect(site.trio.world.nowMs - joinedMs).toBeLessThan(12_000 + 550)
 })
 
-test('a handover does not wait for an archive that hangs', async () => {
+test('a leader transfer does not wait for an archive that hangs', async () => {
   const durationMs = async (isHung: boolean): Promise<number> => {
     const site = await Site.start({ tickTime: '500', minSessionTimeout: '2000' })
     const { world } = site.trio

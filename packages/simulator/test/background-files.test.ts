@@ -119,7 +119,7 @@ test('a member whose snapshot disk fails each close keeps serving, and reports t
 describe.each([false, true])('with a planted bug: %s', (isPlanted) => {
   const plant: typeof replace = (...args) => (isPlanted ? replace(...args) : undefined)
 
-  test('a snapshot waits for the log, so a power cut sets no history aside', async () => {
+  test('a snapshot waits for the log, so a power cut quarantines no history', async () => {
     plant(SnapshotService, 'awaitLog', () => (done: (error: null) => void) => done(null))
     const { trio, node, disk, replica, write, hold } = await scene()
     hold(/^sync .*log\./)

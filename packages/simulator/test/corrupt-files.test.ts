@@ -1,4 +1,4 @@
-// Damage that neither the zxids nor the sizes of files show, and torn writes, which are no damage.
+// Corruption that neither the zxids nor the sizes of files show, and torn writes, which are not corruption.
 
 import { SeededRandom } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
@@ -22,7 +22,7 @@ async function write(trio: ThreeVoterEnsemble, path: string, serverId: number): 
   expect(old.replies[0]?.err).toBe(ErrorCode.OK)
 }
 
-test('a leader whose history id has lost a digit does not pass that id on', async () => {
+test('a leader whose cluster ID has lost a digit does not pass that id on', async () => {
   const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   await write(trio, '/early', 3)
   await trio.pass(1500)
@@ -326,7 +326,7 @@ const OUTAGES: Readonly<Record<string, (trio: ThreeVoterEnsemble, send: () => vo
   },
 }
 
-test.each([1, 2, 3])('no start takes the torn write of an earlier outage for damage (seed %i)', async (seed) => {
+test.each([1, 2, 3])('no start takes the torn write of an earlier outage for corruption (seed %i)', async (seed) => {
   const random = new SeededRandom(seed)
   const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   const rounds = [0, 1, 2, 3, 4]

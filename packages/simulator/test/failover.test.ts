@@ -1,4 +1,4 @@
-// Changes of leader whose exact course the test chooses. Some tests also plant a bug, to show that they would notice it.
+// Failovers whose exact course the test chooses. Some tests also plant a bug, to show that they would notice it.
 
 import { LeaderTransfer } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
@@ -286,7 +286,7 @@ test('with keepConnections=false a member closes its connections when it loses i
   expect(client.isClosed).toBe(true)
 })
 
-test("after a change of leader, a kept session expires one timeout after its client's last request", async () => {
+test("after a failover, a kept session expires one timeout after its client's last request", async () => {
   const ensemble = await ThreeVoterEnsemble.start()
   const [serverId, successorId] = ensemble.followerIds
   const { old: client } = await ensemble.openSession(serverId, 1800)
@@ -329,7 +329,7 @@ test.each([1, 2])('the first leader of an ensemble whose members started one by 
   expect(answers(client)).toEqual(['1 /a'])
 })
 
-test('a successor that is paused during the handover follows the next leader when it wakes, and keeps its clients', async () => {
+test('a successor that is paused during the leader transfer follows the next leader when it wakes, and keeps its clients', async () => {
   const ensemble = await ThreeVoterEnsemble.start(USUAL)
   const [successorId] = ensemble.followerIds
   const { machine } = ensemble.node(successorId)

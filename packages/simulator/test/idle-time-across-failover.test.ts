@@ -1,4 +1,4 @@
-// When the session of a silent client ends, across changes of leader. Names begin with the rule of models/sessions.pml that they test.
+// When the session of a silent client ends, across failovers. Names begin with the rule of models/sessions.pml that they test.
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'

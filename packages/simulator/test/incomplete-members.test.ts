@@ -79,7 +79,7 @@ test('if all are incomplete, nothing is served or moved until an operator accept
   ])
 })
 
-test.each(IDS)('two new disks start no empty ensemble beside the incomplete server %i', async (survivor) => {
+test.each(IDS)('two new disks start no empty ensemble together with the incomplete server %i', async (survivor) => {
   const trio = await stoppedTrio()
   loseNewestLog(trio, survivor)
   for (const id of IDS) if (id !== survivor) trio.node(id).replaceDisk(new MemoryDisk())

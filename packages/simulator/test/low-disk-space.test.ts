@@ -1,4 +1,4 @@
-// Members whose disks have room for their logs, but not for another snapshot.
+// Members whose disks have space for their logs, but not for another snapshot.
 
 import type { RunningServer } from '@tskeeper/server'
 import { expect, test } from 'vitest'
@@ -40,7 +40,7 @@ async function restore(trio: ThreeVoterEnsemble): Promise<string> {
   return outcomes.join()
 }
 
-test('periodic snapshots fail alone, and are written without further writes once there is room', async () => {
+test('periodic snapshots fail alone, and are written without further writes once there is space', async () => {
   const trio = await start({ snapCount: '10' })
   leaveSpace(trio, [1, 2, 3], 30_000)
   for (let index = 0; index < 12; index++) await trio.openSession(trio.leaderId)
@@ -50,7 +50,7 @@ test('periodic snapshots fail alone, and are written without further writes once
   expect(count(trio, 'LEADING in epoch')).toBe(1)
 })
 
-test("a member without room for its leader's snapshot serves nothing, backs off, and joins once there is room", async () => {
+test("a member without space for its leader's snapshot serves nothing, backs off, and joins once there is space", async () => {
   const trio = await start()
   const [id] = trio.followerIds
   leaveSpace(trio, [id], 30_000)
@@ -63,7 +63,7 @@ test("a member without room for its leader's snapshot serves nothing, backs off,
   expect(count(trio, `"leader's snapshot" works again`)).toBe(1)
 })
 
-test('set-aside data are not deleted for a snapshot that would not fit anyway', async () => {
+test('quarantined data is not deleted for a snapshot that would not fit anyway', async () => {
   const trio = await ThreeVoterEnsemble.start({ preAllocSize: '1' })
   await trio.openSession(trio.leaderId)
   expect(await restore(trio)).toBe('restored')
@@ -87,6 +87,6 @@ test('followers that cannot store a restored backup continue with their own data
   await trio.openSession(trio.leaderId)
 })
 
-test.each([1, 2, 3])('the invariants hold while no disk has room for a snapshot, seed %i', { timeout: 60_000 }, async (seed) => {
+test.each([1, 2, 3])('the invariants hold while no disk has space for a snapshot, seed %i', { timeout: 60_000 }, async (seed) => {
   expect((await simulate(fullDiskScenario(seed))).failure).toBeNull()
 })

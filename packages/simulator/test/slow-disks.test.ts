@@ -1,5 +1,5 @@
-// Ensembles with default timeouts on slow disks, where a blocking file call pauses its server. Each seed draws the members, the
-// disks' speed and an ordinary mishap. `TSKEEPER_DISK_SEEDS` sets the number of seeds, and `TSKEEPER_SEED` the first.
+// Ensembles with default timeouts on slow disks, where a blocking file call pauses its server. Each seed draws the members, the disks'
+// speed and an ordinary failure. `TSKEEPER_DISK_SEEDS` sets the number of seeds, and `TSKEEPER_SEED` the first.
 
 import { FastHeartbeats, SeededRandom } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/server'
@@ -25,7 +25,7 @@ const SETTINGS = {
 }
 /** The rare operations that may block, by a function on their stack. So may a server that starts or stops. */
 const MAY_BLOCK = /\.(truncateLog|truncate|reload|storeLeaderSnapshot)\b/
-/** The elections that each mishap justifies. */
+/** The elections that each failure justifies. */
 const FAILURES = {
   none: 0,
   'follower restarts': 0,

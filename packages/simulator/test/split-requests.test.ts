@@ -26,7 +26,10 @@ const conversation = fc.record<Conversation>({
   kinds: fc.array(fc.constantFrom('create', 'ephemeral', 'exists', 'sync'), { maxLength: 3 }),
 })
 
-/** Runs the conversation on a new and on a resumed session, at the leader and a follower, and beside each kind of pending request. */
+/**
+ * Runs the conversation on a new and on a resumed session, at the leader and a follower, and concurrently with each kind of pending
+ * request.
+ */
 async function outcomesOf(settings: Record<string, string>, { isPipelined, kinds }: Conversation, splitRate: number) {
   const trio = await ThreeVoterEnsemble.start(settings)
   Object.assign(trio.network.weather, { latencyMinMs: LATENCY_MS, latencyMaxMs: LATENCY_MS, splitRate })

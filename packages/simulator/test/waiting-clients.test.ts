@@ -137,7 +137,7 @@ describe.each<[string, Settings]>([
     expect([waiting.sessionId, isExpired()]).toEqual([client.sessionId, false])
   })
 
-  test('a queued attempt keeps its session, replaces an older one, and ignores a stranger', async () => {
+  test('a queued attempt keeps its session, replaces an older one, and ignores a wrong password', async () => {
     const { client, stall, crowd, resume, knock, pass, isExpired } = await start(mode, { ...own, maxClientCnxns: '0' })
     await stall(STALL_MS)
     const others = await crowd()
@@ -177,7 +177,7 @@ describe.each<[string, Settings]>([
     expect(client.replies).toEqual([{ xid: 1, err: 0, path: '/mine' }])
   })
 
-  test('a queued attempt counts for at most eight timeouts, and a stranger adds nothing', async () => {
+  test('a queued attempt counts for at most eight timeouts, and a wrong password adds nothing', async () => {
     const { stall, crowd, resume, knock, pass, isExpired } = await start(mode, { ...own, maxClientCnxns: '0' })
     await stall(20 * TIMEOUT_MS)
     await crowd()

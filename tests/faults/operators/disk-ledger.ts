@@ -75,7 +75,7 @@ export class DiskLedger {
 
   #isSafeFor(ids: readonly number[], changes: readonly DiskChange[]): boolean {
     const disks = new Map(ids.map((id) => [id, this.#unfilled.has(id) ? NO_FACTS : readDiskFacts(this.#site.historyFolder(id))]))
-    // The ensemble may have promised or acknowledged everything that a quorum has.
+    // The ensemble may have accepted or acknowledged everything that a quorum has.
     const required = { ...NO_FACTS }
     for (const field of FIELDS) {
       const values = [...disks.values()].map((disk) => disk[field])

@@ -27,7 +27,7 @@ const ATTEMPTS = 5
 const RETRY_MS = 1000
 /** The text of `srvr` for a server with the disk of another installation, whose epochs the ensemble has not reached. */
 const OUTSIDE = /waits for an operator: its data are of another history/
-/** The message of the elected member if half of the members have another history. */
+/** The message of the elected member if half of the members have diverged logs or another cluster's data. */
 const UNDECIDED = /a majority for one of two histories/
 /** The message of a member that has given way to another history. One other member alone cannot elect a leader. */
 const OUTVOTED = /does not belong to the ensemble/
@@ -101,7 +101,7 @@ class Sequence implements AsyncDisposable {
         sessionTimeoutMs: SESSION_TIMEOUT_MS,
         pauseMs: PAUSE_MS,
         random: () => random.next(),
-        // The suite ensemble-storm tests the promises of sync.
+        // The suite ensemble-storm tests the guarantees of sync.
         isSyncWeak: () => true,
       })
       return new Sequence(site, load, foreign, tell)

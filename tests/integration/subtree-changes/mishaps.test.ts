@@ -1,4 +1,4 @@
-// Mishaps that the random scenarios do not reach: signals to a real process, nodes that vanish, and limits.
+// Failures that the random scenarios do not reach: signals to a real process, nodes that vanish, and limits.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

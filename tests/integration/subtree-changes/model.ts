@@ -6,7 +6,7 @@ import { type Acl, childPath, formatAcl, Perm, parseAcl, TEMPORARY_ENTRY } from 
 import { generateDigest } from '@tskeeper/server/internal/tools'
 
 export interface ModelNode {
-  /** Unique among all values. The data are this name and some padding. */
+  /** Unique among all values. The data is this name and some padding. */
   readonly value: string
   readonly size: number
   readonly acl: readonly Acl[]

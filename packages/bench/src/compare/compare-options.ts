@@ -16,7 +16,7 @@ export interface CompareOptions {
   readonly b: string
   readonly apacheHeapMb: number | null
   readonly only: RegExp | null
-  /** The pairs of each row after each start. */
+  /** The number of A/B measurements of each row after each server start. */
   readonly repeats: number
   /** How often the loaded servers start anew, without data. */
   readonly starts: number

@@ -24,7 +24,7 @@ export interface Comparison {
 const GENERATOR_LIMIT = 0.85
 const LIMIT_MARK = ' (g)'
 
-/** The machine, the date and the command. */
+/** The report's header: the machine, the date and the command. */
 export function comparisonHeader(comparison: Comparison): string {
   const subject = comparison.ensembleSize === null ? '' : `ensembles of ${comparison.ensembleSize} servers, `
   return [

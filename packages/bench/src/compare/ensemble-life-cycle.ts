@@ -8,7 +8,7 @@ import { HOST, sleep, tryRequest } from './loopback.ts'
 import type { MeasuredEnsemble } from './measured-ensemble.ts'
 import { discard, type MeasuredServer } from './measured-server.ts'
 
-/** The size of the measurement. */
+/** The parameters of the measurement. */
 export interface EnsembleLifeCyclePlan {
   readonly lifeRepeats: number
   readonly idleKills: number

@@ -6,7 +6,7 @@ import { measureLoad } from './measured-load.ts'
 import { discard, type ExtraConfig, type LoadedServer, MeasuredServer } from './measured-server.ts'
 import type { Target } from './target.ts'
 
-/** The goal of a figure of the life cycle. */
+/** The target value of a startup, memory or snapshot metric. */
 export interface LifeCycleGoal {
   /** `ratio`: ours divided by the other server's, within pairs. `absolute`: ours alone, in the row's unit. */
   readonly kind: 'ratio' | 'absolute'
@@ -23,7 +23,7 @@ export interface LifeCycleRow {
   readonly goal: LifeCycleGoal | null
 }
 
-/** The size of the measurement. */
+/** The parameters of the measurement. */
 export interface LifeCyclePlan {
   readonly repeats: number
   readonly nodes: number
@@ -49,7 +49,7 @@ const COMPLETE_SHARE = 0.9
 
 type Pair = readonly [MeasuredServer, MeasuredServer]
 
-/** Measures the rows of the life cycle. Each server has its own data. */
+/** Measures startup time, memory and snapshot pauses. Each server has its own data. */
 export async function compareLifeCycle(a: Target, b: Target, plan: LifeCyclePlan): Promise<LifeCycleRow[]> {
   const servers: Pair = [
     await MeasuredServer.create(a, join(plan.directory, 'life-a')),

@@ -14,7 +14,7 @@ export interface MeasuredLoad {
   readonly foreignCores: number
 }
 
-/** A load on one server, or the reason why there is none. */
+/** The result of a load on one server, or the reason why it failed. */
 export type LoadResult = MeasuredLoad | FailedLoad
 
 /** How much longer than planned a load may take before it counts as hung. */

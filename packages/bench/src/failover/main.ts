@@ -1,4 +1,4 @@
-/** `npm run bench:failover`: what clients notice of a change of leader. docs/internals/benchmarks.md describes the method. */
+/** `npm run bench:failover`: what clients notice of a failover. docs/internals/benchmarks.md describes the method. */
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { integerAtLeast, numberAtLeast, numberOption, readCommandLine, textOption, UsageError } from '../command-line.ts'

@@ -1,4 +1,4 @@
-/** `npm run bench:large`: what operators feel on a large ensemble. packages/bench/README.md describes the method. */
+/** `npm run bench:large`: latency, memory and recovery times of a large ensemble. packages/bench/README.md describes the method. */
 import { join } from 'node:path'
 import { integerAtLeast, numberOption, readCommandLine, textOption, UsageError } from '../command-line.ts'
 import { table } from '../compare/comparison-report.ts'

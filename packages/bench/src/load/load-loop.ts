@@ -48,10 +48,9 @@ const NEVER_NOTIFIED = new Int32Array(new SharedArrayBuffer(4))
 /**
  * Keeps a workload going on a group of sessions, and measures it.
  *
- * Closed loop: each session keeps `window` operations outstanding; a latency counts from when the operation
- * was encoded. Open loop: operation i is due at start + i / rate and goes to the next session with
- * room; its latency counts from when it was due, also when every window was full: a server that stalls cannot
- * hide by slowing the generator down.
+ * Closed loop: each session keeps `window` operations outstanding; a latency counts from when the operation was encoded. Open loop:
+ * operation i is due at start + i / rate and goes to the next session with a free slot; its latency counts from when it was due, also when
+ * every window was full: a server that stalls cannot hide by slowing the generator down.
  */
 export class LoadLoop implements SessionHandler {
   private readonly sessions: readonly Session[]
@@ -210,7 +209,7 @@ export class LoadLoop implements SessionHandler {
     this.workload.issue(session, slot)
   }
 
-  /** Issues all due operations while a session has room. */
+  /** Issues all due operations while a session has a free slot in its window. */
   private issueDue(nowMs: number): void {
     if (this.isFinished || nowMs > this.endMs + OPEN_LOOP_GRACE_MS) return
     for (;;) {

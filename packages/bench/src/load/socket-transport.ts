@@ -10,7 +10,7 @@ export interface ServerAddress {
   readonly port: number
 }
 
-/** A client's own end of a connection. What is missing is chosen by the system. */
+/** The local endpoint of a connection. The operating system chooses any omitted field. */
 export interface LocalAddress {
   readonly localAddress?: string
   readonly localPort?: number

@@ -92,7 +92,7 @@ async function startMembers(top: string, count: number): Promise<Member[]> {
   return members
 }
 
-/** Each member's longest turn since the last call. */
+/** Each member's longest event loop turn since the last call. */
 function longestTurnsMs(members: readonly Member[]): Promise<number[]> {
   return Promise.all(members.map(async ({ directory }) => Number(await text(connect(join(directory, 'turns'))))))
 }

@@ -30,7 +30,7 @@ export interface BenchmarkContext {
 }
 
 const WORDS = 'conf cons crst dirs dump envi gtmk hash isro mntr reqs ruok srst srvr stat wchc wchp wchs'.split(' ')
-/** These commands need a login or arguments. */
+/** These commands need authentication or arguments. */
 const COMMANDS_LEFT_OUT = /^(restore|snapshot|shed|set_trace_mask|move_leader|top)/
 /** This many paths make a request of nearly a megabyte, the largest allowed. */
 const PATHS_PER_REQUEST = 25_000

@@ -110,7 +110,7 @@ test('the latency of a lone set is compared with an echo plus a disk sync', () =
   expect(cells(text, 'set 1x1, p50 us; echo + disk (preallocated)', 'Against')[3]).toBe('1.50')
 })
 
-test('the report shows the latency of a single ensemble write beside the latency of the disk alone', () => {
+test('the report shows the latency of a single ensemble write next to the latency of the disk alone', () => {
   const pair = {
     name: 'set 1x1',
     a: load(1, 1000, 2000),

@@ -7,7 +7,7 @@ import { childrenOf, type Lesson, messagesSentSince, proposalZxid, serversWithNo
 
 const LAG_MS = 150
 
-/** Whether clients A and B have these parts in their recipe. */
+/** Whether clients A and B have these roles in their recipe. */
 function are(run: Sandbox, a: string, b: string): boolean {
   return run.client('A').part === a && run.client('B').part === b
 }

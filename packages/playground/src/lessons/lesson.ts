@@ -1,4 +1,4 @@
-// What a lesson is, and the questions that its checks ask about a run.
+// The `Lesson` type, and the queries about a run that the lessons' checks use.
 
 import type { LessonStep, Sandbox, SandboxSetup } from '../run/sandbox.ts'
 import type { Message } from '../run/traffic.ts'
@@ -18,7 +18,7 @@ export function hasNewLeader({ leader, members }: Sandbox, epoch: number): boole
   return isSettled && (leader?.epoch ?? 0) > epoch
 }
 
-/** The servers whose trees have the node with these data, as in `1 and 2`. */
+/** The servers whose trees have the node with this data, as in `1 and 2`. */
 export function serversWithNodeText(run: Sandbox, path: string, data: string): string {
   const ids = run.members.filter((member) => member.dataOf(path) === data).map(({ id }) => String(id))
   return new Intl.ListFormat('en-GB').format(ids)

@@ -1,4 +1,4 @@
-// The lessons about the servers: elections, writes, quorums, changes of leader and observers.
+// The lessons about the servers: elections, writes, quorums, failovers and observers.
 
 import { durationText, zxidText } from '../run/format.ts'
 import type { Member } from '../run/member.ts'
@@ -177,7 +177,7 @@ export const quorumLesson: Lesson = {
     'There can be only one majority, so two leaders can never both commit. Three servers survive one failure, four also survive only one, and five survive two. That is why ensembles have odd sizes.',
 }
 
-/** Reports on a change of leader during the step, if `lostCount` clients have lost their connections and all are back. */
+/** Reports on a failover during the step, if `lostCount` clients have lost their connections and all are back. */
 function afterChange(run: Sandbox, { beganMs, epoch }: LessonProgress, lostCount: number): string | false {
   if (!hasNewLeader(run, epoch) || run.isBusy || !run.clients.every(({ zk }) => zk?.state === 'connected')) return false
   const changes = run.clients.map((client) => client.changes.filter(({ atMs }) => atMs >= beganMs))

@@ -9,7 +9,7 @@ import type { Player } from './player.ts'
 import { EscapedText } from './controls.tsx'
 
 const INTRODUCTION = 'How do servers keep the same data while some fail? Real ZooKeeper-compatible servers run in this tab, on a simulated network.'
-/** Only the page in the manual's site has one. */
+/** The link to the manual. It exists only if the page is part of the manual's site. */
 const MANUAL_URL = document.querySelector<HTMLLinkElement>('link[rel=help]')?.href
 const VIEWS = [...LESSONS.map(({ id, name }, index) => [id, `${index + 1}. ${name}`]), ['free', 'Free play']] as const
 

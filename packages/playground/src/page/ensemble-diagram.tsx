@@ -1,4 +1,4 @@
-// The machines, their links, the messages on their way, and the controls of time.
+// The diagram of machines, links and messages in flight, and the playback controls.
 
 import type { Machine } from '@tskeeper/simulator'
 import type { JSX } from 'preact'
@@ -19,7 +19,7 @@ type Point = readonly [x: number, y: number]
 const at = ([x, y]: Point): Record<string, string> => ({ left: `${x}px`, top: `${y}px` })
 const AXES = [0, 1] as const
 const STEPS = Array.from({ length: 19 }, (_, index) => 7 * (index - 9))
-/** The ways in which a label may give way to another, shortest first. */
+/** The offsets by which a label may move to avoid another, shortest first. */
 const SHIFTS = STEPS.flatMap((dx) => STEPS.map((dy): Point => [dx, dy])).sort((one, other) => Math.hypot(...one) - Math.hypot(...other))
 
 export function stateOf({ role, machine }: Member): string {
@@ -65,7 +65,7 @@ class Labels {
     return centre
   }
 
-  /** Takes the free place that is nearest to the wanted one. Returns null if there is none nearby. */
+  /** Takes the free position that is nearest to the wanted one. Returns null if there is none nearby. */
   place([x, y]: Point, size: Point): Point | null {
     const inside = (value: number, axis: 0 | 1): number => Math.min(Math.max(value, size[axis] / 2), this.frame[axis] - size[axis] / 2)
     for (const [dx, dy] of SHIFTS) {

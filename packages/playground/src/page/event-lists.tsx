@@ -1,4 +1,4 @@
-// The record of a run: its happenings, its messages, and the fields of one message.
+// The lists of a run's events and messages, and the details of one message.
 
 import type { JSX } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'

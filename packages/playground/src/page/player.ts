@@ -1,4 +1,4 @@
-// Moves a run through time, and keeps the link to its present state.
+// Controls the playback of a run, and keeps the permalink up to date.
 
 import { asError } from '@tskeeper/protocol/basics'
 import { type Scenario, scenarioOfSeed } from '@tskeeper/simulator'
@@ -7,7 +7,7 @@ import { type Run, TIME_MAX_MS } from '../run/run.ts'
 import { type Action, Sandbox } from '../run/sandbox.ts'
 import { SimulatorRun } from '../run/simulator-run.ts'
 
-/** At the automatic speed, the real time of one message's way. It shrinks during a long exchange. */
+/** At the automatic speed, the real time for which a message is shown in flight. It shrinks during a long exchange. */
 const WAY_MS_MAX = 700
 const WAY_MS_MIN = 150
 /** A step forward waits this long for a message. */
@@ -71,7 +71,7 @@ export class Player {
       const { sandbox } = this
       if (sandbox === null || sandbox.isOver) return
       const actions = [...sandbox.performed, [Math.ceil(sandbox.nowMs), ...action] as const]
-      // The link must have room for a time with the most digits.
+      // The link must stay within its length limit even with the longest timestamp.
       const isTooLong = linkText({ ...this.link, actions, atMs: 1 / 3e5 }).length > LINK_LENGTH_MAX
       if (actions.length > ACTIONS_MAX || isTooLong) {
         this.problem = `This run is full: it may have ${ACTIONS_MAX} actions, and a link of ${LINK_LENGTH_MAX} characters. Go back in time, or start again.`
@@ -106,7 +106,7 @@ export class Player {
 
   seek(atMs: number): Promise<void> {
     this.seekMs = atMs
-    // A dragged slider asks for many times. Only the last one is worth a replay.
+    // Dragging the slider causes many seeks. Only the last one is worth a replay.
     return this.operate(() => this.goTo(this.seekMs))
   }
 
@@ -115,7 +115,7 @@ export class Player {
     return this.operate(async (run) => run?.advance(TIME_MAX_MS, () => this.sandbox?.isInStep === false))
   }
 
-  /** Lets the virtual time pass that belongs to `realMs`. */
+  /** Advances virtual time for an animation frame that took `realMs`. */
   async frame(realMs: number): Promise<void> {
     const { run } = this
     if (!this.isPlaying || this.isInFrame || this.pendingCount > 0 || run === null) return

@@ -31,12 +31,12 @@ export class Client {
   readonly letter: string
   readonly machine: Machine
   readonly calls: Call[] = []
-  /** The changes of the connection's state, over all lives of the process. */
+  /** The changes of the connection's state, across restarts of the process. */
   readonly changes: (StateChange & { readonly atMs: number })[] = []
   zk: ZooKeeper | null = null
   /** The last lock that the client got. Its signal tells whether the client still believes that it holds it. */
   lease: Lease | null = null
-  /** The client's part in a recipe, such as `master`. */
+  /** The client's role in a recipe, such as `master`. */
   part = ''
   private readonly deps: ClientDeps
 

@@ -1,4 +1,4 @@
-// The names of things on the page.
+// Formats zxids, times, paths and transactions for display.
 
 import { counterOf, epochOf } from '@tskeeper/protocol/basics'
 import { Op, opName, RESUMPTION_CXID, txnZxid } from '@tskeeper/protocol/server'

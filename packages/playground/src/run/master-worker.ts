@@ -10,7 +10,7 @@ export interface Program {
   readonly zk: ZooKeeper
   readonly name: string
   readonly say: (text: string) => void
-  /** Shows the program's part in the picture. */
+  /** Shows the program's role in the diagram. */
   readonly become: (part: string) => void
 }
 

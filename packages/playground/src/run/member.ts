@@ -42,7 +42,7 @@ export class Member {
     return Math.max(this.log(1)[0]?.zxid ?? 0, isEpochStart(this.committedZxid) ? 0 : this.committedZxid)
   }
 
-  /** The server has no public way to its tree. The simulator's probe has one, but only after the server has served. */
+  /** The server does not expose its tree. The simulator's probe does, but only after the server has served. */
   private get database(): ObservedReplica['database'] | null {
     const { server } = this.node
     if (server === null) return null

@@ -35,10 +35,10 @@ export abstract class Run {
     return this.world.nowMs
   }
 
-  /** Lets time pass until `untilMs`, or until `isDone`, which it asks between two events. */
+  /** Lets time pass until `untilMs`, or until `isDone`, which it calls between two events. */
   abstract advance(untilMs: number, isDone?: () => boolean): Promise<void>
 
-  /** The latest happenings, oldest first. */
+  /** The latest events, oldest first. */
   recentEvents(count: number): { readonly atMs: number; readonly who: string; readonly text: string }[] {
     return (this.transcript.lines ?? []).slice(-count).map((line) => {
       const [, time = '0', who = '', text = line] = /^ *([\d.]+) ((?:server|client) \S+|\S+) +(.*)$/s.exec(line) ?? []

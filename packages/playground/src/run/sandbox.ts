@@ -6,7 +6,7 @@ import { type Call, Client } from './client.ts'
 import type { Member, Role } from './member.ts'
 import { Run, TIME_MAX_MS } from './run.ts'
 
-/** The mean delay of a message. It is long, so that messages are on their way for most of a write's time. */
+/** The mean delay of a message. It is long, so that messages are in flight for most of a write's time. */
 const LATENCY_MS = 20
 /** A step of a lesson fails if its check does not hold after this time. */
 const STEP_LIMIT_MS = 30_000
@@ -64,7 +64,7 @@ export class Sandbox extends Run {
   readonly properties: Map<string, string>
   /** One for each step that has begun. */
   readonly progress: LessonProgress[] = []
-  /** All actions, including those that lie ahead after going back. */
+  /** All actions, including those that are in the future after a rewind. */
   plan: readonly TimedAction[]
   private performedCount = 0
   private seenEventCount = 0

@@ -23,7 +23,7 @@ export class Traffic {
   readonly history: Message[] = []
   /** The server that has accepted each client's session, while their connection is open. */
   readonly connections: Map<Machine, { readonly server: Machine }> = new Map()
-  /** The times at which messages ended their way, without heartbeats. */
+  /** The times at which messages arrived or were lost, without heartbeats. */
   readonly arrivalsMs: number[] = []
   private readonly network: VirtualNetwork
   private count = 0
@@ -98,7 +98,7 @@ export class Traffic {
     return this.network.isCut(from.address, to.address)
   }
 
-  /** The share of its way that a message has covered, from its link's mean delay. Above 1, it is overdue. */
+  /** The fraction of its trip that a message has covered, estimated from the link's mean delay. Above 1, it is overdue. */
   progressOf({ from, to, sentMs }: Message, nowMs: number): number {
     const { weather } = this.network
     const delayMs = (weather.latencyMinMs + weather.latencyMaxMs) / 2 + this.network.extraMs(from.address, to.address)

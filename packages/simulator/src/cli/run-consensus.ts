@@ -46,7 +46,7 @@ function runOne(): boolean {
   return failure === null
 }
 
-/** `words` are the options that a repetition needs. */
+/** `words` are the command-line options that reproduce a failure. */
 function runSeries(words: string): boolean {
   const isTimed = options.minutes !== undefined
   const from = Number(options.from ?? (isTimed ? Date.now() : 1))

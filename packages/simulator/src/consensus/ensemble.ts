@@ -50,9 +50,9 @@ export class Ensemble implements ScheduleContext {
   /** A schedule replaces at most one machine. */
   replacement: RunningReplacement | null = null
   onEvent: (event: EventName, server: Server) => void = () => {}
-  /** From now on a leader drops a reconfiguration that has waited for its pause: the healthy servers may be no quorum of it. */
+  /** Once true, a leader drops any reconfiguration that its pause has delayed: the healthy servers may be no quorum of the new members. */
   isQuorumChosen = false
-  /** Whether `mislead` acts. */
+  /** Whether `mislead` injects stale votes. */
   hasStaleVotes: boolean
 
   constructor(settings: Settings, random: SeededRandom, print: ((line: string) => void) | null = null) {
@@ -98,7 +98,7 @@ export class Ensemble implements ScheduleContext {
     return true
   }
 
-  /** Every server that takes itself for the leader gets requests. */
+  /** Sends write requests to every server that believes it is the leader. */
   write(): void {
     for (const server of this.servers) {
       const leading = server.member?.leading

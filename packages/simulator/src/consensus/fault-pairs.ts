@@ -1,5 +1,5 @@
-// Pairs of faults that leave a bare quorum of a healthy ensemble, which must commit quickly. A storm rarely aims so well, and the
-// ensemble may take minutes to recover from one.
+// Pairs of faults that leave a bare quorum of a healthy ensemble, which must commit quickly. A random series of faults rarely hits this
+// case, and the ensemble may take minutes to recover from one.
 
 import type { Ensemble, Server } from './ensemble.ts'
 import { expectCommit, fastCommitLimitMs, LIVENESS_TIMEOUT_MS } from './healing-phase.ts'
@@ -32,15 +32,15 @@ export function injectFaultPair(ensemble: Ensemble): void {
   const follower = random.pick(followers)
   ensemble.trace?.(`PAIR ${pair.name}, with leader ${leader.id} and follower ${follower.id}`)
   pair({ ensemble, leader, follower, followers })
-  // Two documented limits. A short `syncLimit` ends before the followers agree to pass over the mute leader, which then wins again.
-  // And beside a copy and a crashed voter, several winners may fail in turn.
+  // Two documented limits. A short `syncLimit` ends before the followers agree to exclude the mute leader, which then wins again. And with
+  // a copied disk and a crashed voter, several winners may fail in turn.
   const hasShortLimit = settings.config.syncLimit * settings.config.tickTimeMs < SETTLE_MS
   const isSlow =
     pair === restartUnderMuteLeader ? hasShortLimit : pair === isolateLeaderOfCopiedDisk && settings.members.voters.size > 4
   expectCommit(ensemble, isSlow ? LIVENESS_TIMEOUT_MS : fastCommitLimitMs(settings))
 }
 
-/** The follower sleeps while its winner is elected again, so the two serve with outcomes of different rounds. */
+/** The follower is paused while its leader is re-elected, so the two serve with the results of different election rounds. */
 function resetAfterMissedRound({ ensemble, leader, follower, followers }: Targets): void {
   const voters = [leader, ...followers]
   const elect = (): void => ensemble.leader?.act((member) => member.end('the schedule needs an election'))
@@ -65,7 +65,10 @@ function restartUnderMuteLeader({ ensemble, leader, follower }: Targets): void {
   follower.start()
 }
 
-/** The copy helps to elect a winner for which it cannot count. The leader then regains all voters but that one. */
+/**
+ * The member with the copied disk helps to elect a winner, but cannot count towards its quorum. The old leader then regains all voters but
+ * that one.
+ */
 function isolateLeaderOfCopiedDisk({ ensemble, leader, follower, followers }: Targets): void {
   const setLinks = (change: 'cut' | 'mend', others: readonly Server[]): void => {
     for (const { machine } of others) {

@@ -1,4 +1,4 @@
-// The faulty part of a schedule, as a series of steps. Each waits for an event or a deadline, and then strikes. A fault lasts until
+// The fault phase of a schedule, as a series of steps. Each waits for an event or a deadline, and then injects a fault. A fault lasts until
 // about a deadline, or for some steps, so that it spans whatever the ensemble does in between.
 
 import type { Ensemble, Server } from './ensemble.ts'
@@ -57,12 +57,12 @@ export class FaultPhase {
     for (const fault of this.lasting) if (servers.includes(fault.server)) this.end(fault)
   }
 
-  /** Leaves some of these servers with a part of their links. They can then win votes, but perhaps not lead. */
+  /** Partially partitions some of these servers. They can then win an election, but perhaps not lead. */
   cutOff(servers: readonly Server[]): void {
     for (const server of servers) if (this.ensemble.random.isLikely(0.3)) this.inflict('cut', server, 'open')
   }
 
-  /** Strikes these servers with faults that end at once: one now, and perhaps one during the recovery. */
+  /** Injects momentary faults into these servers: one now, and perhaps one during the recovery. */
   jolt(servers: readonly Server[]): void {
     const { ensemble, backups } = this
     const { random } = ensemble
@@ -95,7 +95,7 @@ export class FaultPhase {
     }
   }
 
-  /** An ensemble at rest has no events. */
+  /** Disturbs the ensemble so that the event can occur. An idle ensemble has no events. */
   private provoke(event: EventName): void {
     const { leader } = this.ensemble
     if (leader === null) return
@@ -124,7 +124,7 @@ export class FaultPhase {
     const hasHappened = ensemble.run(limitMs, () => subject !== null)
     ensemble.onEvent = () => {}
     if (hasHappened && isLate) {
-      // The effects of the event are on their way.
+      // Wait briefly, so that the messages caused by the event are in flight.
       ensemble.run(random.next() * 2 * settings.latencyMs)
       act(subject)
     }

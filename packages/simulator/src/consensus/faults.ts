@@ -24,7 +24,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFau
     server.crash()
     return () => server.start()
   },
-  // No reset tells the others.
+  // The peers get no TCP reset.
   'power-cut'(strike) {
     const mend = FAULTS.isolation(strike)
     strike.server.crash()
@@ -152,7 +152,8 @@ export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFau
     disk.acceptedEpoch = disk.currentEpoch + random.pick([0, 0, 3])
     disk.clusterId = 1 + random.next32()
     disk.ownerId = settings.features.has('disaster') ? strike.server.id : strike.other.id
-    // An exclusion: with its own id on the disk, a server does not know that it has lost promises, and may join a replaced leader.
+    // Outside the guarantees: with its own id on the disk, a server does not know that it has lost accepted epochs, and may join a deposed
+    // leader.
     ledger.isVoid ||= disk.ownerId === strike.server.id
     for (let epoch = 1; epoch <= disk.currentEpoch; epoch++) disk.log.push(transactions.make(disk.last, epochStart(epoch) + 1))
     return replaceDisk(strike, disk)

@@ -8,7 +8,7 @@ import { contains, Disk, type Transaction } from './history.ts'
 import { check } from './safety-checker.ts'
 import type { Settings } from './settings.ts'
 
-/** The guarantee "quick elections". */
+/** The time limit of the guarantee "quick elections". */
 const QUICK_MS = 5000
 /** Enough for several timeouts of `initLimit`, and for the longest backoff. */
 export const LIVENESS_TIMEOUT_MS = 120_000
@@ -23,11 +23,11 @@ export function healQuorum(ensemble: Ensemble, storm: FaultPhase): void {
   const needsApproval = healthy.some(({ id }) => ledger.doubtful.has(id))
   storm.cutOff(servers.filter((server) => !healthy.includes(server)))
   const crashShare = ensemble.random.pick([0, 0.5, 1])
-  // Without early failover, the voters do not agree to pass over a winner that votes but cannot lead.
+  // Without early failover, the voters do not agree to exclude a winner that votes but cannot lead.
   const hasEarlyFailover = settings.config.quorum.leaderSilenceLimitMs > 0
   for (const server of servers)
     if (!healthy.includes(server) && (!hasEarlyFailover || needsApproval || ensemble.random.isLikely(crashShare))) server.crash()
-  // An exclusion: a foreign disk that reaches only some voters can keep winning their votes.
+  // A known limit: a foreign disk that reaches only some voters can keep winning their votes.
   if (settings.features.has('foreign-disk')) for (const server of servers) if (ledger.doubtful.has(server.id)) server.crash()
   for (const one of healthy) for (const other of healthy) network.mend(one.machine.address, other.machine.address)
   if (needsApproval) {
@@ -41,7 +41,7 @@ export function healQuorum(ensemble: Ensemble, storm: FaultPhase): void {
   if (!hasEarlyFailover || healthy.length < 2) return
   ensemble.run(LIVENESS_TIMEOUT_MS, () => healthy.every(({ diskBusyUntilMs }) => diskBusyUntilMs <= ensemble.world.nowMs))
   if (!healthy.every(({ member }) => member?.isServing)) return
-  // A disk that does not count can elect a rival, which then waits until the leader notices its silent links.
+  // A member whose disk does not count towards a quorum can elect a rival, which then waits until the leader notices its silent links.
   const hasDoubtful = servers.some(({ id, member }) => member !== null && ledger.doubtful.has(id))
   const { minSessionTimeoutMs, initLimit, tickTimeMs } = settings.config
   storm.jolt(healthy)
@@ -66,7 +66,10 @@ export function expectCommit(ensemble: Ensemble, limitMs: number, moreMs = (): n
   )
 }
 
-/** A small quorum of every configuration; null if the rules let all wait. It has new disks only if an operator may approve them. */
+/**
+ * Picks a small set of servers that is a quorum in every configuration; null if every quorum is allowed to wait. It includes new disks only
+ * if an operator may approve them.
+ */
 function drawQuorum({ servers, ledger, quorums, random, settings: { features } }: Ensemble): Server[] | null {
   const isQuorum = (some: readonly Server[]): boolean =>
     quorums.every((quorum) => ledger.isQuorum(quorum, new Set(some.map(({ id }) => id))))
@@ -129,7 +132,7 @@ export function replaceDiskWhileFollowerStuck(ensemble: Ensemble): void {
     step()
   }
   ensemble.trace?.(`STUCK are ${stuck.map(({ id }) => id).join()} (each ${failure}), and ${emptied.id} has an empty disk`)
-  // An exclusion: several stuck followers can keep two winners taking turns, or never answer during one wait of the empty disk.
+  // A known limit: several stuck followers can keep two winners taking turns, or never answer during one wait of the empty disk.
   if (stuck.length > 1) {
     runWithWrites(ensemble, initLimit * tickTimeMs, (write) => contains(ledger.committed, write))
     for (const server of stuck.slice(1)) server.syncFailure = null
@@ -140,7 +143,7 @@ export function replaceDiskWhileFollowerStuck(ensemble: Ensemble): void {
   expectCommit(ensemble, 2 * (QUICK_MS + RESTART_MS) + hungMs)
 }
 
-/** Whether the whole disks are no quorum, and none of them has all that the incomplete ones have lost. */
+/** Whether the intact disks form no quorum, and none of them has all the transactions that the incomplete disks have lost. */
 function isLossFinal({ servers, ledger, quorums }: Ensemble): boolean {
   const claims = servers.flatMap(({ disk }) => (disk.isApproved ? [] : (disk.loss?.claim ?? [])))
   if (claims.length === 0 || ledger.isVoid) return claims.length > 0
@@ -157,7 +160,7 @@ function acceptLosses({ servers, ledger, trace }: Ensemble): void {
   for (const { disk } of servers) if (disk.loss !== null) disk.isApproved = true
 }
 
-/** An exclusion: a leader begins a later epoch only for a voter that has promised one. An observer waits for further elections. */
+/** A known limit: a leader begins a later epoch only for a voter that has accepted one. An observer waits for further elections. */
 function releaseObservers({ leader, servers }: Ensemble): void {
   if (leader === null) return
   const promised = Math.max(
@@ -169,7 +172,10 @@ function releaseObservers({ leader, servers }: Ensemble): void {
   leader.start()
 }
 
-/** Does what the manual asks of an operator: empties the disks with other histories, and accepts the loss if no data are left. */
+/**
+ * Does what the manual asks of an operator: empties the disks with diverged logs or another cluster's data, and accepts the loss if no data
+ * is left.
+ */
 function keepOneHistory(ensemble: Ensemble): void {
   const { servers, ledger, random } = ensemble
   const { committed } = servers.reduce((best, server) => (server.committed.version > best.committed.version ? server : best))

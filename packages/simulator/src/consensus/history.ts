@@ -67,7 +67,7 @@ export class Disk {
   ownerId: number | null = null
   /** The file `initialize`. */
   isApproved = false
-  /** The server knows that its data are gone. */
+  /** The server knows that its data is gone. */
   isEmptied = false
   /** Set while the disk is incomplete. */
   loss: DiskLoss | null = null
@@ -100,7 +100,7 @@ export class Disk {
     this.unsyncedCount = 0
   }
 
-  /** The promise remains. */
+  /** Discards the data, but keeps the accepted epoch. */
   quarantineData(): void {
     this.replace(EMPTY_HISTORY)
     this.currentEpoch = 0
@@ -108,7 +108,7 @@ export class Disk {
     this.isEmptied = true
   }
 
-  /** Loses the last `count` entries of the log. The record has missed the last `unrecordedCount` of them. */
+  /** Loses the last `count` entries of the log. The disk record does not cover the last `unrecordedCount` of them. */
   loseLog(count: number, unrecordedCount: number, isExact: boolean): void {
     const zxid = this.log.at(-1 - unrecordedCount)?.zxid ?? 0
     const claim = { epoch: Math.max(this.currentEpoch, epochOf(zxid)), zxid, isExact }

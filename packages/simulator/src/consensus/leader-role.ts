@@ -120,7 +120,7 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
       closeWrites: () => {
         this.acceptsWrites = false
       },
-      // Every input is followed by `progressed`.
+      // No callback is needed, because `progressed` is called after every input.
       awaitDrain: () => {},
       nameSuccessor: (successorId, wires) => {
         for (const wire of wires) wire.send(QuorumPacketType.ping, 0, EMPTY_HISTORY.bytes, { successorId })

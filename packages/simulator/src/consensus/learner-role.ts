@@ -39,7 +39,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
   wire: SimulatedLink | null = null
   private hasClients: boolean
   private hasJoined = false
-  /** The enclosure of the last SNAP or NEWLEADER. */
+  /** The history that was attached to the last SNAP or NEWLEADER packet. */
   private leadersHistory: Transaction = EMPTY_HISTORY
 
   constructor(host: RoleHost, leaderId: number, isObserver: boolean) {

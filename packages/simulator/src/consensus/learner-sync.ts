@@ -12,7 +12,7 @@ export class SimulatedLearnerSync implements SyncSink {
   private readonly learner: LearnerHistory
   private readonly sync: LearnerSync
   private openingZxid = 0
-  /** Entries of the log for each step. It doubles, so that a long log takes no longer than a few pieces. */
+  /** The log entries sent per step. The count doubles, so that even a long log takes only a few chunks. */
   private sliceCount = 1
 
   constructor(host: RoleHost, leader: Leader<SimulatedLink>, wire: SimulatedLink, learner: LearnerHistory) {

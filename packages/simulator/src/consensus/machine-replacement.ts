@@ -16,9 +16,9 @@ export class MachineReplacement implements RunningReplacement {
   private readonly old: Server
   private readonly ensemble: Ensemble
   private readonly formerAddresses: readonly string[]
-  /** The writes of the node, oldest first. A change of leader may have dropped some. */
+  /** The writes to the znode that records the replacement, oldest first. A failover may have dropped some. */
   private readonly records: (Replacement & { readonly transaction: Transaction })[] = []
-  /** Whether a member has had the new list without the node, and so may have told it to the old machine. */
+  /** Whether a member has had the new member list without the replacement's znode, and so may have sent the list to the old machine. */
   private isListLeaked = false
 
   constructor(ensemble: Ensemble, server: Server) {
@@ -53,7 +53,7 @@ export class MachineReplacement implements RunningReplacement {
     if (this.recordIn(ensemble.ledger.committed, this.successor.id).zxid === 0) ensemble.world.after(POLL_MS, () => this.poll())
   }
 
-  /** Takes the next step that the leader's state lacks. */
+  /** Performs the first step of the replacement that the leader's state does not show yet. */
   private step(leading: SimulatedLeaderRole, tree: Transaction): void {
     const { successor, formerAddresses } = this
     const { leader } = leading
@@ -96,8 +96,8 @@ export class MachineReplacement implements RunningReplacement {
     if (this.hasNewList(old)) {
       ensemble.reached.add('old machine learns the list')
       ledger.guarantee(this.isListLeaked, 'replaced', 'a member that knows of a replacement must not answer the old machine')
-      // An exclusion: until the replacement is complete, such a machine looks like one that has moved with its disk. And a disk
-      // without any transaction looks like a new one.
+      // A known limit: until the replacement is complete, such a machine looks like one that has moved with its disk. And a disk without
+      // any transaction looks like a new one.
       if (event === 'promises')
         ledger.isVoid ||=
           old.disk.last === EMPTY_HISTORY ||

@@ -28,12 +28,12 @@ import type { EventName, RoleHost, ScheduleContext, SyncFailure } from './shared
 
 const HUNG_POLL_MS = 500
 
-/** What outlives the process. */
+/** The state of a member that survives a restart of its process. */
 export interface MemberMachine {
   readonly id: number
   readonly disk: Disk
   readonly logger: Logger
-  /** The configuration files are not on the disk of the data. */
+  /** The committed configuration. It is stored apart from the data disk. */
   committed: QuorumVerifier
   lastSeen: QuorumVerifier
   /** The disk answers nothing until this time. */
@@ -275,7 +275,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
     this.afterDisk(() => this.lifecycle.reloaded())
   }
 
-  /** The observers of a schedule have logs. */
+  /** Does nothing, because observers in a schedule always keep a transaction log. */
   setUnlogged(): void {}
 
   beginRoleSoon(state: PeerState, leaderId: number): void {

@@ -39,7 +39,9 @@ function together(...plants: Plant[]): Plant {
 
 const syncBeforeCommit = always(ReplacedDiskFence, 'promised')
 
-/** For rules that matter only where commit-before-sync does not apply. Without stale votes, its absence alone goes unnoticed. */
+/**
+ * Plants the bug and also disables commit-before-sync, which would mask it. Disabling that rule alone goes unnoticed without stale votes.
+ */
 function unfenced(plant: Plant): Plant {
   return together(plant, syncBeforeCommit, always(Ensemble, 'mislead'))
 }
@@ -122,7 +124,7 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
       (originalMethod) =>
         function (this: ReachableVoters<object>, sids: readonly number[], round: number): unknown {
           const answered = new Set([this['sid'], ...sids])
-          // One real answer at least, or three voters would have no fence at all.
+          // Require at least one real reply. Otherwise the bug would disable the fence completely for three voters.
           return (
             (answered.size > 2 &&
               this.verifiers.every(({ voters }) => 2 * [...voters].filter((id) => answered.has(id)).length > voters.size)) ||

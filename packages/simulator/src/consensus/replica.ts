@@ -3,10 +3,10 @@ import type { TransactionMark } from '@tskeeper/protocol/server'
 import { type Disk, EMPTY_HISTORY, type Transaction } from './history.ts'
 import { check, type SafetyChecker } from './safety-checker.ts'
 
-/** A little more than a transaction, so that a small window also sends small pieces. */
+/** A little more than a transaction, so that a small window also sends small chunks. */
 const WINDOW_BYTES_PER_ENTRY = 64
 
-/** The data of a running server. They outlive its roles. */
+/** The data of a running server, which survives role changes. */
 export class Replica implements LocalHistoryView {
   readonly window: CommittedWindow
   /** The applied history. */
@@ -35,7 +35,7 @@ export class Replica implements LocalHistoryView {
     return this.disk.last.zxid
   }
 
-  /** The end of the log that the tree lacks. */
+  /** The logged transactions that are not applied to the tree yet. */
   get unapplied(): Transaction[] {
     return this.disk.log.filter(({ zxid }) => zxid > this.tree.zxid)
   }

@@ -22,15 +22,16 @@ export class SafetyChecker {
   readonly doubtful: Set<number> = new Set()
   /** The history with which each established epoch began. */
   readonly epochs: Map<number, Transaction> = new Map()
-  /** The ids under which leaders have served. */
+  /** The cluster IDs under which leaders have served. */
   readonly clusterIds: Set<number> = new Set()
   /** The disks that each server has had, because an acknowledgement may outlive its disk. */
   private readonly disks: [number, Disk][] = []
   private readonly promisedEpochs = new Set<number>()
 
   /**
-   * An exclusion from the checks of liveness. The id of a history travels with UPTODATE. If the first leader fails before it has sent
-   * one, the next invents another id. With no transaction in common, the two then form no quorum together.
+   * Whether leaders have used different cluster IDs, which exempts a schedule from the liveness checks. The ID is sent with UPTODATE. If
+   * the first leader fails before sending it, the next generates another ID. With no transaction in common, the two then form no quorum
+   * together.
    */
   get hasRivalIds(): boolean {
     return this.clusterIds.size > 1
@@ -52,7 +53,7 @@ export class SafetyChecker {
     disk.currentEpoch = epoch
   }
 
-  /** A leader has a quorum of promises. */
+  /** Records that a quorum has accepted a leader's epoch. */
   promised(epoch: number): void {
     this.guarantee(!this.promisedEpochs.has(epoch), 'I1', 'two servers must not get a quorum of promises for one epoch')
     this.promisedEpochs.add(epoch)
@@ -85,7 +86,7 @@ export class SafetyChecker {
     this.extend(transaction)
   }
 
-  /** Clients can see this history. */
+  /** Records that this history has become visible to clients. */
   shown(history: Transaction): void {
     this.guarantee(contains(this.committed, history), 'I11', 'clients must see only committed transactions')
   }

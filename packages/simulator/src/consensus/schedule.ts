@@ -11,7 +11,7 @@ import { randomFenceSettings, randomSettings } from './settings.ts'
 export interface ScheduleOptions {
   /** By default the seed decides. */
   readonly voterCount?: number | undefined
-  /** Takes the lines of a transcript. */
+  /** Receives the lines of a transcript. */
   readonly print?: ((line: string) => void) | undefined
 }
 
@@ -20,7 +20,7 @@ export interface ScheduleOutcome {
   readonly failure: Error | null
 }
 
-/** Every tenth seed aims at replaced disks. */
+/** Runs the schedule of a seed. Every tenth seed targets replaced disks. */
 export function runSchedule(seed: number, { voterCount, print }: ScheduleOptions = {}): ScheduleOutcome {
   const random = new SeededRandom(seed)
   const isForFence = seed % 10 === 9 && (voterCount ?? 3) >= 3

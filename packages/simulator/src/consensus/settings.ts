@@ -1,4 +1,5 @@
-// What a seed switches on. Each fault is drawn on its own, and most schedules have only a few, so that those few meet often.
+// The features and faults that a seed enables. Each fault is drawn independently, and most schedules have only a few, so that those few
+// coincide often.
 
 import { makeQuorumVerifier, parseMembershipText, type QuorumVerifier } from '@tskeeper/core'
 import { type SeededRandom, silentLogger } from '@tskeeper/protocol/basics'
@@ -59,7 +60,7 @@ export interface Settings {
   /** The server that the oracle lets lead alone. */
   readonly favouredId: number | null
   readonly windowEntries: number
-  /** The longest time for a message, for a sync, and for one piece of a synchronisation. */
+  /** The longest time for a message, for a disk sync, and for one chunk of a learner's synchronisation. */
   readonly latencyMs: number
   readonly syncMs: number
   readonly chunkMs: number

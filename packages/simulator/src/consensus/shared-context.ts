@@ -10,7 +10,7 @@ import type { SafetyChecker } from './safety-checker.ts'
 import type { Settings } from './settings.ts'
 import type { Packet } from './simulated-link.ts'
 
-/** The steps of a change of leader. Faults are aimed at them, and strike before the server's next effect. */
+/** The steps of a failover. Faults are aimed at them, and strike before the server's next effect. */
 export const JOIN_EVENTS = [
   'looks',
   'wins',
@@ -27,7 +27,7 @@ export const JOIN_EVENTS = [
 
 export type EventName = (typeof JOIN_EVENTS)[number] | 'commits' | 'learns of a change' | 'activates a change'
 
-/** Paths that a series of schedules must reach. */
+/** Code paths that a series of schedules must reach. */
 export type CoveragePoint = 'diff' | 'trunc' | 'snap' | 'plan from log' | 'piece from log' | 'old machine learns the list'
 
 /** What a server does if it can store an epoch, but no history. After an exit, a service manager starts it again. */

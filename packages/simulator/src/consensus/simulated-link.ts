@@ -22,7 +22,7 @@ export interface Packet {
 }
 
 export interface SimulatedLinkHost {
-  /** While this is true, packets stay in the wire. */
+  /** While this is true, incoming packets are not read. */
   readonly isWaiting: boolean
   packet(wire: SimulatedLink, packet: Packet): void
   closed(wire: SimulatedLink): void

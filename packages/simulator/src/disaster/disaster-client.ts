@@ -24,7 +24,7 @@ export interface DisasterClientDeps {
   readonly locks: LockMonitor | null
 }
 
-/** A session, and what the program believes in it. */
+/** A session, and the state that the program believes it has. */
 interface Beliefs {
   readonly zk: ZooKeeper
   /** For each ephemeral node with an acknowledged change, whether it exists. */
@@ -35,7 +35,7 @@ interface Beliefs {
 
 export class DisasterClient {
   readonly machine: Machine
-  /** The program begins no further step. Its watches continue. */
+  /** If true, the program begins no further step. Its watches continue. */
   isResting = false
   /** The number of completed steps under the lock. */
   stepCount = 0

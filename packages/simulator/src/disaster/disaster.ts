@@ -49,7 +49,7 @@ class Disaster {
   private readonly nodes: readonly ServerNode[]
   private readonly programs: DisasterClient[] = []
   private readonly ending: SessionClosePolicy
-  /** If false, the programs reach the new servers while those are empty, and no promise about locks holds. */
+  /** If false, the programs reach the new servers while those are empty, and locks have no guarantee. */
   private readonly areProgramsKeptAway: boolean
   /** A member whose disk outlives the others, with two more epochs than the backup. */
   private readonly survivor: ServerNode | null
@@ -85,7 +85,7 @@ class Disaster {
     const { random, survivor } = this
     await this.start(this.nodes)
     await this.work(random.below(3))
-    // These programs see nothing of the lost range, so their sessions may continue.
+    // These programs see nothing of the lost transactions, so their sessions may continue.
     for (const program of this.programs) if (random.next() < 0.3) this.link(program, 'cut')
     const backup = await this.backUp()
     await this.work(survivor === null ? random.below(3) : 2)
@@ -93,7 +93,7 @@ class Disaster {
     const lostZxid = await this.lose()
     const expiries = this.programs.map(({ expiryCount }) => expiryCount)
     if (survivor !== null && random.next() < 0.5) {
-      // The members must have seen for a while that they can serve without it, or it wins their next election.
+      // The members must have seen for a while that they can serve without the survivor, or it wins their next election.
       await this.start(this.members)
       this.world.after(0, () => survivor.start())
       await this.pass(PROOF_MS)
@@ -128,7 +128,7 @@ class Disaster {
     await this.until('the servers do not serve', () => nodes.every(({ server }) => server?.mode != null))
   }
 
-  /** Lets the programs work under this many more leaders. */
+  /** Lets the programs work through `changeCount` more failovers. */
   private async work(changeCount: number): Promise<void> {
     await this.pass(100 + this.random.below(300))
     for (let left = changeCount; left > 0; left--) {
@@ -147,7 +147,7 @@ class Disaster {
     }).then((backup) => backup ?? this.backUp())
   }
 
-  /** Returns the last zxid of the lost servers. */
+  /** Destroys the servers, and returns their last zxid. */
   private async lose(): Promise<number> {
     const { world, nodes } = this
     const lostZxid = Math.max(...nodes.map(({ view }) => view?.lastZxid ?? 0))
@@ -173,7 +173,7 @@ class Disaster {
     const { random, members } = this
     await this.start(members)
     const faultCount = isDisturbed ? random.below(3) : 0
-    // The narrowest window is between a promise to the leader with the backup, and the arrival of its data.
+    // The narrowest window is between a member accepting the epoch of the leader that has the backup, and receiving that leader's data.
     const promises = (): number =>
       members.reduce((sum, node) => sum + (isRestored(node) ? 0 : durableEpochIn(node.disk.disk, 'acceptedEpoch')), 0)
     const before = promises()
@@ -230,7 +230,7 @@ class Disaster {
 
   private async checkBeliefs(): Promise<void> {
     for (const program of this.programs) program.isResting = true
-    // The steps under way end, and the events of their writes arrive.
+    // Wait for the steps in progress to finish, and for the watch events of their writes.
     await this.pass(2 * SESSION_TIMEOUT_MS)
     let unchecked = this.programs.length
     const check = (program: DisasterClient): void => {

@@ -22,7 +22,7 @@ const WRITES: readonly number[] = [Op.create, Op.create2, Op.createContainer, Op
 export class AuditMonitor {
   private readonly history: ReplicatedHistory
   private readonly lastApplied = new Map<string, number>()
-  /** The changes that have their line on some server. */
+  /** The changes that are in some server's audit log. */
   private readonly audited = new Set<Change>()
 
   constructor(history: ReplicatedHistory) {

@@ -91,7 +91,7 @@ export class CallLedger {
     }
   }
 
-  /** Describes what is wrong with the call's outcome; null if it is true. */
+  /** Describes what is wrong with the call's outcome; null if it is correct. */
   private faultOf({ outcome, codes }: Call, applied: Transaction | null): string | null {
     if (outcome === null) return 'has not settled'
     if ('results' in outcome) {

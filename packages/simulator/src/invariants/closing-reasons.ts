@@ -48,9 +48,9 @@ class MemberFacts {
   isServing = false
   adoptedEpoch = 0
   servedEpoch = 0
-  /** The times at which it lost a leader under which it served. */
+  /** The times at which the member lost a leader under which it served. */
   readonly losses: { readonly epoch: number; readonly atMs: number }[] = []
-  /** The database with which it last served. Its memory may lack the transactions up to `loadedZxid`. */
+  /** The database with which the member last served. Its memory may lack the transactions up to `loadedZxid`. */
   database: Database | null = null
   loadedZxid = 0
   /** The lowest zxid of any serving member when this one's role last ended. */
@@ -58,7 +58,7 @@ class MemberFacts {
 }
 
 export class CloseReasonChecker {
-  /** A member cannot truncate damaged files, and takes a snapshot instead. */
+  /** A member cannot truncate corrupted files, and takes a snapshot instead. */
   wasCorrupted: (server: string) => boolean = () => false
   private readonly world: World
   private readonly scenario: Scenario
@@ -169,12 +169,12 @@ export class CloseReasonChecker {
     return longestRequestBytes > (this.scenario.traits.requestBytesMax?.[node.id - 1] ?? REQUEST_BYTES_MAX)
   }
 
-  /** The lease must have ended a third of the timeout ago, and that needs a recent fault or change of leader. */
+  /** The lease must have ended a third of the timeout ago, and that needs a recent fault or failover. */
   private hasLostLease({ timeoutMs, leasedMs, sentMs }: ObservedConnection): boolean {
     const { nowMs } = this.world
-    // The report of a request that ends so long a silence may come after the expiry.
+    // After such a long idle time, the leader may learn of the request only after it has expired the session.
     if (sentMs > leasedMs && this.hasPassed((timeoutMs * 15) / 16, leasedMs)) return true
-    // A narrow link is a fault that lasts for the whole run.
+    // A bandwidth limit is a fault that lasts for the whole run.
     if (this.scenario.settings?.linkBytesPerMs !== undefined) return this.hasPassed(timeoutMs / 3, leasedMs)
     const ends = this.scenario.faults
       .filter(({ atMs }) => atMs <= nowMs)
@@ -211,7 +211,7 @@ export class CloseReasonChecker {
     return closing !== undefined && leaders.some((leader) => leader === null || leader === `server ${closing}`)
   }
 
-  /** Unless a snapshot is forced or files are damaged, some member must have loaded a tree that is at least as new as this member's. */
+  /** Unless a snapshot is forced or files are corrupted, some member must have loaded a tree that is at least as new as this member's. */
   private mayNeedSnapshot(name: string): boolean {
     const zxid = this.member(name).database?.lastTransactionZxid ?? 0
     if (this.scenario.isSnapshotForced || this.wasCorrupted(name)) return true

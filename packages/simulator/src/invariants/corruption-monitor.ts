@@ -1,4 +1,4 @@
-// Checks the servers' verdicts on their disks. It knows which bytes were damaged, and what each server has acknowledged.
+// Checks how servers classify their own disks. The monitor knows which bytes were corrupted, and what each server has acknowledged.
 
 import { hexText } from '@tskeeper/protocol/basics'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
@@ -27,7 +27,7 @@ interface StoredRecord extends Readonly<Record<EpochFile, number>> {
 export class CorruptionMonitor {
   private readonly history: ReplicatedHistory
   private readonly diskOf: (server: string) => MemoryDisk
-  /** The files that were ever damaged on each server's present disk, by path. */
+  /** The files that were ever corrupted on each server's present disk, by path. */
   private readonly corrupted = new Map<string, Map<string, CorruptFile>>()
   /** The last transaction that each server has synced, and so may have acknowledged. */
   private readonly held = new Map<string, number>()
@@ -37,7 +37,7 @@ export class CorruptionMonitor {
     this.diskOf = diskOf
   }
 
-  /** Old files stay damaged after a server has healed. */
+  /** Whether any file on the server's disk was ever corrupted. Old files stay corrupt after a repair. */
   wasCorrupted(server: string): boolean {
     return this.corrupted.has(server)
   }
@@ -65,7 +65,7 @@ export class CorruptionMonitor {
     if (!this.wasCorrupted(server)) throw new Violation('no false alarm', `${server} has an undamaged disk, but ${alarm}`)
   }
 
-  /** A power failure at this instant must not leave a running server's record ahead of its files. */
+  /** A power failure at this instant must not leave a running server's `diskRecord` ahead of its files. */
   checkFloor(server: string): void {
     const disk = this.diskOf(server)
     for (const { floor } of this.recordsOf(server))
@@ -76,24 +76,24 @@ export class CorruptionMonitor {
   judgedIntact(server: string, lastZxid: number): void {
     const { history } = this
     let needed = this.heldBy(server)
-    // A leader may have truncated the others.
+    // Only committed transactions are required, because a leader may have truncated the others.
     while (!history.isCommitted(needed)) needed = history.transactions.get(needed)?.previous ?? 0
     if (this.wasCorrupted(server) && Math.min(lastZxid, this.reachOf(server)) < needed)
       throw new Violation('whole disks lack nothing', `${server} takes its disk for whole, but has lost ${hexText(needed)}`)
     this.holds(server, Math.max(lastZxid, 0))
   }
 
-  /** Whether a start would find an intact record, and all that the server has acknowledged. */
+  /** Whether a start would find an intact `diskRecord`, and all that the server has acknowledged. */
   isWhole(server: string): boolean {
     return this.recordsOf(server).length > 0 && this.reachOf(server) >= this.heldBy(server)
   }
 
-  /** Whether the record names all that the server has acknowledged. */
+  /** Whether `diskRecord` covers all transactions that the server has acknowledged. */
   isRecorded(server: string): boolean {
     return this.recordsOf(server).some(({ floor }) => floor >= this.heldBy(server))
   }
 
-  /** Whether the server has not written this damaged file again. */
+  /** Whether this file was corrupted, and the server has not rewritten it since. */
   isCorrupt(server: string, path: string): boolean {
     return this.corruptionOf(server, path) !== null
   }
@@ -102,7 +102,7 @@ export class CorruptionMonitor {
     return ['acceptedEpoch', 'currentEpoch', 'historyId'].some((name) => this.isCorrupt(server, markerPath(name)))
   }
 
-  /** Whether the last log is damaged or deleted. The server may yet sync, and acknowledge, entries that it has written there. */
+  /** Whether the last log is corrupted or deleted. The server may yet sync, and acknowledge, entries that it has written there. */
   hasCorruptLastLog(server: string): boolean {
     const corrupted = [...(this.corrupted.get(server)?.keys() ?? [])].flatMap((path) => historyFileAt(path) ?? [])
     const logs = [...filesOn(this.diskOf(server)), ...corrupted].filter(({ isLog }) => isLog)

@@ -6,14 +6,17 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { Violation } from './violation.ts'
 
 export interface Call {
-  /** The place in the order of the calls. A `set` writes this number. */
+  /** The position in the order of the calls. A `set` writes this number. */
   readonly number: number
   readonly kind: 'get' | 'set' | 'setAcl'
-  /** It depends on a fence or a guard, whose failure rejects it ahead of its turn. */
+  /** The call depends on a read fence or a write guard, whose failure rejects it out of order. */
   readonly isChecked: boolean
-  /** The number of changes of state before the call; -1 without a connection. */
+  /** The number of connection state changes before the call; -1 without a connection. */
   readonly period: number
-  /** A later `addAuth` waits for guards, but not for a connection, its question for outcomes, or the probe before its first fence. */
+  /**
+   * Whether a later `addAuth` may overtake this call. `addAuth` waits for write guards, but not for a reconnect, the query for the outcomes
+   * of lost writes, or the probe before a connection's first read fence.
+   */
   readonly mayGetLaterUsers: boolean
 }
 
@@ -35,12 +38,12 @@ export class DeliveryOrderChecker {
   private readonly unapplied = new Set<number>()
   /** For each one-shot watch that has not fired, the mzxid that its read has shown; null before that. */
   private readonly watches = new Map<Call, bigint | null>()
-  /** The place of each `addAuth` in the order of the calls, and that of the last `removeWatches`. */
+  /** The position of each `addAuth` in the order of the calls, and that of the last `removeWatches`. */
   private readonly users = new Map<string, number>()
   private lastRemoval = 0
   private state = 'connecting'
   private period = 0
-  /** From the first linearizable read of a connection to the first result of one. */
+  /** `probing` lasts from a connection's first linearizable read until the first result of such a read. */
   private fence: 'unused' | 'probing' | 'known' = 'unused'
   /** The mzxid of the last result, and the zxid of the last event on this connection. */
   private resultZxid = 0n
@@ -138,7 +141,7 @@ export class DeliveryOrderChecker {
     }
   }
 
-  /** A write has the users that were added before it. A new connection begins with all of them. */
+  /** Checks that a write has the identities of all earlier `addAuth` calls. A new connection begins with all identities. */
   private checkUsers(call: Call, acl: string): void {
     for (const [user, number] of this.users) {
       const isIncluded = acl.includes(`digest:${user}:`)

@@ -12,8 +12,8 @@ import { isInEveryQuorum, reachedByQuorum } from './quorum.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
 
 /**
- * The origin of a server's data. A server can detect an empty disk, damaged files, data of another installation,
- * and a copy of another member's disk. It cannot detect an old copy of its own disk.
+ * The origin of a server's data. A server can detect an empty disk, corrupted files, data of another installation, and a copy of another
+ * member's disk. It cannot detect an old copy of its own disk.
  */
 export type DiskOrigin = 'empty' | 'damaged' | 'foreign' | 'copied' | 'own'
 
@@ -37,7 +37,7 @@ export class DiskLedger {
   private readonly deps: DiskLedgerDeps
   /** Servers whose disk is new to the ensemble, until they have a leader's history. */
   private readonly newcomers = new Map<string, DiskOrigin>()
-  /** Servers that have not served since they got such a disk. They may still take it for new. */
+  /** Servers that have not served since their disk was replaced. They may still treat it as new. */
   readonly unproven: Set<string> = new Set()
   /** The last transaction on the server's previous disk. */
   private readonly heldBefore = new Map<string, number>()
@@ -61,22 +61,22 @@ export class DiskLedger {
     return this.newcomers.has(server) || hasNeverJoined(this.deps.diskOf(server))
   }
 
-  /** Whether the server's data come from outside of this ensemble. */
+  /** Whether the server's data comes from outside of this ensemble. */
   isForeign(server: string): boolean {
     return this.originOf(server) === 'foreign'
   }
 
-  /** Whether the server's files were damaged, and have not healed yet. */
+  /** Whether the server's files were corrupted, and have not healed yet. */
   isCorrupt(server: string): boolean {
     return this.originOf(server) === 'damaged'
   }
 
-  /** The server has received a leader's history. A difference does not repair damage that the server has not noticed. */
+  /** The server has received a leader's history. A DIFF does not repair corruption that the server has not noticed. */
   adopted(server: string): void {
     if (!this.isCorrupt(server)) this.newcomers.delete(server)
   }
 
-  /** The damaged server serves, and has all transactions up to `heldUpTo` again. */
+  /** A server whose files were corrupted serves again, and has all transactions up to `heldUpTo`. */
   healed(server: string, heldUpTo: number): void {
     this.replaced({ server, origin: 'own', disk: this.deps.diskOf(server) }, heldUpTo)
     this.unproven.delete(server)
@@ -96,13 +96,13 @@ export class DiskLedger {
   }
 
   /**
-   * Whether every committed transaction, and every epoch that a quorum has promised or started, survives these changes, whichever
-   * servers fail afterwards.
+   * Whether every committed transaction, and every epoch that a quorum has accepted or started, survives these changes, whichever servers
+   * fail afterwards.
    */
   isSafe(changes: readonly DiskChange[], acknowledged: readonly number[]): boolean {
     const { voters, diskOf, history } = this.deps
     const after = new Map(changes.map((change) => [change.server, change]))
-    // Even all voters together cannot elect a leader that lacks what a damaged one has lost. So the others must have served.
+    // Even all voters together cannot elect a leader that lacks what a voter with corrupt files has lost. So the others must have served.
     const hasCorruption = voters.some((server) => (after.get(server)?.origin ?? this.originOf(server)) === 'damaged')
     const isNew = (server: string): boolean => {
       const change = after.get(server)

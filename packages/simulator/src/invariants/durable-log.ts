@@ -108,7 +108,7 @@ function holds(disk: MemoryDisk, path: string, zxid: number): boolean {
   return isThere
 }
 
-/** Calls `visit` for the transactions of a log, up to its end or the first damage, or until `visit` returns false. */
+/** Calls `visit` for the transactions of a log, up to its end or the first corruption, or until `visit` returns false. */
 function readLog(disk: MemoryDisk, path: string, visit: (zxid: number, cursor: LogCursor) => boolean): void {
   let reader: LogCursor | null = null
   try {

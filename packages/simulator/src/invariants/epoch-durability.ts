@@ -1,4 +1,4 @@
-// Checks that a server stores an epoch durably before it promises or adopts that epoch.
+// Checks that a server stores `acceptedEpoch` and `currentEpoch` durably before it acknowledges them.
 
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { Violation } from './violation.ts'
@@ -8,12 +8,12 @@ const DIRECTORY = '/data/version-2'
 export type EpochFile = 'acceptedEpoch' | 'currentEpoch'
 
 export class EpochDurabilityChecker {
-  /** The last epoch that each server has promised during the run, with its present disk. */
+  /** The last epoch that each server has accepted during the run, with its present disk. */
   readonly lastPromises: Map<string, number> = new Map()
   private readonly accepted = new Map<string, number>()
   private readonly current = new Map<string, number>()
 
-  /** The server is about to promise that it follows no leader of an epoch before `epoch`. */
+  /** The server is about to acknowledge `epoch` as accepted, after which it may follow no leader of an earlier epoch. */
   promised(server: string, disk: MemoryDisk, epoch: number): void {
     this.poll(server, disk)
     this.lastPromises.set(server, epoch)
@@ -38,7 +38,7 @@ export class EpochDurabilityChecker {
     }
   }
 
-  /** The server has a new disk, so its earlier promises no longer count. */
+  /** The server has a new disk, so the epochs that it has accepted no longer count. */
   forget(server: string): void {
     this.lastPromises.delete(server)
     this.accepted.delete(server)

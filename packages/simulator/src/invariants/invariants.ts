@@ -56,7 +56,7 @@ export class Invariants implements Probe {
   readonly connections: ClientTrafficChecker
   readonly disks: DiskLedger
   readonly corruption: CorruptionMonitor
-  /** Called for the events at which faults aim. */
+  /** Called for the events that can trigger faults. */
   onEvent: (event: ServerEvent, server: string) => void = () => {}
   /** Whether the server is an observer with `syncEnabled=false`. */
   isUnlogged: (server: string) => boolean = () => false
@@ -102,7 +102,7 @@ export class Invariants implements Probe {
     )
   }
 
-  /** Records that a server gets another disk or a damaged one, which makes it a new participant. */
+  /** Records that a server gets another disk or a corrupted one, which makes it a new participant. */
   diskReplaced(change: DiskChange): void {
     const { server } = change
     this.epochs.forget(server)
@@ -111,7 +111,7 @@ export class Invariants implements Probe {
     if (change.origin !== 'damaged') this.corruption.diskReplaced(server)
   }
 
-  /** Fails if a server deletes a file with transactions while its disk is not full, unless purging may. */
+  /** Fails if a server deletes a file with transactions while its disk is not full, unless the file is old enough to be purged. */
   removing(server: string, path: string): void {
     const disk = this.deps.diskOf(server)
     const isFull = disk.capacityBytes !== Number.POSITIVE_INFINITY
@@ -129,7 +129,7 @@ export class Invariants implements Probe {
       if (loss === null) return this.corruption.judgedIntact(server, lastZxid)
       this.deps.recordEvent(server, 'finds its disk incomplete')
       this.corruption.alarmed(server, `finds it incomplete: ${loss}`)
-      // A start may need an old file, whose damage has not mattered so far.
+      // A start may need an old file, whose corruption has not mattered so far.
       this.diskReplaced({ server, origin: 'damaged', disk: this.deps.diskOf(server) })
     })
   }
@@ -211,7 +211,7 @@ export class Invariants implements Probe {
 
   applied(server: string, before: number, transaction: TransactionBytes, mismatches: number): void {
     this.audit.applied(server, transaction.zxid)
-    // Until the server has a leader's data, its own data do not belong to this ensemble.
+    // Until the server has a leader's data, its own data does not belong to this ensemble.
     if (this.disks.isForeign(server)) return
     this.check(() => {
       this.history.applied(server, before, transaction)
@@ -265,7 +265,7 @@ export class Invariants implements Probe {
     return voters?.some((id) => server === `server ${id}`) === true
   }
 
-  /** A server may not have noticed yet that its files are damaged. */
+  /** A server may not have noticed yet that its files are corrupted. */
   private hasStored(server: string, zxid: number): boolean {
     return isDurable(this.deps.diskOf(server), zxid) || (this.disks.isCorrupt(server) && zxid <= this.corruption.heldBy(server))
   }
@@ -313,7 +313,7 @@ export class Invariants implements Probe {
     // Yielding is allowed for a leader without a quorum, and for a new leader that may not have heard from the other members yet.
     const isSettled = this.deps.nowMs() - this.establishedMs >= SETTLED_MS
     if (!isSettled || !this.disks.isForeign(`server ${id}`) || this.history.leaderOf(Number(epoch)) !== server) return
-    // That promise went to a winner in this ensemble, which may be the other members' next leader.
+    // The server accepted that epoch from an election winner in this ensemble, which may be the other members' next leader.
     if (this.epochs.lastPromises.get(`server ${id}`) === Number(promise)) return
     this.fail(
       new Violation('foreign histories stay outside', `${server} resigns in favour of server ${id}, which has a foreign history`),

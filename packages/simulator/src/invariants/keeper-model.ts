@@ -11,7 +11,7 @@ import { type ModelNode, parentOf, type TransactionStamp, type TreeModel } from 
 const WRITES = "Keeper's writes equal the model"
 const TRANSACTION_HEADER_BYTES = 32
 
-/** A request, or a part of one. It has the fields of all operations, and each operation uses some of them. */
+/** A request, or one operation of a multi. It has the fields of all operations, and each operation uses some of them. */
 export interface KeeperOperation {
   readonly type: number
   readonly path: string
@@ -26,13 +26,13 @@ export interface KeeperOperation {
   readonly wantsData: boolean
 }
 
-/** The operation `op` with its only part, or a multi or multiRead. */
+/** A single operation `op`, or a multi or multiRead. */
 export interface KeeperRequest {
   readonly op: number
   readonly parts: readonly KeeperOperation[]
 }
 
-/** The answer to a part. Children are sorted by name. */
+/** The result of one operation. Children are sorted by name. */
 export interface KeeperOpResult {
   readonly code: number
   /** Only in a multi or multiRead. */
@@ -133,7 +133,7 @@ export function tryWrite(
   return { results, changes, after }
 }
 
-/** The change that a part makes, or its code if it makes none. */
+/** The change that an operation makes, or its result code if it makes none. */
 function effectOf(model: TreeModel, part: KeeperOperation): Change | number {
   const { type, path, data, version } = part
   if (type === Op.create || type === KeeperOp.createIfNotExists) return creationOf(model, part)
@@ -149,7 +149,7 @@ function effectOf(model: TreeModel, part: KeeperOperation): Change | number {
 }
 
 function creationOf(model: TreeModel, { type, path, data, mode }: KeeperOperation): Change | number {
-  // Only 502 is sent with this mode.
+  // Only opcode 502 is sent with this mode.
   if (mode === CreateMode.persistentSequential) return ErrorCode.BAD_ARGUMENTS
   if (model.at(path) !== null) return type === Op.create ? ErrorCode.NODE_EXISTS : ErrorCode.OK
   const parent = model.at(parentOf(path))

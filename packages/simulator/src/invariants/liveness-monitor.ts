@@ -142,7 +142,7 @@ export class LivenessMonitor {
     return this.isQuorum([leader, ...followers.filter((node) => this.areLinked(node, leader))])
   }
 
-  /** Its oracle favours it, or the ensemble has shrunk to it. */
+  /** Whether the server is a quorum by itself: the quorum oracle favours it, or it is the only voter left. */
   private isQuorumAlone(node: ServerNode): boolean {
     if (node.id === this.scenario.settings?.favouredServer) return true
     return node.view?.ensemble?.membership.members.size === 1 && this.mustServe([node])
@@ -167,7 +167,7 @@ export class LivenessMonitor {
     return [initial, ...proposed].filter(({ zxid }) => zxid >= oldest).map(({ voterIds }) => voterIds)
   }
 
-  /** A server that exited by itself counts as healthy, unless its disk failed or it was removed: it had no reason. */
+  /** A server that exited by itself counts as healthy, because it should still be running, unless its disk failed or it was removed. */
   private isHealthy({ machine, exitError, isOutsider, startedMs }: ServerNode): boolean {
     if (
       !machine.isUp &&

@@ -10,7 +10,7 @@ const INVARIANT = 'member lists are durable'
 /** A member keeps its lists here while it cannot write its configuration. */
 const RECORD_PATH = `${DATA_DIRECTORY}/membership.json`
 
-/** The versions of a member's two lists. Without a proposal they are equal. */
+/** The versions of a member's committed and proposed member lists. Without a proposal they are equal. */
 export interface MembershipVersions {
   readonly committed: number
   readonly lastSeen: number
@@ -22,7 +22,7 @@ export class MembershipFileChecker {
   /** What a start reads, by the content of the files. Null for a server that has left, which refuses to start. */
   private readonly readings = new Map<string, MembershipVersions | null>()
 
-  /** The member has taken these lists, so its files must have them. */
+  /** The member has adopted these member lists, so its files must have them. */
   took(node: ServerNode, versions: MembershipVersions): void {
     this.stored.set(node.disk.disk, withoutFirst(versions))
     this.check(node, (read, due) => read === due)

@@ -44,7 +44,7 @@ export class SessionExpiryChecker {
     const session = this.sessions.get(sessionId)
     if (session === undefined || this.nodes.expiryOf(sessionId) !== zxid) return
     const silentMs = this.world.nowMs - session.askedMs
-    // A leader does not notice that an observer behind a master is cut off, so it grants no extra third.
+    // A leader does not notice that an observer behind an observer master is partitioned, so it does not extend the timeout by a third.
     const promisedMs = traits.hasObserverMasters ? (session.timeoutMs * 2) / 3 : session.timeoutMs
     if (silentMs * Math.max(...clockRates) >= promisedMs) return
     throw new Violation(

@@ -1,4 +1,4 @@
-// Holds the verdicts of `status`, `backup` and `doctor` against the true state. It only reads, so it changes no run.
+// Checks the verdicts of `status`, `backup` and `doctor` against the true state. It only reads, so it changes no run.
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { type ServerView, SyncJudge, type SyncReport } from '@tskeeper/server/internals'
@@ -83,7 +83,7 @@ export class ToolVerdictMonitor {
   }
 }
 
-/** No fault of the simulator damages a tree, so every difference would be a false alarm. */
+/** No fault of the simulator corrupts a tree, so every difference would be a false alarm. */
 function untruthOfDigests(answers: readonly Answer[]): string | null {
   const seen = new Map<number, bigint>()
   for (const { zxid, digest } of answers.flatMap(({ view }) => view.presentDigests())) {
@@ -93,7 +93,7 @@ function untruthOfDigests(answers: readonly Answer[]): string | null {
   return null
 }
 
-/** The facts of the member's diagnosis, if it answers and is up. */
+/** The member's diagnostic info, if it is up and replies. */
 function answerOf(node: ServerNode): Answer[] {
   const { view } = node
   if (view === null || !node.machine.isUp || node.machine.isHeldUp) return []

@@ -80,7 +80,7 @@ function readType(reader: ByteReader, allowed: readonly number[]): number {
   throw new Violation("transactions are Apache's", `a proposal has the type ${type} where Apache's server cannot read it`)
 }
 
-/** The parts of a multi: int count | count times int type, buffer record. A multi with an error changes nothing. */
+/** The operations of a multi: int count | count times int type, buffer record. A multi with an error changes nothing. */
 function readParts(reader: ByteReader, changes: Change[]): void {
   const count = reader.readInt()
   for (let i = 0; i < count; i++) {

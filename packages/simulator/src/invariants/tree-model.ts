@@ -87,7 +87,7 @@ export class TreeModel {
     if (parent === null || (kind !== 'create' && kind !== 'delete')) return
     const { stat } = parent
     const numChildren = stat.numChildren + (kind === 'create' ? 1 : -1)
-    // The counter counts creations, and the cversion also deletions.
+    // The sequence counter counts creations, and the cversion also deletions.
     const cversion = change.parentCounter === undefined ? stat.cversion + 1 : 2 * change.parentCounter - numChildren
     this.put(parentOf(path), zxid, { ...parent, stat: { ...stat, numChildren, cversion, pzxid: zxid } })
   }
@@ -103,7 +103,7 @@ export class TreeModel {
 
   private put(path: string, zxid: number, node: ModelNode | null): void {
     const versions = this.versions.get(path) as Version[]
-    // No client may see the state between two parts of a multi.
+    // No client may see the state between two operations of a multi.
     if (versions.at(-1)?.zxid === zxid) versions.pop()
     versions.push({ zxid, node })
   }

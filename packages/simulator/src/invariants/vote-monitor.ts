@@ -32,14 +32,14 @@ export class VoteMonitor {
   private readonly history: ReplicatedHistory
   /** The servers that have had the disk of another installation. Their votes can circulate after that disk is gone. */
   readonly strangers: Set<string> = new Set()
-  /** The id of the history, once all voters have had the same one. */
+  /** The cluster ID, once all voters have had the same one. */
   private historyId = ''
 
   constructor(history: ReplicatedHistory) {
     this.history = history
   }
 
-  /** A later epoch beats any zxid, so a candidate must have the history with which its epoch began. `disk` is null if it is damaged. */
+  /** A later epoch beats any zxid, so a candidate must have the history with which its epoch began. `disk` is null if it is corrupted. */
   voted(server: string, { candidate, zxid, epoch }: SentVote, disk: MemoryDisk | null): void {
     // Epoch 1 is also that of a disk that has lost everything.
     if (server !== `server ${candidate}` || this.strangers.has(server) || epoch <= 1 || zxid < 0) return
@@ -52,7 +52,7 @@ export class VoteMonitor {
     )
   }
 
-  /** With a new id, the members that serve would take the absent ones for those of another installation. */
+  /** Checks that the cluster ID never changes. Otherwise the serving members would treat the absent ones as part of another cluster. */
   committing(leader: string, voters: readonly string[], diskOf: (server: string) => MemoryDisk): void {
     const idOf = (server: string): string => text(diskOf(server).readDurable(HISTORY_ID_PATH))
     const id = idOf(leader)

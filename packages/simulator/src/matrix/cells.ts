@@ -22,7 +22,7 @@ export interface MatrixCell {
 export interface CellPlan {
   readonly scenario: Scenario
   readonly steps: readonly (CellStep & EventContext & { readonly faults: readonly Fault[] })[]
-  /** What the seed has drawn, in words. */
+  /** A description of the seed's random choices. */
   readonly variant: string
 }
 
@@ -56,7 +56,7 @@ function table(isStandalone: boolean): MatrixCell[] {
   }))
 }
 
-/** The singles, and then the pairs in the order of the seed, so that the first ones are a fair sample. */
+/** The cells with one event, followed by the pairs shuffled by the seed, so that the first pairs are a fair sample. */
 export function cellsOfPass(seed: number, pairCount: number = MATRIX_CELLS.size): MatrixCell[] {
   const cells = [...MATRIX_CELLS.values()]
   const pairs = cells
@@ -66,7 +66,7 @@ export function cellsOfPass(seed: number, pairCount: number = MATRIX_CELLS.size)
   return [...cells.filter(({ steps }) => steps.length === 1), ...pairs.slice(0, pairCount).map(({ cell }) => cell)]
 }
 
-/** It depends on no other cell, so a new event leaves the recorded failures as they are. */
+/** A cell's seed depends on no other cell, so adding an event does not change the recorded failures. */
 function seedOf({ name }: MatrixCell, seed: number): number {
   return new SeededRandom(seed).fork(name).below(2 ** 30)
 }
@@ -97,14 +97,14 @@ export function planCell(cell: MatrixCell, seed: number): CellPlan {
     const at = { atMs: firstMs + index * offsetMs, server, peers: Object.values(ids).filter((id) => id !== server) }
     const clientCount = d.clients.length
     const planned = [step.event.plan(at, d)].flat()
-    // Clients' operations cannot wait for an event, and faults must stay with theirs.
+    // Client operations cannot be triggered by a server event, and faults must keep their timing relative to those operations.
     const isAimed = index > 0 && aim !== null && d.clients.length === clientCount
     const faults = planned.map((fault) => (isAimed && fault.atMs === at.atMs ? { aim, ...fault } : fault))
     d.add(...faults)
     return { ...step, ...at, faults }
   })
   d.scenario.isReconfigEnabled = d.faults.some(({ kind }) => kind === 'shrink')
-  // This client proves the service after the repair.
+  // This client checks that the ensemble serves after the faults end.
   if (d.clients.length === 0) d.clients.push([])
   const calmMs = Math.max(...steps.map(({ atMs }) => atMs), ...d.faults.map(faultEndMs))
   const variant = [

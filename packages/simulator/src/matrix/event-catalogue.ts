@@ -10,27 +10,27 @@ export type Role = 'leader' | 'follower' | 'other'
 
 export interface EventContext {
   readonly atMs: number
-  /** The leader, if the event has no roles. */
+  /** The affected server; the leader if the event has no `roles`. */
   readonly server: number
   /** The other members, followers first. */
   readonly peers: readonly number[]
 }
 
 export interface MatrixEvent {
-  /** Whom it can strike; none if it concerns all members or the clients. */
+  /** The roles that the event can affect; absent if it concerns all members or the clients. */
   readonly roles?: readonly Role[]
   readonly fitsStandalone?: true
-  /** The next event may aim at the reply. */
+  /** The event is an operator's command, whose reply can trigger the next event. */
   readonly isCommand?: true
-  /** Its member stays down, so no later event there has an effect. */
+  /** The affected member stays down, so later events on it have no effect. */
   readonly isFatal?: true
-  /** The later events at its member that have no effect. */
+  /** The events that have no effect if they follow this one on the same member. */
   readonly masks?: readonly string[]
-  /** It matters even if its member is down. */
+  /** The event has an effect even if its member is down. */
   readonly concernsPeers?: true
-  /** It has had no effect unless a later line of the transcript matches. */
+  /** The event counts as effective only if a later line of the transcript matches this pattern. */
   readonly evidence?: RegExp
-  /** May also add settings and clients' operations to the draft. */
+  /** Returns the event's faults. May also add settings and client operations to the draft. */
   readonly plan: (at: EventContext, d: ScenarioDraft) => Fault | readonly Fault[]
 }
 
@@ -89,7 +89,7 @@ const DISKS: Record<string, MatrixEvent> = {
       return { ...lasting(at), kind: 'full-disk', spareBytes: 0 }
     },
   },
-  // The member has room to start, but can never finish synchronising.
+  // The member has enough disk space to start, but can never finish synchronising.
   'outgrown-disk': {
     roles: FOLLOWERS,
     evidence: /create-large (?!failed)/,
@@ -138,7 +138,7 @@ const LINKS: Record<string, MatrixEvent> = {
     roles: ['leader'],
     plan: ({ atMs, server }, d) => ({ kind: 'unplug', atMs, server, durationMs: d.pick([2000, 12_000]) }),
   },
-  // Between the two other members: this one still reaches both.
+  // Cuts the link between the two other members. This member still reaches both.
   'cut-peers': {
     concernsPeers: true,
     roles: ANY,
@@ -185,7 +185,7 @@ const COMMANDS: Record<string, MatrixEvent> = {
         ),
     ],
   },
-  // Until then, the ensemble lacks `other`.
+  // Adds the member `other`, which is not in the ensemble before this event.
   grow: {
     isCommand: true,
     evidence: /asks for {"joining"/,
@@ -201,7 +201,7 @@ const COMMANDS: Record<string, MatrixEvent> = {
 }
 
 const LOADS: Record<string, MatrixEvent> = {
-  // The members' links need several times the limit for a silent leader to carry it.
+  // A burst that takes several times `leader.silenceLimitMs` to cross the members' links.
   'write-burst': {
     evidence: /create-large (?!failed)/,
     plan: ({ atMs }, d) => {
@@ -210,7 +210,7 @@ const LOADS: Record<string, MatrixEvent> = {
       return []
     },
   },
-  // Its paths exceed what one transaction can list, and it ends during a snapshot. The limit is scaled down to save time.
+  // A session with more ephemeral paths than one transaction can list ends during a snapshot. The limit is scaled down to save time.
   'large-session': {
     fitsStandalone: true,
     evidence: /large-session ends/,

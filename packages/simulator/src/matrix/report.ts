@@ -24,7 +24,7 @@ export function judgeResult(result: CellResult, accepted: readonly AcceptedFailu
   if (accepted.some(({ example }) => example.cell === cell && example.seed === seed))
     return { status: 'failed', reason: 'it passes, but is the example of an accepted failure: remove or correct that entry' }
   if (ineffective.length === 0) return { status: 'passed', reason: '' }
-  // A single event has no other that could be in its way.
+  // In a pair, one event may mask the other. A single event must always have an effect.
   return { status: cell.includes('+') ? 'untested' : 'failed', reason: `${ineffective.join(' and ')} had no effect` }
 }
 

@@ -1,4 +1,4 @@
-// Bugs in the record of what a disk must hold, and in its uses.
+// Bugs in writing and using `diskRecord`, which states the transactions that a disk must hold.
 
 import { DiskIntegrity, DiskRecordWriter, LearnerRole, SyncSender, TxnLogScan } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'

@@ -1,4 +1,4 @@
-// Bugs of members that keep their connections through a change of leader.
+// Bugs of members that keep their connections through a failover.
 
 import { Learner, RetainedConnections, UnansweredRequests } from '@tskeeper/core'
 import {

@@ -9,7 +9,7 @@ export interface Mutant {
   readonly needsRace?: boolean
   /** True if the bug shows only after the loss of an ensemble. */
   readonly needsDisaster?: boolean
-  /** True if the bug shows only in a storm of impatient clients. */
+  /** True if the bug shows only in a reconnect storm. */
   readonly needsStorm?: boolean
   /** Selects the seeds whose races can show the bug. */
   readonly fitsSeed?: (seed: number) => boolean

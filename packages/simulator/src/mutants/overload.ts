@@ -1,4 +1,4 @@
-// Bugs that show in a storm of impatient clients.
+// Bugs that show in a reconnect storm.
 
 import { SessionTracker } from '@tskeeper/core'
 import { ConnectionState, ConnectQueue, SessionOpLimiter } from '@tskeeper/server/internals'

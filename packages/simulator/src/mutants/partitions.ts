@@ -1,4 +1,4 @@
-// Bugs of servers that are cut off from the quorum.
+// Bugs of servers that are partitioned from the quorum.
 
 import { Broadcast, ConfirmationRounds } from '@tskeeper/core'
 import { IoConnectionProxy, SessionLeases } from '@tskeeper/server/internals'

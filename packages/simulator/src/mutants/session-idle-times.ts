@@ -1,4 +1,4 @@
-// Bugs in the silence of sessions that members carry to a new leader.
+// Bugs in the session idle times that members report to a new leader.
 
 import { SessionIdleTimes, SessionTracker } from '@tskeeper/core'
 import { type Mutant, mutant } from './mutant.ts'

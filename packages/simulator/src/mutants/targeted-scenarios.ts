@@ -43,7 +43,10 @@ function repeated(length: number, operation: Operation): Operation[] {
   return Array.from({ length }, () => operation)
 }
 
-/** Server 1 takes over, stops, and names server 3. A second failed attempt would outlast the time for which connections are kept. */
+/**
+ * Server 1 takes over, stops, and names server 3 as its successor. A second failed attempt would outlast the time for which connections are
+ * kept.
+ */
 function blockedSuccessor(seed: number): Scenario {
   const faults: Fault[] = [
     { kind: 'move-leader', atMs: 800, durationMs: 100, server: 1, to: 1 },
@@ -99,7 +102,7 @@ function holderOnFailingLink(seed: number): Scenario {
   return { ...trio(seed, faults), clients: [[hold, ...reads], [{ ...hold, holdMs: 10, waitMs: 650 }]] }
 }
 
-/** A leader that is cut off still has its role and its leases when its successor commits a write. */
+/** A leader that is partitioned still has its role and its leases when its successor commits a write. */
 function replacedLeader(seed: number): Scenario {
   const cut: Fault = { kind: 'partition', atMs: 1000, durationMs: 1500, servers: [3], isOneWay: false }
   const at = (server: number, kind: 'roam-set' | 'roam-sync-get'): Operation[] => [
@@ -141,11 +144,11 @@ function lateHandshakes(seed: number): Scenario {
     return { kind: 'late-bytes', atMs: 500 + index * 450, durationMs: 700, client: index % 2, silentMs: 250, handshakeCount: 3 }
   })
   const counter = repeated(80, { kind: 'count', write: 'set', deadlineMs: null, waitMs: 50 })
-  // This leader logs no resumptions. Their records would close the old connection first.
+  // This leader does not log session resumptions, because those transactions would close the old connection first.
   return { ...trio(seed, faults, { areWritesRetried: true }), clients: [counter, counter], settings: { closingServer: 3 } }
 }
 
-/** Server 1 loses its links at once, and stays cut off for longer than a session, while clients write, read and sync. */
+/** Server 1 loses its links at once, and stays partitioned for longer than a session, while clients write, read and sync. */
 function leaderlessFollower(seed: number): Scenario {
   const when = { atMs: 1000, durationMs: 3500 }
   const resets = [2, 3].map((to): Fault => ({ ...when, kind: 'reset', from: 1, to }))

@@ -21,10 +21,10 @@ import { World } from '../world/world.ts'
 
 const STARTS = 'untouched files start'
 const SERVES = 'the files hold every acknowledged write'
-/** For the starts and the reads together. */
+/** The time limit for starting the servers and reading the data back. */
 const LIMIT_MS = 60_000
 const RETRY_MS = 100
-/** The playground may already observe its next run. */
+/** Disables the state observer, because the playground may already be observing its next run. */
 const UNOBSERVED: object = { stateObserver: undefined }
 
 export interface FilesOracleDeps {

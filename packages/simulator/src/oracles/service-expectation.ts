@@ -10,9 +10,9 @@ export interface MemberConditions {
   readonly isRunning: boolean
   /** The supervisor's delay, if its process has exited for lack of space. Otherwise 0. */
   readonly restartMs: number
-  /** Whether it knows the others' addresses, and they can reach its ports. */
+  /** Whether the member knows the others' addresses, and they can reach its ports. */
   readonly isAddressable: boolean
-  /** The most that it can surely store. */
+  /** The most that the member's disk is certain to store. */
   readonly stores: 'data' | 'epoch' | 'nothing'
   /** The longest time of a sync with its other file calls; infinite if it cannot sync. */
   readonly syncMs: number
@@ -22,7 +22,7 @@ export interface MemberConditions {
 
 export interface VoterList {
   readonly voters: readonly number[]
-  /** The member that has acknowledged a later list. A quorum with that member does not need this one. */
+  /** The member that has acknowledged a later member list. A quorum with that member does not need this one. */
   readonly supersededAt?: number
 }
 
@@ -30,7 +30,7 @@ export interface EnsembleConditions {
   readonly members: readonly MemberConditions[]
   /** The delay that the plan adds between two members; infinite if either direction is cut. */
   readonly roundTripMs: (one: number, other: number) => number
-  /** Several while clients cannot know the outcome of a reconfiguration. */
+  /** The possible voter lists. There are several while clients cannot know the outcome of a reconfiguration. */
   readonly lists: readonly VoterList[]
   readonly hierarchy: Hierarchy | null
   /** The manual's limit for a sync and for a round trip. */
@@ -44,9 +44,9 @@ export type ServiceExpectation =
   | { readonly kind: 'serve'; readonly quorums: readonly (readonly number[])[]; readonly limitMs: number }
   | { readonly kind: 'refuse' | 'wait' }
 
-/** The bound of the guarantees. */
+/** The guaranteed upper bound for a failover. */
 const FAILOVER_MS = 5000
-/** An election, a synchronisation, a session and a write, with their connections. */
+/** The round trips for an election, a synchronisation, a new session and a write, including connection setup. */
 const ROUND_TRIPS = 12
 
 export function serviceExpectationOf(conditions: EnsembleConditions): ServiceExpectation {

@@ -27,7 +27,7 @@ export interface ServiceReport {
   readonly lastVerdict: ServiceExpectation['kind']
   /** The longest time without an acknowledged write, whatever the verdict. */
   readonly longestGapMs: number
-  /** The longest such time in which the same quorums had to serve. */
+  /** The longest time without an acknowledged write during which the same quorums were required to serve. */
   readonly longestOutageMs: number
 }
 
@@ -72,7 +72,7 @@ export class ServiceOracle {
     return Math.max(this.changedMs, this.disturbedMs)
   }
 
-  /** Of the gaps between acknowledged writes that have ended after this time, or still last. */
+  /** The longest gap between acknowledged writes that ended after `fromMs` or is still open. */
   longestGapMsAfter(fromMs: number): number {
     const times = [...this.writeTimes, this.deps.network.world.nowMs]
     return Math.max(0, ...times.map((endMs, index) => (endMs > fromMs ? endMs - (times[index - 1] ?? 0) : 0)))

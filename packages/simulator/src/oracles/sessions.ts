@@ -1,5 +1,5 @@
-// The oracle for sessions. Programs hold ephemeral nodes, and a witness lists them. A node must stay unless the delays of the plan
-// and the writers' gap explain its loss, and a killed program's node must go.
+// The test oracle for sessions. Programs hold ephemeral nodes, and a witness client lists them. A node must stay unless injected delays and
+// the write outage explain its loss. A killed program's node must be deleted.
 
 import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { Violation } from '../invariants/violation.ts'
@@ -24,18 +24,18 @@ export interface SessionConditions {
   readonly lookupMs: number
   readonly handshakeMs: number
   readonly roundTripMs: number
-  /** Its server may have stopped answering without closing the connection, which a client needs time to notice. */
+  /** The client's server may have stopped answering without closing the connection, which a client needs time to notice. */
   readonly wasServerSilent: boolean
 }
 
-/** Replies that wait for a narrow link add nothing. */
+/** Whether the session must survive these delays. Replies that are queued on a slow link do not count as a delay. */
 export function mustSurvive(conditions: SessionConditions): boolean {
   const { timeoutMs, serverCount, gapMs, pauseMs, lookupMs, handshakeMs, roundTripMs, wasServerSilent } = conditions
   const delayMs = gapMs + pauseMs + lookupMs + handshakeMs + roundTripMs
   return delayMs < (timeoutMs * (wasServerSilent ? 1 : 2)) / 3 && handshakeMs < timeoutMs / serverCount
 }
 
-/** The numbers of holders. */
+/** Counts of the programs that hold sessions. */
 export interface SessionReport {
   readonly hadToSurvive: number
   readonly lost: number
@@ -55,7 +55,7 @@ export class SessionOracle {
   private readonly timeouts = new Map<SessionHolder, number>()
   private readonly withSilentServer = new Set<SessionHolder>()
   private readonly lost = new Set<SessionHolder>()
-  /** The longest between two members so far. */
+  /** The longest round trip between two members so far. */
   private roundTripMs = 0
 
   constructor(deps: SessionOracleDeps) {
@@ -99,7 +99,7 @@ export class SessionOracle {
     this.witness.after(CHECK_INTERVAL_MS, () => this.poll())
   }
 
-  /** Not a watch: on a partitioned member, that would show a deleted node. */
+  /** Polls the nodes. A watch on a partitioned member would keep showing a deleted node. */
   private list(zk: ZooKeeper): void {
     const { world } = this.witness
     const sentMs = world.nowMs
@@ -115,7 +115,7 @@ export class SessionOracle {
     for (const [holder, timeoutMs] of this.timeouts) {
       const { heldSinceMs, killedMs, path } = holder
       if (heldSinceMs === null || sentMs < heldSinceMs) continue
-      // A partition or an election adds a third. The report of the last request and the expiry each wait for a tick.
+      // A partition or an election adds a third of the timeout. The report of the last request and the expiry each wait for a tick.
       const limitMs = (timeoutMs * 4) / 3 + 2 * conditions().tickMs
       if (!names.includes(path.slice(1))) this.ended(holder)
       else if (killedMs !== null && sentMs - Math.max(killedMs, service.steadySinceMs) > limitMs)

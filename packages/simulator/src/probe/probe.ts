@@ -33,7 +33,7 @@ export interface Probe {
   established(server: string, epoch: number, lastZxid: number): void
   /** A server has loaded its files up to `lastZxid`. `loss` says why they are incomplete, or is null. */
   judged(server: string, lastZxid: number, loss: string | null): void
-  /** A server reports damage to its files. */
+  /** A server reports corrupt files. */
   repairing(server: string, problem: string): void
   /** A server's log is durable up to this zxid. */
   synced(server: string, zxid: number): void
@@ -53,7 +53,7 @@ export interface Probe {
   applied(server: string, before: number, transaction: TransactionBytes, mismatches: number): void
   /** The session is closed in this tree; `leftOver` of its ephemeral nodes still exist. */
   sessionClosed(server: string, sessionId: bigint, leftOver: number): void
-  /** A learner promises to follow no leader of a lower epoch. */
+  /** A learner accepts the leader's epoch, and will follow no leader of a lower one. */
   promised(server: string, leaderEpoch: number): void
   /** A learner enters a leader's epoch. Its log has the leader's history up to `lastZxid`. */
   adopted(server: string, leaderEpoch: number, lastZxid: number): void

@@ -24,7 +24,7 @@ export class AvailabilityOracles {
   readonly conditions: PlanConditions
   readonly service: ServiceOracle
   readonly holders: readonly SessionHolder[]
-  /** The end of the judged time. Lasting faults stay at least until then. */
+  /** The end of the period that the oracles check. Lasting faults stay at least until then. */
   readonly untilMs: number
   /** Null unless the oracles have judged the run to that end. */
   report: AvailabilityReport | null = null

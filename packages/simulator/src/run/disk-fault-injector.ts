@@ -1,5 +1,5 @@
-// Operator actions on disks: losing, damaging, copying, restoring and mixing up volumes. An action is skipped if even correct servers would
-// lose a write by it. After any other action, the servers must keep all data.
+// Operator actions on disks: losing, corrupting, copying, restoring and mixing up volumes. An action is skipped if even correct servers
+// would lose a write by it. After any other action, the servers must keep all data.
 
 import { SeededRandom } from '@tskeeper/core'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
@@ -21,7 +21,7 @@ export type DiskFault =
   | Extract<Fault, { readonly kind: 'empty-disk' | 'older-disk' | 'strayed-disk' | 'foreign-disk' | 'copied-disk' }>
 
 const CHECK_INTERVAL_MS = 200
-/** A separate random stream decides which unsynced data survive. */
+/** A separate random stream decides which unsynced data survives. */
 const COPY_STREAM = 0xc0b1ed00
 
 export interface DiskFaultInjectorDeps {
@@ -60,7 +60,7 @@ export class DiskFaultInjector {
         if (state !== 'running') restart(node)
       }
     }
-    // The invariants would not know the damage on a copy.
+    // The invariants cannot track corruption on a copied disk.
     const sources = fault.kind === 'copied-disk' ? [node, this.deps.ensemble.node(fault.source)] : [node]
     if (fault.kind !== 'empty-disk' && sources.some((source) => this.wasCorrupted(source))) return () => {}
     if (fault.kind === 'older-disk') {
@@ -83,7 +83,7 @@ export class DiskFaultInjector {
     return this.deps.invariants.corruption.wasCorrupted(node.machine.name)
   }
 
-  /** The member counts as one with a new disk until it has healed, so only a minority is damaged at a time. */
+  /** The member counts as one with a new disk until it has healed, so only a minority is corrupted at a time. */
   private damage(node: ServerNode, fault: CorruptionFault): void {
     const { invariants, recordEvent } = this.deps
     const server = node.machine.name
@@ -104,7 +104,7 @@ export class DiskFaultInjector {
     }
   }
 
-  /** From now on, checks the records, and notices when a damaged member has healed. */
+  /** Starts checking each `diskRecord`, and detecting when a member has repaired its corrupt files. */
   watch(): void {
     const { world, ensemble, invariants, recordEvent } = this.deps
     const { corruption, disks } = invariants
@@ -119,7 +119,7 @@ export class DiskFaultInjector {
     world.after(CHECK_INTERVAL_MS, () => this.watch())
   }
 
-  /** Empties a disk whose damage is beyond the guarantees, because the server might vote as if it were whole. */
+  /** Empties a disk whose corruption is beyond the guarantees, because the server might vote as if the disk were intact. */
   beforeStart(node: ServerNode): void {
     const { invariants, recordEvent } = this.deps
     const limit = this.wasCorrupted(node) ? invariants.corruption.limitOf(node.machine.name) : null

@@ -33,7 +33,7 @@ export class Ensemble {
     const { closingServer, freeMemoryBytes, linkBytesPerMs, favouredServer } = scenario.settings ?? {}
     const systemProperties = new Map([
       ['zookeeper.forceSnapshotSync', String(scenario.isSnapshotForced)],
-      // Only the super user may reconfigure or write below a closed root, and the runs have none, so ACLs are skipped.
+      // Only the super user may reconfigure or write below a restricted root, and the runs have none, so ACLs are skipped.
       ['zookeeper.skipACL', scenario.isReconfigEnabled || scenario.closedRoots !== undefined ? 'yes' : 'no'],
       ['zookeeper.enforceQuota', 'true'],
       ['readonlymode.enabled', String(scenario.traits.isReadOnlyServed)],

@@ -506,7 +506,10 @@ const CONGESTION_STEP_MS = 5
 /** Enough for a server to start and store an epoch. */
 const START_BYTES = 64 * 1024
 
-/** Only snapshots that may fail keep the reserve, and only `failing-config` gives this code. */
+/**
+ * Errors of background tasks, which must not stop a server. Only optional snapshots respect the log's space reserve, and only the fault
+ * `failing-config` causes EROFS.
+ */
 const SIDE_JOB_FAILURE = /the reserve for its log|EROFS/
 
 function failConfig(node: ServerNode, { file, step }: Extract<Fault, { readonly kind: 'failing-config' }>): () => void {

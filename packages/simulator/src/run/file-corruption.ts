@@ -1,4 +1,4 @@
-// Damages the files of a data directory, as a failing disk or a careless operator does.
+// Corrupts the files of a data directory, as a failing disk or a careless operator does.
 
 import { SeededRandom } from '@tskeeper/core'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'

@@ -1,5 +1,5 @@
-// Writes more fuzzy snapshots of a run's history than its servers have. Theirs are few, and mostly reach a changing node at once, because
-// a snapshot begins with the newest nodes. Here a database applies the history again, and the dice decide how many transactions come
+// Writes more fuzzy snapshots of a run's history than its servers have. Theirs are few, and mostly reach a changing node at once, because a
+// snapshot begins with the newest nodes. Here a database applies the history again, and a random draw decides how many transactions come
 // between two nodes of a snapshot.
 
 import { beginSnapshot, Database, type SeededRandom } from '@tskeeper/core'

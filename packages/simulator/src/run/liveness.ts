@@ -1,5 +1,5 @@
-// The ending of a run with lasting faults: one quorum becomes healthy, and must serve a client while all other faults stay. Repairing
-// everything would hide a quorum that only gets on when a restart or a returning member shakes it up.
+// The final phase of a run with lasting faults: one quorum becomes healthy, and must serve a client while all other faults stay. Repairing
+// everything would hide a quorum that is stuck until a member restarts or returns.
 
 import { ZooKeeper } from '@tskeeper/client'
 import type { LivenessMonitor } from '../invariants/liveness-monitor.ts'

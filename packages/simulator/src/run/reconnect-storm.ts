@@ -1,4 +1,4 @@
-// A fleet of impatient clients loses its connections while all disks are slow. Most try to resume their sessions. The others have
+// A fleet of clients with short timeouts loses its connections while all disks are slow. Most try to resume their sessions. The others have
 // restarted: they ask for new sessions, and their old ones expire together. A small `loadMax` lets hundreds stand for tens of thousands.
 
 import { asError, hexText } from '@tskeeper/protocol/basics'

@@ -1,4 +1,4 @@
-// Compares whole trees with the model. Digests leave out ACLs, the order of children and the tables beside the tree, and few of a run's
+// Compares whole trees with the model. Digests leave out ACLs, the order of children and the tables outside the tree, and few of a run's
 // snapshots are ever loaded. So each fuzzy snapshot is loaded at the end, as a start would, and the transactions that it overlaps are
 // replayed over it.
 
@@ -68,7 +68,7 @@ export class ReplayMonitor {
     const end = digest?.zxid ?? 0
     if (end <= zxid || !history.isCommitted(end)) return
     const overlapped = history.committed.flatMap((one) => (one > zxid && one <= end ? (history.transactions.get(one) ?? []) : []))
-    // No log leads across a restore.
+    // A log cannot be replayed across a restore.
     if (overlapped.some(({ restored }) => restored !== null)) return
     for (const { type, bytes: entry } of overlapped)
       applyTo(database, areClosesBare && type === Op.closeSession ? entry.subarray(0, HEADER_BYTES) : entry)
@@ -111,7 +111,7 @@ export class ReplayMonitor {
   }
 }
 
-/** In the order in which the server lists them. */
+/** The czxids of the node's children, in the order in which the server lists them. */
 function czxidsOfChildren({ tree }: Database, path: string): number[] {
   const { nodes } = tree
   const czxids: number[] = []

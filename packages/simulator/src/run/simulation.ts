@@ -292,7 +292,7 @@ class Simulation {
     }
   }
 
-  /** Returns a function that ends this. */
+  /** Starts checking the files with the member lists. Returns a function that stops the checks. */
   watchMemberLists(): () => void {
     const { ensemble, invariants, lists } = this
     const check = (server: string, action: (node: ServerNode) => void): void => {
@@ -367,7 +367,7 @@ class Simulation {
     return {
       scenario: this.scenario,
       failure,
-      // An outage can outlast the oracles.
+      // An outage can continue after the oracles have stopped checking.
       availability: report && { ...report, longestOutageMs: Math.max(report.longestOutageMs, this.service.longestOutageMs) },
       missedFaults: this.faults.missed,
       hash: `${this.transcript.hash}-${this.world.eventCount}`,
@@ -505,7 +505,7 @@ class Simulation {
     }
   }
 
-  /** A server finds some damage only when it reads its files in the background. */
+  /** A server finds some corruption only when it reads its files in the background. */
   private async awaitIntactDisks(): Promise<void> {
     const { world, ensemble, invariants } = this
     const { corruption } = invariants
@@ -558,7 +558,7 @@ class Simulation {
     const { lastEpoch } = history
     const local = clients.filter(({ zk }) => scenario.traits.areSessionsLocal && !nodes.isAlive(zk.sessionId))
     await world.runUntil(world.nowMs + scenario.idleMs)
-    // A tiny epoch can run out at any time, and a change of leader ends local sessions.
+    // A tiny epoch can run out at any time, and a failover ends local sessions.
     const hasEpochRunOut = scenario.traits.counterMax !== null && history.lastEpoch > lastEpoch
     for (const [index, client] of clients.entries()) {
       if (client.sessionsBegun === before[index] || (hasEpochRunOut && local.includes(client))) continue
@@ -578,7 +578,7 @@ class Simulation {
     throw new Violation('what is empty goes', `${left} should have been deleted ${RECOVERY_LIMIT_MS} ms after the last fault`)
   }
 
-  /** Waits until all servers have applied the same transaction, and checks that their data are equal. */
+  /** Waits until all servers have applied the same transaction, and checks that their data is equal. */
   private async settle(untilMs: number): Promise<void> {
     const { world, ensemble, invariants } = this
     const { history } = invariants

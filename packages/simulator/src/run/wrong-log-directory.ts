@@ -40,7 +40,7 @@ export function startWithStaleLogs(
   return () => {
     if (node.disk.disk !== disk || wasCorrupted(node) || lastLogged(disk.lookAfterCrash(), LOGS) <= copiedZxid) return
     node.killProcess()
-    // The operator's writes do not meet the faults of the server's disk.
+    // Use a clone, so that the disk's injected faults do not affect the operator's writes.
     const copy = disk.clone()
     copy.capacityBytes = Number.POSITIVE_INFINITY
     copy.makeDirectory(COPIES)

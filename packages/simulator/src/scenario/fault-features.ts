@@ -24,7 +24,7 @@ function atServer(rate: number, make: (draft: ScenarioDraft, where: Where) => Fa
   return fault(rate, (d, when) => make(d, { ...when, server: d.server() }))
 }
 
-/** A fault that only matters in an election, and mostly a reason for one. The highest voter wins among equal histories. */
+/** A fault that only matters in an election, usually with another fault that causes one. The highest server id wins among equal logs. */
 function obstacle(rate: number, make: (draft: ScenarioDraft, where: Where) => Fault): Feature {
   const add = (d: ScenarioDraft): void => {
     const [atMs, durationMs] = [d.moment(), d.pick([d.duration(), OBSTACLE_MS])]
@@ -39,13 +39,15 @@ function election(d: ScenarioDraft, atMs: number, durationMs: number): Fault {
   return { kind: 'depose', atMs, durationMs, way: d.pick(['kill', 'stop']) }
 }
 
-/** The server is away in one of several ways. */
+/** Makes the server unavailable in one of several ways. */
 function loss(d: ScenarioDraft, { server, ...when }: Where): Fault {
   if (d.chance(0.35)) return { ...when, kind: 'partition', servers: [server], isOneWay: d.chance(0.3) }
   return { ...when, kind: d.pick(['crash', 'crash', 'kill', 'pause']), server }
 }
 
-/** A known fault of the servers: if `initLimit` ends before twice `leader.silenceLimitMs`, nobody passes over a mute winner. */
+/**
+ * A known bug of the servers: if `initLimit` ends before twice `leader.silenceLimitMs`, the voters never exclude a silent election winner.
+ */
 function portBlock(d: ScenarioDraft): PortBlock {
   return d.pick(['refused', 'dropped', d.traits.tickMs > TICK_MS ? 'mute' : 'dropped'])
 }
@@ -60,7 +62,7 @@ function move(d: ScenarioDraft, when: FaultTiming): Fault {
   return { ...when, kind: 'move-leader', durationMs: 0, server: d.server(), to: d.below(d.scenario.voterCount + 2) }
 }
 
-/** Faults so mild or regular that the run can expect more than usual. */
+/** Faults so mild or regular that the run can check stricter guarantees. */
 export const MILD_FAULTS: Features = {
   'smooth-changes': [0.05, smoothChanges],
   stalls: [0.025, stalls],
@@ -171,7 +173,7 @@ export const CLIENT_FAULTS: Features = {
   'failing-link': atClient(0.06, failingLink, 1),
 }
 
-/** The kinds of faults that have a state in which they can stay. */
+/** The kinds of faults that can stay in effect indefinitely. */
 const LASTING =
   /^(crash|power-off|kill|stop|depose|pause|hang|partition|isolate|cut|lag|reconfigure|unknown-name|slow-.*|.*-port|(full|hung)-disk)$/
 
@@ -198,7 +200,7 @@ function withLogsApart(d: ScenarioDraft, step: Fault): Fault {
   return step
 }
 
-/** Cuts a member off, and breaks its links at the start or the end, so that it must rejoin its leader. */
+/** Partitions a member, and breaks its links at the start or the end, so that it must rejoin its leader. */
 export function partitionWithLinkReset(d: ScenarioDraft, from: number, atMs: number, durationMs: number): Fault[] {
   const when = { atMs: atMs + d.pick([0, durationMs, durationMs]), durationMs: 0 }
   const resets = d.servers.filter((to) => to !== from).map((to): Fault => ({ ...when, kind: 'reset', from, to }))
@@ -247,14 +249,14 @@ function failingConfig(d: ScenarioDraft): void {
   }
 }
 
-/** A leader is cut off, and applies its uncommitted writes in read-only mode while it writes a snapshot. */
+/** A leader is partitioned, and applies its uncommitted writes in read-only mode while it writes a snapshot. */
 function stranded(d: ScenarioDraft): void {
   slowSnapshots(d)
   d.traits.isReadOnlyServed = true
   d.add({ kind: 'isolate', atMs: d.moment(), durationMs: STRANDED_MS, roles: ['leader'], way: 'both' })
 }
 
-/** A disk changes at any time, or is that of a leader that has just been elected, or meets the losses of `relay`. */
+/** Changes a disk: at a random time, on a newly elected leader, or together with the failures that `relay` adds. */
 function diskChange(rate: number, make: (draft: ScenarioDraft, where: Where) => Fault): Feature {
   const add = (d: ScenarioDraft): void => {
     const atMs = d.pick([d.moment(), d.endMs]) + 500 + d.below(d.pick([100, 1000]))
@@ -282,7 +284,7 @@ function addCorruptions(d: ScenarioDraft): void {
   if (d.chance(0.25)) return corruptPast(d)
   const [, add] = diskChange(0, (_, where) => {
     const state = d.pick(['running', 'running', 'stop', 'kill', 'crash'])
-    // The server may go down before it has noticed the damage, or during the repair.
+    // The server may go down before it has noticed the corruption, or during the repair.
     const atMs = where.atMs + where.durationMs + d.below(d.pick([100, 2500]))
     if (state === 'running' && d.chance(0.6)) d.add({ ...where, atMs, kind: d.pick(['stop', 'kill', 'crash']) })
     return { ...where, kind: 'damage', state, harms: d.some(1, d.pick([1, 3]), () => corruption(d)) }
@@ -290,7 +292,7 @@ function addCorruptions(d: ScenarioDraft): void {
   add(d)
 }
 
-/** A running server notices damage within a second, but often cannot begin its repair yet. */
+/** A running server notices corruption within a second, but often cannot begin its repair yet. */
 function lateRepair(d: ScenarioDraft): void {
   const where = { atMs: d.moment() + 500, server: d.server() }
   const harms: FileCorruption[] = [{ ...corruption(d), files: 'logs', way: d.pick(['deleted', d.pick(CORRUPTION_KINDS)]) }]
@@ -298,7 +300,7 @@ function lateRepair(d: ScenarioDraft): void {
   d.add({ ...where, kind: 'unwritable', durationMs: 500 + d.below(2000) })
 }
 
-/** A member misses the end of an epoch. Just before it returns, the leader's logs of that time are damaged. */
+/** A member misses the end of an epoch. Just before it returns, the leader's logs of that time are corrupted. */
 function corruptPast(d: ScenarioDraft): void {
   const [atMs, durationMs] = [d.firstMs + d.below(d.spanMs / 4), d.spanMs + 500]
   const away = d.server()
@@ -354,7 +356,7 @@ function failingLink(d: ScenarioDraft, { atMs, client }: FaultTiming & { client:
   ]
 }
 
-/** Changes of leader that no client of a running member may notice. Each begins with a healthy ensemble. */
+/** Failovers that no client of a running member may notice. Each begins with a healthy ensemble. */
 function smoothChanges(d: ScenarioDraft): void {
   Object.assign(d.traits, { tickMs: 500, sessionTimeoutMs: 10_000 })
   d.scenario.mustKeepConnections = true

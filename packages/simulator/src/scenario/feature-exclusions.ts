@@ -1,4 +1,4 @@
-// The features that never meet in a run, and why. Everything else may.
+// The features that are never combined in a run, and why. All other combinations are allowed.
 
 import { CLIENT_FAULTS, DISK_CHANGES, SERVER_FAULTS } from './fault-features.ts'
 import { LOAD_FEATURES } from './load-features.ts'
@@ -22,7 +22,7 @@ function loadsBut(...names: string[]): string[] {
 }
 
 export const FEATURE_EXCLUSIONS: readonly Exclusion[] = [
-  // Runs that expect more than usual.
+  // Runs that check stricter guarantees.
   [
     ['burst'],
     [
@@ -147,7 +147,7 @@ export const FEATURE_EXCLUSIONS: readonly Exclusion[] = [
     'a restore undoes writes whose effects these checks remember',
   ],
 
-  // Known faults of the servers. Two more do not depend on features: see `portBlock`, and `hasWaitingWinner` of the service's check.
+  // Known bugs of the servers. One more does not depend on features: see `portBlock`.
   [FOREIGN, ['lasting'], 'a foreign disk keeps winning if it reaches too few voters to be outvoted'],
   [['standalone', 'growth'], ['longer-timeouts'], "a standalone server returns to a session's first timeout when it restarts"],
   [['hierarchy'], ['lasting'], 'a healthy quorum keeps electing a voter that cannot reach a quorum itself'],

@@ -10,7 +10,10 @@ import type { Scenario } from './scenario.ts'
 import { type Features, ScenarioDraft } from './scenario-draft.ts'
 import { SETTING_FEATURES } from './setting-features.ts'
 
-/** In the order in which they add to a scenario: work gathers around the faults of servers, and faults of clients around work. */
+/**
+ * The feature groups, in the order in which they are applied: client operations cluster around server faults, and client faults around
+ * operations.
+ */
 const GROUPS: readonly Features[] = [
   SETTING_FEATURES,
   { ...MILD_FAULTS, ...OUTAGE_FEATURES, ...SERVER_FAULTS, ...DISK_CHANGES },
@@ -23,7 +26,7 @@ const DENSITIES = [0.4, 0.8, 1, 1.6]
 
 export const FEATURES: readonly string[] = GROUPS.flatMap((group) => Object.keys(group))
 
-/** Overrides the dice of a seed. */
+/** Overrides the features that a seed would choose. */
 export interface FeatureOverrides {
   /** These features are on, unless they exclude each other. */
   readonly with?: readonly string[]
@@ -39,7 +42,7 @@ export function featuresOfSeed(seed: number, { with: forced = [], without = [] }
   const random = new SeededRandom(seed).fork('features')
   const drawn = GROUPS.flatMap((group) => {
     const density = random.pick(DENSITIES)
-    // Each feature has its own dice, so that a new one leaves most seeds as they are.
+    // Each feature has its own random stream, so that a new one leaves most seeds as they are.
     return Object.entries(group).flatMap(([name, [rate]]) => (random.fork(name).next() < rate * density ? [name] : []))
   })
   const on = new Set([...forced, ...drawn.filter((name) => !without.includes(name) && !excludesAny(name, forced))])

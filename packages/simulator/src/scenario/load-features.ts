@@ -13,7 +13,7 @@ const LEASE_KEYS = [0, 1, 2]
 
 type Maker = (draft: ScenarioDraft, waitMs: number, client: number) => Operation | Operation[]
 
-/** `clientCount` clients or one more. They need `traits`. */
+/** A workload with `clientCount` clients or one more. `traits` are the settings that they need. */
 function load(rate: number, clientCount: number, make: Maker, traits: Partial<BaseSettings> = {}): Feature {
   const add = (d: ScenarioDraft): void => {
     Object.assign(d.traits, traits)
@@ -26,7 +26,7 @@ function load(rate: number, clientCount: number, make: Maker, traits: Partial<Ba
 export const LOAD_FEATURES: Features = {
   watches: load(0.1, 2, (d, waitMs, client) => ({ waitMs, kind: client === 1 ? 'set' : 'get-watched', key: key(d) })),
   mixed: load(0.35, 2, mixed),
-  // A write to a member that is cut off would block the later reads of its client.
+  // A write to a member that is partitioned would block the later reads of its client.
   reads: load(0.12, 3, (d, waitMs, client) => {
     return { waitMs, kind: client === 0 ? 'set' : d.pick(['get', 'sync-get', 'linearizable-get']), key: 0 }
   }),
@@ -68,12 +68,12 @@ function key(d: ScenarioDraft): number {
   return d.below(SHARED_KEY_COUNT)
 }
 
-/** A recipe's operation takes many requests. */
+/** Returns `operation` only sometimes, because a recipe's operation takes many requests. */
 function seldom(d: ScenarioDraft, operation: Operation, ...otherwise: Operation[]): Operation[] {
   return d.chance(0.4) ? [operation] : otherwise
 }
 
-/** Some holders outlast their sessions. */
+/** How long a client holds a lock. Some hold it for longer than the session timeout. */
 function holdTime(d: ScenarioDraft): number {
   return d.chance(0.06) ? Math.min(6000, 4 * d.traits.sessionTimeoutMs) : d.below(150)
 }
@@ -232,7 +232,7 @@ function staleMember(d: ScenarioDraft): void {
   const congestion: Fault = { kind: 'congestion', atMs, durationMs: 2 * timeoutMs, server, growth: 4 + d.below(4) }
   const cut: Fault = { ...when, kind: 'partition', servers: [server], isOneWay: d.chance(0.5) }
   d.add(d.pick([congestion, cut, { ...when, kind: d.pick(['pause', 'hang', 'hang']), server }]))
-  // With rare reports, a congested link would look like a cut one.
+  // Make session reports frequent. Otherwise a congested link would look like a partition.
   if (d.faults.includes(congestion)) d.settings.minSessionTimeoutMs = tickMs * 0.4
   d.settings.syncLimit = Math.ceil((2.5 * timeoutMs) / tickMs)
   const requests = (session: number): Operation[] => {
@@ -247,7 +247,7 @@ function staleMember(d: ScenarioDraft): void {
   d.clients.push(d.some(8, 8, requests).flat())
 }
 
-/** The power fails again and again during writes of several sectors. Between the outages, the records move past the torn ends. */
+/** The power fails again and again during writes of several sectors. Between the outages, `diskRecord` advances past the torn log tails. */
 function tornWrites(d: ScenarioDraft): void {
   const times = d.some(2, 3, (index) => d.firstMs + 300 + index * 2000 + d.below(400))
   for (const atMs of times) {

@@ -14,7 +14,7 @@ export const SESSION_HOLDERS: readonly SessionHolderPlan[] = [6000, 15_000, 30_0
   [false, true].map((isBusy) => ({ timeoutMs, isBusy })),
 )
 
-/** Not in every run, because their steady requests hide the bugs of an idle ensemble. */
+/** The oracles are not in every run, because their steady requests would hide the bugs of an idle ensemble. */
 export const ORACLE_FEATURES: Features = {
   service: [0.15, (d) => (d.scenario.judgedMs ??= 10_000)],
   sessions: [0.08, (d) => Object.assign(d.scenario, { judgedMs: d.scenario.judgedMs ?? 20_000, holders: SESSION_HOLDERS })],
@@ -87,7 +87,7 @@ function shrink(d: ScenarioDraft): void {
     d.add({ kind, atMs: WARM_UP_MS, durationMs: 500, aim, server, isLasting: servers.includes(server) })
 }
 
-/** A holder asks for more than its link carries in several timeouts. */
+/** A session holder requests more data than its link can carry in several session timeouts. */
 function slowReaders(d: ScenarioDraft): void {
   judge(d)
   const holder = d.below(4)

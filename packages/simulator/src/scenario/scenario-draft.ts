@@ -1,4 +1,4 @@
-// A scenario while the generator's features add to it, and the dice that they share.
+// A scenario while the generator's features add to it, and the random helpers that they share.
 
 import { LEADERLESS_TIMEOUT_MS, SeededRandom } from '@tskeeper/core'
 import { type BaseSettings, DEFAULT_BASE_SETTINGS, INIT_LIMIT, SYNC_LIMIT } from './base-settings.ts'
@@ -33,7 +33,7 @@ export class ScenarioDraft {
   readonly faults: Fault[] = []
   /** Until `finish`, the `waitMs` of each operation counts from the start of the run. */
   readonly clients: Operation[][] = []
-  /** The stream of the feature that is being added. */
+  /** The random stream of the feature that is being added. */
   random: SeededRandom
   /** Faults begin in the `spanMs` after this time, or near an earlier fault. By then most ensembles have a leader. */
   firstMs = 500

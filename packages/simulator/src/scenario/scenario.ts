@@ -8,8 +8,8 @@ import type { BaseSettings } from './base-settings.ts'
 export const SHARED_KEY_COUNT = 3
 
 /**
- * A server sends a vote, promises an epoch, acknowledges NEWLEADER, gets a quorum, begins to serve, is asked to resume a session,
- * moves or changes a stored snapshot, or proposes a transaction.
+ * The events that can trigger a fault: a server sends a vote, accepts an epoch, acknowledges NEWLEADER, gets a quorum, begins to serve, is
+ * asked to resume a session, moves or changes a stored snapshot, or proposes a transaction.
  */
 export const SERVER_EVENTS = [
   'vote',
@@ -38,8 +38,8 @@ interface Timing {
   readonly durationMs: number
   readonly aim?: FaultTrigger
   /**
-   * Replaces the fault's own server: by that of the event, by one with this role at the moment, by that of the preceding fault, or
-   * by a follower other than that.
+   * Overrides the fault's server: the server of the event, one with this role at that moment, the server of the preceding fault, or a
+   * follower other than that one.
    */
   readonly target?: 'subject' | 'leader' | 'follower' | 'same' | 'other-follower'
   /** The fault outlasts its duration, until a healthy quorum has served in spite of it. */
@@ -65,7 +65,7 @@ export const CONFIG_STEPS = {
   syncDirectory: 'sync',
 } as const
 
-/** Damage to one file of a kind, or to all. `choice` is the seed for the file and the place. */
+/** Corruption of one file of a kind, or of all. `choice` is the seed for the file and the offset. */
 export interface FileCorruption {
   readonly files: 'logs' | 'snapshots' | 'records' | 'epochs' | 'markers' | 'log-volume'
   readonly areAll: boolean
@@ -83,7 +83,7 @@ export interface SessionHolderPlan {
 export type SessionHolderFault = { readonly holder: number } & (
   | { readonly kind: 'slow-lookups' | 'slow-handshakes'; readonly extraMs: number }
   | { readonly kind: 'narrow-downlink'; readonly bytesPerMs: number }
-  /** It reads its node of 1 kB this many times at once. */
+  /** The holder reads its node of 1 kB this many times at once. */
   | { readonly kind: 'read-burst'; readonly count: number }
   | { readonly kind: 'pause-holder' | 'kill-holder' }
 )
@@ -122,8 +122,8 @@ export type Fault = Timing &
      */
     | { readonly kind: 'partition'; readonly servers: readonly number[]; readonly isOneWay: boolean }
     /**
-     * Cuts off or pauses one server for each of `roles`, chosen by its role at that moment. Clients still reach it. A `hang` pauses
-     * only the main thread.
+     * Partitions or pauses one server for each of `roles`, chosen by its role at that moment. Clients still reach it. A `hang` pauses only
+     * the main thread.
      */
     | {
         readonly kind: 'isolate'
@@ -189,14 +189,16 @@ export type Fault = Timing &
     | { readonly kind: 'forgotten-logs'; readonly server: number }
     /** At the start an operator copies the log directory; at the end the server is started once with that copy as its `dataLogDir`. */
     | { readonly kind: 'outdated-logs'; readonly server: number }
-    /** The server's files are damaged at the end. Unless it keeps `running`, it goes down at the start, and returns after the damage. */
+    /**
+     * The server's files are corrupted at the end. Unless it keeps `running`, it goes down at the start, and returns after the corruption.
+     */
     | {
         readonly kind: 'damage'
         readonly server: number
         readonly state: 'running' | 'stop' | 'kill' | 'crash'
         readonly harms: readonly FileCorruption[]
       }
-    /** In saved scenarios: the damage of deleting all logs, and perhaps all snapshots. */
+    /** Only in saved scenarios: deletes all logs, and perhaps all snapshots. */
     | { readonly kind: 'deleted-files'; readonly server: number; readonly areSnapshotsKept: boolean }
     /** The volume with the logs is lost, the one with the snapshots is not. */
     | { readonly kind: 'lost-logs'; readonly server: number }
@@ -333,7 +335,7 @@ export interface Settings {
   readonly areObserversUnlogged?: boolean
   /** The servers have `db.autocreate=false`, and an operator creates their files `initialize` at this time. */
   readonly initializesAtMs?: number
-  /** The one of two voters to which the oracle says yes. */
+  /** Of two voters, the one that the quorum oracle allows to continue alone. */
   readonly favouredServer?: number
   /** The number of committed transactions that a member keeps in memory. */
   readonly windowLength?: number
@@ -348,9 +350,9 @@ export interface Settings {
   readonly sendBufferBytes?: number
   /** The rate of each connection between members, in each direction, until the faults are over. */
   readonly linkBytesPerMs?: number
-  /** The servers have a `memoryLimit`, and each measurement finds this much room for data. */
+  /** The servers have a `memoryLimit`, and each measurement finds this much free memory for data. */
   readonly freeMemoryBytes?: number
-  /** Each client logs in, and creates nodes that only its user may change. */
+  /** Each client authenticates, and creates nodes that only its user may change. */
   readonly hasLogins?: boolean
   readonly isAudited?: boolean
   /** The server with `keepConnections=false`. */
@@ -399,13 +401,13 @@ export interface Scenario {
   readonly idleMs: number
   /** The memory limit of each server, against which its buffers for catching up are checked. */
   readonly memoryLimits?: readonly number[]
-  /** The servers that begin with the closed root of `tskeeper init`. */
+  /** The servers that begin with the restricted root ACL of `tskeeper init`. */
   readonly closedRoots?: readonly number[]
   /** The time at which all faults are over. */
   readonly calmMs: number
   /** The oracle for service judges the run until this long after `calmMs`, while the lasting faults stay. */
   readonly judgedMs?: number
-  /** The oracle for sessions judges these for as long. */
+  /** The programs whose sessions the session oracle checks, also until `judgedMs` after `calmMs`. */
   readonly holders?: readonly SessionHolderPlan[]
 }
 

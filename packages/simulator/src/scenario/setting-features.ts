@@ -94,7 +94,7 @@ function hierarchy(d: ScenarioDraft): Hierarchy {
   return { groups: groups.filter((group) => group.length > 0), weights }
 }
 
-/** A member that is cut off keeps its role for longer than the sessions of its clients last. */
+/** A member that is partitioned keeps its role for longer than the sessions of its clients last. */
 function shortSessions(d: ScenarioDraft): void {
   const { traits } = d
   traits.sessionTimeoutMs = Math.max(d.pick([1000, 1500]), 2 * traits.tickMs)

@@ -1,4 +1,4 @@
-// Changes a few paths again and again, in every way, so that one snapshot overlaps several lives of the same node. It checks nothing
+// Changes a few paths again and again, in every way, so that one snapshot overlaps several incarnations of the same node. It checks nothing
 // itself: `ReplayMonitor` replays the snapshots.
 
 import { type Acl, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
@@ -23,7 +23,7 @@ export interface ChurnClient {
   renew(): Promise<unknown>
 }
 
-/** Takes `count` steps, one after the other. Each few concern one path, and then leave it alone, so that a wrong replay stays visible. */
+/** Takes `count` steps in sequence. A few steps change one path and then leave it alone, so that a wrong replay stays visible. */
 export async function churn(client: ChurnClient, model: TreeModel, choice: number, count: number): Promise<string> {
   const random = new SeededRandom(choice)
   const steps = new Steps(client, model, random)
@@ -112,7 +112,10 @@ class Steps {
     return mode === 'ttl' ? { mode, acl: this.acl(), ttlMs: 300 } : { mode, acl: this.acl() }
   }
 
-  /** Everybody keeps all permissions. A snapshot leaves out new nodes with new lists, so most lists are old: the top node keeps its own. */
+  /**
+   * Picks an ACL that leaves everybody all permissions. A snapshot omits new nodes with new ACLs, so most ACLs are reused: the top node
+   * keeps its own.
+   */
   private acl(): Acl[] {
     return this.random.pick([[EVERYBODY], [EVERYBODY], aclOf(0), aclOf(0), aclOf(this.random.below(256))])
   }

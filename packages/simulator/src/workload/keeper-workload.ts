@@ -100,7 +100,7 @@ export class KeeperWorkload {
     const chance = (share: number): boolean => random.next() < share
     const isOnParent = READ_OPTION_COUNTS.has(type) ? chance(0.8) : type === checkStat && chance(0.3)
     const paths = isOnParent ? PARENTS : PATHS
-    // Prefer paths for which the part can succeed. Otherwise nearly every multi would fail.
+    // Prefer paths for which the operation can succeed. Otherwise nearly every multi would fail.
     const needsNode = type !== createIfNotExists && type !== Op.create && type !== checkNotExists
     const likely = paths.filter((one) => model.at(needsNode ? one : parentOf(one)) !== null)
     const path = random.pick(likely.length > 0 && chance(0.8) ? likely : paths)

@@ -1,4 +1,4 @@
-// Holds the locks of the load `leases`, and shows each lease to the judge.
+// Holds the locks of the workload `leases`, and reports each lease to `LockMonitor`.
 
 import type { ZooKeeper } from '@tskeeper/client'
 import { type Lease, MultiLock, ReadWriteLock } from '@tskeeper/recipes'

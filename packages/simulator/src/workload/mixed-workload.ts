@@ -1,5 +1,5 @@
-// The operations of guest clients: containers and TTL nodes, a queue, an election, a notice board, settings with locks below
-// them, and read-only reads.
+// The operations of the mixed workload: containers and TTL nodes, a queue, an election, a notice board, settings with locks below them, and
+// read-only reads.
 
 import { type CreateOptions, isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import type { Lease } from '@tskeeper/recipes'
@@ -234,7 +234,7 @@ async function removeBoard(zk: ZooKeeper, names: readonly string[], isReplaced: 
   removal.delete(BOARD_PATH)
   if (isReplaced) removal.create(BOARD_PATH)
   await removal.commit().catch((error: unknown) => {
-    // The next list of children brings another attempt.
+    // The delete is retried after the next listing of the children.
     if (!isZooKeeperError(error)) throw error
   })
 }

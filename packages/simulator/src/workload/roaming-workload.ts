@@ -9,7 +9,7 @@ import { NO_SESSION, RawConnection, type RawReply } from './raw-connection.ts'
 
 const NO_CONNECTION = 'has no connection'
 
-/** Each connection has its own view, because the replies on an abandoned one promise nothing about the next one. */
+/** Each connection has its own view, because the replies on an abandoned one guarantee nothing about the next one. */
 interface Visit {
   readonly connection: RawConnection
   readonly view: SessionView

@@ -10,7 +10,7 @@ export interface DiskLatency {
   syncMaxMs: number
   /** The longest time of any other call. */
   callMaxMs: number
-  /** Whether a blocking call pauses the server for that longest time. Otherwise it takes none. */
+  /** Whether a blocking call pauses the server for that longest time. Otherwise it takes no time. */
   blocks: boolean
 }
 
@@ -86,7 +86,7 @@ export class MachineDisk {
       return [method, args, (error: Error | null, result: unknown) => done(error, this.resultOf(method, args, result))]
     }
     if (name !== 'guard') return given
-    // A guard is part of the call that asks it.
+    // A guard's disk calls count as part of the call that invokes the guard.
     const [directory, mayChange] = given as Parameters<MemoryDisk['guard']>
     const ask = (): boolean => {
       this.isInGuard = true

@@ -21,7 +21,7 @@ export interface NetworkProfile {
   latencyMaxMs: number
   /** A write is delayed by its size at this speed. Only on a link from `narrow` does it also wait for earlier writes to leave. */
   bytesPerMs: number
-  /** The probability that a write arrives in pieces. */
+  /** The probability that a write arrives in several chunks. */
   splitRate: number
   /** A writer must wait when more bytes than this are in flight. */
   sendBufferBytes: number
@@ -71,7 +71,7 @@ const HELD_HANDSHAKE_MS = 15
 const RELEASE_SPREAD_MS = 3
 /** The time for which the server's end of a held connection stays open after its last bytes. */
 const LINGER_MS = 50
-/** A narrow link delivers a long write in segments, each of which takes this long. */
+/** A bandwidth-limited link delivers a long write in segments, each of which takes this long. */
 const SEGMENT_MS = 20
 
 export class VirtualNetwork {
@@ -225,7 +225,7 @@ export class VirtualNetwork {
     for (const from of addresses) for (const to of addresses) this.narrow(from, to, bytesPerMs)
   }
 
-  /** Null unless the link is narrow. */
+  /** The link's bandwidth limit; null if it has none. */
   bytesPerMs(from: string, to: string): number | null {
     return this.narrows.size > 0 ? (this.narrows.get(`${from}>${to}`) ?? null) : null
   }
@@ -433,16 +433,16 @@ export class Stream implements NetworkConnection {
     {}
   private readonly network: VirtualNetwork
   private readonly incarnation: Incarnation
-  /** Sent data that have not arrived yet. */
+  /** Sent data that has not arrived yet. */
   private readonly outbox: Parcel[] = []
   private bytesUnderWay = 0
-  /** The number of parcels at the start of the outbox that are on their way. */
+  /** The number of parcels at the start of the outbox that are in flight. */
   private movingCount = 0
   /** Incremented on each retransmission, which invalidates the parcels in flight. */
   private journey = 0
   /** The arrival time of the last parcel; the next one cannot overtake it. */
   private arrivesMs = 0
-  /** The time until which a narrow link is busy with the parcels that are on their way. */
+  /** The time until which a bandwidth-limited link is busy with the parcels in flight. */
   private busyUntilMs = 0
   private stuckSinceMs = -1
   /** Received data that the process has not read, because it has paused the connection or not accepted it yet. */

@@ -8,7 +8,7 @@ import { EventQueue, type ScheduledEvent } from './event-queue.ts'
 /** The wall clock at the start of every world, in milliseconds since 1970. */
 export const WORLD_START_MS = 1_750_000_000_000
 
-/** One life of a process, from its start to its end. */
+/** One run of a process, from its start to its end. */
 export interface Incarnation {
   isAlive: boolean
   /** The machine of the process. */

@@ -1,5 +1,5 @@
-// Runs the commands of `tskeeper` against a simulated ensemble. Commands read real files, so each member's disk is copied to a
-// directory; damage is done to the copy. Admin servers listen on loopback, and `revert` connects through the virtual network.
+// Runs the commands of `tskeeper` against a simulated ensemble. Commands read real files, so each member's disk is copied to a directory;
+// only the copy is corrupted. Admin servers listen on loopback, and `revert` connects through the virtual network.
 
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -37,9 +37,9 @@ await loadRouteCode(true)
 type Http = NonNullable<Runtime['http']>
 
 export class CliRunner {
-  /** The members whose current copy is damaged. */
+  /** The members whose current copy is corrupted. */
   readonly damaged = new Set<ServerNode>()
-  /** The damaged members that may have lost the end of an epoch. Only commands that build a tree can notice that. */
+  /** The corrupted members that may have lost the end of an epoch. Only commands that build a tree can notice that. */
   readonly cutShort = new Set<ServerNode>()
   private readonly incidents: RandomHistory
   private readonly root = mkdtempSync(join(tmpdir(), 'tskeeper-history-'))
@@ -98,8 +98,8 @@ export class CliRunner {
   }
 
   /**
-   * Damages a member's copy. The end of an epoch is removed only if the next epoch begins by creating a session. The loss shows
-   * only in the next digest, and a write in that position might overwrite the lost change or have no digest.
+   * Corrupts a member's copy. The end of an epoch is removed only if the next epoch begins by creating a session. The loss shows only in
+   * the next digest, and a write in that position might overwrite the lost change or have no digest.
    */
   damage(node: ServerNode): void {
     const { incidents } = this
@@ -122,7 +122,7 @@ export class CliRunner {
     const length = isSpared ? lastEntryOffset(bytes) : bytes.findLastIndex((byte) => byte !== 0)
     const offset = incidents.random.below(Math.max(length, 1))
     if (how === 'keep old files') {
-      // Skip this damage after an uncommitted proposal, because with the old files in place it would look committed.
+      // Skip this corruption after an uncommitted proposal, because with the old files in place it would look committed.
       if (incidents.hasLostProposal) return
       // A server that keeps the old files in place purges them first, so it never has this hole.
       if (incidents.purgedPastQuarantine.has(node)) return
@@ -156,7 +156,7 @@ export class CliRunner {
     this.copiedMs.set(node, this.incidents.world.nowMs)
   }
 
-  /** The member answers from its copy, which is brought up to date unless it is damaged. */
+  /** The member answers from its copy, which is brought up to date unless it is corrupted. */
   private threadsOf(node: ServerNode): NonNullable<Runtime['threads']> {
     const directories = { dataDir: this.directoryOf(node), dataLogDir: this.directoryOf(node) }
     return {
@@ -188,7 +188,7 @@ function copyDirectory(disk: MemoryDisk, from: string, to: string): void {
   }
 }
 
-/** Apache's server and the first release set nothing aside: after a leader's snapshot or a restore, the old files stay in place. */
+/** Apache's server and the first release quarantine nothing: after a leader's snapshot or a restore, the old files stay in place. */
 function keepOldFiles(dataDirectory: string): void {
   if (!readdirSync(dataDirectory).includes('set-aside')) return
   const [live, aside] = [join(dataDirectory, 'version-2'), join(dataDirectory, 'set-aside')]

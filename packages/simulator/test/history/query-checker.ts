@@ -253,8 +253,8 @@ export class QueryChecker {
   }
 
   /**
-   * Whether one member of the source (each member, with `isOnEach`) has all transactions from `first` to `last`. False if any
-   * files are damaged.
+   * Whether one member of the source (each member, with `isOnEach`) has all transactions from `first` to `last`. False if any files are
+   * corrupted.
    */
   private holds(first = 0, last = 0, isOnEach = false): boolean {
     const { committed, held } = this.incidents

@@ -60,7 +60,7 @@ test('a member may get an old copy of its disk only if all others have the missi
   expect(ledgerOf(diskAt(7), diskAt(7), diskAt(5)).isSafe([old], [])).toBe(false)
 })
 
-test('an old copy may not erase an epoch that a quorum has promised', () => {
+test('an old copy may not erase an epoch that a quorum has accepted', () => {
   const old = change('a', 'own', diskAt(7, 1))
   expect(ledgerOf(diskAt(7, 2), diskAt(7, 2), diskAt(7, 2)).isSafe([old], [])).toBe(true)
   expect(ledgerOf(diskAt(7, 2), diskAt(7, 2), diskAt(7, 1)).isSafe([old], [])).toBe(false)

@@ -1,5 +1,5 @@
-// Checks that each shard and each period gets an owner. Three instances of a program go through every mishap, in a seeded order
-// and in virtual time. `TSKEEPER_OWNER_SEEDS` sets the number of seeds, and `TSKEEPER_SEED` the first.
+// Checks that each shard and each period gets an owner. Three instances of a program go through every failure, in a seeded order and in
+// virtual time. `TSKEEPER_OWNER_SEEDS` sets the number of seeds, and `TSKEEPER_SEED` the first.
 
 import type { ZooKeeper } from '@tskeeper/client'
 import type { SeededRandom } from '@tskeeper/core'
@@ -49,7 +49,7 @@ class Fleet {
     return values.at(this.random.below(values.length)) as T
   }
 
-  /** Each mishap, `count` times. */
+  /** Each failure, `count` times. */
   *mishaps(count: number): Generator<Failure> {
     const left = FAILURES.flatMap((failure) => Array.from({ length: count }, () => failure))
     while (left.length > 0) yield* left.splice(left.indexOf(this.pick(left)), 1)

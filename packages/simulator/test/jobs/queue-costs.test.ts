@@ -58,7 +58,7 @@ test.each([
   expect(transactions / 200 - 2).toBeLessThan(failuresMax)
 })
 
-test('a distant worker does not set the pace of the line', async () => {
+test('a distant worker does not set the pace of the wait queue', async () => {
   const near = Array(8).fill(0)
   const [without, beside] = [await drain(200, near), await drain(200, [150, ...near])]
   expect(beside.durationMs / without.durationMs).toBeLessThan(1.3)
@@ -78,7 +78,7 @@ test('an idle worker sends one request a second, and a job wakes few of them', a
   expect(counts.events / 20).toBeLessThan(8)
 })
 
-test('beside delayed jobs, idle workers do not list the queue for each new job', async () => {
+test('with delayed jobs, idle workers do not list the queue for each new job', async () => {
   const fleet = await WorkerFleet.start(1, 'DelayQueue')
   fleet.put('later', { delayMs: 3_600_000 })
   await fleet.site.pass(1_000)
@@ -88,7 +88,7 @@ test('beside delayed jobs, idle workers do not list the queue for each new job',
   counts.lists = 0
   for (let count = 0; count < 5; count++, await fleet.site.pass(1_010)) fleet.put(String(count))
   expect(fleet.done.size).toBe(5)
-  // A handover in the line takes about a dozen lists. A look of each worker would add 60.
+  // Advancing the wait queue takes about a dozen listings. A poll by each worker would add 60.
   expect(counts.lists / 5).toBeLessThan(20)
 })
 
@@ -120,7 +120,7 @@ test('a put with a key costs few requests and failed transactions among 50 produ
   expect(counts.transactions / 200 - 1).toBeLessThan(4)
 })
 
-test('producers in line leave gaps for one that only races, as those of earlier releases do', async () => {
+test('producers in the wait queue leave gaps for one that only races, as those of earlier releases do', async () => {
   const fleet = await WorkerFleet.start(1)
   const boot = (step: (zk: ZooKeeper, count: number) => Promise<unknown>): void => {
     const machine = fleet.site.addMachine()

@@ -191,7 +191,7 @@ test.each(['/a', '/b'])('overlapping last attempts in %s do not starve an interr
   expect(fleet.done).toContain('orphan 0')
 })
 
-test('a worker that must defer a job leaves the line, because workers of earlier releases would wait behind it', async () => {
+test('a worker that must defer a job leaves the wait queue, because workers of earlier releases would wait behind it', async () => {
   const fleet = await withOrphan()
   fleet.put('last', { path: '/a' })
   const handler = (job: string, { attempt }: JobContext) => (attempt < 3 ? Promise.reject(new Error(job)) : new Promise(() => {}))

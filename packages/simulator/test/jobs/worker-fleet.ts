@@ -101,7 +101,7 @@ export class WorkerFleet {
     return worker
   }
 
-  /** From now on, fails the run if a due and unclaimed job waits too long beside a free slot of a healthy worker. */
+  /** From now on, fails the run if a due and unclaimed job waits too long while a healthy worker has a free slot. */
   checkWaits(excusedJobs: readonly string[] = []): void {
     const list = (name: string) => this.zk.children(`${PATH}/${name}`).catch((): string[] => [])
     const check = async (): Promise<void> => {

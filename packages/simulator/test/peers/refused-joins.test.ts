@@ -7,7 +7,7 @@ import { EPOCH, FakePeers, follow, intBytes, lead, sendEpoch } from './fake-peer
 /** The default of `leaderConnectDelayDuringRetryMs`. */
 const LONGEST_PAUSE_MS = 100
 
-/** A server that has promised epoch 5 to a leader that has disappeared. */
+/** A server that has accepted epoch 5 from a leader that has disappeared. */
 async function promiseEpochFive(serverLine: string): Promise<FakePeers> {
   const peers = new FakePeers({}, serverLine)
   const link = await sendEpoch(peers, 5)
@@ -37,7 +37,7 @@ for (const [role, serverLine] of [
   ['a follower', ''],
   ['an observer', ':observer'],
 ] as const) {
-  test(`${role} that has promised a later epoch than the leader's retries with delays, and joins when a later epoch begins`, async () => {
+  test(`${role} that has accepted a later epoch than the leader's retries with delays, and joins when a later epoch begins`, async () => {
     const peers = await promiseEpochFive(serverLine)
     const durationMs = 3000
     const count = await refuse(peers, durationMs)

@@ -95,7 +95,7 @@ export const RECIPE_LOOPS: Readonly<Record<string, RecipeLoop>> = {
       await context.handle()
     },
   },
-  // A permit delays nobody here, but a request keeps its place in the line.
+  // A permit delays nobody here, but a request keeps its position in the wait queue.
   Semaphore: locking(
     ({ zk, isNew }) => new recipes.Semaphore(zk, PATH, { permitsMax: isNew ? 2 : 3 }),
     (own) => own.some((path) => path.includes('/locks/')),

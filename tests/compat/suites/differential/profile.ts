@@ -23,7 +23,7 @@ export interface ServerProfile {
   /** 3.8 keeps recursive watches in two tables, and counts them in both. */
   readonly countsWatchesTwice: boolean
   readonly unknownOpcodes: readonly number[]
-  /** Opcodes whose bodies are not damaged. With `sasl`, Apache's server closes the connection, and ours ignores the token. */
+  /** Opcodes whose bodies are not corrupted. With `sasl`, Apache's server closes the connection, and ours ignores the token. */
   readonly undamaged: ReadonlySet<number>
   readonly watchStyles: readonly WatchStyle[]
 }
