@@ -1,8 +1,8 @@
-// Compares the readers of two ACLs, so that past data are not written where more users can read them.
+// Compares the readers of two ACLs, so that past data is not written where more users can read them.
 
 import { type Acl, Perm } from '@tskeeper/protocol/server'
 
-/** Whether `acl` is sure to let those read whom the entry names. */
+/** Whether `acl` certainly grants READ to every client that the entry matches. */
 export function grantsRead(acl: readonly Acl[], { scheme, id }: Acl): boolean {
   return acl.some(
     (each) => (each.perms & Perm.read) !== 0 && (each.scheme === 'world' || (each.scheme === scheme && each.id === id)),

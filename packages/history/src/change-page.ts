@@ -22,7 +22,7 @@ export interface ChangePageRequest {
   /** The newest change of the page. The page goes back in time from there. */
   readonly start: ChangePlace | Moment
   readonly countMax: number
-  /** Node data are truncated to this length. */
+  /** Node data is truncated to this length. */
   readonly dataBytesMax: number
 }
 

@@ -1,4 +1,4 @@
-// Merges the answers of several members to the same question. Each member has already checked the reader's permissions.
+// Merges the answers of several members to the same query. Each member has already checked the reader's permissions.
 
 import { epochStart } from '@tskeeper/protocol/basics'
 import type { Change } from './change.ts'
@@ -162,7 +162,7 @@ function combinePages(left: ChangePage, right: ChangePage): ChangePage {
   return { changes, next, hiddenCount, gaps: ofPage, hasGaps: ofPage.length > 0, reach: older.reach }
 }
 
-/** Merges two answers to a `changes` question, which asked only for transactions after `afterZxid`. */
+/** Merges two answers to a `changes` query, which asked only for transactions after `afterZxid`. */
 function combineChanges(countMax: number | null, afterZxid: number, left: Answer, right: Answer): AnswerItem[] {
   const [one, other] = [changesIn(left, countMax), changesIn(right, countMax)]
   const older = other.reachZxid < one.reachZxid ? right : left

@@ -191,7 +191,7 @@ function silence(explanation: NodeStory): string {
   const client = clients.at(-1)
   if (client === undefined) return '.'
   const { server, heardMs, endedMs, endedBy } = client
-  // The client may have continued with the other server, so the journal's last sign of it says nothing.
+  // The client may have continued with the other server, so its last activity in this journal proves nothing.
   const isLeftBehind = ({ isTakenOver, fromMs, server: own }: ServerTrouble): boolean =>
     isTakenOver === true && own === server && fromMs >= client.sinceMs
   if (endedBy !== 'client' && troubles.some(isLeftBehind)) return '.'

@@ -1,4 +1,4 @@
-// Lists the files that hold a server's history. Each time a member receives a leader's snapshot, a new part begins after a gap.
+// Lists the files that hold a server's history. Each time a member receives a leader's snapshot, a new segment begins after a gap.
 
 import { type DataDirectories, locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { readEarlierSegments } from '@tskeeper/storage/directory/earlier-history'
@@ -7,20 +7,20 @@ import { type DiskJob, io, runNow } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf, LOG_PREFIX, SNAPSHOT_PREFIX, type StoredFile, storedFiles } from '@tskeeper/storage/disk/file-names'
 import type { HistorySource } from './history-source.ts'
 
-/** The snapshots and logs of one part. A replay must not cross from one part into the next. */
+/** The snapshots and logs of one segment. A replay must not cross from one segment into the next. */
 export interface HistorySegment extends HistorySource {
   readonly logs: readonly StoredFile[]
   readonly snapshots: readonly StoredFile[]
-  /** Later transactions in these files are ignored, because they may be uncommitted. Infinity for the last part. */
+  /** Later transactions in these files are ignored, because they may be uncommitted. Infinity for the last segment. */
   readonly lastZxid: number
   /**
-   * The zxid of the snapshot that starts the next part. The range (`lastZxid`, `resumedZxid`] is missing. Infinity for the last
-   * part.
+   * The zxid of the snapshot that starts the next segment. The range (`lastZxid`, `resumedZxid`] is missing. Infinity for the last
+   * segment.
    */
   readonly resumedZxid: number
 }
 
-/** The parts, oldest first. The last is `source` itself. */
+/** The segments, oldest first. The last is `source` itself. */
 export function historySegments(source: HistorySource): HistorySegment[] {
   return runNow(historyPartsJob(source))
 }

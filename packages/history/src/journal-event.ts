@@ -74,7 +74,7 @@ const CHECKS = new Map<unknown, [string, Check][]>(
   Object.entries(FIELDS).map(([event, fields]) => [event, Object.entries<Check>({ ms: isNumber, ...fields })]),
 )
 
-/** Validates a parsed line. Journals have no checksums, and a damaged line can still be valid JSON. */
+/** Validates a parsed line. Journals have no checksums, and a corrupt line can still be valid JSON. */
 export function isJournalEntry(value: unknown): value is JournalEntry {
   if (typeof value !== 'object' || value === null) return false
   const event: unknown = Reflect.get(value, 'event')

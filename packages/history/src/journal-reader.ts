@@ -58,7 +58,7 @@ export function readJournals(disk: Disk, directories: readonly string[], session
 }
 
 /**
- * Drops server events unless the reader may see them. A quota event reveals a path, so it is kept only for a question about that
+ * Drops server events unless the reader may see them. A quota event reveals a path, so it is kept only for a query about that
  * path or a descendant.
  */
 export function readableEntries(entries: ServerEntry[], reader: Reader | null, path: string): ServerEntry[] {

@@ -187,7 +187,7 @@ export class Journal {
     return bytes
   }
 
-  /** Appends to the newest file if it has room, and otherwise creates a new one. */
+  /** Appends to the newest file if it has space, and otherwise creates a new one. */
   private *openFile(): DiskJob<DiskFile> {
     const { disk, directory, clock, server } = this.deps
     const paths = yield* journalPaths(disk, directory)
@@ -213,7 +213,7 @@ export class Journal {
   }
 
   /**
-   * Makes room for a new file. The total size is checked as well as the count, because each file ends slightly above
+   * Makes space for a new file. The total size is checked as well as the count, because each file ends slightly above
    * `fileBytesMax`.
    */
   private *removeOldest(paths: readonly string[]): DiskJob {

@@ -32,7 +32,7 @@ export function firstLoggedTransaction(source: HistorySource): HistoryPoint | nu
   return null
 }
 
-/** The first transaction of a log; null if the log is empty or that entry is damaged. */
+/** The first transaction of a log; null if the log is empty or that entry is corrupt. */
 export function* firstInLog(disk: Disk, path: string): DiskJob<HistoryPoint | null> {
   const first = (yield* io(disk, 'size', path)) === 0 ? null : yield* firstEntry({ disk, path })
   return first instanceof CorruptLogError ? null : first
@@ -53,7 +53,7 @@ export function* gapFinder(segments: readonly HistorySegment[]): DiskJob<(previo
   }
 }
 
-/** Resolves the moment of a question. Returns null if the moment is the present and the directory appears to be up to date. */
+/** Resolves the moment of a query. Returns null if the moment is the present and the directory appears to be up to date. */
 export async function resolveQueryMoment(source: HistorySource, moment: Moment | null): Promise<ResolvedMoment | null> {
   if (moment === null) {
     const end = isSilent(source) ? resolveMoment(source, null) : null
@@ -87,7 +87,7 @@ function isSilent(source: HistorySource): boolean {
 }
 
 /**
- * A null moment means the present. Throws `HistoryError` for an ambiguous time, and `CorruptLogError` if damage hides the
+ * A null moment means the present. Throws `HistoryError` for an ambiguous time, and `CorruptLogError` if corruption hides the
  * transaction.
  */
 export function resolveMoment(source: HistorySource, moment: Moment | null): ResolvedMoment {
@@ -134,7 +134,7 @@ class MomentSearch {
   /** The last transaction that is not after the moment, and the one that follows it. */
   before: HistoryPoint | null = null
   after: HistoryPoint | null = null
-  /** Log damage between `before` and `after`. */
+  /** Log corruption between `before` and `after`. */
   corruption: CorruptLogError | null = null
   /**
    * The transactions with the latest time up to `before`, and with the earliest time from `after` on. Times in the future are

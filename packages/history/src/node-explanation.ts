@@ -43,10 +43,10 @@ export interface NodeStory {
   readonly gaps?: readonly Gap[]
   /** True if a later snapshot disagrees with the logs. `origin` then has the node's state in that snapshot. */
   readonly isContradicted?: boolean
-  /** Replaces `last` in a contradicted story, because commands of earlier releases would present `last` as a fact. */
+  /** Replaces `last` in a contradicted explanation, because commands of earlier releases would present `last` as a fact. */
   readonly lastLogged?: HistoryPoint
   /**
-   * True if a later gap makes the ACLs unknown. A restricted reader then gets an empty story, whether or not the node existed.
+   * True if a later gap makes the ACLs unknown. A restricted reader then gets an empty explanation, whether or not the node existed.
    */
   readonly areAclsUnknown?: boolean
   /** The node's state from a snapshot, if its creation is not in the logs. */
@@ -72,7 +72,7 @@ export interface NodeStory {
   readonly reach: HistoryPoint | null
 }
 
-/** The story up to `until`, or up to now for null. The caller removes the changes that the reader may not see. */
+/** The explanation up to `until`, or up to now for null. The caller removes the changes that the reader may not see. */
 export async function explainNode(
   source: HistorySource,
   path: string,
@@ -177,12 +177,12 @@ function leadsTo({ deed, zxid, timeMs }: Change, node: StoredNode | null): boole
   return node.changed.zxid === zxid && node.changed.timeMs === timeMs && (deed.type === 'set' || node.aclVersion === 0)
 }
 
-/** Whether the story may be outdated or disagrees with a snapshot. */
+/** Whether the explanation may be outdated or disagrees with a snapshot. */
 export function isIncomplete({ isContradicted = false, gaps = [] }: NodeStory): boolean {
   return isContradicted || gaps.length > 0
 }
 
-/** Adds journal entries to the story. Call it again to add the journals of further servers. */
+/** Adds journal entries to the explanation. Call it again to add the journals of further servers. */
 export function withJournal(explanation: NodeStory, entries: readonly ServerEntry[]): NodeStory {
   const { path, session } = explanation
   const last = explanation.lastLogged ?? explanation.last

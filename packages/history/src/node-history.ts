@@ -1,4 +1,4 @@
-// Finds the changes to a node or subtree, newest first, because most questions are about recent events.
+// Finds the changes to a node or subtree, newest first, because most queries are about recent events.
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, DecodeError, readTransaction, type Transaction } from '@tskeeper/protocol/server'
@@ -69,7 +69,7 @@ export class NodeHistory {
     this.isStopped = true
   }
 
-  /** Yields the changes, newest first. Throws `CorruptLogError` if damage may hide one. */
+  /** Yields the changes, newest first. Throws `CorruptLogError` if corruption may hide one. */
   *changes(): Generator<Change, void, undefined> {
     try {
       yield* this.search()

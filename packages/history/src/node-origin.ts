@@ -35,7 +35,7 @@ export interface SnapshotWithEndZxid extends StoredFile {
   readonly endZxid: number
 }
 
-/** The snapshots of all parts of the history, oldest first. */
+/** The snapshots of all segments of the history, oldest first. */
 export function snapshotsWithEndZxid(source: HistorySource): SnapshotWithEndZxid[] {
   const { disk } = source
   return historySegments(source).flatMap(({ snapshots, lastZxid }) =>

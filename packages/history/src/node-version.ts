@@ -26,7 +26,7 @@ export interface NodeShape {
   readonly acl: readonly Acl[]
   /** The last ACL at the path, if that was set later; null if a gap in the logs may hide it. */
   readonly lastAcl?: readonly Acl[] | null
-  /** Other data were written before the last ACL's readers could have read these. Present only with `lastAcl`. */
+  /** True if this data was overwritten before the readers of the last ACL could have read it. Present only with `lastAcl`. */
   readonly isOverwritten?: boolean
   /** A sequence counter above that of every sequential child in the logs. Omitted if there are none. */
   readonly counter?: number

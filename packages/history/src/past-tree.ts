@@ -129,7 +129,7 @@ export class PastTree {
     if (next === undefined || epochOf(next.zxid) === epochOf(zxid)) return false
     if (resolveMoment(source, { zxid: next.zxid - 1 }).zxid !== zxid) return false
     const tree = await PastTree.open(source, { zxid })
-    // An inexact tree cannot be checked, and is reported as inexact anyway. The end of a part is recorded.
+    // An inexact tree cannot be checked, and is reported as inexact anyway. The end of a segment is recorded.
     if (!tree.isExact || next.zxid > tree.segment.lastZxid) return false
     tree.replay(next.zxid)
     if (tree.database.code !== 0) tree.replay(Math.min(next.zxid + LOOK_AHEAD_COUNT, tree.segment.lastZxid))

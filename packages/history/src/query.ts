@@ -39,11 +39,11 @@ export type Question =
   | { readonly ask: 'ensemble'; readonly sinceMs: number }
   | { readonly ask: 'difference'; readonly path: string; readonly from: Moment; readonly to: Moment | null }
 
-/** The fields of questions that hold a moment. */
+/** The fields of queries that hold a moment. */
 export const MOMENT_FIELDS = ['since', 'until', 'at', 'from', 'to', 'start'] as const
 
 export type AnswerItem =
-  /** Comes first, once per moment in the question. For the present, it is sent only if the files may be outdated. */
+  /** Comes first, once per moment in the query. For the present, it is sent only if the files may be outdated. */
   | { readonly item: 'moment'; readonly name: (typeof MOMENT_FIELDS)[number]; readonly moment: ResolvedMoment }
   | { readonly item: 'change'; readonly change: Change }
   /** Follows the changes of a node that is older than the logs. */
@@ -69,7 +69,7 @@ export type AnswerItem =
   | { readonly item: 'tree'; readonly zxid: number; readonly isExact: boolean; readonly hasNode?: boolean }
   | { readonly item: 'node'; readonly path: string; readonly node: PastNode }
   | { readonly item: 'difference'; readonly difference: NodeDifference }
-  /** Ends the answer with an error. `begin` is the start of the logs if the question went back too far. */
+  /** Ends the answer with an error. `begin` is the start of the logs if the query went back too far. */
   | { readonly item: 'failure'; readonly message: string; readonly begin: HistoryPoint | null }
   /** The reader may not read this node, now or at the requested time. */
   | { readonly item: 'denied'; readonly path: string }

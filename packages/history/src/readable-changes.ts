@@ -33,7 +33,7 @@ const VISIBLE: Present = { isVisible: true, isParentVisible: true, firstList: nu
 /** A caller with restricted access. */
 export interface Reader {
   readonly mayRead: (acl: readonly Acl[]) => Promise<boolean>
-  /** `top` is the path of the question. */
+  /** `top` is the path of the query. */
   readonly present: (path: string, top: string) => Promise<Present>
   /** True if the reader may read every node of the current tree. */
   readonly readsAll: boolean

@@ -1,4 +1,4 @@
-// Finds the data that a restore replaced. They are set aside in full and can still be queried.
+// Finds the data that a restore replaced. It is quarantined in full and can still be queried.
 
 import { nearestExistingPath } from '@tskeeper/core'
 import { parentPath } from '@tskeeper/protocol/server'
@@ -47,7 +47,7 @@ export function isFromLeader({ path }: ReplacedFolder): boolean {
   return /-leader-snapshot-restore(-\d+)?$/.test(path)
 }
 
-/** The command-line options that select the set-aside folder. */
+/** The command-line options that select the quarantine folder. */
 export function placeText({ path, logPath }: ReplacedFolder): string {
   return `--data ${path}${logPath === null ? '' : ` --logs ${logPath}`}`
 }

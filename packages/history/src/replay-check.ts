@@ -1,6 +1,6 @@
 // Replays a whole history from its oldest snapshot, and compares the tree with the digest that was logged with each transaction.
 //
-// Apache's servers log some wrong digests, so a mismatch only raises a question, which the nodes of the next snapshot answer. After
+// Apache's servers log some wrong digests, so a mismatch proves nothing until the nodes are compared with the next snapshot. After
 // that, and after a gap or a corrupt file, the replay continues from a snapshot. A server may write and purge the files meanwhile.
 
 import type { Database } from '@tskeeper/core'
@@ -46,7 +46,7 @@ export class ReplayReport {
   /** The snapshot with which the replay began. */
   loaded: { readonly snapshot: string; readonly nodeCount: number; readonly bytes: number } | null = null
   replayed: { count: number; fromMs: number | null; untilMs: number | null } = { count: 0, fromMs: null, untilMs: null }
-  /** Each replayed transaction counts once. A `failed` request has no digest either. */
+  /** Counts the replayed transactions by the result of their digest check. A `failed` request has no digest. */
   digests = { equal: 0, different: 0, fuzzy: 0, failed: 0, absent: 0 }
   mismatches: Mismatch[] = []
   corrupt: string[] = []
@@ -176,7 +176,7 @@ class SegmentCheck {
     const next = await this.load(this.snapshotsFrom(firstZxid))
     if (next?.file == null) return null
     const { name, path: snapshotPath } = next.file
-    // If the logs do not lead there, the replay needs this snapshot again.
+    // If the replay cannot reach this snapshot, it must load the snapshot again.
     this.readPaths.delete(snapshotPath)
     // The fuzzy range is replayed onto both trees, which would hide a bug. So its nodes are first compared with the snapshot's.
     const shown = new Set<string>()
@@ -294,8 +294,8 @@ class SegmentCheck {
   }
 
   /**
-   * Reads one log, and returns false if it is corrupt. A write in progress does not look so twice. A crash leaves a torn entry before
-   * the padding, but a file that ends within a missing entry was cut.
+   * Reads one log, and returns false if it is corrupt. A write in progress does not look corrupt on a second read. A crash leaves a
+   * torn entry before the padding, but a file that ends within a missing entry was truncated.
    */
   private checkLog(path: string, isEntryMissing: boolean): boolean {
     const { disk, logs } = this.segment
@@ -327,7 +327,7 @@ class SegmentCheck {
 
   // --- snapshots -------------------------------------------------------------------------------
 
-  /** Those that were not tried yet. They are listed again, because a purge may have taken all earlier ones. */
+  /** The snapshots not tried yet. The directory is listed again, because a purge may have removed all earlier ones. */
   private snapshotsFrom(firstZxid: number): StoredFile[] {
     const { disk, snapshotDirectory, lastZxid } = this.segment
     const fromZxid = Math.max(firstZxid, this.tree?.file?.zxid ?? 0)
@@ -336,7 +336,7 @@ class SegmentCheck {
     )
   }
 
-  /** The tree of the first usable one. */
+  /** Loads the tree of the first usable snapshot. */
   private async load(files: readonly StoredFile[]): Promise<Tree | null> {
     for (const file of files) {
       this.hooks.collect()

@@ -67,7 +67,7 @@ export class RestorableRangeSearch {
    */
   *run(findsGaps: boolean, loggedZxids: readonly number[] = []): DiskJob<RestorableRange | null> {
     const { disk } = this.source
-    // A gap may follow each earlier part.
+    // A gap may follow each earlier segment.
     const segments = (yield* uninterruptible(historyPartsJob(this.source))).slice(findsGaps ? 0 : -1)
     function* isGap(previous: number, next: number): DiskJob<boolean> {
       if (next <= previous + 1) return false
@@ -103,7 +103,7 @@ export class RestorableRangeSearch {
         const unread = { zxid: (segment.logs[index + 1]?.zxid ?? ZXID_MAX) - 1, timeMs: null }
         const last = isRead ? ((yield* this.readUpTo(log, segment.lastZxid)) ?? first) : unread
         previousZxid = last.zxid
-        // A snapshot at the end of a log counts from the next log on, which saves reading this one.
+        // A snapshot at the end of a log is used only from the next log on, which saves reading this log.
         if (baseZxid > first.zxid && baseZxid >= last.zxid && !isRead) continue
         const start =
           baseZxid <= first.zxid
@@ -121,7 +121,7 @@ export class RestorableRangeSearch {
     }
     const newestZxid = segments.at(-1)?.snapshots.at(-1)?.zxid ?? 0
     const newestLog = segments.at(-1)?.logs.at(-1)
-    // The newest log was taken for the open one. If it ends before the newest snapshot, that one may have been deleted.
+    // The newest log was assumed to be the open log. If it ends before the newest snapshot, the real open log may have been deleted.
     if (findsGaps && newestLog !== undefined && end?.zxid === ZXID_MAX - 1)
       end = yield* this.readUpTo(newestLog, newestZxid, true)
     if (end !== null && (yield* isGap(end.zxid, newestZxid + 1)))
@@ -129,7 +129,7 @@ export class RestorableRangeSearch {
     return { oldestMs, gaps: findsGaps ? gaps : [] }
   }
 
-  /** Only the whole of a compressed snapshot tells the last transaction that it may hold. */
+  /** A compressed snapshot must be read in full to find the last transaction that it may hold. */
   private *verifiedEndOf(snapshot: StoredFile): DiskJob<SnapshotEnd> {
     const { name, path, zxid } = snapshot
     if (formatOfName(name) === 'gz') return this.gzipEndOf(snapshot)

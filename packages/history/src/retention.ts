@@ -103,7 +103,7 @@ function* diskBudget(disk: Disk, sizes: ReadonlyMap<string, number>, share: numb
     const directory = directoryOf(path)
     let budget = budgets.get(directory)
     if (budget === undefined) {
-      // Logs and snapshots may be on two file systems. Equal sizes are taken for one.
+      // Logs and snapshots may be on two file systems. If their sizes are equal, assume that they are the same.
       const own = {
         totalBytes: yield* io(disk, 'totalBytes', directory),
         bytes: share * (yield* io(disk, 'freeBytes', directory)),
@@ -131,8 +131,8 @@ function* logAt(disk: Disk, logs: readonly StoredFile[], timeMs: number): DiskJo
 }
 
 /**
- * The age up to which earlier parts must stay, in hours. It exceeds `retainHours` while the last write before the period is in such
- * a part, because a time is resolved to that write.
+ * The age up to which earlier segments must stay, in hours. It exceeds `retainHours` while the last write before the period is in such
+ * a segment, because a time is resolved to that write.
  */
 export function segmentRetentionHours(store: Omit<HistoryStore, 'logger'>, retainHours: number): number {
   return runNow(findSegmentRetentionHours(store, retainHours))
@@ -152,6 +152,6 @@ export function* findSegmentRetentionHours(
     nowMs - retainHours * HOUR_MS,
   )
   const isInEarlierSegment = first !== null && first.zxid <= (segments.at(-2)?.lastZxid ?? 0)
-  // The name of a folder has whole seconds.
+  // The time in a folder's name is rounded to seconds.
   return isInEarlierSegment ? (nowMs - first.timeMs + 1000) / HOUR_MS : retainHours
 }

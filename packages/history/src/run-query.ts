@@ -30,7 +30,7 @@ export async function* answer(source: HistorySource, query: Question, reader: Re
   else yield* queryItems(source, yield* withZxids(source, query), reader)
 }
 
-/** Resolves the times in a question to zxids. Yields each resolved moment, and returns the rewritten question. */
+/** Resolves the times in a query to zxids. Yields each resolved moment, and returns the rewritten query. */
 async function* withZxids(source: HistorySource, query: Question): AsyncGenerator<AnswerItem, Question> {
   const settle = query.ask === 'tree' || query.ask === 'difference' ? resolveTreeMoment : resolveQueryMoment
   const pinned = { ...query }

@@ -79,7 +79,7 @@ export function incidentsOf(entries: readonly ServerEntry[]): ServerTrouble[] {
 const MARGIN_MS = 1000
 
 /**
- * Whether another server ran during the trouble, given a transaction at `loggedMs` that no journal accounts for. A standalone
+ * Whether another server ran during the incident, given a transaction at `loggedMs` that no journal accounts for. A standalone
  * server logs nothing while it is down. A member's logs prove nothing, because it catches up later.
  */
 export function isTakenOver(incident: ServerTrouble, loggedMs: number | null): boolean {

@@ -52,7 +52,7 @@ export function compareTrees(one: Database, other: Database, take: (path: string
   })
 }
 
-/** Whether both trees have the node as the same write has left it, and yet differ. That holds in a fuzzy snapshot, too. */
+/** Whether the node differs between the trees although the same transaction wrote it last. This check is valid for fuzzy snapshots, too. */
 export function differsAfterSameWrite(one: Database, other: Database, path: string): boolean {
   const [left, right] = [one, other].map(({ tree }) => {
     const node = tree.findPath(path)

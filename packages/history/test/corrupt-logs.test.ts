@@ -1,4 +1,4 @@
-// History queries must detect the same damage as recovery, even where they skip entries.
+// History queries must detect the same corruption as recovery, even where they skip entries.
 
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { Op, type TxnBody, utf8Bytes } from '@tskeeper/protocol/server'
@@ -48,7 +48,7 @@ test.each(new NodeDisk().list(DAMAGED))('every query agrees with recovery on whe
   expect(verdictOf(() => resolveMoment(source, { timeMs: 2 ** 50 }))).toBe(verdict)
 })
 
-test('no single damaged byte hides a change from a search that skips entries', () => {
+test('no single corrupt byte hides a change from a search that skips entries', () => {
   const change = set('/app/leader')
   for (const body of [change, { type: Op.multi, parts: [change] } as const]) {
     const all = Array.from({ length: 7 }, (_, index) => transaction(index + 1, 1n, index === 4 ? body : set('/app/others')))
@@ -73,7 +73,7 @@ test('no single damaged byte hides a change from a search that skips entries', (
   }
 })
 
-test('transactions before the damage can still be queried', () => {
+test('transactions before the corruption can still be queried', () => {
   const all = [1, 2, 3, 4].map((zxid) => transaction(zxid, 1n, set('/a')))
   const { disk, source } = directoryWith(all)
   putLog(disk, 1, logBytes(all).with(logBytes(all.slice(0, 3)).length - 3, 0xff))
@@ -85,7 +85,7 @@ test('transactions before the damage can still be queried', () => {
   expect(() => zxids(3)).toThrow(CorruptLogError)
 })
 
-test('entries appended after a reader saw the end are not reported as damage', () => {
+test('entries appended after a reader saw the end are not reported as corruption', () => {
   const all = [1, 2, 3].map((zxid) => transaction(zxid, 1n, set('/a')))
   const intact = logBytes(all)
   const { disk } = directoryWith(all)

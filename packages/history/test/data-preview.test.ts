@@ -7,7 +7,7 @@ test('terminal control characters are escaped', () => {
   expect(shownText('/grün/日本/می\u200cخواهم')).toBe('/grün/日本/می\u200cخواهم')
 })
 
-test('data are shown as text, or in hexadecimal if they are not valid UTF-8', () => {
+test('data is shown as text, or in hexadecimal if it is not valid UTF-8', () => {
   const bytes = (text: string): Uint8Array => Buffer.from(text)
   expect(shownData(null)).toBe('no data')
   expect(shownData(bytes(''))).toBe('""')

@@ -83,7 +83,7 @@ test('a tree does not advance to a transaction that the logs do not reach', asyn
   expect(() => tree.advance({ zxid: 11 })).toThrow('There is no transaction 0xb yet')
 })
 
-test('a damaged snapshot is skipped', async () => {
+test('a corrupt snapshot is skipped', async () => {
   const { disk, source } = directoryWith(LOG)
   putSnapshot(disk, 0, 0, true)
   putSnapshot(disk, 4, 4, true)
@@ -159,7 +159,7 @@ test('a node is unreadable if the oldest snapshot lacks its ACL', async () => {
   expect((await findOrigin(source, '/n2', 10))?.acl).toEqual(OPEN)
 })
 
-test('the story of the root does not date it to 1970', async () => {
+test('the explanation of the root does not date it to 1970', async () => {
   const { disk, source } = directoryWith(LOG)
   putSnapshot(disk, 0, 0, true)
   expect(storyPieces(await explainNode(source, '/', null))[0]).toContain('/ exists: it is a built-in node.')

@@ -17,7 +17,7 @@ export class ByteWriter {
     this.position = 0
   }
 
-  /** Makes room for `length` more bytes. Earlier `bytes` and `view` references are stale if it had to grow. */
+  /** Makes space for `length` more bytes. Earlier `bytes` and `view` references are stale if it had to grow. */
   ensure(length: number): void {
     const needed = this.position + length
     if (needed > this.bytes.length) this.grow(needed)

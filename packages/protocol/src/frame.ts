@@ -5,7 +5,7 @@ import type { ByteWriter } from './byte-writer.ts'
 /** Bytes of a frame's length. */
 export const FRAME_HEADER_SIZE = 4
 
-/** Leaves room for a frame's length; returns where the frame starts, for `endFrame`. */
+/** Leaves space for a frame's length; returns where the frame starts, for `endFrame`. */
 export function beginFrame(out: ByteWriter): number {
   const start = out.position
   out.ensure(FRAME_HEADER_SIZE)

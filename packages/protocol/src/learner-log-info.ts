@@ -13,10 +13,10 @@ export interface TransactionMark {
 /** Whether the learner's log has the leader's last transaction, a different one at that zxid, or cannot tell. */
 export type Agreement = 'same' | 'other' | 'unknown'
 
-/** The root with which a history began: a server's own, or that of `tskeeper init`. */
+/** The root ACL with which a cluster began: the open default, or the restricted one of `tskeeper init`. */
 export type FirstRoot = 'open' | 'closed'
 
-/** The history that a damaged disk had. */
+/** The position that a disk had reached before it lost transactions. */
 export interface DiskClaim {
   readonly epoch: number
   readonly zxid: number
@@ -25,12 +25,12 @@ export interface DiskClaim {
 }
 
 export interface HistoryFacts {
-  /** Set if the disk has lost transactions, but not its promises. Releases before 0.6.0 see only `isFromElsewhere`. */
+  /** Set if the disk has lost transactions, but not its accepted epoch. Releases before 0.6.0 see only `isFromElsewhere`. */
   readonly claim?: DiskClaim | undefined
   /** Undefined if a transaction has set the root's ACL, and from releases before 0.5.0. */
   readonly firstRoot?: FirstRoot | undefined
   readonly agreement: Agreement
-  /** The number that the ensemble of this history has given itself; 0 when it has none, as with Apache's leaders. */
+  /** The cluster ID; 0 if there is none, as with Apache's leaders. */
   readonly historyId: number
   /** The disk is new, and an operator has approved the member for quorums anyway. */
   readonly isNewDiskApproved: boolean

@@ -226,11 +226,11 @@ export interface Extension {
   readonly knowsHandover?: boolean
   /** The learner has kept client connections, which a snapshot would close. Its tree holds only committed transactions. */
   readonly hasClients?: boolean
-  /** The learner has not only promised the epoch in its packet, but has adopted that epoch's history. */
+  /** The learner has not only accepted the epoch in its packet, but has adopted that epoch's history. */
   readonly hasAdoptedEpoch?: boolean
   /** The learner has keepConnections=false. If it led, all members would close their connections. */
   readonly closesConnections?: boolean
-  /** The learner proves the silence of sessions, and obeys the rules on which the proofs of other members depend. */
+  /** The learner reports its sessions' idle times to new leaders, and obeys the rules on which other members' reports depend. */
   readonly carriesSilence?: boolean
   /** The leader prepares the writes of `KeeperOp`. An observer master passes on its leader's flag. */
   readonly hasKeeper?: boolean
@@ -241,7 +241,7 @@ export interface Extension {
   readonly unloggedEpoch?: number | undefined
   /** The leader's `acl.inherit`; absent or empty if it has none. An observer master passes on its leader's. */
   readonly aclInherit?: string
-  /** The leader's history id, or 0 without one. Observers get 0 until it serves. Absent from other senders, and before release 0.6.0. */
+  /** The leader's cluster ID, or 0 without one. Observers get 0 until it serves. Absent from other senders, and before release 0.6.0. */
   readonly historyId?: number
 }
 

@@ -43,7 +43,10 @@ export interface LineState {
   /** A count is null if its directory could not be listed. */
   readonly holderCount: number | null
   readonly waitingCount: number | null
-  /** The first ones, in the order of the line. Both are empty if the line moved faster than its nodes could be read. */
+  /**
+   * The first holders and waiters, in the order of the wait queue. Both are empty if the wait queue moved faster than its nodes could
+   * be read.
+   */
   readonly holders: readonly Contender[]
   readonly waiters: readonly Contender[]
   /** Only for the lock of a `ScheduledJob`, whose waiters are standbys. `nextMs` is its next period, or null if there is none. */
@@ -55,7 +58,7 @@ export interface PartitionerState {
   readonly path: string
   readonly memberCount: number | null
   readonly shardCount: number
-  /** The first ones by name, each with its holder. */
+  /** The first shards by name, each with its holder. */
   readonly shards: readonly LineState[]
 }
 
@@ -69,7 +72,7 @@ export interface QueueState {
   readonly failed: number | null
   /** The waiting, running and delayed jobs together. */
   readonly total: number | null
-  /** The oldest ones of each state. */
+  /** The oldest jobs of each state. */
   readonly runningJobs: readonly RunningJob[]
   readonly failures: readonly JobFailure[]
 }
@@ -94,17 +97,17 @@ export interface JobFailure {
 export type RecipeState = LineState | PartitionerState | QueueState
 
 const NAME_LENGTH_MAX = 200
-/** Only a claim's node tells its age, so this many are read to find the oldest. */
+/** The most claims that are read to find the oldest. A claim's age is only in its Stat. */
 const CLAIMS_READ_MAX = 5000
-/** Larger data are no name, and are not read: 10,000 waiters could have a megabyte each. */
+/** Larger data is not a name, and is not read: 10,000 waiters could have a megabyte each. */
 const DATA_BYTES_MAX = 4096
 /** Reads that run at once. */
 const WINDOW = 64
-/** How often the reads follow a line whose nodes have left. */
+/** The most attempts to read a wait queue whose nodes keep leaving. */
 const ROUNDS_MAX = 4
 /** Names that are parsed between two pauses: about a millisecond of work. */
 const SLICE_NAMES = 1000
-/** The UUID with which all libraries begin the name of a node in a line. */
+/** The UUID with which all libraries begin the name of a node in a wait queue. */
 const UNIQUE_PREFIX = /^(?:_c_[\da-f-]{32,37}|[\da-f]{32})/
 const LEAF_KINDS = [...layouts.WAIT_QUEUE_MARKERS, layouts.LEASE_MARKER]
 /** Words that merely end like the marker `lock-`. ClickHouse's `block-0000000001` is ephemeral, too. */
@@ -114,7 +117,7 @@ const KAZOO_LEASE = /^[\da-f]{32}$/
 const CURATOR_DATA = /^(?:\d+(?:\.\d+){3}|[\da-f]+(?::[\da-f]+){7}(?:%.*)?)$/
 const PARTITIONERS = [layouts.PARTITIONER_NAMES, layouts.KAZOO_PARTITIONER_NAMES]
 
-/** The `text` of a node's facts. `read` returns its data, and `decode` is a lenient decoder of UTF-8. */
+/** Extracts the display `text` from a node's data. `read` returns the data, and `decode` is a lenient UTF-8 decoder. */
 export async function nameInData(
   length: number,
   read: () => Promise<Uint8Array | null> | Uint8Array | null,
@@ -127,7 +130,7 @@ export async function nameInData(
   return text.length > lengthMax ? `${text.slice(0, lengthMax).replace(/\p{Cs}$/u, '')}…` : text
 }
 
-/** Whether a child belongs to a line, a semaphore or a queue by its name, so that a search need not look below it. */
+/** Whether a child belongs to a wait queue, a semaphore or a queue by its name, so that a search need not look below it. */
 export function isRecipeLeaf(name: string): boolean {
   const entry = layouts.parseEntryName(name)
   return (
@@ -139,7 +142,7 @@ export class RecipeReader {
   private readonly source: RecipeSource
   private readonly listedMax: number
 
-  /** `listedMax` limits the holders of a line that are read, and likewise its waiters and each list of jobs. */
+  /** `listedMax` limits the holders of a wait queue that are read, and likewise its waiters and each list of jobs. */
   constructor(source: RecipeSource, listedMax: number) {
     this.source = source
     this.listedMax = listedMax
@@ -147,7 +150,7 @@ export class RecipeReader {
 
   /**
    * The lock, election, semaphore or shard at a node with these children. For a part of a semaphore it is the whole semaphore, with
-   * that one's path. Null for the waiting line of a queue, and if no client holds or waits.
+   * that one's path. Null for the consumers' wait queue of a job queue, and if no client holds or waits.
    */
   async line(path: string, names: readonly string[]): Promise<LineState | null> {
     const semaphore = await this.semaphoreAt(path, names)
@@ -157,7 +160,7 @@ export class RecipeReader {
     const isElection = waitQueue.every(({ kind }) => kind === layouts.LATCH_MARKER)
     const kind = (await this.isShard(path)) ? 'shard' : isElection ? 'election' : 'lock'
     const state = await this.lock(kind, path, waitQueue, this.listedMax)
-    // Persistent nodes without a UUID only look like a line.
+    // Persistent nodes without a UUID only look like a wait queue.
     const isMeant = waitQueue.some(({ name }) => UNIQUE_PREFIX.test(name)) || state.holders[0]?.session != null
     return isMeant && state.holderCount !== 0 ? { ...state, ...(await this.scheduleOf(path)) } : null
   }
@@ -291,7 +294,7 @@ export class RecipeReader {
     // A semaphore in kazoo's layout may itself be called `leases`.
     if (!isKazoo && (await this.source.node(paths.leases + layouts.KAZOO_REQUESTS_SUFFIX)) !== null) return null
     const names = known ?? (await this.source.list(paths.leases))
-    // kazoo names a permit with a bare UUID, as do other recipes. Only the line beside it tells them apart.
+    // kazoo names a permit with a bare UUID, as do other recipes. Only the sibling wait queue tells them apart.
     const hasKazooLine = isKazoo && path !== '/' && (await this.source.node(paths.requests)) !== null
     const permits = await this.sorted(paths.leases, (names ?? []).filter(isOurLease), [layouts.LEASE_MARKER])
     if (hasKazooLine) for (const name of names ?? []) if (KAZOO_LEASE.test(name)) permits.push({ name, kind: '', sequence: 0 })
@@ -314,8 +317,8 @@ export class RecipeReader {
   }
 
   /**
-   * Curator's first request creates the node of its permit before it waits for room. Ours does not, so there a younger permit of the
-   * same session belongs to an earlier request. That one has left the line since, and its nodes lack Curator's default data.
+   * Curator's first request creates the node of its permit before it waits for a free permit. Ours does not, so there a younger permit
+   * of the same session belongs to an earlier request. That one has left the wait queue since, and its nodes lack Curator's default data.
    */
   private async isPending(paths: layouts.SemaphorePaths, newest?: layouts.SequentialName, first?: Contender): Promise<boolean> {
     if (newest?.kind !== layouts.LEASE_MARKER || first === undefined) return false
@@ -353,7 +356,7 @@ export class RecipeReader {
   }
 
   /**
-   * Reads the first holders and waiters. A node that is gone by then leaves the line, and the others move up. If the reads cannot
+   * Reads the first holders and waiters. A node that is gone by then leaves the wait queue, and the others move up. If the reads cannot
    * catch up, the result has only the counts of the list, so that a busy lock does not look free.
    */
   private async read(
@@ -396,7 +399,7 @@ export class RecipeReader {
 
   private async sorted(directory: string, names: readonly string[], kinds: readonly string[]): Promise<layouts.SequentialName[]> {
     const waitQueue = layouts.sortBySequence(await this.parsed(names, (name) => layouts.parseSequentialName(name, kinds)))
-    // All nodes can be tied, so they are read in windows beforehand.
+    // All nodes may have the same sequence number, so the tied ones are read in batches beforehand.
     const tied = waitQueue.filter(
       ({ sequence }, at) => waitQueue[at - 1]?.sequence === sequence || waitQueue[at + 1]?.sequence === sequence,
     )

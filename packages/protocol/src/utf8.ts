@@ -32,7 +32,7 @@ export function utf8Length(text: string): number {
   return length
 }
 
-/** Writes `text` as UTF-8 at `offset`; returns the bytes written. There must be room for `utf8Length(text)`. */
+/** Writes `text` as UTF-8 at `offset`; returns the bytes written. There must be space for `utf8Length(text)`. */
 export function utf8Write(text: string, bytes: Uint8Array, offset: number): number {
   const length = text.length
   for (let i = 0; i < length; i++) {

@@ -3,7 +3,7 @@
 // A client that wants this takes its xids from a reserved range. A transaction carries the xid of its request, so every member can
 // tell which results to keep, even while it replays its log.
 //
-// The question is a valid setWatches without watches. Its `relativeZxid` is `encodeResumePoint(zxid)`, and asks for the results of the
+// The query is a valid setWatches without watches. Its `relativeZxid` is `encodeResumePoint(zxid)`, and asks for the results of the
 // session's transactions after that zxid. Other servers answer without a body, and so does a tskeeper server that cannot know. Otherwise
 // the body of the reply is:
 //

@@ -18,7 +18,7 @@ export const MISSING_ACL_ID = -2
 
 /** A node record stores the id in a signed 32-bit field. The last value is left for a snapshot's placeholder. */
 const ID_MAX = 0x7ffffffe
-/** Snapshots pass the highest id on, so it would grow for ever. A restored table with a higher id than this gets new ids. */
+/** Snapshots preserve the highest id, so it would grow for ever. A restored table with a higher id than this is renumbered. */
 const RETAINED_ID_MAX = 2 ** 30
 
 /** At most this many `digest` users are indexed, because a `Map` throws at 2^24 keys. */

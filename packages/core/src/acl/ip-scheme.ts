@@ -3,7 +3,7 @@ import { IPV4_GROUPS, type IpGroups, parseIpAddress } from './ip-address.ts'
 
 /**
  * The client's address. An ACL id is an address, or a network written as "address/bits". IPv4 and IPv6 never match each other.
- * Every connection has an `ip` identity without logging in, so it does not count for `auth`.
+ * Every connection has an `ip` identity without authentication, so it does not count for `auth`.
  */
 export const ipScheme: AclScheme = {
   name: 'ip',

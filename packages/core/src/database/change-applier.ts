@@ -1,4 +1,4 @@
-// Decodes a single change and applies it to the tree. The change is either a whole transaction or a part of a multi.
+// Decodes a single change and applies it to the tree. The change is either a whole transaction or an op of a multi.
 
 import {
   type ByteReader,

@@ -248,9 +248,9 @@ export class Database implements DatabaseState {
     this.recordDigest(restoredAt)
   }
 
-  /** The tree's digest under each zxid that names its state. Empty while the tree contains a part of a later transaction. */
+  /** The tree's digest, once for each zxid that identifies its current state. Empty while the tree has part of a later transaction. */
   presentDigests(): DigestRecord[] {
-    // A snapshot's digest names the first exact state. A leader's snapshot has none, and is exact one transaction earlier.
+    // The tree is exact from the zxid of the snapshot's digest. A leader's snapshot has no digest, and is exact one transaction earlier.
     const exactFrom = this.snapshotDigest === 0n ? this.comparableFrom - 1 : this.comparableFrom
     if (!this.options.isDigestEnabled || this.unfinished !== null || this.lastZxid < exactFrom) return []
     const digest = this.tree.digest.toBigInt()
@@ -366,7 +366,7 @@ export class Database implements DatabaseState {
         finishSteps(endSession(this, reader, Number.POSITIVE_INFINITY))
         return ErrorCode.OK
       case Op.multi:
-        // A failed multi has no hints. If there are hints, the search for a failed part can be skipped.
+        // A failed multi has no hints. If there are hints, the search for a failed op can be skipped.
         multi.advance(multi.begin(!this.tree.hint.hasNext), zxid, timeMs)
         return multi.code
       case Op.error:
@@ -455,8 +455,8 @@ export class Database implements DatabaseState {
   }
 
   /**
-   * Call when this server's history, which ends at `zxid`, is known to have every committed transaction. It then has all that a
-   * leader's snapshot overlaps, even if an earlier role loaded that snapshot.
+   * Call when this server's history, which ends at `zxid`, is known to have every committed transaction. It then has every transaction
+   * that a leader's fuzzy snapshot may partly contain, even if an earlier role loaded that snapshot.
    */
   endOverlap(zxid: number): void {
     if (this.comparableFrom !== Number.POSITIVE_INFINITY) return

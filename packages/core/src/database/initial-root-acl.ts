@@ -1,4 +1,4 @@
-// A history begins with one of two trees. In a server's own, everybody has all permissions on `/`. In that of `tskeeper init`, only the
+// A cluster starts with one of two trees. In the default tree, everybody has all permissions on `/`. In that of `tskeeper init`, only the
 // super user may change the system nodes. No transaction records which it was, and digests do not cover ACLs. So members with equal
 // zxids must also compare their roots.
 

@@ -21,7 +21,7 @@ const STEPS_PER_SLICE = 8
 /** A transaction is long if it takes more slices than this. */
 const SHORT_SLICES_MAX = 2
 
-/** The number of a multi's parts, or of the nodes that a closeSession deletes; 0 for other transactions. */
+/** The number of a multi's ops, or of the nodes that a closeSession deletes; 0 for other transactions. */
 export function changeCountOf(tree: DataTree, view: DataView, start: number): number {
   const type = txnType(view, start)
   if (type === Op.multi) return view.getInt32(start + TXN_HEADER_SIZE)

@@ -10,7 +10,7 @@ import { CONFIG_PATH } from '../tree/reserved-paths.ts'
 import type { Database } from './database.ts'
 import { ChangeField, type ChangePage } from './recent-changes-page.ts'
 
-/** Once the reply has this size, further events omit their node's value, to leave room for the remaining events. */
+/** Once the reply has this size, further events omit their node's value, to leave space for the remaining events. */
 const VALUE_BYTES_MAX = RESUMPTION_BYTES_MAX / 2
 const SLASH = 0x2f
 

@@ -1,11 +1,11 @@
-// Applies the parts of a multi, and writes their results as the body of its reply.
+// Applies the ops of a multi, and writes their results as the body of its reply.
 
 import { type ByteReader, type ByteWriter, DecodeError, ErrorCode, Op, standsFor } from '@tskeeper/protocol/server'
 import type { NodeTable } from '../nodes/node-table.ts'
 import type { ChangeApplier } from './change-applier.ts'
 
 /**
- * A part of a multi that the log records with another type than the client's `op`, which decides the form of its result. A create2
+ * An op of a multi that the log records with another type than the client's `op`, which decides the form of its result. A create2
  * is logged as create, and a `KeeperOp` as create, delete or check.
  */
 export interface RequestedOp {
@@ -18,7 +18,7 @@ export class MultiApplier {
   results: ByteWriter | null = null
   /** In ascending order; null if there are none. */
   requestedOps: readonly RequestedOp[] | null = null
-  /** The first error of the parts so far. */
+  /** The first error of the ops so far. */
   code: number = ErrorCode.OK
   private readonly changes: ChangeApplier
   private readonly reader: ByteReader
@@ -34,7 +34,7 @@ export class MultiApplier {
     this.nodes = nodes
   }
 
-  /** The reader must be at the multi's record. Returns the number of parts. */
+  /** The reader must be at the multi's record. Returns the number of ops. */
   begin(mayHaveFailed: boolean): number {
     this.count = Math.max(this.reader.readCount(8), 0)
     this.next = 0
@@ -48,7 +48,7 @@ export class MultiApplier {
     return this.failedOp >= 0
   }
 
-  /** The index of the first error part, or -1. */
+  /** The index of the first error op, or -1. */
   private findFailedOp(): number {
     const { reader, count } = this
     const begin = reader.position
@@ -58,7 +58,7 @@ export class MultiApplier {
     return index < count ? index : -1
   }
 
-  /** Applies at most `countMax` parts. Returns true if parts are left. */
+  /** Applies at most `countMax` ops. Returns true if ops are left. */
   advance(countMax: number, zxid: number, timeMs: number): boolean {
     const to = Math.min(this.next + countMax, this.count)
     if (this.hasFailed) this.skipOps(to)
@@ -96,13 +96,13 @@ export class MultiApplier {
         if (reader.sliceLength < 4) throw new DecodeError('a failed part of a multi has no error code', reader.sliceStart)
         code = reader.view.getInt32(reader.sliceStart)
       }
-      // The parts before the failed one may also be logged as errors, with code 0.
+      // The ops before the failed one may also be logged as errors, with code 0.
       if (this.code === ErrorCode.OK) this.code = code
       if (results !== null) writeFailure(results, code)
     }
   }
 
-  // MultiHeader (int type, boolean done, int err), then the part's own reply.
+  // MultiHeader (int type, boolean done, int err), then the op's own reply.
   private writeResult(out: ByteWriter, type: number, code: number): void {
     if (code !== ErrorCode.OK) {
       writeFailure(out, code)

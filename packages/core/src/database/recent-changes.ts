@@ -20,10 +20,10 @@ const DATA_BYTES_MAX = 16 * 1024
 const OWNED_COUNT_MAX = 5_000
 
 export class RecentChanges {
-  /** The oldest first. */
+  /** The pages of records, oldest first. */
   readonly pages: ChangePage[] = []
   readonly pageCountMax: number
-  /** The pages contain every outcome after this zxid. Infinity while `completeAfter` is. */
+  /** The pages contain every outcome after this zxid. Infinity while `completeAfter` is Infinity. */
   outcomesAfter = 0
   /** If set, `record` adds the ACL of the parent of each created node, unless it is the open one. */
   parentAcls: Map<number, AclList> | null = null

@@ -1,12 +1,12 @@
-// Which sessions outlive a restore. The sessions of running programs are in every backup, but their ephemeral nodes go back in time.
-// A lock that was released since would return and never be free again, and one that was taken since would vanish while its holder
-// goes on. No event tells a client of that, but every client handles the end of its session.
+// Decides which sessions survive a restore. A backup has the sessions of running clients, but their ephemeral nodes are rolled back. A
+// lock released after the backup would return and never be freed, and one acquired after it would vanish while its holder continues. No
+// watch event reports that, but every client handles the expiry of its session.
 
 import type { Steps } from '../lib/stepwise-work.ts'
 import { CZXID } from '../nodes/node-fields.ts'
 import type { Database } from './database.ts'
 
-/** Which sessions of a backup a restore ends. `changed` are those that the present data have, too, with other ephemeral nodes. */
+/** Which sessions of a backup a restore closes. `changed` means those that are still open, but now own different ephemeral nodes. */
 export const SESSION_CLOSE_POLICIES = ['changed', 'none', 'all'] as const
 export type SessionClosePolicy = (typeof SESSION_CLOSE_POLICIES)[number]
 
@@ -16,7 +16,7 @@ const NODES_PER_STEP = 512
 export class EphemeralChecksums {
   private readonly sums = new Map<bigint, [number, number]>()
 
-  /** The tree may change between the steps. A session whose nodes change meanwhile gets an arbitrary mark. */
+  /** The tree may change between the steps. A session whose nodes change meanwhile gets an arbitrary checksum. */
   static *of({ tree }: Database): Steps<EphemeralChecksums> {
     const marks = new EphemeralChecksums()
     let count = 0
@@ -35,7 +35,7 @@ export class EphemeralChecksums {
     this.sums.set(owner, [(high + hashOf(text, 0x85eb_ca6b)) >>> 0, (low + hashOf(text, 0xc2b2_ae35)) >>> 0])
   }
 
-  /** Empty for a session without nodes. */
+  /** The session's checksum, or an empty string if it owns no nodes. */
   markOf(owner: bigint): string {
     return this.sums.get(owner)?.join('-') ?? ''
   }

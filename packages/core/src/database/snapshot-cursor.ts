@@ -116,7 +116,7 @@ export function writeNode({ nodes }: DataTree, node: number, placeholderId: numb
   else writeRecordStat(nodes.page(node), nodes.offset(node), out)
 }
 
-/** Writes the StatPersisted of a node that has never changed. The caller ensures room. */
+/** Writes the StatPersisted of a node that has never changed. The caller ensures space. */
 function writePlainStat(zxid: number, timeMs: number, out: ByteWriter): void {
   out.writeNumber(zxid)
   out.writeNumber(zxid)

@@ -13,13 +13,15 @@ interface DeletedChild {
   parent: number
   readonly zxid: number
   readonly bytes: Uint8Array
-  /** The node that it precedes; 0 for the end. If the walk has passed that node, the snapshot or the log has the child already. */
+  /**
+   * The node before which this copy is written; 0 for the end. If the walk has passed it, the snapshot or the log already has the child.
+   */
   before: number
 }
 
 export class SnapshotWalk extends TreeWalk {
   private readonly copyOf: (node: number) => Uint8Array
-  /** Those that precede the same node are in preorder. */
+  /** Copies of deleted children. Copies with the same `before` are in preorder. */
   private deleted: DeletedChild[] = []
 
   constructor(tree: DataTree, copyOf: (node: number) => Uint8Array) {
@@ -70,7 +72,7 @@ export class SnapshotWalk extends TreeWalk {
     this.deleted = []
   }
 
-  /** The node leaves its place. The log deletes or creates it, so its own pzxid needs no copy any more. */
+  /** Called when the node is removed or moved. The log deletes or creates it, so its own pzxid needs no copy any more. */
   private vacate(node: number, wasNext: boolean): void {
     if (!this.deleted.some(({ before, parent }) => before === node || parent === node)) return
     const following = nextAfterSubtree(this.tree.nodes, node, this.tree.root)

@@ -16,9 +16,9 @@ const FLAGS_END = 4
 export interface RestoreMark {
   /** See `Database.restoredAt`. */
   readonly zxid: number
-  /** The lost range lies between this zxid and `zxid`. 0 if the servers continued the backup's history. */
+  /** Transactions between this zxid and `zxid` are lost (the lost range). 0 if the servers continued the backup's history. */
   readonly backupZxid: number
-  /** Whether sessions expire that resume with a zxid from the lost range. */
+  /** Whether a session expires if its client reconnects with a zxid from the lost range. */
   readonly endsSessions: boolean
   /** Whether the ensemble must not serve until it is beyond the epoch of `zxid`. */
   readonly skipsEpochs: boolean

@@ -1,7 +1,7 @@
 // Keeps the replies to the writes of clients that ask for it, so that any member can repeat a reply that was lost with its connection.
-// The protocol's `write-outcomes.ts` has the question and its answer. The records are in the pages of `RecentChanges`:
+// The protocol's `write-outcomes.ts` defines the query and its reply. The records are in the pages of `RecentChanges`:
 //
-//    0 int length of the record    4 int OUTCOME    8 double zxid    16 long session id    24 int xid    28 int error code
+//    0 int length of the record    4 int record type    8 double zxid    16 long session id    24 int xid    28 int error code
 //   32 int count | ids of the ACLs that protect the created paths | buffer body of the reply
 
 import { ByteWriter, ErrorCode, isKeptXid, Op, txnCxid } from '@tskeeper/protocol/server'
@@ -12,7 +12,7 @@ import { CHANGE_PAGE_BYTES, ChangeField, type ChangePage, WRITE_OUTCOME_TYPE } f
 
 const OutcomeField = { SESSION: 16, XID: 24, CODE: 28, ACL_COUNT: 32, ACL_IDS: 36 } as const
 
-/** One answer searches at most this many pages, so that a question cannot keep the server busy. */
+/** A query searches at most this many pages, so that it cannot keep the server busy. */
 const PAGES_PER_REPLY = 16
 
 export class WriteOutcomes {
@@ -80,8 +80,8 @@ export class WriteOutcomes {
   }
 
   /**
-   * Writes the answer to a session's question for its outcomes after `since`. A session's password follows from its id, so the
-   * caller may be a stranger. It gets a created path only if `mayKnowChildren` accepts the ACL that the parent had.
+   * Writes the reply to a session's query for its outcomes after `since`. A session's password follows from its id, so the
+   * caller may be unauthenticated. It gets a created path only if `mayKnowChildren` accepts the ACL that the parent had.
    */
   buildReply(sessionId: bigint, since: number, mayKnowChildren: (parentAcl: AclList) => boolean, out: ByteWriter): void {
     const { database } = this

@@ -6,7 +6,7 @@ import { type DiskClaim, EPOCH_ALREADY_ACKED } from '@tskeeper/protocol/server'
 import type { DiskVerdict } from './disk-verdict.ts'
 
 /**
- * What a member knows of its data beyond the files. Serving under a leader makes it `trusted`.
+ * How far a member trusts its data, apart from what the files show. Serving under a leader makes it `trusted`.
  *
  * - `emptied`: it has lost or quarantined its data, so its ensemble is not new;
  * - `untrusted`: it was outvoted, or has no data and may create none. Its votes do not count;
@@ -18,21 +18,23 @@ export type DiskStatus = DiskVerdict & { readonly trust: DiskTrust }
 
 export const INTACT_DISK: DiskStatus = { kind: 'whole', trust: 'trusted' }
 
-/** Stand-ins for the last zxid in a vote. */
+/** Sentinel values for the last zxid in a vote. */
 export const VoteZxidSentinel = {
   /** The server is no candidate, and does not reveal its disk. */
   abstains: -1,
-  /** Every release ranks this below a new disk, and this one learns that there is a history. */
+  /**
+   * The disk has lost transactions. All releases rank this vote below a new disk's; this release also infers that the ensemble has data.
+   */
   incomplete: -2,
 } as const
 
-/** Stand-ins for the last zxid in ACKEPOCH. A leader finds them in no log, so it sends a snapshot. */
+/** Sentinel values for the last zxid in ACKEPOCH. A leader finds them in no log, so it sends a snapshot. */
 export const AckEpochZxidSentinel = {
-  /** The promise does not count. */
+  /** The leader must not count this ACKEPOCH towards its quorum. */
   uncounted: -1,
-  /** The learner has no transactions, and the leader may not compare roots. */
+  /** Requests a snapshot for its root ACL: the learner has no transactions, and the leader might not compare root ACLs. */
   wantsRoot: -2,
-  /** The learner has transactions. */
+  /** Requests a snapshot to replace the transactions that the learner has. */
   wantsReplacement: -3,
 } as const
 
@@ -41,7 +43,7 @@ export function diskTrustOf(isCounted: boolean, hasLostData: boolean): DiskTrust
   return hasLostData ? 'awaiting' : 'untrusted'
 }
 
-/** The standing after an operator's approval, or after being outvoted. */
+/** The trust level after an operator's approval, or after being outvoted. */
 export function withTrust(trust: DiskTrust, isCounted: boolean): DiskTrust {
   return diskTrustOf(isCounted, trust === 'emptied' || trust === 'awaiting')
 }
@@ -58,7 +60,7 @@ export function mayServeReadOnly(disk: DiskStatus): boolean {
   return disk.trust === 'trusted' && mayLead(disk)
 }
 
-/** Such a member must not help to start an empty history. */
+/** Whether the member knows that it has lost data. If so, it must not help to start an empty history. */
 export function knowsOfLostData(disk: DiskStatus): boolean {
   return withTrust(disk.trust, true) === 'emptied' || disk.kind === 'incomplete'
 }
@@ -68,7 +70,7 @@ export function hasUnknownAcks(disk: DiskVerdict): boolean {
   return disk.kind === 'incomplete' ? disk.claim === null : disk.kind !== 'whole'
 }
 
-/** What an incomplete disk once had, if it knows. */
+/** The position that an incomplete disk had reached before it lost transactions, or null if that is unknown. */
 export function diskClaimOf(disk: DiskStatus): DiskClaim | null {
   return disk.kind === 'incomplete' ? disk.claim : null
 }
@@ -103,9 +105,9 @@ export interface DiskAdmission {
 export interface LeaderInfoContext extends DiskPosition, DiskAdmission {
   /** The learner had accepted the leader's epoch before. */
   readonly isRepeated: boolean
-  /** False for Apache's leaders, which count every disk. The learner must then decide about a borrowed one. */
+  /** False for Apache's leaders, which count every disk. The learner must then decide whether a copied disk counts. */
   readonly comparesHistories: boolean
-  /** The leader might send an empty DIFF although its root differs. */
+  /** The leader might send an empty DIFF although its root ACL differs. */
   readonly mayKeepOtherRoot: boolean
   readonly wantsReplacement: boolean
 }
@@ -126,7 +128,7 @@ export function ackEpochFieldsOf(disk: DiskStatus, greeting: LeaderInfoContext):
     lastZxid: !isCounted ? AckEpochZxidSentinel.uncounted : wantsRoot ? AckEpochZxidSentinel.wantsRoot : heldZxid,
     // An incomplete disk lacks the history of its epoch, so it must not seem to be ahead of the leader.
     currentEpoch: greeting.isRepeated ? EPOCH_ALREADY_ACKED : voteOf(disk, greeting).currentEpoch,
-    // Earlier releases recognise a new disk only by the zxid 0, and treat one from elsewhere alike.
+    // Earlier releases recognise a new disk only by the zxid 0, and treat a disk with this flag in the same way.
     isFromElsewhere: disk.kind !== 'whole' || (wantsRoot && currentEpoch === 0),
     claim: diskClaimOf(disk) ?? undefined,
   }

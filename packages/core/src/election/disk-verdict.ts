@@ -13,11 +13,11 @@ export interface DiskRecord {
   readonly isSettled: boolean
   /** The last zxids of recent logs whose successors begin in a later epoch, ascending. No gap in the zxids would show their loss. */
   readonly logEnds: readonly number[]
-  /** The latest time in the first entry of any log. */
+  /** When the most recent log was started: the latest timestamp among the first entries of all logs. */
   readonly logBegunMs: number
   readonly acceptedEpoch: number
   readonly currentEpoch: number
-  /** The id that the file of the history id must hold; 0 if any will do. */
+  /** The ID that the cluster ID file must contain; 0 if any ID is acceptable. */
   readonly clusterId: number
   /** The server observes without a log, so the disk lacks the history of `currentEpoch`. */
   readonly isUnlogged: boolean
@@ -34,7 +34,7 @@ export const EMPTY_DISK_RECORD: DiskRecord = {
   isUnlogged: false,
 }
 
-/** What shows whether a server that keeps no record, such as Apache's, has used the directory. */
+/** Evidence of whether a server that keeps no disk record, such as Apache's, has used the directory. */
 export interface DiskUsageEvidence {
   /** A standalone server may have epoch files from its past. */
   readonly isMember?: boolean
@@ -46,10 +46,11 @@ export interface DiskUsageEvidence {
 
 /**
  * Combines the copies of the record that still apply. Another server may have truncated or replaced the data. There are two
- * signs of that: a later promise, and a log that was begun later in the place of recorded transactions. Without
- * `acceptedEpoch`, a log that begins in a later epoch stands for the promise. A name alone does not: a copy may have broken off.
+ * signs of that: a later accepted epoch, and a log that was begun later in the place of recorded transactions. Without
+ * `acceptedEpoch`, a log that begins in a later epoch stands for the accepted epoch. A file name alone does not: a copy may have been
+ * interrupted.
  *
- * The second sign does not count for a member that is still in its recorded epoch: that leader gives up nothing that it has
+ * The second sign does not count for a member that is still in its recorded epoch: that leader truncates nothing that it has
  * sent. Such a log is a copy from another member, which may lag. Its time cannot show another installation: clocks differ, and a
  * paused leader can begin a log long after it was replaced.
  */
@@ -70,7 +71,7 @@ export function effectiveDiskRecord(copies: readonly DiskRecord[], traces: DiskU
     floor: newest.floor,
     isSettled: valid.every(({ floor, isSettled }) => isSettled || floor < newest.floor) && (newestLog?.zxid ?? 0) <= newest.floor,
     logEnds: newest.logEnds,
-    // A log that has not voided the record must not do so after the next promise.
+    // A log that does not invalidate the record now must not invalidate it after the next epoch is accepted.
     logBegunMs: Math.max(highest('logBegunMs'), newestLog?.timeMs ?? 0),
     acceptedEpoch: highest('acceptedEpoch'),
     currentEpoch: highest('currentEpoch'),
@@ -87,12 +88,12 @@ export interface Epochs {
 /** The content of an epoch file. */
 export type EpochFileContent = number | 'missing' | 'damaged'
 
-/** The epochs that a member is known to have had. If `areLost`, it may have promised more, and its disk must count as new. */
+/** The epochs that a member is known to have had. If `areLost`, it may have accepted a later epoch, and its disk must count as new. */
 export interface EpochVerdict extends Epochs {
   readonly areLost: boolean
 }
 
-/** Returns null if the files must stay as they are. `logEpoch` is the epoch in which the loaded data end. */
+/** Returns null if the files must stay as they are. `logEpoch` is the epoch in which the loaded data ends. */
 export function judgeEpochs(
   record: Epochs | null,
   accepted: EpochFileContent,
@@ -110,13 +111,13 @@ export function judgeEpochs(
   // A log beyond all readable epochs may come from another server, and follow a gap. The start must refuse it.
   const hasNumber = typeof accepted === 'number' || typeof current === 'number'
   if (hasNumber && logEpoch > Math.max(acceptedEpoch, numberIn(current))) return null
-  // Rule lost-logs-forget-epoch. The number in `currentEpoch` may be wrong, so it must win no election. As a promise it is safe.
+  // Rule lost-logs-forget-epoch. The number in `currentEpoch` may be wrong, so it must win no election. It is safe as the accepted epoch.
   const heldEpoch = Math.max(currentEpoch, logEpoch, 1)
   const usedEpoch = numberIn(current) < ADOPTED_EPOCH_MAX ? numberIn(current) : 0
   return { acceptedEpoch: Math.max(acceptedEpoch, heldEpoch, usedEpoch), currentEpoch: heldEpoch, areLost }
 }
 
-/** A change of the files that gives up transactions on purpose. */
+/** A change to the data files that deliberately discards transactions. */
 export interface RecordChange {
   /** `cut` keeps the history up to `floor`. The others replace it, with a snapshot or with nothing. */
   readonly kind: 'cut' | 'replaced' | 'emptied'
@@ -162,9 +163,9 @@ export interface DiskLoss {
   readonly cause: string
   /** See `DiskFindings`. That is a loss even if no transaction is missing. */
   readonly lacksFirstSnapshot?: boolean
-  /** The time up to which the data reach, for operators. */
+  /** The time of the last remaining transaction, for operators. */
   readonly lastTimeMs?: number
-  /** Null if the disk cannot tell what its server has acknowledged and promised. */
+  /** Null if the disk cannot tell which transactions its server has acknowledged and which epoch it has accepted. */
   readonly claim: DiskClaim | null
 }
 
@@ -176,11 +177,11 @@ export type LastDiskUser = 'whole' | 'foreign' | 'standalone'
 
 export type DiskVerdict = { readonly kind: LastDiskUser } | ({ readonly kind: 'incomplete' } & DiskLoss)
 
-/** Unless `isSyncForced`, the floor rises only with a snapshot or a stop. */
+/** Checks the loaded files against the disk record. Without `isSyncForced`, the record's floor rises only at a snapshot or a shutdown. */
 export function judgeDisk(record: DiskRecord | null, findings: DiskFindings, isSyncForced = true): DiskVerdict {
   const { use, acceptedEpoch, currentEpoch, namedZxid } = findings
   const lastZxid = findings.lastZxid ?? 0
-  // The heartbeat is never synced, and can be ahead of this server's own log.
+  // The heartbeat file is never synced, and can be ahead of this server's own log.
   const isRecent = record !== null && (isSyncForced || record.isSettled)
   const floor = Math.max(record?.floor ?? 0, isRecent ? 0 : findings.unloggedCommit)
   const isExact = record?.isSettled === true && namedZxid <= Math.max(floor, lastZxid)
@@ -196,12 +197,15 @@ function causeOfLoss(floor: number, isExact: boolean, findings: DiskFindings): s
   const { lastZxid, corruption, doubt, currentEpoch, lacksFirstSnapshot } = findings
   // A member has a snapshot before it adopts an epoch.
   if (lastZxid === null) return corruption ?? (floor > 0 || currentEpoch > 0 ? 'no snapshot and no log is left' : null)
-  // Rule floor-is-required.
+  // Rule floor-is-required: the files must reach the last zxid that the record lists as synced.
   if (lastZxid < floor) return corruption ?? doubt ?? 'a log was deleted, or has lost its end'
   return isExact && lacksFirstSnapshot !== true ? null : (corruption ?? doubt)
 }
 
-/** Whether a history has all that the claim names. As in votes, a later epoch includes all that was committed in earlier ones. */
+/**
+ * Whether a history includes everything that an incomplete disk claims to have had. As in votes, a later epoch includes all that was
+ * committed in earlier ones.
+ */
 export function coversDiskClaim(epoch: number, zxid: number, claim: DiskClaim): boolean {
   return epoch === claim.epoch ? zxid >= claim.zxid : epoch > claim.epoch
 }

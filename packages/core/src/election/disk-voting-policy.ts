@@ -33,7 +33,7 @@ function isAhead(best: Vote, vote: Vote): boolean {
 export class DiskVotingPolicy {
   /**
    * Rule copied-disk-is-new. This server may have accepted a later epoch with its own disk. So it must not complete the quorum of a
-   * leader that has begun without it: that leader collects no more promises, and may have been replaced.
+   * leader that has begun without it: that leader collects no more ACKEPOCHs, and may have been replaced.
    */
   private readonly isCopy: boolean
   private isNew: boolean
@@ -60,7 +60,7 @@ export class DiskVotingPolicy {
     this.isCopy = hasUnknownAcks(disk) && !isApproved
     this.isNew = isNewDiskVote(selfVote) && [0, VoteZxidSentinel.incomplete].includes(selfVote.zxid) && !isApproved
     // The last leader may have the only copy of the data. Servers with new disks must not start an empty history while that
-    // leader is silent or passed over.
+    // leader is silent or excluded.
     this.isEnsembleOld = knowsOfLostData(disk) || !isNewDiskVote(last)
   }
 
@@ -75,14 +75,14 @@ export class DiskVotingPolicy {
 
   /**
    * Rule new-disk-follows-quorum. Like `mayLackPromises`, for a new disk and a leader with a history. To have heard from all voters is
-   * not enough: a winner's votes do not show the epoch for which it has collected promises.
+   * not enough: a winner's votes do not show the epoch for which it has collected ACKEPOCHs.
    */
   mayHavePromisedAfter(leader: Vote, isListedByLeader: () => boolean): boolean {
     // A leader that does not list this server yet gets no quorum from it.
     return this.isNew && !isNewDiskVote(leader) && isListedByLeader()
   }
 
-  /** Whether the vote makes this server withdraw its proposal. A new round must then make all voters speak again. */
+  /** Whether the vote makes this server withdraw its proposal. A new round must then make all voters vote again. */
   withdraws(proposal: Vote, from: number, vote: CastVote): boolean {
     // The proposed server has led since it sent its vote. A new link repeats the last vote, however old it is.
     const hasLed = vote.state === PeerState.leading && vote.leader === from && vote.peerEpoch > proposal.peerEpoch
@@ -135,9 +135,9 @@ export class DiskVotingPolicy {
     const { best, claim } = this
     // Rule new-disk-supports-best. A former voter cannot win, so its id must not rule out a candidate with the same history.
     if (best !== null && isAhead(verifier.voters.has(best.leader) ? best : { ...best, leader: vote.leader }, vote)) return false
-    // Rule claim-is-met.
+    // Rule claim-is-met: the candidate must have everything that this incomplete disk once had.
     const isMet = claim === null || coversDiskClaim(vote.peerEpoch, vote.zxid, claim)
-    // Rule new-disk-waits.
+    // Rule new-disk-waits: a new disk votes only after it has heard from enough voters.
     if (isMet && (claim?.isExact === true || this.missing(verifier).length === 0)) return true
     // This server may have led alone, so its partner need not have its writes.
     if (claim !== null && this.hasOracle) return false

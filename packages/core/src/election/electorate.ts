@@ -11,7 +11,10 @@ export interface ElectionConfiguration {
   readonly committed: QuorumVerifier
   /** The newest proposed configuration; null or `committed` if none is newer. */
   readonly lastSeen: QuorumVerifier | null
-  /** An archive outlives its ensemble. It tells no version, or a new ensemble at the same addresses would adopt the old list. */
+  /**
+   * An archive can outlive its ensemble. It sends no configuration version, or a new ensemble at the same addresses would adopt the old
+   * list.
+   */
   readonly isArchive?: boolean
 }
 

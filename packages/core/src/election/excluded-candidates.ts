@@ -1,10 +1,10 @@
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 
 /**
- * How long a search excludes the passed-over voters, in milliseconds. Other servers may need two seconds to abandon them, too.
+ * How long a search excludes failed candidates, in milliseconds. Other servers may need two seconds to abandon them, too.
  */
 const PASS_OVER_MS = 3000
-/** Replaces `PASS_OVER_MS` if no quorum can be formed without the passed-over voters and their supporters. */
+/** Replaces `PASS_OVER_MS` if no quorum can be formed without the excluded voters and their supporters. */
 const PASS_OVER_ALONE_MS = 500
 
 type VoterTest = (serverId: number) => boolean
@@ -55,7 +55,7 @@ export class ExcludedCandidates {
 
   /**
    * Records that a voter reports `leader` as silent while this server, `localId`, is searching. Returns true if the reporters and
-   * this server have just become a quorum. The reporters then abandon that leader, and this server passes it over, too.
+   * this server have just become a quorum. The reporters then abandon that leader, and this server excludes it, too.
    */
   reported(from: number, leader: number, localId: number, verifier: QuorumVerifier, nowMs: number): boolean {
     this.missedBy.set(from, leader)
@@ -69,7 +69,7 @@ export class ExcludedCandidates {
   }
 
   /**
-   * Records that a voter has begun a search. If that voter had reported a passed-over leader, its exclusion period starts now.
+   * Records that a voter has begun a search. If that voter had reported an excluded leader, its exclusion period starts now.
    * This server then restarts its own period and returns true. Both periods must end together, or the two votes would stay split.
    */
   voterIsLooking(from: number, nowMs: number): boolean {

@@ -9,13 +9,14 @@
 // Sometimes a quorum has voted, but no vote changes any more: some servers support a candidate that others do not know, or that no longer
 // stands for election. Then a server begins the next round with its own vote, and the others join when they hear of the newer round.
 //
-// A server that comes late needs no round of its own: it follows a leader at once if a quorum, the leader among them, already has that leader.
+// A server that comes late needs no round of its own: it follows a leader at once if a quorum, the leader among them, already has that
+// leader.
 //
 // A wrong result is not dangerous: an elected server leads only when a quorum follows it in its epoch. The order of the votes ensures that
 // the elected server has all committed transactions, so the synchronisation after the election succeeds.
 //
 // A server that cannot lead at the moment, for example because another program uses its port, only votes. It is no candidate.
-// A winner that does not notice its own fault is passed over by the others (`excluded-candidates.ts`).
+// A winner that does not notice its own fault is excluded by the others (`excluded-candidates.ts`).
 // A new, copied or incomplete disk restricts the votes of its server (`disk-voting-policy.ts`).
 //
 // Only the configuration in force decides. Voters of a proposed configuration also receive the votes, so they find the leader. The
@@ -242,7 +243,7 @@ export class FastLeaderElection {
     this.settled.clear()
     this.searchBegunMs = nowMs
     this.peers.electionStarted()
-    // This server has failed in the place of those that it passed over. It may need them, so it must not exclude them for ever.
+    // This server has failed to lead, like the candidates that it excluded. It may need them, so it must not exclude them for ever.
     if (this.isYielding) this.excludedCandidates.forget()
     this.excludedCandidates.electionStarted(nowMs)
     this.partnerAbsence.reset()
@@ -287,7 +288,7 @@ export class FastLeaderElection {
     this.takeInbox(nowMs)
   }
 
-  /** A reconfiguration or a handover assigns a role without an election. A leader that then fails yields like a failed winner. */
+  /** A reconfiguration or a leader transfer assigns a role without an election. A leader that then fails yields like a failed winner. */
   assumeRole(state: PeerState): void {
     assert(this.phase === 'idle', 'a role must not be assigned during an election round')
     this.peerState = state
@@ -416,7 +417,7 @@ export class FastLeaderElection {
     this.takeInbox(nowMs)
   }
 
-  /** Whether the voter takes part in the search, and does not vote for a passed-over candidate. */
+  /** Whether the voter takes part in the search, and does not vote for an excluded candidate. */
   private mayElectAnother(id: number): boolean {
     return (
       id === this.serverId || (this.peers.isHeard(id) && !this.excludedCandidates.has(this.ballots.voteOf(id)?.leader ?? NO_VOTE))
@@ -558,7 +559,7 @@ export class FastLeaderElection {
     const isSupport = vote.leader === this.serverId && vote.state === PeerState.looking && vote.round >= this.roundNumber
     if (isSupport && from !== this.serverId) this.isYielding = false
     if (this.disk.heard(from, vote, this.electorate.committed)) this.reconsider(nowMs)
-    // A supporter may change its vote to a candidate that this server passes over, also in a later round. The quorum must then be
+    // A supporter may change its vote to a candidate that this server excludes, also in a later round. The quorum must then be
     // counted without it. That candidate's own rounds must not take this server away from a winner.
     const isBallot = vote.state === PeerState.looking && vote.round >= this.roundNumber
     const mayWithdraw = isBallot && this.supporters.has(from) && this.excludedCandidates.has(vote.leader)

@@ -8,10 +8,10 @@ interface Claim {
 
 /**
  * Tracks voters that joined with a disk from another installation while this server was serving. Their votes have a later epoch
- * than the serving quorum has. No quorum can have promised that epoch, so such a voter must not win the next election.
+ * than the serving quorum has. No quorum can have accepted that epoch, so such a voter must not win the next election.
  *
  * A later epoch is legitimate if the leader has lost its quorum and this server has not noticed yet. A voter therefore counts as
- * an outsider only if the leader kept leading for `proofMs` after the vote.
+ * foreign only if the leader kept leading for `proofMs` after the vote.
  */
 export class ForeignVoters {
   private readonly proofMs: number

@@ -17,7 +17,7 @@ const SEGMENT_COUNT_MAX = 768
 /** Four million segments hold two billion nodes. A greater depth is needed only if too many hashes are equal. */
 const DEPTH_MAX = 22
 
-/** So many entries can be held back. */
+/** The most entries that `addLater` buffers. */
 const HELD_COUNT_MAX = 64
 
 interface Segment {

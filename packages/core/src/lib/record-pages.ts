@@ -26,7 +26,7 @@ interface Page {
   liveCount: number
   /** The records from this index on have never been allocated. */
   end: number
-  /** 0 for none. */
+  /** The head of the page's free list; 0 for none. */
   firstFree: number
 }
 
@@ -34,7 +34,7 @@ interface Page {
 const NO_PAGE = new DataView(new ArrayBuffer(PAGE_RECORDS * 128))
 
 export class RecordPages {
-  /** By the index of the page. */
+  /** The pages, by page index. */
   readonly views: DataView[] = []
   /** The same pages in words, for moving whole records. */
   readonly words: Int32Array[] = []

@@ -6,7 +6,7 @@ const SNAPSHOT_PAUSE_TICKS_MAX = 5
 const FIRST_OUTSIDE_PAUSE_MS = 500
 const LONGEST_OUTSIDE_PAUSE_MS = 30_000
 
-/** The backoff between elections while two lineages conflict and neither has a quorum. */
+/** The backoff between elections while two histories conflict and neither has a quorum. */
 const FIRST_CONTRADICTED_PAUSE_MS = 25
 const LONGEST_CONTRADICTED_PAUSE_MS = 2000
 
@@ -29,7 +29,7 @@ export interface BackoffRandom {
 export class ElectionBackoff {
   /** The epoch of the quorum that has refused this server's data, or null. */
   outsideOf: number | null = null
-  /** The factor for a winner's wait before it resigns for a server that is ahead. It doubles each time, until this server serves. */
+  /** Multiplies the time that an election winner waits before it yields to a server that is ahead. Doubles until this server serves. */
   aheadBackoff = 1
   private outsideMs = 0
   /** The last role that was refused, as a count of `failedJoins`. */
@@ -68,7 +68,7 @@ export class ElectionBackoff {
     this.outsideMs = Math.min(this.outsideMs * 2 || FIRST_OUTSIDE_PAUSE_MS, LONGEST_OUTSIDE_PAUSE_MS)
   }
 
-  /** Returns true the first time. */
+  /** Records a conflict with the elected server's history. Returns true the first time. */
   contradicted(): boolean {
     this.contradictedMs = Math.min(this.contradictedMs * 2 || FIRST_CONTRADICTED_PAUSE_MS, LONGEST_CONTRADICTED_PAUSE_MS)
     return this.contradictedMs === FIRST_CONTRADICTED_PAUSE_MS
@@ -102,7 +102,7 @@ export class ElectionBackoff {
     return this.givenUp.has(leaderId) || (this.attempts.get(leaderId) ?? 0) >= 2
   }
 
-  /** The factor for the timeouts of a winner and its followers. It doubles after each, because all disks or links may be slow. */
+  /** The factor for the timeouts of a winner and its followers. It doubles after each timeout, because all disks or links may be slow. */
   backoffOf(leaderId: number): number {
     return 2 ** (this.givenUp.get(leaderId) ?? 0)
   }

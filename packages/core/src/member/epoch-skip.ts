@@ -1,6 +1,6 @@
 // Takes an ensemble past the epochs that a restore skips: see `restore-mark.ts`. The leader that finds the restored data committed
 // resigns, wins the next election, and begins an epoch after the skipped ones. If another member wins, that one does the same.
-// A voter's late promise is passed in the same way.
+// A higher accepted epoch that a voter reports late is exceeded in the same way.
 
 import { epochEnd } from '@tskeeper/protocol/basics'
 import { epochToSkip } from '../zab/restore-mark.ts'
@@ -23,7 +23,7 @@ export class EpochSkip {
     return this.committed !== null
   }
 
-  /** Call with the promise of a voter that could not follow this leader. */
+  /** Call with the accepted epoch of a voter that could not follow this leader. */
   acceptedEpochReported(epoch: number): void {
     this.heardEpoch = Math.max(this.heardEpoch, epoch)
   }
@@ -32,11 +32,11 @@ export class EpochSkip {
   get epochToExceed(): number {
     const accepted = Math.max(this.info.epochs.accepted, this.heardEpoch)
     const mark = this.info.restore
-    // Rule skip-after-commit.
+    // Rule skip-after-commit: epochs are skipped only after a quorum has stored the restored data.
     return (mark.zxid === this.committed?.restoredAt ? epochToSkip(mark, accepted) : null) ?? accepted
   }
 
-  /** No server has more of an epoch than its leader, so that one may claim all of it. */
+  /** The zxid to vote with. No server has more of an epoch than its leader, so the leader may claim the whole epoch. */
   get votedZxid(): number {
     const { current } = this.info.epochs
     return current === this.committed?.epoch ? epochEnd(current) : this.info.replica.lastZxid

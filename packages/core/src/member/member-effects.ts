@@ -11,20 +11,20 @@ export type DataConflict =
    * A quorum serves in an earlier epoch than the one on this server's disk. The server cannot join until an operator intervenes.
    */
   | { readonly kind: 'outside'; readonly leaderEpoch: number }
-  /** The elected server has another lineage, and no quorum follows it yet. */
+  /** The elected server has a diverged history, and no quorum follows it yet. */
   | { readonly kind: 'contradicted' }
   /**
-   * This server was elected, but the members `sids` have the ensemble's lineage and this server does not. It must let one of them
+   * This server was elected, but the members `sids` have the ensemble's history and this server does not. It must let one of them
    * lead.
    */
   | { readonly kind: 'outvoted'; readonly sids: readonly number[] }
   /**
-   * The leader has a different transaction under this server's last zxid. This server sets all its data aside before it joins
+   * The leader has a different transaction under this server's last zxid. This server quarantines all its data before it joins
    * again.
    */
   | { readonly kind: 'replaced'; readonly reason: string }
 
-/** The present state of a member's shell, on which its lifecycle decides. */
+/** The state that the lifecycle reads from its shell (the server code that does the I/O). */
 export interface MemberShellInfo {
   readonly election: RunningElection
   readonly configuration: ElectionConfiguration
@@ -55,7 +55,7 @@ export interface RunningElection {
   restart(configuration: ElectionConfiguration): void
 }
 
-/** What a member owes when it begins to serve: a snapshot that spares the next start a replay, or the expiry of all sessions. */
+/** A task to run when the member starts serving: write a snapshot to avoid a replay at the next start, or expire all sessions. */
 export type ServingStartTask = 'snapshot' | 'end sessions' | null
 
 /**
@@ -63,21 +63,21 @@ export type ServingStartTask = 'snapshot' | 'end sessions' | null
  * it at once or in a later turn. If an effect fails, the shell calls `stop`.
  */
 export interface MemberEffects {
-  /** WAITS for `look`: open the ports. */
+  /** Opens the ports. WAITS for `startElection`. */
   listen(): void
-  /** WAITS for `look`. Replaces an earlier timer. */
+  /** Schedules an election, replacing an earlier timer. WAITS for `startElection`. */
   scheduleElection(delayMs: number): void
   /** WAITS for `epochStored`: lower the current epoch durably. */
   storeCurrentEpoch(epoch: number): void
   /** WAITS for `reloaded`: load the tree from the disk. */
   reload(): void
-  /** WAITS for `reloaded`: set all data aside, with the current epoch and the cluster ID. */
+  /** WAITS for `reloaded`: quarantine all data, with the current epoch and the cluster ID. */
   quarantine(reason: string): void
-  /** WAITS for `begin`, in a later turn. */
+  /** WAITS for `beginRole`, in a later turn. */
   beginRoleSoon(state: PeerState, leaderId: number): void
   /** WAITS for `roleEnded`. */
   startRole(state: PeerState, leaderId: number): void
-  /** Makes the incomplete disk whole with the data that could be loaded. Durable on return. */
+  /** Accepts the data loss: the disk counts as intact with the data that could be loaded. Durable on return. */
   acceptLoss(): void
   /** Records whether the disk may lack the history of its epoch. */
   setUnlogged(isUnlogged: boolean): void

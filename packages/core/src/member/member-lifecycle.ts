@@ -2,7 +2,7 @@
 // role ends. A vote or a role begins only when tree, log and epochs are as a restart would find them.
 //
 //     starting -> looking -> role -+-> (reloading) -> (storing) -> (pausing) -> looking ...
-//                                  +-> pausing -> role, after a handover or a reconfiguration
+//                                  +-> pausing -> role, after a leader transfer or a reconfiguration
 //
 // Every phase can end in `stopping`.
 
@@ -39,14 +39,14 @@ export interface MemberOptions {
     readonly quorum: { readonly isObserverLogging: boolean }
   }
   readonly random: BackoffRandom
-  /** What the start has found: whether there is a database, the mark of one that awaits a leader, and a log to replay. */
+  /** What startup found on disk: a database, a marker that the member awaits a leader's data, and a log to replay. */
   readonly found: Readonly<Record<'hasDatabase' | 'awaitsLeader' | 'hasReplayed', boolean>>
 }
 
-/** A role, and what it leaves for the next step. */
+/** One period as leader or learner, with the results that decide the next step. */
 interface Term {
   readonly state: PeerState
-  /** A reconfiguration or a handover has decided the next role. */
+  /** A reconfiguration or a leader transfer has decided the next role. */
   skipsElection: boolean
   /** Why the leader cannot synchronise this member's data, or null. */
   conflict: string | null
@@ -57,7 +57,7 @@ type Phase =
   | { readonly name: 'starting' | 'looking' | 'stopping'; readonly term?: never }
   | { readonly name: 'pausing'; readonly term?: never; readonly isDiskBackoff?: boolean }
   | { readonly name: 'role'; readonly term: Term }
-  /** `observedZxid` is the end of an unlogged tree; null if the data is being quarantined. */
+  /** `observedZxid` is the last zxid of an observer that keeps no log; null if the data is being quarantined. */
   | { readonly name: 'reloading'; readonly term: Term | undefined; readonly observedZxid: number | null }
   | Storing
 
@@ -70,7 +70,7 @@ interface Storing {
 export class MemberLifecycle {
   readonly skip: EpochSkip
   readonly backoff: ElectionBackoff
-  /** The leader of the last election, or the one that a reconfiguration or a handover has named. */
+  /** The leader of the last election, or the one that a reconfiguration or a leader transfer has named. */
   leaderId: number | null = null
   /** The last epoch in which this process has served; 0 before the first. */
   servedEpoch = 0
@@ -131,7 +131,7 @@ export class MemberLifecycle {
     else this.effects.listen()
   }
 
-  /** No effect follows, not even of the current input. The shell ends a running role. */
+  /** Stops all further effects, including those of the current input. The shell ends a running role. */
   stop(): void {
     this.state = { name: 'stopping' }
     this.effects = noEffects({})
@@ -153,7 +153,7 @@ export class MemberLifecycle {
     if (isUnlogged && this.lowerEpoch !== null) return this.forgetEpoch('unlogged vote')
     if (!this.enter({ name: 'looking' })) return
     const { disk, vote, info } = this
-    // An incomplete disk uses the approval first to become whole.
+    // On an incomplete disk, the approval is first used to accept the data loss.
     const participation = { disk, isElectorOnly: info.isElectorOnly, isApproved: mayLead(disk) && info.isApproved }
     info.election.lookForLeader(vote.lastZxid, vote.currentEpoch, participation)
     // The election must not wait for the vote of a leader that has been silent for so long.
@@ -178,7 +178,7 @@ export class MemberLifecycle {
     this.info.election.standForElection(this.vote.lastZxid, this.vote.currentEpoch)
   }
 
-  /** Call regularly while the member looks. Returns true if its disk needs an operator's approval, and has it. */
+  /** Call regularly while the member is LOOKING. Returns true if its disk needs an operator's approval, and has it. */
   pollApproval(): boolean {
     const { disk, info } = this
     const { election } = info
@@ -216,7 +216,7 @@ export class MemberLifecycle {
     if (cause === 'unlogged vote') return this.startElection()
     if (cause === 'reload') return this.resumeLogging(term)
     this.effects.acceptLoss()
-    // Their clients may rely on ephemeral nodes that were lost.
+    // Expire all sessions, because their clients may rely on ephemeral nodes that were lost.
     this.duty = 'end sessions'
     if (cause === 'loss') return this.scheduleElection(0)
     this.enter({ name: 'starting' })

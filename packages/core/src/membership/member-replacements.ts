@@ -1,10 +1,10 @@
 // `tskeeper member replace` gives a member's id to another machine. If the old one boots again, it has
-// a disk that looks whole but lacks what its successor has acknowledged, so it must not count.
+// a disk that looks intact but lacks what its successor has acknowledged, so it must not count.
 //
 // Neither its address nor its list proves that: a member that was renamed or moved with its disk while it was down looks the same.
 // So the command leaves a node in the tree. It is committed without the old machine, so every later leader has it.
 //
-//   before the list changes     the old election addresses: members refuse votes from there, and do not tell the new list
+//   before the list changes     the old election addresses: members refuse votes from there, and do not send the new list
 //   when the successor serves   a zxid that its disk has reached: leaders refuse earlier disks, from any address
 //
 // The second step stops an old machine that has learnt the new list from a member without the node, and now names the new address.
@@ -26,7 +26,7 @@ import type { QuorumVerifier } from './quorum-verifier.ts'
 export interface Replacement {
   /** The election addresses of the member's earlier machines, as `host:port`. */
   readonly formerAddresses: readonly string[]
-  /** A version of the list that the present disk has reached; 0 until the first replacement is complete. */
+  /** A configuration version that the member's current disk has reached; 0 until the first replacement is complete. */
   readonly zxid: number
 }
 
@@ -36,7 +36,7 @@ export function replacementPath(serverId: number): string {
   return `${REPLACED_MEMBER_PREFIX}${serverId}`
 }
 
-/** Data of another form count as no replacement. */
+/** Returns null for malformed data, which counts as no replacement. */
 export function parseReplacement(data: Uint8Array | null): Replacement {
   if (data === null) return NO_REPLACEMENT
   try {
@@ -84,10 +84,11 @@ export class MemberReplacements {
     return `it is the machine at ${former}, which was replaced by ${present.join(', ')}. ${remedyOf(serverId)}`
   }
 
-  /** The zxid before which the voter's disks are former ones, or 0. `lastZxid` is the end of this server's own history. */
+  /** The zxid below which a disk of this voter counts as replaced, or 0. `lastZxid` is the end of this server's own history. */
   diskZxidOf(serverId: number, committed: QuorumVerifier, lastZxid: number): number {
     const { version, voters } = committed
-    // The first version is no transaction, and a list can outlive its data. Present disks may be behind such a version.
+    // The first configuration version is not a transaction, and a member list can outlive its data. A valid disk may be behind such a
+    // version.
     if (isEpochStart(version) || version > lastZxid || !voters.has(serverId)) return 0
     const { zxid } = this.replacementOf(serverId)
     return zxid <= version ? zxid : 0

@@ -105,7 +105,7 @@ function planReconfig(
   if ([...next.voters].some((id) => isArchive(lastSeen.member(id)))) return refusal(ErrorCode.BAD_ARGUMENTS)
   const votersMin = rules.isStandaloneEnabled ? 2 : 1
   if (next.voters.size < votersMin) return refusal(ErrorCode.BAD_ARGUMENTS)
-  // Without such a quorum the ensemble stops, and cannot correct the list.
+  // The voters with usable addresses must form a quorum. Otherwise the ensemble stops, and cannot correct its member list.
   const sound = [...membership.members.values()].filter(
     (each) => !isPeerPort(each.client, each) && !isPeerPort(each.secureClient, each),
   )

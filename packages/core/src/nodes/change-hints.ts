@@ -1,11 +1,11 @@
 // Hints pass the preparer's results to the apply step on the same server: node numbers, hashes and checksums. They only save
 // repeated lookups and computation; a transaction is complete without them.
 //
-// There is one hint for each create, delete and setData, in the order of the transactions and of a multi's parts. Between prepare
+// There is one hint for each create, delete and setData, in the order of the transactions and of a multi's ops. Between prepare
 // and apply, a compact node can be expanded and its number reused. The record's path is therefore checked before a hint is used,
 // and a stale hint costs one lookup.
 
-/** Words of a hint: place, hash, content CRC, digest, digest of the parent. */
+/** Words of a hint: tree node, hash, content CRC, digest, digest of the parent. */
 const HINT_WORDS = 5
 
 export class ChangeHints {

@@ -205,7 +205,7 @@ export class CompactNodeTable {
     return hasSameBytes(this.slabs.chunk(ref).view, this.slabs.offset(ref), path, start + slash + 1, nameLength) ? slash : -1
   }
 
-  /** Writes the Stat at `out.position`. The caller ensures room and advances the position. */
+  /** Writes the Stat at `out.position`. The caller ensures space and advances the position. */
   writeStat(node: number, out: ByteWriter): void {
     const page = this.page(node)
     const at = this.offset(node)

@@ -39,7 +39,7 @@ import {
 const PAGE_SHIFT = 12
 const PAGE_RECORDS = 1 << PAGE_SHIFT
 const RECORD_MASK = PAGE_RECORDS - 1
-/** Room for the first page of each kind of record, and some blocks. */
+/** Space for the first page of each kind of record, and some blocks. */
 const FIRST_CHUNK_BYTES = 1 << 20
 
 /** The four link fields (parent, first child, both siblings) are adjacent. */
@@ -357,7 +357,7 @@ export class NodeTable {
 
   // --- paths and data of both kinds of record --------------------------------------------------
 
-  /** Copies the path to `target` at `at`. The caller ensures room for `pathLength(node)` bytes. */
+  /** Copies the path to `target` at `at`. The caller ensures space for `pathLength(node)` bytes. */
   copyPath(node: number, target: ByteArea, at: number): void {
     const own = isCompact(node) ? this.compact.nameLength(node) : this.pathLength(node)
     const ref = this.nameRef(node)
@@ -396,7 +396,7 @@ export class NodeTable {
     return bytes
   }
 
-  /** Copies the data to `target` at `at`. The caller ensures room. */
+  /** Copies the data to `target` at `at`. The caller ensures space. */
   copyData(node: number, target: ByteArea, at: number): void {
     const length = this.getInt(node, DATA_LENGTH)
     if (length > 0) copyBytes(this.dataChunk(node), this.dataOffset(node), target, at, length)

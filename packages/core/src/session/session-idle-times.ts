@@ -24,7 +24,7 @@ export class SessionIdleTimes {
   private servedMs = 0
   /** The real time at which the served time was `servedMs`. Null while the member has no leader. */
   private stepMs: number | null = null
-  /** The served time since which leaders have vouched for all members. Infinity if the last confirmation did not. */
+  /** The served time since which every confirmation had `isVouchedFor` set. Infinity if the last one did not. */
   private vouchedFromMs = Number.POSITIVE_INFINITY
   private isCarried = false
 
@@ -41,7 +41,7 @@ export class SessionIdleTimes {
     this.silentFrom.set(sessionId, this.servedAt(nowMs))
   }
 
-  /** The rule `third-after-resumption`: a member that is cut off may answer the older connection until its lease ends. */
+  /** The rule `third-after-resumption`: a member that is partitioned may answer the older connection until its lease ends. */
   resumed(sessionId: bigint, longestTimeoutMs: number, nowMs: number): void {
     this.silentFrom.set(sessionId, this.servedAt(nowMs) + longestTimeoutMs / 3)
   }
@@ -78,7 +78,7 @@ export class SessionIdleTimes {
     this.stepMs = null
   }
 
-  /** The leader has confirmed that it still led at `askedMs`. Returns true once for each leader, when it should get the `silences`. */
+  /** The leader has confirmed that it still led at `askedMs`. Returns true once for each leader, when it should get the idle times. */
   confirmed(askedMs: number, nowMs: number, isVouchedFor: boolean): boolean {
     const { stepMs } = this
     if (stepMs === null || askedMs < stepMs) return false
@@ -99,7 +99,7 @@ export class SessionIdleTimes {
     return silences
   }
 
-  /** The latest served time that later confirmations can give to this moment. */
+  /** An upper bound for the served time at `nowMs`, whatever confirmations arrive later. */
   private servedAt(nowMs: number): number {
     return this.servedMs + Math.min(nowMs - (this.stepMs ?? nowMs), STEP_MS_MAX)
   }

@@ -124,8 +124,9 @@ export class SessionTracker<Attachment extends object = object> {
   }
 
   /**
-   * Brings a session's expiry forward by the silence that its last member has proved to this leader. The rule `only-unowned`: the proof
-   * may be out of date if anything was said about the session over another link. A member that keeps rejoining could also prolong it.
+   * Brings a session's expiry forward by the idle time that its last member has reported to this leader. The rule `only-unowned`: the
+   * report may be out of date if anything was said about the session over another link. A member that keeps rejoining could also
+   * prolong it.
    */
   carry([id, silentMs]: SessionIdleTime, member: SessionOwner, nowMs: number): void {
     const session = this.byId.get(id)
@@ -233,7 +234,7 @@ export class SessionTracker<Attachment extends object = object> {
     if (bucket.first === null) this.buckets.delete(bucket.tick)
   }
 
-  /** Delays a session that is due, as far as unreported answers require. */
+  /** Postpones a due session's expiry while a server may have answered its client without reporting it: see `unheardUntilMs`. */
   private extend(session: Session<Attachment>): void {
     const { owner, left, timeoutMs, expiryTick } = session
     let untilMs = this.unheardUntilMs(owner)

@@ -46,7 +46,7 @@ export class Session<Attachment extends object = object> {
   isExpiryExtended = false
   /** The monotonic time at which the client was last known to wait in a queue of connect requests. */
   waitedMs: number | null = null
-  /** The owners that the session has recently left, and the time until which one that is cut off may still answer the client. */
+  /** The owners that the session has recently left, and the time until which one that is partitioned may still answer the client. */
   left: { readonly owners: Set<SessionOwner | null>; untilMs: number } | null = null
   /** The session's bucket, whose tick is at most `expiryTick`. Null for a closing session. */
   bucket: ExpiryBucket<Attachment> | null = null

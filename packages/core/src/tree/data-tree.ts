@@ -292,7 +292,7 @@ export class DataTree implements TreeAccess {
     if (this.cursors.size > 0) for (const cursor of this.cursors) cursor.nodeChanging?.(node)
   }
 
-  /** Like `beforeChange` for a parent whose child goes with its session. The `readers` were notified once, in advance. */
+  /** Like `beforeChange` for a parent whose child is deleted with its session. The `readers` were notified once, in advance. */
   beforeOwnedDeletion(parent: number, child: number, zxid: number): void {
     for (const cursor of this.cursors) {
       cursor.nodeChanging?.(parent)

@@ -307,7 +307,7 @@ export function quotaTargetPathOf(path: string): string {
   return path.startsWith(`${QUOTA_PATH}/`) && path.endsWith(LIMITS_NAME) ? path.slice(QUOTA_PATH.length, -LIMITS_NAME.length) : ''
 }
 
-/** An estimate of the heap size of a path's quota: the path, its names and places in the trie, and its parsed texts. */
+/** An estimate of the heap size of a path's quota: the path, its names and nodes in the trie, and its parsed texts. */
 export function quotaHeapBytes(path: string): number {
   return 256 + 4 * path.length + 256 * path.split('/').length
 }

@@ -1,4 +1,4 @@
-// Prepares a single change, which is either a whole transaction or a part of a multi. Each `write...` method reads a request
+// Prepares a single change, which is either a whole transaction or an op of a multi. Each `write...` method reads a request
 // record, checks it against the pending view in the protocol's order, appends the transaction record, and updates the view. It
 // returns an error code; the appended bytes are valid only if that is `OK`.
 
@@ -101,7 +101,7 @@ export interface MemoryHeadroom {
 export interface TooLongTransaction {
   readonly op: number
   readonly sessionId: bigint
-  /** Its size when preparation stopped. For a multi, that is after the first part that does not fit. */
+  /** Its size when preparation stopped. For a multi, that is after the first op that does not fit. */
   readonly bytes: number
   readonly bytesMax: number
 }
@@ -173,7 +173,7 @@ export class ChangePreparer {
     return false
   }
 
-  /** Whether the current transaction has room for `bytes` more, plus its digest. */
+  /** Whether the current transaction has space for `bytes` more, plus its digest. */
   hasCapacity(out: ByteWriter, bytes: number): boolean {
     return out.position - this.transactionStart + bytes + TXN_DIGEST_SIZE <= this.transactionBytesMax
   }
@@ -294,7 +294,7 @@ export class ChangePreparer {
     return this.isAllowed(parent, Perm.admin) ? counterOfChildName(utf8Read(path, end - nameLength, end)) : 0
   }
 
-  /** The record of a replaced machine can keep a voter out, so it takes the permission to change the members. */
+  /** The record of a replaced machine can keep a voter out, so changing it requires the reconfig permission. */
   private isForOperators(bytes: Uint8Array, start: number, length: number): boolean {
     if (!isReplacementRecord(bytes, start, length)) return false
     const config = this.database.tree.findPath(CONFIG_PATH)
@@ -483,7 +483,7 @@ export class ChangePreparer {
     return ErrorCode.OK
   }
 
-  /** A check occurs only as a part of a multi. */
+  /** A check occurs only as an op of a multi. */
   writeCheck(input: ByteReader, out: ByteWriter): number {
     const length = Math.max(input.readSlice(), 0)
     const start = input.sliceStart
@@ -535,7 +535,7 @@ export class ChangePreparer {
     return this.database.tree.nodes.hasFree(pathLength, nameLength, dataLength, this.view.waitingCount)
   }
 
-  /** A consumer needs an empty ephemeral node and its container before it can delete a job, and so free memory. */
+  /** Whether the create may use the memory reserve. A queue consumer needs an empty ephemeral node and its container to delete a job. */
   private hasAllowance(type: number, isEphemeral: boolean, pathLength: number, dataLength: number): boolean {
     if (dataLength > 0 || !(isEphemeral || type === Op.createContainer)) return false
     return this.options.memory?.takeAllowance?.(RECORD_BYTES + pathLength) === true

@@ -12,16 +12,16 @@ import { ACL_BYTES_MIN } from '../acl/acl-bytes.ts'
 import type { RequestedOp } from '../database/multi-applier.ts'
 import { STAT_BYTES } from '../nodes/node-fields.ts'
 
-/** Up to this size, the number of parts is estimated from the length alone. */
+/** Up to this size, the number of ops is estimated from the length alone. */
 const ESTIMATED_BYTES_MAX = 4096
-/** The size of a delete part with a short path. */
+/** The size of a delete op with a short path. */
 const SHORT_OP_BYTES = 32
 const ALWAYS = (): boolean => true
 
 /**
- * Counts a multi's parts, reading from `input.position` through its end header. Returns -1 if the multi is malformed: an
+ * Counts a multi's ops, reading from `input.position` through its end header. Returns -1 if the multi is malformed: an
  * operation that a multi cannot contain, a null in place of a required value, or invalid create flags. Throws `DecodeError` if
- * the input ends early. `mayUseKeeper` is asked at each part with a `KeeperOp` other than `checkStat`.
+ * the input ends early. `mayUseKeeper` is asked at each op with a `KeeperOp` other than `checkStat`.
  */
 export function countMultiOps(input: ByteReader, mayUseKeeper: () => boolean = ALWAYS): number {
   for (let count = 0; ; count++) {
@@ -33,14 +33,16 @@ export function countMultiOps(input: ByteReader, mayUseKeeper: () => boolean = A
   }
 }
 
-/** Estimates the number of a multi's parts. Returns 0 for a long multi that is malformed. Does not move `input`. */
+/** Estimates the number of a multi's ops. Returns 0 for a long multi that is malformed. Does not move `input`. */
 export function estimateMultiOps(input: ByteReader): number {
   const length = input.remaining()
   if (length <= ESTIMATED_BYTES_MAX) return Math.ceil(length / SHORT_OP_BYTES)
   return Math.max(peek(input, countMultiOps) ?? 0, 0)
 }
 
-/** The parts of a multi that the log records with another type. Null if there are none, or if the multi is malformed. Does not move `input`. */
+/**
+ * The ops of a multi that the log records with another type. Null if there are none, or if the multi is malformed. Does not move `input`.
+ */
 export function requestedOpsOf(input: ByteReader): readonly RequestedOp[] | null {
   return peek(input, findRequestedOps)
 }
@@ -50,14 +52,14 @@ export function isLoggedAsOtherType(type: number): boolean {
 }
 
 /**
- * The index of the first part that creates an ephemeral node; -1 if none does, or if the multi is malformed. Does not move
+ * The index of the first op that creates an ephemeral node; -1 if none does, or if the multi is malformed. Does not move
  * `input`.
  */
 export function firstEphemeralOpIndex(input: ByteReader): number {
   return peek(input, () => findOps(input, isEphemeralCreate))?.[0]?.index ?? -1
 }
 
-/** The reader is just past the part. A create record ends with its flags. */
+/** The reader is just past the op. A create record ends with its flags. */
 function isEphemeralCreate(type: number, { view, position }: ByteReader): boolean {
   if (type !== Op.create && type !== Op.create2 && type !== KeeperOp.createIfNotExists) return false
   const flags = view.getInt32(position - 4)
@@ -95,7 +97,7 @@ function findOps(input: ByteReader, isWanted: (type: number, input: ByteReader) 
   }
 }
 
-/** Moves past the record of one part. Returns false if it is malformed. */
+/** Moves past the record of one op. Returns false if it is malformed. */
 export function skipMultiOp(type: number, input: ByteReader): boolean {
   if (input.readSlice() < 0) return false
   switch (type) {
@@ -135,6 +137,6 @@ function skipCreate(input: ByteReader, hasTtl: boolean): boolean {
   }
   const flags = input.readInt()
   if (hasTtl) input.readLong()
-  // The flags of a createTTL are checked when the part is prepared, so that only that part fails.
+  // The flags of a createTTL are checked when the op is prepared, so that only that op fails.
   return hasTtl || (isCreateMode(flags) && !isTtlMode(flags))
 }

@@ -1,4 +1,4 @@
-// Prepares a multi, which is atomic. Each part sees the effects of the earlier parts. If a part fails, the pending view is rolled
+// Prepares a multi, which is atomic. Each op sees the effects of the earlier ops. If an op fails, the pending view is rolled
 // back.
 
 import {
@@ -22,14 +22,14 @@ import { countMultiOps, isLoggedAsOtherType } from './multi-layout.ts'
 export class MultiPreparer {
   private readonly changes: ChangePreparer
   private readonly keeper: KeeperPreparer
-  /** The parts of the last multi that are logged with another type, or null. */
+  /** The ops of the last multi that are logged with another type, or null. */
   requestedOps: RequestedOp[] | null = null
 
   // The following fields describe the multi that is being prepared.
   private opCount = 0
   private opsStart = 0
   private goodCount = 0
-  /** The error code of the part that was prepared last. */
+  /** The error code of the op that was prepared last. */
   private code: number = ErrorCode.OK
 
   private readonly mayUseKeeper = (): boolean =>
@@ -40,7 +40,7 @@ export class MultiPreparer {
     this.keeper = keeper
   }
 
-  /** Reads a multi request and writes its transaction record. A failed part and all parts after it are written as errors. */
+  /** Reads a multi request and writes its transaction record. A failed op and all ops after it are written as errors. */
   write(input: ByteReader, out: ByteWriter): number {
     if (!this.begin(input, out)) return ErrorCode.MARSHALLING_ERROR
     this.advance(this.opCount, input, out)
@@ -49,7 +49,7 @@ export class MultiPreparer {
   }
 
   /**
-   * Like `write`, but yields after every `step` parts. No other transaction may be pending, because applying that transaction
+   * Like `write`, but yields after every `step` ops. No other transaction may be pending, because applying that transaction
    * between two steps would drop pending records.
    */
   *writeInSteps(input: ByteReader, out: ByteWriter, step: number): Steps<number> {
@@ -77,7 +77,7 @@ export class MultiPreparer {
     return true
   }
 
-  /** Prepares at most `countMax` parts. Returns false after the last part or a failed one. */
+  /** Prepares at most `countMax` ops. Returns false after the last op or a failed one. */
   private advance(countMax: number, input: ByteReader, out: ByteWriter): boolean {
     const to = Math.min(this.goodCount + countMax, this.opCount)
     for (; this.goodCount < to; this.goodCount++) {
@@ -93,12 +93,12 @@ export class MultiPreparer {
     return ErrorCode.OK
   }
 
-  /** Appends errors for the failed part and for the parts after it. */
+  /** Appends errors for the failed op and for the ops after it. */
   private writeFailure(out: ByteWriter): number {
     const { opsStart, goodCount: failedOp, code, opCount } = this
     this.changes.hints.clear()
     if (!this.changes.hasCapacity(out, ERROR_OP_BYTES * (opCount - failedOp))) {
-      // Only readers of the log would see the successful parts. Replace them with error parts, which are shorter and give the
+      // Only readers of the log would see the successful ops. Replace them with error ops, which are shorter and give the
       // client the same results.
       out.position = opsStart
       for (let i = 0; i < failedOp; i++) writeErrorOp(out, ErrorCode.OK)
@@ -108,7 +108,7 @@ export class MultiPreparer {
     return this.changes.fits(out) ? ErrorCode.OK : ErrorCode.MARSHALLING_ERROR
   }
 
-  /** Writes one part: its type, then its record as a buffer. Writes nothing if the part fails. Returns the error code. */
+  /** Writes one op: its type, then its record as a buffer. Writes nothing if the op fails. Returns the error code. */
   private prepareOp(index: number, input: ByteReader, out: ByteWriter): number {
     const { changes } = this
     const op = input.readInt()
@@ -149,7 +149,7 @@ export class MultiPreparer {
 /**
  * The transaction type for a create in a multi. The flags override the opcode: container flags make a container, and a createTTL
  * without TTL flags is a plain create. A create2 is logged as create, because Apache's 3.8 cannot replay a multi with a create2
- * part.
+ * op.
  */
 function typeOfCreateOp(op: number, input: ByteReader): number {
   const begin = input.position
@@ -163,7 +163,7 @@ function typeOfCreateOp(op: number, input: ByteReader): number {
   return op === Op.createTTL && isCreateMode(flags) && !isTtlMode(flags) ? Op.create : op
 }
 
-/** The size of the part that `writeErrorOp` writes. */
+/** The size of the op that `writeErrorOp` writes. */
 const ERROR_OP_BYTES = 12
 
 function writeErrorOp(out: ByteWriter, code: number): void {

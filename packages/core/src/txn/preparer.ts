@@ -63,7 +63,7 @@ export class Preparer {
     this.lastZxid = database.lastZxid
   }
 
-  /** The parts of the last multi that are logged with another type, or null. */
+  /** The ops of the last multi that are logged with another type, or null. */
   get requestedOps(): readonly RequestedOp[] | null {
     return this.multis.requestedOps
   }

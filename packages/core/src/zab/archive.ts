@@ -15,7 +15,7 @@ import { CTIME, CZXID, FIRST_CHILD, NEXT_SIBLING } from '../nodes/node-fields.ts
  */
 export type ArchiveLeaderVerdict = 'follow' | 'compare' | 'wait' | 'refuse'
 
-/** `leadersId` is the history id in LEADERINFO: see `Extension`. */
+/** `leadersId` is the cluster ID in LEADERINFO: see `Extension`. */
 export function judgeLeaderForArchive(
   local: { readonly id: number; readonly lastZxid: number },
   leadersId: number | undefined,
@@ -42,7 +42,7 @@ export function treeOriginOf({ tree, lastZxid, restoredAt }: Database): TreeOrig
   return { lastZxid, restoredAt, rootChildren }
 }
 
-/** Judges a leader's snapshot. A restore counts only with equal history ids, because a new ensemble may have got the same backup. */
+/** Judges a leader's snapshot. A restore counts only with equal cluster IDs, because a new ensemble may have got the same backup. */
 export function judgeSnapshotForArchive(
   local: TreeOrigin,
   next: TreeOrigin,
@@ -76,12 +76,12 @@ export class ArchiveLag {
     this.goal = { zxid: leadersZxid, atMs: nowMs }
   }
 
-  /** The loss of all voters would cost the writes of this period. */
+  /** The archive's lag in time: if all voters were lost, the writes of this period would be lost too. */
   durationMs(nowMs: number): number {
     return nowMs - this.completeAtMs
   }
 
-  /** The number of missing transactions, at least. */
+  /** A lower bound for the number of transactions that the archive lacks. */
   count(leadersZxid: number): number | null {
     const { zxid } = this
     if (zxid === null) return null

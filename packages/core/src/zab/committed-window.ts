@@ -12,7 +12,7 @@ const EXTENDED_ENTRIES_MAX = 250_000
 /** Above this size the window drops the oldest committed transactions, even if it has only a few. */
 const WINDOW_BYTES_MAX = 64 * 1024 * 1024
 
-/** The window asks for its share of the memory again when this fraction of the share has been appended. */
+/** The window recomputes its memory limit after this fraction of the limit has been appended. */
 const REVIEW_SHARE = 1 / 16
 
 /**
@@ -44,11 +44,11 @@ export class CommittedWindow {
   lastEvicted = 0
   /** Bytes of all entries that were ever appended. */
   appendedBytes = 0
-  /** Members with clients are away, and should find all that they miss in memory. The size limit still applies. */
+  /** Set while members with clients are disconnected, so that they can catch up from memory. The size limit still applies. */
   isExtended = false
   /** Returns the bytes that the server's memory allows for a window that now has `heldBytes`. */
   capacityOf: (heldBytes: number) => number = () => Number.POSITIVE_INFINITY
-  /** The log's files may lack later transactions. The window keeps them, and this one as the link between the two. */
+  /** The last zxid that can be read from the log files. The window keeps this transaction, as an overlap, and all later ones. */
   readableZxid: () => number = () => Number.POSITIVE_INFINITY
   private capacityBytes = 0
   private bytesUntilReview = 0
@@ -131,7 +131,7 @@ export class CommittedWindow {
 
   /**
    * From now on all transactions up to `zxid` are committed. Those after `appliedZxid` stay, because a snapshot of the tree lacks
-   * them, and the log may be damaged.
+   * them, and the log may be corrupt.
    */
   commit(zxid: number, appliedZxid: number = zxid): void {
     while (this.committed < this.count && this.zxidAt(this.committed) <= zxid) this.committed++

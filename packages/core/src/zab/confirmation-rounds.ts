@@ -4,7 +4,7 @@ import type { LeaderConfigs } from './leader-effects.ts'
 
 /**
  * Proves that a leader still leads. Each PING carries the number of the latest round, and every learner, including Apache's,
- * returns that number. A follower closes its link before it promises another epoch. So when a quorum has answered a round, no
+ * returns that number. A follower closes its link before it accepts another epoch. So when a quorum has answered a round, no
  * later leader existed when that round began. The commit of an earlier proposal does not prove this, because its acknowledgements
  * may be old.
  *

@@ -7,34 +7,34 @@ import type { LeaderOptions } from './leader-effects.ts'
 
 /** What a leader has learnt about a server's disk. A finding outlives the connection. */
 type Finding =
-  /** It may lack transactions that its server has acknowledged. */
+  /** The disk may lack transactions that its server has acknowledged. */
   | 'new'
-  /** It is `new`, and is known to have had transactions that this leader lacks. */
+  /** The disk is `new`, and is known to have had transactions that this leader lacks. */
   | 'lacking'
-  /** It comes from another server, or is new and came late, so it may lack a promise to a later leader. */
+  /** The disk is copied from another server, or is new and joined late. Its server may have accepted a later epoch with its old disk. */
   | 'unbound'
-  /** Its history contradicts that of this leader. */
+  /** The disk's history contradicts that of this leader. */
   | 'diverged'
-  /** Its history continues after the end of this leader's. */
+  /** The disk's history continues after the end of this leader's. */
   | 'ahead'
-  /** It had already accepted this epoch when its server connected. */
+  /** The disk had already accepted this epoch when its server connected. */
   | 'repeated'
 
 type LocalHistoryInfo = Pick<LeaderOptions, 'sid' | 'disk' | 'currentEpoch' | 'lastZxid' | 'hasTransactions'>
 
 /**
- * Tracks the disks of the servers that have promised to follow a leader. The leader waits for a quorum of promises because every
+ * Tracks the disks of the servers that have accepted a leader's epoch. The leader waits for a quorum of ACKEPOCHs because every
  * committed transaction is then on at least one of these disks. Three kinds of disks break that guarantee:
  *
  * - New disks. The server may have lost its old disk, and with it transactions that it had acknowledged. The only copy may then
- * be on an absent server. So a new disk counts only if every voter has promised, or if every possible quorum contains a server
- * that has promised with its old disk. A disk that a standalone server or another member has used counts as new. These rules also
+ * be on an absent server. So a new disk counts only if every voter has accepted the epoch, or if every possible quorum contains a server
+ * that has done so with its old disk. A disk that a standalone server or another member has used counts as new. These rules also
  * apply to the leader's own disk.
  *
- * - Incomplete disks. They have kept their promises, and know what they have lost. If the leader has all of that, such a disk
- * counts like a whole one, or like a new one if it may have acknowledged more. Otherwise it never helps to cover a quorum.
+ * - Incomplete disks. They have kept their accepted epochs, and know what they have lost. If the leader has all of that, such a disk
+ * counts like an intact one, or like a new one if it may have acknowledged more. Otherwise it never helps to cover a quorum.
  *
- * - Disks with another history. They prove nothing about this history. If their servers are a quorum, this leader has the wrong
+ * - Disks with a diverged history. They prove nothing about this history. If their servers are a quorum, this leader has the wrong
  * history.
  */
 export class EpochAckDiskTracker {
@@ -45,7 +45,7 @@ export class EpochAckDiskTracker {
 
   constructor(local: LocalHistoryInfo) {
     this.local = local
-    // Rule copied-disk-is-new.
+    // Rule copied-disk-is-new: this server may have accepted a later epoch with its previous disk.
     if (hasUnknownAcks(local.disk)) this.record(local.sid, 'new')
   }
 
@@ -57,7 +57,7 @@ export class EpochAckDiskTracker {
     this.findings.set(finding, (this.findings.get(finding) ?? new Set<number>()).add(sid))
   }
 
-  /** No later leader can count on a promise that this server's disk lacks. */
+  /** Call once no later leader can rely on an epoch that this server accepted with its previous disk. */
   clearUnbound(sid: number): void {
     this.findings.get('unbound')?.delete(sid)
   }
@@ -66,23 +66,23 @@ export class EpochAckDiskTracker {
     return this.findings.get(finding) ?? new Set()
   }
 
-  /** Call with each ACKEPOCH. It `isLate` if the leader has its promises already. */
+  /** Call with each ACKEPOCH. `isLate` is true if a quorum has already accepted the leader's epoch. */
   ackEpochReceived(sid: number, currentEpoch: number, history: AckEpochHistory, isLate: boolean): void {
-    // Rule late-disk-is-doubtful. A new disk that was not there for the promises is as doubtful as a copy.
+    // Rule late-disk-is-doubtful: a new disk that joins after a quorum has accepted the epoch is treated like a copied disk.
     const isLateNewDisk = isLate && currentEpoch <= 0 && history.zxid <= 0 && history.knowsFingerprints
     if ((isLateNewDisk || history.isFromElsewhere) && !history.isNewDiskApproved && this.hasHistory) this.record(sid, 'unbound')
   }
 
-  /** Call with each promise that counts. */
+  /** Call with each ACKEPOCH that counts towards the quorum. */
   promised(sid: number, currentEpoch: number, history: AckEpochHistory): void {
     const { local } = this
     // An ensemble without any transaction is probably still being set up, so an Apache server that starts late counts. Our own
     // servers wait for the other voters in any case, because an absent one may have the first writes.
     const isNewDisk = currentEpoch === 0 && history.zxid === 0 && (local.hasTransactions || history.knowsFingerprints)
-    // Rule copied-disk-is-new.
+    // Rule copied-disk-is-new: a disk from another server may lack acknowledged transactions, like a new one.
     if ((isNewDisk || history.isFromElsewhere) && !history.isNewDiskApproved && this.hasHistory) this.record(sid, 'new')
     if (history.claim === undefined) return
-    // Rule claim-is-met.
+    // Rule claim-is-met: the leader must have everything that the incomplete disk once had.
     const isMet = coversDiskClaim(local.currentEpoch, local.lastZxid, history.claim)
     if (!isMet || !history.claim.isExact) this.record(sid, 'new')
     if (!isMet) this.record(sid, 'lacking')
@@ -96,13 +96,13 @@ export class EpochAckDiskTracker {
     return `${missing}, since the disk of ${serverNames(this.with('new'))} is new, incomplete or from elsewhere, and may lack writes`
   }
 
-  /** Whether the leader may proceed with the promises of `acks`, although new disks may have lost committed transactions. */
+  /** Whether the leader may proceed with the ACKEPOCHs of `acks`, although new disks may have lost committed transactions. */
   isCovered(verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): boolean {
     return this.coversWithout(this.with('new'), verifiers, acks)
   }
 
   /**
-   * Whether the acknowledgements of NEWLEADER prove that no later leader has a quorum. The promises do not, because this leader may
+   * Whether the acknowledgements of NEWLEADER prove that no later leader has a quorum. The ACKEPOCHs do not, because this leader may
    * have been paused since.
    */
   isConfirmed(verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): boolean {
@@ -111,7 +111,7 @@ export class EpochAckDiskTracker {
 
   private coversWithout(doubtful: ReadonlySet<number>, verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): boolean {
     if (doubtful.size === 0 || this.areNewDisksApproved) return true
-    // Rule promises-cover-quorums.
+    // Rule promises-cover-quorums: unless all voters have answered, every possible quorum must include a trusted disk that has.
     return verifiers.every((verifier) => {
       const unseen = [...verifier.voters].filter((sid) => !acks.has(sid) || doubtful.has(sid))
       const isComplete = unseen.every((sid) => acks.has(sid) && !(doubtful.has(sid) && this.with('lacking').has(sid)))
@@ -119,7 +119,7 @@ export class EpochAckDiskTracker {
     })
   }
 
-  /** The voters whose only promise for this epoch was lost with a connection, or went to another leader. They can never count in it. */
+  /** The voters whose first ACKEPOCH for this epoch was lost with a connection, or went to another leader. They can never count in it. */
   lostPromises(verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): number[] {
     return [...this.with('repeated')].filter((sid) => !acks.has(sid) && verifiers.some(({ voters }) => voters.has(sid)))
   }

@@ -1,4 +1,4 @@
-// The leader's part in early failover. It sends frequent signs of life, so that tskeeper followers notice its failure long before
+// The leader's part in early failover. It sends frequent fast heartbeats, so that tskeeper followers notice its failure long before
 // `syncLimit`. The follower's part is in leader-liveness.ts.
 //
 // The next leader can expire sessions one session timeout after its election. By then, no server that stayed with this leader may
@@ -14,7 +14,7 @@ import type { Leader } from './leader.ts'
 import { FAST_HEARTBEAT_INTERVAL_MS } from './leader-liveness.ts'
 
 /**
- * If a voter has been silent for this many intervals, its signs of life carry the "unheard" flag, which asks it to answer. If the
+ * If a voter has been silent for this many intervals, its fast heartbeats carry the "unheard" flag, which asks it to answer. If the
  * flag stays set, the voter gives up on this leader.
  */
 const UNHEARD_INTERVALS = 2
@@ -31,20 +31,20 @@ const NO_QUORUM_MS = 1500
  */
 const NO_COMMIT_MS = 1500
 /**
- * A winner that stores its epoch sends signs for this long after each answer of its disk. Its followers then wait for their own limit,
- * so a sync may take 3.3 s by default, and a hung winner is still replaced within 5 s.
+ * A winner that stores its epoch sends heartbeats for this long after each completed disk call. Its followers then wait for their own
+ * limit, so a sync may take 3.3 s by default, and a hung winner is still replaced within 5 s.
  */
 const DISK_TIMEOUT_MS = 1500
 
 export interface FastHeartbeatSettings {
   readonly serverId: number
-  /** The silence after which a follower reports its leader as lost. 0 turns the signs of life off. */
+  /** The silence after which a follower reports its leader as lost. 0 turns the fast heartbeats off. */
   readonly leaderSilenceLimitMs: number
   readonly minSessionTimeoutMs: number
   readonly tickTimeMs: number
 }
 
-/** What the signs of life ask of their shell. */
+/** The I/O and timers that `FastHeartbeats` needs from the server. */
 export interface FastHeartbeatEffects<Link> {
   /** From the learner's first packet. `isAnnounced` is false if that had no extension, as with Apache's servers. */
   capabilitiesOf(link: Link): { readonly isAnnounced: boolean; readonly hasLeases: boolean }
@@ -59,7 +59,7 @@ export class FastHeartbeats<Link extends object> {
   private readonly settings: FastHeartbeatSettings
   private readonly leader: Leader<Link>
   private readonly effects: FastHeartbeatEffects<Link>
-  /** Until the leader serves, it records which servers it hears, and signs only while its disk works. */
+  /** Until the leader serves, it records which servers it hears, and sends heartbeats only while its disk works. */
   private stage: 'listening' | 'signing' | 'over' = 'listening'
   /**
    * Time is measured by counting timer intervals, so that a pause of this process is not mistaken for silence of the other
@@ -95,7 +95,7 @@ export class FastHeartbeats<Link extends object> {
     this.diskIntervalsLeft = DISK_TIMEOUT_MS / FAST_HEARTBEAT_INTERVAL_MS
   }
 
-  /** Only releases with leases take a sign before their synchronisation. Apache's followers would exit. */
+  /** Only releases with leases accept a fast heartbeat before their synchronisation. Apache's followers would exit. */
   private heartbeatDuringDiskWork(): void {
     const { effects } = this
     if (--this.diskIntervalsLeft > 0) effects.startTimer(FAST_HEARTBEAT_INTERVAL_MS)
@@ -118,15 +118,15 @@ export class FastHeartbeats<Link extends object> {
   }
 
   /**
-   * Only for a restore, where the leader goes silent on purpose and must win the next election. Until its next sign, its followers
-   * then wait for `syncLimit`, instead of giving it up and passing it over.
+   * Only for a restore, where the leader goes silent on purpose and must win the next election. Until its next heartbeat, its followers
+   * then wait for `syncLimit`, instead of abandoning it and excluding it from the election.
    */
   forbidFailover(): void {
     for (const link of this.leader.forwarding) if (this.signedLinks.has(link)) this.effects.sendFastHeartbeat(link, false, false)
   }
 
   /**
-   * Sends signs of life at once. The new learner needs its first sign. Its arrival may also rule out early failover, and the
+   * Sends fast heartbeats at once. The new learner needs its first one. Its arrival may also rule out early failover, and the
    * followers must learn that before the new learner serves clients.
    */
   learnerJoins(): void {
@@ -153,7 +153,7 @@ export class FastHeartbeats<Link extends object> {
     const { leader } = this
     if (this.interval - this.progressIn <= NO_COMMIT_MS / FAST_HEARTBEAT_INTERVAL_MS) return false
     const waiting = leader.forwarding.filter((each) => (this.ackedZxids.get(each) ?? -1) > leader.lastCommitted)
-    // If they are a quorum, the proposal waits for the other list of a reconfiguration, and so would a new leader.
+    // If the servers that have acknowledged are a quorum, the proposal waits for a reconfiguration's other quorum, as a new leader would.
     return (
       waiting.includes(link) && !leader.committed.containsQuorum(new Set(waiting.flatMap((each) => leader.sidOf(each) ?? [])))
     )
@@ -181,7 +181,7 @@ export class FastHeartbeats<Link extends object> {
   }
 
   /**
-   * A follower of an earlier release treats its first sign of life as a permanent permission for early failover. So it gets signs
+   * A follower of an earlier release treats its first fast heartbeat as a permanent permission for early failover. So it gets them
    * only if a failover needs every other member, as with three voters and no observers. Then no member can stay behind with the
    * old leader.
    */

@@ -15,7 +15,7 @@ import { AckEpochZxidSentinel } from '../election/disk-status.ts'
 
 /**
  * - `same`: they have a transaction in common, and no transaction contradicts this;
- * - `other`: they have different transactions with the same zxid, or no transaction in common and different history ids;
+ * - `other`: they have different transactions with the same zxid, or no transaction in common and different cluster IDs;
  * - `unknown`: there is no transaction to compare.
  */
 export type HistoryRelation = 'same' | 'other' | 'unknown'
@@ -37,7 +37,7 @@ export function lastHeldZxidUpTo(zxid: number, heldZxids: readonly number[]): nu
 
 /** Access to this server's own history, for comparing it with another server's. */
 export interface LocalHistoryView {
-  /** See `HistoryFacts`. */
+  /** The cluster ID: see `HistoryFacts`. */
   readonly id: number
   /** The transaction with this zxid, see `fingerprintOf`. */
   transactionAt(zxid: number): LocalFingerprint
@@ -45,12 +45,12 @@ export interface LocalHistoryView {
 
 /** What a leader or observer master must know about a learner's history in order to synchronise it. */
 export interface LearnerHistory {
-  /** The learner's last transaction; -1 if its data do not count. */
+  /** The learner's last transaction; -1 if its data does not count. */
   readonly zxid: number
   readonly relation: HistoryRelation
   /** The learner understands the fingerprint in TRUNC, and checks its own transaction against it before truncating. */
   readonly knowsFingerprints: boolean
-  /** The id of the learner's history. Absent or 0 if it has none. */
+  /** The learner's cluster ID. Absent or 0 if it has none. */
   readonly clusterId?: number
   /** See `HistoryFacts`. */
   readonly firstRoot?: FirstRoot | undefined
@@ -64,17 +64,17 @@ export interface JoinContext {
 
 /**
  * A learner that has `refused` a truncation asks for a snapshot instead, and keeps its files until then.
- * That hides whether it is ahead, which is safe only towards the leader that has already decided against the end of this history.
+ * That hides whether it is ahead, which is safe only towards the leader that has already rejected the end of this history.
  */
 export function hasRefusedTruncation(now: JoinContext, refused: JoinContext | null): boolean {
   return refused?.leaderId === now.leaderId && refused.currentEpoch === now.currentEpoch
 }
 
-/** Whether transactions alone may leave a learner with another root than that of this server, whose history ends at `lastZxid`. */
+/** Whether transactions alone may leave a learner with another root ACL than that of this server, whose history ends at `lastZxid`. */
 export function mayDifferInRootAcl(learner: LearnerHistory, localRoot: FirstRoot | undefined, lastZxid: number): boolean {
   if (localRoot === undefined) return false
   if (learner.firstRoot === undefined) return lastZxid === 0
-  // The tree of `tskeeper init` and one that a leader has closed differ in the Stat of `/zookeeper/config`.
+  // The tree of `tskeeper init` and one whose root ACL a leader has restricted differ in the Stat of `/zookeeper/config`.
   return learner.firstRoot !== localRoot || (localRoot === 'closed' && lastZxid === 0)
 }
 
@@ -88,7 +88,7 @@ export function fingerprintOf(bytes: Uint8Array, start: number): number {
   return hash | 0
 }
 
-/** Compares a peer's marks with this server's own history. */
+/** Compares a peer's marks (zxids with the fingerprints of their transactions) with this server's own history. */
 export function compareHistories(
   { agreement, historyId: clusterId, marks }: Pick<HistoryFacts, 'agreement' | 'historyId' | 'marks'>,
   local: LocalHistoryView,
@@ -109,13 +109,13 @@ export function compareHistories(
   return clusterId !== 0 && localId !== 0 && clusterId !== localId ? 'other' : 'unknown'
 }
 
-/** A learner's history when the learner promises to follow. */
+/** A learner's history, as reported in ACKEPOCH. */
 export interface AckEpochHistory extends LearnerHistory {
   /** The disk may lack transactions that its server has acknowledged, so a quorum must not depend on it. */
   readonly isFromElsewhere: boolean
   /** An operator has allowed this disk to count towards a quorum despite `isFromElsewhere`. */
   readonly isNewDiskApproved: boolean
-  /** Set for an incomplete disk that has kept its promises. */
+  /** Set for an incomplete disk that has kept its accepted epoch. */
   readonly claim?: DiskClaim | undefined
 }
 
@@ -128,7 +128,7 @@ export function readLearnerHistory(reportedZxid: number, data: ByteReader, local
   }
   const relation = compareHistories(info, local)
   const hasTransactions = zxid > 0 || zxid === AckEpochZxidSentinel.wantsReplacement
-  // The ensemble has a history id, but this disk has neither that id nor any of the ensemble's transactions.
+  // The ensemble has a cluster ID, but this disk has neither that id nor any of the ensemble's transactions.
   const hasNothingInCommon = relation === 'unknown' && hasTransactions && info.historyId === 0 && local.id !== 0
   return {
     zxid,

@@ -17,7 +17,7 @@ export interface LeaderEffects<Link extends object> {
   readonly localHistory: LocalHistoryView
   /** The new epoch is decided. The shell calls `epochStored` when it is durable: at once, or in a later turn. */
   persistAcceptedEpoch(epoch: number): void
-  /** A quorum has promised to follow. `epochStored` must follow in the same way. */
+  /** A quorum has accepted the epoch. `epochStored` must follow in the same way. */
   persistCurrentEpoch(epoch: number): void
   /**
    * Stores `config` as the last proposed configuration, durable before the log's next entry. From now on its members receive election
@@ -98,7 +98,7 @@ export interface LeaderEffects<Link extends object> {
   closeLink(link: Link, reason: string): void
   /**
    * Ends the role: back to LOOKING. The shell closes all links. `reason` is a sentence for the log. If this server leads again, it
-   * must exceed `promisedEpoch`, because the voter with that promise may again connect only after the epoch is decided.
+   * must exceed `promisedEpoch`, because the voter that has accepted it may again connect only after the epoch is decided.
    */
   resign(reason: string, promisedEpoch: number): void
 }

@@ -1,19 +1,19 @@
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 
-/** How often a tskeeper leader sends a keepalive to each of its learners, in milliseconds. */
+/** How often a tskeeper leader sends a fast heartbeat to each of its learners, in milliseconds. */
 export const FAST_HEARTBEAT_INTERVAL_MS = 100
 
 /** A voter's report is valid for this many intervals. Voters repeat their reports in each interval. */
 const REPORT_INTERVALS = 3
 
 /**
- * Each sign of life from the leader says whether the leader hears this server. This many consecutive negative ones are tolerated,
+ * Each fast heartbeat from the leader says whether the leader hears this server. This many consecutive negative ones are tolerated,
  * because this server's reply may still be in flight. After more, the leader counts as unreachable.
  */
 const UNHEARD_HEARTBEATS_MAX = 2
 
 /**
- * Detects early that a leader has stopped or is cut off. A follower that gets no keepalives reports this to the other voters.
+ * Detects early that a leader has stopped or is partitioned. A follower that gets no fast heartbeats reports this to the other voters.
  * When a quorum reports it, each of them abandons the leader.
  *
  * One follower's report is not enough: its own connection may be at fault, and an election would disconnect clients needlessly.
@@ -23,7 +23,7 @@ export class LeaderLiveness {
   private limitMs: number
   private intervals = 0
   private silentIntervals = 0
-  /** The number of consecutive signs of life in which the leader reported that it does not hear this server. */
+  /** The number of consecutive fast heartbeats in which the leader reported that it does not hear this server. */
   private unheardCount = 0
   private intervalsSinceHeartbeat = 0
   /** The voters that report the leader as silent, each with the local interval number at which its last report arrived. */
@@ -44,12 +44,12 @@ export class LeaderLiveness {
   /** The leader has sent something. */
   heard(): void {
     // Data from the leader counts as contact, unless the leader keeps reporting that it does not hear this server. An old report
-    // is ignored, because on a slow link newer signs of life may be queued behind large proposals.
+    // is ignored, because on a slow link newer fast heartbeats may be queued behind large proposals.
     if (this.unheardCount <= UNHEARD_HEARTBEATS_MAX || this.intervalsSinceHeartbeat > UNHEARD_HEARTBEATS_MAX)
       this.silentIntervals = 0
   }
 
-  /** A sign of life has arrived. `isUnheard` is true if it says that the leader does not hear this server. */
+  /** A fast heartbeat has arrived. `isUnheard` is true if it says that the leader does not hear this server. */
   fastHeartbeatReceived(isUnheard: boolean): void {
     this.intervalsSinceHeartbeat = 0
     this.unheardCount = isUnheard ? this.unheardCount + 1 : 0

@@ -19,7 +19,7 @@ import { serverNames } from '../membership/server-names.ts'
 import type { Leader } from './leader.ts'
 import type { BroadcastCheckpoint } from './replaced-disk-fence.ts'
 
-/** A new leader with such syncs delays a failover by two seconds or more. */
+/** A disk sync of this duration counts as slow. On a new leader it delays a failover by two seconds or more. */
 export const SLOW_SYNC_MS = 1000
 /** A successor that needs longer to answer and to sync the current proposals counts as behind. */
 const CHECK_MS = 1000
@@ -33,11 +33,11 @@ const STRAGGLERS_MS = 100
 /** The time that learners have to close their links. If the leader closed first, a reset could discard its last packets. */
 const LINGER_MS = 500
 
-/** What a handover asks of its shell. `Requester` is the shell's token for an operator's request. */
+/** What a leader transfer asks of its shell. `Requester` is the shell's token for an operator's request. */
 export interface LeaderTransferEffects<Link, Requester> {
   /** False for Apache's servers and for releases before 0.4.0. */
   knowsLeaderTransfer(link: Link): boolean
-  /** Whether a change of leader closes connections of this learner's clients, or with null, of this server's. */
+  /** Whether a leader change closes connections of this learner's clients, or with null, of this server's. */
   closesConnections(link: Link | null): boolean
   /** How long this follower took to acknowledge a recent proposal; 0 if that is unknown. */
   lastAckMs(link: Link): number
@@ -217,7 +217,7 @@ export class LeaderTransfer<Link extends object, Requester> {
 
   private mayCommit(): boolean {
     const { leader } = this
-    // With an oracle, a leader is answered although no follower is connected.
+    // With an oracle, a leader gets its quorum although no follower is connected.
     return leader.committed.containsQuorum(new Set([this.serverId, ...this.votersAmong(this.links)])) || leader.isQuorumResponsive
   }
 
@@ -256,7 +256,7 @@ export class LeaderTransfer<Link extends object, Requester> {
     const { committed, lastSeen } = this.leader
     const { links } = this
     if (lastSeen.version > committed.version) return 'a reconfiguration is in progress'
-    // Such a voter would start an election, and the successor may need it for its quorum.
+    // A voter that does not support leader transfer would start an election, and the successor may need it for its quorum.
     const others = this.votersAmong(links.filter((link) => !this.effects.knowsLeaderTransfer(link)))
     if (others.length > 0) return `all voters must run tskeeper 0.4.0 or later, unlike ${serverNames(others)}`
     const followers = this.votersAmong(links)

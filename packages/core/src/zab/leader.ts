@@ -30,14 +30,14 @@ import { type BroadcastCheckpoint, isFenceWaived, ReplacedDiskFence } from './re
 import { epochForForeignDisk } from './restore-mark.ts'
 
 /**
- * The phases of a leader. It waits three times for a quorum: to report its epochs, to promise to follow, and to acknowledge
+ * The phases of a leader. It waits three times for a quorum: to report its epochs, to accept the new epoch, and to acknowledge
  * NEWLEADER. Then it leads until its role is over.
  */
 export type LeaderPhase = 'epoch' | 'promises' | 'newLeader' | 'leading' | 'over'
 
-/** An ordinary wait of a replaced disk is over long before this many heartbeats. */
+/** A replaced disk's wait is reported after this many heartbeats. A normal wait is much shorter. */
 const FENCE_REPORT_BEATS = 3
-/** Short ticks do not make disks faster. */
+/** The minimum wait for a follower's ACKEPOCH. It needs a disk sync, however short `tickTime` is. */
 const PROMISE_WAIT_MIN_MS = 2000
 
 /**
@@ -53,7 +53,7 @@ const PROMISE_WAIT_MIN_MS = 2000
  */
 export class Leader<Link extends object> {
   /**
-   * The history id of a learner that may share this history, or 0. A leader has no id yet if its own leader failed before UPTODATE.
+   * The cluster ID of a learner that may share this history, or 0. A leader has no id yet if its own leader failed before UPTODATE.
    * With a new id, it would take the absent members for those of another installation.
    */
   learnersClusterId = 0
@@ -68,8 +68,8 @@ export class Leader<Link extends object> {
   /** Until the epoch is decided: the largest epoch that a voter has reported, plus one. Afterwards: the decided epoch. */
   private proposedEpoch = -1
   /**
-   * The voters that have completed the current phase. Depending on the phase, they have reported their epochs, promised to
-   * follow, or acknowledged NEWLEADER.
+   * The voters that have completed the current phase. Depending on the phase, they have reported their epochs, accepted the new epoch,
+   * or acknowledged NEWLEADER.
    */
   private quorum: QuorumTracker
   /** Heartbeats since the leader began to wait for the current quorum, or since a synchronisation last made progress. */
@@ -80,7 +80,7 @@ export class Leader<Link extends object> {
   private commonRound = 0
   private anonymousSid = 0
   private greetingCount = 0
-  /** The voters with empty disks for whose connections the epoch waits. */
+  /** The voters with empty disks that should connect before the leader decides its epoch. */
   private expected: readonly number[] = []
   /** The committed configuration at the last heartbeat, and the heartbeats for which members may still be storing it. */
   private storing: { readonly config: QuorumVerifier; beats: number }
@@ -159,7 +159,7 @@ export class Leader<Link extends object> {
     return this.quorum.hasAllQuorums() ? this.disks.explain(missing) : missing
   }
 
-  /** Members hold their logs while they store a new configuration, so their acknowledgements are late even if their disks work. */
+  /** Members pause their logs while they store a new configuration, so their acknowledgements are late even if their disks work. */
   private get isConfigFresh(): boolean {
     return this.storing.beats > 0
   }
@@ -262,7 +262,7 @@ export class Leader<Link extends object> {
     if (this.state === 'epoch') this.start()
   }
 
-  /** The role has ended. No effect follows, not even of the current input, except that links are still closed and counted. */
+  /** The role has ended. All effects stop, including those of the current input, except that links are still closed and counted. */
   stop(): void {
     this.effects = noEffects({ queryOracle: () => false, adoptedEpochOf: () => -1, localHistory: this.effects.localHistory })
     this.broadcast?.redirect(this.effects)
@@ -291,7 +291,7 @@ export class Leader<Link extends object> {
     return this.state === 'promises' || (this.state === 'newLeader' && this.fence.waiting.size > 0)
   }
 
-  /** Whether a quorum has promised, but too few of its disks count. */
+  /** Whether a quorum has accepted the epoch, but too few of its disks count. */
   get needsAbsentVoter(): boolean {
     return this.awaitsApproval && (this.state === 'newLeader' || this.quorum.hasAllQuorums())
   }
@@ -303,7 +303,7 @@ export class Leader<Link extends object> {
   }
 
   /**
-   * A packet; its data are `bytes[start, end)`, empty for none. Of several successive ACKs the shell may pass only the last one. Returns
+   * A packet; its data is `bytes[start, end)`, empty for none. Of several successive ACKs the shell may pass only the last one. Returns
    * true if the shell must handle the packet itself: a REQUEST, REVALIDATE or PING.
    */
   packet(link: Link, type: number, zxid: number, bytes: Uint8Array, start: number, end: number): boolean {
@@ -381,7 +381,7 @@ export class Leader<Link extends object> {
    * working disk nor a quorum has yet. A new log takes many calls, so otherwise slow disks would cause an election.
    */
   diskResponded(syncedZxid: number, lastSyncMs: number): void {
-    // An equal disk may have to finish an earlier sync first.
+    // A follower with an equally slow disk may have to finish an earlier sync first.
     const graceBeats = Math.min(Math.floor(lastSyncMs / this.heartbeatMs), this.options.syncLimitTicks * 2)
     for (const [, learner] of this.learners) learner.grantGraceAfter(Math.max(syncedZxid, this.lastCommitted), graceBeats)
   }
@@ -486,7 +486,7 @@ export class Leader<Link extends object> {
       this.close(link, `it has the id of this server, ${sid}: one of the two servers has a wrong myid file`)
       return
     }
-    // A replaced machine must not push its successor out. Only the promise tells the two apart.
+    // A replaced machine must not disconnect its successor. Only ACKEPOCH tells the two apart.
     if (this.diskZxidOf(sid) === 0) this.closeOlderLinkOf(sid, link)
     // The learner's last vote may not have arrived yet.
     const adoptedEpoch = info.hasAdoptedEpoch ? epochOf(zxid) : this.effects.adoptedEpochOf(sid)
@@ -500,15 +500,15 @@ export class Leader<Link extends object> {
     else if (this.isBound(sid, epochOf(zxid)) && !this.isOutsider(sid, adoptedEpoch)) {
       this.resign(
         `server ${sid} has promised epoch ${epochOf(zxid)} and cannot follow in epoch ${this.proposedEpoch}: a later one begins`,
-        // An outsider's epoch must not be overtaken. A number that is probably wrong is not remembered, so an operator can remove it.
+        // The next epoch must not overtake a foreign disk's. An implausible epoch is ignored too, so an operator can remove it.
         adoptedEpoch > this.proposedEpoch || epochOf(zxid) >= ADOPTED_EPOCH_MAX ? 0 : epochOf(zxid),
       )
     } else if (this.state !== 'promises' || this.isEpochStored) this.sendEpoch(link, learner)
   }
 
   /**
-   * Whether a voter has promised a later epoch, to a leader that then failed. The voter cannot follow in this epoch, so this
-   * leader resigns to start a later one. That cannot repeat forever, because servers promise an epoch only after a quorum has
+   * Whether a voter has accepted a later epoch, from a leader that then failed. The voter cannot follow in this epoch, so this
+   * leader resigns to start a later one. That cannot repeat forever, because servers accept an epoch only after a quorum has
    * connected.
    */
   private isBound(sid: number, acceptedEpoch: number): boolean {
@@ -516,7 +516,7 @@ export class Leader<Link extends object> {
   }
 
   /**
-   * Whether a voter's disk belongs to another history. A server adopts an epoch only after a quorum has promised it, and every
+   * Whether a voter's disk belongs to another history. A server adopts an epoch only after a quorum has accepted it, and every
    * quorum contains a follower of this leader. So a disk with a later epoch than this leader's cannot come from this ensemble.
    * The leader sends its epoch as usual, and the voter then disconnects.
    */
@@ -526,7 +526,9 @@ export class Leader<Link extends object> {
     return true
   }
 
-  /** A disk from an epoch that a restore has skipped is told an earlier one, at which learners of every release disconnect. */
+  /**
+   * If a learner's disk is from an epoch that a restore has skipped, sends it an earlier epoch, so that it disconnects in every release.
+   */
   private turnsAwaySurvivor(link: Link, sid: number, adoptedEpoch: number): boolean {
     const { restore } = this.options
     const epoch = restore === undefined ? null : epochForForeignDisk(restore, this.proposedEpoch, adoptedEpoch)
@@ -658,7 +660,7 @@ export class Leader<Link extends object> {
     if (sid !== null && this.configs.committed.voters.has(sid)) this.disks.record(sid, 'ahead')
   }
 
-  /** Resigns if the quorum needs a server that is ahead. A follower that owes its promise for over a tick may have failed. */
+  /** Resigns if the quorum needs a server that is ahead. A follower whose ACKEPOCH is outstanding for over a tick may have failed. */
   private yieldLeadership(): void {
     const limitMs = Math.max(this.options.tickTimeMs, PROMISE_WAIT_MIN_MS) * (this.options.aheadBackoff ?? 1)
     const inTouch = new Set([this.options.sid, ...this.quorum.acks])
@@ -694,7 +696,7 @@ export class Leader<Link extends object> {
     const { acks, verifiers } = this.quorum
     if (!this.isEpochStored || !this.quorum.hasAllQuorums() || !this.disks.isCovered(verifiers, acks)) return
     assert(this.state === 'promises', 'a leader must adopt its epoch only in the phase "promises"')
-    // Before its first epoch, no client has seen this server's tree, so the safer root can still win.
+    // Before its first epoch, no client has seen this server's tree, so the stricter root ACL can still win.
     if (!this.disks.hasHistory && [...this.learners].some(([, { history }]) => history.firstRoot === 'closed'))
       this.effects.restrictRootAcl()
     this.enter('newLeader')
@@ -709,7 +711,7 @@ export class Leader<Link extends object> {
 
   /**
    * Every phase, not only the last, also needs a quorum of the proposed configuration. The members of that configuration may have
-   * activated it without this server, and may have their own leader. If only the old members decided epochs and promises, two
+   * activated it without this server, and may have their own leader. If only the old members decided and accepted epochs, two
    * leaders could get the same epoch.
    */
   private newQuorum(): QuorumTracker {
@@ -718,7 +720,7 @@ export class Leader<Link extends object> {
 
   // The synchronisation phase: bringing each learner up to date.
 
-  /** Synchronises the learners that have promised, unless their disks must wait. */
+  /** Synchronises the learners that have accepted the epoch, unless they are fenced because of a replaced disk. */
   private admitLearners(): void {
     for (const [link, learner] of this.learners) {
       if (learner.phase !== 'quorum') continue
@@ -742,10 +744,10 @@ export class Leader<Link extends object> {
   private openFence(): void {
     const { fence } = this
     if (fence.waiting.size === 0) return
-    // A learner that has left begins again with its next promise.
+    // A learner that has disconnected starts a new wait with its next ACKEPOCH.
     const present = this.sidsIn('quorum', 'fenced')
     for (const sid of fence.waiting.keys()) if (!present.includes(sid)) fence.waiting.delete(sid)
-    // A long synchronisation of another follower must not make the disk wait for a commit that needs it, nor must one that hangs.
+    // Count only synchronised followers. The replaced disk must not wait for a commit that needs a slow or hung synchronisation.
     const synced = this.sidsIn('starting', 'broadcast')
     const isWaived = this.isFenceWaivedWith(synced) || this.isFenceWaivedWith([...synced, ...this.sidsIn('syncing', 'newLeader')])
     for (const [link, learner] of this.learners) {
@@ -802,7 +804,7 @@ export class Leader<Link extends object> {
   private countNewLeader(sid: number): void {
     this.quorum.addAck(sid)
     if (this.state !== 'newLeader' || !this.isEpochStored || !this.quorum.hasAllQuorums()) return
-    // Rule copied-disk-is-new.
+    // Rule copied-disk-is-new: acknowledgements from copied disks do not rule out a later leader.
     if (this.disks.isConfirmed(this.quorum.verifiers, this.quorum.acks)) this.establish()
   }
 
@@ -904,12 +906,13 @@ export class Leader<Link extends object> {
   private beatPhase(): void {
     this.phaseBeats++
     if (this.state === 'promises' && this.disks.with('ahead').size > 0 && this.phaseBeats <= this.options.initLimitTicks * 2) {
-      // That server can connect before this winner's voters, which wait for better votes or are far away. It may be unable to lead.
+      // A server that is ahead can connect before this winner's voters, which wait for better votes or are far away. It may be unable
+      // to lead.
       if (this.phaseBeats < Math.floor(FINALIZE_WAIT_MAX_MS / this.heartbeatMs + 1) * (this.options.aheadBackoff ?? 1)) return
       this.yieldLeadership()
     }
     const uncounted = this.state === 'promises' ? this.disks.lostPromises(this.quorum.verifiers, this.quorum.acks) : []
-    // A slow disk may be about to make the lost promise needless.
+    // A follower with a slow disk may still send an ACKEPOCH that makes up for the lost one.
     const isPromiseDue = this.phaseBeats <= this.options.syncLimitTicks && this.sidsIn('epochAck').length > 0
     if (uncounted.length > 0 && !isPromiseDue) {
       this.resign(`the promise of ${serverNames(uncounted)} for epoch ${this.proposedEpoch} did not arrive: a later one begins`)
@@ -930,7 +933,8 @@ export class Leader<Link extends object> {
     if (!this.voters.beat()) return
     const missing = this.voters.missingForQuorum()
     if (missing === null) {
-      // A proposal keeps the quorums of its time. They may need a voter that has since become an observer, or one that still is.
+      // A proposal needs the quorums that applied when it was proposed. They may need a voter that has since become an observer, or one
+      // that still is.
       if (this.broadcast?.canCommitWith(this.voters.acknowledgingSids()) === false)
         this.resign('a proposal from the time of a reconfiguration cannot get its quorums: a later epoch completes it')
       return
@@ -964,7 +968,7 @@ export class Leader<Link extends object> {
     const { sid } = this.options
     if (this.state === 'epoch') this.considerEpoch(partner, -1)
     else if (this.state !== 'leading' && !mayBeginEpochAlone(this.proposedEpoch, sid, partner)) {
-      // This epoch is reserved for the partner to lead alone. The partner has not promised it, so it might start the same epoch.
+      // This epoch is reserved for the partner to lead alone. The partner has not accepted it, so it might start the same epoch.
       this.resign(`server ${partner} disconnected before it joined epoch ${this.proposedEpoch}: a later one begins`)
       return
     }

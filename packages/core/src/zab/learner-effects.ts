@@ -26,7 +26,7 @@ export interface LearnerEffects {
   persistAcceptedEpoch(epoch: number): void
   /** WAITS for `epochStored`. Before this call, the disk has all transactions that the learner has logged. */
   persistCurrentEpoch(epoch: number): void
-  /** ACKEPOCH; `epoch` is -1 if the leader must not count this server's promise. */
+  /** ACKEPOCH; `epoch` is -1 if the leader must not count it towards the quorum. */
   sendAckEpoch(lastZxid: number, epoch: number): void
   /** ACK of NEWLEADER or UPTODATE. */
   sendAck(zxid: number): void
@@ -36,9 +36,9 @@ export interface LearnerEffects {
   /** WAITS for `snapshotLoaded`: discard the database, read the raw snapshot and its signature from the stream. */
   loadSnapshot(zxid: number): void
   /**
-   * WAITS for `truncated`: truncate the log after `zxid`, durably. Reload the database if it has later transactions. `fingerprint` is that of the leader's
-   * transaction with this zxid, null if the leader did not send it. If this server has another transaction with this zxid, or cannot
-   * truncate its log, it sets its whole history aside and the role ends.
+   * WAITS for `truncated`: truncate the log after `zxid`, durably. Reload the database if it has later transactions. `fingerprint` is
+   * that of the leader's transaction with this zxid, null if the leader did not send it. If this server has another transaction with
+   * this zxid, or cannot truncate its log, it quarantines all its data and the role ends.
    */
   truncateLog(zxid: number, fingerprint: number | null): void
   /** The leader serves in an earlier epoch than that of this server's disk, so the disk has another history. `leave` follows. */
@@ -79,7 +79,7 @@ export interface LearnerEffects {
   /** Like `apply`, for a transaction that may yet be truncated. Neither the audit log nor an unfinished snapshot may record it. */
   applyUnobserved(zxid: number): void
 
-  /** The id of this server's lineage, as sent by a tskeeper leader. */
+  /** Stores the cluster ID that a tskeeper leader has sent. */
   adoptClusterId(clusterId: number): void
   /** Synchronised: start the request path, serve clients, advance the vote's epoch. */
   serve(): void

@@ -3,7 +3,7 @@ import type { CommittedWindow } from './committed-window.ts'
 
 /** The most bytes that are sent at once, as a fraction of the window's limit. */
 const CHUNK_SHARE = 1 / 16
-/** Each piece that leaves counts as progress, so even a slow link must carry one within `initLimit`. */
+/** Each chunk that is sent counts as progress, so even a slow link must carry one within `initLimit`. */
 const CHUNK_BYTES_MAX = 256 * 1024
 
 /** The kinds of synchronisation. */
@@ -89,7 +89,7 @@ export class LearnerSync {
     return this.begun
   }
 
-  /** Last zxid that the learner has or was sent. The hand-over continues after it. */
+  /** Last zxid that the learner has or was sent. Forwarding continues after it. */
   get lastQueued(): number {
     return this.queued
   }

@@ -36,7 +36,7 @@ const EXIT_UNEXPECTED_PACKET = 13
  *                                                                  -> UPTODATE -> history applied -> proposals logged -> their ACKs
  *
  * The leader's history is committed only when a quorum has acknowledged NEWLEADER. So a learner with clients applies it at UPTODATE.
- * If it does not fit into memory until then, the learner gives its clients up, and logs and applies it in parts.
+ * If it does not fit into memory until then, the learner disconnects its clients, and logs and applies it in parts.
  */
 export class Learner {
   private readonly options: LearnerOptions
@@ -118,7 +118,7 @@ export class Learner {
     this.effects.sendLearnerInfo(epochStart(this.options.acceptedEpoch), this.options.currentEpoch === this.options.acceptedEpoch)
   }
 
-  /** The role has ended. No effect follows, not even of the current input. */
+  /** The role has ended. All effects stop, including those of the current input. */
   stop(): void {
     this.effects = noEffects({
       configs: noEffects({ activateProposed: () => true, activateLastSeen: () => true }),
@@ -128,7 +128,7 @@ export class Learner {
     })
   }
 
-  /** A packet from the leader; its data are `bytes[start, end)`, empty for none. */
+  /** A packet from the leader; its data is `bytes[start, end)`, empty for none. */
   packet(type: number, zxid: number, bytes: Uint8Array, start: number, end: number): void {
     if (this.state === 'over') return
     assert(this.waitingFor === null, 'a learner must not get packets while it waits for an effect')
@@ -327,7 +327,7 @@ export class Learner {
       this.committedCount++
       if (this.backlogBytes > this.effects.backlogBytesMax()) {
         this.logCommitted()
-        // A commit in the leader's own epoch proves that a quorum has its history. To wait for each sync, the disk may be too slow.
+        // A commit in the leader's own epoch proves that a quorum has its history. Waiting for each disk sync could be too slow.
         if (epochOf(zxid) === this.epoch) this.applyBacklog(true)
         else this.flush()
       }

@@ -68,7 +68,7 @@ export class ObserverMaster<Link extends object> {
     this.observers.forget(link)
   }
 
-  /** A packet; its data are `bytes[start, end)`. Returns true if the shell must handle the packet itself: a REQUEST, REVALIDATE or PING. */
+  /** A packet; its data is `bytes[start, end)`. Returns true if the shell must handle the packet itself: a REQUEST, REVALIDATE or PING. */
   packet(link: Link, type: number, zxid: number, bytes: Uint8Array, start: number, end: number): boolean {
     const observer = this.observers.get(link)
     if (observer === undefined) return false

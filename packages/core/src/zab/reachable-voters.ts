@@ -97,7 +97,7 @@ export class ReachableVoters<Link extends object> {
 
   /**
    * Whether all voters but `exceptSids` have answered this confirmation round or a later one. Rule every-voter-answers: a quorum is too
-   * few for the fence, because an answer does not keep a voter from promising to another winner afterwards.
+   * few for the fence, because an answer does not keep a voter from accepting another winner's epoch afterwards.
    */
   haveOthersReplied(exceptSids: readonly number[], round: number): boolean {
     const sids = new Set<number | null>([this.sid, ...exceptSids])

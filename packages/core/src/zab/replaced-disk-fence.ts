@@ -1,14 +1,16 @@
 // Rule commit-before-sync: a leader synchronises a replaced disk only after it has committed, without that member, a transaction that it
 // proposed after the member connected.
 //
-// The member's old disk may have accepted the epoch of another winner, which still counts that promise. With the new disk, this leader
+// The member's old disk may have accepted the epoch of another winner, which still counts that ACKEPOCH. With the new disk, this leader
 // could commit writes that the other winner later overwrites. But that winner lacks the new transaction, and each of its quorums has a
-// server that committed it. Such a server is ahead, and is refused. If it has promised already, the transaction never commits.
+// server that committed it. Such a server is ahead, and is refused. If it has already accepted that winner's epoch, the transaction
+// never commits.
 //
 // A quorum of the committed members is proof enough. A pending reconfiguration neither waives the rule nor delays the new disk.
 //
 // If no commit comes, it is enough that every other voter answers a later heartbeat or LEADERINFO. The other winner has then given up, and
-// its epoch was no later than this leader's. `EpochAckDiskTracker.isCovered` has ruled out commits in an equal or earlier one that this leader lacks.
+// its epoch was no later than this leader's. `EpochAckDiskTracker.isCovered` has ruled out commits in an equal or earlier one that this
+// leader lacks.
 
 import { EPOCH_ALREADY_ACKED } from '@tskeeper/protocol/server'
 import { AckEpochZxidSentinel } from '../election/disk-status.ts'
@@ -16,7 +18,7 @@ import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import type { AckEpochHistory } from './history-comparison.ts'
 
 /**
- * How long a winner delays its epoch for an empty disk that has voted, so that the first promises of the others count as answers.
+ * How long a winner delays its epoch for an empty disk that has voted, so that the first ACKEPOCHs of the others count as answers.
  * It covers the wait at the end of an election, and is well below the time after which followers abandon a silent winner.
  */
 export const EMPTY_DISK_WAIT_MS = 300
@@ -28,15 +30,15 @@ export interface BroadcastCheckpoint {
 }
 
 export class ReplacedDiskFence {
-  /** For each follower that must wait, the moment of its promise. */
+  /** For each follower that must wait, the checkpoint at which its ACKEPOCH arrived. */
   readonly waiting: Map<number, BroadcastCheckpoint> = new Map()
   /** Empty disks that need not wait again if their synchronisation breaks off. */
   private readonly empty = new Set<number>()
-  /** Servers whose promises have shown a replaced or incomplete disk. A repeated promise at the zxid 0 may come from an intact one. */
+  /** Servers whose ACKEPOCHs have shown a replaced or incomplete disk. A repeated ACKEPOCH at the zxid 0 may come from an intact one. */
   private readonly lost = new Set<number>()
   /** For each server, the `leaderInfoSentAt` of its last accepted answer. An answer outlives its connection. */
   private readonly replies = new Map<number, number>()
-  /** The same, without the answers that a server gave while it had to wait itself. */
+  /** Like `replies`, without those that a server sent while it was fenced itself. */
   private readonly unfencedReplies = new Map<number, number>()
 
   /** A server has connected that has not accepted this leader's epoch, so it may have another disk than before. */
@@ -78,7 +80,9 @@ export class ReplacedDiskFence {
     })
   }
 
-  /** Rule waiver-needs-evidence. Of the waiting disks and these `others`, those that count for `isFenceWaived`. */
+  /**
+   * Rule waiver-needs-evidence: returns the servers, among the waiting ones and `others`, whose disks count as lost for `isFenceWaived`.
+   */
   lostDisks(others: Iterable<number> = []): number[] {
     return [...this.waiting.keys(), ...others].filter((sid) => this.lost.has(sid))
   }
@@ -95,7 +99,7 @@ export class ReplacedDiskFence {
  *
  * - The voters that have kept their disks are no quorum, as with two voters, or when one server grows into three.
  * - The `synced` voters are no quorum, but overlap every quorum, as two of four do. Two majorities of an even number share two voters,
- *   so one lost promise is harmless.
+ *   so it is harmless if one forgets its accepted epoch.
  */
 export function isFenceWaived(
   verifiers: readonly QuorumVerifier[],

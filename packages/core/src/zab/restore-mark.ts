@@ -7,7 +7,7 @@
 //     epochs of the new ensemble     c | u |           skipped            E | E + 1 ...
 //
 // The backup is of epoch b. The leader of c puts it in place, with the mark E. A quorum stores it in u, in which no client is served.
-// Only then may a server promise a later epoch than E (the rule `skip-after-commit`). An earlier promise would outlive a failed
+// Only then may a server accept a later epoch than E (the rule `skip-after-commit`). If accepted earlier, that epoch would outlive a failed
 // restore, and the previous tree would then be served to the lost ensemble's clients as if it were newer than all they have seen.
 
 import { COUNTER_EXHAUSTED, counterOf, epochOf } from '@tskeeper/protocol/basics'
@@ -26,7 +26,7 @@ const COMPARED_CHILDREN_MAX = 1000
 
 export interface RestoreRequest {
   readonly ending: SessionClosePolicy
-  /** Replaces `SKIPPED_EPOCHS`, and applies even if the present data seem to continue the backup's history. */
+  /** Replaces `SKIPPED_EPOCHS`, and applies even if the present data seems to continue the backup's history. */
   readonly skippedEpochs?: number | undefined
 }
 
@@ -37,7 +37,7 @@ export function skippedEpochsProblem(text: string): string | null {
 }
 
 export interface RestorePlan extends Omit<RestoreMark, 'zxid'> {
-  /** The last epoch before the restored data are served. */
+  /** The last epoch before the restored data is served. */
   readonly epoch: number
 }
 

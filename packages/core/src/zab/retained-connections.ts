@@ -1,4 +1,4 @@
-// Decides which client connections of a member outlive a change of leader. `models/requests.pml` checks the named rules.
+// Decides which client connections of a member outlive a leader change. `models/requests.pml` checks the named rules.
 //
 // Keeping a connection is safe for these reasons:
 //
@@ -13,12 +13,15 @@ import type { Session } from '../session/session.ts'
 
 /** A member without a leader closes its connections after this time, so that their clients can move to a member that serves. */
 export const LEADERLESS_TIMEOUT_MS = 5000
-/** The same, if its log is still not synced. It cannot vote before that, and on such a disk a failover outlasts `LEADERLESS_TIMEOUT_MS`. */
+/**
+ * Replaces `LEADERLESS_TIMEOUT_MS` if the member's log is still not synced. It cannot vote before that, and on such a disk a failover
+ * outlasts `LEADERLESS_TIMEOUT_MS`.
+ */
 const UNSYNCED_MS = 1000
 /** A member that is receiving its leader's history waits up to this many times as long. */
 const CATCHING_UP_FACTOR = 3
 
-/** The reasons for which a connection does not outlive a change of leader, with their texts for the log. */
+/** The reasons for which a connection does not outlive a leader change, with their texts for the log. */
 export const FAILOVER_CLOSE_REASONS = {
   opening: 'the session was being created or resumed',
   expiring: 'the session was expiring',

@@ -34,7 +34,7 @@ export class ServerJoinTimes<Link extends object> {
     this.tracedIds = tracedIds
   }
 
-  /** The server has shown that it reports all further answers over this link. Only the first call for a link counts. */
+  /** The server has shown that it reports all further session activity over this link. Only the first call for a link counts. */
   joined(serverId: number, link: Link, nowMs: number): void {
     if (this.joins.get(serverId)?.link !== link) this.joins.set(serverId, { link, atMs: nowMs })
   }
@@ -75,7 +75,7 @@ export class ServerJoinTimes<Link extends object> {
     return counterOf(this.leader.lastSeen.version) !== 0
   }
 
-  /** The rule `still-reporting`: a server keeps its leases when it joins, and may have been cut off right afterwards. */
+  /** The rule `still-reporting`: a server keeps its leases when it joins, and may have been partitioned right afterwards. */
   private joinMs(serverId: number): number {
     const join = this.joins.get(serverId)
     return join !== undefined && this.leader.isReporting(join.link) ? join.atMs : NEVER

@@ -1,4 +1,4 @@
-// Members of release 0.6.0 read these votes and promises. The tests state that release's rules as flags, and try every combination.
+// Members of release 0.6.0 read these votes and ACKEPOCHs. The tests state that release's rules as flags, and try every combination.
 
 import { expect, test } from 'vitest'
 import {
@@ -47,28 +47,31 @@ test.each(DISKS)(
   },
 )
 
-test.each(DISKS)('a $disk.kind and $disk.standing disk promises as in 0.6.0 (%#)', ({ disk, isTrusted, hasLoss, isForeign }) => {
-  for (const at of combinations(
-    'supportsWinner',
-    'hasHeardAllVoters',
-    'isRepeated',
-    'comparesHistories',
-    'mayKeepOtherRoot',
-    'wantsReplacement',
-    'hasZxid',
-    'hasEpoch',
-  )) {
-    const [lastZxid, currentEpoch] = [at.hasZxid ? 7 : 0, at.hasEpoch ? 3 : 0]
-    const epoch = at.isRepeated ? -1 : currentEpoch
-    const asksForSnapshot = !hasLoss && lastZxid === 0 && !isForeign && at.mayKeepOtherRoot
-    const zxid = asksForSnapshot ? -2 : hasLoss || at.wantsReplacement ? -3 : lastZxid
-    const isCounted = isTrusted && at.supportsWinner && (!isForeign || at.comparesHistories || at.hasHeardAllVoters)
+test.each(DISKS)(
+  'a $disk.kind and $disk.standing disk sends ACKEPOCH as in 0.6.0 (%#)',
+  ({ disk, isTrusted, hasLoss, isForeign }) => {
+    for (const at of combinations(
+      'supportsWinner',
+      'hasHeardAllVoters',
+      'isRepeated',
+      'comparesHistories',
+      'mayKeepOtherRoot',
+      'wantsReplacement',
+      'hasZxid',
+      'hasEpoch',
+    )) {
+      const [lastZxid, currentEpoch] = [at.hasZxid ? 7 : 0, at.hasEpoch ? 3 : 0]
+      const epoch = at.isRepeated ? -1 : currentEpoch
+      const asksForSnapshot = !hasLoss && lastZxid === 0 && !isForeign && at.mayKeepOtherRoot
+      const zxid = asksForSnapshot ? -2 : hasLoss || at.wantsReplacement ? -3 : lastZxid
+      const isCounted = isTrusted && at.supportsWinner && (!isForeign || at.comparesHistories || at.hasHeardAllVoters)
 
-    expect(ackEpochFieldsOf(disk, { ...at, lastZxid, currentEpoch }), JSON.stringify(at)).toEqual({
-      lastZxid: isCounted ? zxid : -1,
-      currentEpoch: !hasLoss || epoch === -1 ? epoch : 0,
-      isFromElsewhere: isForeign || hasLoss || (asksForSnapshot && currentEpoch === 0),
-      claim: hasLoss && !isForeign ? CLAIM : undefined,
-    })
-  }
-})
+      expect(ackEpochFieldsOf(disk, { ...at, lastZxid, currentEpoch }), JSON.stringify(at)).toEqual({
+        lastZxid: isCounted ? zxid : -1,
+        currentEpoch: !hasLoss || epoch === -1 ? epoch : 0,
+        isFromElsewhere: isForeign || hasLoss || (asksForSnapshot && currentEpoch === 0),
+        claim: hasLoss && !isForeign ? CLAIM : undefined,
+      })
+    }
+  },
+)

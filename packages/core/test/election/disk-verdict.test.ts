@@ -41,13 +41,13 @@ test.each<[string, DiskRecord | null, Partial<DiskFindings>, string]>([
   expect(judgeDisk(record, { ...FOUND, ...findings }).kind).toBe(kind)
 })
 
-test('without forced syncs, the heartbeat counts beside a record that is not settled', () => {
+test('without forced syncs, the heartbeat counts together with a record that is not settled', () => {
   const findings = { ...FOUND, unloggedCommit: EPOCH + 10 }
 
   expect([RECORD, SETTLED].map((record) => judgeDisk(record, findings, false).kind)).toEqual(['incomplete', 'whole'])
 })
 
-test('only a disk that has kept its own promises makes a claim', () => {
+test('only a disk that has kept its own accepted epoch makes a claim', () => {
   const short = { ...FOUND, lastZxid: EPOCH + 3 }
 
   expect(judgeDisk(SETTLED, short)).toMatchObject({ claim: { epoch: 2, zxid: EPOCH + 9, isExact: true } })
@@ -56,7 +56,7 @@ test('only a disk that has kept its own promises makes a claim', () => {
   expect(judgeDisk(null, { ...short, corruption: 'a bit', acceptedEpoch: 0 })).toMatchObject({ claim: null })
 })
 
-test('a later promise, or a later log in the place of recorded transactions, voids a record', () => {
+test('a later accepted epoch, or a later log in the place of recorded transactions, voids a record', () => {
   const inForce = (acceptedEpoch: number | null, zxid: number, timeMs: number): boolean =>
     effectiveDiskRecord([RECORD], { acceptedEpoch, newestLog: { zxid, timeMs } }) !== null
 
@@ -93,7 +93,7 @@ test.each<[string, DiskRecord | null, EpochFileContent, EpochFileContent, number
   expect(verdict && [verdict.acceptedEpoch, verdict.currentEpoch, verdict.areLost]).toEqual(expected)
 })
 
-test('without the file of the promise, a log of an epoch that the record does not know voids it', () => {
+test('without the acceptedEpoch file, a log of an epoch that the record does not know voids it', () => {
   const inForce = (record: DiskRecord): boolean[] =>
     [1, 2, 3].map(
       (epoch) =>

@@ -67,7 +67,7 @@ test('without an oracle, a leader is not followed on its own claim alone', () =>
   expect(subject.election.state).toBe(PeerState.looking)
 })
 
-test('a server whose data were set aside leads alone only if an operator allows its new disk', () => {
+test('a server whose data was quarantined leads alone only if an operator allows its new disk', () => {
   const subject = makeElection(1, majorityOf(2), { hasOracle: true })
   subject.election.lookForLeader(0, 0, 0, {
     isElectorOnly: false,

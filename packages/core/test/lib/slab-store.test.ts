@@ -183,7 +183,7 @@ test('a value that alternately grows and shrinks uses only two blocks', () => {
   expect(refs.size).toBe(2)
 })
 
-test('one free long block does not count as room for several pending writes', () => {
+test('one free long block does not count as space for several pending writes', () => {
   const store = new SlabStore(new PageMemory())
   for (const ref of [store.allocate(100_000), store.allocate(100_000)]) store.free(ref, 100_000)
   expect([0, 1, 2].map((waitingCount) => store.hasFree(100_000, waitingCount))).toEqual([true, true, false])

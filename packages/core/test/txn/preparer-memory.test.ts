@@ -79,7 +79,7 @@ test.each([
   expect(codes.filter((code) => code === 0).length).toBeLessThan(10)
 })
 
-test('quotas share the part of the heap that ACLs may use, and a deleted quota makes room', () => {
+test('quotas share the part of the heap that ACLs may use, and a deleted quota frees space', () => {
   const bench = new PreparerFixture({}, { memory: { take: () => true, takeAcl: (bytes, held) => bytes + held <= 600_000 } })
   const limitsOf = (letter: string) => `/zookeeper/quota/${letter.repeat(60_000)}/zookeeper_limits`
   const setQuota = (letter: string) => bench.run(bench.create(limitsOf(letter), 'count=1'))

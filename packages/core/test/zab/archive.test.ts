@@ -9,7 +9,7 @@ test.each([
   [{ id: 0, lastZxid: 5 }, 8, 'compare'],
   [{ id: 0, lastZxid: 0 }, 8, 'follow'],
   [{ id: 0, lastZxid: 0 }, 0, 'wait'],
-])('an archive with %j that is told the history id %s decides to %s', (local, leadersId, verdict) => {
+])('an archive with %j that is told the cluster ID %s decides to %s', (local, leadersId, verdict) => {
   expect(judgeLeaderForArchive(local, leadersId)).toBe(verdict)
 })
 
@@ -25,7 +25,7 @@ test.each([
   ['an earlier tree', tree(4, 'ab'), 'foreign', 'foreign'],
   ['a tree that was restored since', tree(9, 'ab', 8), 'restored', 'foreign'],
   ['a tree with a restore that the archive should know', tree(9, 'ab', 3), 'foreign', 'foreign'],
-])('a snapshot of %s is judged with and without a history id', (_, next, withId, withoutId) => {
+])('a snapshot of %s is judged with and without a cluster ID', (_, next, withId, withoutId) => {
   const local = tree(5, 'ab')
   expect([judgeSnapshotForArchive(local, next, 'follow'), judgeSnapshotForArchive(local, next, 'compare')]).toEqual([
     withId,

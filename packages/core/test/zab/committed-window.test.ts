@@ -128,7 +128,7 @@ test('a few slabs are reused for any number of transactions', () => {
     if (counter % 1000 === 0) window.commit(zxidOf(1, counter))
   }
 
-  // At most 1,500 entries at a time, and each slab has room for 256.
+  // At most 1,500 entries at a time, and each slab has space for 256.
   expect(chunks.size).toBeLessThanOrEqual(8)
 })
 

@@ -46,7 +46,7 @@ function lead(followers: readonly Release[], observers: readonly Release[] = [],
     links,
     sent,
     reasons,
-    /** Returns for each learner whether its last sign allows an early failover; null if it got none. */
+    /** Returns for each learner whether its last heartbeat allows an early failover; null if it got none. */
     pass: (intervalCount: number, heardIds: readonly number[] = []) => {
       for (let i = 0; i < intervalCount; i++) {
         sent.clear()
@@ -128,7 +128,7 @@ test.for([
   { stage: 'listening', limitMs: 0, count: 0 },
   { stage: 'signing', limitMs: 900, count: 2 },
   { stage: 'over', limitMs: 900, count: 0 },
-])('in the stage $stage, a joining learner and an interval each cause $count signs', ({ stage, limitMs, count }) => {
+])('in the stage $stage, a joining learner and an interval each cause $count heartbeats', ({ stage, limitMs, count }) => {
   const leader = lead(['new', 'new'], [], limitMs)
   if (stage === 'over') leader.fastHeartbeats.stop()
 
@@ -138,7 +138,7 @@ test.for([
   expect(leader.sent.size).toBe(count)
 })
 
-test('a winner signs only while its disk answers, and only for releases that accept it', () => {
+test('a winner sends heartbeats only while its disk answers, and only for releases that accept it', () => {
   const { fastHeartbeats, pass } = lead(['new', 'old', 'apache'], [], 900, false)
   for (let call = 0; call < 3; call++) {
     fastHeartbeats.diskWorkStarted()

@@ -72,7 +72,7 @@ test.each([
   },
 )
 
-test('a restart forgets the silence and the reports, but not the signs of life', () => {
+test('a restart forgets the silence and the reports, but not the fast heartbeats', () => {
   const liveness = new LeaderLiveness(2, 500)
   silentFor(liveness, 5)
   liveness.reported(3)

@@ -196,7 +196,7 @@ test.each([
   expect(bench.leader.phase).toBe('promises')
 })
 
-test('a follower that had already promised this epoch does not count for the quorum, but is synchronised afterwards', () => {
+test('a follower that had already accepted this epoch does not count for the quorum, but is synchronised afterwards', () => {
   const bench = new Bench()
   const two = bench.greet(2)
   const three = bench.greet(3)
@@ -209,7 +209,7 @@ test('a follower that had already promised this epoch does not count for the quo
   expect(bench.take()).toEqual(['persist currentEpoch 2', 's2 synchronise from 1.4', 's3 synchronise from 1.5'])
 })
 
-test('a leader begins a later epoch at its next heartbeat if the promise that it needs was lost with a connection', () => {
+test('a leader begins a later epoch at its next heartbeat if the ACKEPOCH that it needs was lost with a connection', () => {
   const bench = new Bench()
   bench.leader.linkClosed(bench.greet(2))
   bench.promise(bench.greet(2, 2), -1, zxidOf(1, 5))
@@ -245,7 +245,7 @@ test('a quorum is still joining if a follower has acknowledged NEWLEADER and lef
   expect(bench.leader.isQuorumJoining).toBe(false)
 })
 
-test('a disk that is new since the promises does not complete the quorum for NEWLEADER (rule late-disk-is-doubtful)', () => {
+test('a disk that is new since the quorum of ACKEPOCHs does not complete the quorum for NEWLEADER (rule late-disk-is-doubtful)', () => {
   const bench = new Bench({ hasTransactions: false })
   bench.promise(bench.greet(2), 1, zxidOf(1, 5))
   const two = bench.greet(2, 0)
@@ -259,7 +259,7 @@ test('a disk that is new since the promises does not complete the quorum for NEW
   expect(bench.leader.phase).toBe('leading')
 })
 
-test('a follower that joins after the quorum of promises is not checked for being ahead', () => {
+test('a follower that joins after the quorum of ACKEPOCHs is not checked for being ahead', () => {
   const bench = new Bench()
   bench.lead(2)
   const late = bench.greet(3)
@@ -293,7 +293,7 @@ test('a learner that joins later is synchronised without waiting for others', ()
   expect(bench.leader.forwarding.map((link) => link.name)).toEqual(['s2', 's3'])
 })
 
-test('a learner gets live packets from its handover on, after NEWLEADER', () => {
+test('a learner gets live packets from the end of its sync on, after NEWLEADER', () => {
   const bench = new Bench()
   bench.lead(2)
   const link = bench.greet(3)
@@ -339,7 +339,7 @@ test('a learner that knows a newer configuration is refused', () => {
   expect(bench.take()).toEqual(["s2 closed: its configuration version 5 is newer than this server's version 0"])
 })
 
-test('the leader resigns if a voter has promised a later epoch, so that a new epoch begins', () => {
+test('the leader resigns if a voter has accepted a later epoch, so that a new epoch begins', () => {
   const bench = new Bench()
   bench.lead(2)
 
@@ -355,7 +355,7 @@ test('the leader resigns if a voter has promised a later epoch, so that a new ep
 test.each([
   [2 ** 21 - 2, /^resign/],
   [2 ** 21 - 1, /^s3 leaderInfo/],
-])('a late promise of epoch %i is not passed on to the next epoch', (epoch, reaction) => {
+])('an accepted epoch %i that is reported late is not passed on to the next epoch', (epoch, reaction) => {
   const bench = new Bench()
   bench.lead(2)
 
@@ -364,7 +364,7 @@ test.each([
   expect(bench.take()).toEqual([expect.stringMatching(reaction)])
 })
 
-test('I21: the leader does not resign for an observer with a later epoch, or for a voter that has promised the same epoch', () => {
+test('I21: the leader does not resign for an observer with a later epoch, or for a voter that has accepted the same epoch', () => {
   const bench = new Bench({ observers: [4] })
   bench.lead(2)
 
@@ -395,7 +395,7 @@ test('a server that connects again replaces its older connection', () => {
   expect(bench.leader.forwarding).not.toContain(old)
 })
 
-test('replaced-disk-stays-out: a disk from before a replacement gives no promise, and does not push its successor out', () => {
+test('replaced-disk-stays-out: a disk from before a replacement does not count, and does not push its successor out', () => {
   const replacements = new MemberReplacements((id) => ({ formerAddresses: [], zxid: id === 3 ? zxidOf(1, 4) : 0 }))
   const bench = new Bench({ committed: makeConfig([1, 2, 3], { version: zxidOf(1, 4) }), replacements })
   const refusal = expect.stringContaining('s3 closed: its disk is from before server 3 was replaced')
@@ -1084,7 +1084,7 @@ test("an Apache server's new disk completes a quorum if the ensemble has had a l
   expect(bench.leader.phase).toBe('newLeader')
 })
 
-test('a new disk counts when every voter has promised, or when an operator approves it', () => {
+test('a new disk counts when every voter has accepted the epoch, or when an operator approves it', () => {
   const complete = new Bench()
   const links = [complete.greet(2, 0), complete.greet(3, 0)]
   for (const link of links) complete.promise(link, 0, 0)
@@ -1137,7 +1137,7 @@ test('a serving leader continues when a voter tells it of a later adopted epoch,
   expect(bench.take()).toEqual(['outsider 3 of epoch 7, here is 2', 's3 leaderInfo 2.0'])
 })
 
-test('a leader resigns if a voter has promised a later epoch without adopting it', () => {
+test('a leader resigns if a voter has accepted a later epoch without adopting it', () => {
   const bench = new Bench()
   bench.lead(2)
   bench.effects.adoptedEpochs.set(3, 1)
@@ -1193,7 +1193,7 @@ test('a leader resigns soon if the only other connected server is ahead of it', 
   expect(bench.take()).toEqual([expect.stringContaining('s2 closed: it is ahead'), expect.stringContaining('resign: server 2')])
 })
 
-test('a winner waits one tick for an overdue promise if a server that is ahead could lead', () => {
+test('a winner waits one tick for an overdue ACKEPOCH if a server that is ahead could lead', () => {
   const bench = new Bench()
   bench.greet(3)
   bench.promise(bench.greet(2), 1, zxidOf(1, 9))
@@ -1211,7 +1211,7 @@ test('a winner stays if its voter connects just after a server that is ahead', (
   expect(bench.leader.phase).toBe('newLeader')
 })
 
-test('a disk with the history id of another ensemble does not count towards a quorum', () => {
+test('a disk with the cluster ID of another ensemble does not count towards a quorum', () => {
   const numbered = new Bench()
   numbered.effects.localClusterId = 5
   numbered.send(numbered.greet(2), Packet.ackEpoch, zxidOf(1, 5), ackEpochBytes(1, [], false, 6))
@@ -1228,7 +1228,7 @@ test('if two voters have contradicting histories, neither gives way until an ope
   expect(bench.leader.waitReason).toBe('a majority for one of two histories: that of this server contradicts that of server 2')
 })
 
-test('a member that has run standalone leads only if all voters have promised, or at least one from every possible quorum', () => {
+test('a member that has run standalone leads only if all voters, or one from every possible quorum, accept its epoch', () => {
   const bench = new Bench({ use: 'standalone' })
   bench.promise(bench.greet(2), 1, zxidOf(1, 5))
   expect(bench.leader.phase).toBe('promises')
@@ -1250,7 +1250,7 @@ test('a disk that has run standalone does not form a quorum with a member that m
   expect(bench.leader.phase).toBe('newLeader')
 })
 
-test('a disk with neither the history id nor any transaction of the ensemble is treated as new', () => {
+test('a disk with neither the cluster ID nor any transaction of the ensemble is treated as new', () => {
   const stranger = ackEpochBytes(0, [{ zxid: zxidOf(0, 70), fingerprint: 9 }])
   const bench = new Bench()
   bench.effects.localClusterId = 5
@@ -1314,7 +1314,7 @@ test.each([
   expect(bench.take()).toEqual(effects)
 })
 
-test('a late new disk is also doubtful on its second connection, when it has already promised the epoch', () => {
+test('a late new disk is also doubtful on its second connection, when it has already accepted the epoch', () => {
   const bench = new Bench({ hasTransactions: false })
   bench.promise(bench.greet(2), 1, zxidOf(1, 5))
   bench.greet(2, 0)
@@ -1460,12 +1460,12 @@ test('if no commit comes, an empty disk joins when every other voter has answere
   expect([answer(followers), answer(followers.slice(1)), answer(followers)]).toEqual([[], [], ['s5']])
 })
 
-/** A follower connects again, and repeats its promise of epoch 2. */
+/** A follower connects again, and repeats its ACKEPOCH of epoch 2. */
 function repeatPromise(bench: Bench, sid: number, lastZxid = zxidOf(1, 5)): void {
   bench.send(bench.greet(sid, 2), Packet.ackEpoch, lastZxid, ackEpochBytes(-1, []))
 }
 
-/** A winner that has the promises of these followers, none of which finishes its synchronisation. */
+/** A winner that has the ACKEPOCHs of these followers, none of which finishes its synchronisation. */
 function winnerWith(sids: readonly number[], start: Start = {}): Bench {
   const bench = new Bench(start)
   for (const link of sids.map((sid) => bench.greet(sid))) bench.promise(link, 1, zxidOf(1, 5))
@@ -1512,7 +1512,7 @@ test.each([
 test.each([
   ['first', (bench: Bench) => bench.promiseEmpty(2)],
   ['repeated', (bench: Bench) => repeatPromise(bench, 2, 0)],
-])('of five voters, the %s promise of an empty disk lets no other one in (rule fenced-disk-cannot-vouch)', (_, answer) => {
+])('of five voters, the %s ACKEPOCH of an empty disk lets no other one in (rule fenced-disk-cannot-vouch)', (_, answer) => {
   const bench = new Bench({ voters: [1, 2, 3, 4, 5] })
   bench.lead(4, 5)
   bench.promiseEmpty(3)
@@ -1532,7 +1532,7 @@ test('an empty disk that has passed the fence answers for the next one', () => {
   expect(bench.takeSynced()).toEqual(['s4', 's5', 's2', 's3'])
 })
 
-test('of three voters, a follower that repeats its promise at the zxid 0 answers for an empty disk', () => {
+test('of three voters, a follower that repeats its ACKEPOCH at the zxid 0 answers for an empty disk', () => {
   const bench = winnerWith([2])
   bench.promiseEmpty(3)
   repeatPromise(bench, 2, 0)
@@ -1549,7 +1549,7 @@ test('the answer of a voter that is refused as ahead does not count for an empty
   expect(bench.takeSynced()).toEqual(['s2', 's4'])
 })
 
-test('a promise of an equal epoch to another winner lets no empty disk in (rule promises-cover-quorums)', () => {
+test('an ACKEPOCH of an equal epoch to another winner lets no empty disk in (rule promises-cover-quorums)', () => {
   const bench = new Bench()
   bench.promiseEmpty(3)
   repeatPromise(bench, 2)
@@ -1567,7 +1567,7 @@ test('some voters may answer a heartbeat for an empty disk, and the others a LEA
   expect(bench.takeSynced()).toEqual(['s5', 's3'])
 })
 
-test('an intact follower that repeats its promise at the zxid 0 does not waive the fence (rule waiver-needs-evidence)', () => {
+test('an intact follower that repeats its ACKEPOCH at the zxid 0 does not waive the fence (rule waiver-needs-evidence)', () => {
   const winner = new Bench()
   winner.promise(winner.greet(2), 1, 0)
   const serving = new Bench()
@@ -1579,7 +1579,7 @@ test('an intact follower that repeats its promise at the zxid 0 does not waive t
   }
 })
 
-test('a repeated promise counts for the waiver if the first one showed an empty disk', () => {
+test('a repeated ACKEPOCH counts for the waiver if the first one showed an empty disk', () => {
   const bench = new Bench()
   bench.lead(3)
   bench.promiseEmpty(2)
@@ -1588,7 +1588,7 @@ test('a repeated promise counts for the waiver if the first one showed an empty 
   expect(bench.takeSynced()).toEqual(['s2', 's3'])
 })
 
-test('a winner delays its epoch for an empty disk that has voted, so that the first promises let it in', () => {
+test('a winner delays its epoch for an empty disk that has voted, so that the first ACKEPOCHs let it in', () => {
   const bench = new Bench()
   expect(bench.leader.expectEmptyDisks([3])).toBe(true)
   const two = bench.greet(2)
@@ -1635,7 +1635,7 @@ test.each(['an equally slow leader', 'a new member list'])('%s excuses a late ac
   expect(bench.leader.isInBroadcast(two)).toBe(true)
 })
 
-test('a winner with a lost promise waits half of syncLimit for another one that is due', () => {
+test('a winner with a lost ACKEPOCH waits half of syncLimit for another one that is due', () => {
   const bench = new Bench()
   bench.greet(3)
   repeatPromise(bench, 2)

@@ -157,7 +157,7 @@ test('a snapshot is followed by the transactions that it lacks', () => {
   ])
 })
 
-test('transactions committed while the log is read are sent at the handover', () => {
+test('transactions committed while the log is read are sent when forwarding starts', () => {
   const window = windowOf([5, 6, 7, 8], [], 2)
   const sink = new SyncRecorder()
   const sync = new LearnerSync(window, zxidOf(1, 3), sink)

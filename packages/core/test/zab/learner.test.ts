@@ -96,7 +96,7 @@ class Bench {
   }
 }
 
-test('a new epoch is promised on disk before the promise is sent', () => {
+test('a new epoch is stored on disk before the ACKEPOCH is sent', () => {
   const bench = new Bench()
 
   bench.discover()
@@ -104,7 +104,7 @@ test('a new epoch is promised on disk before the promise is sent', () => {
   expect(bench.take()).toEqual(['send learnerInfo 1.0', 'persist acceptedEpoch 2', 'send ackEpoch 1.3 epoch 1'])
 })
 
-test('an epoch that was promised before is not promised a second time', () => {
+test('an epoch that was accepted before is not accepted a second time', () => {
   const bench = new Bench({ acceptedEpoch: 2 })
 
   bench.discover()
@@ -112,7 +112,7 @@ test('an epoch that was promised before is not promised a second time', () => {
   expect(bench.take()).toEqual(['send learnerInfo 2.0', 'send ackEpoch 1.3 epoch -1'])
 })
 
-test('a learner disconnects from a leader whose epoch is earlier than the promised one', () => {
+test('a learner disconnects from a leader whose epoch is earlier than the accepted one', () => {
   const bench = new Bench({ acceptedEpoch: 3 })
 
   bench.discover()
@@ -643,7 +643,7 @@ test('a backlog after NEWLEADER costs no connection, waits for no sync, and is a
   expect(bench.take()).toEqual(['log 2.1', 'log 2.2', 'apply 2.1', 'apply 2.2', 'send ack 2.0', 'serve', 'send acks (1.3, 2.1]'])
 })
 
-test('a learner that is stopped while it stores its promise does not send it', () => {
+test('a learner that is stopped while it stores its accepted epoch sends no ACKEPOCH', () => {
   const bench = new Bench()
   bench.take()
   bench.effects.persistAcceptedEpoch = () => {

@@ -47,7 +47,7 @@ class Bench {
     for (let index = 0; index < count; index++) this.leader.heartbeat()
   }
 
-  /** Server 2 connects and promises to follow. */
+  /** Server 2 connects and accepts the epoch. */
   greet(acceptedEpoch = 1): NamedLink {
     const link = { name: 's2' }
     this.leader.linkOpened(link)

@@ -12,7 +12,7 @@ import { compareSequence, parseSequence } from './sequence.ts'
 /** The children of a queue. The first two are also those of kazoo's LockingQueue. */
 export const ENTRIES_DIRECTORY = 'entries'
 export const CLAIMS_DIRECTORY = 'taken'
-/** The line in which idle consumers take turns. Its nodes are those of a lock. */
+/** The wait queue in which idle consumers take turns. Its nodes are those of a lock. */
 export const WAITING_DIRECTORY = 'waiting'
 export const RECEIPTS_DIRECTORY = 'receipts'
 /** The queue of the failed jobs. */

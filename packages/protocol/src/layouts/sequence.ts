@@ -35,7 +35,7 @@ export function parseSequence(name: string, kind: string): number | null {
   return sequence === (sequence | 0) ? sequence : null
 }
 
-/** The number if `name` ends with `kind` and ten digits, or else -1. Allocates nothing, because it runs for each node of a line. */
+/** The number if `name` ends with `kind` and ten digits, or else -1. Allocates nothing, because it runs for each node of a wait queue. */
 function usualSequence(name: string, kind: string): number {
   const start = name.length - SEQUENCE_DIGITS
   if (start < 0 || !name.endsWith(kind, start)) return -1

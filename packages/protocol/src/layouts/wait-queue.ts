@@ -1,4 +1,4 @@
-// Lines of waiting clients, as our recipes, Curator, kazoo and go-zookeeper make them. Locks, elections, semaphores and shards are
+// Wait queues of clients, as our recipes, Curator, kazoo and go-zookeeper make them. Locks, elections, semaphores and shards are
 // built on them.
 
 import { compareSequence, parseSequentialName, SEQUENCE_MAX, type SequentialName } from './sequence.ts'
@@ -14,7 +14,7 @@ export const LATCH_MARKER = 'latch-'
 export const WRITE_LOCK_MARKER = '__WRIT__'
 export const READ_LOCK_MARKER = '__READ__'
 
-/** All locks and elections on a path share one line, so they exclude each other whichever recipe each client uses. */
+/** All locks and elections on a path share one wait queue, so they exclude each other whichever recipe each client uses. */
 export const WAIT_QUEUE_MARKERS: readonly string[] = [
   LOCK_MARKER,
   LATCH_MARKER,
@@ -29,10 +29,10 @@ export const LEASE_MARKER = 'lease-'
 /** The marker of a semaphore with a single permit, which acts as a lock. Other libraries count it like any permit. */
 export const SINGLE_LEASE_MARKER = 'sole-lease-'
 
-/** The children of a semaphore in Curator's layout: the directory of the permits, and the line of the requests. */
+/** The children of a semaphore in Curator's layout: the directory of the permits, and the wait queue of the requests. */
 export const LEASES_DIRECTORY = 'leases'
 export const REQUESTS_DIRECTORY = 'locks'
-/** In kazoo's layout every child of a semaphore is a permit, so the line of the requests is a sibling with this suffix. */
+/** In kazoo's layout every child of a semaphore is a permit, so the wait queue of the requests is a sibling with this suffix. */
 export const KAZOO_REQUESTS_SUFFIX: string = `-${KAZOO_LOCK_MARKER}`
 
 export interface SemaphorePaths {
@@ -61,7 +61,7 @@ export function isReader(kind: string): boolean {
   return kind === READ_LOCK_MARKER || kind === KAZOO_READ_MARKER
 }
 
-/** How many nodes at the start of a sorted line hold the lock: all readers before the first writer, or one writer. */
+/** How many nodes at the start of a sorted wait queue hold the lock: all readers before the first writer, or one writer. */
 export function countHolders(waitQueue: readonly SequentialName[]): number {
   const [head, next] = waitQueue
   if (head === undefined) return 0
@@ -73,7 +73,7 @@ export function countHolders(waitQueue: readonly SequentialName[]): number {
   return firstWriter < 0 ? waitQueue.length : firstWriter
 }
 
-/** The nodes of a line, sorted by their numbers alone. */
+/** The nodes of a wait queue, sorted by their numbers alone. */
 export function parseWaitQueue(names: readonly string[], kinds: readonly string[]): SequentialName[] {
   return sortBySequence(names.flatMap((name) => parseSequentialName(name, kinds) ?? []))
 }

@@ -1,4 +1,4 @@
-// MD5 (RFC 1321) in plain JavaScript. Browsers do not provide it, and a login hashes only a few hundred bytes.
+// MD5 (RFC 1321) in plain JavaScript. Browsers do not provide it, and an authentication hashes only a few hundred bytes.
 
 import { bytesAsHex } from '../basics/hex.ts'
 

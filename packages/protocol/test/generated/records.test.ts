@@ -20,7 +20,7 @@ describe.each(recordCodecs)('$name', (codec) => {
       fc.property(codec.arbitrary, (value) => {
         const bytes = codec.encode(value)
         const lengths = Array.from(bytes, (_, length) => length)
-        // Without its optional last field, a record is whole.
+        // Without its optional last field, a record is complete.
         if (codec.hasOptionalField && value['readOnly'] !== null) lengths.pop()
         // A single expectation for all lengths, because there are hundreds of thousands.
         const accepted = lengths.filter(
@@ -32,7 +32,7 @@ describe.each(recordCodecs)('$name', (codec) => {
     )
   })
 
-  test('damaged bytes give a record or a DecodeError, and never reach beyond the end', () => {
+  test('corrupt bytes give a record or a DecodeError, and never reach beyond the end', () => {
     const damage = fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { minLength: 1, maxLength: 4 })
     fc.assert(
       fc.property(codec.arbitrary, damage, (value, changes) => {

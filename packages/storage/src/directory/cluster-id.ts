@@ -1,5 +1,5 @@
-// The random id that a lineage gets when it begins, stored with the snapshots. It reveals a disk from another installation even
-// when no transaction is left to compare. Apache's servers ignore the file.
+// The cluster ID: a random number chosen when a cluster is created, stored with the snapshots. It reveals a disk from another
+// installation even when no transaction is left to compare. Apache's servers ignore the file.
 
 import type { Random } from '@tskeeper/protocol/basics'
 import { utf8Bytes } from '@tskeeper/protocol/server'

@@ -1,4 +1,4 @@
-// Collects the facts from which `judgeDisk` decides whether a data directory is whole, and words the verdict for operators.
+// Collects the facts from which `judgeDisk` decides whether a data directory is intact, and formats the verdict for operators.
 
 import { type DiskFindings, type DiskLoss, type DiskRecord, type DiskUsageEvidence, effectiveDiskRecord } from '@tskeeper/core'
 import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
@@ -30,7 +30,7 @@ export function loadDiskRecord(inspected: InspectedDisk): DiskRecord | null {
   const copies = diskRecordPaths(directories).flatMap((path) => readDiskRecord(disk, path) ?? [])
   const acceptedEpoch = peekEpochFile(disk, directories.snapshotDirectory, ACCEPTED_EPOCH_FILE)
   const record = effectiveDiskRecord(copies, { isMember: member !== null, acceptedEpoch, newestLog: newestLogOf(inspected) })
-  // An earlier release sets the data aside without changing the record.
+  // An earlier release quarantines the data without changing the record.
   return isAwaitingLeader(disk, directories) && (record?.floor !== 0 || record.currentEpoch !== 0) ? null : record
 }
 
@@ -46,7 +46,7 @@ export function newestLogOf({ disk, directories }: InspectedDisk): DiskUsageEvid
   return null
 }
 
-/** `doubt` is that of `checkLogLocation`. */
+/** Collects the input of `judgeDisk`. `doubt` comes from `checkLogLocation`. */
 export function diskFindingsOf(inspected: InspectedDisk, recovery: RecoveryResult<unknown>, doubt: string | null): DiskFindings {
   const { disk, directories, member } = inspected
   const { snapshotDirectory, logDirectory } = directories
@@ -82,7 +82,7 @@ export function acceptLossInstruction(loss: DiskLoss): string {
   return `the line ${line} in zoo.cfg (in a container, add a flag to those that it has: JVMFLAGS="-Dzookeeper.${line} $JVMFLAGS")`
 }
 
-/** Names the missing transactions. The admin port shows this text without a login. */
+/** Names the missing transactions. The admin port shows this text without authentication. */
 export function formatDataLoss(loss: DiskLoss): string {
   const { lastTimeMs = 0 } = loss
   return lastTimeMs > 0

@@ -18,7 +18,7 @@ import type { DataDirectories } from './data-directories.ts'
 const MAGIC = 0x54534b52
 const FLAG_SETTLED = 1
 const FLAG_UNLOGGED = 2
-/** As many as fit into the sector. */
+/** The most `logEnds` entries that fit into the sector. */
 export const LOG_ENDS_MAX = 57
 
 export function diskRecordPaths({ snapshotDirectory, logDirectory }: DataDirectories): string[] {
@@ -32,7 +32,7 @@ function recordBytes(record: DiskRecord): Uint8Array {
   out.writeInt((record.isSettled ? FLAG_SETTLED : 0) | (record.isUnlogged ? FLAG_UNLOGGED : 0))
   for (const field of [record.floor, record.logBegunMs, record.acceptedEpoch, record.currentEpoch, record.clusterId])
     out.writeNumber(field)
-  // A log that has been begun may still wait for the sync of the one before.
+  // Omit log ends that are not durable yet: a new log can begin before the previous one is synced.
   const logEnds = record.logEnds.filter((end) => end <= record.floor).slice(-LOG_ENDS_MAX)
   out.writeInt(logEnds.length)
   for (const end of logEnds) out.writeNumber(end)
@@ -43,7 +43,7 @@ function recordBytes(record: DiskRecord): Uint8Array {
   return bytes
 }
 
-/** Returns null if the file is missing or damaged. */
+/** Returns null if the file is missing or corrupt. */
 export function readDiskRecord(disk: Disk, path: string): DiskRecord | null {
   const bytes = readIfIntact(() => (disk.exists(path) ? disk.readFile(path) : null))
   if (bytes === null || bytes.length < SECTOR_SIZE) return null

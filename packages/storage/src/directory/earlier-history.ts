@@ -1,6 +1,6 @@
-// Tracks the set-aside folders that are part of the current lineage.
+// Tracks the quarantine folders that are part of the current history.
 //
-// A member that receives a leader's snapshot sets all its files aside, because recovery and DIFF need logs without gaps. Most
+// A member that receives a leader's snapshot quarantines all its files, because recovery and DIFF need logs without gaps. Most
 // transactions in those files are still valid. The file `earlierHistory` in the snapshot directory lists the folders and the last
 // committed zxid of each. It serves history queries; recovery does not depend on it.
 
@@ -21,21 +21,21 @@ import { listSetAsideJob } from './quarantine-folder.ts'
 
 const EARLIER_HISTORY_FILE = 'earlierHistory'
 
-/** Describes how a set-aside lineage connects to the snapshot that replaces it. */
+/** Describes how a quarantined history connects to the snapshot that replaces it. */
 export interface HistoryContinuation {
   /** The last zxid known to be committed. Later transactions in the files may be uncommitted proposals. */
   readonly lastZxid: number
   /**
-   * The part is valid only while the current lineage has this id. 0 if a matching transaction proved that the part belongs to the
-   * lineage. Do not rename this field: its name is stored on disk.
+   * The segment is valid only while the current history has this id. 0 if a matching transaction proved that the segment belongs to the
+   * history. Do not rename this field: its name is stored on disk.
    */
   readonly historyId: number
 }
 
 export interface EarlierSegment extends HistoryContinuation {
-  /** The name of the set-aside folder. */
+  /** The name of the quarantine folder. */
   readonly name: string
-  /** The zxid of the snapshot that replaced this part. */
+  /** The zxid of the snapshot that replaced this segment. */
   readonly resumedZxid: number
 }
 
@@ -43,13 +43,13 @@ export interface EarlierHistory {
   /** Oldest first. */
   readonly parts: readonly EarlierSegment[]
   /**
-   * All set-aside folders that existed when the file was written. Any other folder comes from an older release that replaced the
+   * All quarantine folders that existed when the file was written. Any other folder comes from an older release that replaced the
    * data without updating the file.
    */
   readonly folders: readonly string[]
 }
 
-/** The folders that belong to the current lineage, oldest first. Some may have been deleted since. */
+/** The folders that belong to the current history, oldest first. Some may have been deleted since. */
 export function* readEarlierSegments(disk: Disk, directories: DataDirectories): DiskJob<EarlierSegment[]> {
   const text = yield* readTextIfExists(disk, `${directories.snapshotDirectory}/${EARLIER_HISTORY_FILE}`)
   const earlier = text === null ? null : parse(text)
@@ -67,7 +67,7 @@ function parse(text: string): EarlierHistory | null {
     const isSegment = ({ lastZxid, resumedZxid }: EarlierSegment): boolean => [lastZxid, resumedZxid].every(Number.isSafeInteger)
     return Array.isArray(earlier.folders) && earlier.parts.every(isSegment) ? earlier : null
   } catch {
-    // A damaged file only limits how far back queries reach.
+    // A corrupt file only limits how far back queries reach.
     return null
   }
 }
@@ -80,7 +80,7 @@ export function writeEarlierHistory(disk: Disk, { snapshotDirectory }: DataDirec
 }
 
 /**
- * Checks whether the local lineage, which ends at `localZxid`, is an ancestor of a leader's tree. Returns null if it is not, or if
+ * Checks whether the local history, which ends at `localZxid`, is an ancestor of a leader's tree. Returns null if it is not, or if
  * there is no evidence. The evidence comes from the Stats in the tree, so this also works with Apache's leaders.
  */
 export function continuationOf(
@@ -141,7 +141,7 @@ function evidenceIn(database: Database, localZxid: number): { readonly shared: S
   const config = database.find('/zookeeper/config')
   const nextEpoch = epochStart(epochOf(localZxid) + 1)
   let newestInEpoch = epochStart(epochOf(localZxid))
-  // Zxids up to `restoredAt` come from a backup, which is another lineage.
+  // Zxids up to `restoredAt` come from a backup, which is another history.
   let sharedZxid = restoredAt
   let timeMs = 0
   const see = (node: number, zxidField: number, timeField: number | null): void => {

@@ -8,7 +8,7 @@ import { ATOMIC_SUFFIX, writeFileAtomically } from '../disk/atomic-file.ts'
 import { type Disk, DiskError } from '../disk/disk.ts'
 import { StartupError } from '../disk/startup-error.ts'
 
-/** Holds the largest epoch that this server has promised to follow. */
+/** Holds the largest epoch that this server has accepted. */
 export const ACCEPTED_EPOCH_FILE = 'acceptedEpoch'
 
 /** Holds the epoch of the last leader that this server synchronized with. */
@@ -29,7 +29,7 @@ export function readEpochFile(disk: Disk, directory: string, name: string): numb
   return Number(text)
 }
 
-/** Like `readEpochFile`, but also returns null for a damaged file. */
+/** Like `readEpochFile`, but also returns null for a corrupt file. */
 export function peekEpochFile(disk: Disk, directory: string, name: string): number | null {
   try {
     return readEpochFile(disk, directory, name)
@@ -55,11 +55,11 @@ export function repairEpochs(
   const verdict = judgeEpochs(recorded, foundIn(ACCEPTED_EPOCH_FILE), foundIn(CURRENT_EPOCH_FILE), epochOf(lastZxid))
   if (verdict === null) return []
   if (verdict.areLost) onLost()
-  // `acceptedEpoch` comes last, so that a start after a crash finds the damage again.
+  // `acceptedEpoch` comes last, so that a start after a crash finds the corruption again.
   return ([CURRENT_EPOCH_FILE, ACCEPTED_EPOCH_FILE] as const).flatMap((name) => {
     const found = foundIn(name)
     const epoch = found === 'missing' ? 0 : found
-    // The record may have missed the last adoption.
+    // The disk record may lag behind the last epoch that the server adopted.
     const highest = verdict.areLost ? verdict[name] : verdict.acceptedEpoch
     if (epoch !== 'damaged' && epoch >= verdict[name] && epoch <= highest) return []
     writeEpochFile(disk, directory, name, verdict[name])

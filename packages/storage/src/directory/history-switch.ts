@@ -1,10 +1,10 @@
-// Atomically sets a lineage aside and installs another. A lineage is one sequence of transactions, stored as snapshots and logs.
+// Atomically quarantines a history and installs another. A history is one sequence of transactions, stored as snapshots and logs.
 //
 // The change takes many renames, so a plan file is written first. Writing the plan is the commit point: a server that finds a
 // plan at startup completes it before it reads any data. Every step is idempotent.
 //
 // 1. Write the new files (a snapshot, or the truncated end of a log) under staged names.
-// 2. Create the set-aside folder.
+// 2. Create the quarantine folder.
 // 3. Write the plan.
 // 4. Rename the new snapshot to its final name.
 // 5. Move the old files into the folder.
@@ -42,10 +42,10 @@ import { formatQuarantineWarning, formatReadme, type QuarantinedFiles } from './
 /** The plan. It exists in the snapshot directory while a change is in progress. */
 const PLAN_FILE = 'history-change'
 
-/** A marker in the snapshot directory: the server has no data and must get them from a leader. */
+/** A marker in the snapshot directory: the server has no data and must get it from a leader. */
 const AWAITING_LEADER_FILE = 'awaiting-leader'
 
-/** The files that identify a lineage. */
+/** The files that identify a history. */
 const IDENTITY_FILES = [CURRENT_EPOCH_FILE, CLUSTER_ID_FILE]
 
 export interface HistoryStore {
@@ -60,9 +60,9 @@ export interface HistoryStore {
 export interface HistorySwitch extends QuarantinedFiles {
   /** The name of the replacement snapshot. The caller has already written it under its staged name. */
   readonly successor?: string
-  /** True if there is no replacement: the server has no data until a leader sends them. */
+  /** True if there is no replacement: the server has no data until a leader sends it. */
   readonly isEmptied?: boolean
-  /** Set if the old files are an earlier part of the same lineage as `successor`. */
+  /** Set if the old files are an earlier segment of the same history as `successor`. */
   readonly continuation?: HistoryContinuation | null
   /** Omitted if the disk still has all transactions afterwards. */
   readonly record?: RecordChange
@@ -73,7 +73,7 @@ type Side = 'snapshots' | 'logs'
 interface FileMove {
   readonly side: Side
   readonly name: string
-  /** The file's name in the set-aside folder. */
+  /** The file's name in the quarantine folder. */
   readonly as: string
 }
 
@@ -84,7 +84,7 @@ interface Plan {
   readonly successor: string | null
   readonly cut: { readonly name: string; readonly length: number } | null
   readonly isEmptied: boolean
-  /** The new list of earlier parts. If omitted, the list is unchanged. */
+  /** The new list of earlier segments. If omitted, the list is unchanged. */
   readonly earlier?: EarlierHistory | null
   readonly record?: RecordChange | undefined
 }
@@ -94,9 +94,9 @@ export function switchHistory(store: HistoryStore, change: HistorySwitch): void 
   const { disk, directories, logger } = store
   assert(change.successor === undefined || change.isEmptied !== true, 'a lineage must not be both replaced and emptied')
   const { continuation = null } = change
-  // Read the earlier parts before creating the new folder. A folder that is missing from the stored list makes that list invalid.
+  // Read the earlier segments before creating the new folder. A folder that is missing from the stored list makes that list invalid.
   const parts = runNow(readEarlierSegments(disk, directories))
-  // Even an empty tree links the earlier parts to the next one.
+  // Even an empty tree links the earlier segments to the next one.
   const isLink = continuation !== null && parts.length > 0
   const isEmpty = !isLink && change.cut === undefined && isEmptyHistory(disk, change.snapshots, change.logs)
   const folder = isEmpty ? null : makeFolder(store, change)
@@ -124,7 +124,9 @@ export function switchHistory(store: HistoryStore, change: HistorySwitch): void 
   if (folder !== null) logger.warn(formatQuarantineWarning(change, quarantinePathsOf(directories, folder)))
 }
 
-/** Moves files that no start needs. Each rename stands alone, so there is no plan that a failure could leave behind. */
+/**
+ * Quarantines files that recovery does not need. The renames are independent, so no plan file is written that a failure could leave behind.
+ */
 export function quarantineFiles(store: HistoryStore, files: QuarantinedFiles): QuarantineFolder {
   const folder = makeFolder(store, files)
   for (const move of movesOf(files)) moveToQuarantine(store, folder, move)
@@ -146,7 +148,7 @@ export function listHistoryFiles({
 }
 
 /**
- * Sets all data aside. The server cannot vote until a leader sends it new data. In messages, `reason` follows the word "because".
+ * Quarantines all data. The server cannot vote until a leader sends it new data. In messages, `reason` follows the word "because".
  */
 export function setHistoryAside(store: HistoryStore, reason: string, lastZxid?: number): void {
   const stored = listHistoryFiles(store)
@@ -180,7 +182,7 @@ export function beginAwaitingLeader(disk: Disk, directories: DataDirectories): v
   writeFileAtomically(disk, awaitingPath(directories), utf8Bytes(AWAITING_MARKER_TEXT))
 }
 
-/** Whether the server has no data and is waiting for a leader to send them. */
+/** Whether the server has no data and is waiting for a leader to send it. */
 export function isAwaitingLeader(disk: Disk, directories: DataDirectories): boolean {
   return disk.exists(awaitingPath(directories))
 }
@@ -226,7 +228,7 @@ function makeFolder(store: HistoryStore, change: HistorySwitch): QuarantineFolde
   return folder
 }
 
-/** Copies the epoch files and the lineage id, which a member needs to start from the folder. */
+/** Copies the epoch files and the cluster ID, which a member needs to start from the folder. */
 function copyIdentity({ disk, directories }: HistoryStore, folder: QuarantineFolder): void {
   const target = quarantineSnapshotDirectory(directories, folder)
   for (const name of [ACCEPTED_EPOCH_FILE, ...IDENTITY_FILES]) {

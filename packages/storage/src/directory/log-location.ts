@@ -1,7 +1,7 @@
 // Checks that `dataDir` and `dataLogDir` belong together.
 //
 // If `dataLogDir` is removed or changed by mistake, the server finds snapshots without the later transactions and serves stale
-// data. To detect this, each directory has a note with the path of the other and a shared id. There are no notes without
+// data. To detect this, each directory has a pointer file with the path of the other and a shared id. There are no pointer files without
 // `dataLogDir`.
 
 import type { Random } from '@tskeeper/protocol/basics'
@@ -16,9 +16,9 @@ import { diskRecordPaths } from './disk-record.ts'
 import type { HistoryStore } from './history-switch.ts'
 import { lastLoggedZxid } from './txn-log-truncate.ts'
 
-/** The note in the snapshot directory that points to the logs. */
+/** The pointer file in the snapshot directory that points to the logs. */
 export const LOGS_POINTER_FILE = 'tskeeper.logs'
-/** The note in the log directory that points to the snapshots. */
+/** The pointer file in the log directory that points to the snapshots. */
 export const DATA_POINTER_FILE = 'tskeeper.data'
 
 interface PointerFile {
@@ -34,7 +34,7 @@ export interface LogLocationOptions extends Pick<HistoryStore, 'disk' | 'directo
 export interface LogLocation {
   /** Why the log directory may lack the logs of the last run, or null. */
   readonly doubt: string | null
-  /** Records that the two directories belong together, which ends the doubt. */
+  /** Records that the two directories belong together, which resolves `doubt`. */
   confirm(): void
 }
 
@@ -65,8 +65,8 @@ export function checkLogLocation(options: LogLocationOptions): LogLocation {
 }
 
 /**
- * Warns about snapshots without logs. This is not an error if there is no note, because Apache's servers and our first release
- * write no notes.
+ * Warns about snapshots without logs. This is not an error if there is no pointer file, because Apache's servers and our first release
+ * write no pointer files.
  */
 function warnOfMissingLogs({ disk, directories, logger }: LogLocationOptions): void {
   const { snapshotDirectory, logDirectory } = directories
@@ -79,14 +79,14 @@ function warnOfMissingLogs({ disk, directories, logger }: LogLocationOptions): v
   )
 }
 
-/** The directories that the two notes name, if both exist and agree. A copy of `snapshotDirectory` yields those of its original. */
+/** The directories that the two pointer files name, if both exist and agree. A copy of `snapshotDirectory` yields those of its original. */
 export function recordedDirectories(disk: Disk, snapshotDirectory: string): { snapshots: string; logs: string } | null {
   const logs = readPointerFile(disk, `${snapshotDirectory}/${LOGS_POINTER_FILE}`)
   const data = logs && readPointerFile(disk, `${logs.directory}/${DATA_POINTER_FILE}`)
   return logs !== null && data?.id === logs.id ? { snapshots: data.directory, logs: logs.directory } : null
 }
 
-/** Whether the directory in the note still exists, and belongs to the same snapshots. */
+/** Whether the directory in the pointer file still exists, and belongs to the same snapshots. */
 function isLogDirectoryOf(disk: Disk, { directory, id }: PointerFile): boolean {
   return readPointerFile(disk, `${directory}/${DATA_POINTER_FILE}`)?.id === id
 }
@@ -103,7 +103,7 @@ function refuseOlderLogs({ disk, directories }: LogLocationOptions, former: Poin
   )
 }
 
-/** The note points to another log directory than this one. */
+/** The pointer file points to another log directory than this one. */
 function doubtAfterMove(
   { disk, directories, isDistributed, logger }: LogLocationOptions,
   former: PointerFile,
@@ -111,7 +111,7 @@ function doubtAfterMove(
 ): string | null {
   const { snapshotDirectory, logDirectory } = directories
   if (newestLog(disk, logDirectory) === null) {
-    // If the former log directory still has its note, it was not lost. It just never contained a log.
+    // If the former log directory still has its pointer file, it was not lost. It just never contained a log.
     if (newestSnapshot(disk, snapshotDirectory) === null || isLogDirectoryOf(disk, former)) return null
     return `the transaction logs were in ${former.directory}, where there are none now. If a disk is not mounted, mount it`
   }
@@ -146,8 +146,8 @@ function writePointerFiles(
     writeFileAtomically(disk, path, Buffer.from(`${JSON.stringify({ directory, id })}\n`))
   }
   try {
-    // Write the log directory's note first. After a crash, a note in the snapshot directory alone would suggest that the logs
-    // were lost.
+    // Write the log directory's pointer file first. After a crash, a pointer file in the snapshot directory alone would suggest that
+    // the logs were lost.
     write(`${logDirectory}/${DATA_POINTER_FILE}`, snapshotDirectory, known.data)
     write(`${snapshotDirectory}/${LOGS_POINTER_FILE}`, logDirectory, known.logs)
   } catch (error) {
@@ -180,7 +180,7 @@ function isAsNew(disk: Disk, directory: string, former: string): boolean {
     // Logs are preallocated, so their sizes do not show where they end.
     return lastLoggedZxid(disk, directory, ANY_ENTRY_LENGTH) >= lastLoggedZxid(disk, former, ANY_ENTRY_LENGTH)
   } catch (error) {
-    // Recovery reports damage in `directory`, and does not need the other file.
+    // Recovery reports corruption in `directory`, and does not need the other file.
     if (error instanceof CorruptLogError || error instanceof DiskError) return true
     throw error
   }

@@ -2,7 +2,7 @@
 //
 // Usually a leader took the snapshot at the start of its epoch, and the logs end at the same state. But the logs may also be left
 // over from before the member received a leader's snapshot: Apache's server keeps them, and our older releases could crash before
-// removing them. Such logs must be set aside, or the next log would appear to continue them.
+// removing them. Such logs must be quarantined, or the next log would appear to continue them.
 
 import type { Database } from '@tskeeper/core'
 import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
@@ -19,7 +19,7 @@ export interface OlderLogsOptions extends HistoryStore {
 
 /**
  * Call this after loading the snapshot of `snapshotZxid` with nothing to replay. If the logs end at the snapshot's state, it sets
- * `lastTransactionZxid` from them. If they certainly do not, it sets them aside.
+ * `lastTransactionZxid` from them. If they certainly do not, it quarantines them.
  */
 export function joinOlderLogs(options: OlderLogsOptions, database: Database, snapshotZxid: number): void {
   const { disk, directories } = options

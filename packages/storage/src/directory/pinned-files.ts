@@ -1,5 +1,5 @@
 // Tells a running server's own directories and files from others at the same paths. An operator may mount a volume or restore a copy
-// before restarting the server, and a repair must not mistake those files for its own damaged ones.
+// before restarting the server, and a repair must not mistake those files for its own corrupt ones.
 //
 // Only a directory counts as foreign. A file that is replaced within the server's own directory is merely lost, because `rsync` and
 // files that are put back must stop nothing.
@@ -28,7 +28,7 @@ export class PinnedFiles {
   private readonly guardEnds: (() => void)[] = []
   private isUnguarded = false
 
-  /** The directories that are at the paths now are the server's own. */
+  /** Pins the directories that are currently at these paths as the server's own. */
   constructor(disk: Disk, { snapshotDirectory, logDirectory }: DataDirectories) {
     this.disk = disk
     for (const directory of new Set([snapshotDirectory, logDirectory])) {
@@ -48,7 +48,7 @@ export class PinnedFiles {
     return this.disk.pin?.(path) ?? UNPINNED
   }
 
-  /** The file that is at the path now is one that the server has loaded or written. */
+  /** Pins the file that is currently at the path, which the server has loaded or written. */
   *add(path: string): DiskJob {
     const awaited = { ...UNPINNED }
     this.forget(path)
@@ -72,7 +72,7 @@ export class PinnedFiles {
     this.files.delete(path)
   }
 
-  /** Whether another file or directory has taken the path of an own one. */
+  /** Whether the pinned file or directory at this path has been replaced by another. */
   isReplaced(path: string): DiskJob<boolean> {
     return io(this.files.get(path) ?? this.directories.get(path) ?? UNPINNED, 'isReplaced')
   }
@@ -110,7 +110,7 @@ export class PinnedFiles {
     try {
       return [SNAPSHOT_PREFIX, LOG_PREFIX].some((prefix) => listStoredFiles(this.disk, directory, prefix).length > 0)
     } catch (error) {
-      // A copy that root has made may be closed to the server.
+      // The server may lack permission to read a copy that root has made.
       return !(error instanceof DiskError && error.code === 'ENOENT')
     }
   }

@@ -89,7 +89,7 @@ export function* removePurgeableFiles(
       removed.push(file.path)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      // A running server may have set the file aside in the meantime.
+      // A running server may have quarantined the file in the meantime.
       if (error.code === 'ENOENT') continue
       failed.push({ path: file.path, error })
       logger.error(`Failed to remove ${file.path}`, { error })

@@ -1,4 +1,4 @@
-// The folders that keep a lineage which the server no longer uses. Files are renamed into them, not deleted:
+// The folders that keep a history which the server no longer uses. Files are renamed into them, not deleted:
 //
 // <dataDir>/set-aside/20261222-122501-leader-snapshot/version-2/ has the snapshots and epoch files
 // <dataLogDir>/set-aside/20261222-122501-leader-snapshot/version-2/ has the logs
@@ -13,7 +13,7 @@ import { type DiskJob, io, runNow } from '../disk/disk-job.ts'
 import { directoryOf, stagedName } from '../disk/file-names.ts'
 import { type DataDirectories, VERSION_DIRECTORY } from './data-directories.ts'
 
-/** The parent directory of all set-aside folders. */
+/** The parent directory of all quarantine folders. */
 export const SET_ASIDE = 'set-aside'
 export const README_FILE = 'README.txt'
 const METADATA_NAME = /^(README\.txt|acceptedEpoch|currentEpoch|historyId)(\.tmp)?$/
@@ -24,14 +24,14 @@ const UNREACHABLE = new Set(['EXDEV', 'EACCES', 'EPERM', 'EROFS'])
 /** `beside`: in the directory that holds `version-2`; `inside`: in `version-2` itself. */
 type Position = 'beside' | 'inside'
 
-/** A set-aside folder. With a separate `dataLogDir` it consists of two folders of the same name. */
+/** A quarantine folder. With a separate `dataLogDir` it consists of two folders of the same name. */
 export interface QuarantineFolder {
   readonly name: string
   readonly snapshots: Position
   readonly logs: Position
 }
 
-/** A set-aside folder found on disk. */
+/** A quarantine folder found on disk. */
 export interface QuarantinedHistory {
   readonly name: string
   /** The creation time from the name, in milliseconds since 1970. */
@@ -137,7 +137,7 @@ function makePartAt(disk: Disk, base: string, name: string, position: Position):
   disk.syncDirectory(version)
 }
 
-/** Lists all set-aside folders, oldest first. */
+/** Lists all quarantine folders, oldest first. */
 export function listQuarantineFolders(disk: Disk, directories: DataDirectories): QuarantinedHistory[] {
   return runNow(listSetAsideJob(disk, directories))
 }

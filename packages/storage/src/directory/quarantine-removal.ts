@@ -1,4 +1,4 @@
-// Deletes set-aside folders: when their retention period ends (if purging is on), and earlier if the disk is full, because
+// Deletes quarantine folders: when their retention period ends (if purging is on), and earlier if the disk is full, because
 // accepting writes matters more than keeping them. That does not hold for an operator's files, or for the only copy of a tree.
 
 import { DiskError } from '../disk/disk.ts'
@@ -17,9 +17,9 @@ export const SET_ASIDE_RETAIN_DAYS = 30
 const DAY_MS = 24 * 60 * 60 * 1000
 
 export interface ExpiryOptions extends HistoryStore {
-  /** The retention period of a set-aside folder. */
+  /** The retention period of a quarantine folder. */
   readonly retainDays: number
-  /** `history.retain`: folders that belong to the current lineage are kept at least this long. */
+  /** `history.retain`: folders that belong to the current history are kept at least this long. */
   readonly historyRetainHours?: number
   /** Called with each path just before the file is removed. */
   readonly onRemove?: (path: string) => void

@@ -1,4 +1,4 @@
-// The texts that explain a set-aside folder to operators: a warning in the server's log, and the folder's README.txt.
+// The texts that explain a quarantine folder to operators: a warning in the server's log, and the folder's README.txt.
 
 import { hexText } from '@tskeeper/protocol/basics'
 import type { StoredFile } from '../disk/file-names.ts'
@@ -10,19 +10,19 @@ export interface QuarantineReason {
   readonly text: string
 }
 
-/** The word for files that no server can start from. */
+/** The folder suffix for files that no server can start from. */
 export const CORRUPT_FOLDER_SUFFIX = 'damaged'
-/** The word for files that an operator has put in the place of the server's own. */
+/** The folder suffix for files that an operator has put in the place of the server's own. */
 export const SWAPPED_FOLDER_SUFFIX = 'swapped'
-/** The word for a tree that only the server's memory had. */
+/** The folder suffix for a tree that only the server's memory had. */
 export const SAVED_FOLDER_SUFFIX = 'saved'
 
-/** What is set aside, and why. */
+/** What is quarantined, and why. */
 export interface QuarantinedFiles {
   readonly reason: QuarantineReason
-  /** The last zxid in the files that are set aside. */
+  /** The last zxid in the files that are quarantined. */
   readonly lastZxid: number
-  /** The files to set aside. */
+  /** The files to quarantine. */
   readonly snapshots: readonly StoredFile[]
   readonly logs: readonly StoredFile[]
   /** A log to truncate to `length`. The caller has already copied the removed entries to the staged file for the name `rest`. */
@@ -56,7 +56,7 @@ export function formatReadme({ change, atMs, snapshots, logs }: QuarantineReadme
   return lines.join('\n')
 }
 
-/** The log line: which files were set aside, why and where, and how to inspect and restore them. */
+/** The log line: which files were quarantined, why and where, and how to inspect and restore them. */
 export function formatQuarantineWarning(
   change: QuarantinedFiles,
   { snapshots, logs }: { readonly snapshots: string; readonly logs: string },
@@ -80,7 +80,7 @@ function countOf(count: number, what: string): string {
   return count === 1 ? `1 ${what}` : `${count} ${what}s`
 }
 
-/** Whether a server can start from the set-aside files alone. The truncated end of a log is not enough. */
+/** Whether a server can start from the quarantined files alone. The truncated end of a log is not enough. */
 function isComplete({ snapshots, cut, reason }: QuarantinedFiles): boolean {
   return cut === undefined && snapshots.length > 0 && reason.word !== CORRUPT_FOLDER_SUFFIX
 }

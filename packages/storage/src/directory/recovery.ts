@@ -1,5 +1,5 @@
 // Rebuilds the database from the newest readable snapshot and all later transactions in the logs, acknowledged or not. An
-// acknowledged transaction must never be lost silently, so the replay ends at any sign of damage, and the result names it.
+// acknowledged transaction must never be lost silently, so the replay ends at any sign of corruption, and the result names it.
 
 import type { DiskRecord, SnapshotTarget } from '@tskeeper/core'
 import { type Clock, epochOf, epochStart, hexText, isEpochStart, type Logger } from '@tskeeper/protocol/basics'
@@ -24,7 +24,7 @@ const CANDIDATES_MAX = 100
 /** The first transaction of a standalone server, and of an ensemble. */
 const FIRST_ZXIDS = [1, epochStart(1) + 1]
 
-/** The database operations that recovery needs. A database that received a damaged snapshot is discarded. */
+/** The database operations that recovery needs. A database that received a corrupt snapshot is discarded. */
 export interface RecoveryTarget<T> {
   /** Creates an empty database and the target that loads a snapshot into it. */
   createForSnapshot(): { readonly database: T; readonly target: SnapshotTarget }
@@ -44,7 +44,7 @@ export interface RecoveryOptions<T> {
   readonly isEmptySnapshotTrusted: boolean
   /** The maximum expected transaction size in bytes: the packet limit plus a margin. */
   readonly entryLengthMax: number
-  /** Shows gaps that the files do not. */
+  /** The disk record, which reveals gaps that the files alone do not. */
   readonly record?: DiskRecord | null
   readonly clock: Clock
   readonly logger: Logger
@@ -77,14 +77,14 @@ export interface RecoveryResult<T> {
   readonly epochEnds: readonly number[]
 }
 
-/** Like `salvage`, but throws `CorruptLogError` or another error if data are missing or damaged. */
+/** Like `salvage`, but throws `CorruptLogError` or another error if data is missing or corrupt. */
 export async function recover<T>(options: RecoveryOptions<T>): Promise<RecoveryResult<T>> {
   const recovery = await salvage(options)
   if (recovery.corruption !== null) throw recovery.corruption
   return recovery
 }
 
-/** Loads the newest valid snapshot, and replays the logs up to the first damage or gap. */
+/** Loads the newest valid snapshot, and replays the logs up to the first corruption or gap. */
 export async function salvage<T>(options: RecoveryOptions<T>): Promise<RecoveryResult<T>> {
   const { disk, directories, clock, logger } = options
   const beganMs = clock.monotonicMs()

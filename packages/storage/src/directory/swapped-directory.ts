@@ -1,5 +1,5 @@
 // Keeps both histories when another directory has taken the place of a running server's own (see pinned-files.ts). A standalone server
-// sets its own tree aside, and a member the operator's files.
+// quarantines its own tree, and a member the operator's files.
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { utf8Bytes } from '@tskeeper/protocol/server'
@@ -38,7 +38,7 @@ export function quarantineForeignFiles(store: HistoryStore, all: readonly string
     logger.warn(`Renamed ${directory} to ${free}, because it is not writable. To restore it, run "bin/tskeeper restore ${free}"`)
   }
   if (foreign.length === 0) return
-  // An earlier attempt may have run out of room.
+  // An earlier attempt may have run out of space.
   removeEmptyQuarantineFolders(store)
   const filesOf = (directory: string, prefix: string): StoredFile[] =>
     foreign.includes(directory) ? listStoredFiles(disk, directory, prefix) : []
@@ -78,7 +78,7 @@ export interface SavedTree {
 }
 
 /**
- * Saves a tree in a new set-aside folder, and returns the folder's path. Tries `dataDir` and then `dataLogDir`, and changes nothing in
+ * Saves a tree in a new quarantine folder, and returns the folder's path. Tries `dataDir` and then `dataLogDir`, and changes nothing in
  * their `version-2`. Throws a `DiskError` if neither works.
  */
 export function saveTree(store: HistoryStore, tree: SavedTree): string {
@@ -106,7 +106,7 @@ function saveTreeIn({ disk, directories, clock }: HistoryStore, base: string, tr
     for (const path of [base, directoryOf(folder), folder]) disk.syncDirectory(path)
     tree.write(version)
   } catch (error) {
-    // The caller tries again and again.
+    // Clean up, because the caller retries repeatedly.
     for (const path of [version, folder]) if (disk.exists(path)) disk.remove(path)
     throw error
   }

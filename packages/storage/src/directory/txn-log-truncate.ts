@@ -28,7 +28,7 @@ export interface TruncateOptions extends HistoryStore {
 }
 
 /**
- * Durably sets aside all transactions after `zxid` and the snapshots that contain any of them. No log may be open for appending.
+ * Durably quarantines all transactions after `zxid` and the snapshots that contain any of them. No log may be open for appending.
  * Returns false and changes nothing if the state at `zxid` cannot be rebuilt, because there is no log, no snapshot that is known
  * to end early enough, or only an older snapshot whose logs may lack a transaction.
  */
@@ -152,7 +152,7 @@ function splitLog(
   return orThrow(split)
 }
 
-/** The offset after the last complete entry. For a damaged log, the file size, so that no data is dropped. */
+/** The offset after the last complete entry. For a corrupt log, the file size, so that no data is dropped. */
 function endOfEntries(reader: LogCursor): number {
   try {
     while (reader.next()) {
@@ -207,7 +207,7 @@ function epochStartAfter(snapshots: readonly StoredFile[], logs: readonly Stored
   return logs.every((log) => log.zxid > oldest) ? oldest : null
 }
 
-/** Zxid of the last whole entry in the newest log; the zxid in its name if it has none, -1 if there is no log. */
+/** Zxid of the last complete entry in the newest log; the zxid in its name if it has none, -1 if there is no log. */
 export function lastLoggedZxid(disk: Disk, logDirectory: string, entryLengthMax: number): number {
   const newest = listStoredFiles(disk, logDirectory, LOG_PREFIX).at(-1)
   if (newest === undefined) return -1

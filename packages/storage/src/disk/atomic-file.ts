@@ -28,7 +28,7 @@ export function* replaceFile(disk: Disk, path: string, bytes: Uint8Array, access
 
 /**
  * Like `replaceFile` for at most one sector, which disks write atomically. If the length stays, the file is overwritten in place, with
- * one sync instead of two. A file with other names is not, because they may belong to a backup.
+ * one sync instead of two. A file with other hard links is not, because they may belong to a backup.
  */
 export function* replaceSector(disk: Disk, path: string, bytes: Uint8Array): DiskJob {
   // A failover waits for four of these writes in a row, and each step costs a turn of a busy event loop.

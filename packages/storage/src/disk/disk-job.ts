@@ -1,11 +1,11 @@
-// A job is a sequence of file calls, written once as a generator. A start or a tool runs it with `runNow`, which blocks. A server that
-// serves runs it with `runLater`, so that a slow disk delays only the job. Promises would do only the second, and the simulator
-// could not order them.
+// A job is a sequence of file calls, written once as a generator. Startup code or a tool runs it with `runNow`, which blocks. A running
+// server runs it with `runLater`, so that a slow disk delays only the job. Promises would do only the second, and the simulator could
+// not order them.
 
 import { asError } from '@tskeeper/protocol/basics'
 import type { BackgroundIo, Disk, DiskFile, Done } from './disk.ts'
 
-/** One call in its two forms. */
+/** One file system call, in its blocking and its asynchronous form. */
 export interface DiskCall<T = unknown> {
   now(): T
   later(done: Done<T>): void
@@ -21,7 +21,7 @@ export function* performDiskCall<T>(call: DiskCall<T>): DiskJob<T> {
 }
 
 /**
- * Calls a blocking method of a disk, a file or a pin from a job: `const names = yield* ask(disk, 'list', directory)`. A missing
+ * Calls a blocking method of a disk, a file or a pin from a job: `const names = yield* io(disk, 'list', directory)`. A missing
  * optional method gives undefined. Anything can happen meanwhile, so check afterwards what the job assumes.
  */
 export function io<Target extends BackgroundIo, Name extends keyof Target & string>(
@@ -39,7 +39,7 @@ export function io<Target extends BackgroundIo, Name extends keyof Target & stri
   return performDiskCall({ now, later }) as DiskJob<ResultOf<Target[Name]>>
 }
 
-/** The methods for which every disk has an asynchronous one. */
+/** Maps blocking methods to the asynchronous counterparts that every disk has. */
 const TWINS: Readonly<Record<string, keyof Disk | keyof DiskFile>> = {
   write: 'writeLater',
   datasyncNow: 'datasync',

@@ -68,7 +68,7 @@ export interface Disk extends BackgroundIo {
    * `about` describes the holder to other servers. A disk that cannot be shared may omit this method.
    */
   lock?(paths: readonly string[], about: string): LockAttempt
-  /** Holds on to the file or directory that is at the path now. Never throws. */
+  /** Remembers the identity of the file or directory at the path, so that a replacement can be detected. Never throws. */
   pin?(path: string): Pin
   /**
    * Asks `mayChange` before a file in `directory` is created, opened for writing, renamed or removed. If that returns false, the

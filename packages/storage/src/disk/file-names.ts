@@ -17,7 +17,7 @@ export const SNAPSHOT_PREFIX = 'snapshot'
 /** Marks a file that is still being written. No server, including Apache's, mistakes it for a log or a snapshot. */
 const UNFINISHED_PREFIX = 'tskeeper-unfinished-'
 
-/** Marks a complete file that is waiting to be installed by a lineage change (see history-switch.ts). */
+/** Marks a complete file that is waiting to be installed by a history switch (see history-switch.ts). */
 const STAGED_PREFIX = 'tskeeper-staged-'
 
 /** A log or a snapshot in its directory. */
@@ -38,7 +38,7 @@ export function unfinishedName(name: string): string {
   return UNFINISHED_PREFIX + name
 }
 
-/** The temporary name of the complete file `name` until a lineage change installs it. */
+/** The temporary name of the complete file `name` until a history switch installs it. */
 export function stagedName(name: string): string {
   return STAGED_PREFIX + name
 }
@@ -93,7 +93,7 @@ export function removeUnfinishedFiles(disk: Disk, directory: string): string[] {
   return removeNamed(disk, directory, UNFINISHED_PREFIX)
 }
 
-/** Removes the staged files of a lineage change that never reached its commit point. */
+/** Removes the staged files of a history switch that never reached its commit point. */
 export function removeStagedFiles(disk: Disk, directory: string): void {
   removeNamed(disk, directory, STAGED_PREFIX)
 }

@@ -3,7 +3,7 @@
 // A remembered inode number alone would not do: file systems reuse numbers, and some give a file another one when it leaves their cache. An
 // open descriptor prevents both. Where the numbers differ all the same, the timestamps decide, which no copy can reproduce.
 //
-// No caller depends on an answer, so an error, such as a lack of descriptors, only leaves it open.
+// No caller depends on an answer, so an error, such as a lack of descriptors, only makes it unknown.
 
 import type { BigIntStats } from 'node:fs'
 import type { Pin } from './disk.ts'
@@ -21,7 +21,7 @@ export function* pinPath(path: string): DiskJob<Pin> {
     if (isSameInode(held, yield* statsOf(path))) return false
     // Twice, because another process may change the timestamps between two calls.
     for (let round = 0; round < 2; round++) if (descriptor === null || (yield* leadsTo(path, path, descriptor))) return false
-    // After a release meanwhile, the number may have been that of another file.
+    // If the pin was released meanwhile, the descriptor number may have belonged to another file.
     return descriptor !== null
   }
   const jobs = {

@@ -225,7 +225,7 @@ export class NodeDiskFile implements DiskFile {
   }
 
   private landed(): void {
-    // Whoever closed the file has gone on, and has synced what it needs.
+    // Errors are ignored: the caller of `close` has already returned, and has synced what it needs.
     if (--this.inFlight === 0 && this.isClosed) runLater(this.closing(), () => {})
   }
 }

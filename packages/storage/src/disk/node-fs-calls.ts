@@ -8,7 +8,7 @@ import { diskStallDetector } from './stall-detector.ts'
 
 type Name = { [Each in keyof typeof fs]: `${Each}Sync` extends keyof typeof fs ? Each : never }[keyof typeof fs]
 
-/** Calls the function, or its blocking twin. `path` names the file in reports, and is the argument if there is no other. */
+/** Calls the function, or its blocking variant. `path` names the file in reports, and is the argument if there is no other. */
 export function fsCall<T = void>(name: Name, path: string, ...given: readonly unknown[]): DiskJob<T> {
   const args = given.length === 0 ? [path] : given
   return performDiskCall({

@@ -64,7 +64,7 @@ Atomics.store(cells, ${Cell.isReady}, 1)
 Atomics.notify(cells, ${Cell.isReady})
 `
 
-/** What stands between the time and the message of a warning: text, or the members of a JSON object. */
+/** The output between the time and the message of a warning: text, or the members of a JSON object. */
 export type WarningLayout = { readonly prefix: string } | { readonly members: object }
 
 /** Where and how the watchdog writes its warnings. */
@@ -95,7 +95,7 @@ class Pending implements PendingOperation {
 }
 
 export class DiskStallDetector {
-  /** Oldest first. */
+  /** The operations in progress, oldest first. */
   readonly pending: PendingOperation[] = []
   private readonly cells = new Int32Array(new SharedArrayBuffer(4 * Object.keys(Cell).length))
   private readonly pathBytes = Buffer.from(new SharedArrayBuffer(PATH_BYTES_MAX))

@@ -1,9 +1,9 @@
 import { StartupError } from '../disk/startup-error.ts'
 
-/** The logs have damage or a gap that a crash cannot explain, so acknowledged transactions may be lost. */
+/** The logs have corruption or a gap that a crash cannot explain, so acknowledged transactions may be lost. */
 export class CorruptLogError extends StartupError {
   readonly file: string
-  /** The file offset at which the damage begins. */
+  /** The file offset at which the corruption begins. */
   readonly offset: number
   /** The message without the remedy. */
   readonly problem: string
@@ -32,5 +32,5 @@ export class LogGapError extends CorruptLogError {
   }
 }
 
-/** The advice for a damaged file. A server gives its own, which depends on its role. */
+/** The advice for a corrupt file. A server gives its own, which depends on its role. */
 export const CORRUPTION_REMEDY = 'Restore an intact copy of this file, or use the files of another member'

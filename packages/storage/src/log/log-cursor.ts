@@ -1,7 +1,7 @@
 // The only parser of transaction log files. A file has a 16-byte header followed by entries. The entries end in one of three
 // ways: at zero padding, at the end of the file, or at an incomplete entry (a torn write).
 //
-// `next` throws for damage that cannot be a torn write, and otherwise reports how the file ended. If the next file continues with
+// `next` throws for corruption that cannot be a torn write, and otherwise reports how the file ended. If the next file continues with
 // the next zxid, nothing is missing. In all other cases the caller must call `judge`, which inspects the remaining bytes.
 
 import { ZXID_MAX } from '@tskeeper/protocol/basics'
@@ -167,7 +167,7 @@ export class LogCursor {
 
   /**
    * Skips single-path entries that do not match the filter, without verifying their checksums. An entry that differs from the
-   * filter in only one byte may be a damaged match, so it is left for `next` to verify.
+   * filter in only one byte may be a corrupt match, so it is left for `next` to verify.
    */
   skipOthers({ at, mask, bits, isRecursive }: PathEnding): void {
     const { view, verifiedCount } = this.buffer
@@ -304,7 +304,7 @@ export class LogCursor {
     if (length > this.entryLengthMax) {
       throw this.corrupt(`an entry states a length of ${length}, over the limit of ${this.entryLengthMax}`)
     }
-    // Unwritten bytes are zero, so a torn write leaves a zero trailer. Any other value after a valid entry is damage.
+    // Unwritten bytes are zero, so a torn write leaves a zero trailer. Any other value after a valid entry is corruption.
     if (isSound && trailer !== 0)
       throw this.corrupt(`an entry of ${length} bytes is followed by 0x${trailer.toString(16)}, not 0x42`)
     this.ending = this.tear(length, `an entry of ${length} bytes has no trailing byte`)
@@ -321,7 +321,7 @@ export class LogCursor {
     return { offset, kind: 'torn', statedLength, stoppedAt: stoppedAt < 0 ? last : stoppedAt, reason }
   }
 
-  /** The error for damage at the current entry. */
+  /** The error for corruption at the current entry. */
   corrupt(what: string, options?: ErrorOptions): CorruptLogError {
     return new CorruptLogError(this.path, this.offset, what, CORRUPTION_REMEDY, options)
   }
@@ -344,7 +344,7 @@ export class LogCursor {
 
   private *fill(count: number, aheadBytes: number = this.readAhead): DiskJob<boolean> {
     const position = this.bufferOffset + this.at
-    // Check before allocating, because a damaged length can be huge.
+    // Check before allocating, because a corrupt length can be huge.
     if (this.fileSize - position < count) return false
     const retained = this.filled - this.at
     if (retained > 0) this.buffer.bytes.copyWithin(0, this.at, this.filled)
@@ -381,7 +381,7 @@ function lengthAt(view: DataView, at: number, filled: number, counter: number): 
 
 /**
  * The hot loop of a search. Returns the offset of the first entry that needs a full check. If an entry has an unexpected zxid,
- * returns the offset of the entry before it, whose length may be damaged. The function is kept small so that V8 optimizes it
+ * returns the offset of the entry before it, whose length may be corrupt. The function is kept small so that V8 optimizes it
  * early.
  */
 function afterOthers(
@@ -402,11 +402,11 @@ function afterOthers(
     if (length === 0) return last
     const start = at + ENTRY_PREFIX_SIZE
     const record = start + TXN_HEADER_SIZE
-    // The slash check catches a multi whose type field is damaged.
+    // The slash check catches a multi whose type field is corrupt.
     if (!beginsWithPath(txnType(view, start)) || view.getUint8(record + 4) !== SLASH) return at
     if (record + pathLength + 4 <= start + length) {
       // Skip the entry only if it differs from the filter in two places, among the path's last four bytes and its length. A
-      // single difference could be a damaged byte.
+      // single difference could be a corrupt byte.
       const other = (view.getInt32(record + pathLength) & mask) ^ bits
       const differing = ((((other & 0x7f7f7f7f) + 0x7f7f7f7f) | other) >>> 7) & 0x01010101
       if ((differing & (differing - 1)) === 0) {

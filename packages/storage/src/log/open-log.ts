@@ -30,7 +30,7 @@ const DURABLE_WRITE_BYTES_MAX = 16 * 1024
 /** How close to the end of the file the entries may come before it is grown. */
 const GROWTH_MARGIN_BYTES = 4096
 
-/** The number of places that `isOverwritten` compares, and their length, which covers a digest and an entry's trailer. */
+/** The number of samples that `isOverwritten` compares, and their length, which covers a digest and an entry's trailer. */
 const SAMPLES_MAX = 16
 const SAMPLE_BYTES = 16
 
@@ -45,7 +45,7 @@ export interface OpenLogDeps {
   readonly run: (job: DiskJob, done: Done<void>) => void
   readonly mayBlock: () => boolean
   readonly wasLastSyncQuick: () => boolean
-  /** Called at each answer of the disk. Returns the log's failure, after which no call may begin. */
+  /** Called whenever a disk call completes. Returns the log's failure, after which no call may begin. */
   readonly answered: () => Error | null
   /** Shared by all files of a log. Under load a file lasts only seconds, and new buffers cost page faults. */
   readonly spares: PendingWrite[]
@@ -84,7 +84,7 @@ export class OpenLog {
   private isJustPadded = false
   /** The entries that no sync covers yet. */
   private gathering: PendingWrite | null = null
-  /** The first is in progress. It stays if it fails, so that no later one begins. */
+  /** The queued writes. The first is in progress, and stays if it fails, so that no later one begins. */
   private readonly writes = new Ring<{ readonly write: PendingWrite; readonly done: Done<void> }>()
   /** The last bytes of the write before the last call of `isOverwritten`, and of the first writes since. */
   private readonly samples = new Uint8Array(SAMPLES_MAX * SAMPLE_BYTES)
@@ -159,7 +159,7 @@ export class OpenLog {
     this.write(write.bytes, write.length, this.writtenTo, (error) => {
       if (error !== null) return done(error)
       const padding = this.pad(this.written(write))
-      // Side by side, so that the padding adds no delay on a slow disk.
+      // Sync concurrently with the padding write, so that the padding adds no delay on a slow disk.
       this.syncWritten(ended)
       if (padding === null) padded(null)
       else this.write(ZEROS, padding.length, padding.position, padded)
@@ -290,7 +290,7 @@ export class OpenLog {
     const found = new Uint8Array(SAMPLE_BYTES)
     for (const [slot, end] of ends.entries()) {
       const count = yield* orNull(io(this.opened, 'read', found, 0, SAMPLE_BYTES, end - SAMPLE_BYTES))
-      // The check of all content reports a disk that cannot read.
+      // Ignore a read error here: the full content check reports it.
       if (count === null) break
       if (count < SAMPLE_BYTES || found.some((byte, at) => byte !== samples[slot * SAMPLE_BYTES + at])) return true
     }

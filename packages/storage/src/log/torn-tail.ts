@@ -1,6 +1,6 @@
 // Distinguishes a torn write from corruption, by inspecting the bytes after the last complete log entry.
 //
-// After a crash these bytes may be part of a batch that was never synced or acknowledged, which is safe to drop. But a damaged
+// After a crash these bytes may be part of a batch that was never synced or acknowledged, which is safe to drop. But a corrupt
 // length or a lost block stops the reader in the same way, with acknowledged transactions after it. The rules are:
 //
 // 1. A torn write leaves zeros, or a short file. Disks write sectors in any order, so valid entries may follow a sector of zeros.
@@ -37,7 +37,7 @@ export interface LogEnding {
 export interface TailInspection {
   /** The distance from the end of the entries to the last nonzero byte; 0 if only zeros follow. */
   readonly droppedBytes: number
-  /** Null if a crash explains the bytes; otherwise why the log must be damaged. */
+  /** Null if a crash explains the bytes; otherwise why the log must be corrupt. */
   readonly corruption: string | null
 }
 
@@ -87,7 +87,7 @@ function readFully(file: DiskFile, bytes: Uint8Array, position: number): void {
 }
 
 /**
- * Detects a damaged length field: returns a different length for which the first entry's checksum matches, or 0. The checksum is
+ * Detects a corrupt length field: returns a different length for which the first entry's checksum matches, or 0. The checksum is
  * computed incrementally, so the search takes linear time.
  */
 function findTrueLength(bytes: Uint8Array, view: DataView, statedLength: number, entryLengthMax: number): number {

@@ -1,5 +1,5 @@
 // Reads all transactions after a zxid from the logs of a directory, in order, and throws if any is missing. Zxids within an epoch
-// are consecutive, so a missing file or a damaged entry shows up as a gap. A torn end with no later entry is checked by
+// are consecutive, so a missing file or a corrupt entry shows up as a gap. A torn end with no later entry is checked by
 // torn-tail.ts.
 
 import { bareHexText, epochOf, hexText, isSuccessor, type Logger } from '@tskeeper/protocol/basics'
@@ -44,7 +44,7 @@ export interface ReadLogsResult {
   readonly repeatedCount: number
 }
 
-/** Calls `onEntry` for each entry after `afterZxid`. Throws `CorruptLogError` if a transaction is damaged or missing. */
+/** Calls `onEntry` for each entry after `afterZxid`. Throws `CorruptLogError` if a transaction is corrupt or missing. */
 export function readTxnLogs(options: ReadLogsOptions, onEntry: OnLogEntry): ReadLogsResult {
   return new TxnLogScan(options, onEntry).run()
 }

@@ -26,7 +26,7 @@ const SYNCS_MAX = 2
 const SLOW_MS = 100
 const SLOW_PERIOD_MS = 60_000
 
-/** Follows what the files hold. */
+/** Is notified when log files are created, written and synced. */
 export interface TxnLogListener {
   /** The next append begins a file. `timeMs` is that of its first entry. */
   begun(firstZxid: number, timeMs: number): void
@@ -200,7 +200,7 @@ export class TxnLog {
       })
     })
 
-  /** Oldest first. */
+  /** The open log files, oldest first. */
   private openFiles(): OpenLog[] {
     if (this.file === null) return this.retired
     return this.retired.length === 0 ? [this.file] : [...this.retired, this.file]
@@ -263,8 +263,8 @@ export class TxnLog {
   }
 
   /**
-   * Syncs and closes all files, blocking. After a failure it only closes them. So it does during a sync, whose write it can neither await
-   * nor overtake.
+   * Syncs and closes all files, blocking. After a failure it only closes them. The same applies during a sync, whose write it can
+   * neither await nor overtake.
    */
   close(): void {
     try {
@@ -474,7 +474,7 @@ interface SyncInFlight {
   readonly done: (error: Error | null) => void
 }
 
-/** Null for a log without a whole entry, which is left over from a crash and may be replaced. */
+/** Null for a log without a complete entry, which is left over from a crash and may be replaced. */
 export function firstZxidIn(disk: Disk, path: string): number | null {
   if (disk.size(path) <= LOG_HEADER_SIZE) return null
   return orThrow(runNow(firstEntry({ disk, path, entryLengthMax: Number.MAX_SAFE_INTEGER })))?.zxid ?? null

@@ -11,7 +11,7 @@ export const SNAPPY_MAGIC: readonly number[] = [0x82, 0x53, 0x4e, 0x41, 0x50, 0x
 const SNAPPY_HEADER_SIZE = 16
 
 const BLOCK_BYTES = 32 * 1024
-/** A larger block, compressed or not, is rejected as damage. Servers write blocks of 32 KiB. */
+/** A larger block, compressed or not, is rejected as corruption. Servers write blocks of 32 KiB. */
 const BLOCK_BYTES_MAX = 4 << 20
 
 /** Compresses a stream. Each returned array is valid until the next call. */

@@ -26,7 +26,7 @@ export function snappyLength(bytes: Uint8Array, start: number, end: number): num
   return readPreamble(bytes, start, end).length
 }
 
-/** Decompresses `bytes[start, end)` into `out` at `at`, which needs room for `snappyLength` bytes. */
+/** Decompresses `bytes[start, end)` into `out` at `at`, which needs space for `snappyLength` bytes. */
 export function snappyDecompress(bytes: Uint8Array, start: number, end: number, out: Uint8Array, at: number): void {
   const preamble = readPreamble(bytes, start, end)
   const stop = at + preamble.length
@@ -75,7 +75,7 @@ export class SnappyCompressor {
   private readonly table = new Int32Array(1 << HASH_BITS)
 
   /**
-   * Compresses `bytes[start, end)` into `out` at `at`, which needs room for `snappyBound` bytes. Returns the compressed length.
+   * Compresses `bytes[start, end)` into `out` at `at`, which needs space for `snappyBound` bytes. Returns the compressed length.
    */
   compress(bytes: Uint8Array, start: number, end: number, out: Uint8Array, at: number): number {
     const table = this.table.fill(-1)

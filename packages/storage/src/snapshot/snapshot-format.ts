@@ -33,7 +33,7 @@ export function formatOfName(name: string): SnapshotFormat {
   return name.endsWith('.snappy') ? 'snappy' : 'plain'
 }
 
-/** A quick check that returns false for a file that cannot be a complete snapshot. A file that passes may still be damaged. */
+/** A quick check that returns false for a file that cannot be a complete snapshot. A file that passes may still be corrupt. */
 export function isPlausibleSnapshot(disk: Disk, file: StoredFile): boolean {
   return runNow(isPlausibleSnapshotJob(disk, file))
 }

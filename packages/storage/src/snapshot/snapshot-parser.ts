@@ -7,7 +7,7 @@
 //
 // A seal is the Adler-32 checksum of all preceding bytes, followed by the string "/".
 //
-// Damaged bytes reach the target before the seal reveals the damage, and may make the target throw. So the target's error is
+// Corrupt bytes reach the target before the seal reveals the corruption, and may make the target throw. So the target's error is
 // deferred: a wrong seal is reported as corruption, and otherwise the error is rethrown.
 
 import type { SnapshotDigest, SnapshotTarget } from '@tskeeper/core'
@@ -96,7 +96,7 @@ export class SnapshotParser {
     this.target.finishRestore(zxid, null)
   }
 
-  /** Makes room for `count` bytes at `bytes[filled]`. */
+  /** Makes space for `count` bytes at `bytes[filled]`. */
   reserve(count: number): void {
     this.beforeBytes?.(count)
     if (this.bytes.length - this.filled >= count) return

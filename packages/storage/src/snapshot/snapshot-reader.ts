@@ -14,7 +14,7 @@ const CHUNK_BYTES = 1 << 20
 const GUNZIP_CHUNK_BYTES = 256 * 1024
 
 /**
- * Loads a snapshot file into an empty target. Throws `CorruptSnapshotError` if the file is incomplete or damaged; discard the
+ * Loads a snapshot file into an empty target. Throws `CorruptSnapshotError` if the file is incomplete or corrupt; discard the
  * target then. A `DiskError` propagates unchanged.
  */
 export async function loadSnapshot(disk: Disk, snapshot: StoredFile, target: SnapshotTarget): Promise<SnapshotSummary> {

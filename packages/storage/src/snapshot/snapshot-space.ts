@@ -1,4 +1,4 @@
-// The room that a snapshot needs, and the reserve that it leaves to the log.
+// The disk space that a snapshot needs, and the reserve that it leaves to the log.
 
 import { type Disk, DiskError } from '../disk/disk.ts'
 import { type DiskJob, io } from '../disk/disk-job.ts'
@@ -6,9 +6,9 @@ import { type DiskJob, io } from '../disk/disk-job.ts'
 const MIB = 1024 * 1024
 const RESERVE_SHARE = 0.05
 const RESERVE_BYTES_MAX = 256 * MIB
-/** The inodes that snapshots leave for logs, epoch files and a set-aside folder. */
+/** The inodes that snapshots leave for logs, epoch files and a quarantine folder. */
 export const RESERVED_INODES = 16
-/** A stored node has two lengths, an ACL id and a Stat beside its path and data. */
+/** A stored node has two lengths, an ACL id and a Stat in addition to its path and data. */
 const NODE_BYTES = 76
 
 /** The free bytes that snapshots leave on a file system of this size. */
@@ -29,7 +29,7 @@ export function noSpaceError(directory: string, reason: string): DiskError {
   return new DiskError('write a snapshot in', directory, Object.assign(new Error(reason), { code: 'ENOSPC' }))
 }
 
-/** Throws a `DiskError` unless `bytes` fit beside the log's reserve. Returns how many more would fit. */
+/** Throws a `DiskError` unless `bytes` fit in addition to the log's reserve. Returns how many more would fit. */
 export function* requireFreeSpace(disk: Disk, directory: string, bytes: number): DiskJob<number> {
   const totalBytes = yield* io(disk, 'totalBytes', directory)
   // Some network file systems report no size at all.

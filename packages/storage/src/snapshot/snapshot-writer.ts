@@ -45,7 +45,7 @@ export interface SnapshotWriterOptions {
   readonly source: SnapshotSource
   /** The bytes that each step takes from `source`; by default 64 KiB, or 1 MiB if it is urgent. */
   readonly sliceBytes?: number | undefined
-  /** The snapshot must be written within `initLimit`, so it does not spare requests or the log's syncs. */
+  /** The snapshot must be written within `initLimit`, so it does not yield to requests or the log's syncs. */
   readonly isUrgent?: boolean
   /** The snapshot fails instead of using the log's reserve. */
   readonly keepsReserve?: boolean
@@ -110,7 +110,7 @@ export class SnapshotWriter {
   private isWriting = false
   private readonly syncEveryBytes: number
   private position = 0
-  /** The file position up to which the disk is known to have room. */
+  /** The file position up to which the disk is known to have space. */
   private spaceTo = 0
   /** Adler-32 of the content before `out`. */
   private sum = 1
@@ -291,7 +291,7 @@ export class SnapshotWriter {
     ;[this.unwritten, this.spare] = [this.spare, this.unwritten]
     this.unwritten.reset()
     const end = this.position + length
-    // The log grows meanwhile, so only half of the spare room counts.
+    // The log grows meanwhile, so only half of the spare space counts.
     if (keepsReserve === true && end > this.spaceTo)
       this.spaceTo = end + Math.min((yield* requireFreeSpace(disk, directory, length)) / 2, SYNC_EVERY_BYTES)
     if (this.file !== null) yield* io(this.file, 'write', bytes, 0, length, this.position)

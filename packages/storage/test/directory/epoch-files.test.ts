@@ -50,7 +50,7 @@ test('the epoch files are raised to the epoch that a standalone server has reach
   expect(loadEpochs(earlier, DIRECTORY, 3 * EPOCH + 41)).toEqual({ acceptedEpoch: 7, currentEpoch: 6 })
 })
 
-test('without the file of the promise, an epoch counts only as far as the record or the log shows it', () => {
+test('without the acceptedEpoch file, an epoch counts only as far as the record or the log shows it', () => {
   const disk = diskWith({ currentEpoch: '2000000' })
   const whenLost: string[] = []
   repairEpochs(disk, DIRECTORY, { acceptedEpoch: 1, currentEpoch: 1 }, 2 * EPOCH + 5, () =>
@@ -60,7 +60,7 @@ test('without the file of the promise, an epoch counts only as far as the record
   expect(loadEpochs(disk, DIRECTORY, 2 * EPOCH + 5)).toEqual({ acceptedEpoch: 2, currentEpoch: 2 })
 })
 
-test('an adopted epoch that nothing confirms remains as a promise', () => {
+test('an adopted epoch that nothing confirms remains as the accepted epoch', () => {
   const disk = diskWith({ acceptedEpoch: '', currentEpoch: '5' })
   expect(repairEpochs(disk, DIRECTORY, null, 2 * EPOCH + 5, () => {})).toEqual(['currentEpoch', 'acceptedEpoch'])
   expect(loadEpochs(disk, DIRECTORY, 2 * EPOCH + 5)).toEqual({ acceptedEpoch: 5, currentEpoch: 2 })

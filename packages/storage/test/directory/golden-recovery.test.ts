@@ -66,7 +66,7 @@ test.each(['s1', 's3', 's4'])(
   },
 )
 
-test('recovery falls back to the older snapshot without loss, wherever the newest one is damaged', async () => {
+test('recovery falls back to the older snapshot without loss, wherever the newest one is corrupt', async () => {
   const intact = await load(directoryOf('s1'))
   const name = 'snapshot.200000003'
   const bytes = files.readFile(`${GOLDEN}/s1/version-2/${name}`)

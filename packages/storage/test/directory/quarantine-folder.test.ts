@@ -45,7 +45,7 @@ test('the folder is created inside version-2 if that is a mount point or its par
   }
 })
 
-test('two lineages that are set aside in the same second get separate folders', () => {
+test('two histories that are quarantined in the same second get separate folders', () => {
   const disk = emptyDisk()
   const store = storeOf(disk)
   for (let round = 0; round < 3; round++) {

@@ -21,7 +21,7 @@ function makeBench(disk: MemoryDisk = emptyDisk()): Bench {
   return { disk, directories, clock: new ManualClock(), logger: new RecordingLogger() }
 }
 
-/** Sets aside a log with `count` transactions. */
+/** Quarantines a log with `count` transactions. */
 function quarantineLog(bench: Bench, count: number): void {
   const path = `${DIRECTORY}/log.1`
   putFile(bench.disk, path, sampleLogFile(upTo(count)))
@@ -68,7 +68,7 @@ test('other entries in the set-aside directory are kept', () => {
   expect(freeSpace(bench, '/data')).toBe(false)
 })
 
-test('on a full disk, set-aside folders are removed oldest first so that the log can continue', () => {
+test('on a full disk, quarantine folders are removed oldest first so that the log can continue', () => {
   const bench = makeBench()
   const { disk, logger } = bench
   quarantineLog(bench, 1000)
@@ -101,7 +101,7 @@ test('on a full disk, set-aside folders are removed oldest first so that the log
   expect(readAll(disk).zxids.slice(0, 30)).toEqual(upTo(30))
 })
 
-test('when the log disk is full, set-aside folders whose data are on the snapshot disk are kept', () => {
+test('when the log disk is full, quarantine folders whose data is on the snapshot disk are kept', () => {
   const disk = emptyDisk()
   for (const path of ['/logs/version-2', '/data/version-2']) disk.makeDirectory(path)
   const bench = { ...makeBench(disk), directories: locateDirectories('/data', '/logs') }

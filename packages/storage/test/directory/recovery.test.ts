@@ -96,7 +96,7 @@ test('without later log entries, the last zxid is that of the snapshot', async (
   expect(await start(disk)).toMatchObject({ snapshotZxid: 9, lastZxid: 9, replayedCount: 0 })
 })
 
-test('a damaged snapshot is logged and skipped, and an older one with more of the log gives the same state', async () => {
+test('a corrupt snapshot is logged and skipped, and an older one with more of the log gives the same state', async () => {
   const disk = emptyDisk()
   putSnapshot(disk, 2)
   damage(disk, putSnapshot(disk, 5))
@@ -111,7 +111,7 @@ test('a damaged snapshot is logged and skipped, and an older one with more of th
   )
 })
 
-test('recovery from an older snapshot is refused if the logs between it and the damaged newest one are missing', async () => {
+test('recovery from an older snapshot is refused if the logs between it and the corrupt newest one are missing', async () => {
   const disk = emptyDisk()
   putSnapshot(disk, 2)
   damage(disk, putSnapshot(disk, 5))
@@ -120,7 +120,7 @@ test('recovery from an older snapshot is refused if the logs between it and the 
   await expect(start(disk)).rejects.toThrow(/the snapshot ends at 0x2, but this entry is 0x6/)
 })
 
-test('recovery from an older snapshot is refused if the logs end before the damaged newest snapshot', async () => {
+test('recovery from an older snapshot is refused if the logs end before the corrupt newest snapshot', async () => {
   const disk = emptyDisk()
   putSnapshot(disk, 2)
   const newest = putSnapshot(disk, 9)
@@ -130,7 +130,7 @@ test('recovery from an older snapshot is refused if the logs end before the dama
   await expect(start(disk)).rejects.toThrow(/snapshot\.9 cannot be used, .* the transactions from there to 0x9 are missing/)
 })
 
-test('a gap between epochs is detected when the missing transactions are only in a damaged snapshot', async () => {
+test('a gap between epochs is detected when the missing transactions are only in a corrupt snapshot', async () => {
   const disk = emptyDisk()
   putSnapshot(disk, 0)
   putLog(disk, upTo(5))
@@ -143,7 +143,7 @@ test('a gap between epochs is detected when the missing transactions are only in
   await expect(start(disk)).rejects.toThrow(/the transactions between 0x5 and 0x400000001 are missing/)
 })
 
-test('a damaged snapshot from the start of an epoch is harmless, because the logs have all its transactions', async () => {
+test('a corrupt snapshot from the start of an epoch is harmless, because the logs have all its transactions', async () => {
   const disk = emptyDisk()
   putSnapshot(disk, 0)
   putLog(disk, upTo(5))
@@ -312,7 +312,7 @@ test('recovery syncs the entries that a killed process left unsynced', async () 
   expect(await start(disk)).toMatchObject({ lastZxid: 2 })
 })
 
-test('a failed sync ends the start, and does not count as damage', async () => {
+test('a failed sync ends the start, and does not count as corruption', async () => {
   const disk = emptyDisk()
   putSnapshot(disk, 0, 1)
   disk.writeFile(`${DIRECTORY}/log.1`, sampleLogFile([1, 2]))

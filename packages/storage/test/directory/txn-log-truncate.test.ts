@@ -35,7 +35,7 @@ function store(disk: MemoryDisk): HistoryStore {
   return { disk, directories, clock: new ManualClock(), logger: silentLogger }
 }
 
-/** The only set-aside folder, and the names of its logs and snapshots. */
+/** The only quarantine folder, and the names of its logs and snapshots. */
 function quarantineData(disk: MemoryDisk): { readonly directory: string; readonly names: string[] } {
   const [history, ...more] = listQuarantineFolders(disk, directories)
   if (history === undefined || more.length > 0) throw new Error(`${more.length + 1} folders, or none`)
@@ -57,7 +57,7 @@ test('transactions after the zxid are durably removed, and the file ends there',
   expect(lastLoggedZxid(disk, DIRECTORY, 1 << 20)).toBe(6)
 })
 
-test('the removed entries are set aside as a valid log, together with later logs and snapshots', () => {
+test('the removed entries are quarantined as a valid log, together with later logs and snapshots', () => {
   const disk = diskWith(0, 8)
   truncate(disk, 6)
   disk.crash()
@@ -67,7 +67,7 @@ test('the removed entries are set aside as a valid log, together with later logs
   expect(disk.readFile(`${directory}/log.7`)).toEqual(sampleLogFile([7, 8]))
 })
 
-test('nothing is set aside if no transaction follows the zxid', () => {
+test('nothing is quarantined if no transaction follows the zxid', () => {
   const disk = diskWith(0)
   expect(truncate(disk, 10)).toBe(true)
   expect(listQuarantineFolders(disk, directories)).toEqual([])
@@ -131,7 +131,7 @@ test.each([
   { isDigestWritten: true, isLastZxidWritten: true },
   { isDigestWritten: true, isLastZxidWritten: false },
   { isDigestWritten: false, isLastZxidWritten: true },
-])('a snapshot is set aside exactly if it ended after the zxid: %o', (sections) => {
+])('a snapshot is quarantined exactly if it ended after the zxid: %o', (sections) => {
   for (const endZxid of [4, 6, 7]) {
     const disk = diskWith()
     putSnapshot(disk, 0, 0, sections)
@@ -226,7 +226,7 @@ test('the last logged zxid comes from the entries of the newest file, or else fr
   expect(lastLoggedZxid(emptyDisk(), DIRECTORY, 1 << 20)).toBe(-1)
 })
 
-test('a snapshot is given up only if the older files have all its transactions; whole, recorded logs of every epoch suffice', () => {
+test('a snapshot is given up only if the older files have all its transactions; intact, recorded logs of every epoch suffice', () => {
   const firstSeed = Number(process.env['TSKEEPER_SEED'] ?? 1)
   for (let seed = firstSeed; seed < firstSeed + 500; seed++) {
     const random = new SeededRandom(seed)

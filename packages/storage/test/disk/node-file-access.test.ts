@@ -35,7 +35,7 @@ describe.runIf(process.platform !== 'win32')('modes of files', () => {
     expect([modeOf(path), readFileSync(path, 'utf8'), readFileSync(open, 'utf8')]).toEqual(['600', '2', ''])
   })
 
-  test('a copy gets the mode of its source before any data are written', () => {
+  test('a copy gets the mode of its source before any data is written', () => {
     const file = disk.open(`${directory}/copy`, 'create', { like: make('source', '', 0o640) })
     expect(modeOf(file.path)).toBe('640')
     file.close()
@@ -93,7 +93,7 @@ describe.runIf(process.platform !== 'win32')('modes of files', () => {
     expect(modeOf(`${directory}/private`)).toBe('700')
   })
 
-  test('a set-aside folder has the permissions of the directory that its files come from', () => {
+  test('a quarantine folder has the permissions of the directory that its files come from', () => {
     const directories = locateDirectories(directory, directory)
     mkdirSync(directories.snapshotDirectory, 0o700)
     const folder = createQuarantineFolder(disk, directories, 0, 'restore', () => 'note')

@@ -44,7 +44,7 @@ describe.each<[string, Uint8Array, (disk: Disk) => DiskJob<unknown>, unknown]>([
   })
 })
 
-test.each([1, 200])('a list of %i set-aside folders takes a bounded number of calls for each', async (count) => {
+test.each([1, 200])('a list of %i quarantine folders takes a bounded number of calls for each', async (count) => {
   const disk = emptyDisk()
   for (let number = 0; number < count; number++) {
     const folder = `/data/set-aside/20260101-000000-restore-${number}/version-2`

@@ -1,4 +1,4 @@
-// Logs written by Apache's server, both intact and deliberately damaged.
+// Logs written by Apache's server, both intact and deliberately corrupted.
 
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { ByteWriter } from '@tskeeper/protocol/server'
@@ -30,7 +30,7 @@ function read(
   return { ...result, zxids, warnings: logger.text('warn') }
 }
 
-/** Copies a damaged directory into memory, because reading may remove an empty file. */
+/** Copies a corrupt directory into memory, because reading may remove an empty file. */
 function corrupted(name: string): Disk {
   const memory = emptyDisk()
   for (const file of disk.list(`${GOLDEN}/damaged/${name}`))

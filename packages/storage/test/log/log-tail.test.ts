@@ -83,7 +83,7 @@ test('an entry stays until the tail advances', () => {
   expect(readOn(tail)).toEqual([3, 4, 5])
 })
 
-test('a damaged entry is refused', () => {
+test('a corrupt entry is refused', () => {
   const disk = emptyDisk()
   const bytes = sampleLogFile([1, 2])
   flipBit(bytes, bytes.length - 5, 3)

@@ -281,7 +281,7 @@ test('a lost length field before a gap is reported as the cause of the gap', () 
   expect(error.message).toContain('an entry has a checksum and no length, and the log goes on in')
 })
 
-test('a damaged length that spans later entries and ends in a sector of zeros is corruption, not a lost write', () => {
+test('a corrupt length that spans later entries and ends in a sector of zeros is corruption, not a lost write', () => {
   const bytes = padded(sampleLogFile(upTo(10)), 5000)
   const start = 16 + 2 * (ENTRY_BASE_SIZE + 20)
   new DataView(bytes.buffer).setInt32(start + 8, 3000)

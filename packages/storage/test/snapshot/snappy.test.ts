@@ -67,7 +67,7 @@ test('all forms of literals and copies are decompressed', () => {
   expect(decompress(long)).toEqual(long.subarray(3))
 })
 
-test('damaged blocks are refused without writing past the output buffer', () => {
+test('corrupt blocks are refused without writing past the output buffer', () => {
   const refused: readonly number[][] = [
     [], // no length
     [0x80], // length not complete

@@ -218,7 +218,7 @@ test('huge counts and lengths are refused without allocating memory', () => {
   expect(attempt(0, 0, 0, 0x7ffffff0)).toThrow(/ends in its nodes/)
 })
 
-test.each(['snapshot.7', 'snapshot.7.gz', 'snapshot.7.snappy'])('a damaged file is reported with its path: %s', async (name) => {
+test.each(['snapshot.7', 'snapshot.7.gz', 'snapshot.7.snappy'])('a corrupt file is reported with its path: %s', async (name) => {
   const disk = emptyDisk()
   const format = snapshotFormatOf(name.split('.')[2] ?? '')
   writeSnapshotNow(writerOptions(disk, new ListSource(sampleTree(2000, 100), 7), format))
@@ -235,7 +235,7 @@ test.each(['snapshot.7', 'snapshot.7.gz', 'snapshot.7.snappy'])('a damaged file 
   }
 })
 
-test('an error from the disk or the target is not reported as a damaged snapshot', async () => {
+test('an error from the disk or the target is not reported as a corrupt snapshot', async () => {
   for (const name of ['snapshot.7', 'snapshot.7.gz', 'snapshot.7.snappy']) {
     const disk = emptyDisk()
     writeSnapshotNow(writerOptions(disk, new ListSource(sampleTree(2000, 100), 7), snapshotFormatOf(name.split('.')[2] ?? '')))
@@ -249,7 +249,7 @@ test('an error from the disk or the target is not reported as a damaged snapshot
   }
 })
 
-test('damage is reported as corruption even if it makes the target throw first', async () => {
+test('corruption is reported as such even if it makes the target throw first', async () => {
   const disk = emptyDisk()
   const path = writeSnapshotNow(writerOptions(disk, new ListSource(sampleTree(20, 100), 7, [{ id: 1n, timeoutMs: 2 }])))
   const bytes = disk.readFile(path)

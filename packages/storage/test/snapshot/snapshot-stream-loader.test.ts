@@ -70,14 +70,14 @@ test('an oversized node is refused before its data arrive', async () => {
   )
 })
 
-test('damaged compression is refused like a damaged snapshot', async () => {
+test('corrupt compression is refused like a corrupt snapshot', async () => {
   const packed = gzipSync(snapshot())
   packed[packed.length >> 1] = (packed[packed.length >> 1] ?? 0) ^ 1
   await expect(take(packed, 64)).rejects.toThrow(UnusableSnapshotError)
   await expect(take(packed.subarray(0, 30), 64)).rejects.toThrow(UnusableSnapshotError)
 })
 
-test('a transport error is not reported as a damaged snapshot', async () => {
+test('a transport error is not reported as a corrupt snapshot', async () => {
   async function* broken(): AsyncGenerator<Uint8Array> {
     yield snapshot().subarray(0, 50)
     throw new Error('the client is gone')

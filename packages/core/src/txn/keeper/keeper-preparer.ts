@@ -21,7 +21,7 @@ import { type ChangePreparer, isValidPath } from '../change-preparer.ts'
 
 /**
  * The right to use the extensions inside a multi. The client's server adds it to the request's identities, so it reaches the leader
- * as they do. No client can obtain it by a login, and no ACL can name it.
+ * as they do. No client can obtain it by authenticating, and no ACL can name it.
  */
 export const KEEPER_CLIENT_IDENTITY: Identity = { scheme: 'keeper.extensions', id: '' }
 
@@ -43,7 +43,7 @@ export class KeeperPreparer {
     this.changes = changes
   }
 
-  /** Prepares a request of its own. `out` ends with the transaction's header, whose type this method sets. */
+  /** Prepares a request outside a multi. `out` ends with the transaction's header, whose type this method sets. */
   writeAlone(op: number, input: ByteReader, out: ByteWriter): number {
     const start = out.position
     const code = this.write(op, input, out)

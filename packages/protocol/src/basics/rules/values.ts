@@ -308,7 +308,7 @@ export function options<T>(table: OptionRules<T>, advice: OptionAdvice = {}): Ru
   const form = `an object such as ${advice.example ?? `{ ${[...known.keys()].slice(0, 4).join(', ')} }`}`
   const judgeUnknown = unknownKeys(known, advice)
   const vitals = [...known.values()].flatMap((part) => part.claims ?? [])
-  // A promise, a map or a misplaced object may contain a vital option.
+  // A promise, a map or a misplaced object may contain a `neverIgnored` option.
   const claims = (value: unknown): boolean =>
     advice.claims?.(value) === true ||
     vitals.some((isClaimed) => isClaimed(value) || isPromise(value) || isOptionsObject(value) || kindOf(value) === 'Map')
@@ -369,7 +369,7 @@ export function isOptionsObject(value: unknown): value is Fields {
 }
 
 /**
- * Creates the handler for unknown keys. It throws if the key stands for a vital option, and warns if it has other advice.
+ * Creates the handler for unknown keys. It throws if the key stands for a `neverIgnored` option, and warns if it has other advice.
  * It returns false if it has none.
  */
 function unknownKeys(
