@@ -26,6 +26,7 @@ import { type OutputOptions, type Plugin, rolldown } from 'rolldown'
 import { bundlePage } from './bundle-page.ts'
 import { commitDefinition } from './install/commit.mjs'
 import { specifierOf, writeTypes } from './library-types.ts'
+import { linksOf } from './manual.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 
@@ -258,6 +259,12 @@ async function bundleLibrary(library: Library): Promise<void> {
   writeTypes(name, entries, commonjs, clientIn('commonjs'))
 }
 
+/** The source files that the manual links to. */
+function linkedSources(): string[] {
+  const links = linksOf('ARCHITECTURE.md', readFileSync(resolve(ROOT, 'ARCHITECTURE.md'), 'utf8'))
+  return links.map(({ target }) => target).filter((path) => path.startsWith('packages/'))
+}
+
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   // The client comes first, because the program loads it by the entry of its package.
   await bundleLibrary({ name: 'client', entries: ['index', 'portable'] })
@@ -269,5 +276,6 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   // The server's package contains the page, too.
   await bundlePage(resolve(ROOT, 'packages/server/dist/admin/console', PAGE_DIRECTORY))
   // The package `tskeeper` needs the sources only if it was installed without a build; see `install/tskeeper.mjs`.
-  writeFileSync(resolve(ROOT, 'packages/.npmignore'), '/*/src\n/*/src/**\n/*/package.json\n')
+  const ignored = ['/*/src', '/*/src/**', '/*/package.json', ...linkedSources().map((path) => path.replace(/^packages/, '!'))]
+  writeFileSync(resolve(ROOT, 'packages/.npmignore'), `${ignored.join('\n')}\n`)
 }
