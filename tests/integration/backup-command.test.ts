@@ -166,7 +166,7 @@ test('a download that is cut, corrupted, outdated or no snapshot at all', async 
     () => ({}),
     (response) => response.writeHead(200, headers).end(damaged),
   )
-  await expectFailure(flipping.clientPort, 'is damaged')
+  await expectFailure(flipping.clientPort, 'is corrupt')
   await using outdated = await standIn(
     () => ({ server_state: 'leader', last_zxid: 4 }),
     (response) => response.writeHead(200, headers).end(good),

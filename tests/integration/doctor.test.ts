@@ -57,6 +57,15 @@ test('the report names the leader, and a note about autopurge leaves the exit co
   expect([report.leaderId, found(report)]).toEqual([leader, ['note: purging']])
 })
 
+test('the text shows the title of a check, and JSON its name', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  const environment = new FakeEnvironment()
+  await runCommand(['doctor', '--admin', server.adminUrl], environment)
+  expect(environment.stdout).toMatch(/^ok .*background tasks.*corrupt files/m)
+  const { report } = await examine('--admin', server.adminUrl)
+  expect(report).toMatchObject({ passed: expect.arrayContaining(['side jobs', 'damaged files']) })
+})
+
 test('a member at maxCnxns is an error that names the limit', async () => {
   await using server = await ServerFixture.start({ ...ADMIN, maxCnxns: 2 })
   await server.connect()

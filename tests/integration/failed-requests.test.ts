@@ -138,7 +138,8 @@ test.each<[string, ...string[]]>([
       const isReplaced =
         (target.includes(' at ') || optional.includes(target)) && withoutNumbers(outcome.stdout) === withoutNumbers(usual.stdout)
       if (!admitsFailure(outcome, usual) && !isReplaced) silent.push(`${fault} of ${target}: ${outcome.stdout.slice(-200)}`)
-      if (target.includes('diagnosis')) expect(outcome.stdout).not.toMatch(/^ok .*(disks|certificates|set aside|security: root)/m)
+      if (target.includes('diagnosis'))
+        expect(outcome.stdout).not.toMatch(/^ok .*(disks|disk space|certificates|set aside|security: root)/m)
     }
   expect(silent).toEqual([])
 })

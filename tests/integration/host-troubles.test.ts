@@ -128,7 +128,7 @@ test.runIf(process.platform === 'linux')(
     }, 'connections that are displaced count as refused')
     await until(async () => {
       await expect(connect(`${HOST}:${running.port}`, { logger: silentLogger, deadlineMs: 300 })).rejects.toThrow()
-      return running.output.includes('the limit of open files leaves room for')
+      return running.output.includes('the limit of open files allows')
     }, 'a client is refused, and the log names the limit')
 
     const others = [crowd(secure, 200), crowd(admin, 200)]
@@ -145,7 +145,7 @@ test.runIf(process.platform === 'linux')(
     )
     expect(running.output).not.toContain('EMFILE')
     // Once a minute, in a test of at most 90 s.
-    expect(running.output.match(/leaves room for/g)?.length).toBeLessThanOrEqual(2)
+    expect(running.output.match(/open files allows/g)?.length).toBeLessThanOrEqual(2)
 
     for (const { sockets } of [plain, ...others]) for (const socket of sockets) socket.destroy()
     expect(await (await client(running.port)).exists('/n39')).toBeTruthy()

@@ -186,7 +186,7 @@ test.each([
   await restart(trio, 1, (disk) => copyFiles(disk, source, copied))
 
   expect(trio.errors.filter(isAlarm)).toEqual(
-    repaired.map((name) => `${DATA}/${name}Epoch was damaged or missing, and has been written again`),
+    repaired.map((name) => `${DATA}/${name}Epoch was corrupt or missing, and has been written again`),
   )
   await expectBothNodes(trio)
 })
@@ -367,5 +367,5 @@ test('a log that replaces one without entries is not taken for its shrunken rema
 })
 
 function isAlarm(message: string): boolean {
-  return /incomplete|damaged|is lost/.test(message)
+  return /incomplete|corrupt|damaged|is lost/.test(message)
 }

@@ -58,7 +58,7 @@ test('requests that the killed leader has logged, lost or never seen are answere
     '8 0',
     '9 0',
   ])
-  expect(ensemble.log).toContain('Client connections at the change of leader: 1 kept, 0 closed')
+  expect(ensemble.log).toContain('Client connections at the leader change: 1 kept, 0 closed')
 })
 
 /** Returns the replies to a lost write whose session has moved, and has used the same xid on its new connection. */
@@ -253,7 +253,7 @@ test('a member without a leader answers reads, refuses new clients, and closes i
   await ensemble.pass(200)
   expect(client.isClosed).toBe(true)
   expect(ensemble.log).toContain(
-    'Client connections at the change of leader: 0 kept, 1 closed; 1 because this server has had no leader for 5 s',
+    'Client connections at the leader change: 0 kept, 1 closed; 1 because this server has had no leader for 5 s',
   )
 })
 
@@ -343,7 +343,7 @@ test('a successor that is paused during the leader transfer follows the next lea
         original.apply(this, call)
       },
   )
-  expect(await move(ensemble, ensemble.leaderId, successorId)).toContain('the handover was interrupted')
+  expect(await move(ensemble, ensemble.leaderId, successorId)).toContain('the leader transfer was interrupted')
   machine.resume()
   client.send(create(1, '/a'))
   await ensemble.pass(1000)

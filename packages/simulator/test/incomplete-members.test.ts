@@ -144,7 +144,7 @@ test("an incomplete member on a full disk gives up its older snapshots for its l
   trio.node(1).start()
 
   await allServe(trio, IDS)
-  expect(trio.warnings.join()).toMatch(/Removing \S+snapshot\.\w+, to make room/)
+  expect(trio.warnings.join()).toMatch(/Removing \S+snapshot\.\w+, to free space/)
   expect(await answer(trio, exists(1, paths.at(-1) ?? ''))).toBe(ErrorCode.OK)
 })
 

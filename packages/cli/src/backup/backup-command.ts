@@ -74,7 +74,7 @@ export async function runBackup(args: readonly string[], environment: Environmen
   const { backup, source, kept } = await takeBackup(ensembleStatus, path, connector, environment)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
   const mayBeCorrupt = ensembleStatus.dataWarnings.length > 0 && (ensembleStatus.difference?.minority.length ?? 0) === 0
-  if (keep !== undefined && mayBeCorrupt) environment.error('The older backups stay, because this one may hold damaged data.\n')
+  if (keep !== undefined && mayBeCorrupt) environment.error('The older backups stay, because this one may hold corrupt data.\n')
   const removed = keep === undefined || mayBeCorrupt ? [] : rotateBackups(path, Number(keep))
   const { nodeCount, sizeBytes } = backup
   const zxid = hexText(backup.zxid)
@@ -221,6 +221,6 @@ async function download(admin: URL, connector: Connector, file: PartialBackup, e
 function check(path: string, { host }: URL): Promise<Backup> {
   return openBackup(path, null, dirname(path)).catch((error: unknown) => {
     if (!(error instanceof UnusableSnapshotError || error instanceof CorruptSnapshotError)) throw error
-    throw new CommandError(`The backup from ${host} is damaged: ${error.message}`)
+    throw new CommandError(`The backup from ${host} is corrupt: ${error.message}`)
   })
 }

@@ -19,7 +19,7 @@ export function checkSpaceForRestore(
     const disk = diagnosis?.disks[0]
     // Only a file system that reports no size has no reserve.
     if (disk?.free_bytes == null || disk.reserve_bytes === 0) {
-      warnings.push(`Warning: ${name} does not report its free space. Without room for the backup it cannot rejoin\n`)
+      warnings.push(`Warning: ${name} does not report its free space. Without space for the backup it cannot rejoin\n`)
       continue
     }
     const { path, free_bytes: freeBytes, reserve_bytes: reserveBytes = 0, inodes } = disk
@@ -33,6 +33,6 @@ export function checkSpaceForRestore(
       warnings.push(`Warning: without compression, ${name} ${lack}. It can rejoin only if the compressed backup fits\n`)
   }
   if (refusals.length > 0)
-    throw new CommandError(['There is no room for the backup. Nothing was changed.', ...refusals].join('\n'))
+    throw new CommandError(['There is not enough disk space for the backup. Nothing was changed.', ...refusals].join('\n'))
   return warnings
 }

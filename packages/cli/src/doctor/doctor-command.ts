@@ -199,13 +199,14 @@ function report(
   const unchecked = clean.flatMap(({ name, unseen }) => (unseen.length === 0 ? [] : { check: name, members: unseen }))
   const members = info.members.map(({ id, address, diagnosis }) => ({ id, address, isExamined: diagnosis !== null }))
   const { archives } = ensembleStatusOf(info)
+  const titleOf = (name: string): string => checks.find((check) => check.name === name)?.title ?? name
   environment.out(
     isJson
       ? `${JSON.stringify({ members, ...(archives.length > 0 && { archives }), leaderId: leaderOf(info)?.id ?? null, findings, passed, unchecked }, null, 2)}\n`
-      : reportText(info, findings, passed),
+      : reportText(info, findings, passed.map(titleOf)),
   )
   for (const names of new Set(isJson ? [] : unchecked.map((each) => each.members.join(', ')))) {
-    const skipped = unchecked.filter((each) => each.members.join(', ') === names).map(({ check }) => check)
+    const skipped = unchecked.filter((each) => each.members.join(', ') === names).map(({ check }) => titleOf(check))
     environment.out(`${'unknown'.padEnd(MARGIN)}not reported by ${names}: ${skipped.join(', ')}\n`)
   }
   if (!isJson && !checksSecurity) environment.out('\nSecurity was not checked: add --security.\n')

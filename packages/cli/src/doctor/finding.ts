@@ -16,8 +16,10 @@ export interface Finding {
 }
 
 export interface Check {
-  /** Appears in the JSON output and in the list of passed checks. */
+  /** Identifies the check in the JSON output, so it must not change. */
   readonly name: string
+  /** Replaces the name in the text output. */
+  readonly title?: string
   /** The check needs the admin port. If no member returned a diagnosis, it is skipped instead of being reported as passed. */
   readonly needsDiagnosis: boolean
   /** If this returns false, a check without findings has proven nothing, and is not reported as passed. */

@@ -14,11 +14,11 @@ export function historyPointText({ zxid, timeMs }: Pick<ResolvedMoment, 'zxid' |
 export function missingTransactionsText(moment: ResolvedMoment): string {
   if (moment.missing === 'start') return 'The answer may be incomplete: that moment is before the logs begin\n'
   if (moment.committedZxid !== undefined)
-    return `The answer may be incomplete or wrong: the transactions after ${hexText(moment.committedZxid)} may never have been committed, and nothing shows that their server was up to date at the requested moment. The server may be down or cut off, or the directory is a copy. Ask another member\n`
+    return `The answer may be incomplete or wrong: the transactions after ${hexText(moment.committedZxid)} may never have been committed, and nothing shows that their server was up to date at the requested moment. The server may be down or partitioned, or the directory is a copy. Ask another member\n`
   const last = historyPointText(moment)
   return moment.missing === 'gap'
     ? `The answer may be incomplete: that moment is in a gap of the logs, after ${last}. Ask another member\n`
-    : `The answer may be incomplete: the logs end with ${last}, and nothing shows that their server was up to date at the requested moment. The server may be down or cut off, or the directory is a copy\n`
+    : `The answer may be incomplete: the logs end with ${last}, and nothing shows that their server was up to date at the requested moment. The server may be down or partitioned, or the directory is a copy\n`
 }
 
 /** Warns about missing transactions. On a terminal, also prints the transaction that the moment resolved to. */

@@ -142,21 +142,21 @@ test('different releases are a note', () => {
 test('a failed background task is a warning with its cause', () => {
   const members = [exampleMember(1), exampleMember(2, {}, { failed_side_jobs: { snapshot: 'no room' } })]
   expect(told(checkBackgroundTasks(exampleEnsembleInfo(members)))).toEqual([
-    'warning: Server 2 has a failed side job (snapshot): no room',
+    'warning: Server 2 has a failed background task (snapshot): no room',
   ])
 })
 
 test('each repair of a disk is a warning', () => {
   const members = [exampleMember(1), exampleMember(2, {}, { disk_repairs: ['log.1 has been deleted'] })]
   expect(told(checkRepairs(exampleEnsembleInfo(members)))).toEqual([
-    'warning: Server 2 has found damage on its disk: log.1 has been deleted',
+    'warning: Server 2 has found corruption on its disk: log.1 has been deleted',
   ])
 })
 
 test('quarantined data is reported as a note that lists its folders', () => {
   const set_aside = ['/data/set-aside/20261222-122501-refused']
   expect(told(checkQuarantine(exampleEnsembleInfo([exampleMember(2, {}, { set_aside })])))).toEqual([
-    'note: Server 2 has set history aside:\n/data/set-aside/20261222-122501-refused',
+    'note: Server 2 has quarantined data:\n/data/set-aside/20261222-122501-refused',
   ])
 })
 

@@ -324,7 +324,7 @@ export class Connection implements TransportHandler {
     this.#order.flush()
     this.wasTurnedAway = this.#phase === 'handshake'
     const closed = this.wasTurnedAway
-      ? 'the server closed the connection without an answer: it is not serving, it has too many connections from this address (maxClientCnxns), this port needs TLS or another certificate, or its data are older than what this client has seen'
+      ? 'the server closed the connection without an answer: it is not serving, it has too many connections from this address (maxClientCnxns), this port needs TLS or another certificate, or its data is older than what this client has seen'
       : 'the server closed the connection'
     this.fail(error === null ? closed : error.message, error)
   }

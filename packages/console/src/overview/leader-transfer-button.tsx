@@ -17,7 +17,7 @@ function Confirmation({ id, onClose }: { readonly id: number; readonly onClose: 
   const request: MoveLeaderRequest = { id }
   return (
     <>
-      <p>The leader finishes the writes in progress, and then hands over. New writes wait until server {id} leads.</p>
+      <p>The leader finishes the writes in progress, and then transfers leadership. New writes wait until server {id} leads.</p>
       {problem !== null && (
         <p class="problem-box" role="alert">
           {problem}

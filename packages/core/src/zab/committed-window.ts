@@ -54,7 +54,7 @@ export class CommittedWindow {
   private bytesUntilReview = 0
 
   constructor(entriesMax: number = COMMITTED_ENTRIES_MIN, bytesMax: number = WINDOW_BYTES_MAX) {
-    assert(entriesMax >= 1, 'the transaction window must have room for at least one entry')
+    assert(entriesMax >= 1, 'the transaction window must have capacity for at least one entry')
     this.entriesMax = entriesMax
     this.bytesMax = bytesMax
     this.zxids = new Array<number>(CAPACITY_MIN).fill(0)

@@ -214,7 +214,7 @@ export class EntryQueue<T = never> {
           standstills = claims.exist || claims.zxids !== zxids ? 0 : standstills + 1
           if (standstills === STANDSTILLS_MAX) throw error
           zxids = claims.zxids
-          checks.warn(`${this.path} has no room for a claim, so consumers wait: raise the limit, or delete nodes`, this.zk)
+          checks.warn(`${this.path} has no space for a claim, so consumers wait: raise the limit, or delete nodes`, this.zk)
         }
       }
       this.#waitQueue.isCrowded = false

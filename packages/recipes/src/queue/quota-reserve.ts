@@ -57,7 +57,7 @@ export function spareNodes(capacity: number | null): number {
 export function withQuotaAdvice(cause: unknown, path: string, action: string): unknown {
   if (!isZooKeeperError(cause) || !isQuotaOrMemoryError(cause)) return cause
   const remedy = cause.code === 'QUOTA_EXCEEDED' ? 'raise the hard quota with setquota' : 'give the servers more memory'
-  cause.message = `${path} has no room left to ${action}: ${remedy}, or delete nodes (${cause.message})`
+  cause.message = `${path} has no space left to ${action}: ${remedy}, or delete nodes (${cause.message})`
   return cause
 }
 

@@ -52,7 +52,7 @@ export function readMembershipRecord(disk: Pick<Disk, 'exists' | 'readFile'>, da
       proposed: proposed === null ? null : parseMembershipText(proposed, true),
     }
   } catch {
-    throw new ConfigError(`${path} is damaged`, 'write the present members into the configuration, then remove this file')
+    throw new ConfigError(`${path} is corrupt`, 'write the present members into the configuration, then remove this file')
   }
 }
 

@@ -167,7 +167,7 @@ async function validateSnapshot(path: string, replayedCount: number | null, isEn
   )
   if (isEndRequired && lastProcessedZxid === null)
     throw new UnusableSnapshotError(
-      "it lacks its last section. If it is a whole snapshot from before Apache's 3.9, pass it as a file",
+      "it lacks its last section. If it is a complete snapshot from before Apache's 3.9, pass it as a file",
     )
   return {
     zxid: target.zxid,

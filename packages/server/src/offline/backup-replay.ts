@@ -141,7 +141,7 @@ export async function replayOntoSnapshotFile(
   const problem = `the logs in ${logDirectory} do not continue it`
   if (database.digestMismatchCount > 0)
     throw new HistoryError(
-      `${problem}: their digests contradict its tree. They are of another history, or transactions are missing`,
+      `${problem}: their digests contradict its tree. They have diverged or belong to another cluster, or transactions are missing`,
     )
   if (replayedCount > 0 || moment !== null) return replayed
   const { lastZxid } = readLogRange({ disk, directory: logDirectory, afterZxid: newest.zxid - 1 }, () => {})

@@ -140,7 +140,7 @@ export function newDatabase({ config, runtime, metrics, logger, threads }: Datab
     // After the first mismatch the tree never matches its digests again, so one report is enough.
     if (database.digestMismatchCount > 1) return
     const advice = config.isDistributed
-      ? "Otherwise this server's data or its leader's are damaged. Run tskeeper doctor, which compares all members,"
+      ? "Otherwise this server's data or its leader's is corrupt. Run tskeeper doctor, which compares all members,"
       : 'Otherwise the data is corrupt. Check the files and mounts'
     logger.warn(
       `The tree after the transaction 0x${zxid.toString(16)} has a digest mismatch. ${MISMATCH_CAUSES} ${advice} before you replace any data: see TskeeperDataDiffer in docs/operating/runbook.md`,

@@ -50,7 +50,7 @@ import type { SnapshotService } from './snapshot-service.ts'
 
 const TICK_MS = 1000
 const UNSTORED =
-  'Files are lost, and the snapshot that replaces them has not been written. Only memory has all data, so do not stop this server: give it room and directories that it can write to'
+  'Files are lost, and the snapshot that replaces them has not been written. Only memory has all data, so do not stop this server: give it disk space and directories that it can write to'
 
 /** The parts of a running server that a repair needs. */
 export interface RepairTarget {
@@ -181,7 +181,7 @@ export class DiskIntegrity implements TxnLogListener {
       else if (lastZxid >= 0 && disk.exists(path)) this.check.addLog(path, lastZxid)
     }
     if (corruption !== null) {
-      this.report('A file is damaged, but no transaction is lost', corruption.message)
+      this.report('A file is corrupt, but no transaction is lost', corruption.message)
       this.repair = { zxid: 0, paths: [], problem: corruption.message, isStored: false }
     }
     return recovery
@@ -200,7 +200,7 @@ export class DiskIntegrity implements TxnLogListener {
       ...repairEpochs(disk, snapshotDirectory, record, lastZxid, onLost),
       ...repairClusterId(disk, snapshotDirectory, record?.clusterId ?? 0),
     ])
-      this.report(`${snapshotDirectory}/${name} was damaged or missing, and has been written again`)
+      this.report(`${snapshotDirectory}/${name} was corrupt or missing, and has been written again`)
   }
 
   /** `epochEnds` may be older than the record, as after an upgrade. */

@@ -67,7 +67,7 @@ function removeOlderSnapshots({ disk, directories, logger }: HistoryStore, retai
   for (const { path } of older) {
     if (left <= 0) return
     left -= disk.size(path)
-    logger.warn(`The disk is full. Removing ${path}, to make room for the leader's snapshot`)
+    logger.warn(`The disk is full. Removing ${path}, to free space for the leader's snapshot`)
     disk.remove(path)
   }
 }

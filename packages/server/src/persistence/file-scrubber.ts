@@ -180,7 +180,7 @@ export class FileScrubber {
       for (const file of this.files) {
         if (!this.isNeeded(file)) continue
         const problem = await (file === this.snapshot ? this.readSnapshot(file) : this.readLog(file)).catch(problemOf)
-        if (problem !== null && this.isNeeded(file)) this.report(file, `${file.path} is damaged: ${problem}`)
+        if (problem !== null && this.isNeeded(file)) this.report(file, `${file.path} is corrupt: ${problem}`)
       }
     }
   }

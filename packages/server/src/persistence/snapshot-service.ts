@@ -361,7 +361,7 @@ export class SnapshotService {
     return new Promise((resolve, reject) => {
       if (this.deps.isReplacing()) {
         // The database may still lack transactions that the leader has not sent yet.
-        reject(new Error('the data of this server are being replaced: try again when that is done'))
+        reject(new Error('the data of this server is being replaced: try again when that is done'))
         return
       }
       const request = { isRetained, resolve, reject }
@@ -431,7 +431,7 @@ export class SnapshotService {
     this.waiting = []
     this.waitingForNext = []
     for (const { reject } of waiters)
-      reject(new Error('the snapshot was cancelled, because the data are being replaced or the server is stopping'))
+      reject(new Error('the snapshot was cancelled, because the data is being replaced or the server is stopping'))
   }
 
   stop(): void {

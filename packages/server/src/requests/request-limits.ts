@@ -287,7 +287,7 @@ export class RequestLimits {
       return null
     }
     metrics.throttle.largeRequestsRejected++
-    return `no room for a large request of ${length} bytes, because other large requests hold ${heldBytes} bytes; the limit (largeRequestMaxBytes) is ${largeFrameBytesMax}`
+    return `no capacity for a large request of ${length} bytes, because other large requests hold ${heldBytes} bytes; the limit (largeRequestMaxBytes) is ${largeFrameBytesMax}`
   }
 }
 

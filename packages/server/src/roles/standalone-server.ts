@@ -297,7 +297,8 @@ class StandaloneServer implements RunningServer {
         // The error's path has the time in it, so each attempt would get a line in the log.
         const problem = `The server has stopped serving, because ${reason}. It cannot save its tree in ${replica.directories.dataDir} (${failure.code})`
         if (this.isStopRequested) return this.settleClosed(new StartupError(problem, EXIT_DATA_DIRECTORY))
-        const advice = 'Its memory may have the only copy, so do not stop it: give it room and a dataDir that it can write to'
+        const advice =
+          'Its memory may have the only copy, so do not stop it: give it disk space and a dataDir that it can write to'
         this.metrics.backgroundTasks.failed('repair', logger, `${problem}. ${advice}`)
       }
       await new Promise<void>((resolve) => runtime.timers.after(SAVE_RETRY_MS, resolve))

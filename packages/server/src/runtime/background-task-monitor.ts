@@ -47,6 +47,6 @@ export class BackgroundTaskMonitor {
   }
 
   succeeded(job: BackgroundTaskName, logger: Logger): void {
-    if (this.problems.delete(job)) logger.info(`The side job "${job}" works again`)
+    if (this.problems.delete(job)) logger.info(`The background task "${job}" works again`)
   }
 }

@@ -14,7 +14,7 @@ test('a job counts as failed until it succeeds, and only changes are logged', ()
     'error no room',
     'error read-only',
     'error no descriptor',
-    'info The side job "purge" works again',
+    'info The background task "purge" works again',
   ])
 })
 

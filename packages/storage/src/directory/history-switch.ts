@@ -92,7 +92,7 @@ interface Plan {
 /** Applies the change durably. No log may be open. After a failure `finishHistorySwitch` must run. */
 export function switchHistory(store: HistoryStore, change: HistorySwitch): void {
   const { disk, directories, logger } = store
-  assert(change.successor === undefined || change.isEmptied !== true, 'a lineage must not be both replaced and emptied')
+  assert(change.successor === undefined || change.isEmptied !== true, 'a history must not be both replaced and emptied')
   const { continuation = null } = change
   // Read the earlier segments before creating the new folder. A folder that is missing from the stored list makes that list invalid.
   const parts = runNow(readEarlierSegments(disk, directories))
@@ -313,7 +313,7 @@ function* readPlan(disk: Disk, path: string): DiskJob<Plan | null> {
     return JSON.parse(text) as Plan
   } catch (error) {
     throw new StartupError(
-      `${path} is damaged: it lists the files that an interrupted change of this server's history must set aside. ` +
+      `${path} is corrupt: it lists the files that an interrupted change of this server's history must set aside. ` +
         'Keep a copy of the data directory, and let the server fetch its data from the leader into an empty one',
       1,
       { cause: error },

@@ -63,8 +63,8 @@ export function formatQuarantineWarning(
 ): string {
   const where = snapshots === logs ? snapshots : `${snapshots} and ${logs}`
   const how = isComplete(change)
-    ? `To look at it, start a standalone server on a copy, as README.txt there says. To restore it, run "${restoreCommand(snapshots, logs)}", which replaces the data of all members after a confirmation`
-    : 'To look at it, run bin/zkTxnLogToolkit.sh on the logs there. To restore it, write the changes again with a client'
+    ? `To inspect it, start a standalone server on a copy, as README.txt there says. To restore it, run "${restoreCommand(snapshots, logs)}", which replaces the data of all members after a confirmation`
+    : 'To inspect it, run bin/zkTxnLogToolkit.sh on the logs there. To restore it, write the changes again with a client'
   const what = `Set aside ${contentOf(change)}, because ${change.reason.text}. It is in ${where}`
   return change.reason.word === CORRUPT_FOLDER_SUFFIX ? what : `${what}. ${how}`
 }

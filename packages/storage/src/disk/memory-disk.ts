@@ -206,15 +206,15 @@ export class MemoryDisk implements Disk {
   }
 
   size(path: string): number {
-    return this.inodeAt('look at', path).current.length
+    return this.inodeAt('stat', path).current.length
   }
 
   allocatedBytes(path: string): number {
-    return this.inodeAt('look at', path).current.allocated
+    return this.inodeAt('stat', path).current.allocated
   }
 
   linkCount(path: string): number {
-    const inode = this.inodeAt('look at', path)
+    const inode = this.inodeAt('stat', path)
     return [...this.names.values()].filter((each) => each === inode).length
   }
 

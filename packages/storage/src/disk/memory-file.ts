@@ -42,7 +42,7 @@ export class MemoryFile implements DiskFile {
   }
 
   size(): number {
-    this.check('look at')
+    this.check('stat')
     return this.inode.current.length
   }
 

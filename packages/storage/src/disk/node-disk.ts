@@ -192,7 +192,7 @@ class Jobs {
   }
 
   *linkCount(path: string): DiskJob<number> {
-    const stats = yield* attempt('look at', path, () => fsCall<Stats>('lstat', path))
+    const stats = yield* attempt('stat', path, () => fsCall<Stats>('lstat', path))
     return stats.isFile() ? stats.nlink : 0
   }
 
@@ -269,12 +269,14 @@ function isWithoutDirectorySync(error: unknown): boolean {
 }
 
 function statsOf(path: string): DiskJob<Stats> {
-  return attempt('look at', path, () => fsCall('stat', path))
+  return attempt('stat', path, () => fsCall('stat', path))
 }
 
 /** Blocks are counted in `frsize`, which older versions of Node do not report. On virtiofs, `bsize` is 256 times as large. */
 function* spaceOf(path: string): DiskJob<StatsFs & { readonly blockBytes: number }> {
-  const space = yield* attempt('look at the room of', path, () => fsCall<StatsFs & { readonly frsize?: number }>('statfs', path))
+  const space = yield* attempt('check the free space of', path, () =>
+    fsCall<StatsFs & { readonly frsize?: number }>('statfs', path),
+  )
   return Object.assign(space, { blockBytes: space.frsize || space.bsize })
 }
 

@@ -78,7 +78,7 @@ export class NodeDiskFile implements DiskFile {
   }
 
   private *sizing(): DiskJob<number> {
-    return (yield* this.call<Stats>('look at', 'fstat')).size
+    return (yield* this.call<Stats>('stat', 'fstat')).size
   }
 
   read(bytes: Uint8Array, offset: number, length: number, position: number): number {

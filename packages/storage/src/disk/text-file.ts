@@ -130,7 +130,7 @@ class LineSplitter {
       throw new TextError(
         this.name,
         number,
-        'it has a zero byte, so the file is binary, damaged, in UTF-32 or in mixed encodings',
+        'it has a zero byte, so the file is binary, corrupt, in UTF-32 or in mixed encodings',
       )
     if (/\p{Surrogate}/u.test(units)) throw new TextError(this.name, number, 'it has an unpaired UTF-16 surrogate')
     const isWide = this.encoding === 'utf16le' || this.encoding === 'utf16be'

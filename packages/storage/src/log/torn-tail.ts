@@ -57,7 +57,7 @@ function findCorruption(bytes: Uint8Array, ending: LogEnding, lastZxid: number, 
   const later = findLaterEntry(bytes, view, lastZxid, entryLengthMax)
   if (later < 0 || isLostSector(bytes, ending, later)) return null
   const zxid = zxidOf(view, later)
-  return `${ending.reason}, but a whole entry with the later zxid 0x${zxid.toString(16)} follows at byte ${ending.offset + later}`
+  return `${ending.reason}, but an intact entry with the later zxid 0x${zxid.toString(16)} follows at byte ${ending.offset + later}`
 }
 
 /** The offset after the last nonzero byte, or `from` if there is none. Stops at a long run of zeros. */

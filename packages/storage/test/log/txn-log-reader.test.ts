@@ -269,7 +269,7 @@ test('less than a sector of zeros followed by complete entries is corruption', (
   const start = 16 + 3 * size
   bytes.fill(0, start, start + size)
   const error = errorOf(() => readAll(diskWith({ 'log.1': bytes })))
-  expect(error.message).toContain(`padding begins, but a whole entry with the later zxid 0x5 follows at byte ${start + size}`)
+  expect(error.message).toContain(`padding begins, but an intact entry with the later zxid 0x5 follows at byte ${start + size}`)
 })
 
 test('a lost length field before a gap is reported as the cause of the gap', () => {
@@ -289,7 +289,7 @@ test('a corrupt length that spans later entries and ends in a sector of zeros is
   bytes[bytes.length - 1] = 7
   const error = errorOf(() => readAll(diskWith({ 'log.1': bytes })))
   expect(error.offset).toBe(start)
-  expect(error.message).toContain('a whole entry with the later zxid 0x4 follows')
+  expect(error.message).toContain('an intact entry with the later zxid 0x4 follows')
 })
 
 test('a decode error in the callback is reported with file and offset', () => {

@@ -7,9 +7,9 @@ export function checkBackgroundTasks(info: EnsembleInfo): readonly Finding[] {
     Object.entries(diagnosis.failed_side_jobs ?? {}).map(
       ([job, problem]): Finding => ({
         severity: 'warning',
-        problem: `${capitalize(name)} has a failed side job (${job}): ${problem}`,
+        problem: `${capitalize(name)} has a failed background task (${job}): ${problem}`,
         meaning: 'The server keeps running without it. This warning ends when the job succeeds again.',
-        remedy: 'Remove the cause. docs/operating/side-jobs.md says what each job is for, and when it runs again.',
+        remedy: 'Remove the cause. docs/operating/side-jobs.md says what each task is for, and when it runs again.',
       }),
     ),
   )

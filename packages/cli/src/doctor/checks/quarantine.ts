@@ -9,7 +9,7 @@ export function checkQuarantine(info: EnsembleInfo): readonly Finding[] {
       : [
           {
             severity: 'note',
-            problem: `${capitalize(name)} has set history aside:\n${diagnosis.set_aside.join('\n')}`,
+            problem: `${capitalize(name)} has quarantined data:\n${diagnosis.set_aside.join('\n')}`,
             meaning:
               'A leader, a backup or an operator replaced this data. No writes are lost if the replacement was intended, or if this follower was only behind the leader.',
             remedy:
@@ -25,7 +25,7 @@ export function checkRepairs(info: EnsembleInfo): readonly Finding[] {
     (diagnosis.disk_repairs ?? []).map(
       (repair): Finding => ({
         severity: 'warning',
-        problem: `${capitalize(name)} has found damage on its disk: ${repair}`,
+        problem: `${capitalize(name)} has found corruption on its disk: ${repair}`,
         meaning: 'The server repairs that from its memory or from its leader. This warning ends after a day, or at a restart.',
         remedy:
           'Find the cause: a job that deletes files in version-2, or a failing disk. See "Corrupt snapshot or transaction log" in docs/operating/recovery.md.',

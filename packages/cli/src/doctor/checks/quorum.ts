@@ -44,7 +44,7 @@ function noQuorum({ members }: Membership, missing: readonly number[], away: rea
     severity: 'error',
     problem: [`The ensemble has no quorum: it misses ${serverNames(missing)} of ${voterCount} voters.`, ...reasons].join('\n'),
     meaning:
-      'Clients cannot write, and most cannot read. Nothing that was acknowledged is lost, unless disks are lost or damaged.',
+      'Clients cannot write, and most cannot read. Nothing that was acknowledged is lost, unless disks are lost or corrupt.',
     remedy: `Start the servers that do not answer. If they are running, make sure that the members can reach each other on their quorum and election ports. If a disk is lost or incomplete, see docs/operating/recovery.md.${tlsHint(away)}`,
   }
 }

@@ -32,7 +32,7 @@ export function checkDataConsistency(info: EnsembleInfo): readonly Finding[] {
   return digestWarningsOf(info.members).map((problem) => ({
     severity: 'warning',
     problem,
-    meaning: "Either its data or its leader's are damaged.",
+    meaning: "Either its data or its leader's is corrupt.",
     remedy: `Replace no data yet, and repeat the command. ${DIGEST_MISMATCH_ADVICE}`,
   }))
 }

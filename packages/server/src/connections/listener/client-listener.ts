@@ -185,7 +185,7 @@ export class ClientListener {
     if (nowMs - this.shortageWarnedMs < SHORTAGE_WARNING_INTERVAL_MS) return
     this.shortageWarnedMs = nowMs
     logger.warn(
-      `Too many connections - the limit of open files leaves room for ${descriptors.clientsMax} clients: refused ${metrics.connections.rejectedForDescriptors} since the start. ` +
+      `Too many connections - the limit of open files allows ${descriptors.clientsMax} clients: refused ${metrics.connections.rejectedForDescriptors} since the start. ` +
         'Look for clients that leak connections, or raise the limit (LimitNOFILE= in a systemd unit, ulimit -n in a shell) and restart the server',
     )
   }

@@ -272,7 +272,7 @@ export class ClientFrontend {
     const reasons = [...this.closedCounts]
       .map(([reason, count]) => `; ${count} because ${FAILOVER_CLOSE_REASONS[reason]}`)
       .join('')
-    this.deps.logger.info(`Client connections at the change of leader: ${keptCount} kept, ${closedCount} closed${reasons}`)
+    this.deps.logger.info(`Client connections at the leader change: ${keptCount} kept, ${closedCount} closed${reasons}`)
     this.closedCounts.clear()
   }
 

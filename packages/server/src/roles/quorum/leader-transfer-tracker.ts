@@ -29,7 +29,7 @@ export class LeaderTransferTracker {
     const { servingRole, member } = this.host
     const previousLeaderId = member.leaderId
     return new Promise((resolve, reject) => {
-      if (this.settle !== null) throw new LeaderMoveError(409, 'another change of leader is in progress')
+      if (this.settle !== null) throw new LeaderMoveError(409, 'another leader transfer is in progress')
       if (servingRole === null || previousLeaderId === null)
         throw new LeaderMoveError(503, 'this server has no leader at the moment')
       if (targetId === previousLeaderId) {
@@ -43,7 +43,7 @@ export class LeaderTransferTracker {
         if (typeof outcome !== 'number') reject(outcome)
         else if (outcome === (targetId ?? outcome) && outcome !== previousLeaderId)
           resolve({ previousLeaderId, leaderId: outcome })
-        else reject(new LeaderMoveError(503, `the handover was interrupted, and server ${outcome} leads now`))
+        else reject(new LeaderMoveError(503, `the leader transfer was interrupted, and server ${outcome} leads now`))
       }
       const timeoutTimer = this.timers.after(TIMEOUT_MS, () =>
         settle(new LeaderMoveError(503, `this server has no new leader after ${TIMEOUT_MS / 1000} s: see its log`)),

@@ -215,7 +215,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     observer.assume(!isUnloaded, 'the tree is loaded between roles')
     observer.assume((window.lastZxid ?? lastZxid) <= lastZxid, 'the window has no transaction that the log lacks')
     observer.assume(window.committedCount === window.size, 'no proposal outlives its role')
-    observer.assume(epochs.current <= epochs.accepted, 'an adopted epoch was promised')
+    observer.assume(epochs.current <= epochs.accepted, 'an adopted epoch was accepted')
     observer.assume(
       membership.lastSeen.version >= membership.committed.version,
       'no proposed configuration is older than the one in force',
@@ -310,7 +310,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     if (!this.store(() => newDiskPermission.use()) || !this.store(() => replica.disk.claim(serverId))) return
     metrics.stateObserver?.assume(
       epoch === epochs.current && epoch === epochs.accepted,
-      'a server serves in the epoch that it has last promised and adopted',
+      'a server serves in the epoch that it has last accepted and adopted',
     )
     metrics.stateObserver?.assume(this.readOnly === null, 'read-only mode ends before a server serves in a quorum')
     if (duty === 'end sessions') this.endInheritedSessions()

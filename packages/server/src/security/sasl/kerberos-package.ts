@@ -5,7 +5,7 @@ import { SERVER_VERSION } from '../../config/version.ts'
 export const KERBEROS_PACKAGE = '@tskeeper/kerberos'
 
 export const KERBEROS_MISSING: string =
-  `Kerberos needs the package ${KERBEROS_PACKAGE} ${SERVER_VERSION}: install it with npm beside tskeeper, or name ` +
+  `Kerberos needs the package ${KERBEROS_PACKAGE} ${SERVER_VERSION}: install it with npm next to tskeeper, or name ` +
   'its node_modules directory in NODE_PATH. A git address installs the main package instead. In a clone, ' +
   `"npm ci && npm pack --workspace ${KERBEROS_PACKAGE}" makes the right tarball (see docs/using/install.md)`
 

@@ -30,7 +30,7 @@ export function readJksStore(bytes: Uint8Array, password: string | null): KeySto
   const secret = utf16BigEndian(password ?? '')
   const end = bytes.length - DIGEST_BYTES
   if (password !== null && Buffer.compare(sha1(secret, WHITENER, bytes.subarray(0, end)), bytes.subarray(end)) !== 0) {
-    throw new KeyStoreError('the password is wrong, or the file is damaged')
+    throw new KeyStoreError('the password is wrong, or the file is corrupt')
   }
   const reader = new JksReader(bytes.subarray(0, end))
   reader.integer()

@@ -80,7 +80,7 @@ export function storeAsPem(
     if (store.trusted.length === 0) throw new KeyStoreError('it has no trusted certificate')
     return store.trusted.map((certificate) => pem('CERTIFICATE', certificate)).join('')
   } catch (cause) {
-    throw cause instanceof KeyStoreError ? cause : new KeyStoreError('the file is damaged', { cause })
+    throw cause instanceof KeyStoreError ? cause : new KeyStoreError('the file is corrupt', { cause })
   }
 }
 
@@ -104,7 +104,7 @@ function readStore(settings: StoreSettings, path: string, disk: Disk): KeyStore 
   try {
     return parseStore(bytes, path, settings.type, password)
   } catch (cause) {
-    const reason = cause instanceof KeyStoreError || cause instanceof TextError ? cause.message : 'the file is damaged'
+    const reason = cause instanceof KeyStoreError || cause instanceof TextError ? cause.message : 'the file is corrupt'
     throw refusal(settings, reason, `check the file, ${settings.key}.password and ${settings.key}.passwordPath`, cause)
   }
 }

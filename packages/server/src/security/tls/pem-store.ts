@@ -24,7 +24,7 @@ function readKey(pem: string, password: string | null): Uint8Array {
     const key = createPrivateKey({ key: pem, ...(isEncrypted && password !== null ? { passphrase: password } : {}) })
     return key.export({ type: 'pkcs8', format: 'der' })
   } catch (cause) {
-    throw new KeyStoreError(isEncrypted ? 'the password is wrong, or the key is damaged' : 'its key is damaged', { cause })
+    throw new KeyStoreError(isEncrypted ? 'the password is wrong, or the key is corrupt' : 'its key is corrupt', { cause })
   }
 }
 
@@ -32,6 +32,6 @@ function readCertificate(pem: string): Uint8Array {
   try {
     return new (process.getBuiltinModule('node:crypto').X509Certificate)(pem).raw
   } catch (cause) {
-    throw new KeyStoreError('one of its certificates is damaged', { cause })
+    throw new KeyStoreError('one of its certificates is corrupt', { cause })
   }
 }

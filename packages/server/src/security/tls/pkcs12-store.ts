@@ -29,7 +29,7 @@ export function readPkcs12Store(bytes: Uint8Array, givenPassword: string | null)
   const [, content, macData] = readSequence(readDerValue(bytes, DerTag.SEQUENCE))
   const authenticated = readContent(content, DATA)
   if (macData !== undefined && !isMacValid(macData, authenticated, password))
-    throw new KeyStoreError('the password is wrong, or the file is damaged')
+    throw new KeyStoreError('the password is wrong, or the file is corrupt')
   const privateKeys: Uint8Array[] = []
   const certificates: Uint8Array[] = []
   const marked: Uint8Array[] = []

@@ -68,10 +68,10 @@ test('a password can come from a file, without its trailing newline', () => {
 })
 
 test.each([
-  ['server.jks', 'the password is wrong, or the file is damaged'],
-  ['server.p12', 'the password is wrong, or the file is damaged'],
-  ['server-old.p12', 'the password is wrong, or the file is damaged'],
-  ['server-encrypted.pem', 'the password is wrong, or the key is damaged'],
+  ['server.jks', 'the password is wrong, or the file is corrupt'],
+  ['server.p12', 'the password is wrong, or the file is corrupt'],
+  ['server-old.p12', 'the password is wrong, or the file is corrupt'],
+  ['server-encrypted.pem', 'the password is wrong, or the key is corrupt'],
 ])('a wrong password for %s is reported', (name, reason) => {
   const message = refusal({ 'keyStore.location': golden(name), 'keyStore.password': 'other' })
   expect(message).toBe(

@@ -28,7 +28,7 @@ export async function queryLocalHistory<Kind extends SingleItemQueryKind>(
 export async function handleMemberHistoryQuery(deps: ConsoleDeps, readOnlyCall: ReadOnlyCall): Promise<string[]> {
   const historyQuery = JSON.parse(readOnlyCall.query.get('question') ?? '') as Question
   if (historyQuery.ask !== 'page' && historyQuery.ask !== 'version' && historyQuery.ask !== 'story')
-    throw new Refused('bad request', 'A member may only ask for a page, a version or a story.')
+    throw new Refused('bad request', 'A member may only ask for a page, a version or an explanation.')
   checkedPath(historyQuery.path)
   if (historyQuery.ask === 'page' && !(historyQuery.countMax <= CHANGES_PER_PAGE && historyQuery.dataBytesMax <= NODE_DATA_BYTES))
     throw new Refused(

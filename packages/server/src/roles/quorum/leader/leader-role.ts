@@ -366,7 +366,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       return
     if (learner.relation === 'other') {
       this.report(
-        `Server ${this.leader.sidOf(link)} came with another history, up to 0x${learner.zxid.toString(16)}: it gets a copy of the leader's data, and sets its own aside in its data directory`,
+        `Server ${this.leader.sidOf(link)} came with a diverged log, up to 0x${learner.zxid.toString(16)}: it gets a copy of the leader's data, and sets its own aside in its data directory`,
       )
     }
     beginSynchronisation(this.deps, this.leader, link, learner, !this.links.isObserver(link))
@@ -385,7 +385,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     if (this.outsiders.get(sid) === adoptedEpoch) return
     this.outsiders.set(sid, adoptedEpoch)
     this.report(
-      `Server ${sid} has the disk of another history: it has been in epoch ${adoptedEpoch}, and a quorum serves in epoch ${epoch}. The ensemble continues without that server. ` +
+      `Server ${sid} has a diverged log, or the disk of another cluster: it has been in epoch ${adoptedEpoch}, and a quorum serves in epoch ${epoch}. The ensemble continues without that server. ` +
         'If the ensemble has the correct data, stop that server, move its version-2 directory away, and start it: it gets a copy. If that server has the correct data, restore the ensemble from it',
     )
   }
@@ -412,7 +412,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   sendUpToDate(link: QuorumLink, { knowsFingerprints }: LearnerHistory): void {
     this.deps.metrics.stateObserver?.assume(
       this.phase.name === 'serving' && this.localHistory.id !== 0,
-      'a leader serves, and has a history id, before its learners do',
+      'a leader serves, and has a cluster ID, before its learners do',
     )
     writeUpToDate(link.out, knowsFingerprints ? this.deps.localHistory.id : null)
     this.fastHeartbeats.learnerJoins()

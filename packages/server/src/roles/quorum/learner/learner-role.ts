@@ -391,7 +391,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   acknowledge(afterZxid: number, lastZxid: number): void {
     this.deps.metrics.stateObserver?.assume(
       this.hasJoined && epochOf(lastZxid) === this.deps.epochs.accepted,
-      'a follower acknowledges only proposals of the epoch that it has last promised',
+      'a follower acknowledges only proposals of the epoch that it has last accepted',
     )
     this.deps.metrics.stateObserver?.acknowledged(lastZxid)
     const out = this.openedLink().out

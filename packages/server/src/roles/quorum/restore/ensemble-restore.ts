@@ -54,7 +54,7 @@ const WRITING_MARGIN = 1.5
 
 const STOPS = 'this server is stopping'
 const DEPOSED = 'this server is no longer the leader: nothing was changed'
-const NO_SPACE = 'the disk of the leader has no room for the backup in addition to its current data: nothing was changed'
+const NO_SPACE = 'the disk of the leader has no space for the backup in addition to its current data: nothing was changed'
 const LOST = 'the members elected another leader meanwhile, and kept their previous data: try again'
 
 /** The member whose data is replaced. The methods return its current state. */
