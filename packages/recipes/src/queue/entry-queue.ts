@@ -74,6 +74,8 @@ export type Job<T, Plain> = [T] extends [never] ? Plain : T
 export class EntryQueue<T = never> {
   readonly path: string
   readonly zk: ZooKeeper
+  /** The same for all objects that read the same entries in the same order. */
+  readonly key: string
   readonly #picker: EntryPicker
   readonly #attemptsMax: number
   readonly #entries: string
@@ -86,13 +88,12 @@ export class EntryQueue<T = never> {
   readonly #unused = new Set<string>()
   /** How many entries the next batch may have. It is small while claims fail, because of other consumers or a quota. */
   #batchMax = BATCH_MAX
-  /** Picks an entry for each of the calls of `take` and `poll` that begin together. They would otherwise all race for the first. */
-  readonly #chooseTogether = coalesce(async (signal, count) => this.#choose(await this.readListing(signal), count, null, signal))
 
   /** With `isRankTime`, the rank of an entry is the time from which it may be taken. */
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
     this.path = checkDirectory(path)
     this.zk = zk
+    this.key = `${isRankTime} ${path}`
     this.#picker = new EntryPicker(zk, isRankTime)
     this.#attemptsMax = options.attemptsMax ?? Number.POSITIVE_INFINITY
     this.#entries = `${path}/${layouts.ENTRIES_DIRECTORY}`
@@ -240,7 +241,10 @@ export class EntryQueue<T = never> {
       await slots.untilFree(signal)
       return await this.#claimDue(listing, slots, null, signal).catch(unlessSessionOver)
     }
-    const [{ names, nextMs }, position] = await this.#chooseTogether(signal)
+    // Calls of `take` and `poll` that begin together get an entry each. They would otherwise all race for the first.
+    const [{ names, nextMs }, position] = await coalesce(this.zk, `take ${this.key}`, signal, async (shared, count) =>
+      this.#choose(await this.readListing(shared), count, null, shared),
+    )
     if (names.length === 0) return nextMs
     // A call that got no entry checks again, because the other calls may be cancelled.
     return await this.#claim(names.slice(position, position + 1), null, null, signal).catch(unlessSessionOver)

@@ -117,8 +117,6 @@ let entriesOf: <T>(queue: Queue<T>) => EntryQueue<T>
 abstract class Queue<T> implements TakeSide {
   readonly path: string
   readonly #entries: EntryQueue<T>
-  /** Counting visits every job. */
-  readonly #countJobs = coalesce((signal) => countJobs(this.#entries, signal))
 
   static {
     entriesOf = (queue) => queue.#entries
@@ -186,7 +184,10 @@ abstract class Queue<T> implements TakeSide {
   /** Counts the waiting, running, delayed and failed jobs. This client's clock decides which are due. */
   jobCounts(options?: PollOptions): Promise<JobCounts> {
     return withServerDeadline(clientOf(this), `counting the jobs of ${this.path}`, options, (signal) =>
-      this.#countJobs(signal).then(([counts]) => ({ ...counts })),
+      // Counting visits every job.
+      coalesce(this.#entries.zk, `count ${this.#entries.key}`, signal, (shared) => countJobs(this.#entries, shared)).then(
+        ([counts]) => ({ ...counts }),
+      ),
     )
   }
 

@@ -1,26 +1,45 @@
+import type { ZooKeeper } from '@tskeeper/client'
 import { unlessAborted } from './cancellation.ts'
 
+interface Group {
+  readonly result: Promise<unknown>
+  readonly stop: AbortController
+  callCount: number
+  servedCount: number
+}
+
+/** The groups whose read has not started. They belong to the client, because a program may make a recipe object for each call. */
+const openGroups = new WeakMap<ZooKeeper, Map<string, Group>>()
+
 /**
- * Lets calls that begin together, as in a `Promise.all`, share one read. The read starts after all of them, so none gets older data
- * than it would alone. Each call also gets its position among them. The read is cancelled when all calls are.
+ * Lets calls with the same key that begin together, as in a `Promise.all`, share the first one's read. It starts after all of them, so
+ * none gets older data than it would alone. Each call also gets its position among those that are not cancelled. The read is cancelled
+ * when all calls are.
  */
-export function coalesce<T>(
+export async function coalesce<T>(
+  zk: ZooKeeper,
+  key: string,
+  signal: AbortSignal,
   read: (signal: AbortSignal, callCount: number) => Promise<T>,
-): (signal: AbortSignal) => Promise<[result: T, position: number]> {
-  let next: { readonly result: Promise<T>; readonly stop: AbortController; callCount: number } | null = null
-  return async (signal) => {
-    signal.throwIfAborted()
-    const start = (): Promise<T> => {
-      next = null
-      return read(group.callCount === 1 ? signal : group.stop.signal, group.callCount)
-    }
-    const group = (next ??= { result: Promise.resolve().then(start), stop: new AbortController(), callCount: 0 })
-    const position = group.callCount++
-    try {
-      return [await unlessAborted(signal, group.result), position]
-    } catch (error) {
-      if (--group.callCount === 0) group.stop.abort(error)
-      throw error
-    }
+): Promise<[result: T, position: number]> {
+  signal.throwIfAborted()
+  const groups = openGroups.get(zk) ?? new Map<string, Group>()
+  const start = (): Promise<T> => {
+    groups.delete(key)
+    return read(group.callCount === 1 ? signal : group.stop.signal, group.callCount)
+  }
+  const group: Group = groups.get(key) ?? {
+    result: Promise.resolve().then(start),
+    stop: new AbortController(),
+    callCount: 0,
+    servedCount: 0,
+  }
+  openGroups.set(zk, groups.set(key, group))
+  group.callCount++
+  try {
+    return [(await unlessAborted(signal, group.result)) as T, group.servedCount++]
+  } catch (error) {
+    if (--group.callCount === 0) group.stop.abort(error)
+    throw error
   }
 }

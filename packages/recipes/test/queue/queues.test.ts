@@ -3,6 +3,7 @@ import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue, type TakenEntry, type TakeSide } from '../../src/index.ts'
 import { compareEntries, entryKind, parseEntryName } from '../../src/queue/entry-name.ts'
+import { EntryQueue } from '../../src/queue/entry-queue.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/queues/one'
@@ -497,4 +498,19 @@ test('concurrent cancels share their lists, and none overtakes an earlier put wi
   lists.mockClear()
   expect(await Promise.all(keys.map(() => queue.size()))).toEqual(keys.map(() => 0))
   expect(lists).toHaveBeenCalledTimes(2)
+})
+
+test('a take that is cancelled during a shared read leaves the head of the queue to the next one', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(), PATH)
+  for (const job of ['first', 'second']) await queue.put(job)
+  const stop = new AbortController()
+  using reading = vi.spyOn(EntryQueue.prototype, 'readListing')
+  reading.mockImplementationOnce(function (this: EntryQueue, signal) {
+    stop.abort()
+    return this.readListing(signal)
+  })
+  const [cancelled, taken] = [queue.take({ signal: stop.signal }), queue.take()]
+  await expect(cancelled).rejects.toMatchObject({ code: 'ABORTED' })
+  expect(textOf(await taken)).toBe('first')
 })

@@ -153,6 +153,8 @@ const USES: readonly Use[] = [
   ['cancel of one key', 3, onBacklog(({ queue }) => queue.cancel(key(0)))],
   ['size', 0, onBacklog(({ queue }) => queue.size())],
   ['jobCounts', 0, onBacklog(({ queue }) => queue.jobCounts())],
+  ['jobCounts with an object each', 0, onBacklog(({ zk, queue }) => new recipes.FifoQueue(zk, queue.path).jobCounts())],
+  ['poll with an object each', 2, onBacklog(({ zk, queue }) => new recipes.FifoQueue(zk, queue.path).poll())],
   ['take', 2, onBacklog(({ queue }) => queue.take())],
   [
     'poll for more jobs than there are',
