@@ -66,10 +66,13 @@ test('a voter whose foreign disk was emptied can win an election when it reaches
   const trio = await trioWithHistory()
   const foreignEpoch = epochOf(trio, 3) + 2
   trio.node(1).killProcess()
-  for (const file of ['currentEpoch', 'acceptedEpoch']) {
-    trio.node(1).disk.disk.remove(`${DATA}/${file}`)
-    trio.node(1).disk.disk.writeFile(`${DATA}/${file}`, Buffer.from(String(foreignEpoch)))
-  }
+  const { disk } = trio.node(1).disk
+  disk.asOtherProcess(() => {
+    for (const file of ['currentEpoch', 'acceptedEpoch']) {
+      disk.remove(`${DATA}/${file}`)
+      disk.writeFile(`${DATA}/${file}`, Buffer.from(String(foreignEpoch)))
+    }
+  })
   trio.node(1).start()
   await trio.pass(40_000)
   // Server 3 concludes at its next election that the disk of server 1 is foreign.

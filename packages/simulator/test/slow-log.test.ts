@@ -67,6 +67,8 @@ async function loseAll(forceSync: string): Promise<void> {
     for (const node of trio.nodes) slowDown(node, node.id === 1 + (round % 3) ? 30 : 6, 1)
     await writer.write(40 + 7 * round, 5, round < 2 ? 1 : 8)
     const { length } = writer.acknowledged
+    // An early ACK then surely overtakes all three writes.
+    if (round % 2 === 1) for (const node of trio.nodes) slowDown(node, 100, 1)
     await writer.write(1, 0, 9)
     await trio.until(() => writer.acknowledged.length > length)
     for (const node of trio.nodes) {
