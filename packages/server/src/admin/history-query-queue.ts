@@ -16,7 +16,7 @@ const WAIT_MS_MAX = 30_000
 const TOO_SLOW = `the answer was read at less than 1 MB a second for ${LAG_MS_MAX / 1000} s while other queries waited`
 const WAITED = `other queries have kept this server busy for ${WAIT_MS_MAX / 1000} s: try again, or ask another member`
 
-interface Turn {
+interface QueuedQuery {
   /** Only such queries are aborted when memory runs short. The others need little. */
   readonly mayNeedTree: boolean
   readonly stop: AbortController
@@ -34,7 +34,7 @@ export class HistoryQueryQueue {
   private readonly timers: Timers
   private readonly memory: RequestMemory
   /** The first entry is the running query. */
-  private readonly turns: Turn[] = []
+  private readonly turns: QueuedQuery[] = []
   private timer: TimerHandle | null = null
 
   constructor(timers: Timers, memory: RequestMemory) {
@@ -56,7 +56,7 @@ export class HistoryQueryQueue {
     mayNeedTree: boolean,
   ): AsyncGenerator<string> {
     if (ended.aborted) return
-    const turn: Turn = {
+    const turn: QueuedQuery = {
       mayNeedTree,
       stop: new AbortController(),
       wake: () => {},
@@ -90,7 +90,7 @@ export class HistoryQueryQueue {
   }
 
   /** Removes a query from the queue without waiting for its client, which may never read the rest. */
-  private end(turn: Turn, failure: string | null): void {
+  private end(turn: QueuedQuery, failure: string | null): void {
     const index = this.turns.indexOf(turn)
     if (index < 0) return
     this.turns.splice(index, 1)

@@ -14,7 +14,7 @@ import type { ServerView } from '../telemetry/server-view.ts'
 import { PathSampler, type SampleSink } from '../telemetry/top/path-sampler.ts'
 import { type SubtreeFigures, SubtreeTally, weighByRequests, weighBySize } from '../telemetry/top/subtree-tally.ts'
 import { ClientTally, type TopReport } from '../telemetry/top/top-view.ts'
-import { countGrowth, countSizes, SUBTREES_MAX } from '../telemetry/top/tree-sizes.ts'
+import { measureSubtreeSizes, SUBTREES_MAX, trackSubtreeGrowth } from '../telemetry/top/tree-sizes.ts'
 
 const MEASUREMENT_MS = 2000
 const CLIENTS_MAX = 100
@@ -114,7 +114,7 @@ export class LoadMeter {
     const sink: SampleSink = (path, reads, writes) => busy.add(path, reads, writes)
     await threads?.samplePaths(sink)
     metrics.pathSampler = new PathSampler(sink)
-    const endGrowth = countGrowth(database.tree)
+    const endGrowth = trackSubtreeGrowth(database.tree)
     const startMs = runtime.clock.monotonicMs()
     const clients = new ClientTally()
     let requests = 0
@@ -217,7 +217,7 @@ export class LoadMeter {
     if (overdueMs > OVERDUE_MS_MAX) this.sizes = null
     this.isWalking = true
     let workMs = 0
-    const steps = countSizes(tree, (list) => {
+    const steps = measureSubtreeSizes(tree, (list) => {
       this.sizes = { list, total, dueMs: clock.monotonicMs() + REST_FACTOR * workMs }
     })
     for (let isDone = false; !isDone; ) {

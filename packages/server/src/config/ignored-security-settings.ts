@@ -7,7 +7,7 @@ import { editDistance, type Logger, nearestName } from '@tskeeper/protocol/basic
 import { PROPERTY_PREFIX } from './config-entry.ts'
 import { configEntries, entryOfFileKey } from './config-table.ts'
 import type { ServerConfig } from './server-config.ts'
-import { fileKeys, type IgnoredKey, isIgnored, type Settings } from './settings.ts'
+import { fileKeys, type IgnoredKey, isIgnoredSetting, type Settings } from './settings.ts'
 import type { TlsSettings } from './tls-settings.ts'
 
 /** The settings that protect a server when they are true. */
@@ -116,7 +116,7 @@ function checkIgnoredKey({ name, text, origin, isFromFile }: IgnoredKey, setting
   const { key, hasPrefix } = withoutPrefix(name)
   // x509 is the only scheme for certificates, so it is in effect anyway.
   if (text === '' || HARMLESS.test(key) || /authProvider=x509$/i.test(`${key}=${text}`)) return
-  const nearest = isIgnored(entryOfFileKey(key)) ? nearestName(key, fileKeys()) : key
+  const nearest = isIgnoredSetting(entryOfFileKey(key)) ? nearestName(key, fileKeys()) : key
   const meant = nearest === null ? null : entryOfFileKey(nearest)
   const isProtection = meant !== null && protects(meant.key, text)
   const refusal = (remedy: string): ConfigError =>

@@ -25,7 +25,7 @@ export function isSameMemberList(one: Membership, other: Membership): boolean {
  * False if an operator has edited the list. A write that failed halfway may have left the committed list in the files, or one that was
  * committed before it. An edit keeps the version or drops it.
  */
-export function isRecordActive({ inFiles, committed }: MembershipRecord, listed: Membership): boolean {
+export function isMembershipRecordActive({ inFiles, committed }: MembershipRecord, listed: Membership): boolean {
   const isBetween = inFiles.version < listed.version && listed.version < committed.version
   return isBetween || isSameMemberList(listed, inFiles) || isSameMemberList(listed, committed)
 }
@@ -66,7 +66,7 @@ export function activeMembershipRecord(
   if (listed === null) return null
   const record = readMembershipRecord(disk, dataDir)
   if (record === null) return null
-  if (isRecordActive(record, listed)) {
+  if (isMembershipRecordActive(record, listed)) {
     logger.warn(`The members are read from ${recordPath(dataDir)}, because the configuration could not be written`)
     return record
   }

@@ -17,7 +17,7 @@ import type { TimerHandle, Timers } from '../runtime/runtime.ts'
 import { portClashOf } from './check-ensemble.ts'
 import { DynamicConfigFiles, type DynamicConfigFilesOptions } from './dynamic-config-files.ts'
 import {
-  isRecordActive,
+  isMembershipRecordActive,
   isSameMemberList,
   type MembershipRecord,
   readMembershipRecord,
@@ -141,7 +141,7 @@ export class MembershipStore {
     }
     const record = { inFiles: yield* this.supersededList(), committed: this.committed, proposed: this.next }
     const listed = this.record === null ? null : yield* this.listInFiles()
-    const isEdited = listed !== null && !isRecordActive(record, listed)
+    const isEdited = listed !== null && !isMembershipRecordActive(record, listed)
     const failure = isEdited ? 'its list was edited' : yield* failureOf(this.record === null ? writeChange : this.catchUp())
     if (failure === null) return
     // The first leader only adds a version to the configured member list. Do not record that: it would override the operator's next edit.
@@ -160,7 +160,7 @@ export class MembershipStore {
     if (record !== null && (next ?? committed).version <= (record.proposed ?? record.committed).version) return record.inFiles
     const listed = yield* this.listInFiles()
     // After a failed sync, the files may show a committed list and still lose it.
-    if (record !== null && listed !== null && isRecordActive(record, listed)) return record.inFiles
+    if (record !== null && listed !== null && isMembershipRecordActive(record, listed)) return record.inFiles
     return listed === null || isSameMemberList(listed, committed) ? this.inFiles : listed
   }
 
@@ -203,7 +203,7 @@ export class MembershipStore {
     if (this.record === null) return
     const listed = yield* this.listInFiles()
     // Never overwrite an operator's edit, finished or not.
-    if (listed === null || !isRecordActive(this.record, listed)) {
+    if (listed === null || !isMembershipRecordActive(this.record, listed)) {
       this.retryLater()
       return
     }

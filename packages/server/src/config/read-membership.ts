@@ -56,7 +56,7 @@ export function* readMembership(sources: MembershipSources): DiskJob<MembershipF
   }
   const path = resolvePath(sources.workingDirectory, sources.dynamicConfigFile)
   const { membership, repeated } = yield* readDynamicFile(sources, path, false)
-  refuseCutFile(membership, path, sources.isStandaloneEnabled)
+  rejectTruncatedFile(membership, path, sources.isStandaloneEnabled)
   warnOfDuplicateKeys(repeated, path, sources.logger)
   const nextPath = sources.configPath === null ? null : `${sources.configPath}.dynamic.next`
   const hasNext = nextPath !== null && (yield* io(sources.disk, 'exists', nextPath))
@@ -69,7 +69,7 @@ export function* readMembership(sources: MembershipSources): DiskJob<MembershipF
  * Rejects a dynamic file that looks truncated, for example by a full disk. The server would otherwise start standalone and
  * diverge from its ensemble.
  */
-function refuseCutFile(membership: Membership, path: string, isStandaloneEnabled: boolean): void {
+function rejectTruncatedFile(membership: Membership, path: string, isStandaloneEnabled: boolean): void {
   const { members, version } = membership
   const remedy = `${path} is empty or cut short: copy the file from another member, or copy the server.<id> lines from an older file in the same directory`
   if (members.size === 0) throw new ConfigError('the dynamic configuration names no server', remedy)

@@ -84,7 +84,7 @@ export class Settings {
       const entry = entryOfProperty(name)
       if (entry !== null) take(entry, name, text, false, `-D${name}=${shownValue(entry, text)}`)
       else this.warnAboutUnknownProperty(name)
-      if (isIgnored(entry)) this.ignored.push({ name, text, origin: `-D${redactFlagName(name)}`, isFromFile: false })
+      if (isIgnoredSetting(entry)) this.ignored.push({ name, text, origin: `-D${redactFlagName(name)}`, isFromFile: false })
     }
     let location = 'at the start'
     for (const [key, text] of file) {
@@ -93,7 +93,8 @@ export class Settings {
       if (entry === null || isMembershipKey(key)) this.written.set(key, text)
       if (isMembershipKey(key)) continue
       const displayedKey = isKeySafeToDisplay({ key, value: text }) ? key : `${REDACTED} ${location}`
-      if (isIgnored(entry)) this.ignored.push({ name: key, text, origin: `${displayedKey} in ${fileName}`, isFromFile: true })
+      if (isIgnoredSetting(entry))
+        this.ignored.push({ name: key, text, origin: `${displayedKey} in ${fileName}`, isFromFile: true })
       if (entry === null) this.warnAboutUnknownKey(key, displayedKey, fileName)
       else take(entry, key, text, true, `${key}=${shownValue(entry, text)} in ${fileName}`)
       if (entry?.isField !== true) systemProperties.set(exportedName(entry, key), text)
@@ -329,7 +330,7 @@ export class Settings {
 }
 
 /** True for an unknown key, and for one that only matches a catch-all row such as `metricsProvider.*`. */
-export function isIgnored(entry: ConfigEntry | null): boolean {
+export function isIgnoredSetting(entry: ConfigEntry | null): boolean {
   return entry === null || (entry.type === 'pattern' && entry.status === 'no effect')
 }
 

@@ -9,7 +9,7 @@
 // release thousands of them.
 
 import { Op } from '@tskeeper/protocol/server'
-import { ActionQueue, Priority, REQUESTS_BUDGET, type Scheduler } from '../runtime/scheduler.ts'
+import { ActionQueue, Priority, REQUEST_BUDGET_FACTOR, type Scheduler } from '../runtime/scheduler.ts'
 import { PauseReason, type ReadPause } from './listener/read-pause.ts'
 
 /** For the time budget, every 2^8 bytes of a request count as one additional quick request. */
@@ -63,7 +63,7 @@ export class RequestTimeBudget {
 
   private hasTime(nowMs: number): boolean {
     const { limits, timers } = this.scheduler
-    if (this.turnSinceMs >= 0) return nowMs - this.turnSinceMs < limits.turnMs * REQUESTS_BUDGET
+    if (this.turnSinceMs >= 0) return nowMs - this.turnSinceMs < limits.turnMs * REQUEST_BUDGET_FACTOR
     // Detecting the end of a turn costs a callback, which a lone client would pay with each request. So light work is only counted.
     this.unmeasuredWork += CHUNK_WORK
     if (this.unmeasuredWork < this.requestsPerClockRead) return true

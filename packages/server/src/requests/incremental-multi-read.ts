@@ -5,7 +5,7 @@ import { type DataTree, type LongRead, NodeField } from '@tskeeper/core'
 import { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
 import { CHUNK_BYTES } from '../connections/incremental-list.ts'
 import type { DeferredList, IncrementalReplyPart } from '../connections/incremental-replies.ts'
-import { HELD_BYTES_MIN, type RequestMemory } from '../runtime/process-memory.ts'
+import { type RequestMemory, TRACKED_BUFFER_BYTES_MIN } from '../runtime/process-memory.ts'
 import { MultiReadOpCursor, opsPerSlice, STAT_BYTES } from './multi-read-format.ts'
 
 /** Appends the answer to one op. If the answer ends with a long list, that list is returned instead of appended. */
@@ -161,7 +161,7 @@ export class IncrementalMultiRead implements IncrementalReplyPart, LongRead {
     const node = this.tree.find(view, pathStart, pathLength)
     const dataBytes = node === 0 ? 0 : Math.max(this.tree.nodes.getInt(node, NodeField.DATA_LENGTH), 0)
     // The data counts twice: it is written to `out`, and then copied.
-    return this.earlyBytes + dataBytes < HELD_BYTES_MIN || this.memory.takeSpare(2 * (dataBytes + STAT_BYTES))
+    return this.earlyBytes + dataBytes < TRACKED_BUFFER_BYTES_MIN || this.memory.takeSpare(2 * (dataBytes + STAT_BYTES))
   }
 
   private takeEarly(at: number): DeferredList | null {

@@ -59,7 +59,7 @@ export interface MemoryHolder {
 }
 
 /** A connection that holds less is not reported to the memory guard, so ordinary requests avoid that cost. */
-export const HELD_BYTES_MIN: number = 128 * 1024
+export const TRACKED_BUFFER_BYTES_MIN: number = 128 * 1024
 
 /** The usable fraction of the old generation. The rest is for growing tables, which briefly hold both their old and their new array. */
 const HEAP_SHARE_MAX = 0.5

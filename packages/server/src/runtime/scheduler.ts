@@ -68,7 +68,7 @@ export const DEFAULT_SCHEDULER_LIMITS: SchedulerLimits = {
  * The budget for the requests of all connections, as a multiple of `turnMs` and `stepsPerTurn`. A few hundred busy clients fit, so they
  * do not pay for being queued.
  */
-export const REQUESTS_BUDGET = 4
+export const REQUEST_BUDGET_FACTOR = 4
 /** The share of the budget that high-priority tasks get in a turn that is reserved for accepting new clients. */
 const ADMISSION_BUDGET = 0.25
 
@@ -196,10 +196,10 @@ export class Scheduler {
     const beganMs = this.clock.monotonicMs()
     this.runTasks(Priority.NORMAL, counts)
     this.runTasks(Priority.LOW, counts)
-    this.setBudget(REQUESTS_BUDGET)
+    this.setBudget(REQUEST_BUDGET_FACTOR)
     this.runTasks(Priority.REQUESTS, counts)
     // The limit keeps a pause of the process from counting as work.
-    this.pauseMs = Math.min(this.clock.monotonicMs() - beganMs, 2 * REQUESTS_BUDGET * this.limits.turnMs)
+    this.pauseMs = Math.min(this.clock.monotonicMs() - beganMs, 2 * REQUEST_BUDGET_FACTOR * this.limits.turnMs)
   }
 
   private setBudget(length: number): void {

@@ -59,7 +59,7 @@ export const THREAD_MUTANTS: readonly Mutant[] = [
     'thread-memory-reused',
     'a thread trusts memory that the main thread has reused during the read',
     TreeSeqlockReader,
-    'isStill',
+    'isUnchangedSince',
     () => () => true,
   ),
   {

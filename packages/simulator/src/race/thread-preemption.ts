@@ -27,7 +27,7 @@ export class ThreadPreemption {
     const nodeTable = new TreeReader(0).nodes.constructor
     this.removals = [
       ...NODE_ACCESSORS.map((name) => around(nodeTable, name, (access) => this.access(access))),
-      ...['current', 'isStill'].map((name) => around(TreeSeqlockReader, name, (access) => this.access(access))),
+      ...['current', 'isUnchangedSince'].map((name) => around(TreeSeqlockReader, name, (access) => this.access(access))),
       around(SharedTreeReader, 'answer', (answer) => this.read(answer)),
       ...['onData', 'onDrain', 'onEnd', 'onClose', 'onTurn', 'continueInput'].map((name) =>
         around(IoConnection, name, (event) => this.inTurn(event)),

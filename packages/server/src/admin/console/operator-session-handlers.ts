@@ -63,7 +63,7 @@ function addUser(deps: OperatorSessionDeps, call: ApiCall): VisitReply {
   const { accessControl, authentication, passwordThrottle } = deps
   const wait = passwordThrottle.refusalOf(remoteAddress)
   if (wait !== null) throw new Refused('too many attempts', wait)
-  const added = accessControl.logInVisitor(credentials, remoteAddress)
+  const added = accessControl.logInOperator(credentials, remoteAddress)
   const isSaslRefused = authentication.sasl !== null && !hasScheme(added, 'sasl') && !accessControl.areKnown(added)
   if (isSaslRefused || (!hasScheme(added, 'sasl') && accessControl.isWrongPassword(added))) passwordThrottle.record(remoteAddress)
   if (isSaslRefused && authentication.mandatory.schemes.join() === 'sasl')

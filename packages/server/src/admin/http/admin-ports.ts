@@ -21,7 +21,7 @@ export class AdminPorts {
   private admin: HttpListener | null = null
   private metrics: readonly HttpListener[] = []
   /** Timers that reload keys and check the expiry of certificates. */
-  private readonly keyWatches: { stop(): void }[] = []
+  private readonly keyMonitors: { stop(): void }[] = []
   private readonly connectionsMax: number
   private isClosed = false
 
@@ -51,7 +51,7 @@ export class AdminPorts {
 
   close(): void {
     this.isClosed = true
-    for (const watch of this.keyWatches.splice(0)) watch.stop()
+    for (const watch of this.keyMonitors.splice(0)) watch.stop()
     this.admin?.close()
     for (const listener of this.metrics) listener.close()
     this.admin = null
@@ -131,7 +131,7 @@ export class AdminPorts {
     const renewal = new CertificateReloader({ settings, ...runtime, logger, network, watch })
     renewal.start()
     view.metrics.backgroundTasks.monitor(`keys for ${use}`, renewal)
-    this.keyWatches.push(renewal, watch, warnings)
+    this.keyMonitors.push(renewal, watch, warnings)
     return network
   }
 

@@ -20,17 +20,17 @@ export interface Route {
 
 export interface RouteTable {
   readonly routes: readonly Route[]
-  readonly admission: Pick<HttpAuthorizer, 'admit'>
+  readonly authorizer: Pick<HttpAuthorizer, 'admit'>
 }
 
 export class Router {
   /** Longer prefixes first. */
   private readonly routes: readonly Route[]
-  private readonly admission: RouteTable['admission']
+  private readonly authorizer: RouteTable['authorizer']
   private readonly loaded = new Map<Route, Promise<RouteHandler>>()
 
-  constructor({ routes, admission }: RouteTable) {
-    this.admission = admission
+  constructor({ routes, authorizer }: RouteTable) {
+    this.authorizer = authorizer
     this.routes = routes.toSorted((left, right) => right.prefix.length - left.prefix.length)
   }
 
@@ -38,7 +38,7 @@ export class Router {
     if (request.method === 'TRACE') return errorPage(403, 'Forbidden')
     const route = this.routes.find(({ prefix }) => isBelow(request.path, prefix))
     if (route === undefined) return notFound(request)
-    const access = this.admission.admit(request, route.rule)
+    const access = this.authorizer.admit(request, route.rule)
     if ('error' in access) return commandFailure(route.prefix.slice(1), access.error, access.status)
     if (request.method === 'OPTIONS' && route.methods !== undefined) return allow(route.methods)
     let handler = this.loaded.get(route)

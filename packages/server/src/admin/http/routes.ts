@@ -41,9 +41,9 @@ export function adminRoutes(context: AdminContext): RouteTable {
       load: async () => (await import('../console/console.ts')).consoleHandler(deps),
     })
     // Redirects `/` to the console.
-    routes.push({ prefix: '/', rule: 'public', load: async () => leadToConsole })
+    routes.push({ prefix: '/', rule: 'public', load: async () => redirectToConsole })
   }
-  return { routes, admission }
+  return { routes, authorizer: admission }
 }
 
 /**
@@ -59,12 +59,12 @@ export async function loadRouteCode(hasConsole: boolean): Promise<void> {
   if (hasConsole) await import('../console/console.ts')
 }
 
-function leadToConsole(request: HttpRequest): HttpResponse {
+function redirectToConsole(request: HttpRequest): HttpResponse {
   return request.path === '/' ? { status: 302, headers: { Location: '/console/' } } : notFound(request)
 }
 
 /** The metrics port serves only `/metrics`. */
 export function metricsRoutes(context: AdminContext): RouteTable {
-  const { routes, admission } = adminRoutes(context)
-  return { routes: routes.filter(({ prefix }) => prefix === '/metrics'), admission }
+  const { routes, authorizer } = adminRoutes(context)
+  return { routes: routes.filter(({ prefix }) => prefix === '/metrics'), authorizer }
 }

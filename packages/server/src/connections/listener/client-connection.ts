@@ -9,7 +9,7 @@ import type { Identity, Session, Watcher } from '@tskeeper/core'
 import { addressText } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
 import type { ConnectionHandler, NetworkConnection, ServedReads } from '../../runtime/network.ts'
-import { HELD_BYTES_MIN, type MemoryHolder, type RequestMemory } from '../../runtime/process-memory.ts'
+import { type MemoryHolder, type RequestMemory, TRACKED_BUFFER_BYTES_MIN } from '../../runtime/process-memory.ts'
 import type { Clock } from '../../runtime/runtime.ts'
 import { ClientOutput, OutputSlot } from './client-output.ts'
 import type { ConnectionList } from './connection-list.ts'
@@ -455,7 +455,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
 }
 
 function significant(bytes: number): number {
-  return bytes < HELD_BYTES_MIN ? 0 : bytes
+  return bytes < TRACKED_BUFFER_BYTES_MIN ? 0 : bytes
 }
 
 const EVENTS_UNREAD = 'it does not read the events that it asked for'

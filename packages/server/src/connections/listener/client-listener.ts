@@ -141,13 +141,13 @@ export class ClientListener {
   admits(address: string, comingCount: number): boolean {
     const { warnings, metrics, connectionsPerAddressMax, connectionsMax } = this.deps
     const count = (this.countByAddress.get(address) ?? 0) + comingCount
-    if (connectionsPerAddressMax > 0 && count >= connectionsPerAddressMax && !this.closeLeft(address)) {
+    if (connectionsPerAddressMax > 0 && count >= connectionsPerAddressMax && !this.closeAbandoned(address)) {
       metrics.connections.rejected++
       const message = `Too many connections from /${address} - max is ${connectionsPerAddressMax} (maxClientCnxns)`
       warnings.warn('maxClientCnxns', address, message)
       return false
     }
-    if (connectionsMax > 0 && this.connections.size >= connectionsMax && !this.closeLeft(null)) {
+    if (connectionsMax > 0 && this.connections.size >= connectionsMax && !this.closeAbandoned(null)) {
       metrics.connections.rejected++
       warnings.warn('maxCnxns', address, `Too many connections - max is ${connectionsMax} (maxCnxns): refused /${address}`)
       return false
@@ -159,7 +159,7 @@ export class ClientListener {
    * Closes a connection that its client has abandoned, from this address or from any. Returns false if there is none. During a stall, the
    * abandoned attempts of clients would otherwise lock out their next ones, and their sessions would expire.
    */
-  private closeLeft(address: string | null): boolean {
+  private closeAbandoned(address: string | null): boolean {
     for (const connection of this.left) {
       if (address !== null && connection.socket.remoteAddress !== address) continue
       this.release(connection)
@@ -205,7 +205,7 @@ export class ClientListener {
     }
     const known = identities ?? authentication.identitiesAtStart(socket)
     // The console's internal clients, which come with identities, use no file descriptor.
-    if (identities === null && this.connections.size >= descriptors.clientsMax && !this.closeLeft(null)) {
+    if (identities === null && this.connections.size >= descriptors.clientsMax && !this.closeAbandoned(null)) {
       this.keepBriefly(new ClientConnection(surplusService, socket, known, runtime.clock, memory))
       return
     }

@@ -24,7 +24,7 @@ export class WatchEventFanOut {
   /** Writes the output buffers of all connections to their sockets. */
   private readonly flush: () => void
   /** The waiting connections. Some may already have moved their events into their own buffers. */
-  private readonly line = new Ring<Recipient>()
+  private readonly waitQueue = new Ring<Recipient>()
   /**
    * The last result of `joined`, and the earlier events that it extended. With this cache, clients that wait for the same events
    * share one array.
@@ -47,7 +47,7 @@ export class WatchEventFanOut {
     if (before === null && audience < this.fanOut.audienceMin) return false
     if ((before?.length ?? 0) + length > this.fanOut.lengthMax) return false
     connection.sharedEvents = this.joined(before, frame, length)
-    if (before === null) this.line.push(connection)
+    if (before === null) this.waitQueue.push(connection)
     return true
   }
 
@@ -65,13 +65,13 @@ export class WatchEventFanOut {
 
   /** Starts sending to the queued connections. The first group gets its events now, the others one group per turn. */
   send(): void {
-    if (this.line.size === 0 || this.task?.isActive) return
+    if (this.waitQueue.size === 0 || this.task?.isActive) return
     this.task = this.scheduler.run(this.sendRest(), Priority.HIGH)
     this.sendSome()
   }
 
   private *sendRest(): Steps {
-    while (this.line.size > 0) {
+    while (this.waitQueue.size > 0) {
       this.sendSome()
       this.flush()
       yield YIELD_TO_EVENT_LOOP
@@ -83,7 +83,7 @@ export class WatchEventFanOut {
     // duplicates.
     const groups = new Map<Uint8Array, Set<Recipient>>()
     for (let left = this.fanOut.countMax; left > 0; left--) {
-      const connection = this.line.shift()
+      const connection = this.waitQueue.shift()
       if (connection === null) break
       const { sharedEvents } = connection
       if (sharedEvents === null) continue

@@ -4,7 +4,7 @@
 import type { ByteArea } from '@tskeeper/core'
 import { mayBeKeeperMultiRead } from '@tskeeper/protocol/server'
 import type { ConnectionHandler, NetworkConnection } from '../../runtime/network.ts'
-import { HELD_BYTES_MIN } from '../../runtime/process-memory.ts'
+import { TRACKED_BUFFER_BYTES_MIN } from '../../runtime/process-memory.ts'
 import { detectForeignProtocol } from '../../runtime/protocol-detection.ts'
 import type { Clock } from '../../runtime/runtime.ts'
 import { InputBuffer, NOT_SERVING_FRAME_LENGTH_MAX } from '../listener/input-buffer.ts'
@@ -52,7 +52,7 @@ export interface IoConnectionDeps {
   readonly nowMs: () => number
   /** The clock of the request time budget. */
   readonly clock: Clock
-  readonly share: RequestTimeBudget
+  readonly timeBudget: RequestTimeBudget
   readonly buffers: OutputPool
   /** The sum of what the connections have reported with `HOLDS`. */
   readonly held: { bytes: number }
@@ -147,7 +147,7 @@ export class IoConnection implements ConnectionHandler {
 
   private begin(chunkBytes: number): void {
     this.isHandling = true
-    this.deps.share.begin(this, this.deps.clock.monotonicMs(), chunkBytes)
+    this.deps.timeBudget.begin(this, this.deps.clock.monotonicMs(), chunkBytes)
   }
 
   private get hasYielded(): boolean {
@@ -156,7 +156,7 @@ export class IoConnection implements ConnectionHandler {
 
   private yieldThread(): void {
     this.readPause.add(PauseReason.SHARE_USED)
-    this.deps.share.resumeLater(() => this.onTurn())
+    this.deps.timeBudget.resumeLater(() => this.onTurn())
   }
 
   private onTurn(): void {
@@ -190,11 +190,11 @@ export class IoConnection implements ConnectionHandler {
       this.isRaw = length < 0 || isTooLong || (!this.permit.isGiven && detectForeignProtocol(length) !== null)
       if (this.isRaw || next > end) break
       // Without a permit, frames are only forwarded. So a connect request does not wait here.
-      if (this.deps.share.isTurnFull && this.permit.isGiven) {
-        this.deps.share.enqueue(this, this.readPause)
+      if (this.deps.timeBudget.isTurnFull && this.permit.isGiven) {
+        this.deps.timeBudget.enqueue(this, this.readPause)
         break
       }
-      if (this.deps.share.isUsedUp()) {
+      if (this.deps.timeBudget.isUsedUp()) {
         this.yieldThread()
         break
       }
@@ -235,7 +235,7 @@ export class IoConnection implements ConnectionHandler {
   /** Returns false if the main thread must answer the request. */
   private answer(): boolean {
     if (!this.permit.isGiven || !isSharedRead(request.op)) return false
-    const { reads, held, share } = this.deps
+    const { reads, held, timeBudget } = this.deps
     if (held.bytes > HELD_BYTES_MAX) return false
     const out = this.output.buffer()
     if (!reads.answer(request, out, this.permit)) {
@@ -245,10 +245,10 @@ export class IoConnection implements ConnectionHandler {
     }
     this.recordActivity()
     this.reads.add(request, 4 + request.frameLength, reads.lastReplyBytes, reads.lastZxid)
-    share.handled(request.op, request.frameLength)
+    timeBudget.handled(request.op, request.frameLength)
     if (out.position > GATHERED_BYTES_MAX) {
       this.output.flush()
-      share.flushed()
+      timeBudget.flushed()
     }
     return true
   }
@@ -363,7 +363,7 @@ export class IoConnection implements ConnectionHandler {
 
   private reportHeld(): void {
     const heldBytes = this.input.bytes.length + this.output.heldBytes
-    const bytes = heldBytes < HELD_BYTES_MIN ? 0 : heldBytes
+    const bytes = heldBytes < TRACKED_BUFFER_BYTES_MIN ? 0 : heldBytes
     if (bytes === this.reportedBytes || this.state === State.CLOSED) return
     this.deps.held.bytes += bytes - this.reportedBytes
     if (bytes > this.reportedBytes) this.unaccountedCount++

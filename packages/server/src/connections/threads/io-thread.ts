@@ -68,7 +68,7 @@ export class IoThread {
       reads: this.reads,
       nowMs: deps.engine.nowMs,
       clock: deps.scheduler.clock,
-      share: new RequestTimeBudget(deps.scheduler),
+      timeBudget: new RequestTimeBudget(deps.scheduler),
       buffers: new OutputPool(),
       held: { bytes: 0 },
       garbage: this.garbage,
@@ -111,7 +111,7 @@ export class IoThread {
     // The main thread expires the sessions that the report omits, so pings in the sockets and in the queue go first. This turn's poll
     // may have preceded a pause of the process. Only the next turn's is certain to follow the request.
     const { timers } = this.deps
-    timers.soon(() => timers.soon(() => this.connectionDeps.share.afterQueued(report)))
+    timers.soon(() => timers.soon(() => this.connectionDeps.timeBudget.afterQueued(report)))
   }
 
   private catchUp(): void {

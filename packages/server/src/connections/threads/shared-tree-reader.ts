@@ -127,10 +127,10 @@ export class SharedTreeReader {
     try {
       const code = this.read(request, out, permit)
       this.lastZxid = this.version.lastZxid
-      return this.version.isStill(version) ? code : RETRY
+      return this.version.isUnchangedSince(version) ? code : RETRY
     } catch (error) {
       // A concurrent change of the tree can cause any exception here. If the tree has not changed, the exception is a bug.
-      if (this.version.isStill(version)) throw error
+      if (this.version.isUnchangedSince(version)) throw error
       return RETRY
     }
   }

@@ -63,12 +63,12 @@ export class TreeSeqlockReader {
   }
 
   /** Whether the tree is unchanged since `version`. */
-  isStill(version: number): boolean {
+  isUnchangedSince(version: number): boolean {
     Atomics.store(this.barrier, BARRIER, 0)
     return Atomics.load(this.numbers, VERSION) === version
   }
 
-  /** Valid only if `isStill` returns true afterwards. */
+  /** Valid only if `isUnchangedSince` returns true afterwards. */
   get lastZxid(): number {
     return this.zxid[0] as number
   }

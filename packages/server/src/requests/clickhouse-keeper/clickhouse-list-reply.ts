@@ -5,7 +5,7 @@ import { type DataTree, NodeField, nodesBelow, PointInTimeWalk } from '@tskeeper
 import { ByteWriter, ErrorCode, KeeperOp, ListFilter, Op } from '@tskeeper/protocol/server'
 import { CHUNK_BYTES } from '../../connections/incremental-list.ts'
 import type { IncrementalReplyPart } from '../../connections/incremental-replies.ts'
-import { HELD_BYTES_MIN, type RequestMemory } from '../../runtime/process-memory.ts'
+import { type RequestMemory, TRACKED_BUFFER_BYTES_MIN } from '../../runtime/process-memory.ts'
 import { type MultiReadOpCursor, type PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-format.ts'
 
 /** Copying a child takes as long as visiting this many nodes. */
@@ -35,7 +35,8 @@ export class ListBudget {
   take(bytes: number, isEarly: boolean): boolean {
     this.byteCount += bytes
     if (this.byteCount > this.bytesMax || this.openCount > OPEN_LISTS_MAX) this.code = ErrorCode.MARSHALLING_ERROR
-    else if (isEarly && this.byteCount >= HELD_BYTES_MIN && !this.memory.takeSpare(2 * bytes)) this.code = ErrorCode.SYSTEM_ERROR
+    else if (isEarly && this.byteCount >= TRACKED_BUFFER_BYTES_MIN && !this.memory.takeSpare(2 * bytes))
+      this.code = ErrorCode.SYSTEM_ERROR
     return this.code === ErrorCode.OK
   }
 }

@@ -53,7 +53,7 @@ export class CertificateTrust {
     const [leaf, ...between] = presented.slice(0, PRESENTED_MAX).map(withFields)
     if (leaf === undefined) return false
     if (this.anchors.some(({ x509 }) => x509.raw.equals(leaf.x509.raw)))
-      return this.revocationLists.objection(leaf.fields, nowMs) !== 'the certificate was revoked'
+      return this.revocationLists.rejectionReason(leaf.fields, nowMs) !== 'the certificate was revoked'
     return isFor(leaf, role) && this.isVouchedFor(leaf, between, nowMs)
   }
 
@@ -84,7 +84,7 @@ export class CertificateTrust {
       isStrong(x509.publicKey) &&
       !BROKEN_SIGNATURES.has(fields.signatureAlgorithm) &&
       fields.criticalExtensions.every((extension) => KNOWN_EXTENSIONS.has(extension)) &&
-      this.revocationLists.objection(fields, nowMs) === null
+      this.revocationLists.rejectionReason(fields, nowMs) === null
     )
   }
 }

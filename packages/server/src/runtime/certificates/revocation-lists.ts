@@ -29,7 +29,10 @@ export class RevocationLists {
    * The reason to reject a certificate, or null. If any revocation lists are configured, the certificate's issuer must have an
    * unexpired list.
    */
-  objection({ issuerName, serialNumber }: Pick<CertificateFields, 'issuerName' | 'serialNumber'>, nowMs: number): string | null {
+  rejectionReason(
+    { issuerName, serialNumber }: Pick<CertificateFields, 'issuerName' | 'serialNumber'>,
+    nowMs: number,
+  ): string | null {
     if (this.lists.length === 0) return null
     const lists = this.lists.filter((list) => list.issuerName === issuerName)
     if (lists.some(({ serialNumbers }) => serialNumbers.has(serialNumber))) return 'the certificate was revoked'

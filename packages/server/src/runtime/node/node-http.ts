@@ -13,7 +13,7 @@ import {
   type HttpTls,
 } from '../http.ts'
 import { peerAddress } from '../network.ts'
-import { HELD_BYTES_MIN, type MemoryHolder, type RequestMemory } from '../process-memory.ts'
+import { type MemoryHolder, type RequestMemory, TRACKED_BUFFER_BYTES_MIN } from '../process-memory.ts'
 import { Priority, type Task, type TaskSteps } from '../scheduler.ts'
 import type { TlsOptions } from '../tls.ts'
 import { HttpConnections, type RunningRequest } from './http-connections.ts'
@@ -206,7 +206,7 @@ class Exchange implements HttpRequest, RunningRequest, MemoryHolder {
     const { memory } = this
     const addedBytes = bytes - this.heldBytes
     this.heldBytes = bytes
-    if (memory === undefined || bytes < HELD_BYTES_MIN || addedBytes <= 0 || this.ended.aborted) return
+    if (memory === undefined || bytes < TRACKED_BUFFER_BYTES_MIN || addedBytes <= 0 || this.ended.aborted) return
     if (!memory.holdBuffers(this, addedBytes)) throw new HttpError(503, `The server is short of memory: ${memory.shortage}`)
   }
 

@@ -170,7 +170,7 @@ export class PeerTrust {
   /** Created when OpenSSL first rejects a certificate. */
   private trust: CertificateTrust | null = null
   /** Intermediate CAs from earlier accepted chains. A resumed TLS session provides only the peer's own certificate. */
-  private readonly between: Map<string, X509Certificate> = new Map()
+  private readonly intermediates: Map<string, X509Certificate> = new Map()
 
   constructor(options: TlsOptions, role: CertificateRole) {
     this.options = options
@@ -184,7 +184,7 @@ export class PeerTrust {
     if (authorities !== null) {
       this.trust ??= new CertificateTrust(authorities, revocationLists)
       const issuers = issuersOf(certificate)
-      const presented = socket.isSessionReused() ? [...issuers, ...this.between.values()] : issuers
+      const presented = socket.isSessionReused() ? [...issuers, ...this.intermediates.values()] : issuers
       if (this.trust.accepts([certificate, ...presented], this.role, Date.now())) {
         this.remember(issuers)
         return
@@ -195,12 +195,12 @@ export class PeerTrust {
 
   private remember(issuers: readonly X509Certificate[]): void {
     for (const issuer of issuers) {
-      this.between.delete(issuer.fingerprint256)
-      this.between.set(issuer.fingerprint256, issuer)
+      this.intermediates.delete(issuer.fingerprint256)
+      this.intermediates.set(issuer.fingerprint256, issuer)
     }
-    for (const oldest of this.between.keys()) {
-      if (this.between.size <= REMEMBERED_MAX) break
-      this.between.delete(oldest)
+    for (const oldest of this.intermediates.keys()) {
+      if (this.intermediates.size <= REMEMBERED_MAX) break
+      this.intermediates.delete(oldest)
     }
   }
 }

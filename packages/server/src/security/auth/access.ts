@@ -61,7 +61,7 @@ export class AccessControl {
   /**
    * Logs a console user in with `digest`, and also with `sasl` if the login file has that user. `credentials` is `user:password`.
    */
-  logInVisitor(credentials: string, remoteAddress: string): readonly Identity[] {
+  logInOperator(credentials: string, remoteAddress: string): readonly Identity[] {
     return ['digest', 'sasl'].flatMap((scheme) => this.logIn(scheme, credentials, remoteAddress) ?? [])
   }
 

@@ -14,7 +14,7 @@ const SHARE_MIN = 1 / 2048
 const BYTES_MIN = 1024
 
 /** Counts every change of size, until the returned function is called. That returns the sums. */
-export function countGrowth(tree: DataTree): () => SubtreeFigures<string>[] {
+export function trackSubtreeGrowth(tree: DataTree): () => SubtreeFigures<string>[] {
   const parentOf = (node: number): number => tree.nodes.getInt(node, NodeField.PARENT)
   // The keys are parents and changed nodes. Both have full records, so they keep their numbers until they are deleted.
   const tally = new SubtreeTally(tree.root, parentOf, weighBySize)
@@ -30,7 +30,7 @@ export function countGrowth(tree: DataTree): () => SubtreeFigures<string>[] {
 }
 
 /** Walks the tree, which may change between the steps, and passes the sizes of its subtrees to `done`. */
-export function* countSizes(tree: DataTree, done: (sizes: SubtreeFigures<string>[]) => void): Steps {
+export function* measureSubtreeSizes(tree: DataTree, done: (sizes: SubtreeFigures<string>[]) => void): Steps {
   const { nodes } = tree
   const tally = SubtreeTally.ofPaths(weighBySize)
   const weightMin = SHARE_MIN * weighBySize(tree.nodeCount, tree.dataBytes)

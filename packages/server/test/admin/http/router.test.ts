@@ -17,7 +17,7 @@ function route(prefix: string): Route {
 }
 
 function routerOf(...routes: Route[]): Router {
-  return new Router({ routes, admission: new FakeAdmin().table.admission })
+  return new Router({ routes, authorizer: new FakeAdmin().table.authorizer })
 }
 
 function ask(router: Router, path: string): Promise<HttpResponse> {

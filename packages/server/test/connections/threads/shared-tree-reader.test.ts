@@ -148,7 +148,7 @@ test('a reply matches the tree at one moment, whatever changes during the read',
 
 test('the test detects a reader that skips the version check', () => {
   class Careless extends TreeSeqlockReader {
-    override isStill(): boolean {
+    override isUnchangedSince(): boolean {
       return true
     }
   }

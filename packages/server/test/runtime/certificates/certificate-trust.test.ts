@@ -27,6 +27,6 @@ test('a certificate is rejected if it is revoked, or if the revocation list of i
   expect(accepts('unknown', 'stranger')).toBe(false)
   const { issuerName } = readCertificateFields(new X509Certificate(read('client')).raw)
   const objection = (nowMs: number): string | null =>
-    new RevocationLists([list]).objection({ issuerName, serialNumber: '01' }, nowMs)
+    new RevocationLists([list]).rejectionReason({ issuerName, serialNumber: '01' }, nowMs)
   expect([objection(NOW_MS), objection(Date.parse('2200-01-01'))]).toEqual([null, 'the list of revoked certificates has expired'])
 })

@@ -1,7 +1,7 @@
 import { byteAreaOf } from '@tskeeper/core'
 import { expect, test } from 'vitest'
 import { heaviestSubtrees, type SubtreeFigures, weighBySize } from '../../../src/telemetry/top/subtree-tally.ts'
-import { countGrowth, countSizes } from '../../../src/telemetry/top/tree-sizes.ts'
+import { measureSubtreeSizes, trackSubtreeGrowth } from '../../../src/telemetry/top/tree-sizes.ts'
 import { SampleTree } from '../../admin/console/sample-tree.ts'
 
 function treeWith(parent: string, count: number, sample = new SampleTree()): SampleTree {
@@ -13,7 +13,7 @@ function treeWith(parent: string, count: number, sample = new SampleTree()): Sam
 
 function sizesOf(sample: SampleTree, betweenSteps: () => void): SubtreeFigures[] {
   let sizes: SubtreeFigures[] = []
-  const steps = countSizes(sample.database.tree, (list) => {
+  const steps = measureSubtreeSizes(sample.database.tree, (list) => {
     sizes = list
   })
   while (steps.next(false).done !== true) betweenSteps()
@@ -44,7 +44,7 @@ test('a subtree that is deleted during the walk is not charged to a new node wit
 test('growth is the net change of nodes and data, also with thousands of parents that come and go', () => {
   const sample = treeWith('/a/b/leak', 0, treeWith('/jobs', 0)).add('/blob')
   const { tree } = sample.database
-  const end = countGrowth(tree)
+  const end = trackSubtreeGrowth(tree)
   for (let i = 0; i < 3000; i++) sample.add(`/jobs/${i}`).add(`/jobs/${i}/state`, { data: 'x' })
   for (let i = 0; i < 50; i++) sample.add(`/a/b/leak/${i}`, { data: 'abc' })
   tree.replaceData(sample.database.find('/blob'), byteAreaOf(new Uint8Array(2000)), 0, 2000)

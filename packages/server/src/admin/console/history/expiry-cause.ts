@@ -36,7 +36,7 @@ export function findExpiryCause(
       return (server === client?.server || server === leader) && (toMs ?? fromMs) - fromMs >= timeoutMs * STALL_SHARE_MIN
     // The journal of the client's server is unavailable. If that server was the leader, the others have recorded its loss.
     if (client === undefined)
-      return type === 'no leader' && toMs !== null && joins.findLast(({ ms }) => ms < fromMs)?.leader === giverOf(expiry)
+      return type === 'no leader' && toMs !== null && joins.findLast(({ ms }) => ms < fromMs)?.leader === creatorServerOf(expiry)
     // If the server recorded the end of the connection, it was still running then, so a later kill is not the cause.
     return server === client.server && client.sinceMs <= fromMs && (type !== 'killed' || client.endedMs === null)
   }
@@ -47,6 +47,6 @@ export function findExpiryCause(
 }
 
 /** The id of the server that created the session, which is the top byte of the session id. */
-function giverOf({ session }: Expiry): number {
+function creatorServerOf({ session }: Expiry): number {
   return Number(BigInt(session) >> 56n)
 }

@@ -109,7 +109,7 @@ export class MemberRpc {
     if (!Object.hasOwn(LOCAL_QUERY_HANDLERS, name)) return { refusal: `Its release does not support the query ${name}.` }
     // The operator counts as a loopback client only if both the operator and the asking member connected over loopback.
     const remoteAddress = isLoopback(memberAddress) ? (visitorAddress ?? memberAddress) : memberAddress
-    const identities = credentials.flatMap((each) => accessControl.logInVisitor(each, remoteAddress))
+    const identities = credentials.flatMap((each) => accessControl.logInOperator(each, remoteAddress))
     try {
       return {
         reply: await LOCAL_QUERY_HANDLERS[name](this.deps, {

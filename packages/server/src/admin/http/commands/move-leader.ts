@@ -26,7 +26,7 @@ export const moveLeader: Command = {
     // Disabling restores also disables leader transfers. Otherwise an upgrade would add a disruptive command to a locked-down server.
     if (!context.config.admin.isRestoreAllowed) return commandFailure(NAME, 'admin.restore.enabled=false', HTTP_STATUS_DISABLED)
     const { query } = request
-    const mistake = mistakeIn(query)
+    const mistake = queryErrorOf(query)
     if (mistake !== null) return commandFailure(NAME, mistake, STATUS_BAD_REQUEST)
     if (await hasBody(request.body(Number.POSITIVE_INFINITY)))
       return commandFailure(NAME, `the request must have no body: name the server in the URL, as in ${FORM}`, STATUS_BAD_REQUEST)
@@ -51,7 +51,7 @@ export const moveLeader: Command = {
  * Returns the error in the query, or null. Unknown parameters are errors, because ignoring a misplaced target could make the wrong server
  * the leader.
  */
-function mistakeIn(query: URLSearchParams): string | null {
+function queryErrorOf(query: URLSearchParams): string | null {
   const unknown = [...query.keys()].find((name) => name !== 'id')
   if (unknown !== undefined) return `there is no parameter "${unknown}": name the server as in ${FORM}`
   const text = query.getAll('id').join(',')
