@@ -44,7 +44,7 @@ export class ShellStage implements AsyncDisposable {
       isJson: options.isJson ?? false,
       hasColour: false,
       isInteractive: options.isInteractive ?? false,
-      isAlone: options.isAlone ?? false,
+      isSingleCommand: options.isAlone ?? false,
     })
   }
 

@@ -19,7 +19,12 @@ import { Connector } from '../connect/connector.ts'
 import { connectTargetOf, PERMISSION_ADVICE, SERVER_OPTIONS } from '../connect/options.ts'
 import { digestMismatchText } from '../survey/digests.ts'
 import { capitalize, notServingReason } from '../survey/ensemble-info.ts'
-import { type EnsembleMemberStatus, type EnsembleStatus, isReliable, measureEnsembleStatus } from '../survey/ensemble-status.ts'
+import {
+  countsTowardQuorum,
+  type EnsembleMemberStatus,
+  type EnsembleStatus,
+  measureEnsembleStatus,
+} from '../survey/ensemble-status.ts'
 import { adminUnavailableReason, findEnsemble } from '../survey/find-ensemble.ts'
 import {
   backupPath,
@@ -186,7 +191,7 @@ function doubtOf({ leader, hasQuorum }: EnsembleStatus, source: EnsembleMemberSt
 
 /** Members that are proven to be in sync with the leader come first, to spare the leader. */
 function rankOf(member: EnsembleMemberStatus): number {
-  if (!isReliable(member)) return 3
+  if (!countsTowardQuorum(member)) return 3
   return member.role === 'leader' ? 1 : member.isCompleteAt(member.zxid ?? 0) ? 0 : 2
 }
 

@@ -13,7 +13,7 @@ export interface ProcessStatus {
 }
 
 /** Null if the process is gone, and without Linux's /proc. */
-export function readStatus(pid: string): ProcessStatus | null {
+export function readProcessStatus(pid: string): ProcessStatus | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
@@ -37,7 +37,7 @@ export function processIds(): string[] {
 
 /** The children of a process, their children, and so on. */
 export function descendantsOf(pid: number): number[] {
-  const all = processIds().flatMap((each) => readStatus(each) ?? [])
+  const all = processIds().flatMap((each) => readProcessStatus(each) ?? [])
   const found = new Set([pid])
   for (const parent of found) for (const each of all) if (each.parentId === parent) found.add(Number(each.pid))
   return [...found].slice(1)

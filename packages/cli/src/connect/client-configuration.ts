@@ -11,7 +11,7 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'
 import { ShellError } from '../command/shell-error.ts'
 import { JVM_FLAG_VARIABLES } from './options.ts'
-import { isFileName, type PemSource, type PemSources, pemTextOf } from './pem-source.ts'
+import { isDisplayableFileName, type PemSource, type PemSources, pemTextOf } from './pem-source.ts'
 
 const SECURE = 'zookeeper.client.secure'
 const SSL = 'zookeeper.ssl.'
@@ -246,7 +246,7 @@ export class ClientConfiguration {
       throw configurationError(
         `${source} takes a file's name, because other users of the machine can see arguments. Put PEM text into TSKEEPER_${source.slice(2).toUpperCase()}`,
       )
-    if (given === null && !isFileName(pem, this.environment.workingDirectory))
+    if (given === null && !isDisplayableFileName(pem, this.environment.workingDirectory))
       throw configurationError(
         `${source} ${isOption ? 'names no file' : 'names no file, and has no PEM text (-----BEGIN ...)'}. Its value is not shown, because it may be a secret`,
       )

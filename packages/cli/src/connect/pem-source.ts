@@ -33,7 +33,7 @@ export function pemTextOf(value: string): string | null {
 }
 
 /** Whether a message may show the value. Any other may be a key in an unknown encoding, or its password. */
-export function isFileName({ value, source }: PemSource, workingDirectory: string): boolean {
+export function isDisplayableFileName({ value, source }: PemSource, workingDirectory: string): boolean {
   if (FILE_NAME.test(value) || existsSync(resolve(workingDirectory, value))) return true
   // A secret that is not mounted has neither a file nor a directory.
   if (/^\.{0,2}(\/[\w.-]{1,30}){2,8}$/.test(value) && value.length <= 100) return true

@@ -5,7 +5,7 @@ import { CommandError } from '../command/command-error.ts'
 import { bitnamiStyle, FILE_VARIABLES } from './bitnami-style.ts'
 import { confluentStyle, hasOnlyKafkasFlags, listsMembers } from './confluent-style.ts'
 import type { ContainerSetup, Directories, ImageStyle } from './image-style.ts'
-import { restrictsNothing } from './ineffective-settings.ts'
+import { isNonRestrictive } from './ineffective-settings.ts'
 import { extraConfigLines, officialStyle, SHARED_VARIABLE_MAPPINGS } from './official-style.ts'
 import type { ContainerVariables } from './variables.ts'
 
@@ -146,7 +146,7 @@ function isNo(name: string, variables: ContainerVariables): boolean {
 
 /** For a variable that matches a style's `protections`. Applications that share the environment set key stores and passwords, too. */
 function asksForProtection(name: string, variables: ContainerVariables): boolean {
-  return !isNo(name, variables) && (name.startsWith('ZOO_CFG_') || !restrictsNothing(name))
+  return !isNo(name, variables) && (name.startsWith('ZOO_CFG_') || !isNonRestrictive(name))
 }
 
 function refuseMixture(style: ImageStyle, variables: ContainerVariables): void {

@@ -24,10 +24,10 @@ import { examineKeytabs } from './keytabs.ts'
 import { EDITED_CONFIG_FINDING, examineMigration } from './migration.ts'
 import {
   checkLocalCertificateName,
-  checksPassedBy,
   examineAdminCommands,
   examineFlags,
   examineStartup,
+  passedStartupChecks,
   readStartFlags,
 } from './startup-checks.ts'
 
@@ -147,7 +147,7 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   const file = localConfig && { ...localConfig.info, warnings: localConfig.info.warnings.filter((text) => !added.includes(text)) }
   const info = { ...asked, members, followerCount: await followerCountOf(members, connector), file }
   if (flags && localConfig?.config) {
-    const passed = await checksPassedBy(
+    const passed = await passedStartupChecks(
       members,
       localConfig.config,
       readServerSettings(localConfig.info.path, flags.properties),

@@ -46,7 +46,7 @@ export function examineFlags({ problem, sourceNote, debianNote }: SystemProperty
 type LocalCheck = keyof Awaited<ReturnType<typeof environmentErrors>>
 
 /** The startup checks that the local server must have passed, because it is running and reports no different settings. */
-export async function checksPassedBy(
+export async function passedStartupChecks(
   members: readonly MemberInfo[],
   config: ServerConfig,
   settings: Settings,

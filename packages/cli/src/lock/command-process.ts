@@ -8,7 +8,7 @@ import type { SpawnOptions } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import { Worker } from 'node:worker_threads'
-import { readStatus } from '../command/process-status.ts'
+import { readProcessStatus } from '../command/process-status.ts'
 
 export interface ExitStatus {
   /** As a shell reports it: 128 + N for signal N. */
@@ -68,7 +68,7 @@ export class CommandProcess {
   start(): { readonly pid: number | null; readonly ended: Promise<ExitStatus> } {
     let signalNumber = 0
     process.on('SIGCHLD', () => {
-      const status = readStatus(`${Atomics.load(this.cells, PID)}`)
+      const status = readProcessStatus(`${Atomics.load(this.cells, PID)}`)
       // The command was only stopped or continued.
       if (status?.parentId === process.pid && !status.isZombie) return
       if (status?.parentId === process.pid) signalNumber = status.waitStatus & SIGNAL_MASK

@@ -1,7 +1,7 @@
 // The processes of a command that leads its own process group and session. On Linux they include the other groups of that
 // session, because programs such as `timeout` start a group of their own.
 
-import { type ProcessStatus, processIds, readStatus } from '../command/process-status.ts'
+import { type ProcessStatus, processIds, readProcessStatus } from '../command/process-status.ts'
 
 export class ProcessGroup {
   readonly id: number
@@ -34,7 +34,7 @@ export class ProcessGroup {
   }
 
   private memberOf(pid: string): ProcessStatus | null {
-    const status = readStatus(pid)
+    const status = readProcessStatus(pid)
     return status?.sessionId === this.id ? status : null
   }
 }

@@ -30,7 +30,7 @@ import { MEMBERS_MAX } from '../init/init-members.ts'
 import { checkDataDir, installCommands } from '../init/member-folder.ts'
 import { isArchiveInSync } from '../survey/archives.ts'
 import { notServingReason } from '../survey/ensemble-info.ts'
-import { isReliable } from '../survey/ensemble-status.ts'
+import { countsTowardQuorum } from '../survey/ensemble-status.ts'
 import { discoverySeedsOf } from '../survey/find-ensemble.ts'
 import type { DiscoverySeeds } from '../survey/query-ensemble.ts'
 import { timeoutSeconds } from '../text/time-arguments.ts'
@@ -219,7 +219,7 @@ class Job {
               status.archives.find((each) => each.id === id),
               own?.info.diagnosis?.phase,
             )
-          : own !== undefined && isReliable(own) && own.lag === 0 && own.role !== 'standalone')
+          : own !== undefined && countsTowardQuorum(own) && own.lag === 0 && own.role !== 'standalone')
       // An archive serves no clients, and does not report its settings.
       if (isInSync && !isCompared && !isArchive(member))
         this.connector.warn(

@@ -9,7 +9,12 @@ import type { Connector } from '../connect/connector.ts'
 import { type Endpoint, guessMemberEndpoint, type HostPort } from '../connect/member-endpoints.ts'
 import { connectFailure, connectTo } from '../connect/session.ts'
 import { capitalize, isServing, type MemberInfo, notServingReason } from '../survey/ensemble-info.ts'
-import { type EnsembleMemberStatus, type EnsembleStatus, ensembleStatusOf, isReliable } from '../survey/ensemble-status.ts'
+import {
+  countsTowardQuorum,
+  type EnsembleMemberStatus,
+  type EnsembleStatus,
+  ensembleStatusOf,
+} from '../survey/ensemble-status.ts'
 import { adminUnavailableReason, readMembership } from '../survey/find-ensemble.ts'
 import { type DiscoverySeeds, queryEnsemble } from '../survey/query-ensemble.ts'
 import { queryMember } from '../survey/query-member.ts'
@@ -100,7 +105,7 @@ export async function pollNewMember(
 
 /** The members that the leader can count on. */
 export function reliableMemberIds({ status }: PolledEnsemble): number[] {
-  return status.members.filter(isReliable).flatMap(({ info }) => info.id ?? [])
+  return status.members.filter(countsTowardQuorum).flatMap(({ info }) => info.id ?? [])
 }
 
 export type MemberChange = { readonly joining: Member } | { readonly leaving: number }

@@ -8,7 +8,7 @@ import { CommandError } from '../command/command-error.ts'
 import type { HistoryLocation } from '../history/history-location.ts'
 import { queryHistory } from '../history/query-history.ts'
 import type { LiveNode } from '../subtree/node-record.ts'
-import { type CounterRaise, counterAfter, counterOf, type RequiredCounter } from '../subtree/sequence-counters.ts'
+import { type CounterRaise, type RequiredCounter, sequenceCounterAfter, sequenceCounterOf } from '../subtree/sequence-counters.ts'
 import type { RevertPlan } from './revert-plan.ts'
 import { type RevertRequest, type RevertSource, withoutWarnings } from './revert-source.ts'
 
@@ -54,8 +54,9 @@ export async function requiredCounters(
     const later = lives.get(path)
     const mayBeSetBack = later?.isSequential === true && !isComplete
     const life = later?.hasSurvived === true && !mayBeSetBack ? undefined : later
-    const then = counterOf(past.stat)
-    const byName = (names: readonly string[]): number => names.reduce((most, name) => Math.max(most, counterAfter(name, then)), 0)
+    const then = sequenceCounterOf(past.stat)
+    const byName = (names: readonly string[]): number =>
+      names.reduce((most, name) => Math.max(most, sequenceCounterAfter(name, then)), 0)
     const isSequential = byName(past.children) > 0 || life?.isSequential === true
     if (later !== undefined && !request.isTrusted) {
       // A missing part of the history may hold a restore, or a whole lifetime of a deleted node.
@@ -68,7 +69,7 @@ export async function requiredCounters(
         )
     }
     const live = now.get(path)
-    const from = live === undefined ? 0 : counterOf(live.stat)
+    const from = live === undefined ? 0 : sequenceCounterOf(live.stat)
     const to = Math.max(then + (life?.added ?? 0), life?.floor ?? 0)
     const count = creations.get(path) ?? 0
     // Recreating the children raises the counter by `count`. Do not rely on that for sequential children: a concurrent sequential
@@ -116,9 +117,9 @@ async function parentCounter(
   created: ReadonlySet<string>,
 ): Promise<RequiredCounter[]> {
   const name = baseName(path)
-  const to = source.parentCounter === null ? counterAfterName(name) : counterAfter(name, source.parentCounter)
+  const to = source.parentCounter === null ? counterAfterName(name) : sequenceCounterAfter(name, source.parentCounter)
   const stat = to > 0 && created.has(path) ? await client.exists(parentPath(path)) : null
-  return stat === null ? [] : [{ path: parentPath(path), from: counterOf(stat), to, least: to - 1, isOwn: false }]
+  return stat === null ? [] : [{ path: parentPath(path), from: sequenceCounterOf(stat), to, least: to - 1, isOwn: false }]
 }
 
 /** Updates `lives` from the history. Returns whether that is complete from the target moment until now. */

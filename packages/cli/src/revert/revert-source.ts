@@ -13,7 +13,7 @@ import { historyPointText, INEXACT_TREE_WARNING } from '../history/gap-warnings.
 import type { HistoryLocation } from '../history/history-location.ts'
 import { loadPastTree, type TreeView } from '../history/query-history.ts'
 import { dryRun } from '../subtree/dry-run.ts'
-import { counterAfter, counterOf } from '../subtree/sequence-counters.ts'
+import { sequenceCounterAfter, sequenceCounterOf } from '../subtree/sequence-counters.ts'
 import { forEachConcurrently, ignoreErrorCodes, walkTree } from '../subtree/tree-walk.ts'
 import { addContainerPins, pastNodes, unreadableNodeError } from './revert-plan.ts'
 
@@ -119,12 +119,12 @@ async function readParentCounter(
   tree: TreeView,
   { path, moment, environment }: RevertRequest,
 ): Promise<number | null> {
-  if (counterAfter(baseName(path), SEQUENCE_MAX) === 0) return null
+  if (sequenceCounterAfter(baseName(path), SEQUENCE_MAX) === 0) return null
   const query = { path: parentPath(path), isDeep: false, at: moment }
   // The tree from a server contains only the subtree, so query the parent separately.
   const above = location.admin === undefined ? tree : await loadPastTree(location, query, withoutWarnings(environment))
   const parent = above.node(query.path)
-  return parent === null || parent === 'denied' ? null : counterOf(parent.stat)
+  return parent === null || parent === 'denied' ? null : sequenceCounterOf(parent.stat)
 }
 
 /**

@@ -32,7 +32,7 @@ export interface ReadContext {
   readonly watcher: WatchFn
   readonly isJson: boolean
   /** Whether the command was given on the command line, so that it may read standard input. */
-  readonly isAlone: boolean
+  readonly isSingleCommand: boolean
   readonly hasColour: boolean
   readonly environment: Environment
   /** Prints a line on stdout immediately, while the command is still running. */
@@ -108,7 +108,7 @@ export function oneShotContext<Client extends TreeClient>(
     signal,
     watcher: () => undefined,
     isJson,
-    isAlone: true,
+    isSingleCommand: true,
     hasColour: false,
     environment,
     print,

@@ -14,7 +14,7 @@ export const STANDARD_INPUT = '-'
 /** Opens a file, or standard input for `-`. Standard input is available only to a command given on the command line. */
 export async function openInput(file: string, context: ReadContext): Promise<AsyncIterable<Uint8Array>> {
   if (file === STANDARD_INPUT) {
-    if (context.isAlone) return process.stdin
+    if (context.isSingleCommand) return process.stdin
     throw new ShellError(
       'The shell is reading its commands from standard input, so - cannot be used. Name a file, or pass the command as arguments (zkCli.sh command words...)',
     )

@@ -115,7 +115,7 @@ class ShellRun {
       isJson: parsed.isJson,
       hasColour: isInteractive && hasColours(environment.variables),
       isInteractive: isatty(STDERR),
-      isAlone,
+      isSingleCommand: isAlone,
       hasPlainOutput: this.hasPlainOutput,
     })
   }

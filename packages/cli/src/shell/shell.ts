@@ -35,7 +35,7 @@ export interface ShellOptions {
   /** Whether stderr is a terminal, so that hints can be added without breaking scripts. */
   readonly isInteractive: boolean
   /** Whether the shell runs a single command from its command line. */
-  readonly isAlone: boolean
+  readonly isSingleCommand: boolean
   /** Whether stdout is reserved for results. Session events then go to stderr. */
   readonly hasPlainOutput?: boolean
 }
@@ -124,10 +124,10 @@ export class Shell implements ShellControl {
   /** Prints an event, unless `printwatches` is off. */
   showEvent(event: DisplayedEvent): void {
     if (!this.printsWatches) return
-    const { output, hasColour, isAlone, isJson, hasPlainOutput } = this.options
+    const { output, hasColour, isSingleCommand, isJson, hasPlainOutput } = this.options
     if (isJson) {
       // A single command omits session events, so that a program can parse its output as one JSON value.
-      if (isAlone && event.path === null) return
+      if (isSingleCommand && event.path === null) return
       output.out(`${JSON.stringify({ event: { ...event, zxid: event.zxid.toString() } })}\n`)
       return
     }
@@ -202,7 +202,7 @@ export class Shell implements ShellControl {
       const result = await command.run(call, context)
       this.printAnswer(result, isJson)
       // A script's next command may delete the data that this one failed to save, so stop the script.
-      if (!this.options.isAlone && printsData(command, call) && this.options.environment.outFailure?.()) {
+      if (!this.options.isSingleCommand && printsData(command, call) && this.options.environment.outFailure?.()) {
         this.options.output.error(`The result of ${command.name} is lost, so no further line is run\n`)
         this.hasEnded = true
       }
@@ -216,14 +216,14 @@ export class Shell implements ShellControl {
   }
 
   private context(signal: AbortSignal, isJson: boolean, cleanups: Cleanup[]): CommandContext {
-    const { session, output, environment, hasColour, isAlone } = this.options
+    const { session, output, environment, hasColour, isSingleCommand } = this.options
     return {
       client: session.client,
       operation: { signal },
       signal,
       watcher: session.watcher,
       isJson,
-      isAlone,
+      isSingleCommand,
       hasColour,
       environment,
       print: (line, paint) => output.out(`${line}\n`, paint),

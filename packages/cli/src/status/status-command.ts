@@ -11,9 +11,9 @@ import { type ArchiveStatus, archiveGapTexts, restorableSinceText } from '../sur
 import { DIGEST_MISMATCH_ADVICE } from '../survey/digests.ts'
 import { capitalize, hasUnknownAddress, NON_MEMBER_ADVICE, notServingReason, softwareVersionOf } from '../survey/ensemble-info.ts'
 import {
+  countsTowardQuorum,
   type EnsembleMemberStatus,
   type EnsembleStatus,
-  isReliable,
   measureEnsembleStatus,
   multipleStandalonesText,
 } from '../survey/ensemble-status.ts'
@@ -89,7 +89,7 @@ async function untilInSync(
       return { status, problem: 'Cannot wait for members that are unknown.' }
     if (status.difference !== null) return { status, problem: "Not in sync: the members' data differ." }
     const behind = members.filter(
-      (member) => member.isMember && !(isReliable(member) && hasCaughtUp(member, leader, earlierZxid)),
+      (member) => member.isMember && !(countsTowardQuorum(member) && hasCaughtUp(member, leader, earlierZxid)),
     )
     if (hasQuorum && behind.length === 0) return { status, problem: null }
     const awaited = behind.map(({ info }) => info.name).join(', ') || 'a leader'

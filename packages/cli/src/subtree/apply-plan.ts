@@ -52,7 +52,7 @@ const PIPELINE = { width: 10, batchSizeMax: 100 }
 
 /** Throws a `ShellError` with the plan's report unless the plan is complete. */
 export function applyPlan(client: ZooKeeper, plan: ChangePlan, context: ChangeContext): Promise<PlanOutcome> {
-  return new Application(client, plan, context).run()
+  return new PlanExecution(client, plan, context).run()
 }
 
 /** A refused transaction. */
@@ -64,7 +64,7 @@ interface Refusal {
   readonly guard: TransactionOperation['type'] | null
 }
 
-class Application {
+class PlanExecution {
   private readonly client: ZooKeeper
   private readonly plan: ChangePlan
   private readonly context: ChangeContext
@@ -261,7 +261,7 @@ class Application {
     const isUnreadable = code === 'NO_AUTH' && guard === 'check'
     const isGuardInTheWay = isUnreadable ? unit.type === 'set' && unit.acl !== null : guard !== null && !CONFLICT_CODES.has(code)
     if (isGuardInTheWay) await this.dropGuards(unit, isUnreadable ? units : [])
-    else if (code === 'QUOTA_EXCEEDED' && !this.hasFreedRoom) await this.freeRoom(units, error)
+    else if (code === 'QUOTA_EXCEEDED' && !this.hasFreedRoom) await this.freeQuota(units, error)
     else if (code === 'NO_AUTH' && !isUnreadable && plan.mayOpenParents === true && !this.hasOpenedParents)
       await this.openParents()
     else if (code === 'NO_NODE' && this.mayBeGone(unit)) await this.dropGone(unit, units)
@@ -288,7 +288,7 @@ class Application {
    * Servers check a quota against the usage before a transaction, so the steps that lower it need their own, earlier ones. Throws
    * `error` without a change if they cannot free enough quota for the refused items.
    */
-  private async freeRoom(refused: readonly BatchItem[], error: ZooKeeperError): Promise<void> {
+  private async freeQuota(refused: readonly BatchItem[], error: ZooKeeperError): Promise<void> {
     this.hasFreedRoom = true
     const deletions = this.plan.steps.filter((step) => step.type === 'delete')
     const shorter = this.plan.steps
@@ -369,7 +369,7 @@ class Application {
   }
 
   private async unfinished(error: unknown): Promise<ShellError> {
-    const open = await this.access.giveBack((path, stat) => this.hasOwnData(path, stat))
+    const open = await this.access.restoreAcls((path, stat) => this.hasOwnData(path, stat))
     const { message, code, path } = describeFailure(error, null)
     const isUnknown = this.doubtful.size > 0 || (isZooKeeperError(error) && error.mayHaveBeenApplied)
     const lines = this.plan.report({ done: new Set(this.done.keys()), isUnknown, hasConflict: this.hasConflict })

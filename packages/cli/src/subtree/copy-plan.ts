@@ -7,7 +7,13 @@ import type { ChangePlan, PlanStep } from './change-plan.ts'
 import { dryRun } from './dry-run.ts'
 import { inheritedAcl } from './inherited-acl.ts'
 import { absolutePathUnder, guessSequenceCounter, type NodeRecord } from './node-record.ts'
-import { type CounterTarget, counterAfter, counterOf, planCounterRaises, type RequiredCounter } from './sequence-counters.ts'
+import {
+  type CounterTarget,
+  planCounterRaises,
+  type RequiredCounter,
+  sequenceCounterAfter,
+  sequenceCounterOf,
+} from './sequence-counters.ts'
 import { forEachConcurrently, ignoreErrorCodes } from './tree-walk.ts'
 
 /** A path and the client for its server. */
@@ -102,13 +108,13 @@ export async function planWrite(
     const createdCount = created.length + Number(pins.has(path))
     const isOwn = stat === undefined || (acl !== null && target.mayOverwrite)
     const original = counter ?? guessSequenceCounter(below)
-    const numbers = new Set(created.map((child) => counterAfter(baseName(child), original)).filter((after) => after > 0))
+    const numbers = new Set(created.map((child) => sequenceCounterAfter(baseName(child), original)).filter((after) => after > 0))
     // Without an exported counter, only consecutive numbers distinguish sequential names from ones like acct-0004711000.
     const isSequential = counter !== null || source !== null || [...numbers].some((after) => numbers.has(after + 1))
     const least = isSequential ? [...numbers].reduce((highest, after) => Math.max(highest, after), 0) : 0
     return {
       path,
-      from: stat === undefined ? 0 : counterOf(stat),
+      from: stat === undefined ? 0 : sequenceCounterOf(stat),
       to: original - createdCount,
       least: least - createdCount,
       isOwn,
@@ -117,7 +123,7 @@ export async function planWrite(
   })
   const parent = present.get(parentPath(target.root))
   if (parent !== undefined && !present.has(target.root) && wanted.has(target.root))
-    counters.push(await parentCounter(target, counterOf(parent), source))
+    counters.push(await parentCounter(target, sequenceCounterOf(parent), source))
   return { steps, existing: paths.filter((path) => path !== '/' && present.has(path)), isTopKept, counters }
 }
 
@@ -133,9 +139,9 @@ async function parentCounter({ root, operation }: SubtreeTarget, from: number, s
   const name = baseName(root)
   const counter = { path: parentPath(root), from, isOwn: false }
   if (source === null || !source.path.endsWith(name.slice(-10)) || !/\d{10}$/.test(name))
-    return { ...counter, to: counterAfter(name, from + NEAR_NUMBERS) - 1, least: 0 }
+    return { ...counter, to: sequenceCounterAfter(name, from + NEAR_NUMBERS) - 1, least: 0 }
   const stat = await source.client.exists(parentPath(source.path), operation).catch(ignoreErrorCodes('NO_AUTH'))
-  const to = (stat == null ? counterAfterName(name) : counterAfter(name, counterOf(stat))) - 1
+  const to = (stat == null ? counterAfterName(name) : sequenceCounterAfter(name, sequenceCounterOf(stat))) - 1
   return { ...counter, to, least: to }
 }
 
@@ -166,7 +172,11 @@ async function findPins(
 }
 
 /** Adds the counter raises, without changing anything. Throws if `-counters all` is impossible. */
-export async function completePlan(target: SubtreeTarget, { steps, counters }: WritePlan, nextStep: string): Promise<ChangePlan> {
+export async function withCounterRaises(
+  target: SubtreeTarget,
+  { steps, counters }: WritePlan,
+  nextStep: string,
+): Promise<ChangePlan> {
   const raises = await planCounterRaises(target, counters, steps.find(({ type }) => type === 'create')?.path ?? null, '-counters')
   const report: ChangePlan['report'] = ({ done, isUnknown }) => {
     const paths = steps.map(({ path }) => path).filter((path) => baseName(path) !== PIN_NAME)

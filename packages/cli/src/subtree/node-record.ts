@@ -19,7 +19,7 @@ import { ShellError } from '../command/shell-error.ts'
 import { isMasked } from '../text/acl-text.ts'
 import { dataFromJson, dataJson, isBase64, type JsonValue } from '../text/json-values.ts'
 import { CLICKHOUSE_KEEPER_PATH, CLICKHOUSE_KEEPER_WARNING, findKeeperNodes } from './clickhouse-keeper.ts'
-import { COUNTER_INCREMENTS_MAX, counterOf } from './sequence-counters.ts'
+import { COUNTER_INCREMENTS_MAX, sequenceCounterOf } from './sequence-counters.ts'
 import type { TreeClient } from './tree-client.ts'
 import { ignoreErrorCodes, type WalkedNode, walkTreeWith } from './tree-walk.ts'
 
@@ -88,12 +88,12 @@ export async function* readSubtree(client: TreeClient, root: string, options: Re
     if (masked !== undefined && options.onHidden === undefined) throw hiddenList(path, masked)
     if (masked !== undefined) options.onHidden?.(path)
     const implied = impliedCounter(children)
-    const counter = Math.max(counterOf(stat), keeperNodes === 'original' ? implied : 0)
+    const counter = Math.max(sequenceCounterOf(stat), keeperNodes === 'original' ? implied : 0)
     yield {
       path: relativePath(root, path),
       data,
       kind: kindOf(stat),
-      acl: hasAcl ? withoutGap(withoutTemporaryEntries(acl)) : null,
+      acl: hasAcl ? openIfEmpty(withoutTemporaryEntries(acl)) : null,
       // Record a high counter even if the names imply it, because an import does not trust large numbers in names.
       counter: !hasCounters || (counter === implied && counter <= COUNTER_INCREMENTS_MAX) ? null : counter,
       stat,
@@ -292,7 +292,7 @@ function readAclField(value: unknown): readonly Acl[] | null {
  * Replaces an empty ACL, which servers reject, with the open ACL. The two are equivalent: everyone may access a node with an
  * empty ACL.
  */
-function withoutGap(list: readonly Acl[]): readonly Acl[] {
+function openIfEmpty(list: readonly Acl[]): readonly Acl[] {
   return list.length === 0 ? OPEN_ACL : list
 }
 

@@ -66,7 +66,7 @@ export function counterPolicy(name: string, value: string | null): CounterPolicy
  * The number that the next sequential child gets. A Stat's cversion is twice the counter minus the number of children, in 32
  * bits. For ClickHouse Keeper the result is an upper bound.
  */
-export function counterOf({ cversion, numChildren }: Pick<Stat, 'cversion' | 'numChildren'>): number {
+export function sequenceCounterOf({ cversion, numChildren }: Pick<Stat, 'cversion' | 'numChildren'>): number {
   return (cversion + numChildren) >>> 1
 }
 
@@ -74,7 +74,7 @@ export function counterOf({ cversion, numChildren }: Pick<Stat, 'cversion' | 'nu
  * The parent's sequence counter just after it issued this name. Returns 0 if the name has no number below `counter`, the parent's
  * current counter.
  */
-export function counterAfter(name: string, counter: number): number {
+export function sequenceCounterAfter(name: string, counter: number): number {
   const number = Number(/\d{10}$/.exec(name)?.[0])
   return number < counter ? number + 1 : 0
 }
@@ -195,8 +195,8 @@ export async function checkCounterRaises(
 ): Promise<void> {
   await forEachConcurrently(raises, async ({ path, to, canJump }) => {
     const stat = canJump ? await client.exists(path, operation) : null
-    if (stat === null || counterOf(stat) >= to) return
-    const message = `The sequence counter of ${path} is ${counterOf(stat)}, not ${to}: the leader or the node has changed meanwhile`
+    if (stat === null || sequenceCounterOf(stat) >= to) return
+    const message = `The sequence counter of ${path} is ${sequenceCounterOf(stat)}, not ${to}: the leader or the node has changed meanwhile`
     throw new ShellError(message, { code: 'NOT_EQUAL', path })
   })
 }

@@ -103,7 +103,7 @@ export class TemporaryAccess {
   }
 
   /** Like `end`, after a failure, when the servers may be unreachable. Returns the paths that may still have the entry. */
-  async giveBack(isWritten: IsWritten): Promise<readonly string[]> {
+  async restoreAcls(isWritten: IsWritten): Promise<readonly string[]> {
     const operation = { deadlineMs: ACL_RESTORE_TIMEOUT_MS }
     try {
       // A write whose reply was lost may still be on its way.

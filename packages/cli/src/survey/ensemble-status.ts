@@ -91,7 +91,7 @@ export function ensembleStatusOf(ensemble: Ensemble, followerCount: number | nul
   const ids = up.flatMap(({ info }) => info.id ?? [])
   const unknownIds = members.flatMap((info) => (hasUnknownAddress(info) ? (info.id ?? []) : []))
   const { voterCount: count, upCount, unknownCount } = quorumStatus(verifier, new Set(ids), new Set(unknownIds))
-  const reliableIds = up.filter(isReliable).flatMap(({ info }) => info.id ?? [])
+  const reliableIds = up.filter(countsTowardQuorum).flatMap(({ info }) => info.id ?? [])
   const { spareCount } = quorumStatus(verifier, new Set(reliableIds), new Set(unknownIds))
   // Followers keep serving for a while after their leader has stopped. But if the leader cannot be queried, their reports are trusted.
   const isLed = leader !== null || up.some(({ role }) => role === null || unknownCount > 0)
@@ -107,7 +107,7 @@ export function multipleStandalonesText(members: readonly MemberInfo[]): string 
 }
 
 /** Whether the leader can count on the member's acknowledgements. */
-export function isReliable({ isUp, whyDetached, info }: EnsembleMemberStatus): boolean {
+export function countsTowardQuorum({ isUp, whyDetached, info }: EnsembleMemberStatus): boolean {
   return isUp && whyDetached === null && info.diagnosis?.hung_disk == null
 }
 

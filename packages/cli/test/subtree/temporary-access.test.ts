@@ -59,7 +59,7 @@ test('after a failure, only the nodes that this session wrote get the new ACL', 
   server.lists.set('/made', access.listForNew('/made', WANTED))
   access.listForNew('/by-others', WANTED)
   for (const path of ['/written', '/not-written']) await access.openExisting(path, WANTED)
-  expect(await access.giveBack((path) => path === '/made' || path === '/written')).toEqual([])
+  expect(await access.restoreAcls((path) => path === '/made' || path === '/written')).toEqual([])
   expect(Object.fromEntries(server.lists)).toEqual({
     '/made': WANTED,
     '/written': WANTED,

@@ -4,7 +4,7 @@ import { checkDataConsistency, checkLeaderContact, isLeaderContactKnown } from '
 import { type ArchiveStatus, isArchiveInSync } from '../../src/survey/archives.ts'
 import { areDigestsComparable } from '../../src/survey/digests.ts'
 import type { Diagnosis } from '../../src/survey/ensemble-info.ts'
-import { ensembleStatusOf, isReliable } from '../../src/survey/ensemble-status.ts'
+import { countsTowardQuorum, ensembleStatusOf } from '../../src/survey/ensemble-status.ts'
 import { exampleEnsembleInfo, exampleMember } from '../doctor/example-info.ts'
 
 const OLD = 0x100000005
@@ -49,7 +49,7 @@ test('a follower that is unheard or whose disk hangs is no spare voter', () => {
   const hung = { hung_disk: { operation: 'sync', path: '/data', duration: 6000 } }
   for (const info of [idle({ learner_ids: [2] }), idle({}, {}, hung)]) {
     const { members, hasQuorum, voters } = ensembleStatusOf(info)
-    expect([members.map(isReliable), hasQuorum, voters?.spareCount]).toEqual([[true, true, false], true, 0])
+    expect([members.map(countsTowardQuorum), hasQuorum, voters?.spareCount]).toEqual([[true, true, false], true, 0])
   }
 })
 

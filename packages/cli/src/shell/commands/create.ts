@@ -102,7 +102,7 @@ async function withParents(
     return created
   } catch (error) {
     const isUnknown = isZooKeeperError(error) && error.mayHaveBeenApplied
-    await access?.giveBack((parent) => isUnknown || made.has(parent))
+    await access?.restoreAcls((parent) => isUnknown || made.has(parent))
     throw error
   }
 }

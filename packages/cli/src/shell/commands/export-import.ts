@@ -2,7 +2,7 @@
 
 import { resolve } from 'node:path'
 import { CLICKHOUSE_KEEPER_CHILDREN, CLICKHOUSE_KEEPER_PATH } from '../../subtree/clickhouse-keeper.ts'
-import { completePlan, planWrite, type SubtreeTarget, type WritePlan } from '../../subtree/copy-plan.ts'
+import { planWrite, type SubtreeTarget, type WritePlan, withCounterRaises } from '../../subtree/copy-plan.ts'
 import { interruptible } from '../../subtree/interruption.ts'
 import { type NodeRecord, readSubtree, recordToJson } from '../../subtree/node-record.ts'
 import { COUNTERS_HELP, counterPolicy } from '../../subtree/sequence-counters.ts'
@@ -99,7 +99,7 @@ function withoutKeeperNodes(records: readonly NodeRecord[]): readonly NodeRecord
 async function forecast(target: SubtreeTarget, plan: WritePlan, nodes: number): Promise<CommandResult> {
   const { existing } = plan
   const isRefused = existing.length > 0 && !target.mayOverwrite
-  if (!isRefused) await completePlan(target, plan, '')
+  if (!isRefused) await withCounterRaises(target, plan, '')
   return {
     out: [...existing.map((path) => `exists: ${path}`), `${nodes} nodes in the file, ${existing.length} of them exist`],
     json: { path: target.root, nodes, existing },

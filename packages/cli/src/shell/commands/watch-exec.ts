@@ -7,7 +7,7 @@ import { constants } from 'node:os'
 import { isZooKeeperError } from '@tskeeper/client'
 import { shownText } from '@tskeeper/protocol/basics'
 import { callersVariables } from '../../command/caller-environment.ts'
-import { descendantsOf, readStatus } from '../../command/process-status.ts'
+import { descendantsOf, readProcessStatus } from '../../command/process-status.ts'
 import { dataJson } from '../../text/json-values.ts'
 import type { CommandCall, CommandResult, NodeContext } from '../command.ts'
 import { watchObservations } from './watch-view.ts'
@@ -63,7 +63,7 @@ export async function watchAndRun(call: CommandCall, context: NodeContext): Prom
       child = null
       while (descendants.length > 0) {
         await environment.sleep(EXIT_POLL_MS)
-        descendants = descendants.filter((pid) => readStatus(`${pid}`)?.isZombie === false)
+        descendants = descendants.filter((pid) => readProcessStatus(`${pid}`)?.isZombie === false)
       }
       if (stopped.signal.aborted) break
       // The reader may have ended, as in `watch /app -- cat | head -1`. Only a write shows whether the broken pipe is ours.

@@ -32,8 +32,8 @@ async function watch(call: CommandCall, context: NodeContext): Promise<CommandRe
       for (const path of [...changed].sort()) view.show(path, nodes.get(path) ?? null)
       view.endStep()
       // After a closed pipe, the later lines of a script must still wait for the changes.
-      const { environment, isAlone } = context
-      if (view.isOver || (isAlone ? environment.isOutClosed?.() : environment.outFailure?.())) break
+      const { environment, isSingleCommand } = context
+      if (view.isOver || (isSingleCommand ? environment.isOutClosed?.() : environment.outFailure?.())) break
     }
   } catch (error) {
     // Ctrl-C is the normal way to end this command.

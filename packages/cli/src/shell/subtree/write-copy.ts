@@ -3,7 +3,7 @@
 import { ShellError } from '../../command/shell-error.ts'
 import { applyPlan } from '../../subtree/apply-plan.ts'
 import { compareNodes, differenceText } from '../../subtree/comparison.ts'
-import { completePlan, type NodeRef, type SubtreeTarget, type WritePlan } from '../../subtree/copy-plan.ts'
+import { type NodeRef, type SubtreeTarget, type WritePlan, withCounterRaises } from '../../subtree/copy-plan.ts'
 import type { ChangeContext } from '../../subtree/interruption.ts'
 import { absolutePathUnder, collectSubtree, type SourceNode } from '../../subtree/node-record.ts'
 import { counterPolicy } from '../../subtree/sequence-counters.ts'
@@ -44,7 +44,7 @@ export async function writeCopy(
     throw new ShellError(`Node already exists: ${first}`, { code: 'NODE_EXISTS', path: first, paths: existing })
   }
   if (isTopKept) context.warn('/ keeps its own data and access control list: -f replaces them')
-  return (await applyPlan(target.client, await completePlan(target, plan, nextStep), context)).closed
+  return (await applyPlan(target.client, await withCounterRaises(target, plan, nextStep), context)).closed
 }
 
 export interface CopyCheckOptions {
