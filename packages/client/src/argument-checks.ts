@@ -4,15 +4,15 @@ import { type Acl, OPEN_ACL, Perm } from '@tskeeper/protocol'
 import { rules } from '@tskeeper/protocol/basics'
 import { badArguments } from './operations/arguments.ts'
 import type { OperationOptions } from './options.ts'
-import { type Warned, warn } from './warning-logger.ts'
+import { type WarningTarget, warn } from './warning-logger.ts'
 
 export { withoutTemporaryEntries } from '@tskeeper/protocol'
 export * as layouts from '@tskeeper/protocol/layouts'
-export { asError, inspected, messageOf, report } from './callbacks.ts'
+export { asError, callAndLogFailure, inspected, messageOf } from './callbacks.ts'
 export { type FoundNode, hooksOf, type WriteGuard } from './recipe-hooks.ts'
-export { printedCopy, withJson } from './to-json.ts'
+export { copyForTestSnapshot, withJson } from './to-json.ts'
 export { loggerOf } from './warning-logger.ts'
-export { rules, type Warned, warn }
+export { rules, type WarningTarget, warn }
 
 function error(message: string, path: string | null): Error {
   return badArguments(path, message)
@@ -23,7 +23,7 @@ export function checkArguments<const Values extends readonly unknown[]>(
   call: string,
   signature: rules.Signature,
   values: Values,
-  client: Warned | null = null,
+  client: WarningTarget | null = null,
 ): Values {
   const checked = [...values]
   rules.createValidator(call, signature, { error, warn })(checked, client)
@@ -35,7 +35,7 @@ export function checkMethods<T extends object>(
   prototype: T,
   prefix: string,
   methods: rules.MethodSignatures<T>,
-  clientOf: (owner: T) => Warned | null = () => null,
+  clientOf: (owner: T) => WarningTarget | null = () => null,
 ): void {
   rules.checkMethods(prototype, prefix, methods, { error, warn: (message, owner) => warn(message, clientOf(owner)) })
 }

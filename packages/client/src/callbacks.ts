@@ -13,7 +13,7 @@ export function callGuarded(call: () => unknown, onFailure: (error: unknown) => 
 }
 
 /** Calls an application callback and logs its exception or rejection. */
-export function report(logger: Logger, message: string, call: () => unknown): void {
+export function callAndLogFailure(logger: Logger, message: string, call: () => unknown): void {
   callGuarded(call, (error) => logger.error(message, { error }))
 }
 

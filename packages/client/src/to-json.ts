@@ -14,7 +14,7 @@ const TO_JSON: PropertyDescriptor = { value: toJSON, writable: true, configurabl
  * Returns a shallow copy with the same class name and fields, for the snapshots of Jest and Vitest. They call `toJSON` without a
  * key (`JSON.stringify` always passes one), and would print `[Circular]` if it returned the object itself.
  */
-export function printedCopy(result: object): object {
+export function copyForTestSnapshot(result: object): object {
   if (result instanceof Map) return new Map(result)
   if (result.constructor === Object) return { ...result }
   // Omit the methods: they need private fields, which the copy lacks.
@@ -22,7 +22,7 @@ export function printedCopy(result: object): object {
 }
 
 function toJSON(this: object, jsonKey?: string): unknown {
-  if (jsonKey === undefined) return printedCopy(this)
+  if (jsonKey === undefined) return copyForTestSnapshot(this)
   // Respect an application's own `BigInt.prototype.toJSON`.
   const keepsBigints = 'toJSON' in BigInt.prototype
   const entries: [string, unknown][] = this instanceof Map ? [...this] : Object.entries(this)

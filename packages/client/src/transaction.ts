@@ -1,4 +1,4 @@
-import { checkMethods, type Warned } from './argument-checks.ts'
+import { checkMethods, type WarningTarget } from './argument-checks.ts'
 import { builderMethods } from './argument-rules.ts'
 import type { DataInput } from './data.ts'
 import type { OperationOptions, TransactionCreateOptions, TransactionOperation } from './options.ts'
@@ -20,7 +20,7 @@ export type CommitFn = (
 export class TransactionBuilder {
   readonly #commit: CommitFn
   readonly #operations: TransactionOperation[] = []
-  readonly #client: Warned | null
+  readonly #client: WarningTarget | null
   /**
    * The error of the first step with invalid arguments. It is reported by `commit`, so that a chain of steps fails in one place.
    */
@@ -36,8 +36,8 @@ export class TransactionBuilder {
 
   constructor(commit: CommitFn)
   /** @internal */
-  constructor(commit: CommitFn, client: Warned)
-  constructor(commit: CommitFn, client: Warned | null = null) {
+  constructor(commit: CommitFn, client: WarningTarget)
+  constructor(commit: CommitFn, client: WarningTarget | null = null) {
     this.#commit = commit
     this.#client = client
   }

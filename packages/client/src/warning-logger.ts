@@ -69,7 +69,7 @@ function emitWarning(runtime: Pick<ClientRuntime, 'warn'>, message: string, caus
 }
 
 /** The part of a client that receives warnings. */
-export interface Warned {
+export interface WarningTarget {
   readonly logger?: Logger | undefined
   readonly runtime?: ClientRuntime | undefined
 }
@@ -78,7 +78,7 @@ export interface Warned {
  * Reports a mistake of the program, once. The default logger drops warnings, so without a custom logger the message is emitted as
  * a platform warning.
  */
-export function warn(message: string, client: Warned | null): void {
+export function warn(message: string, client: WarningTarget | null): void {
   // For `connect`, `client` is the options object, which has not been validated yet.
   const runtime = typeof client?.runtime === 'object' && client.runtime !== null ? client.runtime : platformRuntime()
   if (runtime === null) return

@@ -8,7 +8,7 @@ import type { Session } from '../session/session.ts'
 import type { Stat } from '../stat.ts'
 import type { MissedValue } from '../watch/missed-events.ts'
 import type { WatchEvent, WatchFn } from '../watch/watch-event.ts'
-import type { Subject } from './observer.ts'
+import type { ObservedSubject } from './observer.ts'
 
 /** The differences between observing a node's data and observing its children. */
 interface Aspect<T extends { readonly stat: Stat }> {
@@ -69,12 +69,12 @@ export function dataSubject(
   path: string,
   chroot: Chroot,
   resumes: boolean,
-): Subject<Observation<ReadableValue>> {
+): ObservedSubject<Observation<ReadableValue>> {
   return new NodeSubject(session, path, chroot.toServer(path), resumes ? RESUMED_DATA : DATA)
 }
 
 /** Creates the subject that observes a node's children. */
-export function childrenSubject(session: Session, path: string, chroot: Chroot): Subject<Observation<ChildrenValue>> {
+export function childrenSubject(session: Session, path: string, chroot: Chroot): ObservedSubject<Observation<ChildrenValue>> {
   return new NodeSubject(session, path, chroot.toServer(path), CHILDREN)
 }
 
@@ -83,7 +83,7 @@ export function childrenSubject(session: Session, path: string, chroot: Chroot):
  * tells exactly how many were skipped. If the node was created or deleted in between, a gap is reported unless that creation or
  * deletion was the only event.
  */
-class NodeSubject<T extends { readonly stat: Stat }> implements Subject<Observation<T>> {
+class NodeSubject<T extends { readonly stat: Stat }> implements ObservedSubject<Observation<T>> {
   readonly path: string
   readonly serverPath: string
   readonly mode = 'persistent'

@@ -12,7 +12,7 @@ import { sessionEndedError } from './stream.ts'
 const READ_AGAIN_MS = 100
 
 /** The object of an observation, such as the data of a node. */
-export interface Subject<T> {
+export interface ObservedSubject<T> {
   readonly path: string
   readonly serverPath: string
   readonly mode: PersistentWatchMode
@@ -42,7 +42,7 @@ const sessionsWithoutPersistentWatches = new WeakSet<Session>()
 export class Observer<T> implements AsyncIterableIterator<T> {
   readonly #session: Session
   readonly #watches: PersistentWatches
-  readonly #subject: Subject<T>
+  readonly #subject: ObservedSubject<T>
   #handle: WatchHandle | null = null
   #oneShot: WatchFn | null = null
   #mustRefresh = true
@@ -54,7 +54,7 @@ export class Observer<T> implements AsyncIterableIterator<T> {
   #steps: Promise<unknown> = Promise.resolve()
   #stopListening: () => void = () => undefined
 
-  constructor(session: Session, watches: PersistentWatches, subject: Subject<T>, signal: AbortSignal | undefined) {
+  constructor(session: Session, watches: PersistentWatches, subject: ObservedSubject<T>, signal: AbortSignal | undefined) {
     this.#session = session
     this.#watches = watches
     this.#subject = subject

@@ -8,7 +8,7 @@ import type { Session } from '../session/session.ts'
 import { withJson } from '../to-json.ts'
 import type { WatchEvent, WatchFn } from '../watch/watch-event.ts'
 import { isSameNode } from './node-subjects.ts'
-import type { Subject } from './observer.ts'
+import type { ObservedSubject } from './observer.ts'
 
 /** The most reads in flight. */
 const BATCH = 500
@@ -23,7 +23,7 @@ interface Changes {
  * Observes a subtree. The whole subtree is walked at the start and after a gap. Otherwise only the nodes named by events are
  * read.
  */
-export class TreeSubject implements Subject<TreeObservation> {
+export class TreeSubject implements ObservedSubject<TreeObservation> {
   readonly path: string
   readonly serverPath: string
   readonly mode = 'persistent-recursive'

@@ -1,6 +1,6 @@
 // Runs the SASL exchange on each new connection of a session, and decides whether a failure is final.
 
-import { inspected, messageOf, report } from '../callbacks.ts'
+import { callAndLogFailure, inspected, messageOf } from '../callbacks.ts'
 import { formatHost } from '../connect-string.ts'
 import { ZooKeeperError } from '../errors.ts'
 import { sasl } from '../operations/session-operations.ts'
@@ -137,6 +137,8 @@ export class SaslLogin {
     const attempt = this.#attempt
     this.#attempt = null
     attempt?.timer?.cancel()
-    report(this.#settings.logger, 'the SASL mechanism threw an exception in end()', () => attempt?.exchange?.end(outcome))
+    callAndLogFailure(this.#settings.logger, 'the SASL mechanism threw an exception in end()', () =>
+      attempt?.exchange?.end(outcome),
+    )
   }
 }

@@ -60,7 +60,7 @@ function restOf({ server, addressCount }: Attempt, addresses: TransportTarget[])
 export class ServerSelector {
   /** How long the TCP and TLS handshakes of the newest connection took. */
   handshakeMs = 0
-  readonly #user: ServerSelectorOwner
+  readonly #owner: ServerSelectorOwner
   readonly #settings: SessionSettings
   readonly #dialer: AddressResolver
   readonly #hosts: HostList
@@ -83,7 +83,7 @@ export class ServerSelector {
 
   constructor({ hosts, service }: Servers, user: ServerSelectorOwner, settings: SessionSettings) {
     const { runtime } = settings
-    this.#user = user
+    this.#owner = user
     this.#settings = settings
     this.#sessionTimeoutMs = settings.sessionTimeoutMs
     this.#dialer = new AddressResolver(runtime, settings.tls)
@@ -190,7 +190,7 @@ export class ServerSelector {
   }
 
   #replaceServers(hosts: readonly HostPort[]): void {
-    const { connection } = this.#user
+    const { connection } = this.#owner
     const mustMove = this.#hosts.update(hosts, connection?.server ?? null)
     if (this.#current !== null) this.#current.addresses = []
     this.#keepDials(hosts)
@@ -258,7 +258,7 @@ export class ServerSelector {
   }
 
   #useLateResult(attempt: Attempt): void {
-    const { connection } = this.#user
+    const { connection } = this.#owner
     this.#deferred.unshift(attempt)
     if (connection?.isOpening === false) return
     if (connection !== null && this.#current !== null) this.#deferred.push(this.#current)
@@ -276,7 +276,7 @@ export class ServerSelector {
       if (!connection.isOpen) {
         if (!this.#usesLateResults) return
         // An outstanding request will probably succeed, which would waste the handshake.
-        const waits = this.#user.connection?.isOpening === false
+        const waits = this.#owner.connection?.isOpening === false
         this.#deferred.push(restOf(attempt, waits ? [...addresses] : others))
         if (!waits && this.#oldestTo(first) === undefined) this.#newSocket(first, attempt).openInBackground()
         return
@@ -335,8 +335,8 @@ export class ServerSelector {
   }
 
   #begin(attempt: Attempt, limitMs?: number): Connection {
-    const replaced = this.#user.connection
-    const connection = this.#user.newConnection(attempt.server)
+    const replaced = this.#owner.connection
+    const connection = this.#owner.newConnection(attempt.server)
     this.#current = attempt
     this.#limit(attempt, connection, limitMs)
     // The session ignores this close, because it has a newer connection.

@@ -11,7 +11,7 @@
 import { type ByteReader, Op } from '@tskeeper/protocol'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import { whenAborted } from '../abort-listeners.ts'
-import { report } from '../callbacks.ts'
+import { callAndLogFailure } from '../callbacks.ts'
 import type { Chroot } from '../chroot.ts'
 import { formatHost, type HostPort } from '../connect-string.ts'
 import { ZooKeeperError } from '../errors.ts'
@@ -81,7 +81,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   readonly deferred: DeferredCalls = new DeferredCalls()
   readonly #runtime: ClientRuntime
   readonly #logger: Logger
-  readonly #search: ServerSelector
+  readonly #selector: ServerSelector
   readonly #auth: AuthList
   readonly #rollback: RollbackDetector
   readonly #login: SaslLogin | null
@@ -130,7 +130,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     this.#logger = settings.logger
     this.feed = new StateEmitter(settings.logger)
     this.watches = new WatchDispatcher(settings.logger, chroot, () => this.#state)
-    this.#search = new ServerSelector(servers, this, settings)
+    this.#selector = new ServerSelector(servers, this, settings)
     this.#auth = new AuthList(settings.auth)
     this.#rollback = new RollbackDetector(settings, this.#auth)
     this.#login = settings.sasl === null ? null : new SaslLogin(settings.sasl, settings, (cause) => this.#failAuth(cause))
@@ -148,7 +148,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
       xids: settings.retryWrites ? retainedOutcomeXids(settings.runtime) : plainXids(),
     }
     const mayFindOther = (tried: readonly HostPort[]): boolean =>
-      this.#search.mayFindOther(tried, this.#runtime.clock.monotonicMs() - this.#startedMs)
+      this.#selector.mayFindOther(tried, this.#runtime.clock.monotonicMs() - this.#startedMs)
     this.#lost = new RequestRecovery(this.#context.lastZxid, mayFindOther, (repeated) => {
       this.#succeed()
       this.#waiting.prepend(repeated)
@@ -210,7 +210,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     this.#isStarted = true
     this.#startedMs = this.#runtime.clock.monotonicMs()
     this.#connectErrors.begin()
-    this.#search.start(deadlineMs)
+    this.#selector.start(deadlineMs)
   }
 
   /** Sends a request, or queues it until there is a connection. Resolves with the decoded reply. */
@@ -279,7 +279,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
 
   /** Replaces the server list, and moves to another server if load balancing requires it. */
   updateServers(servers: Servers): void {
-    this.#search.update(servers)
+    this.#selector.update(servers)
   }
 
   /** Closes the session after the replies to earlier requests, or when the earliest deadline of all `close` calls passes. */
@@ -334,7 +334,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     this.#fence = null
     this.#guards = null
     this.#login?.stop()
-    if (wasEstablished) this.#search.lost(hadSucceeded)
+    if (wasEstablished) this.#selector.lost(hadSucceeded)
     if (hadSucceeded) this.#startedMs = this.#runtime.clock.monotonicMs()
     this.#renewal?.stop()
     this.#renewal = null
@@ -354,16 +354,16 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     if (this.#isOver) this.#lost.abandon()
     if (this.#closing !== null) return this.#finish('closed', error)
     // A host name may resolve to addresses that have no listener, as localhost often does. Try the next address immediately.
-    if (this.#search.tryNextAddress(connection)) return
+    if (this.#selector.tryNextAddress(connection)) return
     const hasWaitedTooLong = !hadSucceeded && this.#hasWaitedTooLong()
     if (hasWaitedTooLong) {
       this.#lost.abandon()
       this.#waiting.abandon('CONNECTION_LOSS', error)
     }
-    const isListTried = hasWaitedTooLong || this.#search.isListTried
+    const isListTried = hasWaitedTooLong || this.#selector.isListTried
     if (isListTried && connection.wasTurnedAway && connection.target !== null && this.lastZxid > 0n) {
       this.#probeForRollback(connection.target)
-    } else this.#search.tryNext(wasEstablished)
+    } else this.#selector.tryNext(wasEstablished)
   }
 
   #suspend(error: Error): void {
@@ -376,13 +376,13 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
    * `rollback-probe.ts`.
    */
   #probeForRollback(target: TransportTarget): void {
-    if (!this.#rollback.canProbe) return this.#search.tryNext(false)
-    this.#search.tryNextAfter(PROBE_WAIT_MS)
+    if (!this.#rollback.canProbe) return this.#selector.tryNext(false)
+    this.#selector.tryNextAfter(PROBE_WAIT_MS)
     const seen = this.lastZxid
-    this.#rollback.probe({ target, seenZxid: seen, handshakeMs: this.#search.handshakeMs }, (zxid) => {
+    this.#rollback.probe({ target, seenZxid: seen, handshakeMs: this.#selector.handshakeMs }, (zxid) => {
       const attempt = this.#connection
       if (zxid === null || zxid >= seen) {
-        if (attempt === null) this.#search.tryNext(false)
+        if (attempt === null) this.#selector.tryNext(false)
         return
       }
       const reason = `the data of the servers are older (zxid ${hexText(zxid)}) than what this client has seen (zxid ${hexText(seen)})`
@@ -393,7 +393,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
       this.#expire(cause)
       if (this.#isOver) return
       // All clients detect the rollback at once, just after the servers started. Jitter spreads out their new sessions.
-      this.#search.tryNextAfter(ROLLBACK_PAUSE_MS * (1 + this.#runtime.random.next()))
+      this.#selector.tryNextAfter(ROLLBACK_PAUSE_MS * (1 + this.#runtime.random.next()))
     })
   }
 
@@ -416,7 +416,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     this.#password = grant.password
     this.#negotiatedTimeoutMs = grant.timeoutMs
     if (!grant.isReadOnly) this.#isGlobal = true
-    this.#search.onSessionGranted(grant.timeoutMs)
+    this.#selector.onSessionGranted(grant.timeoutMs)
     this.#liveness.begin(grant.timeoutMs)
     const proceed = (): void => this.#becomeReady(connection, grant)
     if (this.#login === null) proceed()
@@ -466,7 +466,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
   #succeed(): void {
     if (this.#hasSucceeded || this.#ready === null) return
     this.#hasSucceeded = true
-    this.#search.succeeded()
+    this.#selector.succeeded()
   }
 
   #becomeConnected(connection: Connection, grant: SessionGrant): void {
@@ -474,7 +474,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     const state = grant.isReadOnly ? 'connected-read-only' : 'connected'
     if (!this.#isReconnecting || state !== this.#state) this.#setState(state, null)
     this.#isReconnecting = false
-    if (grant.isReadOnly) this.#search.probeForWritableServer(connection)
+    if (grant.isReadOnly) this.#selector.probeForWritableServer(connection)
   }
 
   // ---- events of a connection
@@ -535,7 +535,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     if (!this.settings.renewSession || this.#closing !== null) return this.#finish('expired', cause)
     this.#logger.warn('the session has expired; starting a new one', { sessionId: hexText(this.#sessionId), error: cause })
     this.#liveness.end()
-    this.#search.startOver()
+    this.#selector.startOver()
     this.#setState('expired', cause)
     this.#lost.abandon()
     this.#waiting.abandon('SESSION_EXPIRED', cause)
@@ -552,7 +552,7 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
     const connection = this.#connection
     if (!this.#isOver) {
       this.#finalCause = cause
-      this.#search.stop()
+      this.#selector.stop()
       this.#connectErrors.end()
       this.#rollback.stop()
       this.#liveness.end()
@@ -600,8 +600,8 @@ export class Session implements ConnectionOwner, ServerSelectorOwner {
       sessionId: this.#sessionId,
       server: this.server,
     }
-    report(this.#logger, 'tracing failed', () => tracing?.start(traced))
-    request.onSettled = (error) => report(this.#logger, 'tracing failed', () => tracing?.end(traced, error))
+    callAndLogFailure(this.#logger, 'tracing failed', () => tracing?.start(traced))
+    request.onSettled = (error) => callAndLogFailure(this.#logger, 'tracing failed', () => tracing?.end(traced, error))
   }
 }
 

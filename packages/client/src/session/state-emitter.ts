@@ -1,5 +1,5 @@
 import { type Logger } from '@tskeeper/protocol/basics'
-import { report } from '../callbacks.ts'
+import { callAndLogFailure } from '../callbacks.ts'
 import { runInMicrotask } from '../runtime/microtask.ts'
 import type { StateChange } from '../state.ts'
 import { withJson } from '../to-json.ts'
@@ -38,6 +38,7 @@ export class StateEmitter {
   }
 
   #call<T>(listeners: ReadonlySet<Listener<T>>, value: T): void {
-    for (const listener of [...listeners]) report(this.#logger, 'a listener of the client failed', () => listener(value))
+    for (const listener of [...listeners])
+      callAndLogFailure(this.#logger, 'a listener of the client failed', () => listener(value))
   }
 }

@@ -1,6 +1,6 @@
 import { type ByteReader, EventType } from '@tskeeper/protocol'
 import { type Logger } from '@tskeeper/protocol/basics'
-import { report } from '../callbacks.ts'
+import { callAndLogFailure } from '../callbacks.ts'
 import type { Chroot } from '../chroot.ts'
 import { runInMicrotask } from '../runtime/microtask.ts'
 import type { LastZxid } from '../session/last-zxid.ts'
@@ -127,7 +127,7 @@ export class WatchDispatcher {
     const event: WatchEvent = withJson({ type, path: this.#chroot.toClient(serverPath), zxid, state: this.#stateNow() })
     runInMicrotask(() => {
       for (const watcher of watchers)
-        report(this.#logger, `a watch callback failed at an event of ${event.path}`, () => watcher(event))
+        callAndLogFailure(this.#logger, `a watch callback failed at an event of ${event.path}`, () => watcher(event))
     })
   }
 }

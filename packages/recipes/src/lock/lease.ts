@@ -55,7 +55,7 @@ export interface Acquirable {
 
 /** The form of a lease for `JSON.stringify`. The token is a decimal string, because a number would lose digits. */
 export function leaseAsJson(lease: Pick<Lease, 'path' | 'fencingToken'>, key: string | undefined, more: object = {}): object {
-  if (key === undefined) return checks.printedCopy(lease)
+  if (key === undefined) return checks.copyForTestSnapshot(lease)
   return { path: lease.path, fencingToken: String(lease.fencingToken), ...more }
 }
 
