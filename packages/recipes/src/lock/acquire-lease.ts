@@ -29,7 +29,8 @@ export async function acquireLease(
   for (;;) {
     await untilConnected(zk, signal)
     const contender = await joinWaitQueue(zk, options, signal)
-    if (cancellation?.isTimed) contender.onListed = (names) => (cancellation.sighting = summarizeWaitQueue(options, names))
+    if (cancellation?.isTimed)
+      contender.onListed = (names) => (cancellation.lastSeenWaitQueue = summarizeWaitQueue(options, names))
     try {
       await untilTurn(contender, blocker, signal)
       const lease = NodeLease.hold(contender)

@@ -3,12 +3,12 @@ import { checks } from '../arguments.ts'
 
 const CHECK_LOSS = Symbol('look')
 
-type LookingSignal = AbortSignal & { [CHECK_LOSS](): void }
+type LossCheckingSignal = AbortSignal & { [CHECK_LOSS](): void }
 
 function looking(name: 'aborted' | 'reason'): PropertyDescriptor {
   return {
     configurable: true,
-    get(this: LookingSignal): unknown {
+    get(this: LossCheckingSignal): unknown {
       this[CHECK_LOSS]()
       return Reflect.get(AbortSignal.prototype, name, this)
     },
@@ -16,13 +16,13 @@ function looking(name: 'aborted' | 'reason'): PropertyDescriptor {
 }
 
 /** All signals share these getters. With getters of its own, each signal would become a slow dictionary in V8. */
-const LOOKING: PropertyDescriptorMap = {
+const LOSS_CHECKING_PROPERTIES: PropertyDescriptorMap = {
   aborted: looking('aborted'),
   reason: looking('reason'),
   throwIfAborted: {
     configurable: true,
     // Bound, so that a program can pass it on as a callback.
-    get(this: LookingSignal): () => void {
+    get(this: LossCheckingSignal): () => void {
       return () => {
         if (this.aborted) throw this.reason
       }
@@ -81,7 +81,7 @@ export class LeaseLossSignal {
     else
       Object.defineProperties(
         Object.defineProperty(controller.signal, CHECK_LOSS, { value: () => this.#checkUnlessAborted() }),
-        LOOKING,
+        LOSS_CHECKING_PROPERTIES,
       )
     return controller
   }

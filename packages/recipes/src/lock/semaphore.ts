@@ -172,7 +172,7 @@ export class Semaphore {
    */
   async #acquireOnce(permits: number, cancellation: Cancellation): Promise<Lease> {
     const { signal } = cancellation
-    cancellation.sighting = null
+    cancellation.lastSeenWaitQueue = null
     cancellation.isHeadWaiting = true
     const turn = await this.#lock.acquire({ signal })
     await using _ = scopedLease(turn, signal)
@@ -222,7 +222,7 @@ export class Semaphore {
       if (turnSignal.aborted) throw new PlaceLostError(`the internal lock of ${this.path} was lost`, { cause: turnSignal.reason })
       if (leases === null || this.#count(leases.value) + permits <= this.permitsMax) return
       const oldest = layouts.parseWaitQueue(leases.value, [layouts.LEASE_MARKER])[0]?.name ?? leases.value[0] ?? ''
-      cancellation.sighting = { head: childPath(this.#waitQueue.directory, oldest), waiterCount }
+      cancellation.lastSeenWaitQueue = { head: childPath(this.#waitQueue.directory, oldest), waiterCount }
       await raceWithSignal(signal, [leases.changed, lost])
     }
   }

@@ -42,7 +42,7 @@ export type ShardWork = (shard: string, signal: AbortSignal, lease: Lease) => Pr
 /** Work that has run for this long has recovered from its earlier errors. */
 const RECOVERED_MS = 60_000
 /** A shard transfer that takes longer gets a warning. */
-const HANDOVER_MS = 10_000
+const SLOW_TRANSFER_MS = 10_000
 /** Every member reads every list, and servers close the connection at a request above their limit, which is 1 MB by default. */
 const LIST_BYTES_MAX = 256 * 1024
 /** The lists of many members that start together must leave a quota's free bytes to the locks and the program. */
@@ -197,7 +197,7 @@ export class Partitioner {
   async #warnAboutOrphans(share: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     const orphans = new Set(this.shards.filter((shard) => !share.has(shard)))
     for (let check = 0; check < 2 && orphans.size > 0; check++) {
-      await pause(this.#zk, HANDOVER_MS / 2, signal)
+      await pause(this.#zk, SLOW_TRANSFER_MS / 2, signal)
       for (const shard of orphans) {
         if ((await listDirectory(this.#zk, this.#lockPath(shard), signal)).length > 0) orphans.delete(shard)
       }
@@ -257,10 +257,10 @@ export class Partitioner {
   #warnIfSlow(shard: string, signal: AbortSignal): Disposable {
     const settled = new AbortController()
     const warnLater = async (): Promise<void> => {
-      await sleepWhileOpen(this.#zk, HANDOVER_MS, settled.signal)
+      await sleepWhileOpen(this.#zk, SLOW_TRANSFER_MS, settled.signal)
       if (settled.signal.aborted || isClientTerminated(this.#zk)) return
       checks.warn(
-        `the work on the shard ${shard} of ${this.path} still runs ${HANDOVER_MS / 1000} s after its signal was aborted; the shard may have no owner until it settles`,
+        `the work on the shard ${shard} of ${this.path} still runs ${SLOW_TRANSFER_MS / 1000} s after its signal was aborted; the shard may have no owner until it settles`,
         this.#zk,
       )
     }

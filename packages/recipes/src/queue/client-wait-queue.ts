@@ -39,7 +39,7 @@ export class ClientWaitQueue {
    * Whether this client should join the wait queue before it tries. Its owner sets this after a lost race, and an empty wait queue clears
    * it.
    */
-  isCrowded = false
+  isContended = false
   /** Whether the servers have refused to delete a waiter's node, which then stays until the session ends. */
   hasLeftovers = false
   /** The names of the waiters' nodes that this client no longer waits for. */
@@ -53,21 +53,21 @@ export class ClientWaitQueue {
     this.#directory = directory
   }
 
-  async join(errand: WaiterTask, signal: AbortSignal | null): Promise<Waiter> {
-    const crowdedSinceMs = this.isCrowded ? this.#zk.runtime.clock.monotonicMs() : null
-    this.isCrowded = false
+  async join(waiterTask: WaiterTask, signal: AbortSignal | null): Promise<Waiter> {
+    const contendedSinceMs = this.isContended ? this.#zk.runtime.clock.monotonicMs() : null
+    this.isContended = false
     // Consumers that start together on a backlog find no directory. Creating it first costs each one failed write instead of two.
-    if (crowdedSinceMs !== null && !this.#hasJoined)
-      await ensureDirectory(this.#zk, this.#directory, errand.acl, signal).catch(() => undefined)
+    if (contendedSinceMs !== null && !this.#hasJoined)
+      await ensureDirectory(this.#zk, this.#directory, waiterTask.acl, signal).catch(() => undefined)
     this.#hasJoined = true
     const options = {
       directory: this.#directory,
       kind: layouts.LOCK_MARKER,
       kinds: [layouts.LOCK_MARKER],
       data: '',
-      acl: errand.acl,
+      acl: waiterTask.acl,
     }
-    return new Waiter(this, await createContender(this.#zk, options, signal), errand, crowdedSinceMs)
+    return new Waiter(this, await createContender(this.#zk, options, signal), waiterTask, contendedSinceMs)
   }
 }
 
@@ -77,15 +77,15 @@ export class Waiter implements Disposable {
   readonly #contender: ContenderNode
   readonly #errand: WaiterTask
   /** When the client began to join a contended wait queue. Null for an idle waiter. */
-  #crowdedSinceMs: number | null
+  #contendedSinceMs: number | null
   #state: 'behind' | 'first' | 'gone' = 'behind'
   #leaving: TimerHandle | null = null
 
-  constructor(waitQueue: ClientWaitQueue, contender: ContenderNode, errand: WaiterTask, crowdedSinceMs: number | null) {
+  constructor(waitQueue: ClientWaitQueue, contender: ContenderNode, waiterTask: WaiterTask, contendedSinceMs: number | null) {
     this.#waitQueue = waitQueue
     this.#contender = contender
-    this.#errand = errand
-    this.#crowdedSinceMs = crowdedSinceMs
+    this.#errand = waiterTask
+    this.#contendedSinceMs = contendedSinceMs
   }
 
   /**
@@ -99,7 +99,7 @@ export class Waiter implements Disposable {
     if (this.#state !== 'behind') return zk.sessionId === sessionId ? this.#state : 'gone'
     const listedMs = clock.monotonicMs()
     const all = await listDirectory(zk, options.directory, signal)
-    const [nowMs, sinceMs] = [clock.monotonicMs(), this.#crowdedSinceMs]
+    const [nowMs, sinceMs] = [clock.monotonicMs(), this.#contendedSinceMs]
     const waitQueue = await sortWaitQueue(
       zk,
       options,
@@ -113,9 +113,9 @@ export class Waiter implements Disposable {
     if (zk.sessionId !== sessionId) return 'gone'
     const turnMs = Math.max(ESTIMATE_MS_MIN, TURN_FACTOR * (nowMs - (sinceMs ?? nowMs)))
     if (watched !== null) await this.#waitOrPass(watched.changed, waitQueue.slice(0, index), turnMs, signal)
-    if (this.#crowdedSinceMs !== null) {
-      this.#crowdedSinceMs = null
-      this.#waitQueue.isCrowded = true
+    if (this.#contendedSinceMs !== null) {
+      this.#contendedSinceMs = null
+      this.#waitQueue.isContended = true
       const stayMs = Math.max(ESTIMATE_MS_MIN, this.#errand.stayRoundTrips * (nowMs - listedMs))
       this.#leaving = timers.after(stayMs, () => this.leave())
     }
@@ -145,7 +145,7 @@ export class Waiter implements Disposable {
       // Skipping the waiters of a wait queue that is merely long or slow would make all of them race.
       const expectedCount = Math.min(ahead.length, POLL_MS / turnMs)
       const isMoving =
-        this.#crowdedSinceMs !== null && rest.length > 0 && ahead.length - rest.length >= expectedCount / TURN_FACTOR
+        this.#contendedSinceMs !== null && rest.length > 0 && ahead.length - rest.length >= expectedCount / TURN_FACTOR
       if (!isMoving) return void (this.#waitQueue.passed = present)
       ahead = rest
     }
@@ -153,13 +153,13 @@ export class Waiter implements Disposable {
 
   /** Resolves with false when the predecessor has left, or with true when work has waited too long for that. */
   async #isOverdue(left: Promise<void>, expectedMs: number, signal: AbortSignal | null): Promise<boolean> {
-    let graceMs = this.#crowdedSinceMs === null ? null : Math.min(POLL_MS, expectedMs)
+    let graceMs = this.#contendedSinceMs === null ? null : Math.min(POLL_MS, expectedMs)
     while (!(await settlesWithin(this.#contender.zk, graceMs ?? POLL_MS, [left], signal))) {
       const hasWork = await raceWithSignal<unknown>(signal, [left, this.#errand.hasWork()])
       if (hasWork === undefined) break
       if (hasWork && graceMs !== null) return true
       graceMs = hasWork ? GRACE_MS : null
-      this.#crowdedSinceMs = null
+      this.#contendedSinceMs = null
     }
     return false
   }

@@ -305,8 +305,8 @@ export class Consumer<T> implements ConsumerSlots {
       )
       const pauseMs = Math.max(delayMs ?? 0, backoffMs(this.#zk, entry.attempt))
       // Near a count quota, other jobs need the quota that this claim's node uses.
-      const isCrowded = isQuotaOrMemoryError(error) && (await mayExceedCountQuota(this.#zk, this.#source.path))
-      if (isCrowded) await this.#source.passOver(entry, pauseMs)
+      const isNearQuota = isQuotaOrMemoryError(error) && (await mayExceedCountQuota(this.#zk, this.#source.path))
+      if (isNearQuota) await this.#source.passOver(entry, pauseMs)
       else this.#track(this.#held, this.#holdBack(entry, pauseMs))
     }
   }

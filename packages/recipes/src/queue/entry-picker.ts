@@ -15,7 +15,7 @@ const TURNS_MAX = 1_000
 /** The entries of a queue, and the names of the claimed ones. Those are null if their directory is missing. */
 export type QueueListing = readonly [backlog: Backlog, claims: readonly string[] | null]
 
-export interface Choice {
+export interface PickedEntries {
   readonly names: readonly EntryName[]
   /** Without names: when the next entry is due, or infinity. */
   readonly nextMs: number
@@ -46,7 +46,7 @@ export class EntryPicker {
   }
 
   /** Up to `count` entries that are due and unclaimed. */
-  pick([backlog, claims]: QueueListing, count: number, isolation: CrashIsolation | null): Choice {
+  pick([backlog, claims]: QueueListing, count: number, isolation: CrashIsolation | null): PickedEntries {
     const [nowMs, claimed] = [this.#zk.runtime.clock.nowMs(), new Set(claims)]
     let nextMs = Number.POSITIVE_INFINITY
     let hasDeferred = false

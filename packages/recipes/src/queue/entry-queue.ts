@@ -22,7 +22,7 @@ import { ClientWaitQueue, settlesWithin, type Waiter } from './client-wait-queue
 import { Consumer, type ConsumerSlots, type JobHandler, type ProcessOptions } from './consumer.ts'
 import { EntryClaimer } from './entry-claimer.ts'
 import { type EntryName, entryKind, keyMark } from './entry-name.ts'
-import { type Choice, EntryPicker, type QueueListing } from './entry-picker.ts'
+import { EntryPicker, type PickedEntries, type QueueListing } from './entry-picker.ts'
 import { EntryWriter } from './entry-writer.ts'
 import { readBacklog, retainQueueView, watchBacklog } from './queue-view.ts'
 import { claimsSharingQuota, isNearlyFull } from './quota-reserve.ts'
@@ -191,10 +191,10 @@ export class EntryQueue<T = never> {
    */
   async #take(slots: ConsumerSlots, signal: AbortSignal): Promise<Batch> {
     for (let refusals = 0, standstills = 0, zxids = ''; ; ) {
-      const { isCrowded } = this.#waitQueue
+      const { isContended } = this.#waitQueue
       let hasPolled = false
       try {
-        const outcome = isCrowded ? 0 : await this.#tryNow(slots, signal)
+        const outcome = isContended ? 0 : await this.#tryNow(slots, signal)
         if (outcome === null) continue
         if (typeof outcome !== 'number') return outcome
         hasPolled = true
@@ -208,7 +208,7 @@ export class EntryQueue<T = never> {
       } catch (error) {
         if (signal.aborted) this.#giveUpDirectories()
         // The loser of a race can do without the permission to join the wait queue.
-        if (!isQuotaOrMemoryError(error) && !(isCrowded && isZooKeeperError(error, 'NO_AUTH'))) throw error
+        if (!isQuotaOrMemoryError(error) && !(isContended && isZooKeeperError(error, 'NO_AUTH'))) throw error
         // If a limit refuses a node in the wait queue, poll. If it refuses a claim, poll as long as other claims exist or come and go.
         if (!hasPolled) {
           const claims = await unlessAborted(signal, claimsSharingQuota(this.zk, this.path))
@@ -218,7 +218,7 @@ export class EntryQueue<T = never> {
           checks.warn(`${this.path} has no space for a claim, so consumers wait: raise the limit, or delete nodes`, this.zk)
         }
       }
-      this.#waitQueue.isCrowded = false
+      this.#waitQueue.isContended = false
       await backOffUntilConnected(this.zk, signal, Math.min(++refusals, REFUSALS_COUNTED_MAX))
     }
   }
@@ -253,14 +253,18 @@ export class EntryQueue<T = never> {
   async #tryInWaitQueue(slots: ConsumerSlots, signal: AbortSignal): Promise<Batch | null> {
     await slots.untilFree?.(signal)
     // The claim follows after one round trip, or after two with crash isolation.
-    const errand = { acl: this.#acl, stayRoundTrips: slots.isolation === null ? 0.15 : 1.15, hasWork: this.#workProbe(signal) }
-    using waiter = await this.#waitQueue.join(errand, signal)
+    const waiterTask = {
+      acl: this.#acl,
+      stayRoundTrips: slots.isolation === null ? 0.15 : 1.15,
+      hasWork: this.#workProbe(signal),
+    }
+    using waiter = await this.#waitQueue.join(waiterTask, signal)
     for (let turn = await waiter.next(signal); turn !== 'gone'; turn = await waiter.next(signal)) {
       const outcome = await (turn === 'first'
         ? this.#claimOrWatch(slots, waiter, signal)
         : this.#claimDue(await this.readListing(signal), slots, waiter, signal))
       if (typeof outcome !== 'number') return outcome
-      this.#waitQueue.isCrowded = false
+      this.#waitQueue.isContended = false
     }
     return null
   }
@@ -331,7 +335,7 @@ export class EntryQueue<T = never> {
     count: number,
     isolation: ConsumerSlots['isolation'],
     signal: AbortSignal,
-  ): Promise<Choice> {
+  ): Promise<PickedEntries> {
     const choice = this.#picker.pick(listing, count, isolation)
     // This saves each entry of the batch a failed transaction. The claim deals with a refusal.
     if (choice.names.length > 0 && listing[1] === null)
@@ -355,7 +359,7 @@ export class EntryQueue<T = never> {
       const { entries, wonCount } = await claiming
       const doubled = Math.min(BATCH_MAX, Math.max(1, 2 * wonCount))
       this.#batchMax = wonCount < names.length ? doubled : Math.max(this.#batchMax, doubled)
-      if (wonCount === 0) this.#waitQueue.isCrowded = true
+      if (wonCount === 0) this.#waitQueue.isContended = true
       else {
         this.#picker.recordClaims(names)
         this.#unused.clear()

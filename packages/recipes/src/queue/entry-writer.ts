@@ -236,7 +236,7 @@ export class EntryWriter {
       for (let failures = 1; ; failures += 1) {
         if (isUnwanted()) return []
         const receipt = this.#receipt ?? (await this.#makeReceipt(batch))
-        using waiter = this.#waitQueue.isCrowded && !isLost ? await this.#untilTurn(batch) : null
+        using waiter = this.#waitQueue.isContended && !isLost ? await this.#untilTurn(batch) : null
         // After a lost reply, the same transaction must be repeated.
         if (!isLost || plan === null) plan = await this.#plan(batch)
         if (isUnwanted()) return []
@@ -266,10 +266,10 @@ export class EntryWriter {
     const first = batch.find(({ key }) => key !== null)
     if (first === undefined) return null
     // The plan takes two round trips. Turns that overlapped more would leave no gap for producers of earlier releases.
-    const errand = { acl: first.acl, stayRoundTrips: 1.6, hasWork: async () => true }
+    const waiterTask = { acl: first.acl, stayRoundTrips: 1.6, hasWork: async () => true }
     const mayJoin = (this.#capacity ?? 0) >= NEAR_QUOTA && !this.#waitQueue.hasLeftovers
-    const waiter = mayJoin ? await this.#waitQueue.join(errand, null).catch(() => null) : null
-    this.#waitQueue.isCrowded = false
+    const waiter = mayJoin ? await this.#waitQueue.join(waiterTask, null).catch(() => null) : null
+    this.#waitQueue.isContended = false
     await (waiter?.next(null).catch(() => null) ?? pause(this.#zk, this.#zk.runtime.random.next() * OVERTAKEN_MS_MAX, null))
     return waiter
   }
@@ -332,7 +332,7 @@ export class EntryWriter {
   async #prepareNextAttempt(batch: readonly PendingEntry[], error: unknown, failures: number): Promise<void> {
     const isDirectoryMissing = error instanceof TransactionError && error.code === 'NO_NODE' && error.failedIndex > 0
     if (isDirectoryMissing) await ensureDirectory(this.#zk, this.#entries, batch[0]?.acl ?? [], null)
-    else if (isOvertaken(error)) this.#waitQueue.isCrowded = true
+    else if (isOvertaken(error)) this.#waitQueue.isContended = true
     else if (isTransient(error)) await backOffUntilConnected(this.#zk, null, failures)
     else if (isSessionOver(error)) await untilConnected(this.#zk, null)
     else throw error

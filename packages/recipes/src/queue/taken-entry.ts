@@ -277,7 +277,7 @@ export class TakenEntry implements AsyncDisposable {
       (successor?.reason !== undefined && (await hasQuotaForFailureReason(this.#zk, this.#queue.path))) ||
       typeof this.failure?.reason === 'string'
     /** A node of the transaction whose directory is missing. */
-    let homeless: string | undefined
+    let pathWithoutParent: string | undefined
     const claim = new GuardedWrite(this.#zk, {
       path: this.#claim.path,
       sessionId: this.#claim.sessionId,
@@ -285,14 +285,14 @@ export class TakenEntry implements AsyncDisposable {
     })
     for (let failures = 1, isAmbiguous = false, hasFreed = false; ; failures += 1) {
       try {
-        if (homeless !== undefined) await this.#createDirectory(homeless)
+        if (pathWithoutParent !== undefined) await this.#createDirectory(pathWithoutParent)
         await this.#commit(claim, successor, hasReasons, changes)
         break
       } catch (error) {
         const isMissing = isZooKeeperError(error, 'NO_NODE')
         if (isMissing && error.path === this.#claim.path) this.#claim.noteDeleted()
-        homeless = isMissing ? [successor?.path, successor?.reason?.path].find((path) => path === error.path) : undefined
-        if (homeless !== undefined) continue
+        pathWithoutParent = isMissing ? [successor?.path, successor?.reason?.path].find((path) => path === error.path) : undefined
+        if (pathWithoutParent !== undefined) continue
         if (isAmbiguous && isMissing && (await this.#isEntryGone())) break
         isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
         if (isTransient(error)) await backOffUntilConnected(this.#zk, null, failures)

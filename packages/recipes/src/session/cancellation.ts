@@ -50,7 +50,7 @@ const bySignal = new WeakMap<AbortSignal, Cancellation>()
 /** The combined signal of one call. Dispose of it to remove its timer and listener. */
 export class Cancellation implements Disposable {
   /** The last seen state of the wait queue, for the timeout error. */
-  sighting: WaitQueueSummary | null = null
+  lastSeenWaitQueue: WaitQueueSummary | null = null
   /** Whether the head of an inner call's wait queue waits, too, as in a semaphore. */
   isHeadWaiting = false
   /** The latest call that waits on behalf of this one. Its view of the wait queue counts if this one has none. */
@@ -88,7 +88,7 @@ export class Cancellation implements Disposable {
 
   lastSighting(): WaitQueueSummary | null {
     const seen = this.inner?.lastSighting() ?? null
-    return this.sighting ?? (seen && { ...seen, waiterCount: seen.waiterCount + (this.isHeadWaiting ? 1 : 0) })
+    return this.lastSeenWaitQueue ?? (seen && { ...seen, waiterCount: seen.waiterCount + (this.isHeadWaiting ? 1 : 0) })
   }
 
   readonly #onAbort = (): void => {

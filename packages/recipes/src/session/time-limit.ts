@@ -37,11 +37,11 @@ export async function runWithTimeLimit(
   }
   // Create the signal now, so that it records whether the timeout or the loss of the lease came first.
   if (limit !== null) signalOf()
-  using patience = limit && gracePeriodAfter(zk, limit.signal)
+  using gracePeriod = limit && gracePeriodAfter(zk, limit.signal)
   try {
-    await unlessAborted(patience?.signal ?? null, Promise.resolve(handler(signalOf)))
+    await unlessAborted(gracePeriod?.signal ?? null, Promise.resolve(handler(signalOf)))
   } catch (error) {
-    if (!isCausedByAbort(error, signalOf()) || error === patience?.signal.reason) throw error
+    if (!isCausedByAbort(error, signalOf()) || error === gracePeriod?.signal.reason) throw error
   } finally {
     isRunning = false
     ending?.[Symbol.dispose]()

@@ -153,15 +153,15 @@ export async function findBlockingNode(
   const survey =
     early ?? scanWaitQueue(contender, blocker, await retryInSession(zk, signal, () => childrenOrNone(zk, options.directory)))
   if (survey === null) throw new PlaceLostError(`${contender.path} was deleted`)
-  const { names, nearest, isDecided, strangers } = survey
+  const { names, nearest, isDecided, foreignNames } = survey
   contender.onListed?.(names)
   const obstacle = isDecided ? nearest : await sortedObstacle(contender, blocker, names, signal)
   if (obstacle !== null) warnOfOwnNode(contender, names, obstacle)
-  else if (options.kinds === WAIT_QUEUE_MARKERS && strangers.length > 0) {
-    const permits = strangers.includes(layouts.LEASES_DIRECTORY)
+  else if (options.kinds === WAIT_QUEUE_MARKERS && foreignNames.length > 0) {
+    const permits = foreignNames.includes(layouts.LEASES_DIRECTORY)
       ? await childrenIfReadable(zk, childPath(options.directory, layouts.LEASES_DIRECTORY), signal)
       : []
-    warnOfMixedRecipes(zk, options.directory, [...strangers, ...permits], [layouts.SINGLE_LEASE_MARKER])
+    warnOfMixedRecipes(zk, options.directory, [...foreignNames, ...permits], [layouts.SINGLE_LEASE_MARKER])
   }
   return obstacle
 }
@@ -173,7 +173,7 @@ interface Survey {
   /** False if the numbers alone do not give the order: see `sortWaitQueue`. */
   readonly isDecided: boolean
   /** The names that do not belong to the wait queue, without later sequential ones. Complete only if no node blocks the contender. */
-  readonly strangers: readonly string[]
+  readonly foreignNames: readonly string[]
 }
 
 /**
@@ -183,7 +183,7 @@ interface Survey {
 function scanWaitQueue(contender: ContenderNode, blocker: BlockingRule, names: readonly string[]): Survey | null {
   const { kinds } = contender.options
   const ownName = parseSequentialName(contender.name, kinds)?.sequence ?? SEQUENCE_MAX
-  const strangers: string[] = []
+  const foreignNames: string[] = []
   let nearest: SequentialName | null = null
   let nearestDistance = Number.POSITIVE_INFINITY
   let isThere = false
@@ -196,7 +196,7 @@ function scanWaitQueue(contender: ContenderNode, blocker: BlockingRule, names: r
     if (isDecided && digits > ownDigits && digits[0] === '0') continue
     const entry = parseSequentialName(name, kinds)
     if (entry === null) {
-      strangers.push(name)
+      foreignNames.push(name)
       continue
     }
     const distance = compareSequence(ownName, entry.sequence)
@@ -206,7 +206,7 @@ function scanWaitQueue(contender: ContenderNode, blocker: BlockingRule, names: r
     // No node can be nearer. tskeeper's servers list the newest first, so a client that has just joined stops here at once.
     if (isThere && isDecided && nearestDistance === 1) break
   }
-  return isThere ? { names, nearest, isDecided, strangers } : null
+  return isThere ? { names, nearest, isDecided, foreignNames } : null
 }
 
 async function sortedObstacle(
