@@ -152,7 +152,7 @@ async function save({ database, replayedCount, ...doubts }: ReplayedBackup, dire
 
 /** Reads the whole snapshot, so that a corrupt one is never sent to a server. */
 async function validateSnapshot(path: string, replayedCount: number | null, isEndRequired = false): Promise<Backup> {
-  const target = new LookingTarget()
+  const target = new SummaryTarget()
   const chunks = chunksOf(path)
   let plainBytes = 0
   const count = (bytes: number): void => {
@@ -205,7 +205,7 @@ async function* chunksOf(path: string): AsyncGenerator<Uint8Array> {
 }
 
 /** Collects the summary of a snapshot without building its tree. */
-class LookingTarget implements SnapshotTarget {
+class SummaryTarget implements SnapshotTarget {
   zxid = 0
   newestMs = 0
   newestZxid = 0

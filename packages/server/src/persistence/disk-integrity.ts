@@ -86,13 +86,13 @@ export class DiskIntegrity implements TxnLogListener {
   readonly usage: { readonly data: DiskUsage; readonly log: DiskUsage }
   private readonly deps: DiskIntegrityDeps
   private readonly inspected: InspectedDisk
-  private readonly check: FileScrubber
+  private readonly scrubber: FileScrubber
   /** Null once the disk has been found intact. */
   private logLocation: LogLocation | null
   private replica: RepairTarget | null = null
   private repair: Repair | null = null
   private timer: TimerHandle | null = null
-  private isLooking = false
+  private isPolling = false
   private isClaiming = false
   private isStopped = false
   private writtenZxid = 0
@@ -120,7 +120,7 @@ export class DiskIntegrity implements TxnLogListener {
       record,
     )
     const onCorruption = (path: string, problem: string): void => this.markCorrupt(path, problem)
-    this.check = new FileScrubber({ runtime, ownFiles, queueOf, writtenZxid: () => this.writtenZxid, onCorruption })
+    this.scrubber = new FileScrubber({ runtime, ownFiles, queueOf, writtenZxid: () => this.writtenZxid, onCorruption })
     ownFiles.onForeign = () => this.keepOwnHistory()
     ownFiles.onAdopted = () => this.record.rewriteSoon()
   }
@@ -136,7 +136,7 @@ export class DiskIntegrity implements TxnLogListener {
 
   /** The snapshot that the next start would load. Null if there is none, or it is lost. */
   get snapshot(): SnapshotView | null {
-    const { snapshot } = this.check
+    const { snapshot } = this.scrubber
     return snapshot && { zxid: snapshot.lastZxid, writtenAtMs: snapshot.writtenAtMs }
   }
 
@@ -176,9 +176,9 @@ export class DiskIntegrity implements TxnLogListener {
     }
     this.markIntact(Math.min(Math.max(recovery.lastZxid, 0), database.lastTransactionZxid), recovery.epochEnds)
     for (const [index, { path, lastZxid }] of recovery.files.entries()) {
-      if (index === 0 && snapshotZxid >= 0) this.check.snapshotStored(path, lastZxid)
+      if (index === 0 && snapshotZxid >= 0) this.scrubber.snapshotStored(path, lastZxid)
       // An empty log holds no data, and the next log will reuse its name.
-      else if (lastZxid >= 0 && disk.exists(path)) this.check.addLog(path, lastZxid)
+      else if (lastZxid >= 0 && disk.exists(path)) this.scrubber.addLog(path, lastZxid)
     }
     if (corruption !== null) {
       this.report('A file is corrupt, but no transaction is lost', corruption.message)
@@ -227,12 +227,12 @@ export class DiskIntegrity implements TxnLogListener {
     if (change.kind !== 'cut') return this.markIntact(change.floor)
     const { snapshots, logs } = listHistoryFiles(this.store)
     const newest = snapshots.at(-1)
-    if (newest !== undefined) this.check.snapshotStored(newest.path, newest.zxid)
+    if (newest !== undefined) this.scrubber.snapshotStored(newest.path, newest.zxid)
     const needed = selectLogFiles(logs, (newest?.zxid ?? 0) + 1)
     for (const [index, { path }] of needed.entries()) {
       const end = this.zxidBefore(needed[index + 1]?.zxid) ?? change.floor
       // A log need not contain a transaction that the snapshot covers.
-      this.check.addLog(path, end > (newest?.zxid ?? 0) ? end : -1)
+      this.scrubber.addLog(path, end > (newest?.zxid ?? 0) ? end : -1)
     }
   }
 
@@ -246,7 +246,7 @@ export class DiskIntegrity implements TxnLogListener {
   forgetFiles(): void {
     if (this.repair !== null) this.deps.metrics.backgroundTasks.succeeded('repair', this.deps.logger)
     this.repair = null
-    this.check.clear()
+    this.scrubber.clear()
   }
 
   /** Records that the disk belongs to this member, which now has its leader's history. Blocks only if that changes the verdict. */
@@ -293,9 +293,9 @@ export class DiskIntegrity implements TxnLogListener {
   }
 
   named(path: string, firstZxid: number): void {
-    this.check.endLog(this.predecessors.get(firstZxid) ?? 0)
+    this.scrubber.endLog(this.predecessors.get(firstZxid) ?? 0)
     this.predecessors.delete(firstZxid)
-    this.check.addLog(path, Number.POSITIVE_INFINITY, false)
+    this.scrubber.addLog(path, Number.POSITIVE_INFINITY, false)
     this.usage.log.size.refresh()
   }
 
@@ -308,7 +308,7 @@ export class DiskIntegrity implements TxnLogListener {
   /** Call before a snapshot gets this name. An operator may have put a file there since the server lost its own. */
   vacateSnapshotPath(path: string): void {
     if (this.repair !== null) this.quarantineIfForeign(path)
-    this.check.expectSnapshot(path)
+    this.scrubber.expectSnapshot(path)
   }
 
   private quarantineIfForeign(path: string): void {
@@ -331,7 +331,7 @@ export class DiskIntegrity implements TxnLogListener {
 
   snapshotStored(path: string, zxid: number): void {
     if (!isEpochStart(zxid)) this.record.synced(zxid)
-    this.check.snapshotStored(path, zxid, this.replica === null)
+    this.scrubber.snapshotStored(path, zxid, this.replica === null)
     this.usage.data.size.refresh()
     const { repair } = this
     if (repair === null) return
@@ -344,7 +344,7 @@ export class DiskIntegrity implements TxnLogListener {
   /** `onTick` is called about once a second, unless a disk hangs. */
   start(replica: RepairTarget, onTick: () => void): void {
     this.replica = replica
-    this.check.start()
+    this.scrubber.start()
     this.record.start()
     this.tickLater(onTick)
   }
@@ -352,7 +352,7 @@ export class DiskIntegrity implements TxnLogListener {
   private tickLater(onTick: () => void): void {
     this.timer = this.deps.runtime.timers.after(TICK_MS, () => {
       this.tickLater(onTick)
-      if (!this.isLooking) this.poll(onTick)
+      if (!this.isPolling) this.poll(onTick)
       for (const usage of new Set(Object.values(this.usage))) usage.tick()
       this.record.tick()
     })
@@ -360,9 +360,9 @@ export class DiskIntegrity implements TxnLogListener {
 
   /** Blocking checks and repair steps run only when needed, and only right after the disk has responded. */
   private poll(onTick: () => void): void {
-    this.isLooking = true
+    this.isPolling = true
     const done = (_error: Error | null, seemsChanged?: boolean): void => {
-      this.isLooking = false
+      this.isPolling = false
       if (seemsChanged || this.repair !== null) {
         const swap = this.checkDirectories()
         if (swap !== null && !this.isMemberWithHistory) return this.deps.onFailure(swappedDirectoryError(swap))
@@ -376,16 +376,17 @@ export class DiskIntegrity implements TxnLogListener {
 
   private *seemsChanged(): DiskJob<boolean> {
     const { snapshotDirectory, logDirectory } = this.store.directories
-    for (const directory of new Set([snapshotDirectory, logDirectory])) if (yield* this.check.seemsChanged(directory)) return true
+    for (const directory of new Set([snapshotDirectory, logDirectory]))
+      if (yield* this.scrubber.seemsChanged(directory)) return true
     return this.replica?.treeMatchesDisk === true && (yield* this.replica.log.findOverwritten()) !== null
   }
 
   /** Notices deleted, replaced and shortened files, and an overwritten log. */
   checkFiles(): void {
     if (this.replica?.treeMatchesDisk !== true || this.checkDirectories() !== null) return
-    this.check.checkSizes()
+    this.scrubber.checkSizes()
     const overwritten = this.replica.log.overwrittenPath()
-    if (overwritten !== null) this.check.reportOverwritten(overwritten)
+    if (overwritten !== null) this.scrubber.reportOverwritten(overwritten)
   }
 
   /** Checks for a swapped directory. Returns `swap`, unless this server can undo the swap. */
@@ -490,7 +491,7 @@ export class DiskIntegrity implements TxnLogListener {
     const { logger, metrics, ownFiles } = this.deps
     const { repair } = this
     if (repair === null) return
-    const paths = [...repair.paths, ...this.check.logsAfter(retainedZxid)].filter((path) => ownFiles.has(path))
+    const paths = [...repair.paths, ...this.scrubber.logsAfter(retainedZxid)].filter((path) => ownFiles.has(path))
     const lastZxid = Math.min(repair.zxid, this.record.loggedZxid)
     this.attempt(() => {
       const { snapshots, logs } = this.storedAmong(paths)
@@ -522,7 +523,7 @@ export class DiskIntegrity implements TxnLogListener {
   stop(): void {
     this.isStopped = true
     this.timer?.cancel()
-    this.check.stop()
+    this.scrubber.stop()
   }
 
   /** Call when the log has been closed without an error. */

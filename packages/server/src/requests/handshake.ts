@@ -29,8 +29,8 @@ type OlderRequests = Pick<WritePath, 'inProcess' | 'whenApplied'>
 /** A connection that waits for the leader's answer about its session. */
 interface PendingRevalidation {
   readonly connection: ClientConnection
-  /** A placeholder session: see `WaitingSessionKeepalive.addStandIn`. Its lease holds only if the leader finds the session valid. */
-  readonly standIn: Session<ClientConnection>
+  /** A placeholder session: see `WaitingSessionKeepalive.addPlaceholder`. Its lease holds only if the leader finds the session valid. */
+  readonly placeholder: Session<ClientConnection>
   olderRequests: OlderRequests
 }
 
@@ -184,7 +184,7 @@ export class Handshake {
     this.deps.silent?.heard(sessionId, clock.monotonicMs())
     const localSession = this.deps.local?.resume(sessionId, timeoutMs) ?? null
     if (localSession !== null) {
-      this.takeUp(connection, localSession)
+      this.attachSession(connection, localSession)
       return
     }
     if (this.deps.isReadOnly) {
@@ -206,7 +206,7 @@ export class Handshake {
     }
     const session = tracker.get(sessionId)
     if (session === null) this.refuse(connection)
-    else if (tracker.resume(session, timeoutMs, localOwner, clock.monotonicMs())) this.takeUp(connection, session)
+    else if (tracker.resume(session, timeoutMs, localOwner, clock.monotonicMs())) this.attachSession(connection, session)
     else this.refuseWhenOver(connection)
   }
 
@@ -224,8 +224,8 @@ export class Handshake {
     const standIn = new Session<ClientConnection>(sessionId, timeoutMs)
     standIn.attachment = connection
     standIn.confirmedMs = this.deps.clock.monotonicMs()
-    this.sessions.waits.addStandIn(standIn)
-    const pendingRevalidation: PendingRevalidation = { connection, standIn, olderRequests: this.deps.writes }
+    this.sessions.waits.addPlaceholder(standIn)
+    const pendingRevalidation: PendingRevalidation = { connection, placeholder: standIn, olderRequests: this.deps.writes }
     const pendingForSession = this.pendingRevalidations.get(sessionId)
     if (pendingForSession === undefined) this.pendingRevalidations.set(sessionId, [pendingRevalidation])
     else pendingForSession.push(pendingRevalidation)
@@ -243,11 +243,11 @@ export class Handshake {
     const pendingRevalidation = pendingForSession?.shift()
     if (pendingForSession?.length === 0) {
       this.pendingRevalidations.delete(sessionId)
-      this.sessions.waits.dropStandIn(sessionId)
+      this.sessions.waits.dropPlaceholder(sessionId)
     }
     if (pendingRevalidation === undefined) return
-    const { connection, standIn, olderRequests } = pendingRevalidation
-    const { timeoutMs, confirmedMs } = standIn
+    const { connection, placeholder, olderRequests } = pendingRevalidation
+    const { timeoutMs, confirmedMs } = placeholder
     if (!isValid || !connection.isOpen) this.detachIfUnused(sessionId)
     if (!connection.isOpen) return
     if (!isValid) {
@@ -259,7 +259,7 @@ export class Handshake {
     const nowMs = clock.monotonicMs()
     const session = tracker.add(sessionId, timeoutMs, nowMs)
     // `resume` fails if a closeSession from an older connection of this client is in progress.
-    if (tracker.resume(session, timeoutMs, localOwner, nowMs)) this.takeUp(connection, session, confirmedMs, olderRequests)
+    if (tracker.resume(session, timeoutMs, localOwner, nowMs)) this.attachSession(connection, session, confirmedMs, olderRequests)
     else this.refuseWhenOver(connection)
     connection.continueInput()
   }
@@ -268,7 +268,7 @@ export class Handshake {
    * Attaches the session to the connection. Its lease starts at `confirmedMs`. On a learner, a sync with the leader confirms the
    * lease before the connection opens.
    */
-  private takeUp(
+  private attachSession(
     connection: ClientConnection,
     session: Session<ClientConnection>,
     confirmedMs = Number.NEGATIVE_INFINITY,
@@ -374,7 +374,7 @@ export class Handshake {
   private accept(connection: ClientConnection, session: Session<ClientConnection>, isNew: boolean): void {
     connection.state = ConnectionState.OPEN
     // Without a lease, the response waits in the output.
-    this.deps.leases.holds(connection, this.deps.clock.monotonicMs())
+    this.deps.leases.blockIfExpired(connection, this.deps.clock.monotonicMs())
     connection.socket.serveReads?.()
     writeResponse(connection, session, this.deps.isReadOnly)
     this.deps.metrics.connections.packetsSent++
@@ -407,7 +407,7 @@ export class Handshake {
 
   /** Call when the member has lost its leader, whose answers will never come. */
   dropRevalidations(): void {
-    for (const sessionId of this.pendingRevalidations.keys()) this.sessions.waits.dropStandIn(sessionId)
+    for (const sessionId of this.pendingRevalidations.keys()) this.sessions.waits.dropPlaceholder(sessionId)
     this.pendingRevalidations.clear()
   }
 }

@@ -26,13 +26,13 @@ export class LongTransactionGate {
   }
 
   /** Returns true if the request in the frame at `start` must wait. The connection is then blocked until the gate opens. */
-  holds(connection: ClientConnection, frames: ByteArea, start: number, length: number): boolean {
+  blockIfConflicting(connection: ClientConnection, frames: ByteArea, start: number, length: number): boolean {
     const { unfinished } = this.database
     if (unfinished === null || this.mayPass(unfinished, connection, frames, start, length)) return false
     return this.holdsAll(connection)
   }
 
-  /** Like `holds`, but blocks the connection whatever its next request is. */
+  /** Like `blockIfConflicting`, but blocks the connection whatever its next request is. */
   holdsAll(connection: ClientConnection): boolean {
     if (this.isClosed) this.waiting.push(connection.reserveSlot())
     return this.isClosed

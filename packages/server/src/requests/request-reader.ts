@@ -255,8 +255,8 @@ export class RequestReader {
         this.yieldThread(connection)
         break
       }
-      if (isWrite ? limits.holdsWrite(connection, length, times.nowMs) : leases.holds(connection, times.nowMs)) break
-      if (gate.isClosed && gate.holds(connection, { bytes, view }, frameStart, length)) break
+      if (isWrite ? limits.holdsWrite(connection, length, times.nowMs) : leases.blockIfExpired(connection, times.nowMs)) break
+      if (gate.isClosed && gate.blockIfConflicting(connection, { bytes, view }, frameStart, length)) break
       at = frameStart + length
       count++
       request.moveTo(bytes, view, frameStart, at)
@@ -346,7 +346,7 @@ export class RequestReader {
     const { clock, gate, leases, share } = this.deps
     const nowMs = clock.monotonicMs()
     // If the lease has ended, the replies to these reads are held in the output until it is renewed.
-    if (!connection.isBlocked || queue.readsBeforeWrite > 0) leases.holds(connection, nowMs)
+    if (!connection.isBlocked || queue.readsBeforeWrite > 0) leases.blockIfExpired(connection, nowMs)
     share.begin(connection, nowMs, 0)
     while (connection.isOpen && queue.isFrameNext()) {
       const mayHandle = this.mayHandle(connection)

@@ -155,7 +155,7 @@ export class SessionLeases {
    * The rule `answer-within-lease`. Returns true if the session's lease has ended. The connection is then blocked until a renewal is
    * confirmed.
    */
-  holds(connection: ClientConnection, nowMs: number): boolean {
+  blockIfExpired(connection: ClientConnection, nowMs: number): boolean {
     const { session } = connection
     if (session === null || nowMs < session.leaseEndMs) return false
     this.heard(session, nowMs)

@@ -31,7 +31,7 @@ export class WaitingSessionKeepalive {
   private readonly connects: ConnectQueue
   private readonly onQueued: (attempts: readonly ConnectAttempt[]) => void
   /** By session id: the placeholder session of the newest connection that waits for revalidation by the leader. */
-  private readonly standIns = new Map<bigint, ClientSession>()
+  private readonly placeholders = new Map<bigint, ClientSession>()
   private timer: TimerHandle | null = null
 
   /** `onQueued` gets the attempts in `connects` that count as activity. */
@@ -56,16 +56,16 @@ export class WaitingSessionKeepalive {
   }
 
   /** A learner tracks a session only once its leader has answered. Until then, it reports this placeholder and renews its lease. */
-  addStandIn(session: ClientSession): void {
-    this.dropStandIn(session.id)
-    this.standIns.set(session.id, session)
+  addPlaceholder(session: ClientSession): void {
+    this.dropPlaceholder(session.id)
+    this.placeholders.set(session.id, session)
   }
 
   /** Also call this when the session moves on, because a later report would give it the placeholder's timeout again. */
-  dropStandIn(sessionId: bigint): void {
-    const session = this.standIns.get(sessionId)
+  dropPlaceholder(sessionId: bigint): void {
+    const session = this.placeholders.get(sessionId)
     if (session !== undefined) session.attachment = null
-    this.standIns.delete(sessionId)
+    this.placeholders.delete(sessionId)
   }
 
   private check(): void {
@@ -73,15 +73,16 @@ export class WaitingSessionKeepalive {
     const nowMs = clock.monotonicMs()
     const trackers = local === null ? [tracker] : [tracker, local.tracker]
     for (const sessionTracker of trackers)
-      for (const session of sessionTracker.sessions()) if (this.excuse(session, nowMs)) sessionTracker.touch(session, nowMs)
-    for (const session of this.standIns.values()) this.excuse(session, nowMs)
+      for (const session of sessionTracker.sessions())
+        if (this.countWaitAsActivity(session, nowMs)) sessionTracker.touch(session, nowMs)
+    for (const session of this.placeholders.values()) this.countWaitAsActivity(session, nowMs)
     this.onQueued([...this.connects.waiting()].filter(({ connection, timeoutMs }) => recordWait(connection, timeoutMs, nowMs)))
     this.timer = null
-    if (this.standIns.size + this.connects.size > 0 || trackers.some(({ size }) => size > 0)) this.watch()
+    if (this.placeholders.size + this.connects.size > 0 || trackers.some(({ size }) => size > 0)) this.watch()
   }
 
   /** Returns true if the session counts as active now. */
-  private excuse(session: ClientSession, nowMs: number): boolean {
+  private countWaitAsActivity(session: ClientSession, nowMs: number): boolean {
     const connection = session.attachment
     if (connection === null || session.isClosing || !recordWait(connection, session.timeoutMs, nowMs)) return false
     this.deps.leases.heard(session, nowMs)

@@ -169,7 +169,7 @@ export class LiveBackupControl implements BackupControl {
     const backupZxid = database.lastZxid
     const name = `${nameOfBackup(database, summary)} ${ending} ${skippedEpochs}`
     const what = `a snapshot of ${hexText(backupZxid)} with ${summary.nodeCount} nodes`
-    if (!isAnew && this.restored?.takesTurn(name, replica.database, runtime.clock.monotonicMs(), member) === true) {
+    if (!isAnew && this.restored?.recordIfDuplicate(name, replica.database, runtime.clock.monotonicMs(), member) === true) {
       const installed = { backupZxid, restoredAt: this.restored.zxid }
       logger.info(`Server ${member} received ${what}, which was already restored through another member: nothing to do`)
       onInstalled(installed)
@@ -240,7 +240,7 @@ class RestoredBackup {
   }
 
   /** True if this backup is a duplicate of the last restore. A second delivery to the same member is a deliberate new restore. */
-  takesTurn(name: string, database: Database, nowMs: number, member: number): boolean {
+  recordIfDuplicate(name: string, database: Database, nowMs: number, member: number): boolean {
     const isSame = name === this.name && database.restoredAt === this.zxid && nowMs - this.restoredMs <= TURN_MS_MAX
     if (!isSame || this.members.has(member)) return false
     this.members.add(member)

@@ -10,7 +10,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     name: 'no-session-lease',
     description: 'a server answers pings and reads even after its lease has expired',
     plant: () => {
-      const undoHolds = patchMethod(SessionLeases, 'holds', () => () => false)
+      const undoHolds = patchMethod(SessionLeases, 'blockIfExpired', () => () => false)
       const undoClose = patchMethod(SessionLeases, 'closeUnconfirmed', () => () => {})
       return () => {
         undoClose()

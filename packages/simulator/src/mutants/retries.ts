@@ -78,7 +78,7 @@ function whileReplaced(owner: object, name: string, method: (...call: never[]) =
 function resumeAtOnce(): () => void {
   return patchMethod(
     Handshake,
-    'takeUp',
+    'attachSession',
     (original) =>
       function (this: { readonly deps: { readonly writes: object } }, ...call: never[]): void {
         whileReplaced(

@@ -49,7 +49,7 @@ export class Archive {
   private readonly localHistory: LocalHistory
   private verdict: ArchiveLeaderVerdict = 'wait'
   /** Undefined for a leader that does not know archives. */
-  private leadersId: number | undefined
+  private leaderClusterId: number | undefined
   /** The tree that a snapshot is about to replace. It may be unloaded by the time that the snapshot has arrived. */
   private origin: TreeOrigin | null = null
 
@@ -78,7 +78,7 @@ export class Archive {
       return this.refuse('the list of members gives it a vote', `Make the line server.${serverId} that of an archive again`)
     const lastZxid = replica.disk.loss?.missingZxid ?? replica.lastTransactionZxid
     this.verdict = judgeLeaderForArchive({ id: this.localHistory.id, lastZxid }, leadersId)
-    this.leadersId = leadersId
+    this.leaderClusterId = leadersId
     if (this.verdict === 'wait') return 'the leader does not serve yet'
     return this.verdict === 'refuse' ? this.refuse('the leader has another history') : null
   }
@@ -96,7 +96,7 @@ export class Archive {
     const refusal = this.judge(database)
     try {
       // The leader may give up before UPTODATE brings the id. Without it, each further attempt would need another snapshot.
-      if (refusal === null) this.localHistory.adoptClusterId(this.leadersId ?? this.localHistory.id)
+      if (refusal === null) this.localHistory.adoptClusterId(this.leaderClusterId ?? this.localHistory.id)
     } catch (error) {
       this.deps.onFailure(asError(error))
     }
@@ -141,6 +141,6 @@ export class Archive {
   writeReport(out: ByteWriter): void {
     // Read it even if the leader accepts no reports, so that the start of the history is recorded before files can be lost.
     const history = this.deps.replica.history.read() ?? { gaps: [] }
-    if (this.leadersId !== undefined) writeArchiveReport(out, this.syncedZxid, history)
+    if (this.leaderClusterId !== undefined) writeArchiveReport(out, this.syncedZxid, history)
   }
 }

@@ -35,7 +35,7 @@ const SILENCE_MS = 1200
 /** How long a server may take to connect back, as a multiple of the time that the connection to it took. */
 const CALL_BACK_CONNECTS = 4
 /** The most peers outside the configuration that the server keeps track of. */
-const STRANGERS_MAX = 256
+const UNKNOWN_PEERS_MAX = 256
 const PROBLEMS_MAX = 16
 
 export interface ElectionLinksOptions extends LinkSettings {
@@ -269,7 +269,7 @@ export class ElectionLinks {
       peer.attempt = null
       if (connection !== null) {
         // The link was only slow. A new one would be no faster, and the votes on their way would be lost.
-        if (link !== null && peer.link !== null && peer.hasAnswered) return this.takeLeave(connection)
+        if (link !== null && peer.link !== null && peer.hasAnswered) return this.closeGracefully(connection)
         // Limited, because a pause or a partition may have lengthened the attempt.
         const callBackMs = Math.min(CALL_BACK_CONNECTS * (clock.monotonicMs() - beganMs), connectTimeoutMs)
         // On a quick network, another connection attempt costs little, and shows at once whether the server has crashed.
@@ -319,7 +319,7 @@ export class ElectionLinks {
   /** Keeps an outgoing connection only if this server has the larger id. */
   private stay(peer: Peer, connection: NetworkConnection, isFree: boolean, rest: Uint8Array): void {
     if (peer.serverId > this.options.serverId) {
-      this.takeLeave(connection)
+      this.closeGracefully(connection)
       return
     }
     this.unlink(peer)
@@ -327,7 +327,7 @@ export class ElectionLinks {
   }
 
   /** Closes the connection gracefully, so that the peer can still read a handshake. */
-  private takeLeave(connection: NetworkConnection): void {
+  private closeGracefully(connection: NetworkConnection): void {
     const timer = this.runtime.timers.after(this.options.handshakeTimeoutMs, () => connection.destroy())
     this.leaving.add(connection)
     connection.handler = {
@@ -422,7 +422,7 @@ export class ElectionLinks {
 
   private canAcceptUnknownPeer(): boolean {
     const strangers = [...this.peers.values()].filter((peer) => this.isStranger(peer))
-    if (strangers.length < STRANGERS_MAX) return true
+    if (strangers.length < UNKNOWN_PEERS_MAX) return true
     // Evict an unreachable peer. Peers are normally removed when their link closes, but this one has no link.
     const gone = strangers.find((peer) => peer.link === null && peer.attempt === null)
     return gone !== undefined && this.peers.delete(gone.serverId)

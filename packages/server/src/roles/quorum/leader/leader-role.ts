@@ -284,7 +284,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   // --- LeaderEffects ---------------------------------------------------------------------------
 
   /** Checks an invariant that guards stored data. If it is violated, no further effect follows. */
-  private holds(isTrue: boolean, invariant: string): boolean {
+  private checkInvariant(isTrue: boolean, invariant: string): boolean {
     if (isTrue) return true
     reportViolation(this.deps, invariant)
     this.leader.stop()
@@ -295,7 +295,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   persistAcceptedEpoch(epoch: number): void {
     const { epochs, metrics, replica } = this.deps
     metrics.stateObserver?.assume(epoch > epochOf(replica.lastZxid), 'a new epoch is later than all in the log')
-    if (!this.holds(epoch > epochs.accepted, 'a new epoch is later than the accepted one')) return
+    if (!this.checkInvariant(epoch > epochs.accepted, 'a new epoch is later than the accepted one')) return
     const stored = (): void => this.leader.epochStored()
     storeEpoch(this.deps, 'acceptedEpoch', epoch, stored, () => this.fastHeartbeats.diskWorkStarted())
   }
@@ -303,7 +303,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   persistCurrentEpoch(epoch: number): void {
     const { epochs, clients, replica } = this.deps
     const isDue = this.phase.name === 'gathering' && epoch === epochs.accepted
-    if (!this.holds(isDue, 'a leader adopts the epoch that it has accepted, before it serves')) return
+    if (!this.checkInvariant(isDue, 'a leader adopts the epoch that it has accepted, before it serves')) return
     // An operator may have let a server lead that was waiting for a leader's data. It needs a snapshot, because a restart treats an
     // epoch without one as data loss.
     if (!storeOrFailServer(this.deps, () => replica.hasSnapshot() || replica.snapshots.writeFirst())) return
@@ -360,9 +360,16 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   synchronise(link: QuorumLink, learner: LearnerHistory): void {
-    if (!this.holds(this.deps.epochs.current === this.leader.epoch, 'only a leader with a quorum changes the data of others'))
+    if (
+      !this.checkInvariant(
+        this.deps.epochs.current === this.leader.epoch,
+        'only a leader with a quorum changes the data of others',
+      )
+    )
       return
-    if (!this.holds(learner.relation !== 'other' || this.serving !== null, 'only a serving leader replaces a diverged log'))
+    if (
+      !this.checkInvariant(learner.relation !== 'other' || this.serving !== null, 'only a serving leader replaces a diverged log')
+    )
       return
     if (learner.relation === 'other') {
       this.report(

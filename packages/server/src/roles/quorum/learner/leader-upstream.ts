@@ -270,7 +270,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     const { stack, touched } = serving
     touched.movedAway(sessionId)
     stack.silent.forget(sessionId)
-    stack.sessions.waits.dropStandIn(sessionId)
+    stack.sessions.waits.dropPlaceholder(sessionId)
     const session = stack.tracker.get(sessionId)
     const connection = session?.attachment ?? null
     if (session === null || connection === null) return

@@ -66,7 +66,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   /** The tree differs from the disk, so the end of the role must reload it. */
   private isDatabaseBroken = false
   /** The leader's cluster ID; 0 unless it was in LEADERINFO. */
-  private leadersHistoryId = 0
+  private leaderClusterId = 0
 
   constructor(deps: LearnerMasterConnectorDeps) {
     this.deps = deps
@@ -275,7 +275,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     const extension = readExtension(input)
     this.introduction.leaderGreeted(this.openedLink(), extension)
     this.upstream.leaderGreeted(extension)
-    this.leadersHistoryId = extension?.historyId ?? 0
+    this.leaderClusterId = extension?.historyId ?? 0
     return !this.isRefused(this.deps.policy.leaderGreeted(extension?.historyId))
   }
 
@@ -331,7 +331,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   /** Checks an invariant that guards stored data. If it is violated, no further effect follows. */
-  private holds(isTrue: boolean, invariant: string): boolean {
+  private checkInvariant(isTrue: boolean, invariant: string): boolean {
     if (isTrue) return true
     reportViolation(this.deps, invariant)
     this.learner.stop()
@@ -340,7 +340,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
 
   persistAcceptedEpoch(epoch: number): void {
     this.link?.hold()
-    if (this.holds(epoch > this.deps.epochs.accepted, 'the accepted epoch only rises'))
+    if (this.checkInvariant(epoch > this.deps.epochs.accepted, 'the accepted epoch only rises'))
       storeEpoch(this.deps, 'acceptedEpoch', epoch, () => this.epochStored())
   }
 
@@ -352,15 +352,15 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   persistCurrentEpoch(epoch: number): void {
     const isOnDisk = this.phase.name === 'syncing' && !this.isDatabaseBroken
     this.link?.hold()
-    if (!this.holds(isOnDisk, 'a learner adopts an epoch only with its tree on disk')) return
+    if (!this.checkInvariant(isOnDisk, 'a learner adopts an epoch only with its tree on disk')) return
     this.deps.metrics.stateObserver?.adopted(epoch, this.historyEnd)
     this.deps.policy.synced(this.historyEnd)
     const { localHistory, clients } = this.deps
     // UPTODATE brings the cluster ID, but may never come. The ID of a replaced history must not stay with the leader's data.
     if (
       localHistory.id !== 0 &&
-      this.leadersHistoryId !== 0 &&
-      !storeOrFailServer(this.deps, () => localHistory.adoptClusterId(this.leadersHistoryId))
+      this.leaderClusterId !== 0 &&
+      !storeOrFailServer(this.deps, () => localHistory.adoptClusterId(this.leaderClusterId))
     )
       return
     storeEpoch(this.deps, 'currentEpoch', epoch, () => {
@@ -374,7 +374,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   sendAckEpoch(lastZxid: number, epoch: number): void {
-    if (!this.holds(lastZxid === this.deps.replica.lastTransactionZxid, 'a learner reports the end of its log')) return
+    if (!this.checkInvariant(lastZxid === this.deps.replica.lastTransactionZxid, 'a learner reports the end of its log')) return
     this.deps.clients.retained.catchUp()
     this.deps.metrics.stateObserver?.promised(this.learner.leaderEpoch)
     this.introduction.sendAckEpoch(this.openedLink(), lastZxid, epoch)

@@ -25,7 +25,7 @@ export function writeLeaderInfo(out: ByteWriter, zxid: number, extension: Extens
 }
 
 /** The learner must truncate its log after `zxid`. Apache's learners read only the zxid. */
-export function writeTruncation(out: ByteWriter, zxid: number, local: LocalFingerprint): void {
+export function writeTruncPacket(out: ByteWriter, zxid: number, local: LocalFingerprint): void {
   if (typeof local !== 'number') {
     writeBarePacket(out, QuorumPacketType.trunc, zxid)
     return

@@ -24,7 +24,7 @@ const CHUNK_BYTES_MAX = 64 * 1024
  * If the leader closes this connection, wait this long to see whether its quorum link closes too. That tells a failed leader from
  * one that does not support backups.
  */
-const GONE_SHOWS_MS = 500
+const LEADER_LOSS_WAIT_MS = 500
 const WATCH_INTERVAL_MS = 1000
 
 export interface SendBackupOptions {
@@ -48,7 +48,7 @@ export async function sendBackup(sending: SendBackupOptions): Promise<InstalledB
   try {
     sender.write((out) => writeBackupBegin(out, { serverId, ...options }))
     if (!(await sender.isReady)) {
-      await new Promise<void>((resolve) => runtime.timers.after(GONE_SHOWS_MS, resolve))
+      await new Promise<void>((resolve) => runtime.timers.after(LEADER_LOSS_WAIT_MS, resolve))
       throw isFollowed() ? otherLeader(leaderId) : leaderLost(leaderId)
     }
     const lengthMax = Math.min(CHUNK_BYTES_MAX, packetLengthMax)
@@ -75,7 +75,7 @@ export async function sendBackup(sending: SendBackupOptions): Promise<InstalledB
  */
 function watchLeader({ runtime, isFollowed }: SendBackupOptions, gone: () => void): TimerHandle {
   const check = (): void => {
-    timer = isFollowed() ? runtime.timers.after(WATCH_INTERVAL_MS, check) : runtime.timers.after(GONE_SHOWS_MS, gone)
+    timer = isFollowed() ? runtime.timers.after(WATCH_INTERVAL_MS, check) : runtime.timers.after(LEADER_LOSS_WAIT_MS, gone)
   }
   let timer = runtime.timers.after(WATCH_INTERVAL_MS, check)
   return { cancel: () => timer.cancel() }

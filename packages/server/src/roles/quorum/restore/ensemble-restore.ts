@@ -39,7 +39,7 @@ import { type Leadership, type Role, runOrFailServer } from '../role.ts'
 import { sendBackup } from './backup-sender.ts'
 
 /** The interval at which the leader checks whether its followers have answered. */
-const REPLY_TIMEOUT_MS = 20
+const REPLY_POLL_MS = 20
 /** The interval at which the leader checks whether the writes before the held ones are applied. */
 const HOLD_WAIT_MS = 5
 /** A restore times out if the ensemble has no leader after this many times its `initLimit`. */
@@ -208,7 +208,7 @@ export class EnsembleRestore implements RestoreTarget {
     // The role has ended, and the snapshot is deleted.
     if (this.pendingRestore !== pendingRestore) return
     if (!pendingRestore.role.isAnswered) {
-      this.member.runtime.timers.after(REPLY_TIMEOUT_MS, () => this.install(pendingRestore))
+      this.member.runtime.timers.after(REPLY_POLL_MS, () => this.install(pendingRestore))
       return
     }
     pendingRestore.role.endAfter('an operator replaces the data of the ensemble', () => this.take(pendingRestore))

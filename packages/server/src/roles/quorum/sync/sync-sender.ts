@@ -28,7 +28,7 @@ import type { Timers } from '../../../runtime/runtime.ts'
 import { Priority, Scheduler } from '../../../runtime/scheduler.ts'
 import type { QuorumMetrics, ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import { readableBytesMax } from '../../../writes/transaction-limits.ts'
-import { writeFastHeartbeat, writeTruncation } from '../link/learner-master-packets.ts'
+import { writeFastHeartbeat, writeTruncPacket } from '../link/learner-master-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 import { snapshotPump } from '../link/snapshot-stream.ts'
 import type { RoleDeps } from '../role.ts'
@@ -59,7 +59,7 @@ export interface SyncSenderDeps {
   readonly snapshotSizeFactor: number
   readonly isSnapshotForced: boolean
   /** The longest time that sending the remaining transactions should take when the learner switches to live packets. */
-  readonly handOverMs: number
+  readonly finalSendMs: number
   /** Looks up this member's transaction with the given zxid, so that the learner can compare it with its own. */
   readonly transactionAt: (zxid: number, known?: number) => LocalFingerprint
 }
@@ -92,7 +92,7 @@ export function beginSynchronisation(
     learnerLimit: isForArchive ? { ...limits.of(link), hasClients: true } : limits.of(link),
     snapshotSizeFactor: isForArchive ? 0 : config.quorum.snapshotSizeFactor,
     isSnapshotForced: config.quorum.isSnapshotSyncForced || isOtherTree,
-    handOverMs: (Math.min(config.initLimit, config.syncLimit) * config.tickTimeMs) / 2,
+    finalSendMs: (Math.min(config.initLimit, config.syncLimit) * config.tickTimeMs) / 2,
     transactionAt: (zxid, known) => (learner.knowsFingerprints ? (known ?? localHistory.transactionAt(zxid)) : 'unknown'),
   }
   link.window = replica.window
@@ -162,7 +162,7 @@ export class SyncSender implements SyncSink {
     // `streamSnapshot` writes the SNAP packet, because its zxid is known only when the snapshot begins.
     if (kind === 'diff') writeBarePacket(this.out, QuorumPacketType.diff, zxid)
     else if (kind === 'trunc')
-      writeTruncation(
+      writeTruncPacket(
         this.out,
         zxid,
         this.deps.transactionAt(zxid, zxid === this.shared.zxid ? this.shared.fingerprint : undefined),
@@ -327,11 +327,11 @@ export class SyncSender implements SyncSink {
   }
 
   private chunkSent(): void {
-    const { leader, scheduler, handOverMs } = this.deps
+    const { leader, scheduler, finalSendMs } = this.deps
     leader.progressed(this.link)
     const nowMs = scheduler.clock.monotonicMs()
     if (nowMs < this.periodEndMs) return
-    this.periodEndMs = nowMs + handOverMs
+    this.periodEndMs = nowMs + finalSendMs
     this.sync.beginPeriod()
   }
 

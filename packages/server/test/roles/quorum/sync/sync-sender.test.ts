@@ -55,7 +55,7 @@ async function syncKindOf(learnerZxid: number, lastBefore: number): Promise<Sync
       transactionAt: () => 'unknown',
       snapshotSizeFactor: 0,
       isSnapshotForced: false,
-      handOverMs: 5000,
+      finalSendMs: 5000,
     },
     { isOpen: true, out: new ByteWriter() } as Partial<QuorumLink> as QuorumLink,
     learnerZxid,
