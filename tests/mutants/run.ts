@@ -16,7 +16,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { transformSync } from 'esbuild'
 import { createVitest, type Vitest } from 'vitest/node'
-import { parseOptions, refuse } from '../../packages/simulator/src/cli/command-options.ts'
+import { exitWithUsageError, parseOptions } from '../../packages/simulator/src/cli/command-options.ts'
 import { compile } from '../support/compile.ts'
 import { type Finder, MUTANTS, type Mutant } from './table.ts'
 
@@ -36,11 +36,12 @@ if (options.help === true) {
 const known = MUTANTS.map(({ name }) => name)
 const names = options.only?.split(',') ?? known
 const unknown = names.find((name) => !known.includes(name))
-if (unknown !== undefined) refuse(`--only ${unknown}: one of ${known.join(', ')} is expected`)
+if (unknown !== undefined) exitWithUsageError(`--only ${unknown}: one of ${known.join(', ')} is expected`)
 const chosen = MUTANTS.filter(({ name }) => names.includes(name))
 for (const { name, file, text } of chosen) {
   const count = sourceOf(file).split(text).length - 1
-  if (count !== 1) refuse(`${name}: ${file} must contain this text once, not ${count} times. Correct table.ts:\n${text}`)
+  if (count !== 1)
+    exitWithUsageError(`${name}: ${file} must contain this text once, not ${count} times. Correct table.ts:\n${text}`)
 }
 
 compile()

@@ -4,7 +4,7 @@ import { SeededRandom } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { expect, test, vi } from 'vitest'
-import { text } from '../src/invariants/transaction.ts'
+import { latin1Text } from '../src/invariants/transaction.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { create, exists } from './raw-client.ts'
 import { ARRIVAL_MS, ThreeVoterEnsemble } from './three-voter-ensemble.ts'
@@ -26,7 +26,7 @@ test('a leader whose cluster ID has lost a digit does not pass that id on', asyn
   const trio = await ThreeVoterEnsemble.start({ tickTime: '2000' })
   await write(trio, '/early', 3)
   await trio.pass(1500)
-  const ids = (): string[] => trio.nodes.map(({ disk }) => text(disk.disk.readFile(`${DATA}/historyId`)))
+  const ids = (): string[] => trio.nodes.map(({ disk }) => latin1Text(disk.disk.readFile(`${DATA}/historyId`)))
   const before = ids()
   for (const node of trio.nodes) node.killProcess()
   const { disk } = trio.node(3).disk

@@ -1,7 +1,7 @@
 import { type ParseArgsConfig, parseArgs } from 'node:util'
 
 /** Prints a usage error in one line and ends the process. */
-export function refuse(message: string): never {
+export function exitWithUsageError(message: string): never {
   console.error(`${message}\n--help lists the options`)
   process.exit(1)
 }
@@ -11,7 +11,7 @@ export function parseOptions<T extends ParseArgsConfig>(config: T): ReturnType<t
   try {
     return parseArgs(config).values
   } catch (error) {
-    return refuse(error instanceof Error ? error.message.replaceAll('\n', ' ') : String(error))
+    return exitWithUsageError(error instanceof Error ? error.message.replaceAll('\n', ' ') : String(error))
   }
 }
 
@@ -23,11 +23,12 @@ export function checkNumbers(
   for (const [name, min] of Object.entries(least)) {
     const text = values[name]
     if (text === undefined || (text !== '' && Number(text) >= min)) continue
-    refuse(`--${name} ${text}: a number of at least ${min} is expected`)
+    exitWithUsageError(`--${name} ${text}: a number of at least ${min} is expected`)
   }
 }
 
 export function checkIntegers(values: Readonly<Record<string, string | boolean | undefined>>, names: readonly string[]): void {
   for (const name of names)
-    if (!Number.isSafeInteger(Number(values[name] ?? 0))) refuse(`--${name} ${values[name]}: a whole number is expected`)
+    if (!Number.isSafeInteger(Number(values[name] ?? 0)))
+      exitWithUsageError(`--${name} ${values[name]}: a whole number is expected`)
 }

@@ -10,7 +10,7 @@ import { simulate } from '../run/simulation.ts'
 import { FEATURES, scenarioOfSeed } from '../scenario/generator.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { shrink } from '../scenario/shrink.ts'
-import { checkNumbers, parseOptions, refuse } from './command-options.ts'
+import { checkNumbers, exitWithUsageError, parseOptions } from './command-options.ts'
 import {
   EXTRA_FEATURES,
   featureConflictsIn,
@@ -80,7 +80,7 @@ const options = parseOptions({
 
 checkNumbers(options, { seed: 0, seeds: 1, races: 1, disasters: 1, storms: 1, from: 0, minutes: 0, changes: 0, jobs: 1 })
 const complaint = validateFeatureNames(options)
-if (complaint !== null) refuse(complaint)
+if (complaint !== null) exitWithUsageError(complaint)
 if (!options.worker) for (const conflict of featureConflictsIn(options)) console.error(`warning: ${conflict}`)
 
 process.on('unhandledRejection', (error) => {
@@ -116,7 +116,7 @@ function readScenario(path: string): Scenario {
   try {
     return JSON.parse(readFileSync(path, 'utf8')) as Scenario
   } catch (error) {
-    return refuse(`--scenario ${path}: a file from --output is expected (${String(error)})`)
+    return exitWithUsageError(`--scenario ${path}: a file from --output is expected (${String(error)})`)
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { PLANTED_BUGS } from '../consensus/planted-bugs.ts'
 import { describeSchedule, runSchedule } from '../consensus/schedule.ts'
-import { checkIntegers, checkNumbers, parseOptions, refuse } from './command-options.ts'
+import { checkIntegers, checkNumbers, exitWithUsageError, parseOptions } from './command-options.ts'
 
 const USAGE = `usage: sim:consensus [options]
 
@@ -33,7 +33,8 @@ else if (options.mutants === true) {
 function withBug(name: string | undefined, run: (words: string) => boolean): boolean {
   const words = voterCount === undefined ? '' : ` --voters ${voterCount}`
   if (name === undefined) return run(words)
-  if (!Object.hasOwn(PLANTED_BUGS, name)) refuse(`--plant ${name}: one of ${Object.keys(PLANTED_BUGS).join(', ')} is expected`)
+  if (!Object.hasOwn(PLANTED_BUGS, name))
+    exitWithUsageError(`--plant ${name}: one of ${Object.keys(PLANTED_BUGS).join(', ')} is expected`)
   const remove = PLANTED_BUGS[name]?.()
   const hasPassed = run(`${words} --plant ${name}`)
   remove?.()

@@ -8,7 +8,7 @@ import { cellsOfPass, MATRIX_CELLS } from '../matrix/cells.ts'
 import { ACCEPTED_FAILURES, FORMER_FAILURES } from '../matrix/known-failures.ts'
 import { describeResult, judgeResult, summarise } from '../matrix/report.ts'
 import { type CellResult, type CellRun, runCell } from '../matrix/run-cell.ts'
-import { checkIntegers, checkNumbers, parseOptions, refuse } from './command-options.ts'
+import { checkIntegers, checkNumbers, exitWithUsageError, parseOptions } from './command-options.ts'
 import { serveTasks, withWorkers } from './workers.ts'
 
 const USAGE = `usage: sim:matrix [options]
@@ -56,8 +56,9 @@ else {
 
 async function runOne(cell: string): Promise<CellResult> {
   const extra = Object.keys(options).find((name) => name !== 'cell' && name !== 'seed')
-  if (extra !== undefined) refuse(`--${extra}: --cell takes only --seed`)
-  if (!MATRIX_CELLS.has(cell)) refuse(`--cell ${cell}: a name from --list is expected, such as kill@leader+hung-disk@follower`)
+  if (extra !== undefined) exitWithUsageError(`--${extra}: --cell takes only --seed`)
+  if (!MATRIX_CELLS.has(cell))
+    exitWithUsageError(`--cell ${cell}: a name from --list is expected, such as kill@leader+hung-disk@follower`)
   const result = await runCell({ cell, seed }, ({ transcript, failure }) =>
     console.log([...transcript, failure?.stack ?? ''].join('\n')),
   )
@@ -72,7 +73,7 @@ function keyOf(run: CellRun): string {
 function selectRuns(): CellRun[] {
   const [, shard = 0, shardCount = 0] = /^(\d+)\/(\d+)$/.exec(options.shard ?? '1/1')?.map(Number) ?? []
   if (shard < 1 || shard > shardCount)
-    refuse(`--shard ${options.shard}: a part and the number of parts are expected, such as 1/4`)
+    exitWithUsageError(`--shard ${options.shard}: a part and the number of parts are expected, such as 1/4`)
   const runs = [
     ...FORMER_FAILURES,
     ...ACCEPTED_FAILURES.map(({ example }) => example),
@@ -81,7 +82,9 @@ function selectRuns(): CellRun[] {
   const selected = [...new Map(runs.map((run) => [keyOf(run), run])).values()]
     .filter(({ cell }) => cell.includes(options.only ?? ''))
     .filter((_, index) => index % shardCount === shard - 1)
-  return selected.length > 0 ? selected : refuse(`${process.argv.slice(2).join(' ')}: this selects none of the cells in --list`)
+  return selected.length > 0
+    ? selected
+    : exitWithUsageError(`${process.argv.slice(2).join(' ')}: this selects none of the cells in --list`)
 }
 
 async function runPass(runs: readonly CellRun[]): Promise<CellResult[]> {
@@ -124,6 +127,8 @@ function openResults(path: string): CellResult[] {
     if (unfinished !== '') truncateSync(path, Buffer.byteLength(content) - Buffer.byteLength(unfinished))
     return results
   } catch (error) {
-    return refuse(`--results ${path}: a new file, or one from an earlier pass, is expected (${asError(error).message})`)
+    return exitWithUsageError(
+      `--results ${path}: a new file, or one from an earlier pass, is expected (${asError(error).message})`,
+    )
   }
 }

@@ -4,7 +4,7 @@ import type { Mutant } from '../mutants/mutant.ts'
 import { MUTANTS } from '../mutants/mutants.ts'
 import { failureOf, seedsFor } from '../mutants/seed-search.ts'
 import { foreignDisks } from '../run/foreign-disks.ts'
-import { checkNumbers, parseOptions, refuse } from './command-options.ts'
+import { checkNumbers, exitWithUsageError, parseOptions } from './command-options.ts'
 
 const SEEDS_MAX = 500
 
@@ -29,7 +29,7 @@ const seedsMax = Number(options.seeds ?? SEEDS_MAX)
 const known = MUTANTS.map(({ name }) => name)
 const names = options.only?.split(',') ?? known
 const unknown = names.find((name) => !known.includes(name))
-if (unknown !== undefined) refuse(`--only ${unknown}: one of ${known.join(', ')} is expected`)
+if (unknown !== undefined) exitWithUsageError(`--only ${unknown}: one of ${known.join(', ')} is expected`)
 const chosen = MUTANTS.filter(({ name }) => names.includes(name))
 
 console.log(`${'mutant'.padEnd(26)}${'seed'.padStart(6)}${'seconds'.padStart(9)}  what was found`)

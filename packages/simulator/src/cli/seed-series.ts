@@ -6,7 +6,7 @@ import { summaryOf } from './summary.ts'
 import { type Runner, serveTasks, type WorkerOptions, withWorkers } from './workers.ts'
 
 /** The number of seeds in a batch: about a second of work. */
-const ROW_LENGTH = 20
+const SEEDS_PER_BATCH = 20
 
 /** The results of some seeds, as one process sends them to another. */
 export interface SeedBatchOutcome {
@@ -65,7 +65,7 @@ export async function runSeries(options: SeriesOptions): Promise<SeedBatchOutcom
   const work = async (run: Runner<Batch, SeedBatchOutcome>): Promise<void> => {
     while (next < from + options.count && sum.failed === null && options.mayGoOn()) {
       const first = next
-      next = Math.min(first + ROW_LENGTH, from + options.count)
+      next = Math.min(first + SEEDS_PER_BATCH, from + options.count)
       add(sum, await run({ from: first, count: next - first }))
       options.onProgress(sum.done, next - 1)
     }

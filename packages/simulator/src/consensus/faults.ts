@@ -88,7 +88,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFau
       const { leader } = leading
       const next = membersOf(voters, observers, [`version=${(leader.lastProposed + 1).toString(16)}`])
       if (leader.lastSeen.version !== leader.committed.version || !leader.isQuorumSynced(next)) return
-      if (!isTolerated(ensemble.ledger.doubtful, [next])) return
+      if (!isDiskLossTolerated(ensemble.ledger.doubtful, [next])) return
       ensemble.trace?.(`the next voters are ${voters.join()}, the observers ${observers.join() || 'none'}`)
       leading.propose(next)
     })
@@ -116,7 +116,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: InjectFault) => UndoFau
   replacement({ ensemble, server }) {
     const { ledger, quorums, settings } = ensemble
     if (ensemble.replacement !== null || !settings.members.voters.has(server.id) || ledger.doubtful.has(server.id)) return null
-    if (isTolerated(new Set([...ledger.doubtful, server.id]), quorums))
+    if (isDiskLossTolerated(new Set([...ledger.doubtful, server.id]), quorums))
       ensemble.replacement = new MachineReplacement(ensemble, server)
     return null
   },
@@ -176,13 +176,13 @@ function cut({ network, random }: Ensemble, server: Server, others: readonly Ser
 }
 
 /** Whether a quorum of each configuration keeps its disks. */
-export function isTolerated(lost: ReadonlySet<number>, quorums: readonly QuorumVerifier[]): boolean {
+export function isDiskLossTolerated(lost: ReadonlySet<number>, quorums: readonly QuorumVerifier[]): boolean {
   return quorums.every(({ membership, voters }) => isQuorumOf(membership, new Set([...voters].filter((id) => !lost.has(id)))))
 }
 
 function replaceDisk({ ensemble, server }: InjectFault, disk: Disk, isHarmless = false): UndoFault {
   const { ledger, settings } = ensemble
-  if (!isHarmless && !isTolerated(new Set([...ledger.doubtful, server.id]), ensemble.quorums)) {
+  if (!isHarmless && !isDiskLossTolerated(new Set([...ledger.doubtful, server.id]), ensemble.quorums)) {
     if (!settings.features.has('disaster')) return null
     ledger.isVoid = true
     ledger.mayReuseZxids = true

@@ -3,8 +3,8 @@
 
 import { type Ensemble, RESTART_MS, type Server } from './ensemble.ts'
 import type { FaultPhase } from './fault-phase.ts'
-import { isTolerated } from './faults.ts'
-import { contains, Disk, type Transaction } from './history.ts'
+import { isDiskLossTolerated } from './faults.ts'
+import { Disk, historyContains, type Transaction } from './history.ts'
 import { check } from './safety-checker.ts'
 import type { Settings } from './settings.ts'
 
@@ -58,7 +58,7 @@ export function fastCommitLimitMs({ syncMs, chunkMs }: Settings): number {
 /** `moreMs` may extend the limit when it is reached. */
 export function expectCommit(ensemble: Ensemble, limitMs: number, moreMs = (): number => 0): void {
   const commitsWithin = (ms: number): boolean =>
-    runWithWrites(ensemble, ms, (write) => contains(ensemble.ledger.committed, write))
+    runWithWrites(ensemble, ms, (write) => historyContains(ensemble.ledger.committed, write))
   check(
     commitsWithin(limitMs) || commitsWithin(moreMs()),
     'liveness',
@@ -93,7 +93,9 @@ export function healAll(ensemble: Ensemble, storm: FaultPhase): void {
     const members = ensemble.leader?.committed.membership.members
     return (
       members !== undefined &&
-      servers.every(({ id, member }) => !members.has(id) || (member?.isServing === true && contains(member.replica.tree, write)))
+      servers.every(
+        ({ id, member }) => !members.has(id) || (member?.isServing === true && historyContains(member.replica.tree, write)),
+      )
     )
   }
   ledger.isVoid ||= ledger.hasRivalIds
@@ -134,7 +136,7 @@ export function replaceDiskWhileFollowerStuck(ensemble: Ensemble): void {
   ensemble.trace?.(`STUCK are ${stuck.map(({ id }) => id).join()} (each ${failure}), and ${emptied.id} has an empty disk`)
   // A known limit: several stuck followers can keep two winners taking turns, or never answer during one wait of the empty disk.
   if (stuck.length > 1) {
-    runWithWrites(ensemble, initLimit * tickTimeMs, (write) => contains(ledger.committed, write))
+    runWithWrites(ensemble, initLimit * tickTimeMs, (write) => historyContains(ledger.committed, write))
     for (const server of stuck.slice(1)) server.syncFailure = null
     return expectCommit(ensemble, LIVENESS_TIMEOUT_MS)
   }
@@ -151,7 +153,7 @@ function isLossFinal({ servers, ledger, quorums }: Ensemble): boolean {
     loss === null &&
     quorums.every((quorum) => quorum.voters.has(id) && quorum.weightOf(id) > 0) &&
     claims.every(({ epoch, zxid }) => (currentEpoch - epoch || last.zxid - zxid) >= 0)
-  return !isTolerated(ledger.doubtful, quorums) && !servers.some(hasAll)
+  return !isDiskLossTolerated(ledger.doubtful, quorums) && !servers.some(hasAll)
 }
 
 function acceptLosses({ servers, ledger, trace }: Ensemble): void {
@@ -188,7 +190,8 @@ function keepOneHistory(ensemble: Ensemble): void {
   const kept = ensemble.leader?.disk ?? (candidates.length > 0 ? random.pick(candidates).disk : new Disk())
   for (const server of suspects) {
     const { clusterId, currentEpoch, last } = server.disk
-    const isSame = [0, kept.clusterId].includes(clusterId) && currentEpoch <= kept.currentEpoch && contains(kept.last, last)
+    const isSame =
+      [0, kept.clusterId].includes(clusterId) && currentEpoch <= kept.currentEpoch && historyContains(kept.last, last)
     const isBound = ensemble.leader !== null && server.disk.acceptedEpoch > kept.acceptedEpoch
     if (!isSame || isBound || server.member?.isOutvoted === true) {
       ensemble.trace?.(`OPERATOR empties the disk of ${server.id}`)

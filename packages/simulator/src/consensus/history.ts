@@ -52,7 +52,7 @@ export class Transactions {
   }
 }
 
-export function contains(history: Transaction, transaction: Transaction): boolean {
+export function historyContains(history: Transaction, transaction: Transaction): boolean {
   let at: Transaction | null = history
   while (at !== null && at.zxid > transaction.zxid) at = at.previous
   return at === transaction

@@ -15,7 +15,7 @@ import type { TimerHandle } from '@tskeeper/protocol/basics'
 import { QuorumPacketType, utf8Bytes } from '@tskeeper/protocol/server'
 import type { Listener, NetworkConnection } from '@tskeeper/server'
 import { Heartbeats, LookingVoterTracker } from '@tskeeper/server/internals'
-import { contains, EMPTY_HISTORY, encode, type Transaction } from './history.ts'
+import { EMPTY_HISTORY, encode, historyContains, type Transaction } from './history.ts'
 import { SimulatedLearnerSync } from './learner-sync.ts'
 import { check } from './safety-checker.ts'
 import { addressOf, QUORUM_PORT } from './settings.ts'
@@ -342,7 +342,11 @@ export class SimulatedLeaderRole implements LeaderEffects<SimulatedLink>, Simula
   replyToSync(): void {
     const { shared, replica } = this.host
     const due = this.syncs.shift()
-    shared.ledger.guarantee(due !== undefined && contains(replica.tree, due), 'sync', 'a sync must show all earlier commits')
+    shared.ledger.guarantee(
+      due !== undefined && historyContains(replica.tree, due),
+      'sync',
+      'a sync must show all earlier commits',
+    )
   }
 
   queryOracle(): boolean {

@@ -18,7 +18,7 @@ import {
 } from '@tskeeper/protocol/server'
 import type { NetworkConnection } from '@tskeeper/server'
 import { Heartbeats, LeaderLivenessCheck, LearnerMasterConnector, ProposedConfigs } from '@tskeeper/server/internals'
-import { contains, EMPTY_HISTORY, encode, type Transaction } from './history.ts'
+import { EMPTY_HISTORY, encode, historyContains, type Transaction } from './history.ts'
 import { check } from './safety-checker.ts'
 import type { RoleHost } from './shared-context.ts'
 import { type Packet, SimulatedLink, type SimulatedLinkHost } from './simulated-link.ts'
@@ -209,7 +209,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
   }
 
   acknowledge(_afterZxid: number, lastZxid: number): void {
-    check(contains(this.host.disk.durable, this.take(lastZxid)), 'I9', 'an acknowledged transaction must survive a crash')
+    check(historyContains(this.host.disk.durable, this.take(lastZxid)), 'I9', 'an acknowledged transaction must survive a crash')
     this.wire?.send(QuorumPacketType.ack, lastZxid)
   }
 
@@ -292,7 +292,7 @@ export class SimulatedLearnerRole implements LearnerEffects, SimulatedLinkHost {
   }
 
   skip(zxid: number): void {
-    check(contains(this.host.replica.tree, this.take(zxid)), 'I4', 'a skipped transaction must be in the snapshot')
+    check(historyContains(this.host.replica.tree, this.take(zxid)), 'I4', 'a skipped transaction must be in the snapshot')
   }
 
   isTreeObserved(): boolean {

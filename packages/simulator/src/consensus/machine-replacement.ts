@@ -3,7 +3,7 @@
 import { makeQuorumVerifier, type Replacement } from '@tskeeper/core'
 import { addressText } from '@tskeeper/protocol/basics'
 import type { Ensemble, RunningReplacement, Server } from './ensemble.ts'
-import { contains, Disk, EMPTY_HISTORY, type Transaction } from './history.ts'
+import { Disk, EMPTY_HISTORY, historyContains, type Transaction } from './history.ts'
 import type { SimulatedLeaderRole } from './leader-role.ts'
 import { ELECTION_PORT, QUORUM_PORT } from './settings.ts'
 import type { EventName } from './shared-context.ts'
@@ -31,7 +31,7 @@ export class MachineReplacement implements RunningReplacement {
   }
 
   recordIn(tree: Transaction, id: number): Replacement {
-    const found = this.records.findLast(({ transaction }) => id === this.successor.id && contains(tree, transaction))
+    const found = this.records.findLast(({ transaction }) => id === this.successor.id && historyContains(tree, transaction))
     return found ?? { formerAddresses: [], zxid: 0 }
   }
 

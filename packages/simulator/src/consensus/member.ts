@@ -18,7 +18,7 @@ import type { Logger, TimerHandle } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
 import type { Runtime, ServerConfig } from '@tskeeper/server'
 import { ElectionService, EnsembleMembership, electionSettingsOf, JoinState, QuorumPortGuard } from '@tskeeper/server/internals'
-import { contains, type Disk, type Transaction } from './history.ts'
+import { type Disk, historyContains, type Transaction } from './history.ts'
 import { SimulatedLeaderRole } from './leader-role.ts'
 import { SimulatedLearnerRole } from './learner-role.ts'
 import { Replica } from './replica.ts'
@@ -339,7 +339,7 @@ export class Member implements RoleHost, MemberShellInfo, MemberEffects {
   private settled(): void {
     const { disk, replica } = this
     disk.unsyncedCount = 0
-    check(contains(disk.last, replica.tree), 'I10', 'the tree must be a prefix of the history on disk')
+    check(historyContains(disk.last, replica.tree), 'I10', 'the tree must be a prefix of the history on disk')
     replica.window.truncate(disk.last.zxid)
     replica.window.commit(Number.POSITIVE_INFINITY, replica.tree.zxid)
     this.lifecycle.roleEnded()

@@ -4,7 +4,7 @@ import type { QuorumVerifier } from '@tskeeper/core'
 import { epochOf, hexText } from '@tskeeper/protocol/basics'
 import { isQuorumOf } from '../invariants/quorum.ts'
 import { Violation } from '../invariants/violation.ts'
-import { contains, type Disk, EMPTY_HISTORY, type Transaction } from './history.ts'
+import { type Disk, EMPTY_HISTORY, historyContains, type Transaction } from './history.ts'
 
 export function check(isTrue: boolean, invariant: string, message: string): asserts isTrue {
   if (!isTrue) throw new Violation(invariant, message)
@@ -64,7 +64,11 @@ export class SafetyChecker {
     this.epochs.set(epoch, history)
     let earlier = this.committed
     while (earlier.previous !== null && epochOf(earlier.zxid) >= epoch) earlier = earlier.previous
-    this.guarantee(contains(history, earlier), 'I6', `the leader of epoch ${epoch} lacks the commit ${hexText(earlier.zxid)}`)
+    this.guarantee(
+      historyContains(history, earlier),
+      'I6',
+      `the leader of epoch ${epoch} lacks the commit ${hexText(earlier.zxid)}`,
+    )
     this.extend(history)
   }
 
@@ -76,19 +80,23 @@ export class SafetyChecker {
   /** `quorums` are the configurations that were in force for the proposal. */
   commit(transaction: Transaction, quorums: readonly QuorumVerifier[]): void {
     const holders = new Set<number>()
-    for (const [id, disk] of this.disks) if (contains(disk.durable, transaction)) holders.add(id)
+    for (const [id, disk] of this.disks) if (historyContains(disk.durable, transaction)) holders.add(id)
     for (const quorum of quorums)
       this.guarantee(this.isQuorum(quorum, holders), 'I5', 'a commit must be on disk in a quorum of every configuration in force')
     for (const [epoch, history] of this.epochs)
       if (epoch > epochOf(transaction.zxid))
-        this.guarantee(contains(history, transaction), 'I6', 'a replaced leader must commit nothing that its successor lacks')
+        this.guarantee(
+          historyContains(history, transaction),
+          'I6',
+          'a replaced leader must commit nothing that its successor lacks',
+        )
     this.commitCount++
     this.extend(transaction)
   }
 
   /** Records that this history has become visible to clients. */
   shown(history: Transaction): void {
-    this.guarantee(contains(this.committed, history), 'I11', 'clients must see only committed transactions')
+    this.guarantee(historyContains(this.committed, history), 'I11', 'clients must see only committed transactions')
   }
 
   guarantee(isTrue: boolean, invariant: string, message: string): void {
@@ -97,8 +105,8 @@ export class SafetyChecker {
 
   /** A replaced leader may still commit a transaction that its successor has. */
   private extend(history: Transaction): void {
-    if (contains(this.committed, history)) return
-    this.guarantee(contains(history, this.committed), 'I4', 'all commits must belong to one history')
+    if (historyContains(this.committed, history)) return
+    this.guarantee(historyContains(history, this.committed), 'I4', 'all commits must belong to one history')
     this.committed = history
   }
 }

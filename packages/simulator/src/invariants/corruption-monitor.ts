@@ -5,7 +5,7 @@ import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { DIRECTORIES, filesOn, historyFileAt, isDurable, loggedZxids } from './durable-log.ts'
 import type { EpochFile } from './epoch-durability.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
-import { text } from './transaction.ts'
+import { latin1Text } from './transaction.ts'
 import { Violation } from './violation.ts'
 
 const RECORD_BYTES = 512
@@ -143,10 +143,10 @@ export class CorruptionMonitor {
   /** The epoch that the server wrote last, and the one that it would read. */
   private epochOf(server: string, name: EpochFile): { readonly written: number; readonly found: number } {
     const content = contentOf(this.diskOf(server), markerPath(name))
-    const found = Number(text(content))
+    const found = Number(latin1Text(content))
     const corruption = this.corruptionOf(server, markerPath(name))
     if (corruption === null) return { written: found, found }
-    return { written: Number(text(corruption.before)), found: /^\d+$/.test(text(content)) ? found : Number.NaN }
+    return { written: Number(latin1Text(corruption.before)), found: /^\d+$/.test(latin1Text(content)) ? found : Number.NaN }
   }
 
   private recordsOf(server: string): StoredRecord[] {
@@ -170,7 +170,7 @@ export class CorruptionMonitor {
     const corruption = this.corruptionOf(server, path)
     if (corruption === null) return true
     const { before, after } = corruption
-    if (after === null || !text(after).endsWith('/')) return false
+    if (after === null || !latin1Text(after).endsWith('/')) return false
     return OPTIONAL_END_BYTES.some((count) => Buffer.compare(after, before.subarray(0, -count)) === 0)
   }
 

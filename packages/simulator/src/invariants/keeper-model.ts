@@ -4,7 +4,7 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, CreateMode, ErrorCode, KeeperOp, ListFilter, Op, type Stat } from '@tskeeper/protocol/server'
 import { TREE_INDEPENDENT_ERRORS } from './client-connections.ts'
-import { compare } from './model-comparison.ts'
+import { checkEqual } from './model-comparison.ts'
 import { type Change, deletion, type Transaction } from './transaction.ts'
 import { type ModelNode, parentOf, type TransactionStamp, type TreeModel } from './tree-model.ts'
 
@@ -70,7 +70,12 @@ export class KeeperModel {
       return
     const { results, changes } = tryWrite(this.model, transaction, write.request)
     const brief = (list: readonly Change[]) => list.map((one) => [one.kind, one.path, one.data, one.isEphemeral, one.ttlMs])
-    compare(WRITES, () => `${hexText(zxid)} turns ${nameOf(write.request)} into`, brief(transaction.changes), brief(changes))
+    checkEqual(
+      WRITES,
+      () => `${hexText(zxid)} turns ${describeKeeperRequest(write.request)} into`,
+      brief(transaction.changes),
+      brief(changes),
+    )
     write.due = results
   }
 
@@ -85,7 +90,12 @@ export class KeeperModel {
     const due = write === undefined ? parts.map(read) : write.due
     const invariant = write === undefined ? 'reads equal the model' : WRITES
     for (const [index, result] of results.entries())
-      compare(invariant, () => `result ${index} of ${nameOf(request)} at ${hexText(zxid)} is`, result, due?.[index] ?? null)
+      checkEqual(
+        invariant,
+        () => `result ${index} of ${describeKeeperRequest(request)} at ${hexText(zxid)} is`,
+        result,
+        due?.[index] ?? null,
+      )
     this.counts.set(op, (this.counts.get(op) ?? 0) + 1)
   }
 }
@@ -98,7 +108,7 @@ export function isMultiOp(op: number): boolean {
   return op === Op.multi || op === Op.multiRead
 }
 
-export function nameOf({ op, parts }: KeeperRequest): string {
+export function describeKeeperRequest({ op, parts }: KeeperRequest): string {
   const list = parts.map(({ type, path }) => `${type} ${path}`).join(', ')
   return isMultiOp(op) ? `${op} (${list})` : list
 }

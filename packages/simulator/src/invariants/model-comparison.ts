@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { type Database, NodeField } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, ByteWriter, ErrorCode, Op, readMultiHeader, readStat } from '@tskeeper/protocol/server'
-import { aclText, readAclText, text } from './transaction.ts'
+import { aclText, latin1Text, readAclText } from './transaction.ts'
 import { isModelled, type ModelNode, type TreeModel } from './tree-model.ts'
 import { Violation } from './violation.ts'
 
@@ -61,10 +61,10 @@ function checkPart(model: TreeModel, read: CompletedRead, op: number, path: stri
   const what = (): string => `${read.server} answers ${READ_NAMES.get(op)} ${path} at ${hexText(read.zxid)} with`
   const quotaPath = QUOTA_USAGE_PATH.exec(path)?.[1]
   if (isModelled(path) || op === Op.getEphemerals)
-    compare('reads equal the model', what, actual, dueContent(model, read, op, path))
+    checkEqual('reads equal the model', what, actual, dueContent(model, read, op, path))
   // The usage of a new quota is empty until the server has counted the nodes.
   else if (quotaPath !== undefined && actual.data)
-    compare('reads equal the model', what, actual.data, usageOf(model, quotaPath, read.zxid))
+    checkEqual('reads equal the model', what, actual.data, quotaUsageText(model, quotaPath, read.zxid))
 }
 
 interface Content extends Partial<ModelNode> {
@@ -77,7 +77,7 @@ function readContent(op: number, reply: ByteReader): Content {
   const readNames = (): string[] => Array.from({ length: reply.readInt() }, () => reply.readString() ?? '').sort()
   switch (op) {
     case Op.getData:
-      return { data: text(reply.readBuffer()), stat: readStat(reply) }
+      return { data: latin1Text(reply.readBuffer()), stat: readStat(reply) }
     case Op.exists:
       return { stat: readStat(reply) }
     case Op.getACL:
@@ -107,7 +107,7 @@ function dueContent(model: TreeModel, { sessionId, zxid }: CompletedRead, op: nu
   return op === Op.getChildren2 ? { names: names.sort(), stat } : { names: names.sort() }
 }
 
-export function usageOf(model: TreeModel, path: string, zxid: number): string {
+export function quotaUsageText(model: TreeModel, path: string, zxid: number): string {
   const nodes = [path, ...model.descendants(path, zxid)].flatMap((one) => model.at(one, zxid) ?? [])
   return `count=${nodes.length},bytes=${nodes.reduce((sum, { data }) => sum + data.length, 0)}`
 }
@@ -117,21 +117,26 @@ export function checkBackup(history: TreeModel, database: Database, zxid: number
   const model = history.copy(zxid)
   model.restore(database.lastZxid, zxid, database.sessions)
   for (const path of model.paths())
-    compare('backups are exact', () => `the backup of ${hexText(zxid)} has ${path} as`, nodeOf(database, path), model.at(path))
+    checkEqual(
+      'backups are exact',
+      () => `the backup of ${hexText(zxid)} has ${path} as`,
+      readModelNode(database, path),
+      model.at(path),
+    )
 }
 
 const statBytes = new ByteWriter()
 
-export function nodeOf({ tree, acls }: Database, path: string): ModelNode | null {
+export function readModelNode({ tree, acls }: Database, path: string): ModelNode | null {
   const node = tree.findPath(path)
   if (node === 0) return null
   statBytes.reset()
   tree.nodes.writeStat(node, statBytes)
   const acl = aclText(acls.list(tree.nodes.getInt(node, NodeField.ACL_ID)))
-  return { data: text(tree.data(node)), acl, stat: readStat(new ByteReader(statBytes.written())) }
+  return { data: latin1Text(tree.data(node)), acl, stat: readStat(new ByteReader(statBytes.written())) }
 }
 
-export function compare(invariant: string, what: () => string, actual: unknown, due: unknown): void {
+export function checkEqual(invariant: string, what: () => string, actual: unknown, due: unknown): void {
   if (!isDeepStrictEqual(actual, due)) throw new Violation(invariant, `${what()} ${describe(actual)} instead of ${describe(due)}`)
 }
 

@@ -3,7 +3,7 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import { Op } from '@tskeeper/protocol/server'
 import type { Backup } from '../probe/probe.ts'
-import { compare } from './model-comparison.ts'
+import { checkEqual } from './model-comparison.ts'
 import { ReapedNodeChecker } from './reaped-nodes.ts'
 import { type Change, deletion, type Transaction } from './transaction.ts'
 import { isModelled, type ModelNode, TreeModel } from './tree-model.ts'
@@ -70,7 +70,7 @@ export class NodeHistory {
       const [before, after] = [zxid - 1, zxid].map((at) =>
         this.model.ephemerals(sessionId, at).map((path) => `${path}@${this.model.at(path, at)?.stat.czxid}`),
       )
-      compare('a restore leaves no false locks', () => `the session ${hexText(sessionId)} lives on with`, after, before)
+      checkEqual('a restore leaves no false locks', () => `the session ${hexText(sessionId)} lives on with`, after, before)
     }
   }
 

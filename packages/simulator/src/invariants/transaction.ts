@@ -96,13 +96,13 @@ function readParts(reader: ByteReader, changes: Change[]): void {
 function readChange(reader: ByteReader, type: number, changes: Change[]): void {
   if (type === Op.create || type === Op.create2 || type === Op.createContainer || type === Op.createTTL) {
     const path = reader.readString() ?? ''
-    const data = text(reader.readBuffer())
+    const data = latin1Text(reader.readBuffer())
     const change: Change = { ...deletion(path), kind: 'create', data, acl: readAclText(reader), ...natureOf(reader, type) }
     const setsCounter = change.ttlMs === null && path.includes('/_tskeeper_counter-')
     changes.push(setsCounter ? { ...change, parentCounter: reader.readInt() } : change)
   } else if (type === Op.setData || type === Op.reconfig) {
     const path = reader.readString() ?? ''
-    const data = text(reader.readBuffer())
+    const data = latin1Text(reader.readBuffer())
     changes.push({ ...deletion(path), kind: 'set', data, version: reader.readInt() })
   } else if (type === Op.setACL) {
     changes.push({ ...deletion(reader.readString() ?? ''), kind: 'acl', acl: readAclText(reader) })
@@ -132,11 +132,11 @@ export function aclText(list: readonly Acl[]): string {
   return list.map(({ scheme, id, perms }) => `${scheme}:${id}:${perms}`).join()
 }
 
-export function text(bytes: Uint8Array | null): string {
+export function latin1Text(bytes: Uint8Array | null): string {
   return bytes === null ? '' : Buffer.from(bytes).toString('latin1')
 }
 
 /** The ids of the voters in a reconfiguration. */
 export function votersIn({ bytes }: Transaction): number[] {
-  return [...text(bytes).matchAll(/server\.(\d+)=\S*participant/g)].map(([, id]) => Number(id))
+  return [...latin1Text(bytes).matchAll(/server\.(\d+)=\S*participant/g)].map(([, id]) => Number(id))
 }

@@ -6,7 +6,7 @@ import { ByteReader, PeerState } from '@tskeeper/protocol/server'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { isDurable } from './durable-log.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
-import { text } from './transaction.ts'
+import { latin1Text } from './transaction.ts'
 import { Violation } from './violation.ts'
 
 /** The length prefix, the state, and four numbers. */
@@ -54,7 +54,7 @@ export class VoteMonitor {
 
   /** Checks that the cluster ID never changes. Otherwise the serving members would treat the absent ones as part of another cluster. */
   committing(leader: string, voters: readonly string[], diskOf: (server: string) => MemoryDisk): void {
-    const idOf = (server: string): string => text(diskOf(server).readDurable(HISTORY_ID_PATH))
+    const idOf = (server: string): string => latin1Text(diskOf(server).readDurable(HISTORY_ID_PATH))
     const id = idOf(leader)
     if (this.historyId === '' && voters.every((voter) => idOf(voter) === id)) this.historyId = id
     if (this.historyId !== '' && id !== this.historyId)

@@ -1,7 +1,7 @@
 // The cells of the matrix, and the scenario that a seed gives each of them.
 
 import { SeededRandom } from '@tskeeper/core'
-import { judge, LASTING_FAULT_TIMING, WARM_UP_MS } from '../scenario/outage-features.ts'
+import { enableOutageOracles, LASTING_FAULT_TIMING, WARM_UP_MS } from '../scenario/outage-features.ts'
 import { type Fault, faultEndMs, type Scenario } from '../scenario/scenario.ts'
 import { ScenarioDraft } from '../scenario/scenario-draft.ts'
 import { AT_REPLY_TRIGGER, type EventContext, MATRIX_EVENTS, type MatrixEvent, type Role } from './event-catalogue.ts'
@@ -73,7 +73,7 @@ function seedOf({ name }: MatrixCell, seed: number): number {
 
 export function planCell(cell: MatrixCell, seed: number): CellPlan {
   const d = new ScenarioDraft(seedOf(cell, seed))
-  judge(d)
+  enableOutageOracles(d)
   if (cell.isStandalone) d.scenario.voterCount = 1
   // Ids break ties in elections and decide who dials whom, so each server must get each role.
   const leader = d.server()

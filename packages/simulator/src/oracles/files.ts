@@ -9,7 +9,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { silentLogger } from '@tskeeper/server'
 import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import type { PersistentWrite } from '../invariants/client-guarantees.ts'
-import { text } from '../invariants/transaction.ts'
+import { latin1Text } from '../invariants/transaction.ts'
 import { Violation } from '../invariants/violation.ts'
 import { Ensemble } from '../run/ensemble.ts'
 import type { Scenario } from '../scenario/scenario.ts'
@@ -126,7 +126,7 @@ async function problemWith(zk: ZooKeeper, { path, data, zxid }: PersistentWrite)
   try {
     const node = await zk.get(path)
     // A later write may be durable without having been acknowledged.
-    if (node.stat.mzxid > zxid || text(node.data) === data) return null
+    if (node.stat.mzxid > zxid || latin1Text(node.data) === data) return null
   } catch (error) {
     if (!isZooKeeperError(error, 'NO_NODE')) throw error
   }

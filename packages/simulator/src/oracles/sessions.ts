@@ -29,7 +29,7 @@ export interface SessionConditions {
 }
 
 /** Whether the session must survive these delays. Replies that are queued on a slow link do not count as a delay. */
-export function mustSurvive(conditions: SessionConditions): boolean {
+export function mustSessionSurvive(conditions: SessionConditions): boolean {
   const { timeoutMs, serverCount, gapMs, pauseMs, lookupMs, handshakeMs, roundTripMs, wasServerSilent } = conditions
   const delayMs = gapMs + pauseMs + lookupMs + handshakeMs + roundTripMs
   return delayMs < (timeoutMs * (wasServerSilent ? 1 : 2)) / 3 && handshakeMs < timeoutMs / serverCount
@@ -79,7 +79,7 @@ export class SessionOracle {
     const alive = [...this.timeouts.keys()].filter((holder) => holder.killedMs === null && !this.lost.has(holder))
     this.witness.kill()
     for (const holder of this.deps.holders) holder.kill()
-    return { hadToSurvive: alive.filter((holder) => mustSurvive(this.conditionsOf(holder))).length, lost: this.lost.size }
+    return { hadToSurvive: alive.filter((holder) => mustSessionSurvive(this.conditionsOf(holder))).length, lost: this.lost.size }
   }
 
   private poll(): void {
@@ -128,7 +128,7 @@ export class SessionOracle {
     this.lost.add(holder)
     const conditions = this.conditionsOf(holder)
     const problem = `${holder.machine.name} has lost its session: ${JSON.stringify(conditions)}`
-    if (mustSurvive(conditions)) this.witness.world.fail(new Violation('live clients keep their sessions', problem))
+    if (mustSessionSurvive(conditions)) this.witness.world.fail(new Violation('live clients keep their sessions', problem))
   }
 
   private conditionsOf(holder: SessionHolder): SessionConditions {

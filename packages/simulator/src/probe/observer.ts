@@ -43,7 +43,7 @@ export function listenToAudits(): () => void {
  * Calls `onTaken` whenever a member's changed lists must be durable: when it says so, and when it begins to write its log. Calls
  * `onDropping` before it withdraws a proposal. Returns a function that undoes this.
  */
-export function listenToMembers(
+export function listenToMemberLists(
   onTaken: (server: string, lists: EnsembleMembership) => void,
   onDropping: (server: string) => void,
 ): () => void {

@@ -14,7 +14,7 @@ const CALLS_PER_SYNC = 8
 /** A server has resolved its peers' names this long after its start. */
 const RESOLVED_MS = 300
 
-export class PlanConditions {
+export class FaultConditions {
   private readonly network: VirtualNetwork
   private readonly nodes: readonly ServerNode[]
   private readonly scenario: Scenario

@@ -160,7 +160,7 @@ export class FaultInjector {
   /** Starts servers that have ended by themselves, for example because of a disk error. */
   restart(node: ServerNode): void {
     if (node.machine.isUp || [...this.lasting.keys()].some((fault) => fault.staysDown && afflicts(fault, node))) return
-    if (node.exitError !== null && SIDE_JOB_FAILURE.test(node.exitError.message))
+    if (node.exitError !== null && BACKGROUND_TASK_FAILURE.test(node.exitError.message))
       this.deps.world.fail(new Violation('recovery', `${node.machine.name} exited for a side job: ${node.exitError.message}`))
     this.deps.recordEvent(
       node.machine.name,
@@ -510,7 +510,7 @@ const START_BYTES = 64 * 1024
  * Errors of background tasks, which must not stop a server. Only optional snapshots respect the log's space reserve, and only the fault
  * `failing-config` causes EROFS.
  */
-const SIDE_JOB_FAILURE = /the reserve for its log|EROFS/
+const BACKGROUND_TASK_FAILURE = /the reserve for its log|EROFS/
 
 function failConfig(node: ServerNode, { file, step }: Extract<Fault, { readonly kind: 'failing-config' }>): () => void {
   let lastFile = ''

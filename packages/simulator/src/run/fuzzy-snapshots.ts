@@ -24,7 +24,7 @@ export function emptyDatabase(): Database {
   return new Database({ hashSeed: 0, isDigestEnabled: true, areExtendedTypesEnabled: true, hasOldTtlNodes: false })
 }
 
-export function applyTo(database: Database, bytes: Uint8Array): void {
+export function applyEncodedTransaction(database: Database, bytes: Uint8Array): void {
   database.apply(bytes, new DataView(bytes.buffer, bytes.byteOffset, bytes.length), 0, bytes.length)
 }
 
@@ -39,7 +39,7 @@ export function fuzzySnapshots(committed: readonly Transaction[], random: Seeded
     database.createReservedNodes()
     const due = [...history]
     for (let next = due.shift(); next !== undefined && snapshots.length < count; next = due.shift()) {
-      applyTo(database, next.bytes)
+      applyEncodedTransaction(database, next.bytes)
       // The ensemble has begun with another root.
       if (database.digestMismatchCount > 0) return []
       if (due[0]?.changes.length && random.below(changeCount) < count)
@@ -58,9 +58,9 @@ function snapshotDuring(database: Database, overlapped: Transaction[], random: S
   const writeNodes = (out: ByteWriter): boolean => {
     const due = positions.filter((one) => one === position).length
     position++
-    for (const transaction of overlapped.splice(0, due)) applyTo(database, transaction.bytes)
+    for (const transaction of overlapped.splice(0, due)) applyEncodedTransaction(database, transaction.bytes)
     if (!source.writeNodes(out, 1)) return false
-    for (const transaction of overlapped.splice(0)) applyTo(database, transaction.bytes)
+    for (const transaction of overlapped.splice(0)) applyEncodedTransaction(database, transaction.bytes)
     return true
   }
   const disk = new MemoryDisk()

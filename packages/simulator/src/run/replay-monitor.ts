@@ -7,13 +7,13 @@ import { asError, hexText } from '@tskeeper/protocol/basics'
 import { Op } from '@tskeeper/protocol/server'
 import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { loadSnapshot } from '@tskeeper/server/internals'
-import { compare, nodeOf, usageOf } from '../invariants/model-comparison.ts'
+import { checkEqual, quotaUsageText, readModelNode } from '../invariants/model-comparison.ts'
 import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
-import { text } from '../invariants/transaction.ts'
+import { latin1Text } from '../invariants/transaction.ts'
 import type { TreeModel } from '../invariants/tree-model.ts'
 import { Violation } from '../invariants/violation.ts'
 import { databaseOf } from '../probe/observer.ts'
-import { applyTo, emptyDatabase, fuzzySnapshots, type StoredSnapshot } from './fuzzy-snapshots.ts'
+import { applyEncodedTransaction, emptyDatabase, fuzzySnapshots, type StoredSnapshot } from './fuzzy-snapshots.ts'
 
 const UNFINISHED_NAME = /unfinished-snapshot\.([0-9a-f]+)$/
 /** Session, xid, zxid, time and type. */
@@ -71,7 +71,7 @@ export class ReplayMonitor {
     // A log cannot be replayed across a restore.
     if (overlapped.some(({ restored }) => restored !== null)) return
     for (const { type, bytes: entry } of overlapped)
-      applyTo(database, areClosesBare && type === Op.closeSession ? entry.subarray(0, HEADER_BYTES) : entry)
+      applyEncodedTransaction(database, areClosesBare && type === Op.closeSession ? entry.subarray(0, HEADER_BYTES) : entry)
     database.tree.quotas.finishCounts()
     this.checkTree('replay is exact', `${subject}, with its log,`, database, end)
     if (database.digestMismatchCount > 0)
@@ -84,15 +84,15 @@ export class ReplayMonitor {
     const { model, history } = this
     const { tree } = database
     const check = (what: string, actual: unknown, due: unknown): void =>
-      compare(invariant, () => `at ${hexText(zxid)} ${subject} has ${what} as`, actual, due)
+      checkEqual(invariant, () => `at ${hexText(zxid)} ${subject} has ${what} as`, actual, due)
     const due = { ephemerals: [] as string[], containers: [] as string[], ttlNodes: [] as string[] }
     const hasQuotas = czxidsOfChildren(database, '/zookeeper/quota').length > 0
     for (const path of model.paths()) {
       const node = model.at(path, zxid)
-      check(path, nodeOf(database, path), node)
+      check(path, readModelNode(database, path), node)
       const usage = hasQuotas ? tree.findPath(`/zookeeper/quota${path}/zookeeper_stats`) : 0
       if (usage !== 0 && !tree.quotas.isCounting)
-        check(`the usage of ${path}`, text(tree.data(usage)), usageOf(model, path, zxid))
+        check(`the usage of ${path}`, latin1Text(tree.data(usage)), quotaUsageText(model, path, zxid))
       if (node === null) continue
       const czxids = czxidsOfChildren(database, path)
       const newestFirst = czxids.toSorted((a, b) => b - a)

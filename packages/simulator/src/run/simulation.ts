@@ -15,7 +15,7 @@ import { QueueMonitor } from '../invariants/queue-monitor.ts'
 import { ToolVerdictMonitor } from '../invariants/tool-verdict-monitor.ts'
 import { Violation } from '../invariants/violation.ts'
 import { FilesOracle } from '../oracles/files.ts'
-import { attachProbe, databaseOf, detachProbe, listenToAudits, listenToMembers } from '../probe/observer.ts'
+import { attachProbe, databaseOf, detachProbe, listenToAudits, listenToMemberLists } from '../probe/observer.ts'
 import type { Hierarchy } from '../scenario/base-settings.ts'
 import { type Fault, hasOperation, type Scenario } from '../scenario/scenario.ts'
 import { scheduleBurst } from '../workload/burst-workload.ts'
@@ -300,7 +300,7 @@ class Simulation {
       if (node !== null) invariants.check(() => action(node))
     }
     for (const node of ensemble.nodes) node.changeListeners.add((_, path) => invariants.check(() => lists.changing(node, path)))
-    return listenToMembers(
+    return listenToMemberLists(
       (server, { committed, lastSeen }) =>
         check(server, (node) => lists.took(node, { committed: committed.version, lastSeen: lastSeen.version })),
       (server) => check(server, (node) => lists.dropping(node)),

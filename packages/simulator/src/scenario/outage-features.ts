@@ -29,7 +29,7 @@ export const OUTAGE_FEATURES: Features = {
 }
 
 /** Default timeouts, a supervisor, and both oracles for a minute. */
-export function judge(d: ScenarioDraft): void {
+export function enableOutageOracles(d: ScenarioDraft): void {
   Object.assign(d.traits, { tickMs: 2000, sessionTimeoutMs: 15_000 })
   d.settings.restartMs = RESTART_MS
   Object.assign(d.scenario, { judgedMs: 60_000, holders: SESSION_HOLDERS })
@@ -37,7 +37,7 @@ export function judge(d: ScenarioDraft): void {
 
 /** The tree outgrows the disk of a stopped follower, which then cannot finish synchronising. Another member gets an empty disk. */
 function outgrownDisk(d: ScenarioDraft): void {
-  judge(d)
+  enableOutageOracles(d)
   d.scenario.isSnapshotForced ||= d.chance(0.5)
   const write: Operation = { kind: 'create-large', waitMs: WARM_UP_MS + 1500, bytes: LARGE_BYTES }
   d.clients.push(d.some(15, 20, () => write))
@@ -58,7 +58,7 @@ function outgrownDisk(d: ScenarioDraft): void {
 
 /** A disk hangs shortly before, during or after an operator's command. */
 function hungCommand(d: ScenarioDraft): void {
-  judge(d)
+  enableOutageOracles(d)
   const atMs = WARM_UP_MS + d.pick([1500, d.below(6000), -d.below(30)])
   const target = d.pick(['leader', 'leader', 'follower'])
   const command = d.pick<Fault>([
@@ -74,7 +74,7 @@ function hungCommand(d: ScenarioDraft): void {
 
 /** The removed servers fail for good at the reply or soon after, and the others may restart. */
 function shrink(d: ScenarioDraft): void {
-  judge(d)
+  enableOutageOracles(d)
   d.scenario.isReconfigEnabled = true
   const survivor = d.pick(d.voters)
   const servers = d.voters.filter((id) => id !== survivor).slice(d.pick([0, 0, d.below(d.voters.length - 1)]))
@@ -89,7 +89,7 @@ function shrink(d: ScenarioDraft): void {
 
 /** A session holder requests more data than its link can carry in several session timeouts. */
 function slowReaders(d: ScenarioDraft): void {
-  judge(d)
+  enableOutageOracles(d)
   const holder = d.below(4)
   d.add(
     { ...LASTING_FAULT_TIMING, kind: 'narrow-downlink', atMs: WARM_UP_MS, holder, bytesPerMs: d.pick([20, 30, 100]) },
@@ -99,7 +99,7 @@ function slowReaders(d: ScenarioDraft): void {
 
 /** A member fails, and each holder has a fault of its own. Most delays are near the limit up to which its session must survive. */
 function slowReconnects(d: ScenarioDraft): void {
-  judge(d)
+  enableOutageOracles(d)
   const atMs = WARM_UP_MS + d.below(10_000)
   const kind = d.pick(['stop', 'kill', 'kill', 'power-off', 'pause'])
   d.add({ kind, atMs, durationMs: 1000, server: d.server(), isLasting: d.chance(0.5) })

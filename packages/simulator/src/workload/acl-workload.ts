@@ -8,7 +8,7 @@ import { Violation } from '../invariants/violation.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 
 /** Gives the node an ACL of addresses, networks and perhaps the client's user. Everyone may change it again. */
-export async function guard({ hasLogins, nodes }: WorkloadClientDeps, zk: ZooKeeper, choice: number): Promise<string> {
+export async function setRandomAcl({ hasLogins, nodes }: WorkloadClientDeps, zk: ZooKeeper, choice: number): Promise<string> {
   const random = new SeededRandom(choice)
   const perms = (): number => random.pick([Perm.read, Perm.write, Perm.read | Perm.write])
   const ip = (id: string) => ({ scheme: 'ip', id, perms: perms() })

@@ -7,7 +7,7 @@ import type { SeenNode } from '../invariants/node-history.ts'
 import { Violation } from '../invariants/violation.ts'
 import { type Operation, type RoamingStep, SHARED_KEY_COUNT } from '../scenario/scenario.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
-import { accessProtectedNode, guard } from './acl-workload.ts'
+import { accessProtectedNode, setRandomAcl } from './acl-workload.ts'
 import { churn } from './churn-workload.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 import { CounterWorkload } from './counter-workload.ts'
@@ -266,7 +266,7 @@ export class WorkloadClient {
       case 'roam-sync-get':
         return this.roaming(operation).get(this.sharedPath(operation.key), operation.kind === 'roam-sync-get')
       case 'guard':
-        return guard(this.deps, session.zk, operation.choice)
+        return setRandomAcl(this.deps, session.zk, operation.choice)
       case 'guarded-get':
         return accessProtectedNode(this.deps, session.zk, null)
       case 'guarded-set':

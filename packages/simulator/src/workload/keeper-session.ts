@@ -15,8 +15,14 @@ import {
   writeMultiHeader,
   writeStat,
 } from '@tskeeper/protocol/server'
-import { isMultiOp, type KeeperOperation, type KeeperOpResult, type KeeperRequest, nameOf } from '../invariants/keeper-model.ts'
-import { text } from '../invariants/transaction.ts'
+import {
+  describeKeeperRequest,
+  isMultiOp,
+  type KeeperOperation,
+  type KeeperOpResult,
+  type KeeperRequest,
+} from '../invariants/keeper-model.ts'
+import { latin1Text } from '../invariants/transaction.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 import { NO_SESSION, RawConnection, type RawReply } from './raw-connection.ts'
 
@@ -78,8 +84,9 @@ export class KeeperSession {
   private check(xid: number, request: KeeperRequest, { zxid, code, body }: RawReply): void {
     const { keeper, recordEvent, machine } = this.deps
     const results = code === ErrorCode.OK ? readResults(body, request) : [{ code }]
-    recordEvent(machine.name, `${nameOf(request)}: ${results.map((result) => result.code).join(' ')}`)
-    if (body.remaining() > 0) throw new Error(`the reply to ${nameOf(request)} has ${body.remaining()} bytes too many`)
+    recordEvent(machine.name, `${describeKeeperRequest(request)}: ${results.map((result) => result.code).join(' ')}`)
+    if (body.remaining() > 0)
+      throw new Error(`the reply to ${describeKeeperRequest(request)} has ${body.remaining()} bytes too many`)
     keeper.answered(this.id, xid, request, zxid, results)
   }
 }
@@ -125,7 +132,7 @@ function readResults(reply: ByteReader, { op, parts }: KeeperRequest): KeeperOpR
 
 function readBody(reply: ByteReader, type: number): Omit<KeeperOpResult, 'code'> {
   const vector = <T>(read: () => T): T[] => Array.from({ length: reply.readInt() }, read)
-  const readText = (): string => text(reply.readBuffer())
+  const readText = (): string => latin1Text(reply.readBuffer())
   if (type === Op.create || type === KeeperOp.createIfNotExists) return { path: readText() }
   if (type === Op.setData || type === Op.exists) return { stat: readStat(reply) }
   if (type === Op.getData) return { data: readText(), stat: readStat(reply) }

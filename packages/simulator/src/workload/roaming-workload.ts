@@ -3,7 +3,7 @@
 
 import { CreateMode, ErrorCode, OPEN_ACL, Op, readStat, writeCreateRequest } from '@tskeeper/protocol/server'
 import { SessionView } from '../invariants/client-guarantees.ts'
-import { text } from '../invariants/transaction.ts'
+import { latin1Text } from '../invariants/transaction.ts'
 import type { WorkloadClientDeps } from './client-deps.ts'
 import { NO_SESSION, RawConnection, type RawReply } from './raw-connection.ts'
 
@@ -140,7 +140,7 @@ export class RoamingWorkload {
         outcome = `gives ${code}`
         if (code === ErrorCode.NO_NODE) promises.read(baseline, path, null, zxid, sinceSync)
         if (code !== ErrorCode.OK) return
-        outcome = text(body.readBuffer())
+        outcome = latin1Text(body.readBuffer())
         promises.read(baseline, path, { data: outcome, ...readStat(body) }, zxid, sinceSync)
       },
     )

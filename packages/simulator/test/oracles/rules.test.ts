@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { type EnsembleConditions, type MemberConditions, serviceExpectationOf } from '../../src/oracles/service-expectation.ts'
-import { mustSurvive } from '../../src/oracles/sessions.ts'
+import { mustSessionSurvive } from '../../src/oracles/sessions.ts'
 
 type Members = Partial<MemberConditions>[]
 const NEVER = Number.POSITIVE_INFINITY
@@ -48,5 +48,5 @@ test.each([
   [{ handshakeMs: 5100 }, false],
 ])('with %j, a session of 15 s must survive: %s', (delays, expected) => {
   const none = { gapMs: 500, pauseMs: 0, lookupMs: 0, handshakeMs: 0, roundTripMs: 0, wasServerSilent: false }
-  expect(mustSurvive({ timeoutMs: 15_000, serverCount: 3, ...none, ...delays })).toBe(expected)
+  expect(mustSessionSurvive({ timeoutMs: 15_000, serverCount: 3, ...none, ...delays })).toBe(expected)
 })
