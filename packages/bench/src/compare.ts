@@ -3,16 +3,16 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { runProgram, shellWords, UsageError } from './command-line.ts'
 import { COMPARE_USAGE, type CompareOptions, parseCompareOptions } from './compare/compare-options.ts'
-import { type Comparison, comparisonTables, failures } from './compare/comparison-report.ts'
+import { type Comparison, comparisonTables, failedLoadLines } from './compare/comparison-report.ts'
 import { compareEnsembleLifeCycle, ensembleLifeCycleRowNames } from './compare/ensemble-life-cycle.ts'
 import { compareLifeCycle, type LifeCycleRow, lifeCycleRowNames } from './compare/life-cycle.ts'
 import { compareLoads, type LoadPair } from './compare/load-comparison.ts'
 import { ensembleRows, type LoadRow, loadRows, withoutGoals } from './compare/load-rows.ts'
-import { checkLosses } from './compare/loss-check.ts'
 import { fileSystemOf, readMachineInfo } from './compare/machine-info.ts'
 import { ENSEMBLE_BLOCK, replaceBlock, SERVER_BLOCK } from './compare/markdown-block.ts'
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
-import { discard, MeasuredServer } from './compare/measured-server.ts'
+import { MeasuredServer, stopAndClear } from './compare/measured-server.ts'
+import { checkRegressions } from './compare/regression-check.ts'
 import { checkTarget, parseTarget, type Target, withHeap } from './compare/target.ts'
 import { killProcessesOnExit } from './harness/logged-process.ts'
 
@@ -53,8 +53,8 @@ async function main(): Promise<void> {
   })
   const { text, failed } =
     options.maxLossPercent === null
-      ? { text: comparisonTables(result, allRows), failed: failures(result) }
-      : checkLosses(result, options.maxLossPercent)
+      ? { text: comparisonTables(result, allRows), failed: failedLoadLines(result) }
+      : checkRegressions(result, options.maxLossPercent)
   console.log(text)
   if (options.markdownPath !== null) {
     const marks = options.ensembleSize === null ? SERVER_BLOCK : ENSEMBLE_BLOCK
@@ -104,7 +104,7 @@ async function compare(
         for (const side of sides) await side.startEmpty()
         pairs.push(...(await compareLoads(...sides, rows, plan)))
       } finally {
-        await discard(sides)
+        await stopAndClear(sides)
       }
     }
   }

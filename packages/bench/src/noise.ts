@@ -11,7 +11,7 @@ import {
   UsageError,
 } from './command-line.ts'
 import { measureAlternately } from './compare/alternating-runs.ts'
-import { table } from './compare/comparison-report.ts'
+import { tableWithHeading } from './compare/comparison-report.ts'
 import { flushPageCache } from './compare/idle-machine.ts'
 import { runLoadProcess } from './compare/load-process.ts'
 import { sleep } from './compare/loopback.ts'
@@ -172,4 +172,4 @@ for (const rows of [plan.alone, plan.ensemble].filter(({ length }) => length > 0
 }
 const machine = readMachineInfo(directory)
 console.log(`${machineText(machine)}.\nMeasured on ${machine.date}: medians of ${plan.repeats} pairs of ${plan.durationS} s.\n`)
-console.log(table(`A quiet client: ${targetB.name} / ${targetA.name} (ratio)`, ['noise', ...COLUMNS], lines))
+console.log(tableWithHeading(`A quiet client: ${targetB.name} / ${targetA.name} (ratio)`, ['noise', ...COLUMNS], lines))

@@ -49,7 +49,7 @@ export function comparisonTables(comparison: Comparison, rows: readonly LoadRow[
 }
 
 /** Loads that failed or were refused, one line each. */
-export function failures(comparison: Comparison): string[] {
+export function failedLoadLines(comparison: Comparison): string[] {
   const lines: string[] = []
   for (const pair of comparison.pairs) {
     const results: [string, LoadResult | null][] = [
@@ -88,7 +88,7 @@ function throughputTable(comparison: Comparison, rows: readonly LoadRow[]): stri
     return [name, side(pairs, 'b', pick), side(pairs, 'a', pick), spreadText(ratio), goal, isReached, failureCount(pairs)]
   })
   const head = ['workload', `${comparison.b} op/s`, `${comparison.a} op/s`, 'ratio', 'goal', 'reached', 'failed']
-  return table('Throughput', head, lines)
+  return tableWithHeading('Throughput', head, lines)
 }
 
 function latencyTable(comparison: Comparison, rows: readonly LoadRow[]): string {
@@ -109,7 +109,7 @@ function latencyTable(comparison: Comparison, rows: readonly LoadRow[]): string 
   })
   const { a, b } = comparison
   const head = ['workload', `${b} p50 us`, `${a} p50 us`, 'ratio', `${b} p99 us`, `${a} p99 us`, 'p99 ratio', 'goal', 'reached']
-  return table('Latency', head, lines)
+  return tableWithHeading('Latency', head, lines)
 }
 
 function costTable(comparison: Comparison, rows: readonly LoadRow[]): string {
@@ -139,7 +139,7 @@ function costTable(comparison: Comparison, rows: readonly LoadRow[]): string {
     'generator cores',
     'foreign cores',
   ]
-  return table('Cost to the server', head, lines)
+  return tableWithHeading('Cost to the server', head, lines)
 }
 
 function rooflineTable(comparison: Comparison, rows: readonly LoadRow[]): string {
@@ -158,7 +158,11 @@ function rooflineTable(comparison: Comparison, rows: readonly LoadRow[]): string
     if (row.batchWrites > 0) lines.push(batchLine(row, pairs))
     if (row.goals.floorRatio !== null) lines.push(...floorLines(row, pairs))
   }
-  return table('Against the limits of sockets and disk', ['what', comparison.b, 'limit', 'ratio', 'goal', 'reached'], lines)
+  return tableWithHeading(
+    'Against the limits of sockets and disk',
+    ['what', comparison.b, 'limit', 'ratio', 'goal', 'reached'],
+    lines,
+  )
 }
 
 /** The throughput divided by that of the disk, when each sync stores all writes that are in flight. */
@@ -216,7 +220,7 @@ function quorumDiskTable(comparison: Comparison, rows: readonly LoadRow[]): stri
     })
   })
   const { a, b } = comparison
-  return table('What the disk alone takes', ['what', 'disk', `share of ${b}'s`, `share of ${a}'s`], lines)
+  return tableWithHeading('What the disk alone takes', ['what', 'disk', `share of ${b}'s`, `share of ${a}'s`], lines)
 }
 
 function lifeTable(comparison: Comparison): string {
@@ -237,7 +241,7 @@ function lifeTable(comparison: Comparison): string {
     ]
   })
   const title = comparison.ensembleSize === null ? 'Life cycle' : 'Failures and memory'
-  return table(title, ['what', comparison.b, comparison.a, 'ratio', 'goal', 'reached'], lines)
+  return tableWithHeading(title, ['what', comparison.b, comparison.a, 'ratio', 'goal', 'reached'], lines)
 }
 
 function pairsOf(comparison: Comparison, row: LoadRow): LoadPair[] {
@@ -293,7 +297,7 @@ function verdict(isReached: boolean | null): string {
 }
 
 /** A Markdown table under a heading. */
-export function table(title: string, head: readonly string[], lines: readonly (readonly string[])[]): string {
+export function tableWithHeading(title: string, head: readonly string[], lines: readonly (readonly string[])[]): string {
   const rule = head.map((_, index) => (index === 0 ? '---' : '---:'))
   const rows = [head, rule, ...lines].map((cells) => `| ${cells.join(' | ')} |`)
   return [`### ${title}`, '', ...rows].join('\n')

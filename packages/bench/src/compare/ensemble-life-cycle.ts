@@ -6,7 +6,7 @@ import { createNodes, type LifeCycleRow, NODE_BYTES, SETTLE_MS } from './life-cy
 import { warmUp } from './load-comparison.ts'
 import { HOST, sleep, tryRequest } from './loopback.ts'
 import type { MeasuredEnsemble } from './measured-ensemble.ts'
-import { discard, type MeasuredServer } from './measured-server.ts'
+import { type MeasuredServer, stopAndClear } from './measured-server.ts'
 
 /** The parameters of the measurement. */
 export interface EnsembleLifeCyclePlan {
@@ -77,7 +77,7 @@ export async function compareEnsembleLifeCycle(ensembles: Pair, plan: EnsembleLi
       rows.push({ name: names.loadedFollower, unit: 'ms', ...loadedFollowerMs, goal: { kind: 'absolute', most: 50 } })
     }
   } finally {
-    await discard(ensembles)
+    await stopAndClear(ensembles)
   }
   return rows.filter((row) => isWanted(row.name))
 }

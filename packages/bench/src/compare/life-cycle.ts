@@ -3,7 +3,7 @@ import { measureAlternately, pickMetric } from './alternating-runs.ts'
 import { flushPageCache } from './idle-machine.ts'
 import { sleep } from './loopback.ts'
 import { measureLoad } from './measured-load.ts'
-import { discard, type ExtraConfig, type LoadedServer, MeasuredServer } from './measured-server.ts'
+import { type ExtraConfig, type LoadedServer, MeasuredServer, stopAndClear } from './measured-server.ts'
 import type { Target } from './target.ts'
 
 /** The target value of a startup, memory or snapshot metric. */
@@ -90,7 +90,7 @@ export async function compareLifeCycle(a: Target, b: Target, plan: LifeCyclePlan
       rows.push({ name: names.snapshot, unit: 'ms', ...gapMs, goal: { kind: 'absolute', most: 50 } })
     }
   } finally {
-    await discard(servers)
+    await stopAndClear(servers)
   }
   return rows.filter((row) => isWanted(row.name))
 }

@@ -139,7 +139,7 @@ export class MeasuredServer implements LoadedServer {
 }
 
 /** Stops servers or ensembles, and removes their data. */
-export async function discard(servers: readonly Pick<MeasuredServer, 'stop' | 'clear'>[]): Promise<void> {
+export async function stopAndClear(servers: readonly Pick<MeasuredServer, 'stop' | 'clear'>[]): Promise<void> {
   for (const server of servers) {
     await server.stop()
     server.clear()

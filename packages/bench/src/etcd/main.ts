@@ -1,6 +1,6 @@
 /** `npm run bench:etcd`: linearizable reads from three members of tskeeper and of etcd. See packages/bench/README.md. */
 import { integerAtLeast, numberAtLeast, numberOption, parseCommandLine, runProgram, UsageError } from '../command-line.ts'
-import { table } from '../compare/comparison-report.ts'
+import { tableWithHeading } from '../compare/comparison-report.ts'
 import { untilMachineIdle } from '../compare/idle-machine.ts'
 import { machineText, readMachineInfo } from '../compare/machine-info.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
@@ -67,7 +67,7 @@ async function main(): Promise<void> {
   console.log(`${machineText(machine)}.\nMeasured on ${machine.date}: ${repeats} pairs of ${durationS} s.\n`)
   const head = ['workload', 'tskeeper op/s', `etcd ${version} op/s`, 'ratio', 'p50 us', 'p99 us', 'generator cores']
   console.log(
-    table(
+    tableWithHeading(
       'Throughput',
       head,
       rows.map(({ load, pairs }) => cells(load, pairs)),

@@ -2,7 +2,7 @@
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { integerAtLeast, numberAtLeast, numberOption, readCommandLine, textOption, UsageError } from '../command-line.ts'
-import { table } from '../compare/comparison-report.ts'
+import { tableWithHeading } from '../compare/comparison-report.ts'
 import { machineText, readMachineInfo } from '../compare/machine-info.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import { scratchDirectory } from '../compare/scratch-directory.ts'
@@ -85,4 +85,4 @@ for (const makeCluster of systems) {
 const machine = readMachineInfo(directory)
 console.log(`${machineText(machine)}.\nMeasured on ${machine.date}: median [minimum..maximum] of ${count} changes.\n`)
 const head = ['event', 'system', 'connections lost', 'writes without a result', 'longest delay of a write, ms']
-console.log(table('Changes of leader', head, [...rows.values()].flat()))
+console.log(tableWithHeading('Changes of leader', head, [...rows.values()].flat()))

@@ -1,7 +1,7 @@
 /** `npm run bench:large`: latency, memory and recovery times of a large ensemble. packages/bench/README.md describes the method. */
 import { join } from 'node:path'
 import { integerAtLeast, numberOption, readCommandLine, textOption, UsageError } from '../command-line.ts'
-import { table } from '../compare/comparison-report.ts'
+import { tableWithHeading } from '../compare/comparison-report.ts'
 import { machineText, readMachineInfo } from '../compare/machine-info.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import type { ExtraConfig } from '../compare/measured-server.ts'
@@ -123,4 +123,4 @@ const lines = [...rows].map(([name, systems]) => {
   const ratio = ratioOf(first.map((value, index) => [value, second[index] ?? null]))
   return [name, ...systems.map((values) => spreadText(spreadOf(values))), spreadText(ratio)]
 })
-console.log(table('A large ensemble', ['what', ...plan.targets.map(({ name }) => name), 'ratio'], lines))
+console.log(tableWithHeading('A large ensemble', ['what', ...plan.targets.map(({ name }) => name), 'ratio'], lines))

@@ -6,7 +6,7 @@ import { untilSteady } from '../compare/load-comparison.ts'
 import { sleep } from '../compare/loopback.ts'
 import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import type { LoadedServer, MeasuredServer } from '../compare/measured-server.ts'
-import { load } from './seed-data.ts'
+import { runWorkload } from './seed-data.ts'
 
 /** Each value with the name of its row. */
 export type NamedMetrics = Record<string, number>
@@ -20,7 +20,7 @@ const WARMUP_S = 4
 /** Measures the latencies under the steady load, and again while an empty member catches up. */
 export async function measureLatency(ensemble: MeasuredEnsemble, durationS: number): Promise<NamedMetrics> {
   await untilSteady(ensemble, WARMUP_S)
-  await load(ensemble, `${STEADY} --warmup 0 --duration ${2 * WARMUP_S}`)
+  await runWorkload(ensemble, `${STEADY} --warmup 0 --duration ${2 * WARMUP_S}`)
   await settle()
   const leader = await ensemble.leader()
   const before = leader.snapshots().size
@@ -44,7 +44,7 @@ export async function measureLatency(ensemble: MeasuredEnsemble, durationS: numb
 }
 
 async function percentiles(server: LoadedServer, interval: string, title: string): Promise<NamedMetrics> {
-  const { mixedUs } = (await load(server, `${STEADY} ${interval}`)).outcome
+  const { mixedUs } = (await runWorkload(server, `${STEADY} ${interval}`)).outcome
   const figures: NamedMetrics = {}
   for (const [kind, { p50, p99, p999 }] of Object.entries(mixedUs ?? {})) {
     figures[`${title}: ${kind}, median, ms`] = p50 / 1000

@@ -23,11 +23,11 @@ async function makeSeed(folder: string, nodes: number): Promise<void> {
   const server = await MeasuredServer.create(parseTarget('ours'), `${folder}-server`)
   server.clear()
   await server.start({ snapCount: SNAP_COUNT_NEVER, snapSizeLimitInKb: 0, forceSync: 'no' })
-  await load(server, `load --operations ${nodes} --root /loaded --keep --connections 8 --window 256`)
+  await runWorkload(server, `load --operations ${nodes} --root /loaded --keep --connections 8 --window 256`)
   await server.stop()
   // A server that has replayed so many transactions takes a snapshot.
   await server.start()
-  await load(server, 'set --operations 1000')
+  await runWorkload(server, 'set --operations 1000')
   const complete = (): string | undefined => [...server.snapshots()].find(([, bytes]) => bytes > nodes * NODE_BYTES)?.[0]
   while (complete() === undefined) await sleep(100)
   const snapshot = complete() as string
@@ -47,7 +47,7 @@ function zxidOf(name: string): number {
 }
 
 /** Runs a workload, given as the generator's arguments, and throws if it fails. */
-export async function load(server: LoadedServer, words: string): Promise<LoadReport> {
+export async function runWorkload(server: LoadedServer, words: string): Promise<LoadReport> {
   const result = await measureLoad(server, ['--payload', `${NODE_BYTES}`, '--stall', '120', '--workload', ...words.split(' ')])
   if ('failed' in result) throw new Error(`the load "${words}" failed on ${server.name}: ${result.failed}`)
   return result.report

@@ -178,7 +178,7 @@ function report(
 }
 
 /** The result in one line. */
-export function loadLine(result: LoadReport): string {
+export function formatLoadReport(result: LoadReport): string {
   const { outcome } = result
   const { p50, p99, max } = outcome.latencyUs
   const told = result.allToldMs === null ? '' : `, all told after ${result.allToldMs.map((ms) => ms.toFixed(1)).join(', ')} ms`

@@ -1,7 +1,7 @@
 import { asError } from '@tskeeper/protocol/basics'
 import { UsageError } from '../command-line.ts'
 import { loadUsage, parseLoadOptions } from './load-options.ts'
-import { loadLine, runLoad } from './load-run.ts'
+import { formatLoadReport, runLoad } from './load-run.ts'
 import { SocketTransport } from './socket-transport.ts'
 import { Violation } from './violation.ts'
 
@@ -20,7 +20,7 @@ async function main(): Promise<void> {
   const options = parseLoadOptions(argv)
   const result = await runLoad(options, new SocketTransport(options.servers))
   console.log(JSON.stringify(result))
-  if (!options.isQuiet) console.error(loadLine(result))
+  if (!options.isQuiet) console.error(formatLoadReport(result))
 }
 
 try {

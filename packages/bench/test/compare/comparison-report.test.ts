@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
-import { type Comparison, comparisonTables, failures } from '../../src/compare/comparison-report.ts'
+import { type Comparison, comparisonTables, failedLoadLines } from '../../src/compare/comparison-report.ts'
 import type { LoadPair } from '../../src/compare/load-comparison.ts'
 import { ensembleRows, loadRows } from '../../src/compare/load-rows.ts'
-import { checkLosses } from '../../src/compare/loss-check.ts'
 import type { LoadResult } from '../../src/compare/measured-load.ts'
+import { checkRegressions } from '../../src/compare/regression-check.ts'
 import type { LatencySummary } from '../../src/load/histogram.ts'
 
 const ROWS = loadRows(false)
@@ -156,7 +156,7 @@ test('a failed load is reported and excluded from the figures', () => {
   ]
   const result = comparison(pairs)
   expect(cells(comparisonTables(result, ROWS), 'get 1x1', 'Throughput').slice(3)).toEqual(['2.00', '>= 1.3', 'yes', '1'])
-  expect(failures(result)).toEqual(['get 1x1, B: VIOLATION'])
+  expect(failedLoadLines(result)).toEqual(['get 1x1, B: VIOLATION'])
 })
 
 function setPair(a: LoadResult, b: LoadResult): LoadPair {
@@ -175,7 +175,7 @@ test.each([
 ])('--max-loss 10 judges %s, %j percent of the throughput, as %s', (_, percents, verdict) => {
   // The machine's speed doubles from pair to pair, which must not matter.
   const pairs = percents.map((percent, index) => setPair(load(100 << index, 1, 1), load(percent << index, 1, 1)))
-  const { text, failed } = checkLosses(comparison(pairs), 10)
+  const { text, failed } = checkRegressions(comparison(pairs), 10)
   expect(cells(text, 'set 1x1', 'Losses').at(-1)).toBe(verdict)
   expect(failed).toHaveLength(verdict === 'LOSS' ? 1 : 0)
 })
@@ -187,10 +187,10 @@ test.each([
   [[100, null, 100], ['idle: a measurement is missing']],
 ])('--max-loss 10 judges %j percent of the memory, whatever other rows gain', (b, failed) => {
   const memory = { name: 'idle', unit: 'MB', a: [100, 100, 100], b, goal: null } as const
-  expect(checkLosses(comparison([setPair(load(1, 1, 1), load(9, 1, 1))], [memory]), 10).failed).toEqual(failed)
+  expect(checkRegressions(comparison([setPair(load(1, 1, 1), load(9, 1, 1))], [memory]), 10).failed).toEqual(failed)
 })
 
 test('--max-loss fails if a load failed, or if nothing was measured', () => {
-  expect(checkLosses(comparison([setPair(load(1, 1, 1), { failed: 'hung' })]), 10).failed).toContain('set 1x1, B: hung')
-  expect(checkLosses(comparison([]), 10).failed).toEqual(['no row was measured'])
+  expect(checkRegressions(comparison([setPair(load(1, 1, 1), { failed: 'hung' })]), 10).failed).toContain('set 1x1, B: hung')
+  expect(checkRegressions(comparison([]), 10).failed).toEqual(['no row was measured'])
 })

@@ -3,7 +3,7 @@
 
 import { describe, expect, test } from 'vitest'
 import { type LoadOptions, parseLoadOptions } from '../../src/load/load-options.ts'
-import { type LoadReport, loadLine, runLoad } from '../../src/load/load-run.ts'
+import { formatLoadReport, type LoadReport, runLoad } from '../../src/load/load-run.ts'
 import type { ViolationKind } from '../../src/load/violation.ts'
 import { type FakeReply, FakeServer, type FakeServerOptions } from './fake-server.ts'
 
@@ -52,7 +52,7 @@ describe('against a correct server', () => {
     const report = await run({}, '--workload', ...argv)
     expect(report.outcome.operations).toBe(200)
     expect(report.outcome.latencyUs.count).toBe(200)
-    expect(loadLine(report)).toContain('replies verified')
+    expect(formatLoadReport(report)).toContain('replies verified')
   })
 
   test.each([1, 3, 7, 61])('replies cut into pieces of %i bytes are put together', async (chunkBytes) => {

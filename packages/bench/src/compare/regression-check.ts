@@ -1,6 +1,6 @@
 // `--max-loss`: decides whether B is clearly worse than A.
 
-import { type Comparison, comparisonHeader, failures, table } from './comparison-report.ts'
+import { type Comparison, comparisonHeader, failedLoadLines, tableWithHeading } from './comparison-report.ts'
 import type { LifeCycleRow } from './life-cycle.ts'
 import { type LoadResult, loadMetric } from './measured-load.ts'
 import { ratioOf, spreadOf, spreadText } from './statistics.ts'
@@ -11,9 +11,9 @@ const WORSE_SHARE_MIN = 0.75
 type Series = Omit<LifeCycleRow, 'goal'>
 
 /** Returns a table with a verdict for each row, and one line for each reason to fail. */
-export function checkLosses(comparison: Comparison, maxLossPercent: number): { text: string; failed: string[] } {
+export function checkRegressions(comparison: Comparison, maxLossPercent: number): { text: string; failed: string[] } {
   const rows = [...throughputs(comparison), ...comparison.life]
-  const failed = rows.length === 0 ? ['no row was measured'] : failures(comparison)
+  const failed = rows.length === 0 ? ['no row was measured'] : failedLoadLines(comparison)
   const lines = rows.map(({ name, unit, a, b }) => {
     const pairs = b.map((value, index) => [value, a[index] ?? null] as const)
     const ratio = ratioOf(pairs)
@@ -30,7 +30,10 @@ export function checkLosses(comparison: Comparison, maxLossPercent: number): { t
     return [`${name}, ${unit}`, ...sides, spreadText(ratio), `${worse} of ${pairs.length}`, verdict]
   })
   const head = ['row', comparison.b, comparison.a, 'ratio', 'worse pairs', 'verdict']
-  return { text: `${comparisonHeader(comparison)}\n\n${table(`Losses of more than ${maxLossPercent} %`, head, lines)}`, failed }
+  return {
+    text: `${comparisonHeader(comparison)}\n\n${tableWithHeading(`Losses of more than ${maxLossPercent} %`, head, lines)}`,
+    failed,
+  }
 }
 
 function throughputs({ pairs }: Comparison): Series[] {
