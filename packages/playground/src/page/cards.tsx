@@ -9,7 +9,7 @@ import type { Member } from '../run/member.ts'
 import type { Run } from '../run/run.ts'
 import type { Action, Sandbox } from '../run/sandbox.ts'
 import { shortPath, zxidText } from '../run/format.ts'
-import { stateOf } from './ensemble-diagram.tsx'
+import { memberStateLabel } from './ensemble-diagram.tsx'
 import type { Player } from './player.ts'
 import { Button, EscapedText, Prose, Select } from './controls.tsx'
 
@@ -22,7 +22,7 @@ type Props<R = Run> = { readonly player: Player; readonly run: R }
 export function ServerCard({ player, run, member }: Props & { readonly member: Member }): JSX.Element {
   const log = member.log(ENTRIES_SHOWN)
   const tree = member.tree(NODES_SHOWN)
-  const state = stateOf(member)
+  const state = memberStateLabel(member)
   return (
     <section class="panel server-card" aria-label={`Server ${member.id}`}>
       <div class="row">

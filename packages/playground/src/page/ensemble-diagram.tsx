@@ -22,7 +22,7 @@ const STEPS = Array.from({ length: 19 }, (_, index) => 7 * (index - 9))
 /** The offsets by which a label may move to avoid another, shortest first. */
 const SHIFTS = STEPS.flatMap((dx) => STEPS.map((dy): Point => [dx, dy])).sort((one, other) => Math.hypot(...one) - Math.hypot(...other))
 
-export function stateOf({ role, machine }: Member): string {
+export function memberStateLabel({ role, machine }: Member): string {
   return machine.isHeldUp ? 'paused' : role === 'looking' ? 'no leader' : role
 }
 
@@ -166,8 +166,8 @@ export function EnsembleDiagram({ run, hasHeartbeats, selectedId, onSelect }: En
         )}
       </svg>
       {members.map((member) => (
-        <div key={member.id} class="machine server" data-state={stateOf(member)} style={at(positionOf(member.machine))}>
-          <b>Server {member.id}</b> {stateOf(member)}
+        <div key={member.id} class="machine server" data-state={memberStateLabel(member)} style={at(positionOf(member.machine))}>
+          <b>Server {member.id}</b> {memberStateLabel(member)}
         </div>
       ))}
       {clientMachines.map((machine) => (
